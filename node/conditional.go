@@ -50,7 +50,7 @@ func (n *Node) writeIf(ctx context.Context, s *topology.State, op *kv.Op) kv.Res
 	}
 	for attempt := 0; ; attempt++ {
 		result := n.tryIf(ctx, s, op)
-		if !errors.Is(result.Err, kv.ErrConflict) || attempt == maxOvertaken {
+		if !errors.Is(result.Err, kv.ErrConflict) || !backOff(ctx, attempt) {
 			return result
 		}
 	}

@@ -27,7 +27,7 @@ import (
 func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) kv.Result {
 	for attempt := 0; ; attempt++ {
 		e, receipt, err := n.find(ctx, s, op, dst)
-		if !errors.Is(err, errOvertaken) || attempt == maxOvertaken {
+		if !errors.Is(err, errOvertaken) || !backOff(ctx, attempt) {
 			return n.shown(e, receipt, err)
 		}
 	}
@@ -38,9 +38,6 @@ var errOvertaken = fmt.Errorf("%w: overtaken by a newer write", peer.ErrUnavaila
 
 // overtaken returns errOvertaken, with how that showed.
 func overtaken(err error) error { return fmt.Errorf("%w: %s", errOvertaken, err.Error()) }
-
-// maxOvertaken is how often a read begins again that was overtaken by writes.
-const maxOvertaken = 16
 
 // shown returns the result of reading a key whose newest entry is e.
 func (n *Node) shown(e kv.Entry, receipt kv.Receipt, err error) kv.Result {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"time"
 
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
@@ -43,6 +45,23 @@ func (n *Node) retry(ctx context.Context, a *admission, try func() error) error 
 			return fmt.Errorf("refresh the ring: %w: %s", peer.ErrUnavailable, err.Error())
 		}
 	}
+}
+
+// How an operation begins again that other writes of its key have overtaken.
+const (
+	maxOvertaken = 100                    // times
+	backOffStep  = 100 * time.Microsecond // by which its pauses grow: a quarter of a second in all
+)
+
+// backOff waits before an operation that was overtaken begins again, and reports whether it should.
+// The pause is random: coordinators that begin again at once keep overtaking each other, as the
+// duelling proposers of Paxos do.
+func backOff(ctx context.Context, attempt int) bool {
+	if attempt == maxOvertaken {
+		return false
+	}
+	time.Sleep(rand.N(1 + time.Duration(attempt)*backOffStep))
+	return ctx.Err() == nil
 }
 
 // refused is peer.ErrStale, and who said so.
