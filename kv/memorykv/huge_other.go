@@ -1,6 +1,6 @@
 //go:build !linux
 
-package kv
+package memorykv
 
 // askHuge does nothing where there is no such hint.
 func askHuge(uintptr) {}
