@@ -39,6 +39,9 @@ type Knowledge struct {
 	Named    versions            `json:"named,omitzero"`    // in place of Records that the receiver has
 	Progress map[uint64]Progress `json:"numbers,omitempty"`
 	Clock    uint64              `json:"clock"` // its highest reading so far
+	// Brief says that Progress is that of the sender and the receiver alone, and that the answer
+	// may be so, too. Who was refused needs that of all, to see that reads have moved on.
+	Brief bool `json:"brief,omitempty"`
 	// Lacks says that the sender does not have the records that were named to it, and has
 	// learned nothing.
 	Lacks bool `json:"lacks,omitempty"`
@@ -62,7 +65,7 @@ func (in *Knowledge) version() uint64 {
 
 // between returns the same with the progress of two members alone.
 func (in Knowledge) between(a, b uint64) Knowledge {
-	in.Progress = maps.Clone(in.Progress)
+	in.Progress, in.Brief = maps.Clone(in.Progress), true
 	maps.DeleteFunc(in.Progress, func(of uint64, _ Progress) bool { return of != a && of != b })
 	return in
 }
@@ -129,7 +132,9 @@ func (k *Keeper) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, 
 	}
 	out := k.knowledge()
 	if out.version() == in.version() {
-		out = out.named().between(out.Storage, in.Storage)
+		if out = out.named(); in.Brief {
+			out = out.between(out.Storage, in.Storage)
+		}
 	}
 	return out, nil
 }
