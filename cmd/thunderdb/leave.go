@@ -64,6 +64,9 @@ type departure struct {
 
 // run makes the node leave, and waits until it has.
 func (d *departure) run(ctx context.Context) error {
+	if state, err := d.db.Cluster(ctx); err == nil { // else begin says what is wrong
+		d.remember(state) // a node that holds little may have ended before the first look
+	}
 	if err := d.begin(ctx); err != nil {
 		return err
 	}

@@ -20,8 +20,9 @@ import (
 // states, one after the other and the last for ever, unless it ends.
 type clusterNode struct {
 	states []client.Cluster
-	ends   bool // with the last state
+	ends   bool // with the last state; if it has only one, as soon as it is told to leave
 	asked  atomic.Int64
+	told   atomic.Bool  // to leave
 	busy   atomic.Int64 // how often it refuses to leave
 	srv    *httptest.Server
 
@@ -35,7 +36,7 @@ func newClusterNode(t *testing.T, states ...client.Cluster) *clusterNode {
 		switch {
 		case r.URL.Path == "/v1/cluster":
 			asked := int(n.asked.Add(1))
-			if asked > len(n.states) && n.ends {
+			if n.ends && (asked > len(n.states) || len(n.states) == 1 && n.told.Load()) {
 				panic(http.ErrAbortHandler)
 			}
 			at := min(asked, len(n.states)) - 1
@@ -49,6 +50,7 @@ func newClusterNode(t *testing.T, states ...client.Cluster) *clusterNode {
 			w.WriteHeader(http.StatusConflict)
 			_ = json.NewEncoder(w).Encode(client.Problem{Type: "x", Code: "busy", Title: client.ErrBusy.Error(), Detail: "n3 is leaving"})
 		default:
+			n.told.Store(true)
 			w.WriteHeader(http.StatusAccepted)
 		}
 	}))
