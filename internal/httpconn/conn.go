@@ -150,9 +150,11 @@ func (c *Conn) Follow(state http.ConnState) {
 		c.stage = serving
 		c.used.Store(true)
 		c.still.Store(0)
-	case http.StateIdle, http.StateClosed:
-		c.still.Store(time.Now().UnixNano())
+	case http.StateIdle:
 		c.stage, c.head, c.asked = answered, c.head[:0], 0
+		fallthrough
+	case http.StateClosed: // the stage stays: net/http's read in the background may not have ended
+		c.still.Store(time.Now().UnixNano())
 		if c.done != nil {
 			c.done()
 			c.done, c.head = nil, nil // which is long
