@@ -99,7 +99,7 @@ func TestConsole(t *testing.T) {
 	s.fill("#value textarea", "good morning")
 	s.click("#save")
 	s.see("#said", "Created: ")
-	s.see("#said", " of 3 copies are there") // or all
+	s.see("#said", " 3 copies are there") // 2 of them, or all
 	put("greeting", "text/plain", "good evening")
 	s.fill("#value textarea", "good night")
 	s.click("#save")

@@ -76,6 +76,9 @@ type step struct {
 // prompt begins a command in a document.
 var prompt = regexp.MustCompile(`(?m)^(\w*)\$ (.*)\n`)
 
+// anyLines is … alone on a line.
+var anyLines = regexp.MustCompile(`^…\n|\n…`)
+
 // tour returns the steps of a document's console blocks. In what they print, … stands for
 // anything, and for any lines where it is alone on one.
 func tour(text string) []step {
@@ -89,7 +92,7 @@ func tour(text string) []step {
 				end = typed[i+1][0]
 			}
 			pattern := regexp.QuoteMeta(plain(block[at[1]:end]))
-			pattern = strings.ReplaceAll(pattern, "\n…", "(?s:.*)")
+			pattern = anyLines.ReplaceAllString(pattern, "(?s:.*)")
 			pattern = strings.ReplaceAll(pattern, "…", ".*")
 			steps = append(steps, step{block[at[2]:at[3]], block[at[4]:at[5]], regexp.MustCompile("^" + pattern + "$")})
 		}
