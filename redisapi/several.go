@@ -147,7 +147,7 @@ func (c *conn) move(from, to []byte, onlyNew bool) (done bool, err error) {
 	var before *kv.Entry // what the new key held
 	var mine kv.Version  // of what was written to it, zero before that
 	defer func() {
-		if err != nil && err != errNoSuchKey && !mine.IsZero() {
+		if err != nil && !errors.Is(err, errNoSuchKey) && !mine.IsZero() {
 			err = replyError("NOREPLICAS both keys may hold the value now: " + err.Error())
 		}
 	}()

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -112,7 +113,7 @@ func TestChaosReadsAllKeys(t *testing.T) {
 	load := wrote(t, &l, &l)
 	want := len(l.values)
 	clear(l.values)
-	if v := judge(t.Context(), load, 0, nil); v.Lost != int64(want) || v.exit() != exitCode(exitLost) {
+	if v := judge(t.Context(), load, 0, nil); v.Lost != int64(want) || !errors.Is(v.exit(), exitCode(exitLost)) {
 		t.Errorf("%d of %d lost values are found, and the command ends with %v", v.Lost, want, v.exit())
 	}
 }
@@ -132,7 +133,7 @@ func TestChaosCannotReadAllKeys(t *testing.T) {
 	}))
 	v := judge(ctx, load, 0, nil)
 	var said strings.Builder
-	if err := v.print(&said); err != nil || v.exit() != exitCode(exitFailed) || !strings.HasPrefix(said.String(), "Lost: at least 0 of ") {
+	if err := v.print(&said); err != nil || !errors.Is(v.exit(), exitCode(exitFailed)) || !strings.HasPrefix(said.String(), "Lost: at least 0 of ") {
 		t.Errorf("the command ends with %v, and says %s", v.exit(), said.String())
 	}
 }

@@ -109,7 +109,7 @@ func unchunk(body io.Reader) (data []byte, err error) {
 			return nil, err
 		}
 		piece := make([]byte, size+len("\r\n"))
-		if _, err := io.ReadFull(r, piece); err != nil && !(size == 0 && errors.Is(err, io.EOF)) {
+		if _, err := io.ReadFull(r, piece); err != nil && (size > 0 || !errors.Is(err, io.EOF)) {
 			return nil, err
 		}
 		if size == 0 {
