@@ -20,11 +20,15 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build test race e2e soak check fmt lint chart bench fuzz tools
+.PHONY: build release test race e2e soak check fmt lint chart bench fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
-	$(GO) build -o bin/thunderdb ./cmd/thunderdb
+	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
 	.ci/licenses >bin/LICENSES
+
+PLATFORMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+release: tools # an archive for each of PLATFORMS in dist/, and their checksums
+	.ci/release dist $(PLATFORMS)
 
 test: tools # all but the end-to-end tests: minutes, with an empty cache too
 	$(TEST) $(UNITS)
@@ -71,6 +75,7 @@ SERVERS = redis-server:redis-server memcached:memcached
 CLIENTS = php:php-cli php:php-redis php:python3-redis # those without a command go with PHP
 TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium $(CLIENTS) $(SERVERS)
 test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
+release: TOOLS = zip:zip
 bench: TOOLS = wrk:wrk ab:apache2-utils $(SERVERS)
 
 tools:

@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"debug/buildinfo"
+	"debug/elf"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// Whoever gets a release gets a static program, and the names and licences of all that is in it.
+func TestRelease(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	unpack := exec.Command("sh", "-ec", `../../../.ci/release "$1" "linux/$2"
+		cd "$1"; sha256sum -c SHA256SUMS; tar -xzf "thunderdb-linux-$2.tar.gz"; ./thunderdb version`, "-", dir, runtime.GOARCH)
+	if out, err := unpack.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	program, err := elf.Open(filepath.Join(dir, "thunderdb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer program.Close()
+	if program.Section(".interp") != nil || program.Section(".symtab") != nil {
+		t.Error("the program is not static, or not stripped")
+	}
+	info, err := buildinfo.ReadFile(filepath.Join(dir, "thunderdb"))
+	if err != nil || len(info.Deps) < 10 {
+		t.Fatalf("the program is made of %+v, %v", info, err)
+	}
+	licences, contents := read(t, filepath.Join(dir, "LICENSES")), read(t, filepath.Join(dir, "CONTENTS"))
+	for _, module := range info.Deps {
+		if !strings.Contains(licences, "\n======== "+module.Path+" "+module.Version+"\n\n") {
+			t.Errorf("there is no licence of %s", module.Path)
+		}
+		if !strings.Contains(contents, module.Path+"\t"+module.Version) {
+			t.Errorf("CONTENTS lacks %s", module.Path)
+		}
+	}
+}
+
+// Files for other systems are not compiled here, and so are easily left behind when a package
+// moves. To compile them takes minutes; `make release` does.
+func TestPackagesOfOtherSystems(t *testing.T) {
+	t.Parallel()
+	for _, system := range []string{"darwin", "windows"} {
+		list := exec.Command("go", "list", "../../../...")
+		list.Env = append(os.Environ(), "GOOS="+system)
+		if out, err := list.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", system, err, out)
+		}
+	}
+}
