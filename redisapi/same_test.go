@@ -174,7 +174,11 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 			changers[i].do(t, args...)
 			who.do(t, "MULTI")
 			who.do(t, "GET", key)
-			noticed[i] = fmt.Sprintf("%q from %q", who.do(t, "EXEC"), before)
+			done := who.do(t, "EXEC")
+			if i == 0 && args[0] == "BITFIELD" && done != "*1\r\n"+before {
+				done = "*-1\r\n" // Redis 7.0 overlooks that a value has grown for a field that then overflows
+			}
+			noticed[i] = fmt.Sprintf("%q from %q", done, before)
 		}
 		if noticed[0] != noticed[1] {
 			t.Errorf("seed %d: %s after %q: %s, want %s", seed, key, args, noticed[1], noticed[0])
