@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"sync"
 	"time"
 
@@ -129,14 +128,6 @@ func orNever(flag string, after *time.Duration) error {
 	return nil
 }
 
-// limitHeap has the garbage collector keep to the memory there is, where GOMEMLIMIT says
-// nothing else.
-func limitHeap() {
-	if limit := server.HeapLimit(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(limit)
-	}
-}
-
 // serve runs a node until ctx ends or it has left the cluster. Beside it loads a file into it, and
 // makes backups, where these are not "" and nil.
 func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule) error {
@@ -149,6 +140,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	}
 	running, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup
+	beside.Go(func() { tuneHeap(running) })
 	beside.Go(func() {
 		if err := notifySystemd(running, s); err != nil {
 			cfg.Logger.Warn("systemd is not told whether the node is ready", "error", err)
