@@ -17,11 +17,22 @@ import (
 // How a bulk load is cut into batches. Each owner has laneBatches of them: one
 // that fills, one that waits, one that is under way.
 const (
-	batchRecords  = 1000
+	batchRecords  = 1000 // see recordsAtOnce
 	batchBytes    = 256 << 10
 	laneBatches   = 3
 	flushInterval = 200 * time.Millisecond // after which a batch goes unfilled
 )
+
+// recordsAtOnce returns how many records a batch has at most. A store on disk takes larger batches
+// with fewer syncs, and finds their keys closer together. They are for nodes with much memory.
+func (n *Node) recordsAtOnce(owners int) int {
+	const plenty = 64 << 20 // bytes for each owner
+	durable, ok := n.store.(kv.Durable)
+	if ok && durable.Durable() && n.cfg.Memory != nil && n.cfg.Memory.Size() >= int64(owners)*plenty {
+		return 4 * batchRecords
+	}
+	return batchRecords
+}
 
 // Load is a bulk load under way. Add and Close are for one goroutine, the
 // counts for any.
@@ -38,6 +49,7 @@ type Load struct {
 
 	mu     sync.Mutex // guards what follows; the flusher takes it too
 	state  *topology.State
+	most   int           // records of a batch
 	queues []*ownerQueue // by the owner's index in the ring that state reads
 
 	workers sync.WaitGroup
@@ -105,7 +117,7 @@ func (l *Load) Add(record Record) error {
 		return err
 	}
 	lane := l.queues[l.state.Read.Owner(record.Key)]
-	if !lane.filling.fits(&record) {
+	if !lane.filling.fits(&record, l.most) {
 		if err := l.send(lane); err != nil {
 			return err
 		}
@@ -138,7 +150,7 @@ func (l *Load) follow(s *topology.State) error {
 	if err := l.finish(); err != nil {
 		return err
 	}
-	l.state = s
+	l.state, l.most = s, l.node.recordsAtOnce(len(s.Read.Members()))
 	l.queues = make([]*ownerQueue, len(s.Read.Members()))
 	for i := range l.queues {
 		l.queues[i] = l.open()
@@ -257,9 +269,9 @@ func (l *Load) flushRegularly(ctx context.Context) {
 }
 
 // fits reports whether a batch has room for a record. An empty one takes any.
-func (b *batch) fits(r *Record) bool {
+func (b *batch) fits(r *Record, most int) bool {
 	return len(b.ops) == 0 ||
-		len(b.ops) < batchRecords && len(b.bytes)+len(r.Key)+len(r.Value) <= batchBytes
+		len(b.ops) < most && len(b.bytes)+len(r.Key)+len(r.Value) <= batchBytes
 }
 
 func (b *batch) add(r *Record) {

@@ -60,8 +60,8 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 		}
 		taken = p.Store
 	case storeDisk:
-		p.Store = min(64*mib, limit/8)
-		p.MemTable = min(8*mib, limit/64)
+		p.Store = min(192*mib, limit/8)
+		p.MemTable = min(32*mib, limit/64)
 		taken = p.Store + 6*p.MemTable // those that fill, wait and are written
 	}
 	p.Requests = min(gib, max(least, (p.Heap-taken-fixed)/4))

@@ -129,8 +129,8 @@ func TestFullDisk(t *testing.T) {
 			}
 			mount := mountSmall(t, size)
 			cfg := small(filepath.Join(mount, "store"), vfs.Default)
-			cfg.partitions, cfg.memTable = reclaimParts, maxMemTable // a part of the keys has to fit into what is left
-			cfg.pace.readPatience = usualPace.readPatience           // reads go on
+			cfg.partitions, cfg.memTable = reclaimParts, defaultMemTable // a part of the keys has to fit into what is left
+			cfg.pace.readPatience = usualPace.readPatience               // reads go on
 			s := mustOpen(t, cfg)
 			closed := false
 			defer func() {

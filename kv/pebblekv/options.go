@@ -43,9 +43,9 @@ type Options struct {
 
 const (
 	defaultCache = 64 << 20
-	// maxMemTable is little, for the log of it is replayed by Open after a crash.
-	maxMemTable = 8 << 20
-	minMemTable = 256 << 10
+	// defaultMemTable is little, for the log of it is replayed by Open after a crash.
+	defaultMemTable = 8 << 20
+	minMemTable     = 256 << 10
 	// stripeCount is how many locks the keys share. A writer holds its own
 	// until the disk has answered, so they are many more than writers.
 	stripeCount = 1 << 15
@@ -109,7 +109,7 @@ func (o Options) config(dir string) (config, error) {
 		c.cache = defaultCache
 	}
 	if c.memTable == 0 {
-		c.memTable = maxMemTable
+		c.memTable = defaultMemTable
 	}
 	if c.log == nil {
 		c.log = hclog.NewNullLogger()
@@ -145,7 +145,10 @@ func (c *config) pebble(disk *guard, total int64, readOnly bool) *pebble.Options
 		EventListener:              disk.listener(c.log),
 	}
 	for i := range opts.Levels {
-		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		// Apply looks for each key in each level. So filters are seldom wrong, and a table's index
+		// is one block.
+		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(16)
+		opts.Levels[i].IndexBlockSize = 256 << 10
 		opts.TargetFileSizes[i] = memTable / 4
 	}
 	return opts

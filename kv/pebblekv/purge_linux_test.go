@@ -38,7 +38,7 @@ func TestPurgeOnFullDisk(t *testing.T) {
 	t.Parallel()
 	const size = 16 << 20
 	cfg := small(filepath.Join(mountSmall(t, size), "store"), vfs.Default)
-	cfg.partitions, cfg.memTable = 5, maxMemTable
+	cfg.partitions, cfg.memTable = 5, defaultMemTable
 	s := mustOpen(t, cfg)
 	defer s.Close() // before the file system goes
 	m := newModel()

@@ -189,7 +189,7 @@ type applying struct {
 }
 
 // maxApplying is the largest number of entries whose room is kept for reuse.
-const maxApplying = 4096
+const maxApplying = 8192
 
 var applyings = sync.Pool{New: func() any { return new(applying) }}
 
@@ -229,6 +229,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 		clear(results)
 		r.refuseLate(ctx, ops, results)
 	}
+	a.at, a.entries = slices.Grow(a.at, len(ops)), slices.Grow(a.entries, len(ops))
 	for i := range ops {
 		op := &ops[i]
 		if r.Promises.refuse(op.Key, op.Version) {
