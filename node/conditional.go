@@ -75,13 +75,13 @@ func (n *Node) tryIf(ctx context.Context, s *topology.State, op *kv.Op) kv.Resul
 	var err error
 	b, do := n.follow(ctx, s, key)
 	if do {
-		e, result, do = n.judge(op, &b.old, b.stamp)
+		e, result, do = n.judge(op, &b.old, b.stamp, n.clock.Now())
 	}
 	if !do { // or nothing would show that what it was judged by is still the newest
 		if b, err = n.prepare(ctx, s, key, op.Need); err != nil {
 			return kv.Result{Err: unbegun(err)}
 		}
-		e, result, do = n.judge(op, &b.old, b.stamp)
+		e, result, do = n.judge(op, &b.old, b.stamp, n.clock.Now())
 	}
 	if !do {
 		result.Receipt, err = n.keep(ctx, s, &b)

@@ -117,7 +117,7 @@ type heard struct {
 // take their time. A value that is read here is appended to dst[:0]. The error is
 // peer.ErrStale, or with the answers that there were peer.ErrUnavailable or ctx's.
 func (n *Node) collect(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, op *kv.Op, dst []byte) ([]quorum.Answer, error) {
-	order, faults := n.inOrder(to)
+	order, faults := n.inOrder(to, time.Now())
 	replies := make(chan heard, len(order))
 	asked, awaited := 0, 0
 	var key []byte // for those whose answer nobody may wait for
@@ -173,7 +173,7 @@ func (n *Node) collect(ctx context.Context, s *topology.State, to *topology.Repl
 // inOrder returns the places in to.Members of the replicas that a read may ask:
 // this node first, then those that answer, then those that have been silent. Of
 // the others it says why not.
-func (n *Node) inOrder(to *topology.ReplicaPlan) (order []int, absent []error) {
+func (n *Node) inOrder(to *topology.ReplicaPlan, now time.Time) (order []int, absent []error) {
 	order = make([]int, 0, len(to.Members))
 	var slow []int
 	switch {
@@ -191,7 +191,7 @@ func (n *Node) inOrder(to *topology.ReplicaPlan) (order []int, absent []error) {
 		switch {
 		case err != nil:
 			absent = append(absent, err)
-		case client.Silent() > hedgeAfter:
+		case client.Silent(now) > hedgeAfter:
 			slow = append(slow, at)
 		default:
 			order = append(order, at)

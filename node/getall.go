@@ -30,9 +30,9 @@ func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []
 	}
 	m := many{n: n, s: a.s, ops: ops, to: make([]topology.ReplicaPlan, len(ops)), answers: make([][]quorum.Answer, len(ops)), later: map[int]bool{}}
 	m.ask(ctx, a.room)
-	singly := 0
+	singly, now := 0, n.clock.Now()
 	inParallel(len(ops), func(i int) func() {
-		e, receipt, ok := m.agreed(i)
+		e, receipt, ok := m.agreed(i, now)
 		switch {
 		case m.later[i]:
 		case ok:
@@ -67,14 +67,20 @@ func (m *many) ask(ctx context.Context, room int) {
 	defer cancel()
 	calls := m.callsByReplica()
 	var asked sync.WaitGroup
-	for _, c := range calls {
+	ask := func(c *replicaCall) {
 		c.call.Lane, c.call.Ring, c.call.Read = peer.ReplicaReads, m.s.Version(), m.s.Read.Version()
 		c.call.Results, c.call.Room = make([]kv.Result, len(c.call.Ops)), room
-		asked.Go(func() {
-			if m.n.call(ctx, c.member, &c.call) != nil {
-				c.at = nil // nothing was answered
-			}
-		})
+		if m.n.call(ctx, c.member, &c.call) != nil {
+			c.at = nil // nothing was answered
+		}
+	}
+	for storage, c := range calls {
+		if storage != m.n.id {
+			asked.Go(func() { ask(c) })
+		}
+	}
+	if own := calls[m.n.id]; own != nil {
+		ask(own)
 	}
 	asked.Wait()
 	for _, c := range calls {
@@ -92,20 +98,21 @@ func (m *many) ask(ctx context.Context, room int) {
 // callsByReplica divides the keys among as many replicas as are needed, of which one is asked for the
 // value.
 func (m *many) callsByReplica() map[uint64]*replicaCall {
-	calls := map[uint64]*replicaCall{}
+	calls, now := map[uint64]*replicaCall{}, time.Now()
 	for i, op := range m.ops {
 		to, err := topology.ReplicasOf(m.s, m.s.Ring.Partition(op.Key), op.Need, m.n.id)
-		order, _ := m.n.inOrder(&to)
+		order, _ := m.n.inOrder(&to, now)
 		if err != nil || len(order) < to.Read.Need {
 			continue
 		}
-		m.to[i] = to
+		m.to[i], m.answers[i] = to, make([]quorum.Answer, 0, to.Read.Need)
 		key := bytes.Clone(op.Key) // who answers late may do so when the caller's bytes are gone
 		for rank, at := range order[:to.Read.Need] {
 			member := to.Members[at]
 			c := calls[member.Storage]
 			if c == nil {
-				c = &replicaCall{member: member}
+				c = newReplicaCall(m.s, member, len(m.ops))
+				c.call.Ops = make([]kv.Op, 0, cap(c.at))
 				calls[member.Storage] = c
 			}
 			c.at, c.bit = append(c.at, i), append(c.bit, at)
@@ -117,13 +124,13 @@ func (m *many) callsByReplica() map[uint64]*replicaCall {
 
 // agreed returns what a key holds where the answers show that, and that it will
 // be found by later reads too.
-func (m *many) agreed(i int) (kv.Entry, kv.Receipt, bool) {
+func (m *many) agreed(i int, now int64) (kv.Entry, kv.Receipt, bool) {
 	to := &m.to[i]
 	if to.Members == nil || len(m.answers[i]) < to.Read.Need {
 		return kv.Entry{}, kv.Receipt{}, false
 	}
 	receipt := kv.Receipt{N: to.N, Need: to.Read.Need, Answered: len(m.answers[i]), Ring: m.s.Version()}
-	at, holders := quorum.Newest(m.answers[i], m.n.clock.Now())
+	at, holders := quorum.Newest(m.answers[i], now)
 	if at < 0 {
 		return kv.Entry{}, receipt, true
 	}

@@ -39,12 +39,18 @@ func stripeOf(key []byte) uint64 { return xxhash.Sum64(key) >> 32 % stripes }
 // ctx's, and then nothing is locked.
 func (l *keyLocks) one(ctx context.Context, key []byte) (held chan struct{}, err error) {
 	held = l.stripe[stripeOf(key)]
+	if ctx.Err() != nil {
+		return held, notLocked(ctx)
+	}
 	return held, take(ctx, held)
 }
 
 // all locks the keys of all ops, in an order that cannot deadlock, and returns
 // what unlocks them. Its error is ctx's, and then nothing is locked.
 func (l *keyLocks) all(ctx context.Context, ops []kv.Op) (unlock func(), err error) {
+	if ctx.Err() != nil {
+		return nil, notLocked(ctx)
+	}
 	var wanted, held [stripes / 64]uint64
 	for i := range ops {
 		s := stripeOf(ops[i].Key)
@@ -70,19 +76,21 @@ func (l *keyLocks) all(ctx context.Context, ops []kv.Op) (unlock func(), err err
 	return unlock, nil
 }
 
-// take takes a lock, or returns ctx's error.
+// take takes a lock, or returns ctx's error. It asks ctx only where it has to wait.
 func take(ctx context.Context, lock chan struct{}) error {
-	if ctx.Err() == nil {
-		select {
-		case lock <- struct{}{}:
-			return nil
-		default:
-		}
-		select {
-		case lock <- struct{}{}:
-			return nil
-		case <-ctx.Done():
-		}
+	select {
+	case lock <- struct{}{}:
+		return nil
+	default:
 	}
+	select {
+	case lock <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return notLocked(ctx)
+	}
+}
+
+func notLocked(ctx context.Context) error {
 	return fmt.Errorf("wait for other writes of the key: %w", ctx.Err())
 }

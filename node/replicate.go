@@ -68,6 +68,12 @@ type replicaCall struct {
 	call   peer.Call
 }
 
+// newReplicaCall returns a call with room for a member's usual share of so many operations.
+func newReplicaCall(s *topology.State, m *ring.Member, ops int) *replicaCall {
+	share := ops*s.Ring.Copies()/len(s.Ring.Members()) + 1
+	return &replicaCall{member: m, at: make([]int, 0, share), bit: make([]int, 0, share)}
+}
+
 // newRound prepares a round. Replicas that are known to hold an operation's
 // entry already are counted in by have, unless it is nil.
 func (n *Node) newRound(s *topology.State, ops []kv.Op, to []topology.ReplicaPlan, have []quorum.Mask) *round {
@@ -167,7 +173,7 @@ func (r *round) calls() []*replicaCall {
 			}
 			c := byStorage[m.Storage]
 			if c == nil {
-				c = &replicaCall{member: m}
+				c = newReplicaCall(r.s, m, len(r.ops))
 				byStorage[m.Storage] = c
 				calls = append(calls, c)
 			}

@@ -123,7 +123,7 @@ func (n *Node) rankOf(m *ring.Member) rank {
 		}
 		return unfit
 	}
-	if client, err := n.peers.To(m); err == nil && client.Silent() < replica.Silence && !client.Ahead() {
+	if client, err := n.peers.To(m); err == nil && client.Silent(time.Now()) < replica.Silence && !client.Ahead() {
 		return fit
 	}
 	return unfit
@@ -263,21 +263,15 @@ func (n *Node) spread(ctx context.Context, s *topology.State, ops []kv.Op, resul
 		parts := make([][]int, len(members)) // by coordinator
 		for _, i := range which {
 			at := n.coordinatorOf(s, s.Ring.Partition(ops[i].Key), here, func(at int) rank { return ranks[at] })
-			if at >= 0 {
-				parts[at] = append(parts[at], i)
+			if at < 0 {
+				continue
 			}
-		}
-		var wg sync.WaitGroup
-		for at, part := range parts {
-			switch len(part) {
-			case 0:
-			case len(which):
-				n.coordinatePart(ctx, s, &members[at], ops, results, part)
-			default:
-				wg.Go(func() { n.coordinatePart(ctx, s, &members[at], ops, results, part) })
+			if parts[at] == nil {
+				parts[at] = make([]int, 0, 2*len(which)/len(members)+1)
 			}
+			parts[at] = append(parts[at], i)
 		}
-		wg.Wait()
+		n.coordinateParts(ctx, s, ops, results, parts)
 		if ctx.Err() != nil {
 			return
 		}
@@ -300,6 +294,26 @@ func (n *Node) spread(ctx context.Context, s *topology.State, ops []kv.Op, resul
 			results[i] = result // it says whom this node did not reach
 		}
 	}
+}
+
+// coordinateParts has all members of s.Read coordinate their parts at once. This node's own runs on
+// the caller's goroutine: its calls are deep, and a new stack would have to grow for them.
+func (n *Node) coordinateParts(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, parts [][]int) {
+	members, inline := s.Read.Members(), -1
+	var others sync.WaitGroup
+	for at, part := range parts {
+		switch {
+		case len(part) == 0:
+		case len(part) == len(ops), members[at].Storage == n.id:
+			inline = at
+		default:
+			others.Go(func() { n.coordinatePart(ctx, s, &members[at], ops, results, part) })
+		}
+	}
+	if inline >= 0 {
+		n.coordinatePart(ctx, s, &members[inline], ops, results, parts[inline])
+	}
+	others.Wait()
 }
 
 // coordinatePart has a member coordinate those operations that which names.

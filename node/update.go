@@ -8,8 +8,7 @@ import (
 )
 
 // update is judge of an Update: result has what is known without its function.
-func (n *Node) update(op *kv.Op, old *kv.Entry, v kv.Version, result kv.Result) (e kv.Entry, _ kv.Result, do bool) {
-	now := n.clock.Now()
+func (n *Node) update(op *kv.Op, old *kv.Entry, v kv.Version, result kv.Result, now int64) (e kv.Entry, _ kv.Result, do bool) {
 	var held *kv.Entry
 	if result.Existed {
 		held = old

@@ -40,12 +40,13 @@ func (n *Node) writeAll(ctx context.Context, a *admission, ops []kv.Op, results 
 	}
 	w := &batchWrite{n: n, at: make([]int, 0, len(ops)), ops: make([]kv.Op, 0, len(ops))}
 	var none kv.Result
+	now := n.clock.Now()
 	for i := range ops {
 		old := &none
 		if olds != nil {
 			old = &olds[i]
 		}
-		e, result, do := n.decide(&ops[i], &old.Entry, old.Err, next+uint64(i))
+		e, result, do := n.decide(&ops[i], &old.Entry, old.Err, next+uint64(i), now)
 		results[i] = result
 		if do {
 			w.at, w.ops = append(w.at, i), append(w.ops, kv.Op{Verb: kv.Apply, Entry: e, Need: ops[i].Need})
@@ -121,25 +122,24 @@ func (n *Node) newest(ctx context.Context, s *topology.State, p int, op *kv.Op) 
 	return kv.Result{Entry: answers[at].Entry}
 }
 
-// decide judges an operation by what its key holds, and err by which that is not known. It
+// decide judges an operation by what its key holds now, and err by which that is not known. It
 // returns the entry to apply, which has the reading next of the clock in its stamp, and the
 // result that the operation has then; where do is false there is nothing to apply.
-func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64) (e kv.Entry, result kv.Result, do bool) {
+func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int64) (e kv.Entry, result kv.Result, do bool) {
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return kv.Entry{}, kv.Result{Err: err}, false
 	}
-	return n.judge(op, old, n.stamp(next, old.Version))
+	return n.judge(op, old, n.stamp(next, old.Version), now)
 }
 
 // judge is decide where it is known what the key holds, and the stamp is there.
-func (n *Node) judge(op *kv.Op, old *kv.Entry, v kv.Version) (e kv.Entry, result kv.Result, do bool) {
-	now := n.clock.Now()
+func (n *Node) judge(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (e kv.Entry, result kv.Result, do bool) {
 	if op.If != nil && !op.If.Holds(old, now) {
 		return kv.Entry{}, kv.Result{Entry: judged(*old, now), Err: kv.ErrPrecondition}, false
 	}
 	result.Existed = !old.Version.IsZero() && old.Live(now)
 	if op.Verb == kv.Update {
-		return n.update(op, old, v, result)
+		return n.update(op, old, v, result, now)
 	}
 	e = entryOf(op, v)
 	result.Entry = e
@@ -370,7 +370,7 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 	if late != nil {
 		return kv.Result{Err: late}
 	}
-	e, result, do := n.decide(op, &old, err, next)
+	e, result, do := n.decide(op, &old, err, next, n.clock.Now())
 	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
 	if !do {
 		return result

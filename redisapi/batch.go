@@ -98,7 +98,11 @@ func (c *conn) run() {
 			if len(part) < call.ops {
 				c.value = nil // it may hold one of several values that the reply has
 			}
-			replies = append(replies, more...)
+			if len(replies) == 0 && len(more) >= call.ops {
+				replies = more // as a rule
+			} else {
+				replies = append(replies, more...)
+			}
 			held += bytes
 		}
 		c.answer(call, replies[:call.ops])

@@ -117,8 +117,8 @@ func (c *Client) abandon(ctx context.Context, l *lane, p *pending) error {
 // Silent returns for how long something has been asked of the peer by Do and
 // nothing come back, not even word that it is at work; 0 where nothing is asked.
 // It is cheap: for choosing whom to ask.
-func (c *Client) Silent() time.Duration {
-	age, longest := c.age(time.Now()), time.Duration(0)
+func (c *Client) Silent(now time.Time) time.Duration {
+	age, longest := c.age(now), time.Duration(0)
 	for _, l := range c.lanes {
 		longest = max(longest, l.silent(age))
 	}

@@ -37,7 +37,7 @@ func TestSilent(t *testing.T) {
 		is := func(when string, want time.Duration) {
 			t.Helper()
 			synctest.Wait()
-			if got := c.Silent(); got != want {
+			if got := c.Silent(time.Now()); got != want {
 				t.Errorf("%s it is silent for %v, want %v", when, got, want)
 			}
 		}
@@ -82,11 +82,11 @@ func TestSilentWhileConnecting(t *testing.T) {
 		go func() { done <- c.Do(within(t, time.Minute), callOf(ReplicaWrites, put("k", "v"))) }()
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := c.Silent(); got != time.Second {
+		if got := c.Silent(time.Now()); got != time.Second {
 			t.Errorf("silent for %v after a second", got)
 		}
 		<-done
-		if got := c.Silent(); got != 0 {
+		if got := c.Silent(time.Now()); got != 0 {
 			t.Errorf("silent for %v where nothing is asked", got)
 		}
 	})
@@ -101,12 +101,12 @@ func TestSilentAfterTheCallerLeft(t *testing.T) {
 		if err := c.Do(within(t, time.Second), callOf(ReplicaWrites, put("k", "v"))); err == nil {
 			t.Fatal("a call that was not answered is done")
 		}
-		if got := c.Silent(); got != time.Second {
+		if got := c.Silent(time.Now()); got != time.Second {
 			t.Errorf("silent for %v after a second", got)
 		}
 		time.Sleep(defaultStall)
 		synctest.Wait()
-		if got := c.Silent(); got != 0 {
+		if got := c.Silent(time.Now()); got != 0 {
 			t.Errorf("silent for %v where nothing is asked", got)
 		}
 	})
