@@ -67,8 +67,9 @@
 //     enough replicas for rule 5. Otherwise it takes force. Then a new generation of the
 //     cluster begins, without all members that are down. For nodes of the old generation it
 //     is another cluster. Reads, writes and comparisons under older versions do with the
-//     replicas that are left ([ring.Left]). A forgotten node keeps its entries until one
-//     version is live. If it is up, others compare with it.
+//     replicas that are left ([ring.Left]). These versions stay live until one of the new
+//     generation is read. A forgotten node keeps its entries until one version is live. If it
+//     is up, others compare with it.
 //
 //  9. Hard state, as in raft (hardstate.go, update.go). A node saves what it knows, has
 //     promised and has voted before anybody can see it. It is lost only with the entries. Only

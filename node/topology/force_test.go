@@ -155,3 +155,21 @@ func TestForgetByForce(t *testing.T) {
 		}
 	})
 }
+
+// The number of replicas has gone from three to one, and only a is not known to be done. Then a
+// is given up. What it held alone under ring 2, b and d still hold under ring 1.
+func TestForceDropsNoVersion(t *testing.T) {
+	t.Parallel()
+	one, two, three := record(1, "c", "b", "d", "a"), record(2, "c", "b", "d", "a"), record(3, "c.2-ab", "b", "d")
+	two.Replicas, three.Replicas = 1, 1
+	three.Removed = []ring.Removed{{Storage: 3, Forgotten: true}}
+	h := knows(1, one, two, three)
+	h.Read, h.Progress = 2, map[uint64]Progress{1: {2, 2, 2}, 2: {2, 2, 2}, 3: {2, 2, 1}}
+	if h.advance(); h.lo() != 1 {
+		t.Error("ring 1 is dropped before its replicas were compared with")
+	}
+	h.Progress[1], h.Progress[2] = Progress{3, 3, 3}, Progress{3, 3, 3}
+	if h.advance(); h.lo() != 3 {
+		t.Errorf("ring %d is live when all are done with ring 3", h.lo())
+	}
+}

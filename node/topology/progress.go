@@ -78,10 +78,16 @@ func (h *hardState) toSync() uint64 {
 // use, for its replicas have all that was acknowledged before it. Where members were
 // given up by force since, it is the oldest live one, for they may have had that alone.
 func (h *hardState) base() uint64 {
-	if h.record(h.Read).Cluster != h.newest().Cluster {
+	if h.recovering() {
 		return h.lo()
 	}
 	return h.Read
+}
+
+// recovering reports whether members were given up by force since the version that reads use.
+func (h *hardState) recovering() bool {
+	read := h.record(h.Read)
+	return read != nil && read.Cluster != h.newest().Cluster
 }
 
 // advance draws all conclusions from what is known: it moves reads to a newer version,
@@ -94,6 +100,9 @@ func (h *hardState) advance() {
 	}
 	if h.takesPart() {
 		h.raise(Progress{Done: h.Read})
+	}
+	if h.recovering() {
+		return // a replica under an older version may have the last copy of a write
 	}
 	for v := h.lo() + 1; v <= h.Read; v++ {
 		if len(h.behind(v, done)) == 0 {
