@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -72,9 +73,8 @@ func (v *View) Nodes() []Node { return v.nodes }
 
 // Find returns the node of that name, and whether there is one.
 func (v *View) Find(name string) (Node, bool) {
-	i, ok := slices.BinarySearchFunc(v.nodes, name, func(n Node, name string) int {
-		return strings.Compare(n.Name, name)
-	})
+	// By index, for a Node is large, and slices.BinarySearchFunc copies one at each step.
+	i, ok := sort.Find(len(v.nodes), func(i int) int { return strings.Compare(name, v.nodes[i].Name) })
 	if !ok {
 		return Node{}, false
 	}
