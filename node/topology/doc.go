@@ -86,7 +86,7 @@
 // # Where to begin
 //
 // [Keeper.Run] (run.go) is the loop that does all this. It sees to it that the ring has the
-// members that are up (reconcile.go), and tells other nodes what it knows (exchange.go).
+// members that are up (reconcile.go), and tells other nodes what it knows (talk.go).
 // Whatever changes the state goes through one function (update.go). What people ask for
 // begins in request.go.
 package topology

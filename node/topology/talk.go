@@ -11,12 +11,28 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
+// Who tells whom of progress:
+//
+//  1. In a small cluster each member tells all others. So does a node that is not confirmed yet,
+//     or is no member of the newest version.
+//  2. In a larger one a member tells only the relay: the first member by name that is up. The
+//     relay tells everybody when all have taken a step.
+//  3. A member that waits also asks some others, for there may be members that do not reach each
+//     other.
+//
+// Progress only rises, and is true whoever passes it on. So members need not agree on the relay,
+// and one that fails costs only time.
+
 const (
 	// maxTalks is how many nodes are talked to at once.
 	maxTalks = 8
 	// asked is how many nodes are asked at random at each tick, while a change is under way or
 	// the ring is not confirmed.
 	asked = 3
+	// smallCluster is up to how many members do without a relay: each talks to all at once.
+	smallCluster = maxTalks + 1
+	// relayPatience is how long a member waits for the relay before it asks.
+	relayPatience = time.Second
 )
 
 // contacts is what became of talks with other nodes, by their names.
@@ -32,9 +48,29 @@ type contact struct {
 type mark struct {
 	hi, lo uint64
 	own    Progress
+	// acked says that all have acknowledged hi; only the relay tells that. That all have taken
+	// the other steps shows in own and lo.
+	acked bool
 }
 
 func markOf(h *hardState) mark { return mark{hi: h.hi(), lo: h.lo(), own: h.own()} }
+
+// relayMarkOf is markOf for the relay.
+func relayMarkOf(h *hardState) mark {
+	m := markOf(h)
+	m.acked = len(h.behind(h.hi(), acked)) == 0
+	return m
+}
+
+// scope is whose progress a talk is about.
+type scope int
+
+const (
+	ofBoth   scope = iota // of the two that talk
+	tellsAll              // of all members, in the question
+	relays                // the same, from the relay
+	asksAll               // of all members, in the answer
+)
 
 // forget drops nodes that the pool does not know any more.
 func (c contacts) forget(view *membership.View) {
@@ -44,30 +80,68 @@ func (c contacts) forget(view *membership.View) {
 	})
 }
 
-// talk exchanges knowledge with nodes that know a newer ring, with all members that do not
-// know this node's progress, and now and then with some others. One of these is told the
-// progress of all, for there may be members that do not reach each other.
+// talk exchanges knowledge with nodes that know a newer ring, and by the rules above.
 func (d *driver) talk(ctx context.Context, view *membership.View) {
 	s := d.State()
 	d.contacts.forget(view)
 	for _, name := range d.ahead(s, view) {
-		d.talkTo(ctx, name, false)
+		d.talkTo(ctx, name, ofBoth)
 	}
-	if s == nil {
-		return
+	switch {
+	case s == nil:
+	case len(s.Ring.Members()) <= smallCluster || !s.Confirmed || s.Self < 0:
+		d.talkToAll(ctx, s, view)
+	default:
+		d.talkByRelay(ctx, s, view)
 	}
+}
+
+// talkToAll talks to all members that do not know this node's progress, and now and then to some
+// others. One of these is told the progress of all.
+func (d *driver) talkToAll(ctx context.Context, s *State, view *membership.View) {
 	others := d.others(s, view)
 	for _, name := range others {
 		if !d.hasTold(s, name) {
-			d.talkTo(ctx, name, false)
+			d.talkTo(ctx, name, ofBoth)
 		}
 	}
 	if s.Settled() && s.Confirmed || time.Since(d.asked) < tick {
 		return
 	}
 	d.asked = time.Now()
-	for i, at := range rand.Perm(len(others))[:min(asked, len(others))] {
-		d.talkTo(ctx, others[at], i == 0)
+	about := tellsAll
+	for _, at := range rand.Perm(len(others))[:min(asked, len(others))] {
+		d.talkTo(ctx, others[at], about)
+		about = ofBoth
+	}
+}
+
+// talkByRelay tells the relay of this node's progress, or does the relay's work. While a change
+// lasts, it asks the relay and one other member how far all are.
+func (d *driver) talkByRelay(ctx context.Context, s *State, view *membership.View) {
+	relay := d.firstUp()
+	if relay == d.cfg.Name {
+		now := relayMarkOf(s.hardState)
+		for _, name := range d.others(s, view) {
+			if d.contacts[name].told != now {
+				d.talkTo(ctx, name, relays)
+			}
+		}
+	} else if !d.hasTold(s, relay) {
+		d.talkTo(ctx, relay, ofBoth)
+	}
+	if s.Settled() {
+		d.asked = time.Now()
+	}
+	if time.Since(d.asked) < relayPatience {
+		return
+	}
+	d.asked = time.Now()
+	others := d.others(s, view)
+	for i, at := range rand.Perm(len(others)) {
+		if i == 0 || others[at] == relay {
+			d.talkTo(ctx, others[at], asksAll)
+		}
 	}
 }
 
@@ -102,8 +176,8 @@ func (d *driver) hasTold(s *State, name string) bool {
 }
 
 // talkTo exchanges knowledge with a node in the background, unless it does so already or has
-// just failed to. It tells the progress of all members, or of the two alone.
-func (d *driver) talkTo(ctx context.Context, name string, ofAll bool) {
+// just failed to.
+func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 	c := d.contacts[name]
 	if c.busy || d.talking == maxTalks || time.Since(c.failed) < tick {
 		return
@@ -112,9 +186,16 @@ func (d *driver) talkTo(ctx context.Context, name string, ofAll bool) {
 	d.contacts[name] = c
 	d.talking++
 	d.working.Go(func() {
-		told, in := markOf(d.hardState()), d.knowledge().named()
-		if n, _ := d.pool.View().Find(name); !ofAll {
+		h := d.hardState() // first, so that no less is told than is noted
+		told, in := markOf(h), d.knowledge().named()
+		switch about {
+		case ofBoth, asksAll:
+			n, _ := d.pool.View().Find(name)
 			in = in.between(in.Storage, n.Storage)
+			in.Brief = about == ofBoth
+		case relays:
+			told = relayMarkOf(h)
+		case tellsAll:
 		}
 		_, err := d.exchange(ctx, name, in)
 		if ctx.Err() == nil {

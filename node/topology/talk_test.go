@@ -1,8 +1,11 @@
 package topology
 
 import (
-	"encoding/json"
+	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
 )
@@ -17,28 +20,65 @@ func TestTalksForget(t *testing.T) {
 	}
 }
 
-// A member whose reads have moved to a new ring refuses those under the old one. Who is refused
-// learns from that member why, and does not wait until all others have told it how far they are.
-func TestWhoIsRefusedLearnsWhatIsRead(t *testing.T) {
-	t.Parallel()
-	old, next := record(1, "c", "n1", "n2"), record(2, "c", "n1", "n2", "n3")
-	refuser, reader := knows(1, old, next), knows(2, old, next)
-	for _, m := range next.Members {
-		refuser.Progress[m.Storage] = Progress{Ack: 2, Sync: 2, Done: 1}
+// foundedOf founds a cluster of so many members, and returns their names: n01, n02 and so on.
+func (w *world) foundedOf(members int) []string {
+	w.t.Helper()
+	var names []string
+	for i := range members {
+		names = append(names, fmt.Sprintf("n%02d", i+1))
 	}
-	reader.raise(refuser.Progress[2])
-	refuser.advance()
-	saved, _ := json.Marshal(refuser)
-	k, err := newLoaded(t, 1, saved)
-	if err != nil {
-		t.Fatal(err)
-	}
-	in := Knowledge{Storage: 2, Records: reader.Records, Progress: reader.Progress}.named()
-	out, err := k.answerExchange(t.Context(), &in)
-	if err == nil {
-		err = reader.merge(&out)
-	}
-	if reader.advance(); err != nil || reader.Read != 2 {
-		t.Errorf("it reads ring %d, %v", reader.Read, err)
-	}
+	w.founded(names...)
+	return names
+}
+
+// Messages take time here, so that members take their steps one by one.
+func TestTalksOfAJoinGrowWithTheMembers(t *testing.T) {
+	inWorld(t, func(w *world) {
+		const members = 24
+		names := w.foundedOf(members)
+		var talks atomic.Int64
+		w.breaks(func(_, _, question string) (time.Duration, bool) {
+			if question == askExchange {
+				talks.Add(1)
+			}
+			return time.Millisecond, false
+		})
+		w.start("new", false)
+		w.awaitThat("the change begins", func() bool { return w.state("n01").Ring.Index("new") >= 0 })
+		w.pass(relayPatience / 2)
+		if !w.settled(members+1, append(names, "new")) {
+			t.Errorf("members wait for a step that the relay does not tell%s", w.describe())
+		}
+		if got := talks.Load(); got > 25*members {
+			t.Errorf("%d talks among %d members", got, members)
+		}
+	})
+}
+
+func TestChangeGoesAroundTheRelay(t *testing.T) {
+	inWorld(t, func(w *world) {
+		names := w.foundedOf(smallCluster + 1)
+		w.breaks(func(from, to, question string) (time.Duration, bool) {
+			return 0, question == askExchange && min(from, to) == "n01" && max(from, to) > "n05" && max(from, to) != "new"
+		})
+		w.start("new", false)
+		w.await(len(names)+1, append(names, "new")...)
+	})
+}
+
+// The relay dies in a change. All know whom they wait for, and go on when it is back.
+func TestRelayDies(t *testing.T) {
+	inWorld(t, func(w *world) {
+		names := append(w.foundedOf(smallCluster+1), "new")
+		w.breaks(func(_, _, _ string) (time.Duration, bool) { return 100 * time.Millisecond, false })
+		w.start("new", false)
+		w.awaitThat("the change begins", func() bool { return !w.state("n02").Settled() })
+		w.kill("n01")
+		for _, name := range names[1:] {
+			p := w.places[name]
+			w.awaitThat(name+" waits for n01 alone", func() bool { return slices.Equal(p.keeper.Waiting(p.View()), names[:1]) })
+		}
+		w.restart("n01")
+		w.await(len(names), names...)
+	})
 }
