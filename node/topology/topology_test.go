@@ -170,19 +170,21 @@ func TestMinorityChangesNothing(t *testing.T) {
 func TestVoteThatIsLeftHalfway(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
+		n2 := w.places["n2"].keeper
+		accepted := func() bool { return n2.hardState().Vote.Record != nil }
 		w.breaks(func(from, to, question string) (time.Duration, bool) {
-			late := time.Duration(0)
-			if from == "n1" && question == askAccept {
-				late = 50 * time.Millisecond
+			if from == "n1" && (accepted() || question == askAccept && to == "n3") {
+				return time.Hour, true // so it tells nobody what was decided
 			}
-			return late, from == "n1" && question == askAccept && to == "n3" || from == "n2" && to == "n1"
+			return 0, false
 		})
 		w.start("n4", false)
-		w.awaitThat("n2 accepts", func() bool { return w.state("n2").hardState.Vote.Record != nil || w.state("n2").Version() > 2 })
+		w.awaitThat("n2 accepts", accepted)
+		record := n2.hardState().Vote.Record
 		w.kill("n1")
 		w.breaks(nil)
 		w.start("n5", false)
-		w.awaitThat("n2 and n3 go on", func() bool { return w.state("n3").Ring.Index("n5") >= 0 })
+		w.awaitThat("n2 and n3 complete the vote", func() bool { return sameRecord(w.state("n3").hardState.newest(), record) })
 		w.restart("n1")
 		w.await(5, "n1", "n2", "n3", "n4", "n5")
 	})
