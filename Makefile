@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint chart bench fuzz tools
+.PHONY: build release test race e2e soak check fmt lint chart bench scale fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -64,6 +64,9 @@ chart: # the Helm chart, as helm renders it: a module of its own, for helm needs
 bench: tools # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
+
+scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
+	cd bench && $(GO) run ./scale --docs ../docs
 
 fuzz: # each fuzz target for half a minute
 	@for f in $$(grep -rl '^func Fuzz' --include='*_test.go' .); do \
