@@ -271,3 +271,18 @@ func TestActsAreLogged(t *testing.T) {
 		t.Errorf("what may have been done is logged as %q", &log)
 	}
 }
+
+// A file of tokens that is refused leaves the clients as they were.
+func FuzzClients(f *testing.F) {
+	good := fmt.Appendf(nil, "# who\nshop sha256:%x read write prefix=a%%20b\n", sha256.Sum256([]byte(tokenOf("shop"))))
+	f.Add(good)
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var c Clients
+		if err := c.Set(good); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Set(text); err != nil && c.find(tokenOf("shop")) == nil {
+			t.Errorf("the client is gone after: %v", err)
+		}
+	})
+}
