@@ -157,7 +157,7 @@ func TestBrokenBackups(t *testing.T) {
 		t.Fatalf("%s is chosen, want %s", b.Name, first.Name)
 	}
 	other := startNode(t)
-	if totals, err := b.Restore(t.Context(), other, "", false, nil); err != nil || totals.Stored != 2 {
+	if totals, err := b.Restore(t.Context(), other, "", Missing, nil); err != nil || totals.Stored != 2 {
 		t.Errorf("restored %+v, %v", totals, err)
 	}
 	if got := export(t, other); got != want {
@@ -229,7 +229,7 @@ func TestRestoreToAMoment(t *testing.T) {
 		t.Fatalf("%d backups, %v", len(all), err)
 	}
 	other := startNode(t)
-	if _, err := all[1].Restore(t.Context(), other, "", false, nil); err != nil {
+	if _, err := all[1].Restore(t.Context(), other, "", Missing, nil); err != nil {
 		t.Fatal(err)
 	}
 	if got := export(t, other); got != want {
@@ -245,7 +245,7 @@ func TestRestoreToAMoment(t *testing.T) {
 	if has, err := old.Check(t.Context(), ""); err != nil || has != (Content{Expired: 1}) {
 		t.Errorf("an old one has %+v, %v", has, err)
 	}
-	if totals, err := old.Restore(t.Context(), other, "", true, nil); err != nil || totals.Read != 0 {
+	if totals, err := old.Restore(t.Context(), other, "", Overwrite, nil); err != nil || totals.Read != 0 {
 		t.Errorf("of an old one, %+v was restored, %v", totals, err)
 	}
 }
@@ -365,5 +365,32 @@ func TestFilesOfBrokenExport(t *testing.T) {
 	files, err := writeFiles(t.Context(), dir(t.TempDir()), "b", bytes.NewReader(long))
 	if err != nil || len(files) != 2 || files[0].Records+files[1].Records != int64(2*fileSize/len(line)) {
 		t.Errorf("files %+v, %v", files, err)
+	}
+}
+
+// A value keeps its ETag through a backup where that is asked for, unless it was deleted since.
+func TestRestoreKeepsVersions(t *testing.T) {
+	t.Parallel()
+	const old = "0190000000000001-0000000000000007" // of 2024
+	db, at := startNode(t), dir(t.TempDir())
+	records := `{"key":"a","value":"1","version":"` + old + `"}` + "\n" + `{"key":"b","value":"1","version":"` + old + `"}`
+	if _, err := db.Import(t.Context(), client.NDJSON, strings.NewReader(records), nil, client.IfNoneMatch("*"), client.KeepVersions()); err != nil {
+		t.Fatal(err)
+	}
+	b := backUp(t, db, at, true)
+	for _, mode := range []Mode{Missing, Overwrite, KeepVersions} {
+		other := startNode(t)
+		if err := other.Delete(t.Context(), "b"); err != nil {
+			t.Fatal(err)
+		}
+		if totals, err := b.Restore(t.Context(), other, "", mode, nil); err != nil || totals.Stored != 2 {
+			t.Fatalf("mode %d: %+v, %v", mode, totals, err)
+		}
+		for _, key := range []string{"a", "b"} {
+			got, err := other.Get(t.Context(), key)
+			if err != nil || strings.Contains(got.ETag, old) != (mode == KeepVersions && key == "a") {
+				t.Errorf("mode %d: %s is %+v, %v", mode, key, got, err)
+			}
+		}
 	}
 }

@@ -45,19 +45,35 @@ func (b *Backup) values(ctx context.Context, prefix string, visit func(r *record
 	})
 }
 
-// Restore stores the values of the keys with a prefix in a cluster, as new writes that keep their
-// content types and expiry, and returns the totals. What has expired since is left out. A key that
-// has a value by now is left alone, and counted as Existing, unless overwrite says otherwise; no key
-// is ever deleted. Records that fail are counted and reported as [client.Client.Import] does.
+// Mode says how a backup is restored.
+type Mode int
+
+const (
+	// Missing stores values as new writes, and leaves keys alone that have a value by now.
+	Missing Mode = iota
+	// Overwrite stores all values as new writes.
+	Overwrite
+	// KeepVersions is Missing, but values keep their versions: see [client.KeepVersions]. The next
+	// backup of the cluster has to be a whole one.
+	KeepVersions
+)
+
+// Restore stores the values of the keys with a prefix in a cluster, with their content types and
+// expiry, and returns the totals. What has expired since is left out. Keys that are left alone are
+// counted as Existing; no key is ever deleted. Records that fail are counted and reported as
+// [client.Client.Import] does.
 //
 // Call Check before: what is damaged is found under way here, when some is restored. After an error
 // Restore may be called again.
 func (b *Backup) Restore(
-	ctx context.Context, db *client.Client, prefix string, overwrite bool, report func(client.BulkLine),
+	ctx context.Context, db *client.Client, prefix string, mode Mode, report func(client.BulkLine),
 ) (client.BulkLine, error) {
 	var opts []client.Option
-	if !overwrite {
+	if mode != Overwrite {
 		opts = append(opts, client.IfNoneMatch("*"))
+	}
+	if mode == KeepVersions {
+		opts = append(opts, client.KeepVersions())
 	}
 	out, in := io.Pipe()
 	var reading sync.WaitGroup

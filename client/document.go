@@ -30,6 +30,7 @@ type Record struct {
 	ContentType string     `json:"content_type,omitempty"`
 	Expires     *time.Time `json:"expires,omitempty"`
 	TTL         string     `json:"ttl,omitempty"`     // taken in, never given out
+	Version     string     `json:"version,omitempty"` // given out by Changes; see KeepVersions
 	Deleted     bool       `json:"deleted,omitempty"` // given out by Changes, never taken in: the key has no value
 }
 

@@ -54,15 +54,15 @@ func (c *Client) ExportTo(ctx context.Context, prefix string, w io.Writer) error
 }
 
 // Changes has use read, as NDJSON, a [Record] of each key that was written or deleted since an
-// earlier such export began: what it is now. With the zero time it has all live records. Keys
-// that have changed up to some minutes before may be there as well. The order is that of the keys'
-// partitions, and in these that of their bytes. began is when this export did, by the cluster's
-// clock.
+// earlier such export began: what it is now, with its version. With the zero time it has all live
+// records. Keys that have changed up to some minutes before may be there as well. The order is that
+// of the keys' partitions, and in these that of their bytes. began is when this export did, by the
+// cluster's clock.
 //
 // It is [ErrSince] where deletions may have been forgotten since: after some hours. Unless Changes
 // returns nil, what was read is not complete.
 func (c *Client) Changes(ctx context.Context, since time.Time, use func(began time.Time, records io.Reader) error) error {
-	query := url.Values{}
+	query := url.Values{"versions": {"true"}}
 	if !since.IsZero() {
 		query.Set("since", since.UTC().Format(time.RFC3339Nano))
 	}

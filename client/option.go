@@ -22,6 +22,7 @@ type Settings struct {
 	ContentType   string
 	IfMatch       []string
 	IfNoneMatch   []string
+	KeepVersions  bool
 }
 
 // Consistency is how many replicas of a key must take part in a request.
@@ -70,6 +71,11 @@ func IfNoneMatch(etags ...string) Option {
 	return func(s *Settings) { s.IfNoneMatch = append([]string{}, etags...) }
 }
 
+// KeepVersions has an Import with IfNoneMatch("*") store records under their own Version, and so with
+// their old ETags, where the cluster knows nothing of their keys. It needs the right admin.
+// [Client.Changes] since a later time does not have such records.
+func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } }
+
 // keyRequest returns a request about one key.
 func keyRequest(method, key string, opts []Option) *request {
 	r := &request{method: method, path: "/v1/kv/" + escapeKey(key)}
@@ -105,6 +111,9 @@ func (r *request) ask(opts []Option) {
 		if n != nil {
 			query.Set(name, strconv.Itoa(*n))
 		}
+	}
+	if s.KeepVersions {
+		query.Set("versions", "true")
 	}
 	r.query = query.Encode()
 }

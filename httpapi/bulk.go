@@ -44,7 +44,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if kv.Late(s.deadline(r)) {
 		return peer.ErrLate
 	}
-	need, err := s.bulkNeed(r)
+	terms, err := s.readTerms(r, grantOf(w))
 	if err != nil {
 		return err
 	}
@@ -65,11 +65,33 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	answer.load = s.node.Load(ctx, answer.report)
 	loads, loaded := context.WithCancel(ctx)
 	beside.Go(func() { answer.tellProgress(loads) })
-	every := node.Record{Need: need, Create: r.Header["If-None-Match"] != nil} // it is *: see harmless
-	line, err := s.readRecords(r, records, every, answer, grantOf(w))
+	line, err := s.readRecords(r, records, terms, answer)
 	loaded()
 	beside.Wait()
 	return answer.end(line, err)
+}
+
+// bulkTerms is what holds for all records of a load.
+type bulkTerms struct {
+	by       *grant
+	need     int  // as in kv.Op
+	create   bool // keys that have a value are left alone
+	versions bool // records keep theirs
+}
+
+func (s *Server) readTerms(r *http.Request, by *grant) (bulkTerms, error) {
+	t := bulkTerms{by: by, create: r.Header["If-None-Match"] != nil} // it is *: see harmless
+	var err error
+	if t.need, err = s.bulkNeed(r); err != nil {
+		return t, err
+	}
+	if t.versions, err = parseSwitch(r.URL.Query(), "versions"); !t.versions {
+		return t, err
+	}
+	if !t.create {
+		return t, invalid("versions=true needs If-None-Match: *, for an old version replaces no value")
+	}
+	return t, by.check(rightAdmin) // what has an old version hides from backups of changes
 }
 
 // loading returns the context of a load. It lasts as long as its client sends, where that
@@ -84,7 +106,7 @@ func loading(r *http.Request) (context.Context, context.CancelFunc) {
 // readRecords hands all records to the load, with what every one of them has, and closes it. It
 // returns the line at which it ended, and nil where that was the last; otherwise the rest of the
 // body is never read, and the connection cannot be used for another request.
-func (s *Server) readRecords(r *http.Request, records parser, every node.Record, answer *bulkAnswer, by *grant) (line int64, err error) {
+func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, answer *bulkAnswer) (line int64, err error) {
 	whole := false
 	defer func() {
 		if !whole {
@@ -92,11 +114,14 @@ func (s *Server) readRecords(r *http.Request, records parser, every node.Record,
 		}
 		err = cmp.Or(err, answer.load.Close())
 	}()
-	rec := every
+	rec := node.Record{Need: terms.need, Create: terms.create}
 	for {
 		err := records.next(&rec)
 		if err == nil {
-			err = asBadLine(by.checkKey(rec.Key))
+			err = asBadLine(terms.by.checkKey(rec.Key))
+		}
+		if !terms.versions {
+			rec.Version = kv.Version{}
 		}
 		switch {
 		case err == nil:

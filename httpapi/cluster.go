@@ -91,10 +91,8 @@ func forgetRequest(r *http.Request) (name string, force bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	if query.Has("force") {
-		if force, err = strconv.ParseBool(query.Get("force")); err != nil {
-			return "", false, invalid("force=%q: want true or false", query.Get("force"))
-		}
+	if force, err = parseSwitch(query, "force"); err != nil {
+		return "", false, err
 	}
 	return name, force, nil
 }

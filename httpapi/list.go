@@ -133,10 +133,14 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	if req.Since, err = parseSince(query); err != nil {
 		return err
 	}
+	versions, err := parseSwitch(query, "versions")
+	if err != nil {
+		return err
+	}
 	st := s.newStream(w, valueNDJSON)
 	w.Header()[headerBegan] = []string{s.now().UTC().Format(expiresFormat)}
 	err = s.visitAll(r, req, func(e *node.Listed) error {
-		return st.writeLine(appendRecord(st.line, e))
+		return st.writeLine(appendRecord(st.line, e, versions))
 	})
 	if err != nil {
 		return err
@@ -165,7 +169,7 @@ func parseSince(query url.Values) (int64, error) {
 // appendRecord appends the line of an export for an entry: a client.Record,
 // from which a bulk load makes the same entry again. A value stored without a
 // media type gets the one that it is served with.
-func appendRecord(dst []byte, e *node.Listed) []byte {
+func appendRecord(dst []byte, e *node.Listed, withVersion bool) []byte {
 	dst = append(dst, '{')
 	dst = appendMember(dst, "key", e.Key)
 	if e.Deleted {
@@ -183,6 +187,9 @@ func appendRecord(dst []byte, e *node.Listed) []byte {
 		dst = append(dst, `,"expires":"`...)
 		dst = expiryTime(e.Expires).AppendFormat(dst, time.RFC3339Nano)
 		dst = append(dst, '"')
+	}
+	if withVersion {
+		dst = append(e.Version.AppendText(append(dst, `,"version":"`...)), '"')
 	}
 	return append(dst, "}\n"...)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -17,13 +18,13 @@ import (
 type jsonParser struct {
 	lines   lines
 	server  *Server
-	members [7][]byte // nil where absent, in the order of recordMembers
-	space   []byte    // for strings that do not stand in the line as they are
-	typ     string    // the last content type, for most records have the same
+	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
+	space   []byte                     // for strings that do not stand in the line as they are
+	typ     string                     // the last content type, for most records have the same
 }
 
 // recordMembers are the members of a record.
-var recordMembers = [7]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl"}
+var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version"}
 
 var (
 	errNotObject = badLine{errors.New("the line is not one JSON object")}
@@ -78,7 +79,12 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 			return err
 		}
 	}
-	rec.Expires = 0
+	rec.Expires, rec.Version = 0, kv.Version{}
+	if m[7] != nil {
+		if rec.Version, err = kv.ParseVersion(string(m[7])); err != nil {
+			return fmt.Errorf("version %w", err)
+		}
+	}
 	switch {
 	case m[5] != nil && m[6] != nil:
 		return errors.New("expires and ttl are both given")
@@ -116,7 +122,7 @@ func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
 
 // object sets p's members to those of the JSON object that line is.
 func (p *jsonParser) object(line []byte) error {
-	p.members, p.space = [7][]byte{}, p.space[:0]
+	p.members, p.space = [len(recordMembers)][]byte{}, p.space[:0]
 	rest, ok := cutByte(skipSpace(line), '{')
 	if !ok {
 		return errNotObject

@@ -154,6 +154,10 @@ paths:
           in: header
           description: With `*`, keys that have a value are left alone
           schema: {const: "*"}
+        - name: versions
+          in: query
+          description: Records keep their versions where they can. It needs If-None-Match and the right admin
+          schema: {type: boolean}
       requestBody:
         required: true
         content:
@@ -174,6 +178,10 @@ paths:
       summary: Export records, as /v1/bulk takes them
       parameters:
         - $ref: "#/components/parameters/prefix"
+        - name: versions
+          in: query
+          description: Each value comes with its version
+          schema: {type: boolean}
         - name: since
           in: query
           description: Only what has changed since then, deletions included. Say what ThunderDB-Began said
@@ -491,6 +499,7 @@ components:
         content_type: {type: string}
         expires: {type: string, format: date-time}
         ttl: {$ref: "#/components/schemas/Duration", description: "In place of expires; never in an export"}
+        version: {type: string, description: "The ETag without its quotes; only with versions=true"}
         deleted: {type: boolean, description: The key has no value; only in an export of changes}
     BulkLine:
       type: object

@@ -151,6 +151,18 @@ func parseQuery(u *url.URL) (url.Values, error) {
 	return query, nil
 }
 
+// parseSwitch returns a parameter that is true or false, and false where it is absent.
+func parseSwitch(query url.Values, name string) (bool, error) {
+	if !query.Has(name) {
+		return false, nil
+	}
+	on, err := strconv.ParseBool(query.Get(name))
+	if err != nil {
+		return false, invalid("%s=%q: want true or false", name, query.Get(name))
+	}
+	return on, nil
+}
+
 // How many replicas must take part is asked for by the header
 // ThunderDB-Consistency, for whatever the request does, or by the parameters r
 // for what it reads and w for what it writes, which win over the header.

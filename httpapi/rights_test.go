@@ -286,3 +286,16 @@ func FuzzClients(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyAdminsLoadVersions(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "app write", "op write admin")})
+	for _, tt := range []struct {
+		who, header string
+		want        int
+	}{{"op", "If-None-Match: *", 200}, {"app", "If-None-Match: *", 403}, {"op", "Accept: */*", 400}} {
+		if w := ask(s, "POST", "/v1/bulk?versions=true", "a 1", as(tt.who), tt.header, "Content-Type: text/plain"); w.Code != tt.want {
+			t.Errorf("%+v: %d %s", tt, w.Code, w.Body)
+		}
+	}
+}

@@ -45,6 +45,9 @@ type Record struct {
 	Expires     int64 // as in kv.Entry
 	Need        int   // as in kv.Op
 	Create      bool  // leave the key alone where it has a value
+	// Version is what a record to Create had when it was exported; it keeps that where it can. With
+	// the zero Version it is stamped as any write.
+	Version kv.Version
 }
 
 // ListRequest asks for a page of the cluster's live keys.

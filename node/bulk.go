@@ -283,7 +283,7 @@ func (b *batch) add(r *Record) {
 			ContentType: r.ContentType, Expires: r.Expires}, Need: r.Need,
 	}
 	if r.Create {
-		op.If = &kv.Condition{NoneMatchAny: true}
+		op.If, op.Version = &kv.Condition{NoneMatchAny: true}, r.Version
 	}
 	b.ops = append(b.ops, op)
 	b.lines = append(b.lines, r.Line)

@@ -228,3 +228,37 @@ func TestBulkLoadCreates(t *testing.T) {
 		t.Errorf("stamped %v ago", ago)
 	}
 }
+
+// A record keeps its version only where replicas take that, and later writes replace it.
+func TestLoadKeepsVersions(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	n := c.node("n1")
+	ago := func(d time.Duration) kv.Version {
+		return kv.Version{Time: kv.Reading(time.Now().Add(-d).UnixMilli()), Node: 7}
+	}
+	c.mustDo(n, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte("deleted")}, Need: kv.All})
+	for _, each := range c.nodes() {
+		r := each.Ring()
+		if err := each.replica.RaiseThresholds(t.Context(), r.Version(), ago(24*time.Hour).Time, []int{r.Partition([]byte("dropped"))}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	old := ago(48 * time.Hour)
+	versions := map[string]kv.Version{"a": old, "b": old, "c": old, "d": old, "deleted": old, "dropped": old, "ahead": ago(-time.Hour)}
+	load := n.Load(t.Context(), func(f Failure) { t.Error(f.Err) })
+	for key, v := range versions {
+		if err := load.Add(Record{Key: []byte(key), Create: true, Version: v}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := load.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for key, v := range versions {
+		got := c.mustDo(n, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}}).Entry.Version
+		if keeps := len(key) == 1; (got == v) != keeps {
+			t.Errorf("%s was loaded with %v, and has %v", key, v, got)
+		}
+	}
+}

@@ -176,7 +176,7 @@ func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []
 		switch {
 		case k == foreign:
 			kv.FailAll(out, replica.Stale(n.cfg.Name, a.s))
-		case end == 1:
+		case end == 1 && k != creating:
 			out[0] = n.coordinate(ctx, a, &now[0], nil)
 		case k == single:
 			inParallel(end, func(i int) func() {

@@ -129,7 +129,17 @@ func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int6
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return kv.Entry{}, kv.Result{Err: err}, false
 	}
+	if n.restores(op, old, next) {
+		return n.judge(op, old, op.Version, now)
+	}
 	return n.judge(op, old, n.stamp(next, old.Version), now)
+}
+
+// restores reports whether an operation brings a version of its own, from a backup, and may keep it.
+// To the replicas it is then a write that comes late. So nothing must be known of its key, nor have
+// been dropped since; and it must be older than a new stamp, so that clients' writes replace it.
+func (n *Node) restores(op *kv.Op, old *kv.Entry, next uint64) bool {
+	return creates(op) && old.Version.IsZero() && n.replica.Threshold(op.Key) < op.Version.Time && op.Version.Time < next
 }
 
 // judge is decide where it is known what the key holds, and the stamp is there.

@@ -16,7 +16,7 @@ import (
 
 func newRestoreCommand() *cobra.Command {
 	var at, prefix string
-	var overwrite, dryRun, yes bool
+	var overwrite, keepVersions, dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "restore TARGET",
 		Short: "Give the cluster back what a backup has",
@@ -57,19 +57,32 @@ It reads the whole backup first, says what it will do, and asks; --yes does not 
 			if err != nil {
 				return err
 			}
-			if err := confirmRestore(cmd, describeRestore(b, has, prefix, overwrite)+leftOut(all, b, moment), dryRun, yes); err != nil || dryRun {
+			mode := modeOf(overwrite, keepVersions)
+			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+leftOut(all, b, moment), dryRun, yes); err != nil || dryRun {
 				return err
 			}
-			return restore(cmd, c, b, has, prefix, overwrite)
+			return restore(cmd, c, b, has, prefix, mode)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&at, "at", "", "restore what there was at this `TIME`, as in 2026-12-19T14:00:00Z (default: the newest)")
 	f.StringVar(&prefix, "prefix", "", "only keys that begin so")
 	f.BoolVar(&overwrite, "overwrite", false, "replace the values that keys have now")
+	f.BoolVar(&keepVersions, "keep-versions", false, "keep the ETags and times of values, but of those that were deleted since")
 	f.BoolVar(&dryRun, "dry-run", false, "check the backup, say what would be done, and do nothing")
 	f.BoolVar(&yes, "yes", false, "do not ask, for scripts")
+	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
 	return cmd
+}
+
+func modeOf(overwrite, keepVersions bool) backup.Mode {
+	switch {
+	case overwrite:
+		return backup.Overwrite
+	case keepVersions:
+		return backup.KeepVersions
+	}
+	return backup.Missing
 }
 
 // parseMoment returns the time of --at, zero where there is none.
@@ -85,13 +98,16 @@ func parseMoment(text string) (time.Time, error) {
 }
 
 // describeRestore says in words what a restore will do.
-func describeRestore(b *backup.Backup, has backup.Content, prefix string, overwrite bool) string {
+func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) string {
 	which, others := "", "Keys that have a value now stay as they are."
 	if prefix != "" {
 		which = fmt.Sprintf(" whose keys begin with %q", prefix)
 	}
-	if overwrite {
+	switch mode {
+	case backup.Overwrite:
 		others = "They replace the values that their keys have now."
+	case backup.KeepVersions:
+		others += "\nThe others keep their versions, so backups of changes miss them: run `thunderdb backup --whole` afterwards."
 	}
 	expired := ""
 	if has.Expired > 0 {
@@ -129,11 +145,11 @@ func confirmRestore(cmd *cobra.Command, text string, dryRun, yes bool) error {
 }
 
 // restore restores, showing what fails and the progress.
-func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, prefix string, overwrite bool) error {
+func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) error {
 	began := time.Now()
 	bar := newProgress(cmd.ErrOrStderr(), max(1, has.Records))
 	told := "" // what all records have in common, such as a full store, is said once
-	totals, err := b.Restore(cmd.Context(), c, prefix, overwrite, func(l client.BulkLine) {
+	totals, err := b.Restore(cmd.Context(), c, prefix, mode, func(l client.BulkLine) {
 		switch l.Error {
 		case "":
 			bar.update(l.Stored+l.Existing+l.Failed, l.Stored, l.Failed)
