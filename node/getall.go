@@ -28,7 +28,7 @@ func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []
 		}
 		return
 	}
-	m := many{n: n, s: a.s, ops: ops, to: make([]topology.ReplicaPlan, len(ops)), answers: make([][]quorum.Answer, len(ops)), later: map[int]bool{}}
+	m := n.newMany(a.s, ops)
 	m.ask(ctx, a.room)
 	singly, now := 0, n.clock.Now()
 	inParallel(len(ops), func(i int) func() {
@@ -47,6 +47,20 @@ func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []
 	})
 }
 
+// newestOfAll is newest of each key. Each replica is asked once, as a rule.
+func (n *Node) newestOfAll(ctx context.Context, s *topology.State, ops []kv.Op) []kv.Result {
+	m, results := n.newMany(s, ops), make([]kv.Result, len(ops))
+	m.ask(ctx, 0)
+	inParallel(len(ops), func(i int) func() {
+		if m.answered(i) {
+			results[i] = n.newestOf(m.answers[i])
+			return nil
+		}
+		return func() { results[i] = n.newest(ctx, s, s.Ring.Partition(ops[i].Key), &ops[i]) }
+	})
+	return results
+}
+
 // many is a read of many keys.
 type many struct {
 	n       *Node
@@ -55,6 +69,15 @@ type many struct {
 	to      []topology.ReplicaPlan // by operation; without members where it is read by itself
 	answers [][]quorum.Answer
 	later   map[int]bool // operations that there was no room for
+}
+
+func (n *Node) newMany(s *topology.State, ops []kv.Op) *many {
+	return &many{n: n, s: s, ops: ops, to: make([]topology.ReplicaPlan, len(ops)), answers: make([][]quorum.Answer, len(ops)), later: map[int]bool{}}
+}
+
+// answered reports whether enough replicas have answered for a key.
+func (m *many) answered(i int) bool {
+	return m.to[i].Members != nil && len(m.answers[i]) >= m.to[i].Read.Need
 }
 
 // manyPatience is how long replicas have to answer for many keys; then each key
@@ -126,7 +149,7 @@ func (m *many) callsByReplica() map[uint64]*replicaCall {
 // be found by later reads too.
 func (m *many) agreed(i int, now int64) (kv.Entry, kv.Receipt, bool) {
 	to := &m.to[i]
-	if to.Members == nil || len(m.answers[i]) < to.Read.Need {
+	if !m.answered(i) {
 		return kv.Entry{}, kv.Receipt{}, false
 	}
 	receipt := kv.Receipt{N: to.N, Need: to.Read.Need, Answered: len(m.answers[i]), Ring: m.s.Version()}

@@ -71,7 +71,7 @@ func (n *Node) stampAll(ctx context.Context, s *topology.State, ops []kv.Op) (ne
 
 // creates reports whether an operation is that of a bulk load which leaves alone what is there.
 // To ask for promises, as other conditions do, would cost ten times as much. So it is judged by
-// what this node knows, and stamped as if it had been done a little before it looked: whoever
+// what a majority holds, and stamped as if it had been done a little before it looked: whoever
 // writes the key meanwhile, through another node, has a newer stamp, and wins.
 func creates(op *kv.Op) bool {
 	return op.Verb == kv.Put && op.Blind && op.If != nil && op.If.NoneMatchAny && !op.If.Matches
@@ -92,6 +92,9 @@ func (n *Node) olds(ctx context.Context, s *topology.State, ops []kv.Op) []kv.Re
 	if n.allAlone(s, ops) {
 		n.replica.Read(ctx, mine, olds, 0)
 		return olds
+	}
+	if creates(&ops[0]) { // nobody would notice if this node had missed a value, and replaced it
+		return n.newestOfAll(ctx, s, mine)
 	}
 	n.replica.Recall(ctx, mine, olds)
 	inParallel(len(ops), func(i int) func() {
@@ -115,6 +118,10 @@ func (n *Node) newest(ctx context.Context, s *topology.State, p int, op *kv.Op) 
 	if err != nil {
 		return kv.Result{Err: err}
 	}
+	return n.newestOf(answers)
+}
+
+func (n *Node) newestOf(answers []quorum.Answer) kv.Result {
 	at, _ := quorum.Newest(answers, n.clock.Now())
 	if at < 0 {
 		return kv.Result{Err: kv.ErrNotFound}
@@ -129,8 +136,11 @@ func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int6
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return kv.Entry{}, kv.Result{Err: err}, false
 	}
-	if n.restores(op, old, next) {
+	switch {
+	case n.restores(op, old, next):
 		return n.judge(op, old, op.Version, now)
+	case creates(op) && old.Version.Time >= next: // right behind a recent deletion, and before what follows that
+		next = old.Version.Time + 1 + rand.Uint64N(1<<10)
 	}
 	return n.judge(op, old, n.stamp(next, old.Version), now)
 }
