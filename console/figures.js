@@ -17,9 +17,11 @@ export function showFigures({ members, last_repair: compared }, copies) {
   const latencies = past.map((look) => look.latency);
   const age = Date.now() - latest.ahead - Date.parse(compared);
   const fullest = Math.max(0, ...known.map((member) => member.store_bytes / member.store_limit || 0));
+  // Without all members it is an estimate, and must not look as if keys were lost.
+  const about = known.length < (joined ?? members).length ? "≈ " : "";
   const figures = [
-    ["Keys", count(Math.round(sum(known.map(({ keys }) => keys)) / copies)), compared && `checked ${duration(age)} ago`],
-    ["Data", bytes(sum(known.map((member) => member.bytes)) / copies), `fullest store: ${percent(fullest)}`],
+    ["Keys", about + count(Math.round(sum(known.map(({ keys }) => keys)) / copies)), compared && `checked ${duration(age)} ago`],
+    ["Data", about + bytes(sum(known.map((member) => member.bytes)) / copies), `fullest store: ${percent(fullest)}`],
     ["Requests", rate(rates.at(-1)), rates],
     ["Latency", latency(latencies.at(-1)), latencies],
   ];

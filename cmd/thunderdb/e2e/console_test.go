@@ -114,6 +114,7 @@ func TestConsole(t *testing.T) {
 	nodes[2].kill()
 	s.see("#word", "DEGRADED")
 	s.see("#why", "n3 has been down for")
+	s.see("#figures", "≈ ")
 	s.see("#ring", "of the keys lack a copy")
 	title, err := chromedp.Run(s.tab, chromedp.Title())
 	if err != nil || title != "DEGRADED · ThunderDB" {
