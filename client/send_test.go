@@ -291,6 +291,9 @@ func TestWhatIsGivenUpIsDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+	if _, err := conn.Read(make([]byte, 1)); err != nil { // the request has begun
+		t.Fatal(err)
+	}
 	giveUp()
 	if err := <-ended; !errors.Is(err, client.ErrUnclear) {
 		t.Errorf("error = %v", err)

@@ -4,7 +4,7 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 )
 
@@ -25,7 +25,7 @@ func TestServeBacksUp(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		text, err := io.ReadAll(resp.Body)
-		return strings.Contains(string(text), "\nthunderdb_backup_last_timestamp_seconds 1."), err
+		return regexp.MustCompile(`\nthunderdb_backup_last_timestamp_seconds [1-9]`).Match(text), err
 	})
 	if err != nil {
 		t.Error(err)

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -18,6 +19,10 @@ const (
 // and nothing is over for good before a majority of the clocks says so.
 func TestClocksAreOutvoted(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, clocksAreOutvoted) // where no time passes between the readings
+}
+
+func clocksAreOutvoted(t *testing.T) {
 	const now = 1000 * hour
 	for name, c := range map[string]struct {
 		members      int
@@ -46,8 +51,7 @@ func TestClocksAreOutvoted(t *testing.T) {
 				yield(reading{now + shown, time.Now(), time.Now()})
 			}
 		}, c.members)
-		// Some milliseconds pass while others' clocks are extrapolated.
-		if got := m.now() - now; got < c.want || got > c.want+second*60 && c.want != c.own {
+		if got := m.now() - now; got != c.want {
 			t.Errorf("%s: it is %d, want %d", name, got, c.want)
 		}
 		if (off != 0) != (c.want != c.own) {

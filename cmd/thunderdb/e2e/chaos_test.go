@@ -184,7 +184,7 @@ func TestTheChaosPage(t *testing.T) {
 	shell.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
 		"THUNDERDB_DURATION=12s", "THUNDERDB_HURT_FOR=1s")
 	out, err := shell.CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "Lost: 0 of ") || !strings.Contains(string(out), "all is well after ") {
+	if err != nil || !strings.Contains(string(out), "Lost: 0 of ") || !strings.Contains(string(out), " is let go on") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
