@@ -272,7 +272,9 @@ func TestCorruption(t *testing.T) {
 	}
 	flipOne := func(data []byte) []byte { // in a block of entries, not the first
 		data = bytes.Clone(data)
-		data[len(data)*2/5] ^= 0x55
+		if at := len(data) * 2 / 5; at > 10_000 {
+			data[at] ^= 0x55
+		}
 		return data
 	}
 	none := func([]byte) []byte { return nil }

@@ -226,3 +226,37 @@ func TestRefusedMounts(t *testing.T) {
 		}
 	}
 }
+
+// lagging is a file system on which compactions wait until goOn is closed.
+type lagging struct {
+	vfs.FS
+	goOn chan struct{}
+}
+
+func (l lagging) Create(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == compaction {
+		<-l.goOn
+	}
+	return l.FS.Create(path, category)
+}
+
+// Deletions make room also where the disk was filled faster than its tables were compacted.
+func TestFullBeforeCompactions(t *testing.T) {
+	t.Parallel()
+	disk := lagging{vfs.Default, make(chan struct{})}
+	cfg := small(filepath.Join(mountSmall(t, 16<<20), "store"), disk)
+	cfg.partitions, cfg.memTable = reclaimParts, defaultMemTable
+	s, m := mustOpen(t, cfg), newModel()
+	defer s.Close()
+	n := func() int {
+		defer close(disk.goOn)
+		return untilFull(t, s, m, 20_000, 1600)
+	}()
+	for i := range n / 2 {
+		untilTaken(t, s, m, deletionOf(wideEntry(i, 0)))
+	}
+	for i := range n / 4 {
+		untilTaken(t, s, m, wideEntry(2_000_000+i, 20_000))
+	}
+	m.check(t, s)
+}

@@ -144,6 +144,7 @@ func (c *config) pebble(disk *guard, total int64, readOnly bool) *pebble.Options
 		Logger:                     pebbleLog{disk: disk, log: c.log},
 		EventListener:              disk.listener(c.log),
 	}
+	opts.Experimental.SpanPolicyFunc = c.endOfPart
 	for i := range opts.Levels {
 		// Apply looks for each key in each level. So filters are seldom wrong, and a table's index
 		// is one block.

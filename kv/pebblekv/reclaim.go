@@ -1,15 +1,19 @@
 package pebblekv
 
 import (
+	"bytes"
 	"context"
 	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // Deletions make room only once the tables that hold the old values are written
 // anew, which Pebble does when it sees fit. So when a value gets ErrFull and
 // enough of what is on the disk is garbage, the store has the tables written
 // anew, a part of the keys after the other: each part takes as much room, for a
-// while, as what is left of it.
+// while, as what is left of it. No table has keys of two parts. Otherwise tables that
+// overlap would draw each other into one compaction, which no reserve has room for.
 const (
 	// garbageShare is the part of the file system that must be garbage, one of
 	// so many.
@@ -61,14 +65,28 @@ func (s *Store) reclaim(e *engine) {
 	})
 }
 
+// partStart returns the bound before all entries of a part.
+func (c *config) partStart(part int) []byte {
+	return appendEntryKey(nil, c.partitions*part/reclaimParts, nil)
+}
+
+// endOfPart is the [pebble.SpanPolicyFunc] by which a table ends where its part does.
+func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	for part := 1; part < reclaimParts; part++ {
+		if end = c.partStart(part); bytes.Compare(first, end) < 0 {
+			return pebble.SpanPolicy{}, end, nil
+		}
+	}
+	return pebble.SpanPolicy{}, nil, nil
+}
+
 // compact writes all tables anew without what is old in them.
 func (e *engine) compact(ctx context.Context) error {
 	if err := e.db.Flush(); err != nil {
 		return err
 	}
-	bound := func(part int) []byte { return appendEntryKey(nil, e.partitions*part/reclaimParts, nil) }
 	for part := range reclaimParts {
-		from, to := bound(part), bound(part+1)
+		from, to := e.partStart(part), e.partStart(part+1)
 		if part == 0 {
 			from = []byte{prefixCounts}
 		}
