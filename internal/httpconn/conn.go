@@ -246,7 +246,9 @@ const tooBusy = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\nContent-Len
 
 // Read reads what has come.
 func (c *Conn) Read(p []byte) (int, error) {
-	if len(p) == 1 && c.stage == serving { // net/http looks whether the client is still there, while it is served
+	// net/http looks in the background whether the client is still there: while it is served, and
+	// also later if the body was not read to its end.
+	if c.deaf.Load() || len(p) == 1 && c.stage == serving {
 		return c.receive(p)
 	}
 	if c.admit != nil && c.done == nil && c.stage != serving && c.asked >= 4<<10 {
