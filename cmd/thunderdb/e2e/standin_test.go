@@ -20,13 +20,10 @@ const standInLabel = "thunderdb.standin=true"
 func (c *compose) standIn() {
 	c.t.Helper()
 	need(c.t, "busybox", "tar")
-	if out, err := exec.Command("go", "mod", "download").CombinedOutput(); err != nil {
-		c.t.Fatalf("go mod download: %v: %s", err, out)
-	}
 	env := strings.Fields(c.output("go", "env", "GOROOT", "GOMODCACHE", "GOCACHE"))
 	root := c.t.TempDir()
 	compiled := filepath.Join(c.t.TempDir(), "compiled")
-	write(c.t, compiled, strings.Join(c.compiled(env[2]), "\n"))
+	write(c.t, compiled, strings.Join(append(c.compiled(env[2]), c.modules(env[1])...), "\n"))
 	c.output("mkdir", "-p", root+"/bin", root+"/tmp", root+"/etc/ssl/certs")
 	c.output("cp", c.output("which", "busybox"), root+"/bin/busybox")
 	c.output("cp", "/etc/ssl/certs/ca-certificates.crt", root+"/etc/ssl/certs/")
@@ -36,7 +33,7 @@ func (c *compose) standIn() {
 	pack := exec.Command("tar", "-c", "--exclude", "*_test.go", "--exclude", "testdata", "--exclude", env[0][1:]+"/test",
 		"--transform", "s,^"+env[0][1:]+",usr/local/go,", "--transform", "s,^"+env[1][1:]+"/cache/download,modules,",
 		"--transform", "s,^"+env[2][1:]+",compiled,",
-		"-C", "/", env[0][1:], env[1][1:]+"/cache/download", "-T", compiled, "-C", root, ".")
+		"-C", "/", env[0][1:], "-T", compiled, "-C", root, ".")
 	load := exec.Command("docker", "import",
 		"-c", "ENV PATH=/usr/local/go/bin:/bin GOTOOLCHAIN=local GOPROXY=file:///modules GOSUMDB=off GOFLAGS=-modcacherw GOCACHE=/compiled",
 		"-c", "LABEL "+standInLabel, "-", "golang:1.26")
@@ -59,6 +56,19 @@ func (c *compose) standIn() {
 		c.docker("rmi", "-f", "golang:1.26")
 		c.docker("image", "prune", "-f", "--filter", "label="+standInLabel) // what was built on it
 	})
+}
+
+// modules returns the files, relative to /, of Go's cache of downloads, without the sources of
+// modules that other projects need: those may be gigabytes.
+func (c *compose) modules(cache string) (files []string) {
+	c.t.Helper()
+	needed := c.output("go", "mod", "download", "-json")
+	for _, file := range strings.Fields(c.output("find", cache+"/cache/download", "-type", "f")) {
+		if strings.HasSuffix(file, ".mod") || strings.Contains(needed, file) {
+			files = append(files, file[1:])
+		}
+	}
+	return files
 }
 
 // compiled returns the files, relative to /, in which Go's cache has what the
