@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint chart bench scale fuzz tools
+.PHONY: build release test race e2e soak check fmt lint chart bench bench-peers scale fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -65,13 +65,17 @@ bench: tools # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
+bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: a quarter of an hour, on Linux
+	cd bench && $(GO) run ./peers
+
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run ./scale --docs ../docs
 
-fuzz: # each fuzz target for half a minute
+FUZZ_TIME = 30s
+fuzz: # each fuzz target for FUZZ_TIME
 	@for f in $$(grep -rl '^func Fuzz' --include='*_test.go' .); do \
 		for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\).*/\1/p' $$f); do \
-			$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime 30s ./$$(dirname $$f) || exit 1; done; done
+			$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ_TIME) ./$$(dirname $$f) || exit 1; done; done
 
 # What tests and benchmarks run, and the Debian packages that it is in.
 SERVERS = redis-server:redis-server memcached:memcached
@@ -79,6 +83,7 @@ CLIENTS = php:php-cli php:php-redis php:python3-redis # those without a command 
 TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium $(CLIENTS) $(SERVERS)
 test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
 release: TOOLS = zip:zip
+bench-peers: TOOLS = etcd:etcd-server $(SERVERS)
 bench: TOOLS = wrk:wrk ab:apache2-utils $(SERVERS)
 
 tools:

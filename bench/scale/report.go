@@ -4,14 +4,10 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/prometheus/procfs"
+	"github.com/thunderdb/thunderdb/bench/internal/page"
 )
 
 // figure is a column of the table, and a curve.
@@ -53,42 +49,14 @@ func tableRow(r result) string {
 	return row + "\n"
 }
 
-// The table stands between these lines of the page.
-const (
-	tableBegins = "<!-- make scale writes from here -->\n"
-	tableEnds   = "<!-- to here -->\n"
-)
-
 // report replaces the table and the curves in a directory.
 func report(docs string, results []result) error {
-	path := filepath.Join(docs, "scale.md")
-	page, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	before, rest, _ := strings.Cut(string(page), tableBegins)
-	_, after, found := strings.Cut(rest, tableEnds)
-	if !found {
-		return fmt.Errorf("%s: want the lines %q and %q", path, tableBegins, tableEnds)
-	}
-	table := "\n" + tableHead()
+	table := tableHead()
 	for _, r := range results {
 		table += tableRow(r)
 	}
-	table += fmt.Sprintf("\nMeasured on %s: %d cores of %s, Linux, %s.\n\n",
-		time.Now().Format(time.DateOnly), runtime.NumCPU(), processorName(), runtime.Version())
-	if err := os.WriteFile(path, []byte(before+tableBegins+table+tableEnds+after), 0o644); err != nil {
+	if err := page.Update(filepath.Join(docs, "scale.md"), table); err != nil {
 		return err
 	}
-	return drawCurves(filepath.Join(docs, "scale.svg"), results)
-}
-
-// processorName returns the model, or the architecture if the kernel does not tell that.
-func processorName() string {
-	if fs, err := procfs.NewDefaultFS(); err == nil {
-		if all, err := fs.CPUInfo(); err == nil && len(all) > 0 && all[0].ModelName != "" {
-			return all[0].ModelName
-		}
-	}
-	return runtime.GOARCH
+	return drawCurves(filepath.Join(docs, "images", "scale.svg"), results)
 }

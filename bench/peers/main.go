@@ -1,0 +1,74 @@
+// Command peers measures ThunderDB beside whichever of Redis, Redis Cluster, etcd, Memcached and
+// Olric is installed, and writes the figures into docs/benchmarks.md. It needs Linux.
+//
+// All systems get the same work from the same program, each by a client library of its protocol.
+// They take turns, so that what else the machine does hits all of them alike.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	flag "github.com/spf13/pflag"
+)
+
+// settings are those of a run.
+type settings struct {
+	program string // thunderdb
+	docs    string
+	rounds  int
+	each    time.Duration // of one measurement
+}
+
+func main() {
+	var s settings
+	flag.StringVar(&s.program, "thunderdb", "../bin/thunderdb", "the program to measure")
+	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
+	flag.IntVar(&s.rounds, "rounds", 3, "how often each figure is measured")
+	flag.DurationVar(&s.each, "time", 2*time.Second, "how long one measurement takes")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, s)
+	stop()
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, s settings) error {
+	if s.rounds < 1 || s.each <= 0 {
+		return errors.New("--rounds and --time must be above 0")
+	}
+	r := report{settings: s}
+	for _, sys := range systems(s.program) {
+		version, err := sys.version()
+		if err != nil {
+			log.Printf("%s is left out: %v", sys.name, err)
+			continue
+		}
+		r.rows = append(r.rows, &row{system: sys, version: version})
+	}
+	for round := range s.rounds {
+		for _, row := range r.rows {
+			log.Printf("round %d of %d: %s", round+1, s.rounds, row.name)
+			if err := row.measure(ctx, s.each); err != nil {
+				return fmt.Errorf("%s: %w", row.name, err)
+			}
+		}
+	}
+	if err := measureMemory(ctx, r.rows); err != nil {
+		return err
+	}
+	for _, row := range r.rows {
+		if err := row.measureLatency(ctx, 2*s.each); err != nil {
+			return fmt.Errorf("latency of %s: %w", row.name, err)
+		}
+	}
+	return r.write()
+}

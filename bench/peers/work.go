@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	connections = 100
+	keyCount    = 100_000
+	million     = 1_000_000
+)
+
+// keys returns so many keys of 36 bytes that look like random UUIDs, always the same.
+func keys(count int) []string {
+	all, rnd := make([]string, count), rand.New(rand.NewPCG(1, 2))
+	for i := range all {
+		all[i] = fmt.Sprintf("%08x-%04x-%04x-%04x-%012x", rnd.Uint32(), rnd.IntN(1<<16), rnd.IntN(1<<16), rnd.IntN(1<<16), rnd.Int64N(1<<48))
+	}
+	return all
+}
+
+// valueOf returns the 36 bytes that a key holds: itself backwards, which no compression notices.
+func valueOf(key string) string {
+	value := []byte(key)
+	slices.Reverse(value)
+	return string(value)
+}
+
+// withClients runs so many clients at once. Client i is connected to node i modulo nodes.
+func (c *cluster) withClients(ctx context.Context, count, nodes int, do func(i int, to client) error) error {
+	var group errgroup.Group
+	for i := range count {
+		group.Go(func() error {
+			to, err := c.dial(c, i%nodes)
+			if err != nil {
+				return err
+			}
+			defer to.Close()
+			return do(i, to)
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// share returns, by node, the keys that it may be asked for.
+func (c *cluster) share(ctx context.Context, keys []string) ([][]string, error) {
+	shares := make([][]string, c.nodes)
+	return shares, c.withClients(ctx, c.nodes, c.nodes, func(i int, to client) error {
+		shares[i] = to.choose(keys)
+		return nil
+	})
+}
+
+// pipe loads records by pipelines of 1,000, one connection to each node.
+func pipe(ctx context.Context, c *cluster, keys []string) (time.Duration, error) {
+	shares, err := c.share(ctx, keys)
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	err = c.withClients(ctx, c.nodes, c.nodes, func(i int, to client) error {
+		for part := range slices.Chunk(shares[i], 1000) {
+			if err := to.put(ctx, part); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return time.Since(began), err
+}
+
+// fill stores records, one by one where there is no better way.
+func (c *cluster) fill(ctx context.Context, keys []string) error {
+	if c.load != nil {
+		_, err := c.load(ctx, c, keys)
+		return err
+	}
+	return c.withClients(ctx, connections, c.nodes, func(i int, to client) (err error) {
+		for ; i < len(keys) && err == nil && ctx.Err() == nil; i += connections {
+			err = to.put(ctx, keys[i:i+1])
+		}
+		return err
+	})
+}
+
+// workload is what clients ask for.
+type workload struct {
+	name  string
+	do    func(client, context.Context, []string) error
+	depth int // of pipelines
+}
+
+// The places of single reads and writes in workloads.
+const (
+	reads = iota
+	writes
+)
+
+var workloads = [...]workload{
+	reads:  {"reads", client.get, 1},
+	writes: {"writes", client.put, 1},
+	{"reads, 16 at once", client.get, 16},
+	{"writes, 16 at once", client.put, 16},
+}
+
+// saturate has all clients ask for random keys without a pause. It returns the requests a second,
+// and the microseconds of processor that the nodes took for one.
+func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, length time.Duration) (rate, micros float64, err error) {
+	before, _, err := c.usage()
+	if err != nil {
+		return 0, 0, err
+	}
+	var done atomic.Int64
+	began := time.Now()
+	err = c.withClients(ctx, connections, c.nodes, func(i int, to client) (err error) {
+		mine, asked := shares[i%c.nodes], make([]string, w.depth)
+		for err == nil && time.Since(began) < length {
+			for k := range asked {
+				asked[k] = mine[rand.IntN(len(mine))]
+			}
+			err = w.do(to, ctx, asked)
+			done.Add(int64(w.depth))
+		}
+		return err
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("%s: %w", w.name, err)
+	}
+	took, count := time.Since(began), float64(done.Load())
+	after, _, err := c.usage()
+	return count / took.Seconds(), float64((after - before).Microseconds()) / count, err
+}
+
+// pace writes at a fixed rate, through all nodes but the last, and returns the milliseconds that
+// each write took. They count from when it was due, so that a stall shows in all that it has held
+// up (Tene, "How NOT to Measure Latency"). A write that fails is tried again, and counted.
+func (c *cluster) pace(ctx context.Context, keys []string, rate float64, length time.Duration) (took samples, failed int64, err error) {
+	took = make(samples, int(rate*length.Seconds()))
+	var next, failures atomic.Int64
+	began := time.Now().Add(connecting)
+	err = c.withClients(ctx, connections, c.nodes-1, func(_ int, to client) error {
+		for i := int(next.Add(1)) - 1; i < len(took); i = int(next.Add(1)) - 1 {
+			due, key := began.Add(time.Duration(float64(i)/rate*float64(time.Second))), keys[rand.IntN(len(keys)):][:1]
+			time.Sleep(time.Until(due))
+			for err := to.put(ctx, key); err != nil; err = to.put(ctx, key) {
+				if failures.Add(1); time.Since(due) > time.Minute || ctx.Err() != nil {
+					return err
+				}
+			}
+			took[i] = time.Since(due).Seconds() * 1000
+		}
+		return nil
+	})
+	return took, failures.Load(), err
+}
+
+// connecting is the time that clients have to connect before their first write is due.
+const connecting = 200 * time.Millisecond
