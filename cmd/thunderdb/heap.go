@@ -23,7 +23,7 @@ import (
 const (
 	minHeadroom = 32 << 20 // bytes
 	// quietBytes is what a quiet process allocates in quietTime at most.
-	quietBytes = 8 << 20
+	quietBytes = 16 << 20
 	quietTime  = 10 * time.Second
 )
 
@@ -39,20 +39,31 @@ func tuneHeap(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	before, tune, look := readHeap(), time.Tick(time.Second), time.Tick(quietTime)
-	for {
+	var resume func() // of huge pages; nil while the process is busy
+	before, since := readHeap(), time.Now()
+	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tune:
-			debug.SetGCPercent(readHeap().percent())
-		case <-look:
-			now := readHeap()
-			if now.allocated-before.allocated < quietBytes && now.wasteful() {
-				debug.FreeOSMemory()
-			}
-			before = now
+		case <-tick:
 		}
+		now := readHeap()
+		debug.SetGCPercent(now.percent())
+		switch {
+		case now.allocated-before.allocated > quietBytes:
+			if resume != nil {
+				resume()
+			}
+			resume = nil
+		case time.Since(since) < quietTime:
+			continue
+		case resume == nil:
+			resume = pauseHugePages()
+			fallthrough
+		case now.wasteful():
+			debug.FreeOSMemory()
+		}
+		before, since = now, time.Now()
 	}
 }
 
