@@ -300,7 +300,7 @@ func FuzzCSV(f *testing.F) {
 				last = line
 			}
 		}
-		if text := strings.ToLower(string(in)); !utf8.ValidString(text) || strings.ContainsAny(text, "\r\t ;\x00\x1a"+charset.Mark) ||
+		if text := strings.ToLower(string(in)); !utf8.Valid(in) || strings.ContainsAny(text, "\r\t ;\x00\x1a"+charset.Mark) ||
 			strings.Contains(text, "key") || strings.Contains(text, "sep=") {
 			return
 		}
