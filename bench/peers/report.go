@@ -128,5 +128,6 @@ func (r *report) plot(w int) error {
 		names = append(names, row.name)
 	}
 	p.NominalY(names...)
+	p.Y.Padding, p.Y.Max, p.X.Max = 12, p.Y.Max+1, 1.05*p.X.Max
 	return p.Save(540, vg.Length(50+19*len(names)), filepath.Join(r.docs, "images", workloads[w].name+".svg"))
 }
