@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/socket"
 )
 
 // check returns what is wrong with addresses, and takes the brackets from an IPv6 address.
@@ -49,7 +51,7 @@ func listen(field, addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, listenFault(field, addr, err)
 	}
-	return l, nil
+	return socket.DirectListener{TCPListener: l.(*net.TCPListener)}, nil
 }
 
 // listenFault returns why nobody can listen at the address that a field names, with what

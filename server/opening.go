@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/socket"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -56,9 +57,9 @@ func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 // lend has a listener served until ctx ends. What it returns waits for that, and makes the
 // listener as it was.
 func (i *instance) lend(ctx context.Context, l net.Listener, serve func(context.Context, net.Listener) error) (giveBack func() error) {
-	tcp := l.(*net.TCPListener)
+	tcp := l.(socket.DirectListener)
 	served := make(chan error, 1)
-	go func() { served <- serve(ctx, i.tls.Clients(&borrowed{TCPListener: tcp})) }()
+	go func() { served <- serve(ctx, i.tls.Clients(&borrowed{DirectListener: tcp})) }()
 	return func() error {
 		// A client that was cut off is no reason not to start.
 		if cut := <-served; cut != nil {
@@ -70,13 +71,13 @@ func (i *instance) lend(ctx context.Context, l net.Listener, serve func(context.
 
 // borrowed is a listener that is given back and not closed.
 type borrowed struct {
-	*net.TCPListener
+	socket.DirectListener
 	returned atomic.Bool
 }
 
 // Accept implements net.Listener.
 func (b *borrowed) Accept() (net.Conn, error) {
-	c, err := b.TCPListener.Accept()
+	c, err := b.DirectListener.Accept()
 	if err != nil && b.returned.Load() {
 		return nil, net.ErrClosed
 	}

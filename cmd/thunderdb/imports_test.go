@@ -22,7 +22,7 @@ var mayImport = map[string][]string{
 	"internal/httpconn":    {"internal/connlimit", "internal/socket"},
 	"internal/clientmem":   {"internal/budget", "internal/connlimit", "internal/httpconn"},
 	"internal/logthrottle": {},
-	"internal/tlsconn":     {"internal/certs", "internal/connlimit", "internal/logthrottle"},
+	"internal/tlsconn":     {"internal/certs", "internal/connlimit", "internal/logthrottle", "internal/socket"},
 	"kv":                   {},
 	"kv/kvtest":            {"kv"},
 	"kv/memcachekv":        {"internal/gate", "kv"},
@@ -64,7 +64,7 @@ var mayImport = map[string][]string{
 		"ring",
 	},
 	"server": {
-		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/tlsconn", "kv",
+		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/socket", "internal/tlsconn", "kv",
 		"kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv", "membership", "node", "node/health",
 		"node/peer", "node/topology", "redisapi", "ring",
 	},

@@ -1,6 +1,6 @@
-// Package socket asks the kernel how long something has waited on a connection: the process may
-// have been stopped when it came. Only Linux says so. Elsewhere the answer is that nothing has
-// waited.
+// Package socket does with TCP connections what package net does not. [Of] asks the kernel how
+// long something has waited on one: the process may have been stopped when it came. [Direct] makes
+// small reads and writes cheaper. Both need Linux. Elsewhere nothing has waited, and nothing is cheaper.
 package socket
 
 import (

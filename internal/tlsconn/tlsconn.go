@@ -19,6 +19,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/certs"
 	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/socket"
 )
 
 // Config says how a node speaks TLS.
@@ -163,8 +164,7 @@ func (l *listener) Accept() (net.Conn, error) {
 
 // Dial connects to another node.
 func (t *TLS) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	dialed, err := d.DialContext(ctx, "tcp", addr)
+	dialed, err := socket.Dial(ctx, addr)
 	if err != nil || t == nil {
 		return dialed, err
 	}
@@ -175,7 +175,7 @@ func (t *TLS) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	_ = dialed.Close() // never used
 	if plain := (tls.RecordHeaderError{}); t.cfg.Optional && errors.As(err, &plain) {
-		return d.DialContext(ctx, "tcp", addr)
+		return socket.Dial(ctx, addr)
 	}
 	return nil, err
 }
