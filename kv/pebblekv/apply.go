@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -18,6 +20,9 @@ const (
 	// may be larger.
 	pieceKeys  = 4096
 	pieceBytes = 2 << 20
+	// bulkKeys is from how many keys on a piece is taken for a part of a load. It leaves the row
+	// cache to what clients use.
+	bulkKeys = 512
 	// overhead is about what an entry takes beside its key and value.
 	overhead = 64
 )
@@ -50,9 +55,13 @@ type work struct {
 	locks  []uint32         // the stripes of a piece, sorted
 	key    []byte           // of the database, for the entry at hand
 	value  []byte           // the same
-	before *pebble.Iterator // while reading
+	row    [maxRow]byte     // what the row cache has of it
+	before *pebble.Iterator // while reading, once it is needed
 	batch  *pebble.Batch
-	sent   bool // the batch was, for it was not empty
+	sent   bool      // the batch was, for it was not empty
+	bulk   bool      // see bulkKeys
+	cached bool      // the row cache has a part of the batch, which is not committed yet
+	began  time.Time // of the batch
 	delta  counts
 	// soonest is the first key that the piece adds to the index of expiries.
 	soonest []byte
@@ -67,6 +76,7 @@ type place struct {
 	order     int32 // of that work among those of a group
 	partition int32
 	stripe    uint32
+	prefix    uint64 // the first bytes of the key, which decide most comparisons
 }
 
 var works = sync.Pool{New: func() any { return new(work) }}
@@ -126,11 +136,14 @@ func (w *work) place() {
 	w.places = w.places[:0]
 	for i := range w.entries {
 		key := w.entries[i].Key
+		var prefix [8]byte
+		copy(prefix[:], key)
 		w.places = append(w.places, place{
 			of:        w,
 			index:     int32(i),
 			partition: int32(kv.Partition(key, w.partitions)),
 			stripe:    w.stripe(key),
+			prefix:    binary.BigEndian.Uint64(prefix[:]),
 		})
 	}
 	sortPlaces(w.places)
@@ -140,6 +153,9 @@ func sortPlaces(places []place) {
 	slices.SortFunc(places, func(a, b place) int {
 		if a.partition != b.partition {
 			return int(a.partition) - int(b.partition)
+		}
+		if a.prefix != b.prefix {
+			return cmp.Compare(a.prefix, b.prefix)
 		}
 		if c := bytes.Compare(a.key(), b.key()); c != 0 {
 			return c
@@ -156,7 +172,7 @@ func sortPlaces(places []place) {
 func (w *work) pieceLen(places []place) int {
 	size, keys := 0, 0
 	for n := 0; n < len(places); keys++ {
-		next, largest := n+w.runLen(places[n:]), 0
+		next, largest := n+runLen(places[n:]), 0
 		for _, p := range places[n:next] {
 			e := w.entry(p)
 			largest = max(largest, int(sizeOf(e)))
@@ -174,9 +190,9 @@ func (w *work) pieceLen(places []place) int {
 func sizeOf(e *kv.Entry) int64 { return int64(overhead + len(e.Key) + len(e.Value)) }
 
 // runLen returns how many of the places, from the first on, have its key.
-func (w *work) runLen(places []place) int {
+func runLen(places []place) int {
 	n := 1
-	for n < len(places) && bytes.Equal(places[n].key(), places[0].key()) {
+	for n < len(places) && places[n].prefix == places[0].prefix && bytes.Equal(places[n].key(), places[0].key()) {
 		n++
 	}
 	return n
@@ -205,7 +221,7 @@ func (w *work) applyKey(places []place) error {
 			p.of.report(p.index, kv.Applied{Held: now.Version, Was: now.Version})
 			continue
 		}
-		if err := w.room.admit(purposeOf(e), sizeOf(e)); err != nil {
+		if err := w.room.admit(purposeOf(e), sizeOf(e), w.began); err != nil {
 			p.of.full = cmp.Or(p.of.full, err)
 			continue
 		}
@@ -242,6 +258,12 @@ func (w *work) held() (*kv.Entry, error) {
 func (w *work) stage(partition int, old, now *kv.Entry) error {
 	if err := w.stageEntry(now); err != nil {
 		return w.mapError("write an entry", err)
+	}
+	if now != nil && !w.bulk {
+		w.cached = true
+		w.rows.put(w.key, w.value)
+	} else if old != nil {
+		w.rows.remove(w.key)
 	}
 	w.delta.replace(old, now)
 	added, err := stageExpiry(w.batch, partition, old, now)

@@ -1,8 +1,8 @@
 package pebblekv
 
 import (
-	"bytes"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -21,23 +21,19 @@ func (w *work) commitPiece(places []place, do func(*work, []place) error) error 
 // each key. The caller unlocks them and closes the batch, also after an error.
 func (w *work) stagePiece(places []place, do func(*work, []place) error) error {
 	w.lock(places)
-	w.begin()
+	w.begin(len(places))
 	return w.reading(func() error { return w.eachKey(places, do) })
 }
 
-// eachKey does something with the places of each key. It begins with the last:
-// going forward, Pebble would first try the few entries behind the one before,
-// which is in vain among many.
+// eachKey does something with the places of each key, in order: so a memtable takes each entry
+// right behind the one before.
 func (w *work) eachKey(places []place, do func(*work, []place) error) error {
 	for len(places) > 0 {
-		n := len(places) - 1
-		for n > 0 && bytes.Equal(places[n-1].key(), places[n].key()) {
-			n--
-		}
-		if err := do(w, places[n:]); err != nil {
+		n := runLen(places)
+		if err := do(w, places[:n]); err != nil {
 			return err
 		}
-		places = places[:n]
+		places = places[n:]
 	}
 	return nil
 }
@@ -61,12 +57,18 @@ func (w *work) unlock() {
 	w.locks = w.locks[:0]
 }
 
-// begin begins a batch.
-func (w *work) begin() {
+// begin begins a batch of about so many keys.
+func (w *work) begin(keys int) {
+	w.bulk, w.began = keys >= bulkKeys, time.Now()
 	w.batch, w.delta, w.soonest = w.db.NewBatch(), counts{}, nil
 }
 
+// closeBatch ends a batch, committed or not, before its keys are unlocked.
 func (w *work) closeBatch() {
+	if w.cached {
+		w.cached = false
+		w.rows.clear()
+	}
 	if w.batch != nil {
 		_ = w.batch.Close() // it only gives back its memory
 		w.batch = nil
@@ -118,6 +120,7 @@ func (w *work) settle(sync bool) error {
 			return w.mapError("commit", err)
 		}
 	}
+	w.cached = false
 	// The counts are right also where the batch may not last: then this
 	// engine's are not used again.
 	w.ledger.add(w.delta)

@@ -112,9 +112,9 @@ func (r *room) total() int64 {
 // noteShort notes that a compaction had no room.
 func (r *room) noteShort() { r.short.Store(time.Now().Add(shortAge).UnixNano()) }
 
-// admit returns ErrFull where there is no room to write about so many bytes.
-func (r *room) admit(what purpose, size int64) error {
-	now := time.Now().UnixNano()
+// admit returns ErrFull where there is no room to write about so many bytes at a time.
+func (r *room) admit(what purpose, size int64, at time.Time) error {
+	now := at.UnixNano()
 	short := now < r.short.Load()
 	if r.credit.Add(-written*size) >= 0 && now-r.asked.Load() < int64(pollAge) && !short {
 		return nil

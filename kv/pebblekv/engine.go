@@ -31,6 +31,7 @@ type engine struct {
 
 	seed    maphash.Seed
 	stripes []stripe
+	rows    *rowCache
 
 	metaMu sync.RWMutex // held while metadata is being saved
 	sweep  sweeper
@@ -65,7 +66,7 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 		_ = e.db.Close() // it was not used, and the error says why
 		return nil, err
 	}
-	e.stripes = newStripes(cfg.stripes)
+	e.stripes, e.rows = newStripes(cfg.stripes), newRowCache(cfg.cache/rowShare)
 	return e, nil
 }
 

@@ -219,7 +219,7 @@ func (e *engine) sweepKeys(due [][]byte, now int64, sync bool) (int, error) {
 	}
 	w.lock(places)
 	defer w.unlock()
-	w.begin()
+	w.begin(len(due))
 	defer w.closeBatch()
 	swept := 0
 	err := w.reading(func() (err error) {

@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -10,8 +11,7 @@ import (
 )
 
 // Get implements [kv.Store]. A key that is just being written is waited for as long as
-// ctx allows, unless the store is opened with NoSync. An ErrUnavailable says that the disk
-// failed, and an ErrCorrupt what is damaged.
+// ctx allows. An ErrUnavailable says that the disk failed, and an ErrCorrupt what is damaged.
 func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err error) {
 	err = s.read(ctx, func(e *engine) (err error) {
 		entry, err = e.get(ctx, key, dst)
@@ -24,24 +24,28 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	room := scratches.Get().(*scratch)
 	defer scratches.Put(room)
 	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
-	if !e.noSync {
-		parts, err := e.readLock(ctx, key)
-		if err != nil {
-			return kv.Entry{}, err
-		}
-		defer parts.Release(1)
+	parts, err := e.readLock(ctx, key)
+	if err != nil {
+		return kv.Entry{}, err
+	}
+	defer parts.Release(1)
+	if row, found := e.rows.get(room.key, &room.row); found {
+		return e.entryOf(key, row, dst)
 	}
 	data, closer, err := e.db.Get(room.key)
 	if errors.Is(err, pebble.ErrNotFound) {
-		if err := e.trusted(); err != nil {
-			return kv.Entry{}, err
-		}
-		return kv.Entry{}, kv.ErrNotFound
+		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
 	if err != nil {
 		return kv.Entry{}, e.mapError("get", err)
 	}
 	defer closer.Close()
+	e.rows.put(room.key, data)
+	return e.entryOf(key, data, dst)
+}
+
+// entryOf decodes what was found under a key. The value is appended to dst[:0].
+func (e *engine) entryOf(key, data, dst []byte) (kv.Entry, error) {
 	entry, err := kv.ParseEntry(data)
 	if err != nil {
 		return kv.Entry{}, e.corrupt(err)

@@ -70,7 +70,10 @@ func appendPartitionEnd(dst []byte, partition int) []byte {
 
 func metaKey(name string) []byte { return append([]byte{prefixMeta}, name...) }
 
-// scratch is room for keys that are looked up.
-type scratch struct{ key []byte }
+// scratch is room for a key that is looked up, and for what the row cache has of it.
+type scratch struct {
+	key []byte
+	row [maxRow]byte
+}
 
 var scratches = sync.Pool{New: func() any { return &scratch{key: make([]byte, 0, 128)} }}

@@ -24,8 +24,8 @@ type Options struct {
 	// machine, but what is lost is the newest only, and whole calls or parts of
 	// calls that were large.
 	NoSync bool
-	// CacheBytes is how much memory recently read parts of tables may take; 0
-	// means 64 MiB.
+	// CacheBytes is how much memory recently used entries and parts of tables may
+	// take; 0 means 64 MiB.
 	CacheBytes int64
 	// MemTableBytes is how much is gathered in memory before it becomes a table; 0
 	// means 8 MiB. Beside the cache the store takes up to about eight times that, for
@@ -126,10 +126,10 @@ func (c *config) path(name string) string { return c.fs.PathJoin(c.dir, name) }
 func (c *config) pebble(disk *guard, total int64, readOnly bool) *pebble.Options {
 	memTable := min(c.memTable, max(minMemTable, total/64))
 	opts := &pebble.Options{
-		FS:                          disk,
+		FS:                          tunedFS{FS: disk, ahead: min(256<<10, memTable/16)},
 		Merger:                      countsMerger(),
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
-		CacheSize:                   c.cache,
+		CacheSize:                   c.cache - 2*c.cache/rowShare,
 		ReadOnly:                    readOnly,
 		MemTableSize:                uint64(memTable),
 		MaxOpenFiles:                c.openTables,

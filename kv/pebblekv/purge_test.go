@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -164,7 +165,7 @@ func TestPurgeHasMoreRoom(t *testing.T) {
 		s.room.ask()
 		s.room.credit.Store(0)
 		for what, want := range map[purpose]bool{forValue: test.value, forDeletion: test.deletion, forPurge: test.purge} {
-			if err := s.room.admit(what, 100); (err == nil) != want || err != nil && !errors.Is(err, kv.ErrFull) {
+			if err := s.room.admit(what, 100, time.Now()); (err == nil) != want || err != nil && !errors.Is(err, kv.ErrFull) {
 				t.Errorf("with %d bytes free of %d kept, %d: %v", test.free, kept, what, err)
 			}
 		}

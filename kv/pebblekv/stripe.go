@@ -14,23 +14,23 @@ import (
 // before it is sure to last, for Pebble shows a batch before it is synced.
 //
 // A reader, who holds one part of it, may give up: the disk may hang.
-type stripe struct{ parts *semaphore.Weighted }
+type stripe struct{ parts semaphore.Weighted }
 
 const allParts = math.MaxInt64
 
 func newStripes(n int) []stripe {
 	stripes := make([]stripe, n)
 	for i := range stripes {
-		stripes[i].parts = semaphore.NewWeighted(allParts)
+		stripes[i].parts = *semaphore.NewWeighted(allParts)
 	}
 	return stripes
 }
 
-func (s stripe) lock() {
+func (s *stripe) lock() {
 	_ = s.parts.Acquire(context.Background(), allParts) // fails only where its context ends
 }
 
-func (s stripe) unlock() { s.parts.Release(allParts) }
+func (s *stripe) unlock() { s.parts.Release(allParts) }
 
 // stripe returns the number of a key's lock.
 func (e *engine) stripe(key []byte) uint32 {
@@ -40,7 +40,7 @@ func (e *engine) stripe(key []byte) uint32 {
 // readLock waits until what was written to a key lasts, and keeps it so until the
 // reader releases one part of what it returns. The error is ctx's.
 func (e *engine) readLock(ctx context.Context, key []byte) (*semaphore.Weighted, error) {
-	parts := e.stripes[e.stripe(key)].parts
+	parts := &e.stripes[e.stripe(key)].parts
 	if parts.TryAcquire(1) { // without asking ctx, which may cost a timer
 		return parts, nil
 	}

@@ -19,7 +19,7 @@ func TestReaderGivesUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := s.now.Load().engine
-	lock := e.stripes[e.stripe([]byte("k"))]
+	lock := &e.stripes[e.stripe([]byte("k"))]
 	lock.lock() // as whoever waits for the disk has it
 	ctx, cancel := context.WithCancel(t.Context())
 	read := make(chan error)
