@@ -14,24 +14,42 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// How a bulk load is cut into batches. Each owner has laneBatches of them: one
-// that fills, one that waits, one that is under way.
+// How a bulk load travels:
+//
+//  1. Records gather in a [window] for their owner. Each owner has two: one fills while the other
+//     is stored.
+//  2. A window is sorted by partition, and stored batch by batch. So a batch has many records of few
+//     partitions. Its replicas find them side by side in their indexes, and seldom wait for memory
+//     or for the disk.
+//  3. Large windows take memory from Node.windows. A load that gets none has windows of one batch.
 const (
-	batchRecords  = 1000 // see recordsAtOnce
 	batchBytes    = 256 << 10
-	laneBatches   = 3
-	flushInterval = 200 * time.Millisecond // after which a batch goes unfilled
+	flushInterval = 200 * time.Millisecond // after which a window goes unfilled
 )
 
-// recordsAtOnce returns how many records a batch has at most. A store on disk takes larger batches
-// with fewer syncs, and finds their keys closer together. They are for nodes with much memory.
-func (n *Node) recordsAtOnce(owners int) int {
-	const plenty = 64 << 20 // bytes for each owner
-	durable, ok := n.store.(kv.Durable)
-	if ok && durable.Durable() && n.cfg.Memory != nil && n.cfg.Memory.Size() >= int64(owners)*plenty {
-		return 4 * batchRecords
+// loadSizes is how large the parts of a load are.
+type loadSizes struct {
+	batch   int   // records
+	windows int64 // bytes, of all owners together
+}
+
+// A store on disk takes larger batches with fewer syncs, and gains more by sorting.
+var (
+	leastLoad = loadSizes{batch: 1000}
+	usualLoad = loadSizes{batch: 1000, windows: 8 << 20}
+	diskLoad  = loadSizes{batch: 4000, windows: 32 << 20}
+)
+
+// reserveWindows returns the sizes of a new load, which gives their windows back to n.windows.
+func (n *Node) reserveWindows() loadSizes {
+	take := func(s loadSizes) bool { return s.windows <= n.windows.Size() && n.windows.TryAcquire(s.windows) }
+	switch durable, ok := n.store.(kv.Durable); {
+	case ok && durable.Durable() && take(diskLoad):
+		return diskLoad
+	case take(usualLoad):
+		return usualLoad
 	}
-	return batchRecords
+	return leastLoad
 }
 
 // Load is a bulk load under way. Add and Close are for one goroutine, the
@@ -44,31 +62,24 @@ type Load struct {
 	ctx    context.Context
 	report func(Failure)
 	still  *standstill
+	sizes  loadSizes
 
 	stored, failed, existing atomic.Int64
 
 	mu     sync.Mutex // guards what follows; the flusher takes it too
 	state  *topology.State
-	most   int           // records of a batch
+	most   int           // bytes of a window
 	queues []*ownerQueue // by the owner's index in the ring that state reads
 
 	workers sync.WaitGroup
-	stop    context.CancelFunc // ends the flusher
+	stop    context.CancelFunc // ends the flusher, and the signs of life
 }
 
 // ownerQueue is the way of a load's records to one owner.
 type ownerQueue struct {
-	filling *batch
-	queue   chan *batch // filled
-	free    chan *batch
-}
-
-// batch is records on their way to one owner. It is reused.
-type batch struct {
-	ops     []kv.Op
-	lines   []int64
-	results []kv.Result
-	bytes   []byte // what the ops' keys and values point into
+	filling *window
+	full    chan *window // to its worker
+	free    chan *window // has the other window while the worker is idle
 }
 
 // Failure is a record of which it is not known that it was stored.
@@ -82,7 +93,7 @@ type Failure struct {
 // Load begins a bulk load. Records that could not be stored are reported, from any
 // goroutine. When ctx ends, what is not yet stored fails.
 func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
-	l := &Load{node: n, ctx: ctx, report: report, still: newStandstill()}
+	l := &Load{node: n, ctx: ctx, report: report, still: newStandstill(), sizes: n.reserveWindows()}
 	flushing, stop := context.WithCancel(ctx)
 	l.stop = stop
 	l.workers.Go(func() { l.still.run(flushing) })
@@ -104,119 +115,109 @@ func (l *Load) Existing() int64 { return l.existing.Load() }
 // then the record was not taken. Whatever happens to a record that was taken is counted
 // and reported.
 func (l *Load) Add(record Record) error {
-	if l.still.was() {
+	if l.still.met.Load() { // store looks at the clock
 		return peer.Late(l.node.cfg.Name)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, err := l.node.state()
-	if err == nil && s != l.state {
-		err = l.follow(s)
-	}
 	if err != nil {
 		return err
 	}
-	lane := l.queues[l.state.Read.Owner(record.Key)]
-	if !lane.filling.fits(&record, l.most) {
-		if err := l.send(lane); err != nil {
-			return err
-		}
+	if s != l.state {
+		l.follow(s)
 	}
-	lane.filling.add(&record)
+	p := s.Read.Partition(record.Key)
+	q := l.queues[s.Read.Replicas(p)[0]]
+	if !q.filling.fits(&record, l.most) {
+		if err := l.ctx.Err(); err != nil {
+			return fmt.Errorf("bulk load: %w", err)
+		}
+		q.send()
+	}
+	q.filling.add(p, &record, l.most)
 	return nil
 }
 
 // Close waits until every record is decided. Its error is ctx's.
 func (l *Load) Close() error {
-	l.stop()
 	l.mu.Lock()
-	err := l.finish()
+	l.finish()
 	l.mu.Unlock()
+	l.stop() // only now, or last windows that take long would look like a standstill
 	l.workers.Wait()
-	if err == nil && l.ctx.Err() != nil {
-		err = fmt.Errorf("bulk load: %w", l.ctx.Err())
-	}
-	return err
-}
-
-// follow makes lanes for the ring's members. Under an older ring everything
-// is stored first, so that a key's records cannot overtake each other. mu is
-// held.
-func (l *Load) follow(s *topology.State) error {
-	if l.state != nil && l.state.Read == s.Read {
-		l.state = s
-		return nil
-	}
-	if err := l.finish(); err != nil {
-		return err
-	}
-	l.state, l.most = s, l.node.recordsAtOnce(len(s.Read.Members()))
-	l.queues = make([]*ownerQueue, len(s.Read.Members()))
-	for i := range l.queues {
-		l.queues[i] = l.open()
+	l.node.windows.Release(l.sizes.windows)
+	l.sizes.windows = 0
+	if err := l.ctx.Err(); err != nil {
+		return fmt.Errorf("bulk load: %w", err)
 	}
 	return nil
 }
 
-// open makes a lane and its worker.
+// follow makes queues for the ring's members. Under an older ring everything
+// is stored first, so that a key's records cannot overtake each other. mu is
+// held.
+func (l *Load) follow(s *topology.State) {
+	same := l.state != nil && l.state.Read == s.Read
+	if l.state = s; same {
+		return
+	}
+	l.finish()
+	l.queues = make([]*ownerQueue, len(s.Read.Members()))
+	l.most = max(batchBytes, int(l.sizes.windows)/(2*len(l.queues)))
+	for i := range l.queues {
+		l.queues[i] = l.open()
+	}
+}
+
+// open makes a queue and its worker.
 func (l *Load) open() *ownerQueue {
-	ln := &ownerQueue{
-		filling: new(batch),
-		queue:   make(chan *batch, laneBatches-2),
-		free:    make(chan *batch, laneBatches-1),
-	}
-	for range laneBatches - 1 {
-		ln.free <- new(batch)
-	}
+	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
+	q.free <- new(window)
 	l.workers.Go(func() {
-		for b := range ln.queue {
-			l.store(b)
-			ln.free <- b
+		var b batch
+		for w := range q.full {
+			for w.sort(); w.take(&b, l.sizes.batch); {
+				l.store(&b)
+			}
+			q.free <- w
 		}
 	})
-	return ln
+	return q
 }
 
-// finish sends what is filling, and ends the lanes once all is stored. mu is
+// finish sends what is filling, and ends the queues once all is stored. mu is
 // held.
-func (l *Load) finish() error {
-	var first error
-	for _, ln := range l.queues {
-		if err := l.send(ln); err != nil && first == nil {
-			first = err
-		}
-		close(ln.queue)
-		for range laneBatches - 1 { // all but the one that fills
-			<-ln.free
-		}
+func (l *Load) finish() {
+	for _, q := range l.queues {
+		q.send()
+		close(q.full)
+	}
+	for _, q := range l.queues {
+		<-q.free
 	}
 	l.queues = nil
-	return first
 }
 
-// send hands a lane's batch to its worker, waiting for room. On an error the
-// batch's records are counted as failed. mu is held.
-func (l *Load) send(ln *ownerQueue) error {
-	if len(ln.filling.ops) == 0 {
-		return nil
-	}
-	select {
-	case ln.queue <- ln.filling:
-		ln.filling = <-ln.free
-		return nil
-	case <-l.ctx.Done():
-		err := fmt.Errorf("bulk load: %w", l.ctx.Err())
-		for _, line := range ln.filling.lines {
-			l.fail(Failure{Line: line, Err: peer.NotSent(err)})
-		}
-		ln.filling.reset()
-		return err
+// send hands the window that fills to the worker, once that is idle. It is so at once when the
+// load's context ends. The load's mu is held.
+func (q *ownerQueue) send() {
+	if !q.filling.empty() {
+		next := <-q.free
+		q.full <- q.filling
+		q.filling = next
 	}
 }
 
 // store has a batch's owner store it, and counts what came of it.
 func (l *Load) store(b *batch) {
-	defer b.reset()
+	if err := l.ctx.Err(); err != nil {
+		err = peer.NotSent(fmt.Errorf("bulk load: %w", err))
+		for _, line := range b.lines {
+			l.fail(Failure{Line: line, Err: err})
+		}
+		return
+	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.node.cfg.Timeout)
 	defer cancel()
 	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
@@ -245,7 +246,7 @@ func (l *Load) fail(f Failure) {
 	l.report(f)
 }
 
-// flushRegularly sends batches that wait for more, so that a slow input is
+// flushRegularly sends windows that wait for more, so that a slow input is
 // stored as it comes.
 func (l *Load) flushRegularly(ctx context.Context) {
 	tick := time.NewTicker(flushInterval)
@@ -259,45 +260,11 @@ func (l *Load) flushRegularly(ctx context.Context) {
 		if !l.mu.TryLock() {
 			continue // records are coming
 		}
-		for _, ln := range l.queues {
-			if l.send(ln) != nil {
-				break // ctx has ended, which Close will tell
+		for _, q := range l.queues {
+			if len(q.free) > 0 {
+				q.send()
 			}
 		}
 		l.mu.Unlock()
-	}
-}
-
-// fits reports whether a batch has room for a record. An empty one takes any.
-func (b *batch) fits(r *Record, most int) bool {
-	return len(b.ops) == 0 ||
-		len(b.ops) < most && len(b.bytes)+len(r.Key)+len(r.Value) <= batchBytes
-}
-
-func (b *batch) add(r *Record) {
-	if need := len(r.Key) + len(r.Value); cap(b.bytes)-len(b.bytes) < need {
-		b.bytes = make([]byte, 0, max(batchBytes, need)) // only when empty: see fits
-	}
-	op := kv.Op{
-		Verb: kv.Put, Blind: true, Entry: kv.Entry{Key: b.copy(r.Key), Value: b.copy(r.Value),
-			ContentType: r.ContentType, Expires: r.Expires}, Need: r.Need,
-	}
-	if r.Create {
-		op.If, op.Version = &kv.Condition{NoneMatchAny: true}, r.Version
-	}
-	b.ops = append(b.ops, op)
-	b.lines = append(b.lines, r.Line)
-}
-
-func (b *batch) copy(p []byte) []byte {
-	at := len(b.bytes)
-	b.bytes = append(b.bytes, p...)
-	return b.bytes[at:len(b.bytes):len(b.bytes)]
-}
-
-func (b *batch) reset() {
-	b.ops, b.lines, b.bytes = b.ops[:0], b.lines[:0], b.bytes[:0]
-	if cap(b.bytes) > batchBytes {
-		b.bytes = nil
 	}
 }

@@ -59,8 +59,16 @@ func (n *Node) serveRouted(ctx context.Context, call *peer.Call) (refusal error)
 	return n.runAll(ctx, a, call.Ops, call.Results)
 }
 
+// coordinateAllHere coordinates the operations of a call for clients of this node.
+func (n *Node) coordinateAllHere(ctx context.Context, call *peer.Call) {
+	_ = n.serveRouted(ctx, call) // what it refuses stands in the results
+}
+
 // coordinateHere coordinates an operation for a client of this node.
 func (n *Node) coordinateHere(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) kv.Result {
+	if groupable(s, *op) && s.Confirmed {
+		return asCall(s, op, func(call *peer.Call) { n.groups.do(ctx, call) })
+	}
 	a, err := n.admit(ctx, s.Version(), s.Read.Version())
 	if err != nil {
 		return kv.Result{Err: err}

@@ -18,5 +18,5 @@
 //
 // To follow a write, read route.go, coordinate.go, write.go and replicate.go, in this order.
 // To follow a read, read get.go after coordinate.go. If the ring changes meanwhile, the
-// operation is tried again: see retry.go.
+// operation is tried again: see retry.go. Writes that come together share a round: see group.go.
 package node

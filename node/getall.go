@@ -92,17 +92,20 @@ func (m *many) ask(ctx context.Context, room int) {
 	var asked sync.WaitGroup
 	ask := func(c *replicaCall) {
 		c.call.Lane, c.call.Ring, c.call.Read = peer.ReplicaReads, m.s.Version(), m.s.Read.Version()
-		c.call.Results, c.call.Room = make([]kv.Result, len(c.call.Ops)), room
+		c.call.Room = room
 		if m.n.call(ctx, c.member, &c.call) != nil {
 			c.at = nil // nothing was answered
 		}
 	}
-	for storage, c := range calls {
-		if storage != m.n.id {
+	var own *replicaCall
+	for _, c := range calls {
+		if c.member.Storage == m.n.id {
+			own = c
+		} else {
 			asked.Go(func() { ask(c) })
 		}
 	}
-	if own := calls[m.n.id]; own != nil {
+	if own != nil {
 		ask(own)
 	}
 	asked.Wait()
@@ -115,13 +118,16 @@ func (m *many) ask(ctx context.Context, room int) {
 				m.answers[at] = append(m.answers[at], quorum.Answer{Replica: c.bit[i], Entry: r.Entry, Full: !c.call.Ops[i].Blind})
 			}
 		}
+		if c.at != nil {
+			c.free()
+		}
 	}
 }
 
 // callsByReplica divides the keys among as many replicas as are needed, of which one is asked for the
 // value.
-func (m *many) callsByReplica() map[uint64]*replicaCall {
-	calls, now := map[uint64]*replicaCall{}, time.Now()
+func (m *many) callsByReplica() (calls []*replicaCall) {
+	now := time.Now()
 	for i, op := range m.ops {
 		to, err := topology.ReplicasOf(m.s, m.s.Ring.Partition(op.Key), op.Need, m.n.id)
 		order, _ := m.n.inOrder(&to, now)
@@ -131,15 +137,7 @@ func (m *many) callsByReplica() map[uint64]*replicaCall {
 		m.to[i], m.answers[i] = to, make([]quorum.Answer, 0, to.Read.Need)
 		key := bytes.Clone(op.Key) // who answers late may do so when the caller's bytes are gone
 		for rank, at := range order[:to.Read.Need] {
-			member := to.Members[at]
-			c := calls[member.Storage]
-			if c == nil {
-				c = newReplicaCall(m.s, member, len(m.ops))
-				c.call.Ops = make([]kv.Op, 0, cap(c.at))
-				calls[member.Storage] = c
-			}
-			c.at, c.bit = append(c.at, i), append(c.bit, at)
-			c.call.Ops = append(c.call.Ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, Blind: op.Blind || rank > 0})
+			callOf(&calls, to.Members[at]).add(i, at, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, Blind: op.Blind || rank > 0})
 		}
 	}
 	return calls

@@ -88,3 +88,17 @@ func TestLoadEndsWithAStandstill(t *testing.T) {
 		t.Errorf("%d were stored, %d have failed: %v", load.Stored(), load.Failed(), failed.lines)
 	}
 }
+
+// The last records may take long. That is no standstill.
+func TestLoadLivesUntilAllIsStored(t *testing.T) {
+	t.Parallel()
+	load := newCluster(t, 1).node("n1").Load(t.Context(), new(failures).report)
+	stop, stored := load.stop, int64(0)
+	load.stop = func() {
+		stored = load.Stored()
+		stop()
+	}
+	if err := errors.Join(load.Add(Record{Key: []byte("k")}), load.Close()); err != nil || stored != 1 {
+		t.Errorf("the signs of life end with %d records stored: %v", stored, err)
+	}
+}

@@ -82,8 +82,10 @@ type Node struct {
 	peers      *peer.Directory
 	keeper     *topology.Keeper
 	locks      *keyLocks
+	groups     writeGroups
 	maybeStale maybeStale
 	memory     peer.Memory
+	windows    *budget.Budget // of bulk loads
 	upkeep     *maintenance.Maintenance
 	stats      statsCache
 
@@ -119,8 +121,9 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n := &Node{
 		cfg: cfg, store: store, pool: pool, logger: logger,
 		hlc: kv.NewClock(cfg.Wall), locks: newKeyLocks(), leave: make(chan struct{}, 1), began: time.Now(), hangUp: func() {},
-		memory: peer.NewMemory(cfg.Memory),
+		memory: peer.NewMemory(cfg.Memory), windows: budget.New(cfg.Memory.Size() / 16),
 	}
+	n.groups = writeGroups{coordinate: n.coordinateAllHere, background: &n.background}
 	n.stall = replica.NewStallDetector(store, n.maybeStale.raise, &n.background)
 	meta := n.stall.Metadata(store)
 	var err error

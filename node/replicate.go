@@ -60,7 +60,7 @@ type refusal struct {
 	err    error
 }
 
-// replicaCall is the part of a round that one replica performs.
+// replicaCall is the part of a round, or of a read of many keys, that one replica performs.
 type replicaCall struct {
 	member *ring.Member
 	at     []int // operations
@@ -68,10 +68,32 @@ type replicaCall struct {
 	call   peer.Call
 }
 
-// newReplicaCall returns a call with room for a member's usual share of so many operations.
-func newReplicaCall(s *topology.State, m *ring.Member, ops int) *replicaCall {
-	share := ops*s.Ring.Copies()/len(s.Ring.Members()) + 1
-	return &replicaCall{member: m, at: make([]int, 0, share), bit: make([]int, 0, share)}
+var replicaCalls = sync.Pool{New: func() any { return new(replicaCall) }}
+
+// callOf returns the call of a member, which it adds to calls if there is none.
+func callOf(calls *[]*replicaCall, m *ring.Member) *replicaCall {
+	for _, c := range *calls {
+		if c.member.Storage == m.Storage {
+			return c
+		}
+	}
+	c := replicaCalls.Get().(*replicaCall)
+	c.member, *calls = m, append(*calls, c)
+	return c
+}
+
+// add adds an operation, and room for its result.
+func (c *replicaCall) add(at, bit int, op *kv.Op) {
+	c.at, c.bit = append(c.at, at), append(c.bit, bit)
+	c.call.Ops, c.call.Results = append(c.call.Ops, *op), append(c.call.Results, kv.Result{})
+}
+
+// free keeps a call for reuse. One that was left behind with a store must not be freed.
+func (c *replicaCall) free() {
+	clear(c.call.Ops)
+	clear(c.call.Results)
+	*c = replicaCall{at: c.at[:0], bit: c.bit[:0], call: peer.Call{Ops: c.call.Ops[:0], Results: c.call.Results[:0]}}
+	replicaCalls.Put(c)
 }
 
 // newRound prepares a round. Replicas that are known to hold an operation's
@@ -161,68 +183,23 @@ func (r *round) give(ctx context.Context, client *peer.Client, c *replicaCall) e
 // calls divides the operations among their replicas, but for those who hold
 // what they would be given.
 func (r *round) calls() []*replicaCall {
-	if len(r.ops) == 1 {
-		return r.callsOfOne()
-	}
-	var calls []*replicaCall
-	byStorage := map[uint64]*replicaCall{}
+	calls := make([]*replicaCall, 0, r.s.Ring.Copies())
 	for i := range r.ops {
 		for bit, m := range r.to[i].Members {
-			if r.votes[i].yes.Has(bit) {
-				continue
+			if !r.votes[i].yes.Has(bit) {
+				callOf(&calls, m).add(i, bit, &r.ops[i])
 			}
-			c := byStorage[m.Storage]
-			if c == nil {
-				c = newReplicaCall(r.s, m, len(r.ops))
-				byStorage[m.Storage] = c
-				calls = append(calls, c)
-			}
-			c.at, c.bit = append(c.at, i), append(c.bit, bit)
 		}
 	}
 	for _, c := range calls {
-		c.call = peer.Call{
-			Lane: peer.ReplicaWrites, Ring: r.s.Version(),
-			Ops: r.ops, Results: make([]kv.Result, len(c.at)),
-		}
-		if len(c.at) < len(r.ops) {
-			c.call.Ops = make([]kv.Op, len(c.at))
-			for i, at := range c.at {
-				c.call.Ops[i] = r.ops[at]
-			}
-		}
+		c.call.Lane, c.call.Ring = peer.ReplicaWrites, r.s.Version()
 	}
 	return calls
 }
 
-// callsOfOne is calls of a single operation, as most are.
-func (r *round) callsOfOne() []*replicaCall {
-	members := r.to[0].Members
-	calls, all := make([]*replicaCall, 0, len(members)), make([]singleReplicaCall, len(members))
-	for bit, m := range members {
-		if r.votes[0].yes.Has(bit) {
-			continue
-		}
-		c := &all[bit]
-		c.places = [2]int{0, bit}
-		c.replicaCall = replicaCall{
-			member: m, at: c.places[:1], bit: c.places[1:],
-			call: peer.Call{Lane: peer.ReplicaWrites, Ring: r.s.Version(), Ops: r.ops, Results: c.results[:]},
-		}
-		calls = append(calls, &c.replicaCall)
-	}
-	return calls
-}
-
-// singleReplicaCall is a call of one operation, in one piece of memory.
-type singleReplicaCall struct {
-	replicaCall
-	places  [2]int
-	results [1]kv.Result
-}
-
-// took counts what came of a call; err is why it got no results.
+// took counts what came of a call, and frees it; err is why it got no results.
 func (r *round) took(c *replicaCall, err error) {
+	defer c.free()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, at := range c.at {
@@ -419,7 +396,7 @@ func (r *round) here(ctx, work context.Context, own *replicaCall, end func()) {
 		return
 	}
 	n.maybeStale.raise()
-	left := replicaCall{member: own.member, at: own.at, bit: own.bit}
+	left := replicaCall{member: own.member, at: slices.Clone(own.at), bit: slices.Clone(own.bit)}
 	left.call.Results = make([]kv.Result, len(own.at))
 	r.took(&left, fmt.Errorf("%s: %w", n.cfg.Name, err))
 }

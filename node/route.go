@@ -133,25 +133,30 @@ func (n *Node) rankOf(m *ring.Member) rank {
 // it may: its store hangs, or has no room to save what a stamp needs.
 func (n *Node) barred() error { return cmp.Or(n.stall.Stalled(), n.clock.Full()) }
 
-// forwarded is a call of one operation, kept for reuse.
-type forwarded struct {
-	call    peer.Call
+// callOfOne is a call of one operation, kept for reuse.
+type callOfOne struct {
+	peer.Call
 	ops     [1]kv.Op
 	results [1]kv.Result
 }
 
-var forwards = sync.Pool{New: func() any { return new(forwarded) }}
+var callsOfOne = sync.Pool{New: func() any { return new(callOfOne) }}
+
+// asCall has do perform an operation as a call under a state, and returns its result.
+func asCall(s *topology.State, op *kv.Op, do func(*peer.Call)) kv.Result {
+	c := callsOfOne.Get().(*callOfOne)
+	c.ops[0] = *op
+	c.Call = peer.Call{Ring: s.Version(), Read: s.Read.Version(), Ops: c.ops[:], Results: c.results[:]}
+	do(&c.Call)
+	result := c.results[0]
+	*c = callOfOne{}
+	callsOfOne.Put(c)
+	return result
+}
 
 // forward has another node coordinate an operation.
 func (n *Node) forward(ctx context.Context, s *topology.State, m *ring.Member, op *kv.Op) kv.Result {
-	f := forwards.Get().(*forwarded)
-	f.ops[0] = *op
-	f.call.Ops, f.call.Results = f.ops[:], f.results[:]
-	n.forwardAll(ctx, s, m, &f.call)
-	result := f.results[0]
-	*f = forwarded{}
-	forwards.Put(f)
-	return result
+	return asCall(s, op, func(call *peer.Call) { n.forwardAll(ctx, s, m, call) })
 }
 
 // forwardAll has another node coordinate the operations of a call.
@@ -325,10 +330,13 @@ func (n *Node) coordinatePart(ctx context.Context, s *topology.State, m *ring.Me
 			call.Ops[i] = ops[at]
 		}
 	}
-	if m.Storage == n.id {
-		_ = n.serveRouted(ctx, &call) // what it refuses stands in the results
-	} else {
+	switch {
+	case m.Storage != n.id:
 		n.forwardAll(ctx, s, m, &call)
+	case groupable(s, call.Ops...):
+		n.groups.do(ctx, &call)
+	default:
+		n.coordinateAllHere(ctx, &call)
 	}
 	if len(which) < len(ops) {
 		for i, at := range which {

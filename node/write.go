@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -38,7 +39,8 @@ func (n *Node) writeAll(ctx context.Context, a *admission, ops []kv.Op, results 
 		kv.FailAll(results, err)
 		return
 	}
-	w := &batchWrite{n: n, at: make([]int, 0, len(ops)), ops: make([]kv.Op, 0, len(ops))}
+	w := n.newBatchWrite(len(ops))
+	defer w.free()
 	var none kv.Result
 	now := n.clock.Now()
 	for i := range ops {
@@ -203,26 +205,45 @@ func judged(e kv.Entry, now int64) kv.Entry {
 
 // batchWrite is entries on their way to their replicas.
 type batchWrite struct {
-	n   *Node
-	at  []int   // the operations that ops are of
-	ops []kv.Op // Apply
+	n    *Node
+	at   []int       // the operations that ops are of
+	ops  []kv.Op     // Apply
+	held []kv.Result // room for applyAlone
+	// shared says that replicas may still be given the entries when the write is over: see own.
+	shared bool
+}
+
+var batchWrites = sync.Pool{New: func() any { return new(batchWrite) }}
+
+// newBatchWrite returns a write with room for so many entries. Its caller frees it.
+func (n *Node) newBatchWrite(entries int) *batchWrite {
+	w := batchWrites.Get().(*batchWrite)
+	w.n, w.at, w.ops = n, slices.Grow(w.at, entries), slices.Grow(w.ops, entries)
+	return w
+}
+
+// free keeps for reuse what nobody refers to any more.
+func (w *batchWrite) free() {
+	if w.shared {
+		w.ops, w.held = nil, nil
+	}
+	clear(w.ops)
+	clear(w.held)
+	*w = batchWrite{at: w.at[:0], ops: w.ops[:0], held: w.held[:0]}
+	batchWrites.Put(w)
 }
 
 // apply has the entries applied by their replicas, and completes the results of
 // the operations that they come from. Under a ring that has changed meanwhile
 // it tries again: the same entries under the same stamps.
 func (w *batchWrite) apply(ctx context.Context, a *admission, results []kv.Result) {
-	owned := false
 	err := w.n.retry(ctx, a, func() error {
 		if w.n.allAlone(a.s, w.ops) {
-			w.applyAlone(ctx, a.s, results, owned)
+			w.applyAlone(ctx, a.s, results)
 			return nil
 		}
 		to := w.reach(a.s, results)
-		if !owned {
-			w.own()
-			owned = true
-		}
+		w.own()
 		return w.replicate(ctx, a.s, to, results)
 	})
 	if err != nil {
@@ -239,8 +260,14 @@ func unclear(err error) error { return fmt.Errorf("%w: %s", peer.ErrUnavailable,
 // there are fail.
 func (w *batchWrite) reach(s *topology.State, results []kv.Result) []topology.ReplicaPlan {
 	to, kept := make([]topology.ReplicaPlan, 0, len(w.ops)), make([]int, 0, len(w.ops))
+	var r topology.ReplicaPlan
+	var err error
+	partition, need := -1, 0 // that r is for: a bulk load has many in a row
 	for i := range w.ops {
-		r, err := topology.ReplicasOf(s, s.Ring.Partition(w.ops[i].Key), w.ops[i].Need, w.n.id)
+		if p := s.Ring.Partition(w.ops[i].Key); p != partition || w.ops[i].Need != need {
+			partition, need = p, w.ops[i].Need
+			r, err = topology.ReplicasOf(s, partition, need, w.n.id)
+		}
 		if err != nil {
 			results[w.at[i]] = kv.Result{Err: err}
 			continue
@@ -262,14 +289,14 @@ func (w *batchWrite) keep(which []int) {
 	w.at, w.ops = at, ops
 }
 
-// own copies the entries' bytes: replicas are still given them when the
+// own copies the entries' bytes, once: replicas are still given them when the
 // operation is over.
 func (w *batchWrite) own() {
-	size := 0
-	for i := range w.ops {
-		size += len(w.ops[i].Key) + len(w.ops[i].Value)
+	if w.shared {
+		return
 	}
-	all := make([]byte, 0, size)
+	w.shared = true
+	all := make([]byte, 0, bytesOf(w.ops))
 	take := func(b []byte) []byte {
 		at := len(all)
 		all = append(all, b...)
@@ -304,11 +331,13 @@ func (w *batchWrite) replicate(ctx context.Context, s *topology.State, to []topo
 
 // applyAlone is replicate where this node is the only replica. Where others were
 // given the entries before, under another ring, a refusal leaves them unclear.
-func (w *batchWrite) applyAlone(ctx context.Context, s *topology.State, results []kv.Result, given bool) {
-	if w.n.stall.MayStall && !given {
+func (w *batchWrite) applyAlone(ctx context.Context, s *topology.State, results []kv.Result) {
+	given := w.shared
+	if w.n.stall.MayStall {
 		w.own()
 	}
-	held := make([]kv.Result, len(w.ops))
+	w.held = slices.Grow(w.held, len(w.ops))[:len(w.ops)]
+	held := w.held
 	call := peer.Call{Lane: peer.ReplicaWrites, Ring: s.Version(), Ops: w.ops, Results: held}
 	if err := w.n.call(ctx, &s.Ring.Members()[s.Self], &call); err != nil {
 		held = make([]kv.Result, len(w.ops))

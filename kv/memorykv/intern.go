@@ -2,6 +2,7 @@ package memorykv
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,8 +65,9 @@ func (in *interner[T]) lookup(v T) (byte, bool) {
 	if state == nil {
 		return 0, false
 	}
-	if len(state.values) > 1 && state.values[1] == v {
-		return 1, true // most stores have one node, and one type above all
+	const few = 8 // most stores have no more nodes or types, and a search is faster than a hash
+	if id := slices.Index(state.values[:min(few, len(state.values))], v); id > 0 {
+		return byte(id), true
 	}
 	id, ok := state.ids[v]
 	return id, ok

@@ -1,0 +1,164 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// Group commit. Writes that other nodes forward come together, for they gather in a lane. Those of
+// this node's own clients gather here, and so share one round with the replicas:
+//
+//  1. A write that finds none under way is coordinated at once, by its caller.
+//  2. Those that come meanwhile form a group. It begins when the one before has ended, or takes
+//     too long. Nobody waits for more to come.
+//  3. A group has copies of its writes, and the earliest of their deadlines. So a caller may
+//     leave, and nothing is stamped after its deadline.
+//  4. The writes of a group wait for each other's keys and replicas. So none gathers while one is
+//     overdue: a key that is stuck holds up only those that came with it.
+//  5. What is in a hurry, or does not fit the group that gathers, is coordinated by itself.
+const (
+	groupedOps    = maxWriting / 4        // of one call
+	groupBytes    = 256 << 10             // of keys and values
+	groupPatience = 50 * time.Millisecond // with the one before
+	groupHurry    = 20 * groupPatience    // a write with less time left is in one
+)
+
+// writeGroups gathers writes. It is safe for concurrent use.
+type writeGroups struct {
+	coordinate func(context.Context, *peer.Call)
+	background *sync.WaitGroup // has the groups
+
+	mu      sync.Mutex  // guards what follows, and a group while it is open
+	last    *writeGroup // nil once it has ended
+	overdue int         // how many groups are
+}
+
+// writeGroup is writes that are coordinated together.
+type writeGroup struct {
+	open            bool // writes may join
+	overdue, ended  bool
+	call            peer.Call
+	bytes           int
+	first, earliest time.Time     // of the deadlines
+	spread          time.Duration // how far they may be from the first: a hundredth of its time
+	done            chan struct{} // closed when call has its results
+}
+
+// groupable reports whether operations are few and small writes of one kind, which depend on
+// nothing and wait for a majority of several replicas.
+func groupable(s *topology.State, ops ...kv.Op) bool {
+	for i := range ops {
+		if op := &ops[i]; !op.Verb.IsWrite() || depends(op) || op.Need != 0 || op.Blind != ops[0].Blind {
+			return false
+		}
+	}
+	return s.Ring.Copies() > 1 && len(ops) <= groupedOps && bytesOf(ops) <= groupBytes/16
+}
+
+// bytesOf returns the size of the operations' keys and values.
+func bytesOf(ops []kv.Op) (size int) {
+	for i := range ops {
+		size += len(ops[i].Key) + len(ops[i].Value)
+	}
+	return size
+}
+
+// do has a groupable call coordinated, and fills its results. If ctx is cancelled, the writes may
+// still be done until its deadline.
+func (gs *writeGroups) do(ctx context.Context, call *peer.Call) {
+	deadline, limited := ctx.Deadline()
+	if !limited || time.Until(deadline) < groupHurry || ctx.Err() != nil {
+		gs.coordinate(ctx, call)
+		return
+	}
+	gs.mu.Lock()
+	g := gs.last
+	if g == nil {
+		gs.last = &writeGroup{done: make(chan struct{})} // for the next to wait for
+		defer gs.end(gs.last)
+	}
+	if g == nil || gs.overdue > 0 || g.open && !g.suits(call, deadline) {
+		gs.mu.Unlock()
+		gs.coordinate(ctx, call)
+		return
+	}
+	if !g.open {
+		g = gs.begin(ctx, call, deadline)
+	}
+	at := g.add(call.Ops, deadline)
+	gs.mu.Unlock()
+	select {
+	case <-g.done:
+		copy(call.Results, g.call.Results[at:])
+	case <-ctx.Done():
+		kv.FailAll(call.Results, fmt.Errorf("wait for the replicas: %w", ctx.Err()))
+	}
+}
+
+// begin opens a group for calls like this one, which follows the last. mu is held.
+func (gs *writeGroups) begin(ctx context.Context, like *peer.Call, deadline time.Time) *writeGroup {
+	before := gs.last
+	g := &writeGroup{
+		open: true, first: deadline, earliest: deadline, spread: time.Until(deadline) / 100, done: make(chan struct{}),
+		call: peer.Call{Ring: like.Ring, Read: like.Read, Ops: make([]kv.Op, 0, len(before.call.Ops))},
+	}
+	gs.last = g
+	gs.background.Go(func() {
+		defer gs.end(g)
+		select {
+		case <-before.done:
+		case <-time.After(groupPatience):
+		}
+		gs.mu.Lock()
+		g.open = false
+		if before.overdue = !before.ended; before.overdue {
+			gs.overdue++
+		}
+		gs.mu.Unlock()
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), g.earliest)
+		defer cancel()
+		g.call.Results = make([]kv.Result, len(g.call.Ops))
+		gs.coordinate(ctx, &g.call)
+	})
+	return g
+}
+
+// end lets a group's callers go on, and the next group.
+func (gs *writeGroups) end(g *writeGroup) {
+	gs.mu.Lock()
+	if gs.last == g {
+		gs.last = nil
+	}
+	if g.ended = true; g.overdue {
+		gs.overdue--
+	}
+	gs.mu.Unlock()
+	close(g.done)
+}
+
+func (g *writeGroup) suits(call *peer.Call, deadline time.Time) bool {
+	return call.Ring == g.call.Ring && call.Read == g.call.Read && call.Ops[0].Blind == g.call.Ops[0].Blind &&
+		deadline.Sub(g.first).Abs() <= g.spread
+}
+
+// add copies writes into the group, and returns where the first of them is.
+func (g *writeGroup) add(ops []kv.Op, deadline time.Time) (at int) {
+	at = len(g.call.Ops)
+	for _, op := range ops {
+		op.Key, op.Value = bytes.Clone(op.Key), bytes.Clone(op.Value)
+		g.call.Ops = append(g.call.Ops, op)
+	}
+	if deadline.Before(g.earliest) {
+		g.earliest = deadline
+	}
+	g.bytes += bytesOf(ops)
+	g.open = g.bytes < groupBytes && len(g.call.Ops)+groupedOps <= maxWriting
+	return at
+}
