@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -88,13 +88,12 @@ type writing struct {
 
 // piece is entries of one group, for one call of a script.
 type piece struct {
-	at      []int    // where they are among the window's
-	keys    []string // of the script: the group's books, and partitions
-	args    []any    // of the script
-	size    int      // bytes of entries
-	script  *redis.Script
-	unknown bool // the server does not know the script
-	answer  *redis.Cmd
+	at     []int    // where they are among the window's
+	keys   []string // of the script: the group's books, and partitions
+	args   []any    // of the script
+	size   int      // bytes of entries
+	script *script
+	answer *command
 }
 
 // write applies the window. The error is kv.ErrFull, wrapped, where all of it
@@ -132,8 +131,8 @@ func (w *writing) cut() {
 	}
 }
 
-// send sends the pieces that are not applied yet. Those that need no pause are
-// sent again: where the server does not know the script, or is full.
+// send sends the pieces that are not applied yet. Where the server is full they
+// are sent again at once, for their tombstones.
 func (w *writing) send(ctx context.Context) error {
 	for {
 		w.call(ctx)
@@ -144,10 +143,8 @@ func (w *writing) send(ctx context.Context) error {
 			switch {
 			case err == nil:
 				return true
-			case redis.HasErrorPrefix(err, "NOSCRIPT") && !p.unknown:
-				p.unknown, again = true, true
-			case redis.IsOOMError(err) && p.script == w.store.scripts.apply:
-				p.script, p.args[1], p.unknown, again = w.store.scripts.applyFull, 0, false, true
+			case says(err, "OOM") && p.script == w.store.scripts.apply:
+				p.script, p.args[1], again = w.store.scripts.applyFull, 0, true
 			default:
 				// What passes is tried again only if nothing failed for good.
 				if failed == nil || passes(failed) {
@@ -164,28 +161,17 @@ func (w *writing) send(ctx context.Context) error {
 
 // call sends all pieces and waits for the answers.
 func (w *writing) call(ctx context.Context) {
-	if len(w.pieces) == 1 {
-		w.pieces[0].call(ctx, w.store.client)
-		return
+	calls := make([]*command, len(w.pieces))
+	for i, p := range w.pieces {
+		p.answer = p.script.call(p.keys, p.args...)
+		calls[i] = p.answer
 	}
-	pipe := w.store.client.Pipeline()
-	for _, p := range w.pieces {
-		p.call(ctx, pipe)
-	}
-	_, _ = pipe.Exec(ctx) // each answer has its error
-}
-
-func (p *piece) call(ctx context.Context, client redis.Scripter) {
-	if p.unknown {
-		p.answer = p.script.Eval(ctx, client, p.keys, p.args...)
-	} else {
-		p.answer = p.script.EvalSha(ctx, client, p.keys, p.args...)
-	}
+	w.store.client.send(ctx, calls...)
 }
 
 // take takes what a piece's answer says was and is held.
 func (w *writing) take(p *piece) error {
-	answer, err := p.answer.Slice()
+	answer, err := redis.Values(p.answer.result())
 	if err != nil {
 		return err
 	}
@@ -193,7 +179,7 @@ func (w *writing) take(p *piece) error {
 		return fmt.Errorf("%w: %d answers for %d entries", kv.ErrCorrupt, len(answer), len(p.at))
 	}
 	for n, i := range p.at {
-		text, ok := answer[n].(string)
+		text, ok := answer[n].([]byte)
 		if !ok {
 			w.full = true
 			continue
@@ -211,15 +197,15 @@ func (w *writing) take(p *piece) error {
 
 // applied returns what was and is held after an entry of this version, as the
 // script says it.
-func applied(version kv.Version, answer string) (kv.Applied, error) {
-	if answer == "" {
+func applied(version kv.Version, answer []byte) (kv.Applied, error) {
+	if len(answer) == 0 {
 		return kv.Applied{Held: version}, nil
 	}
 	lost := len(answer) < kv.RankSize // it is the version alone
 	if lost {
-		answer += "\x00"
+		answer = append(answer, 0)
 	}
-	was, _, err := kv.Rank([]byte(answer))
+	was, _, err := kv.Rank(answer)
 	if err != nil || !lost {
 		return kv.Applied{Held: version, Was: was}, err
 	}

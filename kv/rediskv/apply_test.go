@@ -289,11 +289,13 @@ func TestGroups(t *testing.T) {
 	if len(s.layout.groups) != clusterGroups {
 		t.Fatalf("%d groups", len(s.layout.groups))
 	}
+	member := (&server{addr: s.target.hosts[0]}).client()
+	defer member.Close()
 	for g := range s.layout.groups {
 		names := append(s.layout.books(g), s.layout.hash(g), s.layout.hash(g+clusterGroups))
 		for _, name := range names {
-			slot, err := s.client.ClusterKeySlot(context.Background(), name).Result()
-			if err != nil || int(slot)/(slots/clusterGroups) != g {
+			slot, err := member.ClusterKeySlot(context.Background(), name).Result()
+			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != slotOf(name) {
 				t.Errorf("%s of group %d has slot %d, %v", name, g, slot, err)
 			}
 		}

@@ -3,8 +3,10 @@ package rediskv
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -32,18 +34,19 @@ func (s *Store) GetBatch(ctx context.Context, keys [][]byte, found []kv.Entry, e
 // getWindow asks for all keys at once, and again for those that are worth it.
 // It returns the error of those that it got no answer for.
 func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, errs []error) error {
-	answers := make([]*redis.StringCmd, len(keys))
+	answers := make([]*command, len(keys))
 	err := s.do(ctx, "get", func(ctx context.Context) error {
-		pipe := s.client.Pipeline()
+		var open []*command
 		for i, key := range keys {
-			if answers[i] == nil || passes(answers[i].Err()) {
+			if answers[i] == nil || passes(answers[i].err) {
 				partition, _ := s.layout.place(key)
-				answers[i] = pipe.HGet(ctx, s.layout.hash(partition), string(key))
+				answers[i] = newCommand("HGET", s.layout.hash(partition), key)
+				open = append(open, answers[i])
 			}
 		}
-		_, _ = pipe.Exec(ctx) // each answer has its error
+		s.client.send(ctx, open...)
 		for _, answer := range answers {
-			if err := answer.Err(); passes(err) {
+			if err := answer.err; passes(err) {
 				return err
 			}
 		}
@@ -52,10 +55,10 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 	believed := err == nil || s.lease.sure()
 	for i, answer := range answers {
 		found[i], errs[i] = kv.Entry{}, err
-		if answer == nil || !believed || err != nil && errors.Is(answer.Err(), redis.Nil) {
+		if answer == nil || !believed || err != nil && errors.Is(answer.err, redis.ErrNil) {
 			continue // never asked, or what it says may be for what was lost
 		}
-		data, failed := answer.Bytes()
+		data, failed := redis.Bytes(answer.result())
 		if errs[i] = s.explain("get", failed); errs[i] != nil {
 			continue
 		}
@@ -68,24 +71,20 @@ func (s *Store) getWindow(ctx context.Context, keys [][]byte, found []kv.Entry, 
 
 // checkMissing returns an error where any of keys that were not found may be
 // lost. Then all are to be asked for again.
-func (s *Store) checkMissing(ctx context.Context, keys [][]byte, answers []*redis.StringCmd) error {
-	guards := make(map[string]*redis.StringCmd)
-	pipe := s.client.Pipeline()
+func (s *Store) checkMissing(ctx context.Context, keys [][]byte, answers []*command) error {
+	guards := make(map[string]*command)
 	for i, answer := range answers {
-		if !errors.Is(answer.Err(), redis.Nil) {
+		if !errors.Is(answer.err, redis.ErrNil) {
 			continue
 		}
 		_, group := s.layout.place(keys[i])
 		if name := s.guard(group); guards[name] == nil {
-			guards[name] = pipe.Get(ctx, name)
+			guards[name] = newCommand("GET", name)
 		}
 	}
-	if len(guards) == 0 {
-		return nil
-	}
-	_, _ = pipe.Exec(ctx) // each answer has its error
+	s.client.send(ctx, slices.Collect(maps.Values(guards))...)
 	for _, guard := range guards {
-		if err := s.guarded(guard); err != nil {
+		if err := s.guarded(guard.result()); err != nil {
 			clear(answers)
 			return err
 		}

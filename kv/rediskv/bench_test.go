@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -103,26 +103,28 @@ func (f *bench) fillBatch() {
 func (f *bench) plain() string { return "plain" + string(f.any()) }
 
 // pipelined sends a thousand plain commands.
-func (f *bench) pipelined(one func(redis.Pipeliner)) error {
-	_, err := f.client.Pipelined(context.Background(), func(pipe redis.Pipeliner) error {
-		for range benchBatch {
-			one(pipe)
-		}
-		return nil
-	})
-	if errors.Is(err, redis.Nil) {
-		return nil
+func (f *bench) pipelined(one func() *command) error {
+	commands := make([]*command, benchBatch)
+	for i := range commands {
+		commands[i] = one()
 	}
-	return err
+	return sendPlain(f.Store, commands...)
 }
 
-func (f *bench) plainSet() error {
-	return f.client.Set(context.Background(), f.plain(), string(f.any()), 0).Err()
+// sendPlain sends commands by the client of a store.
+func sendPlain(s *Store, commands ...*command) error {
+	s.client.send(context.Background(), commands...)
+	for _, c := range commands {
+		if c.err != nil && !errors.Is(c.err, redis.ErrNil) {
+			return c.err
+		}
+	}
+	return nil
 }
 
-func (f *bench) plainSets() error {
-	return f.pipelined(func(pipe redis.Pipeliner) { pipe.Set(context.Background(), f.plain(), string(f.any()), 0) })
-}
+func (f *bench) set() *command    { return newCommand("SET", f.plain(), f.any()) }
+func (f *bench) plainSet() error  { return sendPlain(f.Store, f.set()) }
+func (f *bench) plainSets() error { return f.pipelined(f.set) }
 
 // benchCalls is what is measured: calls of the store, and plain commands that
 // do the least of it. records is how many a call is for.
@@ -137,7 +139,7 @@ var benchCalls = []struct {
 	}, func(f *bench) error {
 		key := f.any()
 		partition, _ := f.layout.place(key)
-		return f.client.HGet(context.Background(), f.layout.hash(partition), string(key)).Err()
+		return sendPlain(f.Store, newCommand("HGET", f.layout.hash(partition), key))
 	}},
 	{"put", 1, func(f *bench) error { return f.apply(f.entry(f.any())) }, (*bench).plainSet},
 	{"put-new", 1, func(f *bench) error { return f.apply(f.entry(benchKey(f.rnd))) }, (*bench).plainSet},
@@ -156,7 +158,7 @@ var benchCalls = []struct {
 		for i, e := range f.batch {
 			partition, group := f.layout.place(e.Key)
 			w.pieces = append(w.pieces, &piece{
-				at: []int{i}, keys: append(f.layout.books(group), f.layout.hash(partition)),
+				at: []int{i}, keys: append(f.layout.books(group), f.layout.hash(partition), f.guard(group)),
 				args: []any{"", 1, e.Key, w.data[i]}, script: f.scripts.apply,
 			})
 		}
@@ -170,12 +172,12 @@ var benchCalls = []struct {
 		f.GetBatch(context.Background(), keys, found, errs)
 		return errs[0]
 	}, func(f *bench) error {
-		return f.pipelined(func(pipe redis.Pipeliner) { pipe.Get(context.Background(), f.plain()) })
+		return f.pipelined(func() *command { return newCommand("GET", f.plain()) })
 	}},
 	{"stats", 1, func(f *bench) error {
 		_, err := f.count(context.Background(), 1_000_000_000_000)
 		return err
-	}, func(f *bench) error { return f.client.Ping(context.Background()).Err() }},
+	}, func(f *bench) error { return sendPlain(f.Store, &command{name: "PING"}) }},
 }
 
 // BenchmarkStore calls the store and the plain commands in turns, so that
@@ -237,10 +239,10 @@ func BenchmarkParallel(b *testing.B) {
 	})
 	run("plain-get", func(key []byte, _ int) error {
 		partition, _ := s.layout.place(key)
-		return s.client.HGet(context.Background(), s.layout.hash(partition), string(key)).Err()
+		return sendPlain(s, newCommand("HGET", s.layout.hash(partition), key))
 	})
 	run("plain-set", func(key []byte, _ int) error {
-		return s.client.Set(context.Background(), string(key), key, 0).Err()
+		return sendPlain(s, newCommand("SET", string(key), key))
 	})
 }
 
@@ -267,13 +269,11 @@ func BenchmarkMemory(b *testing.B) {
 		start := used()
 		fill(b, s, keys)
 		filled := used()
-		_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
-			for _, key := range keys {
-				pipe.Set(ctx, string(key), key, 0)
-			}
-			return nil
-		})
-		if err != nil {
+		pipe := client.Pipeline()
+		for _, key := range keys {
+			pipe.Set(ctx, string(key), key, 0)
+		}
+		if _, err := pipe.Exec(ctx); err != nil {
 			b.Fatal(err)
 		}
 		store, plain := (filled-start)/benchRecords, (used()-filled)/benchRecords

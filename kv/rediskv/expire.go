@@ -2,10 +2,9 @@ package rediskv
 
 import (
 	"context"
-	"strconv"
 	"sync"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 )
 
 // sweepEntries is how many entries one call of the script turns into
@@ -52,14 +51,11 @@ func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 func (s *Store) due(ctx context.Context, now int64) ([]int64, error) {
 	due := make([]int64, len(s.layout.groups))
 	err := s.do(ctx, "expire", func(ctx context.Context) error {
-		answers := make([]*redis.IntCmd, len(due))
-		pipe := s.client.Pipeline()
-		for group := range answers {
-			answers[group] = pipe.ZCount(ctx, s.layout.groups[group]+"expiry", "-inf", strconv.FormatInt(now, 10))
-		}
-		_, err := pipe.Exec(ctx)
+		answers, err := s.everyGroup(ctx, func(group int) *command {
+			return newCommand("ZCOUNT", s.layout.groups[group]+"expiry", "-inf", now)
+		})
 		for group, answer := range answers {
-			due[group] = answer.Val()
+			due[group], _ = answer.reply.(int64)
 		}
 		return err
 	})
@@ -71,9 +67,7 @@ func (s *Store) due(ctx context.Context, now int64) ([]int64, error) {
 func (s *Store) sweepSome(ctx context.Context, group int, now int64, limit int, swept *int) (int, error) {
 	var keys []string
 	err := s.do(ctx, "expire", func(ctx context.Context) (err error) {
-		keys, err = s.client.ZRangeByScore(ctx, s.layout.groups[group]+"expiry", &redis.ZRangeBy{
-			Min: "-inf", Max: strconv.FormatInt(now, 10), Count: int64(limit),
-		}).Result()
+		keys, err = redis.Strings(s.client.do(ctx, "ZRANGEBYSCORE", s.layout.groups[group]+"expiry", "-inf", now, "LIMIT", 0, limit))
 		return err
 	})
 	if err != nil || len(keys) == 0 {
@@ -86,7 +80,7 @@ func (s *Store) sweepSome(ctx context.Context, group int, now int64, limit int, 
 	}
 	names = append(names, s.guard(group))
 	err = s.do(ctx, "expire", func(ctx context.Context) error {
-		n, err := s.scripts.sweep.Run(ctx, s.client, names, args...).Int()
+		n, err := redis.Int(s.client.run(ctx, s.scripts.sweep, names, args...))
 		*swept += n
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -318,7 +318,7 @@ func TestClusterMoves(t *testing.T) {
 	l := startLoad(t, s, 200*time.Millisecond)
 	l.more(t)
 	for _, group := range s.layout.groups[:12] { // of the first third, which the first node has
-		moveSlot(t, int(crc16(0, tagOf(group)))%slots, nodes[0], nodes[1])
+		moveSlot(t, slotOf(group), nodes[0], nodes[1])
 	}
 	l.more(t)
 	nodes[1].kill()
@@ -333,13 +333,6 @@ func TestClusterMoves(t *testing.T) {
 	if errs[0] != nil || !errors.Is(errs[1], kv.ErrNotFound) {
 		t.Errorf("GetBatch: %v", errs)
 	}
-}
-
-// tagOf returns the hash tag of a key.
-func tagOf(key string) string {
-	_, tag, _ := strings.Cut(key, "{")
-	tag, _, _ = strings.Cut(tag, "}")
-	return tag
 }
 
 // moveSlot moves a slot of a Cluster as redis-cli does.
@@ -379,10 +372,10 @@ func TestRetry(t *testing.T) {
 		fails bool
 	}{
 		"well":           {context.Background(), []error{nil}, 1, false},
-		"lost twice":     {context.Background(), []error{io.EOF, redisError("LOADING"), nil}, 3, false},
+		"lost twice":     {context.Background(), []error{io.EOF, redis.Error("LOADING"), nil}, 3, false},
 		"lost for good":  {context.Background(), slices.Repeat([]error{io.EOF}, 99), tries, true},
-		"refused":        {context.Background(), []error{redisError("NOPERM"), nil}, 1, true},
-		"not found":      {context.Background(), []error{redis.Nil, nil}, 1, true},
+		"refused":        {context.Background(), []error{redis.Error("NOPERM"), nil}, 1, true},
+		"not found":      {context.Background(), []error{redis.ErrNil, nil}, 1, true},
 		"soon no use":    {soon, []error{io.EOF, nil}, 1, true},
 		"lost, then not": {context.Background(), []error{io.ErrUnexpectedEOF, kv.ErrCorrupt, nil}, 2, true},
 	} {
@@ -415,17 +408,11 @@ func TestPasses(t *testing.T) {
 		"MOVED 3999 127.0.0.1:6381":                         true,
 		"BUSY Redis is busy running a script. You can only": true,
 	} {
-		if got := passes(redisError(text)); got != want {
+		if got := passes(redis.Error(text)); got != want {
 			t.Errorf("passes(%q) = %v", text, got)
 		}
 	}
-	if passes(redis.Nil) || passes(kv.ErrFull) || passes(nil) {
+	if passes(redis.ErrNil) || passes(kv.ErrFull) || passes(nil) {
 		t.Error("what is no fault of the server is tried again")
 	}
 }
-
-// redisError is what a server answers.
-type redisError string
-
-func (e redisError) Error() string { return string(e) }
-func (redisError) RedisError()     {}

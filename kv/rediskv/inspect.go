@@ -8,66 +8,52 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
+	"golang.org/x/sync/errgroup"
 )
 
 // inspect checks that the servers are what the URL says, and fit to keep
 // entries.
 func (s *Store) inspect(ctx context.Context) error {
-	cluster, ok := s.client.(*redis.ClusterClient)
-	if !ok {
-		return s.inspectServer(ctx, s.client)
+	c := s.client.cluster
+	if c == nil {
+		return s.inspectServer(func(commands ...*command) { s.client.send(ctx, commands...) })
 	}
-	if err := s.inspectMode(ctx, cluster); err != nil {
-		return err
-	}
-	return cluster.ForEachMaster(ctx, func(ctx context.Context, node *redis.Client) error {
-		if err := s.inspectServer(ctx, node); err != nil {
-			return fmt.Errorf("%s: %w", node.Options().Addr, err)
+	inspect := func(m *member) error {
+		if err := s.inspectServer(func(commands ...*command) { c.ask(ctx, m, commands...) }); err != nil {
+			return fmt.Errorf("%s: %w", m.addr, err)
 		}
 		return nil
-	})
-}
-
-// inspectMode asks the first host that answers whether it belongs to a
-// Cluster: a client of one cannot say it clearly.
-func (s *Store) inspectMode(ctx context.Context, cluster *redis.ClusterClient) error {
-	var failed error
-	for _, host := range s.target.hosts {
-		o := cluster.Options()
-		one := redis.NewClient(&redis.Options{
-			Addr: host, Username: o.Username, Password: o.Password, Dialer: o.Dialer, Protocol: o.Protocol,
-			DialTimeout: o.DialTimeout, DialerRetries: 1, MaxRetries: -1, ContextTimeoutEnabled: true,
-			DisableIdentity: true, MaintNotificationsConfig: o.MaintNotificationsConfig,
-		})
-		err := s.inspectServer(ctx, one)
-		_ = one.Close()
-		if err == nil {
-			return nil
-		}
-		failed = fmt.Errorf("%s: %w", host, err)
-		if !passes(err) {
-			return failed
-		}
 	}
-	return failed
-}
-
-// inspectServer checks one server.
-func (s *Store) inspectServer(ctx context.Context, client redis.Cmdable) error {
-	pipe := client.Pipeline()
-	info := pipe.Info(ctx, "server")
-	policy := pipe.ConfigGet(ctx, "maxmemory-policy")
-	_, _ = pipe.Exec(ctx) // each answer has its error
-	if err := s.judgeInfo(info.Result()); err != nil {
+	first := c.anyone() // where it fails, the next try has another
+	if err := inspect(first); err != nil {
 		return err
 	}
-	return s.judgePolicy(policy.Result())
+	masters, err := c.masters(ctx, first)
+	if err != nil {
+		return fmt.Errorf("%s: %w", first.addr, explainOpen(err))
+	}
+	var all errgroup.Group
+	for _, m := range masters {
+		all.Go(func() error { return inspect(m) })
+	}
+	return all.Wait()
+}
+
+// inspectServer checks the one server that send leads to.
+func (s *Store) inspectServer(send func(...*command)) error {
+	info := &command{name: "INFO", args: []any{"server"}}
+	policy := &command{name: "CONFIG", args: []any{"GET", "maxmemory-policy"}}
+	send(info, policy)
+	if err := s.judgeInfo(redis.String(info.result())); err != nil {
+		return err
+	}
+	return s.judgePolicy(redis.StringMap(policy.result()))
 }
 
 // judgeInfo judges what INFO says.
 func (s *Store) judgeInfo(info string, err error) error {
-	if redis.HasErrorPrefix(err, "NOPERM") {
+	if says(err, "NOPERM") {
 		s.log.Warn("redis does not let this user see its version; it must be 7.0 or newer", "redis", s.target.String())
 		return nil
 	}
@@ -118,7 +104,7 @@ func explainOpen(err error) error {
 	var held *heldError
 	var certificate *tls.CertificateVerificationError
 	for _, prefix := range [...]string{"NOAUTH", "WRONGPASS", "NOPERM"} {
-		if redis.HasErrorPrefix(err, prefix) {
+		if says(err, prefix) {
 			return fmt.Errorf("it refuses this user: %w", err)
 		}
 	}

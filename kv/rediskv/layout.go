@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -50,6 +51,15 @@ func aim(tag string, from, to int) string {
 			return tag + number
 		}
 	}
+}
+
+// slotOf returns the slot of a key: that of its hash tag, if it has one.
+func slotOf(key string) int {
+	_, rest, _ := strings.Cut(key, "{")
+	if tag, _, ok := strings.Cut(rest, "}"); ok && tag != "" {
+		key = tag
+	}
+	return int(crc16(0, key)) % slots
 }
 
 // crc16 goes on with the checksum that slots are made of, which begins with 0

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -70,16 +72,16 @@ func (s *Store) claim(ctx context.Context, format string) (claim, error) {
 	l := &s.lease
 	c := claim{asked: time.Since(l.began), dials: l.dials.Load()}
 	keys := []string{s.layout.root + "lease", s.layout.root + "format", s.layout.root + "beat"}
-	answer, err := s.scripts.lease.Run(ctx, s.client, keys, l.holder, l.lasts.Milliseconds(), l.beat, format).Slice()
+	answer, err := redis.Values(s.client.run(ctx, s.scripts.lease, keys, l.holder, l.lasts.Milliseconds(), l.beat, format))
 	if err != nil {
 		return c, err
 	}
 	if len(answer) != 3 {
 		return c, fmt.Errorf("%w: lease: %d answers", kv.ErrCorrupt, len(answer))
 	}
-	holder, _ := answer[0].(string)
+	holder, _ := redis.String(answer[0], nil)
 	number, _ := answer[1].(int64)
-	c.format, _ = answer[2].(string)
+	c.format, _ = redis.String(answer[2], nil)
 	switch {
 	case holder != "":
 		return c, &heldError{holder, time.Duration(number) * time.Millisecond}
@@ -185,7 +187,7 @@ func (l *lease) stop() {
 func (s *Store) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), min(s.timeout, s.lease.lasts/3))
 	defer cancel()
-	err := s.scripts.release.Run(ctx, s.client, []string{s.layout.root + "lease"}, s.lease.holder).Err()
+	_, err := s.client.run(ctx, s.scripts.release, []string{s.layout.root + "lease"}, s.lease.holder)
 	if err != nil {
 		s.log.Warn("giving back the claim on the namespace in redis; it lapses by itself", "redis", s.target.String(), "error", err)
 	}

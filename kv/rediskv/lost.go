@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -43,7 +43,7 @@ func (s *Store) lose(ctx context.Context, loss *lossError) error {
 	defer cancel()
 	s.log.Error("redis has lost what it held; this store stays unusable", "redis", s.target.String(), "lost", loss.what)
 	keys := []string{s.layout.root + "lease", s.layout.root + "meta"} // of one slot
-	if err := s.scripts.drop.Run(ctx, s.client, keys, s.lease.holder).Err(); err != nil {
+	if _, err := s.client.run(ctx, s.scripts.drop, keys, s.lease.holder); err != nil {
 		s.log.Warn("dropping the metadata of a namespace that was lost in redis", "redis", s.target.String(), "error", err)
 	}
 	close(s.gone)
@@ -70,19 +70,19 @@ func (s *Store) fencer() string {
 
 // guarded returns nil where a guard's answer says that nothing is lost, and else
 // an error that has the lease renewed.
-func (s *Store) guarded(answer *redis.StringCmd) error {
-	said, err := answer.Result()
-	if errors.Is(err, redis.Nil) || err == nil && s.fencer() != "" && said != s.fencer() {
+func (s *Store) guarded(reply any, err error) error {
+	said, err := redis.String(reply, err)
+	if errors.Is(err, redis.ErrNil) || err == nil && s.fencer() != "" && said != s.fencer() {
 		return errUnguarded
 	}
 	return err
 }
 
-// missing returns redis.Nil, for what was just found missing in a group, where
+// missing returns redis.ErrNil, for what was just found missing in a group, where
 // that was not lost.
 func (s *Store) missing(ctx context.Context, group int) error {
-	if err := s.guarded(s.client.Get(ctx, s.guard(group))); err != nil {
+	if err := s.guarded(s.client.do(ctx, "GET", s.guard(group))); err != nil {
 		return err
 	}
-	return redis.Nil
+	return redis.ErrNil
 }

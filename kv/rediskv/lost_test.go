@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -52,7 +54,7 @@ func expectLost(t *testing.T, s *Store) {
 		}
 	}
 	for _, key := range []string{"lease", "meta"} {
-		if n, err := s.client.Exists(context.Background(), s.layout.root+key).Result(); n != 0 || err != nil {
+		if n, err := s.client.do(context.Background(), "EXISTS", s.layout.root+key); n != int64(0) || err != nil {
 			t.Errorf("%d of %s is there, %v", n, key, err)
 		}
 	}
@@ -181,9 +183,10 @@ func TestPartlyEmptied(t *testing.T) {
 		_, group := s.layout.place([]byte("k"))
 		var err error
 		if mark := s.guard(group); gone {
-			err = s.client.Del(ctx, append(s.layout.books(group), mark, s.layout.hash(kv.Partition([]byte("k"), s.layout.partitions)))...).Err()
+			hash := s.layout.hash(kv.Partition([]byte("k"), s.layout.partitions))
+			_, err = s.client.do(ctx, "DEL", mark, redis.Args{hash}.AddFlat(s.layout.books(group))...)
 		} else {
-			err = s.client.Set(ctx, mark, 0, 0).Err()
+			_, err = s.client.do(ctx, "SET", mark, 0)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -212,7 +215,7 @@ func TestPartlyEmptiedWhileClosed(t *testing.T) {
 	if data, err := s.LoadMeta(ctx, "name"); string(data) != "data" || log.has("lost") {
 		t.Fatalf("opened again without a loss, it has metadata %q, %v", data, err)
 	}
-	if err := s.client.Del(ctx, s.guard(7)).Err(); err != nil {
+	if _, err := s.client.do(ctx, "DEL", s.guard(7)); err != nil {
 		t.Fatal(err)
 	}
 	s.Close()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 )
 
 // takeMarks leaves a mark in each group. Where one is gone from a namespace that
@@ -24,7 +24,7 @@ func (s *Store) takeMarks(ctx context.Context, used bool) error {
 			s.log.Error("redis has lost some entries of this node, as a restart of one of its servers without persistence does; "+
 				"its metadata are dropped as well, so the node is a new one",
 				"redis", s.target.String(), "lost", lost, "of", len(s.layout.groups))
-			if err := s.client.Del(ctx, s.layout.root+"meta").Err(); err != nil {
+			if _, err := s.client.do(ctx, "DEL", s.layout.root+"meta"); err != nil {
 				return err
 			}
 		}
@@ -51,17 +51,14 @@ func (s *Store) checkMarks(ctx context.Context) error {
 // less than least, and returns how many these are.
 func (s *Store) countMarks(ctx context.Context, least int64) (lost int, err error) {
 	l := &s.lease
-	mark := func(group int) []string { return []string{s.layout.groups[group] + "mark"} }
-	answers, err := s.everyGroup(ctx, func(pipe redis.Pipeliner, group int) *redis.Cmd {
-		return s.scripts.mark.EvalSha(ctx, pipe, mark(group), max(least, l.marks[group]))
-	}, func(group int) *redis.Cmd {
-		return s.scripts.mark.Run(ctx, s.client, mark(group), max(least, l.marks[group]))
+	answers, err := s.everyGroup(ctx, func(group int) *command {
+		return s.scripts.mark.call([]string{s.layout.groups[group] + "mark"}, max(least, l.marks[group]))
 	})
 	if err != nil {
 		return 0, err
 	}
 	for group, answer := range answers {
-		n, err := answer.Int64()
+		n, err := redis.Int64(answer.result())
 		switch {
 		case err != nil:
 			return 0, err

@@ -2,17 +2,12 @@ package rediskv
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -91,9 +86,6 @@ func (o *Options) complete() error {
 // The errors say what is wrong: the URL; a server that cannot be reached, is
 // too old, refuses the password, evicts entries or is no Redis; a namespace
 // that another process uses or that has another number of partitions.
-//
-// The client library writes failed connections to standard error, through a
-// logger that the whole process shares. Open silences that: they are returned.
 func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	target, err := parseURL(url)
 	if err != nil {
@@ -102,15 +94,12 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	if err := opts.complete(); err != nil {
 		return nil, err
 	}
-	redis.SetLogger(silence{})
 	groups := 1
 	if target.cluster() {
 		groups = clusterGroups
 	}
-	dialing, hangUp := context.WithCancel(context.Background())
 	s := &Store{
 		gone:     make(chan struct{}),
-		hangUp:   hangUp,
 		target:   target,
 		layout:   newLayout(opts.Namespace, opts.Partitions, min(groups, opts.Partitions)),
 		scripts:  newScripts(),
@@ -119,79 +108,15 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 		log:      opts.Logger,
 	}
 	s.lease.begin(opts.lease)
-	s.client = connect(dialing, target, &opts, func(context.Context, *redis.Conn) error {
-		s.lease.dials.Add(1)
-		return nil
-	})
+	s.client = newClient(target, dialer(target, opts.Namespace, func() { s.lease.dials.Add(1) }))
 	if err := s.begin(ctx, &opts); err != nil {
-		_ = s.disconnect()
+		_ = s.client.close()
 		return nil, fmt.Errorf("open redis at %s: %w", target, err)
 	}
 	keep, cancel := context.WithCancel(context.Background())
 	s.lease.cancel = cancel
 	s.lease.kept.Go(func() { s.keep(keep) })
 	return s, nil
-}
-
-// silence is a logger of the client library that does not log.
-type silence struct{}
-
-func (silence) Printf(context.Context, string, ...any) {}
-
-// connect returns a client, which connects when it is used, calls connected
-// before it uses a connection, and gives up connecting when dialing ends.
-func connect(dialing context.Context, t *target, opts *Options, connected func(context.Context, *redis.Conn) error) redis.UniversalClient {
-	name := "thunderdb-" + strings.Map(printable, opts.Namespace)
-	o := &redis.UniversalOptions{
-		Addrs:                 t.hosts,
-		Dialer:                dialer(dialing, t, opts.Timeout),
-		IsClusterMode:         t.cluster(),
-		ClientName:            name,
-		OnConnect:             connected,
-		DB:                    t.db,
-		Username:              t.user,
-		Password:              t.password,
-		Protocol:              2,  // nothing of 3 is used, and 2 is less to read
-		MaxRetries:            -1, // retry does it, for all that may pass
-		DialTimeout:           opts.Timeout,
-		DialerRetries:         1,
-		ReadTimeout:           opts.Timeout,
-		WriteTimeout:          opts.Timeout,
-		PoolTimeout:           opts.Timeout,
-		ContextTimeoutEnabled: true,
-		DisableIdentity:       true,
-		MaintNotificationsConfig: &maintnotifications.Config{
-			Mode: maintnotifications.ModeDisabled,
-		},
-	}
-	return redis.NewUniversalClient(o)
-}
-
-// dialFunc is how a client connects.
-type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
-
-// dialer returns what a client connects with. The library's own does not end
-// with its context, and it connects in goroutines that outlive the client.
-func dialer(dialing context.Context, t *target, timeout time.Duration) dialFunc {
-	plain := &net.Dialer{Timeout: timeout}
-	dial := plain.DialContext
-	if t.tls {
-		dial = (&tls.Dialer{NetDialer: plain, Config: &tls.Config{MinVersion: tls.VersionTLS12}}).DialContext
-	}
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		defer context.AfterFunc(dialing, cancel)()
-		return dial(ctx, network, addr)
-	}
-}
-
-// printable maps to - what a client's name must not have in it.
-func printable(r rune) rune {
-	if r <= ' ' || r > '~' {
-		return '-'
-	}
-	return r
 }
 
 // begin waits for the server, checks that it is fit, and takes the namespace.

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -51,9 +53,9 @@ func (s *Store) purgePiece(ctx context.Context, refs []kv.Ref, at []int, purged 
 		args = append(args, refs[i].Key, encodeVersion(refs[i].Version))
 	}
 	keys = append(keys, s.guard(group))
-	var answer []bool
+	var answer []int
 	err := s.do(ctx, "purge", func(ctx context.Context) (err error) {
-		answer, err = s.scripts.purge.Run(ctx, s.client, keys, args...).BoolSlice()
+		answer, err = redis.Ints(s.client.run(ctx, s.scripts.purge, keys, args...))
 		if err == nil && len(answer) != len(at) {
 			err = fmt.Errorf("%w: %d answers for %d entries", kv.ErrCorrupt, len(answer), len(at))
 		}
@@ -63,7 +65,7 @@ func (s *Store) purgePiece(ctx context.Context, refs []kv.Ref, at []int, purged 
 		return err
 	}
 	for n, i := range at {
-		purged[i] = answer[n]
+		purged[i] = answer[n] == 1
 	}
 	return nil
 }

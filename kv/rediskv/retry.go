@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -70,7 +70,7 @@ func passes(err error) bool {
 		return errors.Is(err, errUnguarded) || isNetwork(err)
 	}
 	for _, prefix := range passing {
-		if redis.HasErrorPrefix(err, prefix) {
+		if says(err, prefix) {
 			return true
 		}
 	}
@@ -81,7 +81,7 @@ func passes(err error) bool {
 func isNetwork(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, net.ErrClosed) || errors.Is(err, redis.ErrPoolTimeout) || errors.Is(err, redis.ErrPoolExhausted)
+		errors.Is(err, net.ErrClosed)
 }
 
 // explain makes of a client's error one that stores return.
@@ -89,13 +89,13 @@ func (s *Store) explain(operation string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, redis.Nil):
+	case errors.Is(err, redis.ErrNil):
 		return kv.ErrNotFound
 	case errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrUnavailable) || errors.Is(err, kv.ErrCorrupt):
 		return fmt.Errorf("%s in redis at %s: %w", operation, s.target, err)
-	case redis.IsOOMError(err):
+	case says(err, "OOM"):
 		return fmt.Errorf("%s in redis at %s: %w: %w", operation, s.target, kv.ErrFull, err)
-	case redis.HasErrorPrefix(err, "WRONGTYPE"):
+	case says(err, "WRONGTYPE"):
 		return fmt.Errorf("%s in redis at %s: %w: %w", operation, s.target, kv.ErrCorrupt, err)
 	}
 	return fmt.Errorf("%s in redis at %s: %w: %w", operation, s.target, kv.ErrUnavailable, err)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -29,7 +29,7 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	w := scanning{store: s, hash: s.layout.hash(partition), group: partition % len(s.layout.groups), visit: visit}
 	var keys []string
 	err := s.do(ctx, "scan", func(ctx context.Context) (err error) {
-		keys, err = s.client.HKeys(ctx, w.hash).Result()
+		keys, err = redis.Strings(s.client.do(ctx, "HKEYS", w.hash))
 		if err == nil && len(keys) == 0 {
 			err = w.checkGuard(ctx)
 		}
@@ -66,7 +66,7 @@ func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more
 	s := w.store
 	var page []any
 	err = s.do(ctx, "scan", func(ctx context.Context) (err error) {
-		page, err = s.client.HMGet(ctx, w.hash, keys...).Result()
+		page, err = redis.Values(s.client.do(ctx, "HMGET", w.hash, redis.Args{}.AddFlat(keys)...))
 		if err == nil && slices.Contains(page, nil) {
 			err = w.checkGuard(ctx)
 		}
@@ -75,13 +75,13 @@ func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more
 	if err != nil {
 		return 0, false, err
 	}
-	for i, data := range page {
-		text, ok := data.(string)
+	for i, reply := range page {
+		data, ok := reply.([]byte)
 		if !ok {
 			continue // it was purged
 		}
-		size += len(text)
-		e, err := kv.ParseEntry([]byte(text))
+		size += len(data)
+		e, err := kv.ParseEntry(data)
 		if err != nil {
 			return 0, false, fmt.Errorf("scan: key %q: %w", keys[i], err)
 		}
@@ -96,7 +96,7 @@ func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more
 // checkGuard returns an error where what is missing was lost: it must not look
 // as if it had been purged, nor as the end of the partition.
 func (w *scanning) checkGuard(ctx context.Context) error {
-	if err := w.store.missing(ctx, w.group); !errors.Is(err, redis.Nil) {
+	if err := w.store.missing(ctx, w.group); !errors.Is(err, redis.ErrNil) {
 		return err
 	}
 	return nil

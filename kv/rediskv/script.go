@@ -1,7 +1,5 @@
 package rediskv
 
-import "github.com/redis/go-redis/v9"
-
 // Scripts run at the server, each as one step. Those that write may only write
 // values where the server has room: Redis refuses them when it is full, unless
 // they are flagged allow-oom.
@@ -256,20 +254,20 @@ const (
 
 // scripts is the scripts with their digests.
 type scripts struct {
-	apply, applyFull, purge, sweep, stats, lease, release, drop, mark, save *redis.Script
+	apply, applyFull, purge, sweep, stats, lease, release, drop, mark, save *script
 }
 
 func newScripts() scripts {
 	return scripts{
-		apply:     redis.NewScript(headPlain + fence + shared + applyBody),
-		applyFull: redis.NewScript(headFull + fence + shared + applyBody),
-		purge:     redis.NewScript(headFull + fence + shared + purgeBody),
-		sweep:     redis.NewScript(headFull + fence + shared + sweepBody),
-		stats:     redis.NewScript(headReadOnly + statsBody),
-		lease:     redis.NewScript(headFull + leaseBody),
-		release:   redis.NewScript(headFull + releaseBody),
-		drop:      redis.NewScript(headFull + dropBody),
-		mark:      redis.NewScript(headFull + markBody),
-		save:      redis.NewScript(headFull + fence + saveBody),
+		apply:     newScript(headPlain + fence + shared + applyBody),
+		applyFull: newScript(headFull + fence + shared + applyBody),
+		purge:     newScript(headFull + fence + shared + purgeBody),
+		sweep:     newScript(headFull + fence + shared + sweepBody),
+		stats:     newScript(headReadOnly + statsBody),
+		lease:     newScript(headFull + leaseBody),
+		release:   newScript(headFull + releaseBody),
+		drop:      newScript(headFull + dropBody),
+		mark:      newScript(headFull + markBody),
+		save:      newScript(headFull + fence + saveBody),
 	}
 }

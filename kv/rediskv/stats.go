@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -42,17 +42,15 @@ func (s *Store) Stats(now int64) kv.Stats {
 func (s *Store) count(ctx context.Context, now int64) (kv.Stats, error) {
 	var st kv.Stats
 	err := s.do(ctx, "count", func(ctx context.Context) error {
-		answers, err := s.everyGroup(ctx, func(pipe redis.Pipeliner, group int) *redis.Cmd {
-			return s.scripts.stats.EvalSha(ctx, pipe, s.layout.books(group), time.UnixMilli(now).Unix())
-		}, func(group int) *redis.Cmd {
-			return s.scripts.stats.Run(ctx, s.client, s.layout.books(group), time.UnixMilli(now).Unix())
+		answers, err := s.everyGroup(ctx, func(group int) *command {
+			return s.scripts.stats.call(s.layout.books(group), time.UnixMilli(now).Unix())
 		})
 		if err != nil {
 			return err
 		}
 		st = kv.Stats{}
 		for _, answer := range answers {
-			sums, err := answer.Int64Slice()
+			sums, err := redis.Int64s(answer.result())
 			if err != nil {
 				return err
 			}
@@ -66,23 +64,16 @@ func (s *Store) count(ctx context.Context, now int64) (kv.Stats, error) {
 	return st, err
 }
 
-// everyGroup asks of every group at once, and alone of those whose server did
-// not know the script.
-func (s *Store) everyGroup(
-	ctx context.Context, ask func(redis.Pipeliner, int) *redis.Cmd, alone func(int) *redis.Cmd,
-) ([]*redis.Cmd, error) {
-	answers := make([]*redis.Cmd, len(s.layout.groups))
-	pipe := s.client.Pipeline()
+// everyGroup asks of every group at once. It returns all answers, or an error.
+func (s *Store) everyGroup(ctx context.Context, ask func(group int) *command) ([]*command, error) {
+	answers := make([]*command, len(s.layout.groups))
 	for group := range answers {
-		answers[group] = ask(pipe, group)
+		answers[group] = ask(group)
 	}
-	_, _ = pipe.Exec(ctx) // each answer has its error
-	for group, answer := range answers {
-		if redis.HasErrorPrefix(answer.Err(), "NOSCRIPT") {
-			answers[group] = alone(group)
-		}
-		if err := answers[group].Err(); err != nil {
-			return nil, err
+	s.client.send(ctx, answers...)
+	for _, answer := range answers {
+		if answer.err != nil {
+			return nil, answer.err
 		}
 	}
 	return answers, nil

@@ -7,6 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/gomodule/redigo/redis"
+
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -83,7 +85,7 @@ func TestSweepLate(t *testing.T) {
 		keys, args = append(keys, s.layout.hash(partition)), append(args, key)
 	}
 	args[0], keys = s.fencer(), append(keys, s.guard(0))
-	if n, err := s.scripts.sweep.Run(ctx, s.client, keys, args...).Int(); n != 1 || err != nil {
+	if n, err := redis.Int(s.client.run(ctx, s.scripts.sweep, keys, args...)); n != 1 || err != nil {
 		t.Errorf("it swept %d, %v", n, err)
 	}
 	if got := s.Stats(2000); got.Keys != 2 || got.Entries != 4 {

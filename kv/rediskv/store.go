@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gomodule/redigo/redis"
 	"github.com/hashicorp/go-hclog"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/gate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -31,8 +31,7 @@ var (
 // [kv.ErrUnavailable]. The store goes on by itself when the server does, unless
 // that has lost what it held: see Lost.
 type Store struct {
-	client   redis.UniversalClient
-	hangUp   context.CancelFunc // ends what is connecting
+	client   client
 	target   *target
 	layout   *layout
 	scripts  scripts
@@ -51,8 +50,8 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	partition, group := s.layout.place(key)
 	var data []byte
 	err := s.do(ctx, "get", func(ctx context.Context) (err error) {
-		data, err = s.client.HGet(ctx, s.layout.hash(partition), string(key)).Bytes()
-		if errors.Is(err, redis.Nil) {
+		data, err = redis.Bytes(s.client.do(ctx, "HGET", s.layout.hash(partition), key))
+		if errors.Is(err, redis.ErrNil) {
 			err = s.missing(ctx, group)
 		}
 		return err
@@ -79,12 +78,7 @@ func (s *Store) Close() error {
 	}
 	s.lease.stop()
 	s.release()
-	return s.disconnect()
-}
-
-func (s *Store) disconnect() error {
-	s.hangUp()
-	return s.client.Close()
+	return s.client.close()
 }
 
 // do lets op try what it does until it succeeds, it fails for good, or there
@@ -106,9 +100,9 @@ func (s *Store) do(ctx context.Context, operation string, op func(context.Contex
 		}
 		err := op(ctx)
 		switch {
-		case errors.Is(err, errUnguarded) || redis.HasErrorPrefix(err, "LEASE"):
+		case errors.Is(err, errUnguarded) || says(err, "LEASE"):
 			s.lease.doubt()
-		case (err == nil || errors.Is(err, redis.Nil)) && !s.lease.sure():
+		case (err == nil || errors.Is(err, redis.ErrNil)) && !s.lease.sure():
 			// It may have come from a server that has lost what it held.
 			if held := s.hold(ctx); held != nil {
 				return held

@@ -3,8 +3,10 @@ package rediskv
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 )
 
 // Occupied implements [kv.Surveyor], in one exchange with the server.
@@ -25,26 +27,25 @@ func (s *Store) Occupied(ctx context.Context, partitions []int) ([]int, error) {
 // survey asks for the hash of each partition, and then for the guard of each
 // group: where that is there, what is missing was not lost before.
 func (s *Store) survey(ctx context.Context, partitions []int) ([]int, error) {
-	pipe := s.client.Pipeline()
-	hashes := make([]*redis.IntCmd, len(partitions))
+	hashes := make([]*command, len(partitions))
 	for i, p := range partitions {
-		hashes[i] = pipe.Exists(ctx, s.layout.hash(p))
+		hashes[i] = newCommand("EXISTS", s.layout.hash(p))
 	}
-	guards := make(map[string]*redis.StringCmd)
+	guards := make(map[string]*command)
 	for _, p := range partitions {
 		if name := s.guard(p % len(s.layout.groups)); guards[name] == nil {
-			guards[name] = pipe.Get(ctx, name)
+			guards[name] = newCommand("GET", name)
 		}
 	}
-	_, _ = pipe.Exec(ctx) // each answer has its error
+	s.client.send(ctx, slices.AppendSeq(hashes, maps.Values(guards))...)
 	for _, guard := range guards {
-		if err := s.guarded(guard); err != nil {
+		if err := s.guarded(guard.result()); err != nil {
 			return nil, err
 		}
 	}
 	occupied := make([]int, 0, len(partitions))
 	for i, hash := range hashes {
-		n, err := hash.Result()
+		n, err := redis.Int(hash.result())
 		if err != nil {
 			return nil, err
 		}

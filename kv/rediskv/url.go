@@ -1,6 +1,7 @@
 package rediskv
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -14,7 +15,7 @@ type target struct {
 	hosts          []string // each host:port; several mean a Cluster
 	user, password string
 	db             int
-	tls            bool
+	tls            *tls.Config // nil for none
 }
 
 // cluster reports whether the hosts are those of a Redis Cluster.
@@ -39,7 +40,9 @@ func parseURL(text string) (*target, error) {
 	if !ok || scheme != "redis" && scheme != "rediss" {
 		return nil, errors.New("redis URL: it does not begin with redis:// or rediss://")
 	}
-	t.tls = scheme == "rediss"
+	if scheme == "rediss" {
+		t.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
 		if err := t.setUser(rest[:at]); err != nil {
 			return nil, err

@@ -60,11 +60,11 @@ func TestParseURL(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Equal(got.hosts, []string{"h:1", "[::1]:2"}) || got.user != "us er" || got.password != "p@ss:w/rd" ||
-		got.db != 0 || !got.tls || !got.cluster() || got.String() != "h:1,[::1]:2" {
+		got.db != 0 || got.tls == nil || !got.cluster() || got.String() != "h:1,[::1]:2" {
 		t.Errorf("got %+v", *got)
 	}
 	got, err = parseURL("redis://h:1/7")
-	if err != nil || got.db != 7 || got.tls || got.cluster() || got.password != "" {
+	if err != nil || got.db != 7 || got.tls != nil || got.cluster() || got.password != "" {
 		t.Errorf("got %+v, %v", *got, err)
 	}
 }

@@ -1,0 +1,113 @@
+package rediskv
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http/httptest"
+	"os"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+// TestWriteEnds: a write that nobody reads ends at the deadline of its own call, on a used
+// connection and on a new one.
+func TestWriteEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := client{alone: newPool("a:1", dialPipe(func(string, net.Conn) {}))}
+		defer c.close()
+		c.alone.conns.Get().Close()
+		for range 2 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			began := time.Now()
+			_, err := c.do(ctx, "GET", "k")
+			cancel()
+			if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != time.Second {
+				t.Errorf("after %v: %v", took, err)
+			}
+		}
+	})
+}
+
+// TestIdleClosed: no command fails because the server has closed idle connections, however many.
+func TestIdleClosed(t *testing.T) {
+	t.Parallel()
+	server := newServer(t)
+	c := client{alone: newPool(server.addr, dialer(&target{}, "n", func() {}))}
+	defer c.close()
+	var conns []redis.Conn
+	for range 10 {
+		conns = append(conns, c.alone.conns.Get())
+	}
+	for _, conn := range conns {
+		conn.Close()
+	}
+	server.command(t, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
+	if _, err := c.do(t.Context(), "EXISTS", "k"); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestNameMoves: where a name leads to a new master, the connection to the old one is given up.
+func TestNameMoves(t *testing.T) {
+	t.Parallel()
+	for refusal, hosts := range map[string][]string{"-READONLY": {"a:1"}, "-MOVED 0 a:1": {"a:1", "b:1"}} {
+		var dials atomic.Int64
+		c := newClient(&target{hosts: hosts}, dialPipe(func(_ string, socket net.Conn) {
+			answer := "+OK"
+			if dials.Add(1) == 1 {
+				answer = refusal
+			}
+			pretend(socket, func(string) string { return answer })
+		}))
+		c.do(t.Context(), "SET", "k", "v")
+		if _, err := c.do(t.Context(), "SET", "k", "v"); err != nil {
+			t.Errorf("the second try: %v", err)
+		}
+		c.close()
+	}
+}
+
+// TestLogin: the URL's database is used, and a password does no harm where none is needed.
+func TestLogin(t *testing.T) {
+	t.Parallel()
+	server := commonServer(t)
+	s := open(t, "redis://:secret@"+server.addr+"/3", Options{})
+	if n := server.command(t, "EXISTS", s.layout.root+"format").Val(); n != int64(0) {
+		t.Error("the store is in database 0")
+	}
+}
+
+// TestTLS: rediss talks to a server whose certificate is trusted, and to no other.
+func TestTLS(t *testing.T) {
+	t.Parallel()
+	web := httptest.NewTLSServer(nil) // for its certificate
+	web.Close()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		for socket, err := l.Accept(); err == nil; socket, err = l.Accept() {
+			go pretend(socket, func(string) string { return "+OK" })
+		}
+	}()
+	url := "rediss://" + l.Addr().String()
+	refused(t, url, Options{}, "certificate")
+	target, _ := parseURL(url)
+	target.tls.RootCAs = x509.NewCertPool()
+	target.tls.RootCAs.AddCert(web.Certificate())
+	c := newClient(target, dialer(target, "n", func() {}))
+	defer c.close()
+	if reply, err := c.do(t.Context(), "SET", "k", "v"); reply != "OK" {
+		t.Errorf("%v, %v", reply, err)
+	}
+}
