@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/heaptune"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -45,7 +46,7 @@ something was, and 1 if that could not be found out.`,
 			if err := setSecrets(cmd, &cfg); err != nil {
 				return err
 			}
-			limitHeap()
+			heaptune.Limit(server.HeapLimit())
 			cfg.Logger = log.logger(cmd.ErrOrStderr())
 			// The nodes end one after the other, and would warn of each other.
 			context.AfterFunc(cmd.Context(), func() { cfg.Logger.SetLevel(hclog.Error) })

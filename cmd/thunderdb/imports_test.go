@@ -69,7 +69,11 @@ var mayImport = map[string][]string{
 		"node/peer", "node/topology", "redisapi", "ring",
 	},
 	"backup":            {"client", "internal/logthrottle", "kv"},
-	"cmd/thunderdb":     {"backup", "client", "console", "internal/certs", "internal/chaos", "internal/charset", "server"},
+	"internal/heaptune": {},
+	"cmd/thunderdb": {
+		"backup", "client", "console", "internal/certs", "internal/chaos", "internal/charset",
+		"internal/heaptune", "server",
+	},
 	"cmd/thunderdb/e2e": {},
 	"deploy":            {},
 	"node/nodetest":     {"kv", "kv/memorykv", "membership", "node", "node/peer", "node/topology", "ring"},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/backup"
+	"github.com/thunderdb/thunderdb/internal/heaptune"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -51,7 +52,7 @@ seeds belong to, and tries them for ever.`,
 			if err != nil {
 				return usageError{err}
 			}
-			limitHeap()
+			heaptune.Limit(server.HeapLimit())
 			keepPrivate()
 			cfg.Logger = log.logger(cmd.ErrOrStderr())
 			return byFlags(serve(cmd.Context(), cfg, data, schedule))
@@ -140,7 +141,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	}
 	running, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup
-	beside.Go(func() { tuneHeap(running) })
+	beside.Go(func() { heaptune.Run(running) })
 	beside.Go(func() {
 		if err := notifySystemd(running, s); err != nil {
 			cfg.Logger.Warn("systemd is not told whether the node is ready", "error", err)

@@ -1,4 +1,15 @@
-package main
+// Package heaptune sets the garbage collector for a process that runs a node.
+//
+// Go lets a heap grow to twice what is live before it collects. That suits no node. One with few
+// entries would collect a hundred times a second. One with many would take twice their memory,
+// though they have no pointers and cost the collector next to nothing. So a process that serves
+//
+//   - keeps to the memory there is, unless GOMEMLIMIT is set;
+//   - collects when there is as much garbage as heap.headroom says, unless GOGC is set;
+//   - and then also gives the headroom back to the system while it is quiet.
+//
+// These settings are the whole process's, so package server leaves them to its program.
+package heaptune
 
 import (
 	"context"
@@ -6,19 +17,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
-
-	"github.com/thunderdb/thunderdb/server"
 )
-
-// Go lets a heap grow to twice what is live before it collects. That suits no node. One with few
-// entries would collect a hundred times a second. One with many would take twice their memory,
-// though they have no pointers and cost the collector next to nothing. So a process that serves
-//
-//   - keeps to the memory there is, unless GOMEMLIMIT is set;
-//   - collects when there is as much garbage as [heap.headroom] says, unless GOGC is set;
-//   - and then also gives the headroom back to the system while it is quiet.
-//
-// These settings are the whole process's, so package server leaves them to its program.
 
 const (
 	minHeadroom = 32 << 20 // bytes
@@ -27,28 +26,40 @@ const (
 	quietTime  = 10 * time.Second
 )
 
-// limitHeap has the garbage collector keep to the memory there is.
-func limitHeap() {
-	if limit := server.HeapLimit(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+// Limit has the garbage collector keep to so many bytes; 0 is no limit.
+func Limit(limit int64) {
+	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit)
 	}
 }
 
-// tuneHeap sets when the garbage collector runs, until ctx ends.
-func tuneHeap(ctx context.Context) {
+// Run sets when the garbage collector runs, until ctx ends.
+func Run(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+	process{readHeap, debug.SetGCPercent, debug.FreeOSMemory, pauseHugePages}.tune(ctx)
+}
+
+// process is what is tuned. Tests have one of their own.
+type process struct {
+	read           func() heap
+	setGCPercent   func(int) int
+	freeOSMemory   func()
+	pauseHugePages func() (resume func())
+}
+
+func (p process) tune(ctx context.Context) {
 	var resume func() // of huge pages; nil while the process is busy
-	before, since := readHeap(), time.Now()
+	before, since := p.read(), time.Now()
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick:
 		}
-		now := readHeap()
-		debug.SetGCPercent(now.percent())
+		now := p.read()
+		p.setGCPercent(now.percent())
 		switch {
 		case now.allocated-before.allocated > quietBytes:
 			if resume != nil {
@@ -58,10 +69,10 @@ func tuneHeap(ctx context.Context) {
 		case time.Since(since) < quietTime:
 			continue
 		case resume == nil:
-			resume = pauseHugePages()
+			resume = p.pauseHugePages()
 			fallthrough
 		case now.wasteful():
-			debug.FreeOSMemory()
+			p.freeOSMemory()
 		}
 		before, since = now, time.Now()
 	}

@@ -1,4 +1,4 @@
-package main
+package heaptune
 
 import "golang.org/x/sys/unix"
 

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package main
+package heaptune
 
 // pauseHugePages does nothing where the kernel makes none by itself.
 func pauseHugePages() (resume func()) { return func() {} }
