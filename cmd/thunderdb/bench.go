@@ -1,27 +1,21 @@
 package main
 
 import (
-	"context"
+	"errors"
 	"fmt"
+	"io"
+	"strconv"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/loadgen"
 )
 
-// workload is what bench does.
-type workload struct {
-	readRatio   float64
-	valueSize   int // bytes
-	keys        int
-	zipf        float64 // 0 for uniform, else above 1
-	duration    time.Duration
-	concurrency int
-}
-
 func newBenchCommand() *cobra.Command {
-	var w workload
+	var w loadgen.Workload
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure throughput and latency under load",
@@ -37,15 +31,15 @@ as a miss. Interrupt it, and it prints what it has measured so far.`,
 	}
 	asJSON := addOutput(cmd)
 	flags := cmd.Flags()
-	flags.Float64Var(&w.readRatio, "read-ratio", 0.9, "share of reads among the requests, 0 to 1")
-	flags.IntVar(&w.valueSize, "value-size", 100, "size of a value in `bytes`")
-	flags.IntVar(&w.keys, "keys", 100_000, "how many keys there are")
-	flags.Float64Var(&w.zipf, "zipf", 0, "exponent of a Zipf distribution of the keys, above 1; 0 is uniform")
-	w.duration = 10 * time.Second
-	flags.Var((*duration)(&w.duration), "duration", "how long to measure")
-	flags.IntVar(&w.concurrency, "concurrency", 64, "how many requests are under way at once")
+	flags.Float64Var(&w.ReadRatio, "read-ratio", 0.9, "share of reads among the requests, 0 to 1")
+	flags.IntVar(&w.ValueSize, "value-size", 100, "size of a value in `bytes`")
+	flags.IntVar(&w.Keys, "keys", 100_000, "how many keys there are")
+	flags.Float64Var(&w.Zipf, "zipf", 0, "exponent of a Zipf distribution of the keys, above 1; 0 is uniform")
+	w.Duration = 10 * time.Second
+	flags.Var((*duration)(&w.Duration), "duration", "how long to measure")
+	flags.IntVar(&w.Concurrency, "concurrency", 64, "how many requests are under way at once")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := w.validate(); err != nil {
+		if err := checkBench(&w); err != nil {
 			return usageError{err}
 		}
 		// One try each: a repetition would hide an error in a latency.
@@ -54,49 +48,82 @@ as a miss. Interrupt it, and it prints what it has measured so far.`,
 			return err
 		}
 		defer c.Close()
-		ctx := cmd.Context()
-		if err := w.load(ctx, c); err != nil {
-			return fmt.Errorf("load the keys: %w", err)
-		}
-		m := newMeasurement()
-		w.run(ctx, c, m, newLiveLine(cmd.ErrOrStderr()))
-		return m.report(cmd.OutOrStdout(), asJSON())
+		return bench(cmd, &w, c, asJSON())
 	}
 	return cmd
 }
 
-func (w *workload) validate() error {
+// bench runs a workload, and prints the result.
+func bench(cmd *cobra.Command, w *loadgen.Workload, c *client.Client, asJSON bool) error {
+	err := w.Load(cmd.Context(), c)
+	if err != nil {
+		return fmt.Errorf("load the keys: %w", err)
+	}
+	m := loadgen.NewMeasurement()
+	stop := newLiveLine(cmd.ErrOrStderr()).follow(func() string { return benchLine(m.Result()) })
+	w.Run(cmd.Context(), c, m)
+	stop()
+	if asJSON {
+		err = writeJSON(cmd.OutOrStdout(), m.Result())
+	} else {
+		err = printBench(cmd.OutOrStdout(), m.Result())
+	}
+	if err != nil {
+		return err
+	}
+	return m.Err()
+}
+
+func checkBench(w *loadgen.Workload) error {
 	switch {
-	case w.readRatio < 0 || w.readRatio > 1:
-		return fmt.Errorf("--read-ratio %g: must be 0 to 1", w.readRatio)
-	case w.valueSize < 0:
-		return fmt.Errorf("--value-size %d: must not be negative", w.valueSize)
-	case w.keys < 1:
-		return fmt.Errorf("--keys %d: must be at least 1", w.keys)
-	case w.zipf != 0 && w.zipf <= 1:
-		return fmt.Errorf("--zipf %g: must be above 1, or 0", w.zipf)
-	case w.duration <= 0:
-		return fmt.Errorf("--duration %s: must be above 0", w.duration)
-	case w.concurrency < 1:
-		return fmt.Errorf("--concurrency %d: must be at least 1", w.concurrency)
+	case w.ReadRatio < 0 || w.ReadRatio > 1:
+		return fmt.Errorf("--read-ratio %g: must be 0 to 1", w.ReadRatio)
+	case w.ValueSize < 0:
+		return fmt.Errorf("--value-size %d: must not be negative", w.ValueSize)
+	case w.Keys < 1:
+		return fmt.Errorf("--keys %d: must be at least 1", w.Keys)
+	case w.Zipf != 0 && w.Zipf <= 1:
+		return fmt.Errorf("--zipf %g: must be above 1, or 0", w.Zipf)
+	case w.Duration <= 0:
+		return fmt.Errorf("--duration %s: must be above 0", w.Duration)
+	case w.Concurrency < 1:
+		return fmt.Errorf("--concurrency %d: must be at least 1", w.Concurrency)
 	}
 	return nil
 }
 
-// load stores every key of the workload, in bulk.
-func (w *workload) load(ctx context.Context, c *client.Client) error {
-	var first string // what was wrong with the first bad record
-	records := &benchRecords{keys: w.keys, values: newValues(w.valueSize)}
-	totals, err := c.Import(ctx, client.Text, records, func(l client.BulkLine) {
-		if first == "" {
-			first = l.Error
-		}
-	})
-	if err != nil {
-		return err
+// benchLine says in a line what has been measured so far.
+func benchLine(d loadgen.Result) string {
+	return fmt.Sprintf("%.0f s  %s/s  p50 %s  p99 %s  %d errors", d.Seconds,
+		humanize.Comma(int64(d.Total.Throughput)), latency(d.Total.P50), latency(d.Total.P99), d.Total.Errors)
+}
+
+// printBench prints a result as a table.
+func printBench(w io.Writer, d loadgen.Result) error {
+	rows := [][]string{{"", "REQUESTS", "PER SECOND", "P50", "P99", "P99.9", "MAX", "ERRORS", "MISSES"}}
+	for _, r := range []struct {
+		name string
+		row  loadgen.Row
+	}{{"reads", d.Reads}, {"writes", d.Writes}, {"total", d.Total}} {
+		rows = append(rows, []string{
+			r.name, humanize.Comma(r.row.Requests), humanize.Comma(int64(r.row.Throughput)),
+			latency(r.row.P50), latency(r.row.P99), latency(r.row.P999), latency(r.row.Max),
+			strconv.FormatInt(r.row.Errors, 10), strconv.FormatInt(r.row.Misses, 10),
+		})
 	}
-	if totals.Failed > 0 {
-		return fmt.Errorf("%d of %d were not stored: %s", totals.Failed, w.keys, first)
+	_, err := fmt.Fprintf(w, "measured for %.1f s\n\n", d.Seconds)
+	err = errors.Join(err, table(w, rows))
+	if d.FirstError != "" {
+		_, printErr := fmt.Fprintf(w, "\nfirst error: %s\n", d.FirstError)
+		err = errors.Join(err, printErr)
 	}
-	return nil
+	return err
+}
+
+// latency returns us microseconds in words, to three digits.
+func latency(us int64) string {
+	if us < 1000 {
+		return strconv.FormatInt(us, 10) + " µs"
+	}
+	return strconv.FormatFloat(float64(us)/1000, 'g', 3, 64) + " ms"
 }

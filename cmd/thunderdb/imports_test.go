@@ -70,9 +70,10 @@ var mayImport = map[string][]string{
 	},
 	"backup":            {"client", "internal/logthrottle", "kv"},
 	"internal/heaptune": {},
+	"internal/loadgen":  {"client"},
 	"cmd/thunderdb": {
 		"backup", "client", "console", "internal/certs", "internal/chaos", "internal/charset",
-		"internal/heaptune", "server",
+		"internal/heaptune", "internal/loadgen", "server",
 	},
 	"cmd/thunderdb/e2e": {},
 	"deploy":            {},

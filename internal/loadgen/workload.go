@@ -1,4 +1,5 @@
-package main
+// Package loadgen puts reads and writes on a cluster, and measures their throughput and latency.
+package loadgen
 
 import (
 	"bytes"
@@ -12,6 +13,16 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 )
+
+// Workload is the requests of a benchmark.
+type Workload struct {
+	ReadRatio   float64 // 0 to 1
+	ValueSize   int     // bytes
+	Keys        int     // at least 1
+	Zipf        float64 // 0 for uniform, else above 1
+	Duration    time.Duration
+	Concurrency int // requests at once
+}
 
 // benchKey returns the key of number i.
 func benchKey(i int) string { return fmt.Sprintf("bench:%012d", i) }
@@ -65,29 +76,45 @@ func (r *benchRecords) Read(p []byte) (int, error) {
 	return r.buf.Read(p)
 }
 
-// run puts the load on c until the duration is over or ctx ends, and records
+// Load stores every key of the workload, in bulk.
+func (w *Workload) Load(ctx context.Context, c *client.Client) error {
+	var first string // what was wrong with the first bad record
+	records := &benchRecords{keys: w.Keys, values: newValues(w.ValueSize)}
+	totals, err := c.Import(ctx, client.Text, records, func(l client.BulkLine) {
+		if first == "" {
+			first = l.Error
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if totals.Failed > 0 {
+		return fmt.Errorf("%d of %d were not stored: %s", totals.Failed, w.Keys, first)
+	}
+	return nil
+}
+
+// Run puts the load on c until the duration is over or ctx ends, and records
 // it in m. Requests that ctx cut off are not recorded.
-func (w *workload) run(ctx context.Context, c *client.Client, m *measurement, live *liveLine) {
-	end := m.began.Add(w.duration)
-	stop := live.follow(m.line)
-	shared := newValues(w.valueSize)
+func (w *Workload) Run(ctx context.Context, c *client.Client, m *Measurement) {
+	end := m.began.Add(w.Duration)
+	shared := newValues(w.ValueSize)
 	var workers sync.WaitGroup
-	for range w.concurrency {
+	for range w.Concurrency {
 		workers.Go(func() { w.work(ctx, c, shared, end, m) })
 	}
 	workers.Wait()
 	m.stop()
-	stop()
 }
 
 // work sends one request after the other.
-func (w *workload) work(ctx context.Context, c *client.Client, shared values, end time.Time, m *measurement) {
+func (w *Workload) work(ctx context.Context, c *client.Client, shared values, end time.Time, m *Measurement) {
 	r := rand.New(rand.NewSource(rand.Int63()))
 	pick := w.picker(r)
 	for ctx.Err() == nil && time.Now().Before(end) {
 		key := benchKey(pick())
 		kind := writes
-		if r.Float64() < w.readRatio {
+		if r.Float64() < w.ReadRatio {
 			kind = reads
 		}
 		began := time.Now()
@@ -112,10 +139,10 @@ func (w *workload) work(ctx context.Context, c *client.Client, shared values, en
 // picker returns a function that gives key numbers by the distribution asked
 // for. With a Zipf one, low numbers are the frequent ones; the hash of their
 // keys spreads them over the cluster.
-func (w *workload) picker(r *rand.Rand) func() int {
-	if w.zipf == 0 {
-		return func() int { return r.Intn(w.keys) }
+func (w *Workload) picker(r *rand.Rand) func() int {
+	if w.Zipf == 0 {
+		return func() int { return r.Intn(w.Keys) }
 	}
-	z := rand.NewZipf(r, w.zipf, 1, uint64(w.keys-1))
+	z := rand.NewZipf(r, w.Zipf, 1, uint64(w.Keys-1))
 	return func() int { return int(z.Uint64()) }
 }
