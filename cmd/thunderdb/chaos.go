@@ -8,7 +8,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
@@ -96,9 +95,9 @@ out.`,
 		if asJSON() {
 			err = writeJSON(cmd.OutOrStdout(), v)
 		} else {
-			err = v.print(cmd.OutOrStdout())
+			err = v.Print(cmd.OutOrStdout())
 		}
-		return errors.Join(err, v.exit())
+		return errors.Join(err, exitBy(v))
 	}
 	return cmd
 }
@@ -127,7 +126,7 @@ func (t *trial) validate(harms ...harm) error {
 }
 
 // run writes and hurts nodes, then reads all keys and removes them. It says what happens on w.
-func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*verdict, error) {
+func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.Verdict, error) {
 	seen, err := lookAt(ctx, c)
 	if err != nil {
 		return nil, err
@@ -149,10 +148,10 @@ func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*verdic
 	began := time.Now()
 	hurts, failed := t.write(ctx, load, c, w)
 	w.say("reading all keys")
-	v := judge(ctx, load, time.Since(began), failed)
+	v := chaos.Judge(ctx, load, time.Since(began), failed)
 	v.Seed, v.Hurts = t.seed, hurts
 	if v.Error == "" {
-		last, cancel := lastWork(ctx)
+		last, cancel := chaos.LastWork(ctx)
 		defer cancel()
 		err = load.Clean(last)
 	}
@@ -169,7 +168,7 @@ func (t *trial) write(ctx context.Context, load *chaos.Workload, c *client.Clien
 		ctx, cancel = context.WithTimeout(ctx, t.duration)
 		defer cancel()
 	}
-	defer w.follow(func() string { return score(load.Counts()) })()
+	defer w.follow(func() string { return chaos.Score(load.Counts()) })()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return load.Run(ctx) })
 	h := hurter{trial: t, dice: rand.New(rand.NewPCG(uint64(t.seed), 0)), client: c, load: load, out: w}
@@ -180,16 +179,13 @@ func (t *trial) write(ctx context.Context, load *chaos.Workload, c *client.Clien
 	return h.times, err
 }
 
-// score says in a line how it goes, since a node was hurt last.
-func score(c chaos.Counts) string {
-	return fmt.Sprintf("acknowledged %s · lost %s · longest wait %s",
-		humanize.Comma(c.Acknowledged), humanize.Comma(c.Lost), inSeconds(c.Lately))
-}
-
-// inSeconds returns d with one digit behind the point, or two below a tenth of a second.
-func inSeconds(d time.Duration) string {
-	if d < 100*time.Millisecond {
-		return fmt.Sprintf("%.2f s", d.Seconds())
+// exitBy returns what a command ends with.
+func exitBy(v *chaos.Verdict) error {
+	switch {
+	case v.Lost > 0:
+		return exitCode(exitLost)
+	case v.Error != "":
+		return exitCode(exitFailed)
 	}
-	return fmt.Sprintf("%.1f s", d.Seconds())
+	return nil
 }

@@ -64,7 +64,7 @@ func (h *hurter) run(ctx context.Context) error {
 		case !seen.well():
 			return fmt.Errorf("the cluster is not well %s after %s was let go on: %s", wellAgain, name, waitsFor(seen, nil).What)
 		}
-		h.out.say("all is well after %s; the longest wait was %s", inSeconds(time.Since(began)), inSeconds(h.load.Counts().Lately))
+		h.out.say("all is well after %s; the longest wait was %s", chaos.InSeconds(time.Since(began)), chaos.InSeconds(h.load.Counts().Lately))
 	}
 	return nil
 }

@@ -113,8 +113,8 @@ func TestChaosReadsAllKeys(t *testing.T) {
 	load := wrote(t, &l, &l)
 	want := len(l.values)
 	clear(l.values)
-	if v := judge(t.Context(), load, 0, nil); v.Lost != int64(want) || !errors.Is(v.exit(), exitCode(exitLost)) {
-		t.Errorf("%d of %d lost values are found, and the command ends with %v", v.Lost, want, v.exit())
+	if v := chaos.Judge(t.Context(), load, 0, nil); v.Lost != int64(want) || !errors.Is(exitBy(v), exitCode(exitLost)) {
+		t.Errorf("%d of %d lost values are found, and the command ends with %v", v.Lost, want, exitBy(v))
 	}
 }
 
@@ -131,9 +131,9 @@ func TestChaosCannotReadAllKeys(t *testing.T) {
 		}
 		l.ServeHTTP(w, r)
 	}))
-	v := judge(ctx, load, 0, nil)
+	v := chaos.Judge(ctx, load, 0, nil)
 	var said strings.Builder
-	if err := v.print(&said); err != nil || !errors.Is(v.exit(), exitCode(exitFailed)) || !strings.HasPrefix(said.String(), "Lost: at least 0 of ") {
-		t.Errorf("the command ends with %v, and says %s", v.exit(), said.String())
+	if err := v.Print(&said); err != nil || !errors.Is(exitBy(v), exitCode(exitFailed)) || !strings.HasPrefix(said.String(), "Lost: at least 0 of ") {
+		t.Errorf("the command ends with %v, and says %s", exitBy(v), said.String())
 	}
 }

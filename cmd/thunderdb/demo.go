@@ -2,15 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net"
-	"runtime/debug"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/demo"
 	"github.com/thunderdb/thunderdb/internal/heaptune"
 	"github.com/thunderdb/thunderdb/server"
 )
@@ -50,7 +48,7 @@ something was, and 1 if that could not be found out.`,
 			cfg.Logger = log.logger(cmd.ErrOrStderr())
 			// The nodes end one after the other, and would warn of each other.
 			context.AfterFunc(cmd.Context(), func() { cfg.Logger.SetLevel(hclog.Error) })
-			return byFlags(demo(cmd.Context(), cfg, nodes, cmd.OutOrStdout()))
+			return demoError(demo.Run(cmd.Context(), cfg, nodes, cmd.OutOrStdout()))
 		},
 	}
 	f := cmd.Flags()
@@ -65,94 +63,39 @@ something was, and 1 if that could not be found out.`,
 	return cmd
 }
 
-// demo runs a cluster of nodes until ctx ends.
-func demo(ctx context.Context, cfg server.Config, nodes int, stdout io.Writer) error {
-	servers, err := newDemo(cfg, nodes)
+// chaosCommand is demo --chaos. The nodes are on loopback, without a token or TLS.
+func chaosCommand(cmd *cobra.Command, cfg server.Config, nodes int) error {
+	if nodes < 3 {
+		return usageError{fmt.Errorf("--nodes %d: with --chaos want at least 3, so that one may be away", nodes)}
+	}
+	v, err := demo.RunChaos(cmd.Context(), cfg, nodes, cmd.InOrStdin(), cmd.OutOrStdout())
+	if errors.Is(err, context.Canceled) {
+		return nil // it was stopped before it began
+	}
 	if err != nil {
-		return err
+		return demoError(err)
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	for _, s := range servers {
-		group.Go(func() error { return s.Run(ctx) })
-	}
-	group.Go(func() error {
-		for _, s := range servers {
-			if s.AwaitReady(ctx) != nil {
-				return nil // it was stopped before it began
-			}
-		}
-		return greet(stdout, servers, &cfg)
-	})
-	return group.Wait()
+	return errors.Join(v.Print(cmd.OutOrStdout()), exitBy(v))
 }
 
-// newDemo makes the nodes: the first founds, the others join it.
-func newDemo(cfg server.Config, nodes int) (servers []*server.Server, err error) {
-	http, err := newPorts("http", cfg.Listen.HTTP)
-	if err != nil {
-		return nil, err
+func newDemoNodeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     demo.NodeCommand,
+		Short:   "A node of demo --chaos, which starts it",
+		Example: "  thunderdb demo --chaos",
+		Hidden:  true,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			logger := newLogFlags("info").logger(cmd.ErrOrStderr())
+			return byFlags(demo.RunNode(cmd.Context(), cmd.InOrStdin(), logger))
+		},
 	}
-	if http.first != 0 {
-		if err := http.claim(nodes); err != nil {
-			return nil, err
-		}
-	}
-	if cfg.Listen.Redis == "" {
-		cfg.Listen.Redis = "127.0.0.1:0"
-		if usual := (ports{"127.0.0.1", 6379}); http.first != 0 && usual.free(nodes) == nil {
-			cfg.Listen.Redis = usual.of(0)
-		}
-	}
-	redis, err := newPorts("redis", cfg.Listen.Redis)
-	if err != nil {
-		return nil, err
-	}
-	logger := cfg.Logger
-	cfg.Store.Discard = true
-	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes)
-	for i := range nodes {
-		cfg.Name = fmt.Sprintf("n%d", i+1)
-		cfg.Logger = logger.Named(cfg.Name)
-		cfg.Listen.HTTP, cfg.Listen.Redis = http.of(i), redis.of(i)
-		s, err := server.New(cfg)
-		if err != nil {
-			for _, s := range servers {
-				s.Close()
-			}
-			return nil, err
-		}
-		servers = append(servers, s)
-		cfg.Cluster.Join = []string{servers[0].GossipAddr()}
-	}
-	return servers, nil
 }
 
-// greet prints what to try.
-func greet(w io.Writer, servers []*server.Server, cfg *server.Config) error {
-	first, last := servers[0].HTTPAddr(), servers[len(servers)-1].HTTPAddr()
-	curl, scheme := "curl", "http"
-	if cfg.Token != "" {
-		curl = `curl -H "Authorization: Bearer $THUNDERDB_TOKEN"`
+// demoError returns an error of package demo as the command ends with it.
+func demoError(err error) error {
+	if errors.As(err, new(demo.AddrError)) {
+		err = usageError{err}
 	}
-	if cfg.TLS.CA != "" {
-		curl, scheme = curl+" --cacert "+cfg.TLS.CA, "https"
-	}
-	_, redisPort, err := net.SplitHostPort(servers[0].RedisAddr())
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(w, `%d nodes are up. Open this in a browser:
-
-  %[5]s://%[2]s
-
-Or put a value through one node, and get it through another:
-
-  %[4]s -X PUT -d 'good morning' %[5]s://%[2]s/v1/kv/greeting
-  %[4]s %[5]s://%[3]s/v1/kv/greeting
-  redis-cli -p %[6]s get greeting
-
-Kill nodes while clients write to them: thunderdb demo --chaos
-Ctrl-C stops these. Nothing is kept.
-`, len(servers), first, last, curl, scheme, redisPort)
-	return err
+	return byFlags(err)
 }

@@ -71,8 +71,9 @@ var mayImport = map[string][]string{
 	"backup":            {"client", "internal/logthrottle", "kv"},
 	"internal/heaptune": {},
 	"internal/loadgen":  {"client"},
+	"internal/demo":     {"client", "console", "internal/chaos", "server"},
 	"cmd/thunderdb": {
-		"backup", "client", "console", "internal/certs", "internal/chaos", "internal/charset",
+		"backup", "client", "internal/certs", "internal/chaos", "internal/charset", "internal/demo",
 		"internal/heaptune", "internal/loadgen", "server",
 	},
 	"cmd/thunderdb/e2e": {},

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/demo"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -127,7 +128,7 @@ type cluster struct {
 // startCluster starts nodes on free ports and returns when they are ready.
 func startCluster(cfg server.Config, count int) (*cluster, error) {
 	cfg.Listen.HTTP, cfg.Logger = "127.0.0.1:0", hclog.NewNullLogger()
-	servers, err := newDemo(cfg, count)
+	servers, err := demo.NewNodes(cfg, count)
 	if err != nil {
 		return nil, err
 	}

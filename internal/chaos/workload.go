@@ -41,8 +41,9 @@ type Counts struct {
 
 // Fault is an acknowledged write that was not found.
 type Fault struct {
-	Key, What string
-	At        time.Time // of the read
+	Key  string    `json:"key"`
+	What string    `json:"what"`
+	At   time.Time `json:"at"` // of the read
 }
 
 // Workload is clients that write, and know what has to be there. Its methods are safe for concurrent

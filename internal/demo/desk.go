@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"bufio"
@@ -25,7 +25,8 @@ type desk struct {
 // Ctrl-C is a key, and no signal.
 func (d *desk) open() (end func()) {
 	in, ok := d.in.(*os.File)
-	if !ok || !isTerminal(in) || !isTerminal(d.out) {
+	out, isFile := d.out.(*os.File)
+	if !ok || !isFile || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
 		return func() {}
 	}
 	was, err := term.MakeRaw(int(in.Fd()))

@@ -1,9 +1,8 @@
-package main
+package demo
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/chaos"
@@ -34,23 +32,8 @@ const (
 	demoRate    = 500
 )
 
-// chaosCommand is demo --chaos. The nodes are on loopback, without a token or TLS.
-func chaosCommand(cmd *cobra.Command, cfg server.Config, nodes int) error {
-	if nodes < 3 {
-		return usageError{fmt.Errorf("--nodes %d: with --chaos want at least 3, so that one may be away", nodes)}
-	}
-	v, err := runChaosDemo(cmd.Context(), cfg, nodes, cmd.InOrStdin(), cmd.OutOrStdout())
-	if errors.Is(err, context.Canceled) {
-		return nil // it was stopped before it began
-	}
-	if err != nil {
-		return byFlags(err)
-	}
-	return errors.Join(v.print(cmd.OutOrStdout()), v.exit())
-}
-
-// runChaosDemo runs it until ctx ends or the person has enough, and prints the verdict on stdout.
-func runChaosDemo(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader, stdout io.Writer) (*verdict, error) {
+// RunChaos runs demo --chaos until ctx ends or the person has enough, and returns what was lost.
+func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader, stdout io.Writer) (*chaos.Verdict, error) {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP) // the terminal is closed
 	defer stop()
 	dir, err := os.MkdirTemp("", "thunderdb-demo-")
@@ -93,7 +76,7 @@ func runChaosDemo(ctx context.Context, cfg server.Config, nodes int, stdin io.Re
 		failed = errors.Join(failed, d.fleet.act("heal", name))
 	}
 	out.say("Reading all keys.")
-	return judge(ctx, d.load, took, failed), nil
+	return chaos.Judge(ctx, d.load, took, failed), nil
 }
 
 const chaosGreeting = `
@@ -125,7 +108,7 @@ func (d *chaosDemo) play(ctx context.Context) error {
 				stop()
 			}
 		case <-tick.C:
-			d.out.prompt(score(d.load.Counts()) + " > ")
+			d.out.prompt(chaos.Score(d.load.Counts()) + " > ")
 		case <-ctx.Done():
 		}
 	}

@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"context"
@@ -22,7 +22,7 @@ import (
 // methods are safe for concurrent use, but for newFleet, start and close.
 type fleet struct {
 	page    string // host:port for the page; the nodes have the next ports
-	nodes   []*demoNode
+	nodes   []*node
 	say     func(format string, args ...any)
 	running sync.WaitGroup
 }
@@ -36,15 +36,15 @@ const (
 	nodeCut      = "cut"
 )
 
-// demoNode is a process that demo-node runs in.
-type demoNode struct {
+// node is a process that demo-node runs in.
+type node struct {
 	cfg server.Config
 	log string // file
 
 	mu     sync.Mutex // guards what follows
 	state  string
 	cmd    *exec.Cmd
-	orders io.WriteCloser // see runDemoNode
+	orders io.WriteCloser // see RunNode
 	ended  chan struct{}  // the process has
 }
 
@@ -81,7 +81,7 @@ func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)
 		if err := cfg.Validate(); err != nil {
 			return nil, err
 		}
-		f.nodes = append(f.nodes, &demoNode{cfg: cfg, log: filepath.Join(dir, cfg.Name+".log"), state: nodeKilled})
+		f.nodes = append(f.nodes, &node{cfg: cfg, log: filepath.Join(dir, cfg.Name+".log"), state: nodeKilled})
 	}
 	return f, nil
 }
@@ -124,7 +124,7 @@ func (f *fleet) close() {
 }
 
 // launch starts the process of a node, of which the caller holds mu.
-func (f *fleet) launch(n *demoNode) error {
+func (f *fleet) launch(n *node) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (f *fleet) launch(n *demoNode) error {
 		return err
 	}
 	defer log.Close() // the process has its own
-	cmd := exec.Command(program, demoNodeName)
+	cmd := exec.Command(program, NodeCommand)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, apart()
 	if n.orders, err = cmd.StdinPipe(); err != nil {
 		return err
@@ -158,7 +158,7 @@ func (f *fleet) launch(n *demoNode) error {
 }
 
 // awaitReady notes when a node that starts, or goes on, is ready.
-func (f *fleet) awaitReady(n *demoNode) {
+func (f *fleet) awaitReady(n *node) {
 	c, err := client.Options{Timeout: time.Second}.New(n.cfg.Listen.HTTP)
 	if err != nil {
 		return // its configuration was checked
@@ -179,14 +179,14 @@ func (f *fleet) awaitReady(n *demoNode) {
 	}
 }
 
-func (n *demoNode) status() string {
+func (n *node) status() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.state
 }
 
 // lastWords returns the last line of its log.
-func (n *demoNode) lastWords() string {
+func (n *node) lastWords() string {
 	text, err := os.ReadFile(n.log)
 	if err != nil {
 		return err.Error()
@@ -211,7 +211,7 @@ func (f *fleet) acts() []string {
 
 // act does something to a node: one of acts, or heal, which undoes it.
 func (f *fleet) act(act, name string) error {
-	i := slices.IndexFunc(f.nodes, func(n *demoNode) bool { return n.cfg.Name == name })
+	i := slices.IndexFunc(f.nodes, func(n *node) bool { return n.cfg.Name == name })
 	if i < 0 {
 		return fmt.Errorf("%w node %q: want n1 to n%d", errNoSuch, name, len(f.nodes))
 	}
@@ -242,10 +242,10 @@ func (f *fleet) act(act, name string) error {
 }
 
 // hurt reports whether something was done to the node. The caller holds mu.
-func (n *demoNode) hurt() bool { return n.state != nodeUp && n.state != nodeStarting }
+func (n *node) hurt() bool { return n.state != nodeUp && n.state != nodeStarting }
 
 // pointless reports whether act would change nothing. The caller holds mu.
-func (n *demoNode) pointless(act string) bool {
+func (n *node) pointless(act string) bool {
 	switch act {
 	case "heal":
 		return !n.hurt()
@@ -256,16 +256,16 @@ func (n *demoNode) pointless(act string) bool {
 }
 
 // kill ends the process as a power cut does. The caller holds mu.
-func (n *demoNode) kill() {
+func (n *node) kill() {
 	n.state = nodeKilled
 	_ = n.cmd.Process.Kill() // it may have ended
 	<-n.ended
 }
 
-func (n *demoNode) order(o string) error { return json.NewEncoder(n.orders).Encode(o) }
+func (n *node) order(o string) error { return json.NewEncoder(n.orders).Encode(o) }
 
 // heal has a node be as before. The caller holds mu.
-func (f *fleet) heal(n *demoNode) error {
+func (f *fleet) heal(n *node) error {
 	var err error
 	switch n.state {
 	case nodeKilled:

@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"context"
@@ -8,13 +8,13 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
-	"github.com/spf13/cobra"
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// demoNodeName is the command that demo --chaos runs for each node. Nobody else needs it.
-const demoNodeName = "demo-node"
+// NodeCommand is the command of this program that [RunChaos] runs for each node. It calls [RunNode].
+const NodeCommand = "demo-node"
 
 // What a node is told on its standard input.
 const (
@@ -22,29 +22,16 @@ const (
 	orderMend = "mend" // be connected again
 )
 
-func newDemoNodeCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     demoNodeName,
-		Short:   "A node of demo --chaos, which starts it",
-		Example: "  thunderdb demo --chaos",
-		Hidden:  true,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return byFlags(runDemoNode(cmd.Context(), cmd.InOrStdin(), cmd.ErrOrStderr()))
-		},
-	}
-}
-
-// runDemoNode runs a node until in ends, which it also does if who holds the other end is killed. in is JSON:
+// RunNode runs a node until in ends, which it also does if who holds the other end is killed. in is JSON:
 // a server.Config, and then orders.
-func runDemoNode(ctx context.Context, in io.Reader, log io.Writer) error {
+func RunNode(ctx context.Context, in io.Reader, logger hclog.Logger) error {
 	orders := json.NewDecoder(in)
 	var cfg server.Config
 	if err := orders.Decode(&cfg); err != nil {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
 	debug.SetMemoryLimit(cfg.Limits.Memory)
-	cfg.Logger = newLogFlags("info").logger(log)
+	cfg.Logger = logger
 	var cut atomic.Bool
 	cfg.Cut = cut.Load
 	s, err := server.New(cfg)

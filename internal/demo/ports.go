@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"fmt"
@@ -6,6 +6,9 @@ import (
 	"net"
 	"strconv"
 )
+
+// AddrError says that an address to listen at is no host:port.
+type AddrError struct{ error }
 
 // ports are those of the nodes for one protocol.
 type ports struct {
@@ -20,7 +23,7 @@ func newPorts(flag, addr string) (p ports, err error) {
 		p.first, err = net.LookupPort("tcp", port)
 	}
 	if err != nil {
-		return p, usageError{fmt.Errorf("--%s: %w", flag, err)}
+		return p, AddrError{fmt.Errorf("--%s: %w", flag, err)}
 	}
 	return p, nil
 }

@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"encoding/json"
@@ -92,7 +92,7 @@ func onlyOwnPages(next http.HandlerFunc) http.Handler {
 
 // pass has a node that is up answer.
 func (d *chaosDemo) pass(w http.ResponseWriter, r *http.Request) {
-	i := slices.IndexFunc(d.fleet.nodes, func(n *demoNode) bool { return n.status() == nodeUp })
+	i := slices.IndexFunc(d.fleet.nodes, func(n *node) bool { return n.status() == nodeUp })
 	if i < 0 {
 		refuse(w, http.StatusServiceUnavailable, "no node is up: heal one")
 		return

@@ -1,0 +1,109 @@
+// Package demo runs a cluster on this machine, for a person who tries things out. Nothing is kept.
+//
+// [Run] has all nodes in this process. [RunChaos] has a process for each (fleet.go), which the
+// person hurts from a terminal (desk.go) or a browser (web.go) while clients write.
+package demo
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"runtime/debug"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/thunderdb/thunderdb/server"
+)
+
+// Run runs a cluster of nodes until ctx ends, and says on stdout what to try.
+func Run(ctx context.Context, cfg server.Config, nodes int, stdout io.Writer) error {
+	servers, err := NewNodes(cfg, nodes)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	for _, s := range servers {
+		group.Go(func() error { return s.Run(ctx) })
+	}
+	group.Go(func() error {
+		for _, s := range servers {
+			if s.AwaitReady(ctx) != nil {
+				return nil // it was stopped before it began
+			}
+		}
+		return greet(stdout, servers, &cfg)
+	})
+	return group.Wait()
+}
+
+// NewNodes makes the nodes: the first founds, the others join it.
+func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error) {
+	http, err := newPorts("http", cfg.Listen.HTTP)
+	if err != nil {
+		return nil, err
+	}
+	if http.first != 0 {
+		if err := http.claim(nodes); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.Listen.Redis == "" {
+		cfg.Listen.Redis = "127.0.0.1:0"
+		if usual := (ports{"127.0.0.1", 6379}); http.first != 0 && usual.free(nodes) == nil {
+			cfg.Listen.Redis = usual.of(0)
+		}
+	}
+	redis, err := newPorts("redis", cfg.Listen.Redis)
+	if err != nil {
+		return nil, err
+	}
+	logger := cfg.Logger
+	cfg.Store.Discard = true
+	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes)
+	for i := range nodes {
+		cfg.Name = fmt.Sprintf("n%d", i+1)
+		cfg.Logger = logger.Named(cfg.Name)
+		cfg.Listen.HTTP, cfg.Listen.Redis = http.of(i), redis.of(i)
+		s, err := server.New(cfg)
+		if err != nil {
+			for _, s := range servers {
+				s.Close()
+			}
+			return nil, err
+		}
+		servers = append(servers, s)
+		cfg.Cluster.Join = []string{servers[0].GossipAddr()}
+	}
+	return servers, nil
+}
+
+// greet prints what to try.
+func greet(w io.Writer, servers []*server.Server, cfg *server.Config) error {
+	first, last := servers[0].HTTPAddr(), servers[len(servers)-1].HTTPAddr()
+	curl, scheme := "curl", "http"
+	if cfg.Token != "" {
+		curl = `curl -H "Authorization: Bearer $THUNDERDB_TOKEN"`
+	}
+	if cfg.TLS.CA != "" {
+		curl, scheme = curl+" --cacert "+cfg.TLS.CA, "https"
+	}
+	_, redisPort, err := net.SplitHostPort(servers[0].RedisAddr())
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(w, `%d nodes are up. Open this in a browser:
+
+  %[5]s://%[2]s
+
+Or put a value through one node, and get it through another:
+
+  %[4]s -X PUT -d 'good morning' %[5]s://%[2]s/v1/kv/greeting
+  %[4]s %[5]s://%[3]s/v1/kv/greeting
+  redis-cli -p %[6]s get greeting
+
+Kill nodes while clients write to them: thunderdb demo --chaos
+Ctrl-C stops these. Nothing is kept.
+`, len(servers), first, last, curl, scheme, redisPort)
+	return err
+}
