@@ -10,29 +10,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// choice is a flag that takes one of a few words.
-type choice struct {
-	value string
-	words []string
-}
-
-// Set implements pflag.Value.
-func (c *choice) Set(s string) error {
-	for _, w := range c.words {
-		if s == w {
-			c.value = s
-			return nil
-		}
-	}
-	return fmt.Errorf("want one of %s", strings.Join(c.words, ", "))
-}
-
-// String implements pflag.Value.
-func (c *choice) String() string { return c.value }
-
-// Type implements pflag.Value: what help shows for the value.
-func (c *choice) Type() string { return strings.Join(c.words, "|") }
-
 // addOutput gives cmd the flag -o and returns whether JSON was asked for,
 // known once the command runs.
 func addOutput(cmd *cobra.Command) func() bool {

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+// The kinds of flags, and the flags that several commands have.
+
+// choice is a flag that takes one of a few words.
+type choice struct {
+	value string
+	words []string
+}
+
+// Set implements pflag.Value.
+func (c *choice) Set(s string) error {
+	for _, w := range c.words {
+		if s == w {
+			c.value = s
+			return nil
+		}
+	}
+	return fmt.Errorf("want one of %s", strings.Join(c.words, ", "))
+}
+
+// String implements pflag.Value.
+func (c *choice) String() string { return c.value }
+
+// Type implements pflag.Value: what help shows for the value.
+func (c *choice) Type() string { return strings.Join(c.words, "|") }
+
+var _ pflag.Value = (*duration)(nil)
+
+// duration is a flag's duration, as in 90s or 12h. A number alone is seconds, as it is in requests.
+type duration time.Duration
+
+// Set implements pflag.Value.
+func (d *duration) Set(text string) error {
+	if _, err := strconv.Atoi(text); err == nil {
+		text += "s"
+	}
+	value, err := time.ParseDuration(text)
+	if err != nil {
+		return errors.New("want a duration, as in 90s or 12h")
+	}
+	*d = duration(value)
+	return nil
+}
+
+// String implements pflag.Value: 1h is not 1h0m0s.
+func (d *duration) String() string {
+	if *d == 0 {
+		return "0"
+	}
+	text := time.Duration(*d).String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
+
+// Type implements pflag.Value: it stands in the help.
+func (d *duration) Type() string { return "duration" }
+
+var _ pflag.Value = (*byteSize)(nil)
+
+// byteSize is a flag's number of bytes, given with a unit such as 64MiB; 0 where
+// none was given.
+type byteSize int64
+
+// maxByteSize leaves room for sums.
+const maxByteSize = 1 << 62
+
+// Set implements pflag.Value.
+func (s *byteSize) Set(text string) error {
+	n, err := humanize.ParseBytes(text)
+	if err != nil || n < 1 || n > maxByteSize {
+		return errors.New("want a number of bytes, as in 64MiB")
+	}
+	*s = byteSize(n)
+	return nil
+}
+
+// String implements pflag.Value.
+func (s *byteSize) String() string {
+	if *s == 0 {
+		return ""
+	}
+	return humanize.IBytes(uint64(*s))
+}
+
+// Type implements pflag.Value: it stands in the help.
+func (s *byteSize) Type() string { return "bytes" }
+
+// addConsistency gives cmd the flag --consistency and returns the options of
+// requests that it asks for, known once the command runs.
+func addConsistency(cmd *cobra.Command) func() []client.Option {
+	c := &choice{words: []string{string(client.One), string(client.Quorum), string(client.All)}}
+	cmd.Flags().Var(c, "consistency",
+		"how many replicas must take part: one, which promises no freshness, a quorum, or all (default: the cluster's, a quorum)")
+	return func() []client.Option {
+		if c.value == "" {
+			return nil
+		}
+		return []client.Option{client.WithConsistency(client.Consistency(c.value))}
+	}
+}
+
+// logFlags is what flags say of the log of nodes.
+type logFlags struct{ level, format choice }
+
+// newLogFlags returns them for a level that is the default.
+func newLogFlags(level string) *logFlags {
+	return &logFlags{
+		level:  choice{value: level, words: []string{"trace", "debug", "info", "warn", "error"}},
+		format: choice{value: "text", words: []string{"text", "json"}},
+	}
+}
+
+// logger writes to out in the format that was asked for, with the names of flags.
+func (l *logFlags) logger(out io.Writer) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{
+		Name: "thunderdb", Output: flagWriter{out},
+		Level:      hclog.LevelFromString(l.level.value),
+		JSONFormat: l.format.value == "json",
+	})
+}
