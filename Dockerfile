@@ -3,7 +3,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags='-s -w' -o /out/thunderdb ./cmd/thunderdb \
+RUN CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -buildvcs=false -ldflags='-s -w' -o /out/thunderdb ./cmd/thunderdb \
  && .ci/licenses >/out/LICENSES \
  && mkdir /out/data
 

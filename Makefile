@@ -6,9 +6,9 @@ E2E = ./cmd/thunderdb/e2e
 UNITS = $$($(GO) list ./... | grep -v /e2e$$)
 
 # The same for all, so that each package is compiled once; but the race detector
-# needs cgo.
+# needs cgo. The program and the tests are linked without DWARF, so none is made.
 export CGO_ENABLED = 0
-export GOFLAGS += -trimpath
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 
 # A busy machine may take long; lint vets.
 TEST = $(GO) test -vet=off -timeout 30m

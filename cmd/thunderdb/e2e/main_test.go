@@ -28,7 +28,7 @@ func run(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	binary = filepath.Join(dir, "thunderdb")
-	build := exec.Command("go", "build", "-trimpath", "-o", binary, "..") // as make build does it
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", binary, "..") // as make build does it, with its GOFLAGS
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)

@@ -78,7 +78,7 @@ func (c *compose) modules(cache string) (files []string) {
 func (c *compose) compiled(cache string) []string {
 	c.t.Helper()
 	list := exec.Command("go", "list", "-deps", "-export", "-f", "{{.Export}}", "github.com/thunderdb/thunderdb/cmd/thunderdb")
-	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath")
+	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -gcflags=all=-dwarf=false")
 	outputs, err := list.Output()
 	if err != nil {
 		c.t.Fatalf("go list: %v", err)
