@@ -105,7 +105,8 @@ func (c *cluster) ask(ctx context.Context, m *member, commands ...*command) {
 	c.exchanges++
 	m.rank = c.exchanges
 	// One that is cut off from the others answers, but does not know who has taken over.
-	if err != nil || says(commands[0].err, "CLUSTERDOWN") {
+	// One that loads its data does not name the masters.
+	if err != nil || says(commands[0].err, "CLUSTERDOWN") || says(commands[0].err, "LOADING") {
 		m.rank = -c.exchanges
 	}
 }
@@ -155,12 +156,16 @@ func (c *cluster) redirect(last routes) routes {
 
 // resolve returns the address that the member at from means by named. Redis writes IPv6
 // without brackets. No host, or the loopback of another machine, means the host of from.
+// A server with only a TLS port may name port 0. That means the port of from.
 func resolve(named, from string) string {
 	colon := strings.LastIndexByte(named, ':')
 	host, port := strings.Trim(named[:max(colon, 0)], "[]"), named[colon+1:]
-	own, _, _ := net.SplitHostPort(from) // it was connected to
+	own, ownPort, _ := net.SplitHostPort(from) // it was connected to
 	if host == "" || isLoopback(host) && !isLoopback(own) {
 		host = own
+	}
+	if port == "0" {
+		port = ownPort
 	}
 	return net.JoinHostPort(host, port)
 }

@@ -93,6 +93,7 @@ func TestResolve(t *testing.T) {
 		{"10.0.0.2:2", "10.0.0.1:1", "10.0.0.2:2"},
 		{"fd00::2:2", "[fd00::1]:1", "[fd00::2]:2"},
 		{":2", "db:1", "db:2"},
+		{"10.0.0.2:0", "db:1", "10.0.0.2:1"},
 		{"127.0.0.1:2", "db:1", "db:2"},
 		{"127.0.0.2:2", "localhost:1", "127.0.0.2:2"},
 	} {
@@ -109,5 +110,29 @@ func TestMasters(t *testing.T) {
 	c := open(t, "redis://127.0.0.1:1,"+seed, Options{}).client.cluster
 	if masters, err := c.masters(t.Context(), c.anyone()); len(masters) != 3 || err != nil {
 		t.Errorf("%d masters, %v", len(masters), err)
+	}
+}
+
+// TestSeedLoads: a seed that still loads its data does not keep a store from opening.
+func TestSeedLoads(t *testing.T) {
+	t.Parallel()
+	s := &Store{target: &target{hosts: []string{"a:1", "b:1"}}}
+	s.client = newClient(s.target, dialPipe(func(addr string, socket net.Conn) {
+		pretend(socket, func(name string) string {
+			switch {
+			case name == "INFO":
+				return "+redis_mode:cluster"
+			case name == "CONFIG":
+				return "*0"
+			case addr == "a:1":
+				return "-LOADING Redis is loading the dataset in memory"
+			}
+			return "*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$-1\r\n:1" // itself, without a host
+		})
+	}))
+	defer s.client.close()
+	s.inspect(t.Context())
+	if err := s.inspect(t.Context()); err != nil {
+		t.Errorf("the second try: %v", err)
 	}
 }
