@@ -7,9 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/gomodule/redigo/redis"
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/kv"
 )

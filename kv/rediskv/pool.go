@@ -66,9 +66,10 @@ func printable(r rune) rune {
 
 // pool is the connections to one server. It is safe for concurrent use.
 type pool struct {
-	addr  string
-	conns *redis.Pool
-	stale atomic.Pointer[time.Time] // when dropIdle was called last
+	addr     string
+	conns    *redis.Pool
+	stale    atomic.Pointer[time.Time] // when dropIdle was called last
+	answered atomic.Int64              // how many exchanges the server has answered
 }
 
 // errStale tells redigo to drop an idle connection.
@@ -122,10 +123,17 @@ func (p *pool) try(ctx context.Context, commands []*command) (closed bool, err e
 		return false, err
 	}
 	defer c.Close()
+	before := p.answered.Load()
 	if err := pipeline(ctx, c, commands); err != nil {
-		p.dropIdle() // after a restart of the server, each would cost a try
-		return isNetwork(err) && !errors.Is(err, os.ErrDeadlineExceeded), err
+		late := errors.Is(err, os.ErrDeadlineExceeded)
+		// Where the server is gone, each idle connection would cost a try. Where it answers
+		// others they stay, for each new one costs a renewal of the lease.
+		if !late || p.answered.Load() == before {
+			p.dropIdle()
+		}
+		return isNetwork(err) && !late, err
 	}
+	p.answered.Add(1)
 	return false, nil
 }
 
@@ -141,6 +149,9 @@ func pipeline(ctx context.Context, to redis.Conn, commands []*command) error {
 		if err := to.Send(c.name, c.args...); err != nil {
 			return err
 		}
+	}
+	if err := to.Flush(); err != nil { // first, for the timeout counts from the end of the write
+		return err
 	}
 	var timeout time.Duration // 0 is none
 	if deadline, ok := ctx.Deadline(); ok {

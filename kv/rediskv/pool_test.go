@@ -111,3 +111,50 @@ func TestTLS(t *testing.T) {
 		t.Errorf("%v, %v", reply, err)
 	}
 }
+
+// TestSlowWrite: the time that a write takes is not added to the deadline.
+func TestSlowWrite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := client{alone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
+			<-time.After(900 * time.Millisecond)
+			pretend(socket, func(string) string { return "" })
+		}))}
+		defer c.close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		_, err := c.do(ctx, "GET", "k")
+		if took := time.Since(began); !errors.Is(err, os.ErrDeadlineExceeded) || took != time.Second {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
+// TestOneIsLate: a call that times out costs the idle connections only where the server has
+// answered nobody meanwhile.
+func TestOneIsLate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for othersAnswered, want := range map[bool]int64{true: 2, false: 3} {
+			var dials atomic.Int64
+			c := client{alone: newPool("a:1", dialPipe(func(_ string, socket net.Conn) {
+				dials.Add(1)
+				pretend(socket, func(name string) string { return map[string]string{"SET": "+OK"}[name] })
+			}))}
+			first, second := c.alone.conns.Get(), c.alone.conns.Get()
+			first.Close()
+			second.Close()
+			if othersAnswered {
+				time.AfterFunc(time.Millisecond, func() { c.do(t.Context(), "SET", "k", "v") })
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			c.do(ctx, "GET", "k")
+			cancel()
+			if _, err := c.do(t.Context(), "SET", "k", "v"); err != nil || dials.Load() != want {
+				t.Errorf("others answered %t: %d connections, want %d; %v", othersAnswered, dials.Load(), want, err)
+			}
+			c.close()
+		}
+	})
+}
