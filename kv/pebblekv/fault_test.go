@@ -265,7 +265,10 @@ func TestUnsyncedIsNotShown(t *testing.T) {
 	}
 	armed.Store(true)
 	var group sync.WaitGroup
-	e := wideEntry(1, 10)
+	e := other
+	for i, stripe := 1, s.now.Load().engine.stripe; stripe(e.Key) == stripe(other.Key); i++ {
+		e = wideEntry(i, 10) // keys share their locks by chance
+	}
 	var shown, released atomic.Bool
 	group.Go(func() {
 		if err := put(s, e); err != nil {
