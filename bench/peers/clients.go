@@ -13,6 +13,9 @@ import (
 	"github.com/valyala/fasthttp"
 	etcdv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	thunder "github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // patience is how long a request may take.
@@ -102,6 +105,35 @@ func (c slotClient) choose(keys []string) []string {
 	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		slot := redisc.Slot(key)
 		return slot < c.first || slot >= c.end
+	})
+}
+
+// ownerClient asks a node of ThunderDB for the keys that it owns alone, as slotClient does.
+type ownerClient struct {
+	*respClient
+	ring *thunder.Ring
+	http string // the node's address
+}
+
+func dialOwner(c *cluster, node int) (client, error) {
+	if c.ring == nil {
+		to, err := thunder.New(c.addr(0, httpPort))
+		if err != nil {
+			return nil, err
+		}
+		defer to.Close()
+		if c.ring, err = to.Ring(context.Background()); err != nil {
+			return nil, err
+		}
+	}
+	to, err := connectRESP(c, node)
+	return ownerClient{to, c.ring, c.addr(node, httpPort)}, err
+}
+
+func (c ownerClient) choose(keys []string) []string {
+	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		owner := c.ring.Table[kv.Partition([]byte(key), c.ring.Partitions)][0]
+		return c.ring.Members[owner].HTTP != c.http
 	})
 }
 

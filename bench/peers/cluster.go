@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	thunder "github.com/thunderdb/thunderdb/client"
 )
 
 // cluster is the running processes of a system. Each has a loopback address of its own.
@@ -18,6 +20,7 @@ type cluster struct {
 	dir       string
 	network   string // the first three parts of the addresses
 	processes []*exec.Cmd
+	ring      *thunder.Ring // once dialOwner has asked for it
 }
 
 // open starts a system, and returns when each of its nodes takes writes. Its caller closes it.

@@ -12,6 +12,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"regexp"
 	"syscall"
 	"time"
 
@@ -21,6 +22,8 @@ import (
 // settings are those of a run.
 type settings struct {
 	program string // thunderdb
+	before  string // an earlier thunderdb; "" for none
+	only    string // a regular expression for the names of systems
 	docs    string
 	rounds  int
 	each    time.Duration // of one measurement
@@ -29,6 +32,8 @@ type settings struct {
 func main() {
 	var s settings
 	flag.StringVar(&s.program, "thunderdb", "../bin/thunderdb", "the program to measure")
+	flag.StringVar(&s.before, "before", "", "an earlier build, to be measured beside it; figures are only printed")
+	flag.StringVar(&s.only, "only", "", "measure the speed of the rows that this regular expression finds; figures are only printed")
 	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
 	flag.IntVar(&s.rounds, "rounds", 3, "how often each figure is measured")
 	flag.DurationVar(&s.each, "time", 2*time.Second, "how long one measurement takes")
@@ -45,8 +50,12 @@ func run(ctx context.Context, s settings) error {
 	if s.rounds < 1 || s.each <= 0 {
 		return errors.New("--rounds and --time must be above 0")
 	}
+	chosen, err := s.systems()
+	if err != nil {
+		return err
+	}
 	r := report{settings: s}
-	for _, sys := range systems(s.program) {
+	for _, sys := range chosen {
 		version, err := sys.version()
 		if err != nil {
 			log.Printf("%s is left out: %v", sys.name, err)
@@ -62,6 +71,13 @@ func run(ctx context.Context, s settings) error {
 			}
 		}
 	}
+	r.versions()
+	r.requests()
+	r.loads()
+	if s.only != "" || s.before != "" {
+		fmt.Print(r.text.String())
+		return nil
+	}
 	if err := measureMemory(ctx, r.rows); err != nil {
 		return err
 	}
@@ -70,5 +86,30 @@ func run(ctx context.Context, s settings) error {
 			return fmt.Errorf("latency of %s: %w", row.name, err)
 		}
 	}
+	r.memory()
+	r.latencies()
 	return r.write()
+}
+
+// systems returns those that are to be measured, in their turns.
+func (s settings) systems() (chosen []*system, err error) {
+	only, err := regexp.Compile(s.only)
+	if err != nil {
+		return nil, fmt.Errorf("--only: %w", err)
+	}
+	earlier := systems(s.before)
+	for i, sys := range systems(s.program) {
+		if !only.MatchString(sys.name) {
+			continue
+		}
+		chosen = append(chosen, sys)
+		if sys.ours() && s.before != "" {
+			earlier[i].name += ", before"
+			chosen = append(chosen, earlier[i])
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("--only %q finds no row of docs/benchmarks.md", s.only)
+	}
+	return chosen, nil
 }

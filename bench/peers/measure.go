@@ -52,6 +52,9 @@ func (r *row) measure(ctx context.Context, length time.Duration) error {
 	if err != nil {
 		return err
 	}
+	if err := c.warm(ctx, shares); err != nil {
+		return err
+	}
 	for i, w := range workloads {
 		if w.depth > 1 && !r.pipelines {
 			continue

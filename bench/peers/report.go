@@ -29,10 +29,6 @@ func (r *report) table(title string, columns ...string) {
 
 // write prints the figures, and puts them into the documents.
 func (r *report) write() error {
-	r.versions()
-	r.requests()
-	r.records()
-	r.latencies()
 	fmt.Print(r.text.String())
 	for _, w := range []int{reads, writes} {
 		if err := r.plot(w); err != nil {
@@ -72,13 +68,16 @@ func (r *report) requests() {
 	each("Microseconds of processor for a request, in all nodes", func(row *row, w int) string { return spread(row.micros[w], 1) })
 }
 
-func (r *report) records() {
+func (r *report) loads() {
 	r.table("Loading a million records", "seconds")
 	for _, row := range r.rows {
 		if row.loads != nil {
 			r.printf("| %s | %s |\n", row.name, spread(row.loads, 1))
 		}
 	}
+}
+
+func (r *report) memory() {
 	r.table("Resident memory, a minute after the load", "MB, empty", "MB, a million records", "bytes more for each")
 	for _, row := range r.rows {
 		if empty, full := row.resident[0], row.resident[1]; full > 0 {

@@ -51,9 +51,11 @@ func systems(program string) []*system {
 	disk.join = func(_ context.Context, c *cluster) error { return c.add() }
 	byHTTP := thunderdb(program, "three copies on disk, by HTTP", 3, 3, true)
 	byHTTP.dial, byHTTP.pipelines, byHTTP.load = dialHTTP, false, nil
+	atOwner := thunderdb(program, "one copy, asked at the owner", 3, 1, false)
+	atOwner.dial, atOwner.load = dialOwner, pipe
 	return []*system{
 		single, redisServer(), memcached(),
-		thunderdb(program, "one copy", 3, 1, false), redisCluster(), olric("one copy", 1),
+		thunderdb(program, "one copy", 3, 1, false), atOwner, redisCluster(), olric("one copy", 1),
 		thunderdb(program, "three copies", 3, 3, false), olric("three copies", 3),
 		disk, byHTTP, etcd(),
 	}
@@ -145,7 +147,7 @@ func memcached() *system {
 	return &system{
 		name: "Memcached, one node", program: "memcached", nodes: 1, dial: dialMemcached,
 		args: func(c *cluster, i int) ([]string, error) {
-			return []string{"--listen", c.addr(i, clientPort), "--user", "nobody", "--memory-limit", "1024"}, nil
+			return []string{"--listen", c.addr(i, clientPort), "--user", "nobody", "--memory-limit", "1024", "--conn-limit", "2048"}, nil
 		},
 	}
 }

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,16 +37,18 @@ func valueOf(key string) string {
 
 // withClients runs so many clients at once. Client i is connected to node i modulo nodes.
 func (c *cluster) withClients(ctx context.Context, count, nodes int, do func(i int, to client) error) error {
+	clients := make([]client, count)
+	for i := range clients {
+		to, err := c.dial(c, i%nodes)
+		if err != nil {
+			return err
+		}
+		defer to.Close()
+		clients[i] = to
+	}
 	var group errgroup.Group
-	for i := range count {
-		group.Go(func() error {
-			to, err := c.dial(c, i%nodes)
-			if err != nil {
-				return err
-			}
-			defer to.Close()
-			return do(i, to)
-		})
+	for i, to := range clients {
+		group.Go(func() error { return do(i, to) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
@@ -93,11 +97,28 @@ func (c *cluster) fill(ctx context.Context, keys []string) error {
 	})
 }
 
+// warm reads each key at each node that may be asked for it. A load may have left caches empty, and a
+// measurement is too short to fill them.
+func (c *cluster) warm(ctx context.Context, shares [][]string) error {
+	if c.load == nil { // the keys were written one by one
+		return nil
+	}
+	return c.withClients(ctx, c.nodes, c.nodes, func(i int, to client) error {
+		for part := range slices.Chunk(shares[i], 1000) {
+			if err := to.get(ctx, part); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // workload is what clients ask for.
 type workload struct {
-	name  string
-	do    func(client, context.Context, []string) error
-	depth int // of pipelines
+	name    string
+	do      func(client, context.Context, []string) error
+	clients int
+	depth   int // of pipelines
 }
 
 // The places of single reads and writes in workloads.
@@ -107,23 +128,33 @@ const (
 )
 
 var workloads = [...]workload{
-	reads:  {"reads", client.get, 1},
-	writes: {"writes", client.put, 1},
-	{"reads, 16 at once", client.get, 16},
-	{"writes, 16 at once", client.put, 16},
+	reads:  {"reads", client.get, connections, 1},
+	writes: {"writes", client.put, connections, 1},
+	{"reads, 16 at once", client.get, connections, 16},
+	{"writes, 16 at once", client.put, connections, 16},
+	{"writes, 1 client", client.put, 1, 1},
+	{"writes, 1,000 clients", client.put, 1000, 1},
 }
 
 // saturate has all clients ask for random keys without a pause. It returns the requests a second,
 // and the microseconds of processor that the nodes took for one.
 func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, length time.Duration) (rate, micros float64, err error) {
-	before, _, err := c.usage()
-	if err != nil {
-		return 0, 0, err
-	}
-	var done atomic.Int64
-	began := time.Now()
-	err = c.withClients(ctx, connections, c.nodes, func(i int, to client) (err error) {
+	var done, took atomic.Int64 // requests; nanoseconds until the last client has ended
+	var began time.Time
+	var before time.Duration
+	begin := sync.OnceValue(func() (err error) {
+		before, _, err = c.usage()
+		began = time.Now()
+		return err
+	})
+	var ready sync.WaitGroup
+	ready.Add(w.clients)
+	err = c.withClients(ctx, w.clients, c.nodes, func(i int, to client) error {
 		mine, asked := shares[i%c.nodes], make([]string, w.depth)
+		err := to.get(ctx, mine[i:i+1]) // some connect only now
+		ready.Done()
+		ready.Wait()
+		err = errors.Join(err, begin())
 		for err == nil && time.Since(began) < length {
 			for k := range asked {
 				asked[k] = mine[rand.IntN(len(mine))]
@@ -131,14 +162,15 @@ func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, l
 			err = w.do(to, ctx, asked)
 			done.Add(int64(w.depth))
 		}
+		took.Store(int64(time.Since(began)))
 		return err
 	})
 	if err != nil {
 		return 0, 0, fmt.Errorf("%s: %w", w.name, err)
 	}
-	took, count := time.Since(began), float64(done.Load())
+	count := float64(done.Load())
 	after, _, err := c.usage()
-	return count / took.Seconds(), float64((after - before).Microseconds()) / count, err
+	return count / time.Duration(took.Load()).Seconds(), float64((after - before).Microseconds()) / count, err
 }
 
 // pace writes at a fixed rate, through all nodes but the last, and returns the milliseconds that
