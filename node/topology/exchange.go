@@ -5,11 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"time"
-
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // The questions that keepers put to each other, see [Keeper.Answers].
@@ -28,66 +25,20 @@ const (
 	changeTimeout = 10 * time.Second
 )
 
-// Knowledge is what one keeper tells another.
-type Knowledge struct {
-	Storage  uint64              `json:"storage,string"` // of the sender
-	Cache    bool                `json:"cache,omitempty"`
-	Records  []ring.Record       `json:"records,omitempty"` // of all versions that are live for it
-	Named    versions            `json:"named,omitzero"`    // in place of Records that the receiver has
-	Progress map[uint64]Progress `json:"numbers,omitempty"`
-	Clock    uint64              `json:"clock"` // its highest reading so far
-	// Brief says that Progress is that of the sender and the receiver alone, and that the answer
-	// may be so, too. Who was refused needs that of all, to see that reads have moved on.
-	Brief bool `json:"brief,omitempty"`
-	// Lacks says that the sender does not have the records that were named to it, and has
-	// learned nothing.
-	Lacks bool `json:"lacks,omitempty"`
-}
-
-// versions names the records of consecutive ring versions. A record has a kilobyte for each ten
-// members, and members tell each other several times in each change how far they are.
-type versions struct {
-	Cluster string `json:"cluster"` // that the last one is of
-	From    uint64 `json:"from"`
-	To      uint64 `json:"to"`
-}
-
-// version returns the newest ring version in it, 0 if there is none.
-func (in *Knowledge) version() uint64 {
-	if len(in.Records) == 0 {
-		return in.Named.To
-	}
-	return in.Records[len(in.Records)-1].Version
-}
-
-// between returns the same with the progress of two members alone.
-func (in Knowledge) between(a, b uint64) Knowledge {
-	in.Progress, in.Brief = maps.Clone(in.Progress), true
-	maps.DeleteFunc(in.Progress, func(of uint64, _ Progress) bool { return of != a && of != b })
-	return in
-}
-
-// named returns the same for a node that has the records.
-func (in Knowledge) named() Knowledge {
-	if n := len(in.Records); n > 0 {
-		newest := &in.Records[n-1]
-		in.Named = versions{Cluster: newest.Cluster, From: in.Records[0].Version, To: newest.Version}
-		in.Records = nil
-	}
-	return in
-}
-
 // knowledge returns what this keeper knows.
 func (k *Keeper) knowledge() Knowledge {
 	h := k.hardState()
 	return Knowledge{
 		Storage: k.cfg.Storage, Cache: k.cfg.Cache,
-		Records: h.Records, Progress: h.Progress, Clock: k.clock.Last(),
+		Records: h.Records, Accepted: digest(h.Vote.Record), Progress: h.Progress, Clock: k.clock.Last(),
 	}
 }
 
 // learn takes over what another keeper knows.
 func (k *Keeper) learn(ctx context.Context, in *Knowledge) error {
+	if in.Lacks {
+		return errLacks
+	}
 	k.clock.Observe(in.Clock)
 	if err := k.update(ctx, func(h *hardState) error { return h.merge(in) }); err != nil {
 		return err
@@ -122,18 +73,31 @@ func answer[In, Out any](do func(context.Context, *In) (Out, error)) func(contex
 func (k *Keeper) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, error) {
 	err := k.learn(ctx, in)
 	if errors.Is(err, errLacks) {
-		return Knowledge{Storage: k.cfg.Storage, Lacks: true}, nil
+		return k.lacks(), nil
 	}
 	if err != nil {
 		return Knowledge{}, err
 	}
+	return k.reply(in), nil
+}
+
+// lacks returns the answer to a node that has named records which are not known here.
+func (k *Keeper) lacks() Knowledge {
+	out := k.knowledge().named()
+	out.Progress, out.Lacks = nil, true
+	return out
+}
+
+// reply returns what this keeper knows, for a node that has told what it knows.
+func (k *Keeper) reply(in *Knowledge) Knowledge {
 	out := k.knowledge()
-	if out.version() == in.version() {
-		if out = out.named(); in.Brief {
-			out = out.between(out.Storage, in.Storage)
-		}
+	if out.version() != in.version() {
+		return out.beyond(in)
 	}
-	return out, nil
+	if in.Brief {
+		out = out.between(out.Storage, in.Storage)
+	}
+	return out.named()
 }
 
 // Refresh tells a node what is known here of the ring, and learns what it knows. If that
@@ -150,8 +114,8 @@ func (k *Keeper) exchange(ctx context.Context, node string, in Knowledge) (Knowl
 	var out Knowledge
 	err := k.ask(ctx, node, askExchange, in, &out)
 	if err == nil && out.Lacks {
-		out = Knowledge{}
-		err = k.ask(ctx, node, askExchange, k.knowledge(), &out)
+		in, out = k.knowledge().beyond(&out), Knowledge{}
+		err = k.ask(ctx, node, askExchange, in, &out)
 	}
 	if err == nil {
 		err = k.learn(ctx, &out)

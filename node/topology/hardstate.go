@@ -91,24 +91,6 @@ func (h *hardState) merge(in *Knowledge) error {
 	return h.mergeProgress(in.Progress)
 }
 
-// errLacks is returned if another node has only named records that this one does not have.
-var errLacks = errors.New("records of the ring were named that are not known here")
-
-// recordsOf returns the records that another node tells or names, none if all of them were
-// dropped here. A version has one record in a cluster, so its own are as good.
-func (h *hardState) recordsOf(in *Knowledge) ([]ring.Record, error) {
-	named := in.Named
-	switch last := h.record(named.To); {
-	case named == versions{}:
-		return in.Records, nil
-	case last != nil && last.Cluster == named.Cluster && named.From <= named.To:
-		return h.Records[max(named.From, h.lo())-h.lo() : named.To-h.lo()+1], nil
-	case named.To < h.lo() && follows(named.Cluster, h.newest().Cluster):
-		return nil, nil
-	}
-	return nil, errLacks
-}
-
 func (h *hardState) mergeRecords(records []ring.Record) error {
 	first, last := records[0].Version, records[len(records)-1]
 	if len(h.Records) > 0 {

@@ -13,7 +13,7 @@ import (
 // errOvertaken is returned if another record was decided, or may be.
 var errOvertaken = errors.New("another change of the ring came first")
 
-// voteQuestion is what an acceptor is asked. It contains what the proposer knows, so that
+// voteQuestion is what an acceptor is asked. It names what the proposer knows, so that
 // both vote on the same version.
 type voteQuestion struct {
 	Knowledge
@@ -128,7 +128,7 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 	if enough() {
 		return
 	}
-	in := voteQuestion{Knowledge: k.knowledge(), Version: p.version, Ballot: p.ballot}
+	in := voteQuestion{Knowledge: k.knowledge().named(), Version: p.version, Ballot: p.ballot}
 	if question == askAccept {
 		in.Record = p.record
 	}
@@ -140,11 +140,7 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 		if m.Storage == k.cfg.Storage || !k.isUp(view, m) {
 			return nil
 		}
-		var out voteAnswer
-		err := k.ask(asking, m.Name, question, &in, &out)
-		if err == nil {
-			err = k.learn(asking, &out.Knowledge)
-		}
+		out, err := k.askVote(asking, m, question, in)
 		taking.Lock()
 		defer taking.Unlock()
 		if asking.Err() != nil {
@@ -162,6 +158,21 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 		}
 		return nil
 	})
+}
+
+// askVote asks a member for its vote, and learns what it knows.
+func (k *Keeper) askVote(ctx context.Context, m ring.Member, question string, in voteQuestion) (voteAnswer, error) {
+	var out voteAnswer
+	in.Knowledge = in.between(in.Storage, m.Storage)
+	err := k.ask(ctx, m.Name, question, &in, &out)
+	if err == nil && out.Lacks {
+		in.Knowledge, out = k.knowledge().beyond(&out.Knowledge), voteAnswer{}
+		err = k.ask(ctx, m.Name, question, &in, &out)
+	}
+	if err != nil {
+		return out, err
+	}
+	return out, k.learn(ctx, &out.Knowledge)
 }
 
 func (k *Keeper) answerPrepare(ctx context.Context, in *voteQuestion) (voteAnswer, error) {
@@ -184,14 +195,18 @@ func (k *Keeper) answerAccept(ctx context.Context, in *voteQuestion) (voteAnswer
 
 // answerVote learns what the proposer knows, and then votes.
 func (k *Keeper) answerVote(ctx context.Context, in *voteQuestion, cast func(*hardState) (vote, error)) (voteAnswer, error) {
-	if err := k.learn(ctx, &in.Knowledge); err != nil {
+	err := k.learn(ctx, &in.Knowledge)
+	if errors.Is(err, errLacks) {
+		return voteAnswer{Knowledge: k.lacks()}, nil
+	}
+	if err != nil {
 		return voteAnswer{}, err
 	}
 	var out voteAnswer
-	err := k.update(ctx, func(h *hardState) (err error) {
+	err = k.update(ctx, func(h *hardState) (err error) {
 		out.Vote, err = cast(h)
 		return err
 	})
-	out.Knowledge = k.knowledge()
+	out.Knowledge = k.reply(&in.Knowledge)
 	return out, err
 }

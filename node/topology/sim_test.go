@@ -288,7 +288,8 @@ func (n *simNode) tell(to *simNode) {
 	}
 	n.sim.send(func() {
 		if _, err := to.led.recordsOf(&know); err != nil {
-			n.sim.send(func() { to.learn(n.knowledge()) })
+			has := to.knowledge().named()
+			n.sim.send(func() { to.learn(n.knowledge().beyond(&has)) })
 			return
 		}
 		to.learn(know)

@@ -42,6 +42,8 @@ type world struct {
 	decided map[string]ring.Record // by cluster and version
 	acked   []int                  // by partition: the last write that was acknowledged
 	writes  int
+	transit time.Duration                   // of a message that dice do not delay
+	tap     func(to string, message []byte) // sees each question and answer that arrives, under mu
 }
 
 // place is where a node of some name runs, or ran.
@@ -233,6 +235,7 @@ func (a asker) Ask(ctx context.Context, node, question string, in, out any) erro
 	}
 	var reply any
 	err = a.w.travel(ctx, a.from, node, question, func(to *place) (err error) {
+		a.w.arrives(node, raw)
 		reply, err = to.keeper.Answers()[question](ctx, raw)
 		return err
 	})
@@ -242,7 +245,16 @@ func (a asker) Ask(ctx context.Context, node, question string, in, out any) erro
 	if raw, err = json.Marshal(reply); err != nil {
 		return err
 	}
+	a.w.arrives(a.from, raw)
 	return json.Unmarshal(raw, out)
+}
+
+func (w *world) arrives(to string, message []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.tap != nil {
+		w.tap(to, message)
+	}
 }
 
 // travel has something done at another node, if the network lets it.
@@ -408,7 +420,7 @@ func (w *world) wouldMiss(m ring.Member, of *State, partition, acked int) bool {
 // delays decides how late one message is. The caller holds mu.
 func (w *world) delays() time.Duration {
 	if w.dice == nil || w.dice.IntN(2) == 0 {
-		return 0
+		return w.transit
 	}
 	return time.Duration(w.dice.IntN(1000)) * time.Millisecond
 }
