@@ -47,8 +47,8 @@ type Record struct {
 	// Cache says that the members' stores may evict what they hold. The founder
 	// decides it, and it never changes.
 	Cache bool `json:"cache,omitempty"`
-	// Removed is every storage identity that was ever a member and is to be none
-	// again. None of them is among Members.
+	// Removed is storage identities that are no members any more: at least those
+	// of older versions that are still live. None of them is among Members.
 	Removed []Removed `json:"removed,omitempty"`
 }
 

@@ -66,6 +66,7 @@ func next(live []*ring.Ring, c change) (ring.Record, error) {
 		return r, fmt.Errorf("%w: %d would go", ErrLastMember, before)
 	}
 	sortMembers(r.Members) // in this order they propose
+	prune(&r, live)
 	if forgets && !enough(live, gone(&r)) {
 		return r, fmt.Errorf("%w: not all that was written could be found in them", ErrTooFew)
 	}

@@ -26,6 +26,8 @@ func TestNext(t *testing.T) {
 	remove(&two, 4, false)
 	lost := record(2, "c", "a", "b", "c", "d")
 	remove(&lost, 4, true)
+	single := record(2, "c", "a", "b")
+	remove(&single, 2, false)
 	join := func(name string, storage uint64) ring.Member {
 		return ring.Member{Name: name, Storage: storage, Weight: 1}
 	}
@@ -48,7 +50,10 @@ func TestNext(t *testing.T) {
 		{"a second one of three replicas", []ring.Record{base, lost}, change{forget: []uint64{3}}, nil, nil, ErrTooFew},
 		{"replace a second one", []ring.Record{base, lost}, change{join: []ring.Member{join("b", 7)}}, nil, nil, ErrTooFew},
 		{"a second one once that is settled", []ring.Record{lost}, change{forget: []uint64{3}}, []uint64{1, 2},
-			[]ring.Removed{{Storage: 4, Forgotten: true}, {Storage: 3, Forgotten: true}}, nil},
+			[]ring.Removed{{Storage: 3, Forgotten: true}}, nil},
+		{"who is in a live version stays", []ring.Record{base, lost}, change{replicas: 2}, []uint64{1, 2, 3}, lost.Removed, nil},
+		{"who is in none goes", []ring.Record{lost}, change{replicas: 2}, []uint64{1, 2, 3}, nil, nil},
+		{"the last member knows of others", []ring.Record{single}, change{replicas: 2}, []uint64{1}, single.Removed, nil},
 		{"all", []ring.Record{base}, change{leave: []uint64{1, 2, 3, 4}}, nil, nil, ErrLastMember},
 	} {
 		got, err := next(made(t, tt.live...), tt.change)

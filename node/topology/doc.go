@@ -34,7 +34,8 @@
 //  1. Immutable versions ([ring.Record]). A version of the ring never changes. A member is a
 //     name and the identity of its store. A node that comes back with another store is
 //     another member. An identity that was removed never returns, unless all others are lost
-//     before it has left.
+//     before it has left. Records name it only while it is in a live version. Later its node
+//     knows by itself that it was a member (removed.go).
 //
 //  2. Consensus: one instance of Paxos for each version (paxos.go, propose.go). A majority of
 //     the members of version v decides on v+1. A member that knows v+1 does not vote on it any

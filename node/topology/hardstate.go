@@ -109,6 +109,9 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 		if h.givenUp(records) {
 			return fmt.Errorf("cluster %s has become %s without this node", h.newest().Cluster, last.Cluster)
 		}
+		if h.missed(records) {
+			return fmt.Errorf("%w: it knows ring %d, and all members are done with %d", ErrSetBack, h.hi(), first)
+		}
 	}
 	if first > h.hi()+1 || h.hi() == 0 {
 		// Only who is a member of no live version can have missed any.
@@ -125,17 +128,6 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 		h.Vote = acceptor{}
 	}
 	return nil
-}
-
-// givenUp reports whether records forget this node, which holds partitions, in a later
-// generation of the cluster. It must not take them over then: a forgotten node empties its
-// store, and this one may have what nobody else has.
-func (h *hardState) givenUp(records []ring.Record) bool {
-	if !h.takesPart() {
-		return false
-	}
-	at := slices.IndexFunc(records, func(r ring.Record) bool { return gone(&r)(h.Storage) })
-	return at >= 0 && records[at].Cluster != h.newest().Cluster
 }
 
 // drop makes a version the oldest live one, if it is known. It also drops the progress of
@@ -176,20 +168,6 @@ func (h *hardState) record(version uint64) *ring.Record {
 // isMember reports whether a storage identity is a member of a live version.
 func (h *hardState) isMember(storage uint64) bool {
 	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return memberOf(&r, storage) })
-}
-
-// removed reports whether a storage identity is out for good, and whether it was forgotten:
-// it is out before it has handed over its entries.
-func (h *hardState) removed(storage uint64) (removed, forgotten bool) {
-	if len(h.Records) == 0 {
-		return false, false
-	}
-	for _, gone := range h.newest().Removed {
-		if gone.Storage == storage {
-			return true, gone.Forgotten
-		}
-	}
-	return false, false
 }
 
 // takesPart reports whether this node has progress to report.

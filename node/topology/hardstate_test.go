@@ -22,6 +22,8 @@ func TestMergeRefuses(t *testing.T) {
 	fewer.Partitions--
 	forced := record(3, "c.2-ab", "b")
 	forced.Removed = []ring.Removed{{Storage: 1, Forgotten: true}}
+	since := record(5, "c.2-ab", "a", "b")
+	since.Members = since.Members[1:]
 	nobody := record(3, "c", "a")
 	nobody.Members[0].Storage = 0
 	for name, in := range map[string]Knowledge{
@@ -31,6 +33,7 @@ func TestMergeRefuses(t *testing.T) {
 		"fewer partitions":      {Records: []ring.Record{two, fewer}},
 		"an unknown store":      {Records: []ring.Record{two, nobody}},
 		"who gave it up":        {Records: []ring.Record{forced}},
+		"who gave it up before": {Records: []ring.Record{since}},
 		"an older generation":   {Records: []ring.Record{record(1, "c.2-ab", "a"), record(2, "c", "a")}},
 		"what this node forgot": {Progress: map[uint64]Progress{1: {Ack: 2}}},
 	} {

@@ -25,7 +25,7 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		s := k.State()
 		if s.Self < 0 { // on its way out, unless all others are lost: then it is a member again
 			if removed, _ := s.hardState.removed(k.cfg.Storage); !removed {
-				k.markLeft() // it never was one
+				k.markLeft() // it never was one, or the ring has changed again since
 			}
 			k.Behind()
 			select {

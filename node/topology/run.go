@@ -116,10 +116,10 @@ func (d *driver) out(view *membership.View) error {
 		return nil // others may still need its entries; see plan
 	case forgotten:
 		return ErrRemoved
-	case !removed || needed:
+	case !s.hardState.pruned() && (!removed || needed):
 		return nil
 	case !d.leaving.Load():
-		return ErrRemoved // an earlier process has left
+		return ErrRemoved // an earlier process has left, or was forgotten long ago
 	}
 	d.markLeft()
 	return nil

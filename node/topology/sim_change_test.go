@@ -20,6 +20,7 @@ func (n *simNode) anyChange() change {
 	case some.wiped && n.led.isMember(some.id):
 		return change{forget: []uint64{some.id}}
 	case some.wiped || removed && !n.led.isMember(some.id):
+	case !member && !removed && !n.fits(some):
 	case !member && !removed && taken: // it has come back empty
 		return change{join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
 	case !member && !removed && settled:
@@ -38,6 +39,13 @@ func (n *simNode) anyChange() change {
 		return change{forget: []uint64{some.id}}
 	}
 	return change{}
+}
+
+// fits tells a node the ring, and reports whether it may join, as Keeper.fits does.
+func (n *simNode) fits(joiner *simNode) bool {
+	joiner.learn(n.knowledge())
+	said := joiner.knowledge()
+	return !said.wasMember()
 }
 
 // anyLost reports whether data was lost that is still counted on.

@@ -145,6 +145,7 @@ func (n *simNode) update(change func(*hardState) error) {
 	}
 	next.advance()
 	n.sim.checkRecords(next)
+	n.checkRemoved(old, next)
 	gained, lost := moved(n.id, n.sim.ringsOf(old), n.sim.ringsOf(next))
 	if next.hi() > 0 {
 		next.Clean = cleanAfter(next, n.sim.ringsOf(next), lost)
@@ -171,6 +172,18 @@ func (s *sim) checkRecords(h *hardState) {
 			s.fail("version %d has two records:\n%+v\n%+v", r.Version, *was, *r)
 		}
 		s.decided[r.Version] = r
+	}
+}
+
+// checkRemoved checks that records name all who matter, and that nobody returns whom they do not.
+func (n *simNode) checkRemoved(old, next *hardState) {
+	for m := range next.members(next.hi()) {
+		if !mentions(next.newest(), m.Storage) {
+			n.sim.fail("%s%d does not know what has become of %s%d", n.name, n.id, m.Name, m.Storage)
+		}
+	}
+	if old.pruned() && next.takesPart() {
+		n.sim.fail("%s%d is a member again", n.name, n.id)
 	}
 }
 
