@@ -173,7 +173,7 @@ func (v *View) revive(m *ring.Member) string {
 		return fmt.Sprintf("Start it, or do without it: %s.", forget)
 	}
 	if len(joining) > 0 {
-		return fmt.Sprintf("Start it, or %s: %s cannot take over its copies before.", forget, list(joining))
+		return fmt.Sprintf("Start it, or %s: %s cannot finish joining before.", forget, list(joining))
 	}
 	a := v.Down[m.Storage]
 	if a.Forgotten.IsZero() {

@@ -98,7 +98,7 @@ func (m *Maintenance) dropIn(ctx context.Context, partitions []int, before int64
 			delete(found, p) // some of it may be here only
 		}
 	}
-	pinned := m.Ring.Acquire() // the ring stays as it is meanwhile
+	pinned := m.Ring.Acquire() // reads stay with this ring meanwhile
 	defer pinned.Release()
 	if pinned.Version() != s.Version() || !pinned.Settled() {
 		return nil, nil

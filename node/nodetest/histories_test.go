@@ -83,6 +83,17 @@ var faults = map[string]func(c *Cluster, dice *rand.Rand){
 			c.t.Errorf("leave: %v", err)
 		}
 	},
+	// Copies are made without a member that is taken for down, and still has requests running.
+	"join without one": func(c *Cluster, dice *rand.Rand) {
+		away, name := three[dice.IntN(3)], fmt.Sprintf("m%d", dice.Uint32())
+		c.Pause(away)
+		c.Await(name+" to be ready", c.Start(name).Ready)
+		c.Resume(away)
+		c.AwaitSettled()
+		if err := c.Leave(c.t.Context(), name); err != nil {
+			c.t.Errorf("leave: %v", err)
+		}
+	},
 	"replicas": func(c *Cluster, dice *rand.Rand) {
 		name := fmt.Sprintf("m%d", dice.Uint32())
 		c.Join(name)

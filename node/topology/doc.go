@@ -49,7 +49,8 @@
 //
 //  4. Progress (progress.go). Each member reports three versions, which only rise: ack, sync
 //     and done, as above. "All" are the members of all live versions up to v. Nobody waits for
-//     members that the newest version forgets.
+//     members that the newest version forgets. Synchronizing does not wait for members that are
+//     down, either (bypass.go). But all have to acknowledge v before it is read.
 //
 //  5. Intersecting quorums (sync.go). To synchronize v, a replica compares each of its
 //     partitions with N-W+1 replicas under every version since the one that is read. So it

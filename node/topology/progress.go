@@ -41,22 +41,38 @@ func (h *hardState) members(v uint64) iter.Seq[ring.Member] {
 	}
 }
 
-// behind returns the names of the members of all live versions up to v that have not
-// taken a step for v yet. Nobody waits for those that are forgotten.
-func (h *hardState) behind(v uint64, step func(Progress) uint64) []string {
-	var out []string
+// behind returns the members of all live versions up to v that have not taken a step for v
+// yet. Nobody waits for those that are forgotten.
+func (h *hardState) behind(v uint64, step func(Progress) uint64) []ring.Member {
+	var out []ring.Member
+	seen := map[uint64]bool{}
 	for m := range h.members(v) {
-		if step(h.Progress[m.Storage]) < v && !slices.Contains(out, m.Name) {
+		if step(h.Progress[m.Storage]) < v && !seen[m.Storage] {
+			seen[m.Storage] = true
 			if _, forgotten := h.removed(m.Storage); !forgotten {
-				out = append(out, m.Name)
+				out = append(out, m)
 			}
 		}
 	}
 	return out
 }
 
-// allSynced reports whether reads may move to version v: every member of it has
-// synced it, and none has been forgotten since.
+// awaited returns the members that are behind with the next step for the newest version.
+func (h *hardState) awaited() []ring.Member {
+	first := acked
+	if h.Fence >= h.hi() { // comparing has begun, maybe before all have acknowledged
+		first = func(p Progress) uint64 { return min(p.Ack, p.Sync) }
+	}
+	for _, step := range []func(Progress) uint64{first, synced, done} {
+		if behind := h.behind(h.hi(), step); len(behind) > 0 {
+			return behind
+		}
+	}
+	return nil
+}
+
+// allSynced reports whether every member of version v has synced it, and none has been
+// forgotten since.
 func (h *hardState) allSynced(v uint64) bool {
 	return !slices.ContainsFunc(h.record(v).Members, func(m ring.Member) bool {
 		_, forgotten := h.removed(m.Storage)
@@ -64,11 +80,11 @@ func (h *hardState) allSynced(v uint64) bool {
 	})
 }
 
-// toSync returns the version that this node has to sync next, 0 if it may not sync
-// any yet: somebody may still write without the replicas of that version.
+// toSync returns the version that this node has to sync next, 0 if there is none yet. It waits
+// until all have acknowledged that version, unless the fence is up here already; see bypass.go.
 func (h *hardState) toSync() uint64 {
 	v := max(h.own().Sync, h.Read) + 1 // of what all have synced already, nothing is this node's
-	if v > h.hi() || !h.takesPart() || len(h.behind(v, acked)) > 0 {
+	if v > h.hi() || !h.takesPart() || h.Fence < v && len(h.behind(v, acked)) > 0 {
 		return 0
 	}
 	return v
@@ -94,7 +110,7 @@ func (h *hardState) recovering() bool {
 // says that this node is done with it, and drops versions that nobody reads any more.
 func (h *hardState) advance() {
 	for v := h.hi(); v > h.Read; v-- {
-		if h.allSynced(v) {
+		if h.allSynced(v) && len(h.behind(v, acked)) == 0 {
 			h.Read = v
 		}
 	}
@@ -134,10 +150,9 @@ func (k *Keeper) Waiting(view *membership.View) []string {
 		}
 		return down
 	}
-	for _, step := range []func(Progress) uint64{acked, synced, done} {
-		if behind := s.hardState.behind(s.Version(), step); len(behind) > 0 {
-			return behind
-		}
+	var out []string
+	for _, m := range s.hardState.awaited() {
+		out = append(out, m.Name)
 	}
-	return nil
+	return out
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A change of the ring waits for members that are down. So no node joins while one is: it may
+// A change of the ring cannot end while a member is down. So no node joins while one is: it may
 // be back at once, as after a restart. A member that is down for [Config.ReplaceAfter] loses
 // its place to a new node on two conditions:
 //
@@ -22,7 +22,7 @@ import (
 // Otherwise the new node goes on waiting, and people have to decide. The same holds for a
 // change that takes in a node, and waits for a member that has died since.
 
-// Queue is new nodes that cannot join, and a change of the ring that cannot go on, because
+// Queue is new nodes that cannot join, and a change of the ring that cannot end, because
 // members are down.
 type Queue struct {
 	New  []string // who waits to join, by name; none if only a change waits

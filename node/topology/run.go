@@ -54,6 +54,7 @@ type driver struct {
 	lonely   time.Time     // since when it has met no member, though it is none itself; zero: it has
 	wanted   time.Time     // since when there is something to propose; zero: there is not
 	counted  time.Time     // since when a majority of the members is up, for absences to count
+	stalled  time.Time     // since when a change waits only for members that are down; zero: it does not
 	altering []ring.Member // see altered
 	steady   time.Time     // since when that and the members have been as they are
 
@@ -77,6 +78,7 @@ func (d *driver) step(ctx context.Context) error {
 	}
 	d.ack(ctx)
 	d.review(ctx)
+	d.bypass(ctx, view)
 	d.talk(ctx, view)
 	if err := d.out(view); err != nil {
 		return err

@@ -85,7 +85,7 @@ func (s *sim) settled() bool {
 func TestNoOrderOfThingsLosesAWrite(t *testing.T) {
 	t.Parallel()
 	rings := map[string]*ring.Ring{}
-	versions, writes, hopeless, completed := 0, 0, 0, uint64(0)
+	versions, writes, early, hopeless, completed := 0, 0, 0, 0, uint64(0)
 	for seed := range uint64(800) {
 		s := newSim(t, seed, rings)
 		complete := uint64(0)
@@ -103,11 +103,12 @@ func TestNoOrderOfThingsLosesAWrite(t *testing.T) {
 		if s.hopeless() {
 			hopeless++
 		}
+		early += s.early
 		versions += len(s.decided)
 		writes += bits.OnesCount64(s.acked)
 	}
-	if versions < 2000 || writes < 5000 {
-		t.Errorf("%d versions, %d writes: it shows too little", versions, writes)
+	if versions < 2000 || writes < 5000 || early < 500 {
+		t.Errorf("%d versions, %d writes, %d early syncs: it shows too little", versions, writes, early)
 	}
 	t.Logf("%d versions, %d changes completed under way, %d writes, %d need force", versions, completed, writes, hopeless)
 }

@@ -36,6 +36,7 @@ type sim struct {
 	read    map[uint64]bool // versions that somebody reads from
 	nextID  uint64
 	writes  int
+	early   int    // how often a node has synced before it knew that all have acknowledged
 	acked   uint64 // a bit for each write that was acknowledged
 	log     []string
 }
@@ -192,6 +193,11 @@ func (n *simNode) checkRemoved(old, next *hardState) {
 func (n *simNode) checkRead() {
 	first := !n.sim.read[n.led.Read]
 	n.sim.read[n.led.Read] = true
+	for m := range n.led.members(n.led.Read) {
+		if _, forgotten := n.led.removed(m.Storage); first && !forgotten && n.sim.node(m.Storage).led.own().Ack < n.led.Read {
+			n.sim.fail("%s%d reads from %d, which %s has not acknowledged", n.name, n.id, n.led.Read, m.Name)
+		}
+	}
 	for _, m := range n.led.record(n.led.Read).Members {
 		if _, forgotten := n.led.removed(m.Storage); forgotten && first {
 			n.sim.fail("%s%d reads from %d, of which %s is forgotten", n.name, n.id, n.led.Read, m.Name)
@@ -287,6 +293,15 @@ func (s *sim) step() {
 		n.clean()
 	case dice < 97:
 		n.ops = nil // gives up; what flies may still arrive
+	default:
+		n.bypass()
+	}
+}
+
+// bypass takes all that have not acknowledged for down, whatever they do.
+func (n *simNode) bypass() {
+	if n.led.takesPart() && n.led.lo() < n.led.hi() {
+		n.update(func(h *hardState) error { h.Fence = h.hi(); return nil })
 	}
 }
 
@@ -358,6 +373,9 @@ func (n *simNode) pull() {
 	tasks := n.tasks(v)
 	if len(tasks) == 0 {
 		n.sim.logf("%s%d has synced %d", n.name, n.id, v)
+		if len(n.led.behind(v, acked)) > 0 {
+			n.sim.early++
+		}
 		n.update(func(h *hardState) error { h.raise(Progress{Sync: v}); return nil })
 		return
 	}

@@ -35,7 +35,7 @@ func (n *simNode) apply(from *simNode, op *simOp, know Knowledge) {
 	if stamp > n.led.hi() {
 		n.learn(know)
 	}
-	if !n.runs() || n.led.lo() > stamp || n.led.Fence > stamp {
+	if !n.runs() || (&State{Live: n.sim.ringsOf(n.led), Fence: n.led.Fence}).RefusesWrite(stamp) {
 		return
 	}
 	n.store |= op.bit
@@ -67,7 +67,18 @@ func (n *simNode) applied(op *simOp, id uint64) {
 	}
 	n.sim.logf("write %b by %s%d under %d is acknowledged, by %v", op.bit, n.name, n.id, op.live[len(op.live)-1].Version(), op.got)
 	n.sim.acked |= op.bit
+	n.sim.checkCopied(op.bit, newest.Version())
 	n.ops = slices.DeleteFunc(n.ops, func(o *simOp) bool { return o == op })
+}
+
+// checkCopied checks that the replicas which have synced a newer version hold an acknowledged write.
+func (s *sim) checkCopied(write, under uint64) {
+	for _, n := range s.nodes {
+		v := n.led.hi()
+		if n.runs() && v > under && n.led.own().Sync == v && isReplica(s.made[v], n.id, 0) && n.store&write == 0 {
+			s.fail("%s%d has synced %d without write %b", n.name, n.id, v, write)
+		}
+	}
 }
 
 // check holds the promise: no quorum of a read can miss what was acknowledged.

@@ -25,7 +25,7 @@ type State struct {
 	// Self is this node's index in Ring's members, -1 if it is none of them. It may be a
 	// member of older live versions all the same.
 	Self int
-	// Fence is the highest version for which partitions were compared here.
+	// Fence is the highest version for which partitions were compared here, or are about to be.
 	// Requests of nodes that do not know it are refused.
 	Fence uint64
 	// Progress is the progress of this node and of the members of all live versions, by
@@ -35,8 +35,9 @@ type State struct {
 	// process began, that it knows no newer one, and that this node is not Overtaken. Only
 	// then does a node serve requests.
 	Confirmed bool
-	// Filled says that this node holds what it is a replica of. Either a ring that it is in
-	// has settled since this process began, or it was in the ring that was read before.
+	// Filled says that this node holds what it is a replica of. A ring that it is in has settled
+	// since this process began, or waits only for members that are down (bypass.go); or it was in
+	// the ring that was read before.
 	Filled bool
 	// Overtaken is the identity of a later generation of the cluster that was met, "" if none
 	// was. Its members have gone on by force without this node.

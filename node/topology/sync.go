@@ -10,8 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// keepSyncing synchronizes each version when all members have acknowledged it, until ctx
-// ends.
+// keepSyncing synchronizes each version when it is due, until ctx ends.
 func (k *Keeper) keepSyncing(ctx context.Context) {
 	asked := func(s *State) bool { return s.hardState.toSync() > 0 }
 	k.retry(ctx, "compare entries for a change of the ring", asked, func(ctx context.Context, s *State) error {

@@ -174,7 +174,7 @@ func TestRestartKeepsPromises(t *testing.T) {
 		w.restart("n2")
 		w.pass(20 * time.Second)
 		s := w.state("n2")
-		if s.Version() != 3 || s.Oldest() != 2 || s.Fence != 3 || s.Own() != (Progress{Ack: 3, Sync: 2, Done: 2}) {
+		if s.Version() != 3 || s.Oldest() != 2 || s.Fence != 3 || s.Own() != (Progress{Ack: 3, Sync: 3, Done: 2}) {
 			t.Errorf("it knows ring %d..%d, fence %d, progress %+v", s.Oldest(), s.Version(), s.Fence, s.Own())
 		}
 		w.restart("n1")

@@ -1,0 +1,73 @@
+package topology
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// How a change goes on while members are down (decisions/0031):
+//
+//  1. A member that waits for none but those puts up its fence, and synchronizes. They may
+//     only be cut off, and still write under the old version. But a write needs a majority of
+//     the old replicas. So it is copied, or a fence refuses it.
+//  2. A new member counts as filled when all that are up have synchronized, if the old version
+//     has all its replicas. Otherwise it would tell a rolling restart to stop one too many.
+//  3. Reads move, and versions are dropped, only with all members. So none misses a version.
+//
+// No write depends on who is really down. Members wait for acknowledgements so that the fence
+// does not fail requests that are running.
+
+// bypassAfter is how long a change waits for members that are down. A node that has just started
+// may not have heard of all that are up.
+const bypassAfter = 2 * time.Second
+
+// bypass does what can be done of a change that waits only for members that are down.
+func (d *driver) bypass(ctx context.Context, view *membership.View) {
+	s := d.State()
+	if s == nil || !d.waitsForDown(s, view) {
+		d.stalled = time.Time{}
+		return
+	}
+	switch {
+	case d.stalled.IsZero():
+		d.stalled = time.Now()
+	case time.Since(d.stalled) < bypassAfter:
+	case s.Own().Sync < s.Version():
+		d.complain("go on without members that are down", d.Fence(ctx, s.Version()))
+	case !s.Filled && s.Self >= 0 && s.intact():
+		d.markFilled(ctx)
+	}
+}
+
+// waitsForDown reports whether this node takes part in a change that waits for no member that is
+// up. A node that is cut off from a majority does not know that.
+func (d *driver) waitsForDown(s *State, view *membership.View) bool {
+	h := s.hardState
+	return !s.Settled() && s.Confirmed && h.takesPart() && d.majorityUp(view, h.newest()) &&
+		!slices.ContainsFunc(h.awaited(), func(m ring.Member) bool { return d.isUp(view, m) })
+}
+
+// intact reports whether the older live versions can do without as many replicas as the newest.
+func (s *State) intact() bool {
+	for m := range s.members() {
+		if s.Forgotten(m.Storage) {
+			return false
+		}
+	}
+	return s.Live[0].Copies() >= s.Ring.Copies()
+}
+
+// markFilled publishes that this node is [State.Filled].
+func (k *Keeper) markFilled(ctx context.Context) {
+	if k.changing.Acquire(ctx, 1) != nil {
+		return
+	}
+	defer k.changing.Release(1)
+	k.filled = true
+	s := k.State()
+	k.publish(s.hardState, s.Live)
+}

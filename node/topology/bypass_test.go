@@ -1,0 +1,60 @@
+package topology
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// Copies are made while a member is down. A new member is filled then, unless the old ring lacks a
+// replica.
+func TestCopiesAreMadeWhileAMemberIsDown(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		comes  string
+		filled bool
+	}{"a node joins": {"n6", true}, "a member is back empty": {"n5", false}} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.replicas = 5
+				names := []string{"n1", "n2", "n3", "n4", "n5"}
+				w.founded(names...)
+				w.writeAll("n1")
+				w.kill("n2")
+				if slices.Contains(names, tt.comes) {
+					w.kill(tt.comes)
+				} else {
+					names = append(names, tt.comes)
+				}
+				w.start(tt.comes, false)
+				w.pass(20 * time.Second)
+				s := w.state(tt.comes)
+				if s.Filled != tt.filled || s.Read == s.Ring {
+					w.t.Errorf("filled: %v%s", s.Filled, w.describe())
+				}
+				for p, acked := range w.acked {
+					if s.Ring.Holds(p, s.Self) && w.places[tt.comes].data.get(p) < acked {
+						w.t.Errorf("partition %d was not copied", p)
+					}
+				}
+				w.restart("n2")
+				w.await(len(names), names...)
+			})
+		})
+	}
+}
+
+// A member that cannot copy is named beside the one that is down.
+func TestWaitingNamesWhoCopies(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.founded("n1", "n2", "n3")
+		w.kill("n2")
+		w.breaks(func(from, _, question string) (time.Duration, bool) { return 0, from == "n4" && question == "compare" })
+		w.start("n4", false)
+		w.pass(20 * time.Second)
+		p := w.places["n1"]
+		if got := p.keeper.Waiting(p.View()); !slices.Equal(got, []string{"n2", "n4"}) || w.state("n4").Filled {
+			w.t.Errorf("it waits for %v, n4 is filled: %v", got, w.state("n4").Filled)
+		}
+	})
+}
