@@ -25,6 +25,7 @@ import (
 //
 //  1. Every second, a node asks the other members what their clocks show. Where there are more
 //     than askedAtOnce of them, it asks so many in turn: what the others have said goes on.
+//     While a majority has answered and all clocks agree, it asks only askedInAgreement.
 //  2. It judges whether an entry has expired by its own clock, unless a majority of
 //     the members contradicts that: then by theirs.
 //  3. What cannot be taken back, that a value goes or a tombstone, waits until a
@@ -38,6 +39,8 @@ const (
 	clockEvery = time.Second
 	// askedAtOnce is how many members are asked each second, at most.
 	askedAtOnce = 16
+	// askedInAgreement is the same while no clock is in doubt.
+	askedInAgreement = 2
 	// A leap is believed once it has lasted for leapAge. Less than minLeap is none.
 	minLeap = time.Second
 	leapAge = 10 * time.Minute
@@ -52,6 +55,7 @@ type majority struct {
 	asked  chan struct{}          // closed once the others were asked
 	steady steady
 	met    bool               // a majority has answered once, which says how much time has passed since the last process
+	agreed bool               // a majority has answered, and each answer agrees with this node's clock
 	said   map[uint64]reading // the last answers, by storage identity
 	next   int                // who is asked next, by the index in the ring's members
 }
@@ -152,6 +156,8 @@ func (m *majority) hear(said iter.Seq[reading], members int) (off int64) {
 		o = &others{low: least[n-need], high: most[need-1], at: at}
 	}
 	m.others.Store(o)
+	tolerance := kv.MaxAhead.Milliseconds()
+	m.agreed = o != nil && least[len(least)-1] <= own+tolerance && most[0] >= own-tolerance
 	all := append(least, own)
 	slices.Sort(all)
 	ms := all[max(len(all)-need, 0)]
@@ -230,6 +236,9 @@ func (m *majority) ask(ctx context.Context, s *topology.State, peers *peer.Direc
 func (m *majority) turn(s *topology.State) []*ring.Member {
 	members := s.Ring.Members()
 	count := min(len(members), askedAtOnce+1) // this node may be among them
+	if m.agreed {
+		count = min(count, askedInAgreement+1)
+	}
 	if m.said == nil {
 		m.said, count = map[uint64]reading{}, len(members)
 	}

@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,5 +143,33 @@ func TestOffset(t *testing.T) {
 	}
 	if got := (*others)(nil).offset(hour, asked); got != 0 {
 		t.Errorf("a clock that nobody contradicts is ahead by %d", got)
+	}
+}
+
+func TestFewAreAskedWhileClocksAgree(t *testing.T) {
+	t.Parallel()
+	s := &topology.State{Ring: ringtest.New(t, 1, 1, 2, 3, 4, 5, 6, 7), Self: 6}
+	const hour = 3600_000
+	for _, tt := range []struct {
+		ahead []int64 // of this node's clock, in milliseconds
+		asked int
+	}{
+		{[]int64{0, 0, 0, 0}, askedInAgreement + 1},
+		{[]int64{0, 0, 0}, 6},
+		{[]int64{0, 0, 0, 0, hour}, 6},
+		{[]int64{0, 0, 0, 0, -hour}, 6},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMajority(kv.NewClock(nil))
+			m.turn(s)
+			var said []reading
+			for _, ahead := range tt.ahead {
+				said = append(said, reading{ms: m.own.Now() + ahead, asked: time.Now(), answered: time.Now()})
+			}
+			m.hear(slices.Values(said), 7)
+			if got := len(m.turn(s)); got != tt.asked {
+				t.Errorf("after %v, %d are asked, want %d", tt.ahead, got, tt.asked)
+			}
+		})
 	}
 }
