@@ -67,7 +67,10 @@ func (n *Node) coordinateAllHere(ctx context.Context, call *peer.Call) {
 // coordinateHere coordinates an operation for a client of this node.
 func (n *Node) coordinateHere(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) kv.Result {
 	if groupable(s, *op) && s.Confirmed {
-		return asCall(s, op, func(call *peer.Call) { n.groups.do(ctx, call) })
+		c := newCallOfOne(s, op)
+		defer c.free()
+		n.groups.do(ctx, &c.Call)
+		return c.Results[0]
 	}
 	a, err := n.admit(ctx, s.Version(), s.Read.Version())
 	if err != nil {

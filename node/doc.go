@@ -17,6 +17,7 @@
 //	                                └─ others: peer.Client ⇒ Serve ── replica ── kv.Store
 //
 // To follow a write, read route.go, coordinate.go, write.go and replicate.go, in this order.
-// To follow a read, read get.go after coordinate.go. If the ring changes meanwhile, the
-// operation is tried again: see retry.go. Writes that come together share a round: see group.go.
+// To follow a read, read get.go and collect.go after coordinate.go. If the ring changes
+// meanwhile, the operation is tried again: see retry.go. Writes that come together share a round:
+// see group.go.
 package node

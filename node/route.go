@@ -142,21 +142,25 @@ type callOfOne struct {
 
 var callsOfOne = sync.Pool{New: func() any { return new(callOfOne) }}
 
-// asCall has do perform an operation as a call under a state, and returns its result.
-func asCall(s *topology.State, op *kv.Op, do func(*peer.Call)) kv.Result {
+// newCallOfOne returns a call under a state. Its caller frees it, once nobody refers to it.
+func newCallOfOne(s *topology.State, op *kv.Op) *callOfOne {
 	c := callsOfOne.Get().(*callOfOne)
 	c.ops[0] = *op
 	c.Call = peer.Call{Ring: s.Version(), Read: s.Read.Version(), Ops: c.ops[:], Results: c.results[:]}
-	do(&c.Call)
-	result := c.results[0]
+	return c
+}
+
+func (c *callOfOne) free() {
 	*c = callOfOne{}
 	callsOfOne.Put(c)
-	return result
 }
 
 // forward has another node coordinate an operation.
 func (n *Node) forward(ctx context.Context, s *topology.State, m *ring.Member, op *kv.Op) kv.Result {
-	return asCall(s, op, func(call *peer.Call) { n.forwardAll(ctx, s, m, call) })
+	c := newCallOfOne(s, op)
+	defer c.free()
+	n.forwardAll(ctx, s, m, &c.Call)
+	return c.Results[0]
 }
 
 // forwardAll has another node coordinate the operations of a call.

@@ -175,3 +175,25 @@ func TestStatusBesideASilentNode(t *testing.T) {
 		}
 	})
 }
+
+// A read asks one more replica where the one that it has asked takes its time, and takes the
+// answer that comes first. Time is the cluster's own.
+func TestReadHedges(t *testing.T) {
+	t.Parallel()
+	for _, slow := range [][]string{{"n2"}, {"n3"}, {"n2", "n3"}} {
+		t.Run(strings.Join(slow, "+"), func(t *testing.T) {
+			scenario(t, Options{}, func(t *testing.T, c *Cluster) {
+				const delay = 200 * time.Millisecond
+				must(t, c.Put("n1", "k", "v", "all"))
+				for _, name := range slow {
+					c.Network().Transit("n1", name, Transit{Delay: delay})
+				}
+				began := time.Now()
+				got, err := c.Get("n1", "k", "")
+				if took := time.Since(began); got != "v" || len(slow) == 1 && took >= delay {
+					t.Errorf("%q after %v: %v", got, took, err)
+				}
+			})
+		})
+	}
+}

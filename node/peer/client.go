@@ -67,9 +67,6 @@ func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 // It is ErrNotSent besides where nothing of the call can have reached the peer.
 // As soon as Do has returned, the call's buffers are the caller's again.
 func (c *Client) Do(ctx context.Context, call *Call) error {
-	if err := c.check(call); err != nil || len(call.Ops) == 0 {
-		return err
-	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		var cancel context.CancelFunc
@@ -77,18 +74,57 @@ func (c *Client) Do(ctx context.Context, call *Call) error {
 		defer cancel()
 		deadline, _ = ctx.Deadline()
 	}
-	if err := ctx.Err(); err != nil {
-		return &unsent{fmt.Errorf("%s: %w", c.name, err)}
+	p, err := c.begin(ctx, call, deadline)
+	if p == nil {
+		return err
 	}
-	l, p := c.lanes[call.Lane], c.calls.get(call, deadline)
-	s, err := l.enter(p)
+	return c.await(ctx, c.lanes[call.Lane], p)
+}
+
+// DoWithin is [Client.Do] for a caller that has something else to do if the call takes longer than
+// patience, or than ctx's deadline. It returns rest then, which must be called, on any goroutine, and
+// ends as Do does. That ctx is cancelled is noticed only by rest.
+func (c *Client) DoWithin(ctx context.Context, call *Call, patience time.Duration) (rest func() error, err error) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(c.cfg.Timeout)
+	}
+	p, err := c.begin(ctx, call, deadline)
+	if p == nil {
+		return nil, err
+	}
+	if p.endsWithin(min(patience, time.Until(deadline))) {
+		return nil, c.calls.put(p)
+	}
+	return func() error {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		return c.await(ctx, c.lanes[call.Lane], p)
+	}, nil
+}
+
+// begin puts a call on its way. It returns nil if that has ended already.
+func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pending, error) {
+	if err := c.check(call); err != nil || len(call.Ops) == 0 {
+		return nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, &unsent{fmt.Errorf("%s: %w", c.name, err)}
+	}
+	p := c.calls.get(call, deadline)
+	s, err := c.lanes[call.Lane].enter(p)
 	if err != nil {
 		_ = c.calls.put(p)
-		return err
+		return nil, err
 	}
 	if s != nil {
 		s.transmit()
 	}
+	return p, nil
+}
+
+// await waits for the end of a call, or of ctx.
+func (c *Client) await(ctx context.Context, l *lane, p *pending) error {
 	select {
 	case <-p.done:
 		return c.calls.put(p)

@@ -35,7 +35,8 @@ type pending struct {
 
 	// done receives once, when the call has ended and its caller has not left.
 	// Nobody but the caller touches the pending after that.
-	done chan struct{}
+	done  chan struct{}
+	timer *time.Timer // of the caller, for endsWithin; nil before that
 
 	mu    sync.Mutex // guards all below
 	call  *Call
@@ -64,9 +65,25 @@ func (o *pool) get(call *Call, deadline time.Time) *pending {
 // lane. It returns the error that the call ended with.
 func (o *pool) put(p *pending) error {
 	err := p.err
-	*p = pending{done: p.done}
+	*p = pending{done: p.done, timer: p.timer}
 	o.free.Put(p)
 	return err
+}
+
+// endsWithin reports whether done has received within a time.
+func (p *pending) endsWithin(d time.Duration) bool {
+	if p.timer == nil {
+		p.timer = time.NewTimer(d)
+	} else {
+		p.timer.Reset(d)
+	}
+	defer p.timer.Stop()
+	select {
+	case <-p.done:
+		return true
+	case <-p.timer.C:
+		return false
+	}
 }
 
 // leave gives the caller its buffers back, and returns whether a frame took
