@@ -21,9 +21,16 @@ type transfer struct {
 
 	mu         sync.Mutex              // guards what follows
 	version    uint64                  // of the ring that the rest is about
-	coming     map[int]bool            // partitions that are new here and were not compared yet
+	coming     map[int]bool            // the partitions that are new here: whether each is yet to come
 	compared   map[int]map[uint64]bool // by partition, the identities it was compared with
 	thresholds map[int]uint64          // GC thresholds by partition, the highest of theirs
+}
+
+// expect says whether a partition is yet to come, if it is new here. mu is held.
+func (t *transfer) expect(partition int, yet bool) {
+	if _, isNew := t.coming[partition]; isNew {
+		t.coming[partition] = yet
+	}
 }
 
 // Compare implements topology.Data.
@@ -74,7 +81,12 @@ func (m *Maintenance) begin(version uint64, tasks []topology.Task) {
 func (m *Maintenance) Transfer() (version uint64, coming, moved int64) {
 	m.transfer.mu.Lock()
 	defer m.transfer.mu.Unlock()
-	return m.transfer.version, int64(len(m.transfer.coming)), m.transfer.moved.Load()
+	for _, yet := range m.transfer.coming {
+		if yet {
+			coming++
+		}
+	}
+	return m.transfer.version, coming, m.transfer.moved.Load()
 }
 
 // source is a member, and the partitions that are to be compared with it.
@@ -123,6 +135,7 @@ func (m *Maintenance) sources(tasks []topology.Task, failed map[uint64]error) (m
 			add(work, member, p)
 		}
 		if stuck != nil {
+			m.transfer.expect(p, true) // one of its sources is not enough
 			lacking.stuck++
 			lacking.group = *stuck
 		}
@@ -197,7 +210,7 @@ func (m *Maintenance) keep(partitions []int, with uint64, thresholds map[int]uin
 			m.transfer.compared[p] = map[uint64]bool{}
 		}
 		m.transfer.compared[p][with] = true
-		delete(m.transfer.coming, p)
+		m.transfer.expect(p, false)
 		m.transfer.thresholds[p] = max(m.transfer.thresholds[p], thresholds[p])
 	}
 }

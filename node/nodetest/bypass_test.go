@@ -10,8 +10,20 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A node joins while a member is down. It is filled and ready, and status names only that member.
-// Its copies count: they are all that is left in the end.
+// awaitBypass waits until n4 has its copies, and its status says that the change waits only for n3.
+func awaitBypass(t *testing.T, c *Cluster) {
+	t.Helper()
+	c.Pass(10 * time.Second) // it says the same before copying begins
+	c.Await("n4 to have its copies", func() error {
+		st, err := c.Node("n4").Status(t.Context())
+		if err == nil && (st.Change == nil || !slices.Equal(st.Change.WaitingFor, []string{"n3"})) {
+			err = fmt.Errorf("the change is %+v", st.Change)
+		}
+		return err
+	})
+}
+
+// A node joins while a member is down. Its copies count: they are all that is left in the end.
 func TestJoinWhileAMemberIsDown(t *testing.T) {
 	t.Parallel()
 	scenario(t, Options{Detect: 300 * time.Millisecond}, func(t *testing.T, c *Cluster) {
@@ -21,10 +33,9 @@ func TestJoinWhileAMemberIsDown(t *testing.T) {
 		}
 		c.Kill("n3")
 		n4 := c.Start("n4")
-		c.Await("n4 to be ready", n4.Ready)
-		st, err := n4.Status(t.Context())
-		if err != nil || st.Settled || st.Change == nil || !slices.Equal(st.Change.WaitingFor, []string{"n3"}) {
-			t.Fatalf("%+v, %v", st, err)
+		awaitBypass(t, c)
+		if n4.Ready() == nil {
+			t.Error("n4 is ready, though no key would be served without n1")
 		}
 		next := n4.NextRing()
 		c.Kill("n1")
@@ -46,7 +57,7 @@ func TestBypassedMemberIsFenced(t *testing.T) {
 	scenario(t, Options{Detect: 300 * time.Millisecond}, func(t *testing.T, c *Cluster) {
 		c.Partition([]string{"n3"}, []string{"n1", "n2", "n4"})
 		n4 := c.Start("n4")
-		c.Await("n4 to be ready", n4.Ready)
+		awaitBypass(t, c)
 		old, next := n4.Ring(), n4.NextRing()
 		c.Network().Transit("n1", "n3", Transit{Delay: 300 * time.Millisecond}) // n3 learns the ring late
 		c.Network().Cut("n3", "n1", Open)

@@ -87,7 +87,14 @@ var faults = map[string]func(c *Cluster, dice *rand.Rand){
 	"join without one": func(c *Cluster, dice *rand.Rand) {
 		away, name := three[dice.IntN(3)], fmt.Sprintf("m%d", dice.Uint32())
 		c.Pause(away)
-		c.Await(name+" to be ready", c.Start(name).Ready)
+		n := c.Start(name)
+		c.Await(name+" to be taken in", func() error {
+			if n.NextRing() == nil {
+				return fmt.Errorf("%s knows no change", name)
+			}
+			return nil
+		})
+		c.Pass(5*time.Second + within(dice, time.Second)) // until it is seen down, and copying begins
 		c.Resume(away)
 		c.AwaitSettled()
 		if err := c.Leave(c.t.Context(), name); err != nil {

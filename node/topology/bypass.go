@@ -14,9 +14,8 @@ import (
 //  1. A member that waits for none but those puts up its fence, and synchronizes. They may
 //     only be cut off, and still write under the old version. But a write needs a majority of
 //     the old replicas. So it is copied, or a fence refuses it.
-//  2. A new member counts as filled when all that are up have synchronized, if the old version
-//     has all its replicas. Otherwise it would tell a rolling restart to stop one too many.
-//  3. Reads move, and versions are dropped, only with all members. So none misses a version.
+//  2. Reads move, and versions are dropped, only with all members. So none misses a version.
+//  3. A new member is not [State.Filled] before. It cannot stand in for a replica of the old version.
 //
 // No write depends on who is really down. Members wait for acknowledgements so that the fence
 // does not fail requests that are running.
@@ -38,8 +37,6 @@ func (d *driver) bypass(ctx context.Context, view *membership.View) {
 	case time.Since(d.stalled) < bypassAfter:
 	case s.Own().Sync < s.Version():
 		d.complain("go on without members that are down", d.Fence(ctx, s.Version()))
-	case !s.Filled && s.Self >= 0 && s.intact():
-		d.markFilled(ctx)
 	}
 }
 
@@ -49,25 +46,4 @@ func (d *driver) waitsForDown(s *State, view *membership.View) bool {
 	h := s.hardState
 	return !s.Settled() && s.Confirmed && h.takesPart() && d.majorityUp(view, h.newest()) &&
 		!slices.ContainsFunc(h.awaited(), func(m ring.Member) bool { return d.isUp(view, m) })
-}
-
-// intact reports whether the older live versions can do without as many replicas as the newest.
-func (s *State) intact() bool {
-	for m := range s.members() {
-		if s.Forgotten(m.Storage) {
-			return false
-		}
-	}
-	return s.Live[0].Copies() >= s.Ring.Copies()
-}
-
-// markFilled publishes that this node is [State.Filled].
-func (k *Keeper) markFilled(ctx context.Context) {
-	if k.changing.Acquire(ctx, 1) != nil {
-		return
-	}
-	defer k.changing.Release(1)
-	k.filled = true
-	s := k.State()
-	k.publish(s.hardState, s.Live)
 }

@@ -6,14 +6,10 @@ import (
 	"time"
 )
 
-// Copies are made while a member is down. A new member is filled then, unless the old ring lacks a
-// replica.
+// Copies are made while a member is down. They are not read yet.
 func TestCopiesAreMadeWhileAMemberIsDown(t *testing.T) {
 	t.Parallel()
-	for name, tt := range map[string]struct {
-		comes  string
-		filled bool
-	}{"a node joins": {"n6", true}, "a member is back empty": {"n5", false}} {
+	for name, comes := range map[string]string{"a node joins": "n6", "a member is back empty": "n5"} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				w.replicas = 5
@@ -21,19 +17,19 @@ func TestCopiesAreMadeWhileAMemberIsDown(t *testing.T) {
 				w.founded(names...)
 				w.writeAll("n1")
 				w.kill("n2")
-				if slices.Contains(names, tt.comes) {
-					w.kill(tt.comes)
+				if slices.Contains(names, comes) {
+					w.kill(comes)
 				} else {
-					names = append(names, tt.comes)
+					names = append(names, comes)
 				}
-				w.start(tt.comes, false)
+				w.start(comes, false)
 				w.pass(20 * time.Second)
-				s := w.state(tt.comes)
-				if s.Filled != tt.filled || s.Read == s.Ring {
+				s := w.state(comes)
+				if s.Filled || s.Read == s.Ring {
 					w.t.Errorf("filled: %v%s", s.Filled, w.describe())
 				}
 				for p, acked := range w.acked {
-					if s.Ring.Holds(p, s.Self) && w.places[tt.comes].data.get(p) < acked {
+					if s.Ring.Holds(p, s.Self) && w.places[comes].data.get(p) < acked {
 						w.t.Errorf("partition %d was not copied", p)
 					}
 				}

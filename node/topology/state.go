@@ -35,9 +35,8 @@ type State struct {
 	// process began, that it knows no newer one, and that this node is not Overtaken. Only
 	// then does a node serve requests.
 	Confirmed bool
-	// Filled says that this node holds what it is a replica of. A ring that it is in has settled
-	// since this process began, or waits only for members that are down (bypass.go); or it was in
-	// the ring that was read before.
+	// Filled says that this node holds what it is a replica of. Either a ring that it is in
+	// has settled since this process began, or it was in the ring that was read before.
 	Filled bool
 	// Overtaken is the identity of a later generation of the cluster that was met, "" if none
 	// was. Its members have gone on by force without this node.
