@@ -205,11 +205,16 @@ func TestRedisHistories(t *testing.T) {
 						faults[name](c, dice)
 						c.AwaitSettled()
 					}
+					c.Await("enough commands", func() error { // the faults may have been short
+						h.mu.Lock()
+						defer h.mu.Unlock()
+						if h.asked < 200 {
+							return fmt.Errorf("only %d", h.asked)
+						}
+						return nil
+					})
 					stop()
 				})
-				if h.asked < 200 {
-					t.Errorf("only %d commands", h.asked)
-				}
 				for key, ops := range h.ops {
 					if result := porcupine.CheckOperationsTimeout(redisKey, ops, 20*time.Second); result != porcupine.Ok {
 						t.Errorf("%s: %s", key, result)
