@@ -24,30 +24,20 @@ const hedgeAfter = 30 * time.Millisecond
 func (n *Node) collect(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, op *kv.Op, dst []byte) ([]quorum.Answer, error) {
 	need := to.Read.Need
 	p := poll{n: n, s: s, to: to, key: bytes.Clone(op.Key), blind: op.Blind, wanted: need, answers: make([]quorum.Answer, 0, need)}
-	p.order, p.faults = n.inOrder(to, time.Now())
-	var hedge <-chan time.Time
+	p.since = time.Now()
+	p.order, p.faults = n.inOrder(to, p.since)
 	for p.refusal == nil && len(p.answers) < need {
 		switch {
 		case p.asked < min(p.wanted, len(p.order)):
 			p.askNext(ctx, dst)
-			continue
+		case len(p.replies) > 0: // which needs no timer
+			p.receive(<-p.replies)
+		case ctx.Err() != nil:
+			return p.answers, fmt.Errorf("%d of %d replicas answered for %q, %d are needed: %w", len(p.answers), to.N, op.Key, need, ctx.Err())
 		case p.awaited == 0:
 			return p.answers, &tooFew{key: p.key, faults: p.faults, receipt: kv.Receipt{N: to.N, Need: need, Answered: len(p.answers)}}
-		case hedge == nil && len(p.replies) == 0:
-			hedge = time.Tick(hedgeAfter)
-		}
-		var ended <-chan struct{}
-		if hedge != nil { // else a reply is there, and ctx need not start its timer
-			ended = ctx.Done()
-		}
-		select {
-		case q := <-p.replies:
-			p.awaited--
-			p.count(q)
-		case <-hedge:
-			p.wanted++
-		case <-ended:
-			return p.answers, fmt.Errorf("%d of %d replicas answered for %q, %d are needed: %w", len(p.answers), to.N, op.Key, need, ctx.Err())
+		default:
+			p.wait(ctx)
 		}
 	}
 	if p.refusal != nil {
@@ -68,6 +58,7 @@ type poll struct {
 	asked, wanted int   // how many of order were asked, and are to be
 	awaited       int   // of replies
 	replies       chan question
+	since         time.Time // of the beginning, or of the last hedge
 
 	answers []quorum.Answer
 	faults  []error
@@ -81,7 +72,8 @@ type question struct {
 }
 
 // askNext asks one more replica. As a rule that takes no goroutine: a store in memory answers at
-// once, and the last replica that is needed is waited for here, until it is time to hedge.
+// once, and the last replica that is needed is waited for here, until it is time to hedge. Other
+// replies wait so long.
 func (p *poll) askNext(ctx context.Context, dst []byte) {
 	n := p.n
 	q := question{newCallOfOne(p.s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: p.key}, Blind: p.blind || p.asked > 0}), p.order[p.asked]}
@@ -93,9 +85,9 @@ func (p *poll) askNext(ctx context.Context, dst []byte) {
 		n.replica.Serve(ctx, &q.Call)
 		p.count(q)
 	case q.at == p.to.Self:
-		p.await(q, func() { n.replica.Serve(ctx, &q.Call) })
+		p.inBackground(q, func() { n.replica.Serve(ctx, &q.Call) })
 	case p.asked != p.to.Read.Need || p.asked != p.wanted:
-		p.await(q, func() { q.fail(n.call(ctx, m, &q.Call)) })
+		p.inBackground(q, func() { q.fail(n.call(ctx, m, &q.Call)) })
 	default:
 		var rest func() error
 		client, err := n.peers.To(m)
@@ -103,8 +95,8 @@ func (p *poll) askNext(ctx context.Context, dst []byte) {
 			rest, err = client.DoWithin(ctx, &q.Call, hedgeAfter)
 		}
 		if rest != nil {
-			p.wanted++
-			p.await(q, func() { q.fail(rest()) })
+			p.hedge()
+			p.inBackground(q, func() { q.fail(rest()) })
 			return
 		}
 		q.fail(err)
@@ -119,8 +111,8 @@ func (q question) fail(err error) {
 	}
 }
 
-// await has a question answered in the background.
-func (p *poll) await(q question, answer func()) {
+// inBackground has a question answered on a goroutine of its own.
+func (p *poll) inBackground(q question, answer func()) {
 	if p.replies == nil {
 		p.replies = make(chan question, len(p.order))
 	}
@@ -130,6 +122,26 @@ func (p *poll) await(q question, answer func()) {
 		answer()
 		replies <- q
 	})
+}
+
+// wait waits for a reply, for the time to hedge, or for the end of ctx.
+func (p *poll) wait(ctx context.Context) {
+	select {
+	case q := <-p.replies:
+		p.receive(q)
+	case <-time.After(hedgeAfter - time.Since(p.since)):
+		p.hedge()
+	case <-ctx.Done():
+	}
+}
+
+// hedge has one more replica asked.
+func (p *poll) hedge() { p.wanted, p.since = p.wanted+1, time.Now() }
+
+// receive takes in a reply from the background.
+func (p *poll) receive(q question) {
+	p.awaited--
+	p.count(q)
 }
 
 // count takes in an answer.

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -96,10 +97,14 @@ func (gs *writeGroups) do(ctx context.Context, call *peer.Call) {
 	gs.mu.Unlock()
 	select {
 	case <-g.done:
-		copy(call.Results, g.call.Results[at:])
 	case <-ctx.Done():
-		kv.FailAll(call.Results, fmt.Errorf("wait for the replicas: %w", ctx.Err()))
+		if errors.Is(ctx.Err(), context.Canceled) {
+			kv.FailAll(call.Results, fmt.Errorf("wait for the replicas: %w", ctx.Err()))
+			return
+		}
+		<-g.done // its deadline has passed, too, and it knows who holds what
 	}
+	copy(call.Results, g.call.Results[at:])
 }
 
 // begin opens a group for calls like this one, which follows the last. mu is held.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net"
@@ -64,7 +65,7 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Memory is what the node may hold at once for other nodes, and of their answers to
 	// listings: no bound. Its size is what counts: nobody else may take of it, for the
-	// reasons that peer.Memory has.
+	// reasons that peer.Memory has. Bulk loads take a sixteenth of that size beside it.
 	Memory *budget.Budget
 }
 
@@ -121,7 +122,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n := &Node{
 		cfg: cfg, store: store, pool: pool, logger: logger,
 		hlc: kv.NewClock(cfg.Wall), locks: newKeyLocks(), leave: make(chan struct{}, 1), began: time.Now(), hangUp: func() {},
-		memory: peer.NewMemory(cfg.Memory), windows: budget.New(cfg.Memory.Size() / 16),
+		memory: peer.NewMemory(cfg.Memory), windows: budget.New(cmp.Or(cfg.Memory.Size()/16, 2*diskLoad.windows)),
 	}
 	n.groups = writeGroups{coordinate: n.coordinateAllHere, background: &n.background}
 	n.stall = replica.NewStallDetector(store, n.maybeStale.raise, &n.background)
