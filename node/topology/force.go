@@ -103,11 +103,13 @@ func (k *Keeper) successor(s *State) string {
 	return ""
 }
 
-// reachable returns the other nodes of this cluster that are up.
+// reachable returns the other nodes of this cluster that are up. Gossip may still show a member as a
+// newcomer. It stays a member of the next generation, so it has to be told.
 func (k *Keeper) reachable(view *membership.View) []string {
 	var out []string
+	h := k.hardState()
 	for _, n := range view.Nodes() {
-		if n.Name != k.cfg.Name && up(n) && n.Cluster == k.hardState().newest().Cluster {
+		if n.Name != k.cfg.Name && up(n) && (n.Cluster == h.newest().Cluster || h.isMember(n.Storage)) {
 			out = append(out, n.Name)
 		}
 	}

@@ -173,3 +173,16 @@ func TestForceDropsNoVersion(t *testing.T) {
 		t.Errorf("ring %d is live when all are done with ring 3", h.lo())
 	}
 }
+
+// A member that has just joined is told of a forced generation, whatever gossip still says of it.
+func TestForceReachesANewMember(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.founded("n1", "n2")
+		p := w.places["n1"]
+		n2, _ := p.View().Find("n2")
+		n2.Cluster = membership.Newcomer(n2.Cluster)
+		if told := p.keeper.reachable(membership.NewView([]membership.Node{n2})); len(told) != 1 {
+			w.t.Errorf("%v would be told", told)
+		}
+	})
+}
