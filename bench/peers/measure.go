@@ -56,7 +56,7 @@ func (r *row) measure(ctx context.Context, length time.Duration) error {
 		return err
 	}
 	for i, w := range workloads {
-		if w.depth > 1 && !r.pipelines {
+		if w.depth > 1 && !r.pipelines || w.clients > connections && r.fewClients {
 			continue
 		}
 		rate, micros, err := c.saturate(ctx, shares, w, length)

@@ -26,10 +26,11 @@ const (
 
 // system is a program with its settings.
 type system struct {
-	name      string
-	program   string
-	nodes     int
-	pipelines bool // its clients send several requests before they read an answer
+	name       string
+	program    string
+	nodes      int
+	pipelines  bool // its clients send several requests before they read an answer
+	fewClients bool // it is not measured with more than connections
 
 	args func(c *cluster, node int) ([]string, error)
 	dial func(c *cluster, node int) (client, error)
@@ -162,6 +163,7 @@ memberlist: {environment: local, bindAddr: %[1]s, bindPort: %[5]d, joinRetryInte
 func olric(name string, copies int) *system {
 	return &system{
 		name: "Olric, " + name, program: "olric-server", nodes: 3, pipelines: true, dial: dialOlric,
+		fewClients: copies > 1, // with 1,000 it did not answer within 10 s
 		args: func(c *cluster, i int) ([]string, error) {
 			seed := ""
 			if i > 0 {
