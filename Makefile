@@ -65,7 +65,7 @@ bench: tools # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
-bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: a quarter of an hour, on Linux
+bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 20 minutes, on Linux
 	cd bench && $(GO) run ./peers
 
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
