@@ -38,6 +38,9 @@ func (d *redisDoor) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
 	if errors.Is(reply.Err, ErrGone) { // a client would not have connected
 		reply.Err = peer.NotSent(reply.Err)
 	}
+	if errors.Is(reply.Err, errCrashed) { // a client would hear nothing
+		reply.Err = peer.ErrUnavailable
+	}
 	return reply
 }
 
