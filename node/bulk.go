@@ -115,6 +115,9 @@ func (l *Load) Existing() int64 { return l.existing.Load() }
 // then the record was not taken. Whatever happens to a record that was taken is counted
 // and reported.
 func (l *Load) Add(record Record) error {
+	if err := l.ctx.Err(); err != nil {
+		return fmt.Errorf("bulk load: %w", err)
+	}
 	if l.still.met.Load() { // store looks at the clock
 		return peer.Late(l.node.cfg.Name)
 	}
@@ -130,9 +133,6 @@ func (l *Load) Add(record Record) error {
 	p := s.Read.Partition(record.Key)
 	q := l.queues[s.Read.Replicas(p)[0]]
 	if !q.filling.fits(&record, l.most) {
-		if err := l.ctx.Err(); err != nil {
-			return fmt.Errorf("bulk load: %w", err)
-		}
 		q.send()
 	}
 	q.filling.add(p, &record, l.most)

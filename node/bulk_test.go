@@ -290,3 +290,15 @@ func TestCreatingLoadReplacesNothing(t *testing.T) {
 		t.Errorf("deleted at %v, and created at %v", deletion.Wall(), created)
 	}
 }
+
+// A load that has ended says so at the next record, not when a window is full.
+func TestEndedLoadTakesNothing(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	load := newCluster(t, 1).node("n1").Load(ctx, new(failures).report)
+	cancel()
+	added, closed := load.Add(Record{Key: []byte("k")}), load.Close()
+	if !errors.Is(added, context.Canceled) || !errors.Is(closed, context.Canceled) {
+		t.Errorf("Add: %v; Close: %v", added, closed)
+	}
+}

@@ -127,3 +127,32 @@ func TestGroupsAreBounded(t *testing.T) {
 		h.want("k", strings.Repeat("k", maxWriting-groupedOps+1))
 	})
 }
+
+// A node groups plain writes, and nothing that would keep a group waiting.
+func TestWhichWritesAreGrouped(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 2, 2)
+	n, grouped := c.node("n1"), 0
+	n.groups.coordinate = func(ctx context.Context, call *peer.Call) {
+		grouped++
+		n.coordinateAllHere(ctx, call)
+	}
+	for name, tt := range map[string]struct {
+		op   kv.Op
+		want int
+	}{
+		"put":         {kv.Op{Verb: kv.Put}, 2},
+		"delete":      {kv.Op{Verb: kv.Delete}, 2},
+		"get":         {kv.Op{Verb: kv.Get}, 0},
+		"to all":      {kv.Op{Verb: kv.Put, Need: kv.All}, 0},
+		"conditional": {kv.Op{Verb: kv.Put, If: &kv.Condition{MatchAny: true}}, 0},
+		"large":       {kv.Op{Verb: kv.Put, Entry: kv.Entry{Value: make([]byte, groupBytes/2)}}, 0},
+	} {
+		grouped, tt.op.Key = 0, []byte(c.keyOf("n1", name, 0))
+		n.Do(t.Context(), &tt.op, nil)
+		n.DoAll(t.Context(), []kv.Op{tt.op})
+		if grouped != tt.want {
+			t.Errorf("%s: %d of 2 were grouped, want %d", name, grouped, tt.want)
+		}
+	}
+}

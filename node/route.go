@@ -159,13 +159,13 @@ func (c *callOfOne) free() {
 func (n *Node) forward(ctx context.Context, s *topology.State, m *ring.Member, op *kv.Op) kv.Result {
 	c := newCallOfOne(s, op)
 	defer c.free()
-	n.forwardAll(ctx, s, m, &c.Call)
+	n.forwardAll(ctx, m, &c.Call)
 	return c.Results[0]
 }
 
 // forwardAll has another node coordinate the operations of a call.
-func (n *Node) forwardAll(ctx context.Context, s *topology.State, m *ring.Member, call *peer.Call) {
-	call.Lane, call.Ring, call.Read = peer.Reads, s.Version(), s.Read.Version()
+func (n *Node) forwardAll(ctx context.Context, m *ring.Member, call *peer.Call) {
+	call.Lane = peer.Reads
 	if writes(call.Ops) {
 		call.Lane = peer.Writes
 	}
@@ -336,7 +336,7 @@ func (n *Node) coordinatePart(ctx context.Context, s *topology.State, m *ring.Me
 	}
 	switch {
 	case m.Storage != n.id:
-		n.forwardAll(ctx, s, m, &call)
+		n.forwardAll(ctx, m, &call)
 	case groupable(s, call.Ops...):
 		n.groups.do(ctx, &call)
 	default:

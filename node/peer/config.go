@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/socket"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -82,7 +83,7 @@ func (cfg ClientConfig) withDefaults() ClientConfig {
 	cfg.Clock = clockOr(cfg.Clock)
 	cfg.Logger = loggerOr(cfg.Logger)
 	if cfg.Dial == nil {
-		cfg.Dial = dialTCP
+		cfg.Dial = socket.Dial
 	}
 	setDefault(&cfg.Timeout, defaultTimeout)
 	setDefault(&cfg.QueueBytes, defaultQueueBytes)
@@ -173,9 +174,4 @@ func loggerOr(l hclog.Logger) hclog.Logger {
 		return hclog.NewNullLogger()
 	}
 	return l
-}
-
-func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
 }
