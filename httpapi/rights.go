@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/charset"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -229,7 +230,7 @@ func (c *Clients) find(token string) *grant {
 func (c *Clients) Set(text []byte) error {
 	all, names := grants{}, map[string]bool{}
 	number := 0
-	for line := range bytes.Lines(text) {
+	for line := range bytes.Lines(charset.Normalize(text)) {
 		number++
 		words := strings.Fields(string(line))
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {

@@ -219,7 +219,7 @@ func TestClientLines(t *testing.T) {
 		"b " + hash("b") + " read prefix=%":          "word 4: want one prefix",
 		"b " + hash("b") + " prefix=a read prefix=b": "word 5: want one prefix",
 		"b " + hash("b") + " admin prefix=a":         "a prefix is for the rights read and write",
-		"\ufeffb " + hash("b") + " read":             "the name has characters that do not show",
+		"\u200bb " + hash("b") + " read":             "the name has characters that do not show",
 		"a " + hash("b") + " read":                   "an earlier line has the same name",
 		"b " + hash("a") + " read":                   "an earlier line has the same token",
 	} {

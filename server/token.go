@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/charset"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -31,6 +32,8 @@ func CheckToken(token string) error {
 	switch {
 	case tokenPattern.MatchString(token):
 		return nil
+	case strings.HasPrefix(token, charset.Mark), strings.HasPrefix(token, "\xff\xfe"), strings.HasPrefix(token, "\xfe\xff"):
+		return errors.New("the token starts with a byte order mark (BOM); remove it, or pass the token's file as @FILE")
 	case len(strings.TrimSpace(token)) < len(token):
 		return errors.New("a space or the end of a line stands around it: leave that out")
 	}
@@ -85,7 +88,7 @@ func readTokens(token string) (all []string, text []byte, err error) {
 // token in it.
 func parseTokens(text []byte) (all []string, err error) {
 	number := 0
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(string(charset.Normalize(text))) {
 		number++
 		token := strings.TrimSpace(line)
 		if token == "" {

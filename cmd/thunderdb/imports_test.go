@@ -13,7 +13,7 @@ const module = "github.com/thunderdb/thunderdb"
 // that is not here fails the test: give it its place.
 var mayImport = map[string][]string{
 	"internal/budget":      {},
-	"internal/certs":       {},
+	"internal/certs":       {"internal/charset"},
 	"internal/charset":     {},
 	"internal/connlimit":   {},
 	"internal/filewatch":   {},
@@ -66,7 +66,7 @@ var mayImport = map[string][]string{
 	"server": {
 		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/socket", "internal/tlsconn", "kv",
 		"kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv", "membership", "node", "node/health",
-		"node/peer", "node/topology", "redisapi", "ring",
+		"internal/charset", "node/peer", "node/topology", "redisapi", "ring",
 	},
 	"backup":            {"client", "internal/logthrottle", "kv"},
 	"internal/heaptune": {},

@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 )
 
 // NodeName is the DNS name by which a certificate says that it is a node's. Nodes dial each
@@ -25,24 +24,24 @@ type Files struct {
 
 // ReadCA returns the certificates in the file CA.
 func (f Files) ReadCA() (*x509.CertPool, error) {
-	text, err := os.ReadFile(f.CA)
+	text, err := readPEM(f.CA, "certificate")
 	if err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s holds no certificate in PEM", f.CA)
+		return nil, fmt.Errorf("%s holds no valid X.509 certificate", f.CA)
 	}
 	return pool, nil
 }
 
 // ReadPair returns the certificate in the file Cert with its key.
 func (f Files) ReadPair() (tls.Certificate, error) {
-	cert, err := os.ReadFile(f.Cert)
+	cert, err := readPEM(f.Cert, "certificate")
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := os.ReadFile(f.Key)
+	key, err := readPEM(f.Key, "private key")
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -1,0 +1,38 @@
+package server
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/httpapi"
+)
+
+func TestReadsTokenFilesAsEditorsSaveThem(t *testing.T) {
+	t.Parallel()
+	wide := func(s string) string { return strings.Join(strings.Split(s, ""), "\x00") }
+	tokens := []string{strings.Repeat("a", 32), strings.Repeat("b", 32)}
+	for name, save := range map[string]func(string) string{
+		"BOM":                func(s string) string { return "\ufeff" + s },
+		"concatenated":       strings.NewReplacer("\n", "\r\n\ufeff").Replace,
+		"CR":                 strings.NewReplacer("\n", "\r").Replace,
+		"Ctrl-Z":             func(s string) string { return s + "\x1a" },
+		"UTF-16LE":           func(s string) string { return "\xff\xfe" + wide(s) + "\x00" },
+		"UTF-16BE":           func(s string) string { return "\xfe\xff\x00" + wide(s) },
+		"UTF-16 without BOM": func(s string) string { return wide(s) + "\x00" },
+	} {
+		if got, err := parseTokens([]byte(save(strings.Join(tokens, "\n")))); !slices.Equal(got, tokens) {
+			t.Errorf("%s: tokens are %q, %v", name, got, err)
+		}
+		var clients httpapi.Clients
+		err := clients.Set([]byte(save(fmt.Sprintf("# clients\nshop sha256:%x read\n", sha256.Sum256([]byte(tokens[0]))))))
+		if grant, ok := httpapi.Authorize(func(string) bool { return false }, &clients, tokens[0]); !ok || !grant.Named("shop") {
+			t.Errorf("%s: the client's token was not loaded: %v", name, err)
+		}
+	}
+	if err := CheckToken("\ufeff" + tokens[0]); err == nil || !strings.Contains(err.Error(), "byte order mark") {
+		t.Errorf("a literal token with a BOM: %v", err)
+	}
+}
