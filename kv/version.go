@@ -18,7 +18,7 @@ type Version struct {
 	// milliseconds in the upper 48 bits, a counter in the lower 16.
 	Time uint64
 	// Node is the storage identity of the node that stamped the write, or a little
-	// above it: see decisions/0024. It breaks ties between two nodes that read the
+	// above it: see node/follow.go. It breaks ties between two nodes that read the
 	// same Time.
 	Node uint64
 }

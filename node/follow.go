@@ -9,7 +9,7 @@ import (
 )
 
 // How a key is changed again without asking for promises (CASPaxos: Rystsov, 2018, the
-// one-round-trip optimization; decisions/0024):
+// one-round-trip optimization; docs/design/replication.md):
 //
 //   - A majority holds version v, which this node has stamped. So that majority takes
 //     nothing below the version right behind v, for there is nothing in between: it is as

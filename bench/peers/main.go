@@ -32,10 +32,10 @@ type settings struct {
 func main() {
 	var s settings
 	flag.StringVar(&s.program, "thunderdb", "../bin/thunderdb", "the program to measure")
-	flag.StringVar(&s.before, "before", "", "an earlier build, to be measured beside it; figures are only printed")
-	flag.StringVar(&s.only, "only", "", "measure the speed of the rows that this regular expression finds; figures are only printed")
+	flag.StringVar(&s.before, "before", "", "an earlier build to compare with; prints results without updating the docs")
+	flag.StringVar(&s.only, "only", "", "measure only the rows that match this regular expression; prints results without updating the docs")
 	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
-	flag.IntVar(&s.rounds, "rounds", 3, "how often each figure is measured")
+	flag.IntVar(&s.rounds, "rounds", 3, "number of runs per figure")
 	flag.DurationVar(&s.each, "time", 2*time.Second, "how long one measurement takes")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -58,7 +58,7 @@ func run(ctx context.Context, s settings) error {
 	for _, sys := range chosen {
 		version, err := sys.version()
 		if err != nil {
-			log.Printf("%s is left out: %v", sys.name, err)
+			log.Printf("skipping %s: %v", sys.name, err)
 			continue
 		}
 		r.rows = append(r.rows, &row{system: sys, version: version})
@@ -109,7 +109,7 @@ func (s settings) systems() (chosen []*system, err error) {
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("--only %q finds no row of docs/benchmarks.md", s.only)
+		return nil, fmt.Errorf("--only %q matches no row of docs/benchmarks.md", s.only)
 	}
 	return chosen, nil
 }

@@ -132,8 +132,8 @@ func (r *row) latencyAt(ctx context.Context, part float64, length time.Duration)
 		cause func() error
 	}{
 		{"steady", func() error { return nil }},
-		{"a node joins", func() error { return r.join(ctx, c) }},
-		{"a node dies", c.processes[c.nodes-1].Process.Kill},
+		{"join", func() error { return r.join(ctx, c) }},
+		{"crash", c.processes[c.nodes-1].Process.Kill},
 	} {
 		if err := await(ctx, func() error { return r.form(ctx, c) }); err != nil { // the last one is over
 			return err

@@ -45,7 +45,7 @@ func (r *report) versions() {
 			versions = append(versions, v)
 		}
 	}
-	r.printf("Figures are medians of %d runs of %s, with the least and the most.\n%s.\n", r.rounds, r.each, strings.Join(versions, ", "))
+	r.printf("Figures are medians of %d runs of %s, with minimum and maximum.\n%s.\n", r.rounds, r.each, strings.Join(versions, ", "))
 }
 
 func (r *report) requests() {
@@ -63,9 +63,9 @@ func (r *report) requests() {
 			r.printf("\n")
 		}
 	}
-	each("Thousands of requests a second", func(row *row, w int) string { return spread(row.rates[w], 1000) })
-	r.printf("\n![Reads a second](images/reads.svg)\n![Writes a second](images/writes.svg)\n")
-	each("Microseconds of processor for a request, in all nodes", func(row *row, w int) string { return spread(row.micros[w], 1) })
+	each("Throughput (thousands of requests/s)", func(row *row, w int) string { return spread(row.rates[w], 1000) })
+	r.printf("\n![Reads per second](images/reads.svg)\n![Writes per second](images/writes.svg)\n")
+	each("CPU per request, all nodes (µs)", func(row *row, w int) string { return spread(row.micros[w], 1) })
 }
 
 func (r *report) loads() {
@@ -78,7 +78,7 @@ func (r *report) loads() {
 }
 
 func (r *report) memory() {
-	r.table("Resident memory, a minute after the load", "MB, empty", "MB, a million records", "bytes more for each")
+	r.table("Resident memory, one minute after loading", "MB, empty", "MB, a million records", "bytes per record")
 	for _, row := range r.rows {
 		if empty, full := row.resident[0], row.resident[1]; full > 0 {
 			r.printf("| %s | %d | %d | %d |\n", row.name, empty/1e6, full/1e6, (full-empty)/million)
@@ -87,7 +87,7 @@ func (r *report) memory() {
 }
 
 func (r *report) latencies() {
-	r.table("Milliseconds for a write at a fixed rate, in one run", "writes a second", "while", "median", "99 %", "slowest", "tried again")
+	r.table("Write latency at a fixed rate, one run (ms)", "writes per second", "event", "p50", "p99", "max", "retries")
 	for _, row := range r.rows {
 		for _, l := range row.latencies {
 			r.printf("| %s | %.0f (%.0f %%) | %s | %.1f | %.0f | %.0f | %d |\n",
@@ -111,7 +111,7 @@ func spread(s samples, unit float64) string {
 // plot draws the median rates of a workload as bars.
 func (r *report) plot(w int) error {
 	p := plot.New()
-	p.X.Label.Text = "thousands of " + workloads[w].name + " a second"
+	p.X.Label.Text = "thousands of " + workloads[w].name + " per second"
 	p.X.Label.TextStyle.Font.Variant, p.X.Tick.Label.Font.Variant, p.Y.Tick.Label.Font.Variant = "Sans", "Sans", "Sans"
 	var names []string
 	for _, row := range slices.Backward(r.rows) {

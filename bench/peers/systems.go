@@ -48,16 +48,16 @@ type system struct {
 // systems returns all that are compared. Those that promise the same stand together.
 func systems(program string) []*system {
 	single := thunderdb(program, "one node", 1, 1, false)
-	disk := thunderdb(program, "three copies on disk", 3, 3, true)
+	disk := thunderdb(program, "RF=3, disk", 3, 3, true)
 	disk.join = func(_ context.Context, c *cluster) error { return c.add() }
-	byHTTP := thunderdb(program, "three copies on disk, by HTTP", 3, 3, true)
+	byHTTP := thunderdb(program, "RF=3, disk, HTTP", 3, 3, true)
 	byHTTP.dial, byHTTP.pipelines, byHTTP.load = dialHTTP, false, nil
-	atOwner := thunderdb(program, "one copy, asked at the owner", 3, 1, false)
+	atOwner := thunderdb(program, "RF=1, owner-routed", 3, 1, false)
 	atOwner.dial, atOwner.load = dialOwner, pipe
 	return []*system{
 		single, redisServer(), memcached(),
-		thunderdb(program, "one copy", 3, 1, false), atOwner, redisCluster(), olric("one copy", 1),
-		thunderdb(program, "three copies", 3, 3, false), olric("three copies", 3),
+		thunderdb(program, "RF=1", 3, 1, false), atOwner, redisCluster(), olric("RF=1", 1),
+		thunderdb(program, "RF=3", 3, 3, false), olric("RF=3", 3),
 		disk, byHTTP, etcd(),
 	}
 }
@@ -132,7 +132,7 @@ func redisArgs(c *cluster, i int) []string {
 
 func redisCluster() *system {
 	return &system{
-		name: "Redis Cluster, one copy", program: "redis-server", nodes: 3, pipelines: true, dial: dialRedisCluster, load: pipe,
+		name: "Redis Cluster, RF=1", program: "redis-server", nodes: 3, pipelines: true, dial: dialRedisCluster, load: pipe,
 		args: func(c *cluster, i int) ([]string, error) {
 			return append(redisArgs(c, i), "--cluster-enabled", "yes", "--cluster-config-file", c.path("nodes", i),
 				"--cluster-announce-ip", c.host(i), "--bind-source-addr", c.host(i)), nil
@@ -190,7 +190,7 @@ func olric(name string, copies int) *system {
 func etcd() *system {
 	url := func(c *cluster, i, port int) string { return "http://" + c.addr(i, port) }
 	return &system{
-		name: "etcd, three copies on disk", program: "etcd", nodes: 3, dial: dialEtcd,
+		name: "etcd, RF=3, disk", program: "etcd", nodes: 3, dial: dialEtcd,
 		args: func(c *cluster, i int) ([]string, error) {
 			var members []string
 			for m := range max(c.nodes, i+1) {

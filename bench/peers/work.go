@@ -130,8 +130,8 @@ const (
 var workloads = [...]workload{
 	reads:  {"reads", client.get, connections, 1},
 	writes: {"writes", client.put, connections, 1},
-	{"reads, 16 at once", client.get, connections, 16},
-	{"writes, 16 at once", client.put, connections, 16},
+	{"reads, pipeline 16", client.get, connections, 16},
+	{"writes, pipeline 16", client.put, connections, 16},
 	{"writes, 1 client", client.put, 1, 1},
 	{"writes, 1,000 clients", client.put, 1000, 1},
 }

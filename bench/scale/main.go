@@ -26,7 +26,7 @@ const (
 func main() {
 	sizes := pflag.IntSlice("nodes", []int{5, 10, 20, 40, 70, 100}, "the sizes of the clusters")
 	docs := pflag.String("docs", "", "the `directory` of scale.md; without it the table is only printed")
-	profiles := pflag.String("profiles", "", "a `directory` for processor profiles of the joins")
+	profiles := pflag.String("profiles", "", "a `directory` for CPU profiles of the joins")
 	pflag.Parse()
 	if slices.Min(*sizes) < observers {
 		log.Fatalf("--nodes: want at least %d", observers)

@@ -21,14 +21,14 @@ func figures() [][]figure {
 	nodeSeconds := func(r result) float64 { return float64(r.nodes) * idleTime.Seconds() }
 	return [][]figure{{
 		{"Join: time until ready", "s", func(r result) float64 { return r.ready.Seconds() }},
-		{"Join: processor, all nodes", "s", func(r result) float64 { return r.join.processor.Seconds() }},
+		{"Join: CPU, all nodes", "s", func(r result) float64 { return r.join.processor.Seconds() }},
 		{"Join: traffic, all nodes", "MiB", func(r result) float64 { return float64(r.join.bytes) / (1 << 20) }},
 	}, {
-		{"Idle: processor, each node", "% of a core", func(r result) float64 { return 100 * r.idle.processor.Seconds() / nodeSeconds(r) }},
-		{"Idle: traffic, each node", "KiB/s", func(r result) float64 { return float64(r.idle.bytes) / (1 << 10) / nodeSeconds(r) }},
+		{"Idle: CPU, per node", "% of a core", func(r result) float64 { return 100 * r.idle.processor.Seconds() / nodeSeconds(r) }},
+		{"Idle: traffic, per node", "KiB/s", func(r result) float64 { return float64(r.idle.bytes) / (1 << 10) / nodeSeconds(r) }},
 	}, {
-		{"Time to notice a death", "s", func(r result) float64 { return r.death.Seconds() }},
-		{"Time of /v1/cluster", "ms", func(r result) float64 { return 1000 * r.status.Seconds() }},
+		{"Failure detection", "s", func(r result) float64 { return r.death.Seconds() }},
+		{"/v1/cluster latency", "ms", func(r result) float64 { return 1000 * r.status.Seconds() }},
 	}}
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// This is a model of what decisions/0011 is about: all that can happen to one key on
+// This is a model of conditional writes (docs/design/replication.md): all states of one key on
 // three replicas, of which two are enough, when
 //
 //   - two replicas hold version 5, which is acknowledged, and one has missed it,
@@ -13,7 +13,7 @@ import (
 //     and dies,
 //   - a conditional writer stamps 9, to take the place of 5: it asks for promises,
 //     judges by what two replicas answer, and reaches some,
-//   - the node that wrote 5 changes it again, and asks for no promises (decisions/0024),
+//   - the node that wrote 5 changes it again, and asks for no promises (node/follow.go),
 //   - each replica may restart once,
 //   - reads meet any two replicas, and return the newer version once two hold it.
 //

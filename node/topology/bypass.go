@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// How a change goes on while members are down (decisions/0031):
+// How a change goes on while members are down (docs/design/topology.md):
 //
 //  1. A member that waits for none but those puts up its fence, and synchronizes. They may
 //     only be cut off, and still write under the old version. But a write needs a majority of

@@ -38,15 +38,15 @@ func TestOperationsGuide(t *testing.T) {
 
 	// What happens before the commands of a chapter.
 	happens := map[string]func(){
-		"A disk is lost": func() {
+		"Replace a disk": func() {
 			m := of("n2")
 			m.kill()
 			if err := os.RemoveAll(m.disk); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"A machine is lost": func() { of("n3").kill() },
-		"Most machines are lost": func() {
+		"Replace a machine": func() { of("n3").kill() },
+		"Recover from quorum loss": func() {
 			for _, name := range []string{"n2", "n5"} {
 				of(name).kill()
 			}
