@@ -237,7 +237,7 @@ func (p *Pool) bar(addr string, dialed bool) {
 		p.claims.bar(addr)
 	}
 	if at := caller(addr, dialed); p.met.Allow("barred " + at) {
-		p.log.Warn("refused a node with another key: all nodes of a cluster need the same Config.Token", "addr", p.Addr(), "other_addr", at)
+		p.log.Warn("refused a node with another key: all nodes of a cluster need the same token", "addr", p.Addr(), "other_addr", at)
 	}
 }
 

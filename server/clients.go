@@ -14,22 +14,23 @@ import (
 
 // clientsFile is the file that Config.Tokens names.
 type clientsFile struct {
+	setting string // the name of Config.Tokens in messages
 	name    string // "" where there is none
 	text    []byte // what it held at first
 	clients httpapi.Clients
 }
 
-func readClients(name string) (*clientsFile, error) {
-	f := &clientsFile{name: name}
+func readClients(name, setting string) (*clientsFile, error) {
+	f := &clientsFile{name: name, setting: setting}
 	if name == "" {
 		return f, nil
 	}
 	var err error
 	if f.text, err = os.ReadFile(name); err != nil {
-		return nil, fmt.Errorf("Config.Tokens: %w", withoutName(err))
+		return nil, fmt.Errorf("%s: %w", setting, withoutName(err))
 	}
 	if err := f.clients.Set(f.text); err != nil {
-		return nil, fmt.Errorf("Config.Tokens: %s: %w", name, err)
+		return nil, fmt.Errorf("%s: %s: %w", setting, name, err)
 	}
 	return f, nil
 }
@@ -48,5 +49,5 @@ func (f *clientsFile) follow(ctx context.Context, logger hclog.Logger) {
 	if f.name == "" {
 		return
 	}
-	follow(ctx, logger, "Config.Tokens", f.name, f.text, func(text []byte) ([]any, error) { return nil, f.clients.Set(text) })
+	follow(ctx, logger, f.setting, f.name, f.text, func(text []byte) ([]any, error) { return nil, f.clients.Set(text) })
 }

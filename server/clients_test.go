@@ -38,7 +38,7 @@ func TestClientsAreReadAgain(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		write("a")
-		f, err := readClients(name)
+		f, err := readClients(name, "Config.Tokens")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,6 +47,9 @@ type Config struct {
 	Metrics prometheus.Collector
 	// Logger is nil for silence.
 	Logger hclog.Logger
+	// FlagNames makes errors and log messages name settings by their thunderdb serve flags
+	// (--http) instead of their fields (Config.Listen.HTTP).
+	FlagNames bool
 	// Cut says whether the node is cut off from the other nodes at this moment, for
 	// demonstrations and tests; clients reach it all the same. nil is never.
 	Cut func() bool `json:"-"`
@@ -167,23 +170,23 @@ func setDefault[T comparable](field *T, value T) {
 // check returns what is wrong with a configuration whose defaults are filled.
 func (c *Config) check() error {
 	if err := membership.CheckName(c.Name); err != nil {
-		return fmt.Errorf("Config.Name: %w", err)
+		return fmt.Errorf("%s: %w", c.setting("Name"), err)
 	}
 	if c.Token != "" && !strings.HasPrefix(c.Token, tokenFile) { // New reads the file
 		if err := CheckToken(c.Token); err != nil {
-			return fmt.Errorf("Config.Token: %w", err)
+			return fmt.Errorf("%s: %w", c.setting("Token"), err)
 		}
 	}
 	if c.Tokens != "" && c.Token == "" {
-		return errors.New("Config.Tokens needs Config.Token: without that, nodes ask nobody who reaches them for anything")
+		return fmt.Errorf("%s needs %s: without a cluster token, clients are not authenticated", c.setting("Tokens"), c.setting("Token"))
 	}
-	if err := c.TLS.check(c.Token); err != nil {
+	if err := c.TLS.check(c.Token, c.setting); err != nil {
 		return err
 	}
-	if err := c.Store.check(); err != nil {
+	if err := c.Store.check(c.setting); err != nil {
 		return err
 	}
-	if err := c.Listen.check(); err != nil {
+	if err := c.Listen.check(c.setting); err != nil {
 		return err
 	}
 	if c.Token == "" {
@@ -191,35 +194,35 @@ func (c *Config) check() error {
 			return err
 		}
 	}
-	if err := c.Cluster.check(); err != nil {
+	if err := c.Cluster.check(c.setting); err != nil {
 		return err
 	}
 	if min(c.Limits.Memory, c.Limits.Value, c.Limits.Transfer, c.Store.MaxMemory) < 0 {
 		return errors.New("Config.Limits and Config.Store.MaxMemory: no number of bytes is below 0")
 	}
 	if c.Limits.Value > maxValue {
-		return fmt.Errorf("Config.Limits.Value %s: want at most 64MiB", humanize.IBytes(uint64(c.Limits.Value)))
+		return fmt.Errorf("%s %s: want at most 64MiB", c.setting("Limits.Value"), humanize.IBytes(uint64(c.Limits.Value)))
 	}
 	_, err := c.plan()
 	return err
 }
 
-func (c *Cluster) check() error {
+func (c *Cluster) check(name settingNames) error {
 	for _, seed := range c.Join {
 		if err := membership.CheckSeed(seed); err != nil {
-			return fmt.Errorf("Config.Cluster.Join %q: %w", seed, err)
+			return fmt.Errorf("%s %q: %w", name("Cluster.Join"), seed, err)
 		}
 	}
 	if err := membership.CheckZone(c.Zone); err != nil {
-		return fmt.Errorf("Config.Cluster.Zone: %w", err)
+		return fmt.Errorf("%s: %w", name("Cluster.Zone"), err)
 	}
 	switch {
 	case c.Weight < 1:
-		return fmt.Errorf("Config.Cluster.Weight %d: want at least 1", c.Weight)
+		return fmt.Errorf("%s %d: want at least 1", name("Cluster.Weight"), c.Weight)
 	case c.Replicas < 0 || c.Replicas > MaxReplicas:
-		return fmt.Errorf("Config.Cluster.Replicas %d: want 1 to %d", c.Replicas, MaxReplicas)
+		return fmt.Errorf("%s %d: want 1 to %d", name("Cluster.Replicas"), c.Replicas, MaxReplicas)
 	case len(c.Replace) > 0 && len(c.Join) == 0:
-		return errors.New("Config.Cluster.Replace is for a node that joins a cluster: it needs Config.Cluster.Join")
+		return fmt.Errorf("%s is for a node that joins a cluster: it needs %s", name("Cluster.Replace"), name("Cluster.Join"))
 	}
 	return nil
 }

@@ -42,5 +42,12 @@ func TestBadConfigs(t *testing.T) {
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, want %s", err, says)
 		}
+		if cfg.Limits.Transfer < 0 {
+			continue // flags cannot be negative
+		}
+		cfg.FlagNames = true
+		if err := cfg.Validate(); err == nil || strings.Contains(err.Error(), "Config.") || !strings.Contains(err.Error(), "--") {
+			t.Errorf("with FlagNames: %v, want flags instead of fields", err)
+		}
 	}
 }

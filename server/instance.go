@@ -64,21 +64,21 @@ func newInstance(from start) (*instance, error) {
 }
 
 func (i *instance) listen() error {
-	err := resolveAdvertised(i.Listen.Advertise)
+	err := i.resolveAdvertised()
 	if err != nil {
 		return err
 	}
 	if i.tls, err = i.TLS.open(i.Logger.Named("tls")); err != nil {
 		return err
 	}
-	if i.http, err = listen("HTTP", i.Listen.HTTP); err != nil {
+	if i.http, err = i.listenAt("HTTP", i.Listen.HTTP); err != nil {
 		return err
 	}
-	if i.peer, err = listen("Peer", i.Listen.Peer); err != nil {
+	if i.peer, err = i.listenAt("Peer", i.Listen.Peer); err != nil {
 		return err
 	}
 	if i.Listen.Redis != "" {
-		if i.redis, err = listen("Redis", i.Listen.Redis); err != nil {
+		if i.redis, err = i.listenAt("Redis", i.Listen.Redis); err != nil {
 			return err
 		}
 	}
@@ -91,18 +91,18 @@ func (i *instance) listen() error {
 		Known: &i.known, Facts: facts, Keys: &i.secret.gossip, Identify: i.identify, Cut: i.Cut, Logger: i.Logger.Named("membership"),
 	})
 	if cannot := (*net.OpError)(nil); errors.As(err, &cannot) {
-		return listenFault("Gossip", i.Listen.Gossip, cannot)
+		return i.listenFault("Gossip", i.Listen.Gossip, cannot)
 	}
 	return err
 }
 
 // facts returns what this node says of itself by gossip.
 func (i *instance) facts() (membership.NodeMeta, error) {
-	httpAddr, err := advertised(i.http, i.Listen.Advertise)
+	httpAddr, err := i.advertised(i.http)
 	if err != nil {
 		return membership.NodeMeta{}, err
 	}
-	peerAddr, err := advertised(i.peer, i.Listen.Advertise)
+	peerAddr, err := i.advertised(i.peer)
 	if err != nil {
 		return membership.NodeMeta{}, err
 	}
@@ -116,17 +116,18 @@ func (i *instance) facts() (membership.NodeMeta, error) {
 	return facts, nil
 }
 
-// advertised returns the host:port at which others reach a listener: at host
+// advertised returns the host:port at which others reach a listener: at Listen.Advertise
 // where it is given, else where it listens, else, where it listens on every
 // interface, at the machine's first private IP.
-func advertised(l net.Listener, host string) (string, error) {
+func (c *Config) advertised(l net.Listener) (string, error) {
+	host := c.Listen.Advertise
 	addr := l.Addr().(*net.TCPAddr)
 	if host == "" {
 		host = addr.IP.String()
 		if addr.IP.IsUnspecified() {
 			private, err := sockaddr.GetPrivateIP()
 			if err != nil || private == "" {
-				return "", fmt.Errorf("%s: no private address to tell the other nodes; name one with Config.Listen.Advertise", addr)
+				return "", fmt.Errorf("%s: no private IP address to advertise to other nodes: set %s", addr, c.setting("Listen.Advertise"))
 			}
 			host = private
 		}
@@ -145,7 +146,7 @@ func (i *instance) identify(ctx context.Context, addr string) (string, uint64, e
 // open opens the store, which may take its time, and puts the node together.
 func (i *instance) open(ctx context.Context) error {
 	err := i.whileOpening(ctx, func() (err error) {
-		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"))
+		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"), i.setting)
 		if err == nil && i.empties {
 			err = node.Reset(ctx, i.store, i.Name, 0)
 		}
@@ -170,7 +171,7 @@ func (i *instance) open(ctx context.Context) error {
 		Deliver: func(message *kv.Op) int { return i.resp.Deliver(message) }, // it is there before the node runs
 	}, i.store, i.pool, i.Logger.Named("node"))
 	if err != nil {
-		return i.Store.fault(err)
+		return i.Store.fault(err, i.setting)
 	}
 	clients := i.memory.ofClients(i.redis != nil)
 	i.resp = redisapi.New(redisapi.Config{

@@ -15,20 +15,23 @@ import (
 )
 
 // check returns what is wrong with addresses, and takes the brackets from an IPv6 address.
-func (l *Listen) check() error {
+func (l *Listen) check(name settingNames) error {
 	for _, a := range l.all() {
 		if _, _, err := splitPort(a.addr); err != nil {
-			return fmt.Errorf("Config.Listen.%s %q: %w", a.field, a.addr, err)
+			return fmt.Errorf("%s %q: %w", name("Listen."+a.field), a.addr, err)
 		}
 	}
 	host, err := advertisedHost(l.Advertise)
+	if errors.Is(err, errHasPort) {
+		err = fmt.Errorf("%w: the ports come from %s, %s and %s", err, name("Listen.HTTP"), name("Listen.Gossip"), name("Listen.Peer"))
+	}
 	if err != nil {
-		return fmt.Errorf("Config.Listen.Advertise %q: %w", l.Advertise, err)
+		return fmt.Errorf("%s %q: %w", name("Listen.Advertise"), l.Advertise, err)
 	}
 	l.Advertise = host
-	for _, name := range l.AllowHost {
-		if host, err := advertisedHost(name); err != nil || host == "" {
-			return fmt.Errorf("Config.Listen.AllowHost %q: want a host name alone, as in db.example.org", name)
+	for _, allowed := range l.AllowHost {
+		if host, err := advertisedHost(allowed); err != nil || host == "" {
+			return fmt.Errorf("%s %q: want a host name alone, as in db.example.org", name("Listen.AllowHost"), allowed)
 		}
 	}
 	return nil
@@ -45,18 +48,18 @@ func (l *Listen) all() []address {
 	return all
 }
 
-// listen opens the listener that a field of Listen names.
-func listen(field, addr string) (net.Listener, error) {
+// listenAt opens the listener that a field of Listen names.
+func (c *Config) listenAt(field, addr string) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, listenFault(field, addr, err)
+		return nil, c.listenFault(field, addr, err)
 	}
 	return socket.DirectListener{TCPListener: l.(*net.TCPListener)}, nil
 }
 
 // listenFault returns why nobody can listen at the address that a field names, with what
 // to do where that is known.
-func listenFault(field, addr string, err error) error {
+func (c *Config) listenFault(field, addr string, err error) error {
 	advice := ""
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
@@ -66,8 +69,10 @@ func listenFault(field, addr string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		advice = ": a port below 1024 needs a privilege: choose another"
 	}
-	return fmt.Errorf("Config.Listen.%s %s: %w%s", field, addr, err, advice)
+	return fmt.Errorf("%s %s: %w%s", c.setting("Listen."+field), addr, err, advice)
 }
+
+var errHasPort = errors.New("want a host without a port")
 
 // advertisedHost returns the host that Listen.Advertise names, an IP without brackets or a name,
 // "" where it is left out. The error says why others could not reach a node there.
@@ -90,7 +95,7 @@ func advertisedHost(text string) (string, error) {
 	case strings.Contains(host, "/"):
 		return "", errors.New("want a host alone, as in 10.0.0.5 or db1.example.org, and no URL")
 	case strings.Contains(host, ":"):
-		return "", errors.New("want a host alone: the ports are those of Config.Listen.HTTP, Config.Listen.Gossip and Config.Listen.Peer")
+		return "", errHasPort
 	case strings.ContainsAny(host, " \t,[]"):
 		return "", errors.New("want one host, as in 10.0.0.5 or db1.example.org")
 	}
@@ -98,14 +103,15 @@ func advertisedHost(text string) (string, error) {
 }
 
 // resolveAdvertised returns an error where the host of Listen.Advertise has no address.
-func resolveAdvertised(host string) error {
+func (c *Config) resolveAdvertised() error {
+	host := c.Listen.Advertise
 	if host == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
-		return fmt.Errorf("Config.Listen.Advertise %s: the other nodes could not find this one by that name: %w", host, err)
+		return fmt.Errorf("%s %s: the name does not resolve, so other nodes could not reach this one: %w", c.setting("Listen.Advertise"), host, err)
 	}
 	return nil
 }

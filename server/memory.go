@@ -55,8 +55,8 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 			p.Store = min(limit/2, most)
 		}
 		if p.Store > most {
-			return p, fmt.Errorf("Config.Store.MaxMemory %s: of the %s that this container or machine has, the store may take %s at most",
-				humanize.IBytes(uint64(store.MaxMemory)), humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(most)))
+			return p, fmt.Errorf("of the %s that this container or machine has, the store may take %s at most",
+				humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(most)))
 		}
 		taken = p.Store
 	case storeDisk:
@@ -84,13 +84,13 @@ func (c *Config) plan() (memoryPlan, error) {
 	}
 	p, err := planMemory(limit, heap, &c.Store)
 	if err != nil {
-		return p, err
+		return p, fmt.Errorf("%s %s: %w", c.setting("Store.MaxMemory"), humanize.IBytes(uint64(c.Store.MaxMemory)), err)
 	}
 	// What is left is for other nodes. So however many clients come, and however large the
 	// store is, each can open what it needs.
 	p.Connections = min(p.Connections, openFiles()/2)
 	p.OpenTables = min(1000, openFiles()/4)
-	return p, p.check(c.Limits.Value)
+	return p, p.check(c.Limits.Value, c.setting)
 }
 
 // systemMemory returns how many bytes the container has, or else the machine; 0 where that
@@ -117,10 +117,10 @@ func heapOf(limit int64) int64 { return max(0, limit-min(gib, limit/8)-16*mib) }
 
 // check refuses values that are too large to travel through so little memory: a value is
 // there several times while it is written.
-func (p *memoryPlan) check(value int64) error {
+func (p *memoryPlan) check(value int64, setting settingNames) error {
 	if most := p.Requests / 4; p.Limit > 0 && value > most {
-		return fmt.Errorf("Config.Limits.Value %s: with the %s that this container or machine has, a value may have %s at most",
-			humanize.IBytes(uint64(value)), humanize.IBytes(uint64(p.Limit)), humanize.IBytes(uint64(most)))
+		return fmt.Errorf("%s %s: with the %s that this container or machine has, a value may have %s at most",
+			setting("Limits.Value"), humanize.IBytes(uint64(value)), humanize.IBytes(uint64(p.Limit)), humanize.IBytes(uint64(most)))
 	}
 	return nil
 }

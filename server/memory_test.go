@@ -44,13 +44,14 @@ func TestLargestValueFitsTheContainer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.check(1 << 20); err != nil {
+	var cfg Config
+	if err := p.check(1<<20, cfg.setting); err != nil {
 		t.Error(err)
 	}
-	if err := p.check(28 * mib); err == nil || !strings.Contains(err.Error(), "Config.Limits.Value 28 MiB") {
+	if err := p.check(28*mib, cfg.setting); err == nil || !strings.Contains(err.Error(), "Config.Limits.Value 28 MiB") {
 		t.Errorf("a value of 28 MiB in 256 gets %v", err)
 	}
-	if err := new(memoryPlan).check(maxValue); err != nil {
+	if err := new(memoryPlan).check(maxValue, cfg.setting); err != nil {
 		t.Errorf("where nothing is known of the memory: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ func TestWhileOpening(t *testing.T) {
 	t.Parallel()
 	var listeners []net.Listener
 	for range 2 {
-		l, err := listen("HTTP", "127.0.0.1:0")
+		l, err := new(Config).listenAt("HTTP", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,7 @@ func (i *instance) next(ctx context.Context, err error) (*start, error) {
 			"name", i.Name, "store", i.Store.shown(), "error", err)
 		next = i.rejoin()
 	case errors.Is(err, node.ErrForsaken):
-		i.Logger.Warn("no member answers of the cluster that this node was to join, or those were given up by force: it asks Config.Cluster.Join anew",
+		i.Logger.Warn("no member answers of the cluster that this node was to join, or those were given up by force: it asks "+i.setting("Cluster.Join")+" anew",
 			"name", i.Name)
 		next = i.again()
 		next.rejoins = "" // as if it had never heard of that cluster
@@ -119,7 +119,7 @@ func (i *instance) empty(ctx context.Context) error {
 		partitions = r.Partitions()
 	}
 	if err := node.Reset(ctx, i.store, i.Name, partitions); err != nil {
-		return i.Store.fault(fmt.Errorf("empty the store: %w", err))
+		return i.Store.fault(fmt.Errorf("empty the store: %w", err), i.setting)
 	}
 	return nil
 }

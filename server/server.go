@@ -45,7 +45,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	clients, err := readClients(cfg.Tokens)
+	clients, err := readClients(cfg.Tokens, cfg.setting("Tokens"))
 	if err != nil {
 		return nil, err
 	}
@@ -167,9 +167,9 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	beside.Wait()
 	switch {
 	case errors.Is(err, membership.ErrKey):
-		err = fmt.Errorf("%w: all nodes of a cluster need the same Config.Token", err)
+		err = fmt.Errorf("%w: all nodes of a cluster need the same %s", err, i.setting("Token"))
 	case errors.Is(err, membership.ErrTwoClusters):
-		err = fmt.Errorf("%w: let Config.Cluster.Join name those of one", err)
+		err = fmt.Errorf("%w: list the nodes of only one cluster in %s", err, i.setting("Cluster.Join"))
 	}
 	if err == nil || ctx.Err() != nil {
 		return nil, err
@@ -184,6 +184,6 @@ func (i *instance) warnReplicas() {
 	if asked == 0 || r == nil || r.Record().Replicas == asked {
 		return
 	}
-	i.Logger.Warn(fmt.Sprintf("Config.Cluster.Replicas is ignored, for the cluster exists: thunderdb replicas %d changes it", asked),
-		"replicas", r.Record().Replicas)
+	i.Logger.Warn(fmt.Sprintf("%s is ignored, for the cluster exists: thunderdb replicas %d changes it",
+		i.setting("Cluster.Replicas"), asked), "replicas", r.Record().Replicas)
 }

@@ -42,7 +42,7 @@ func (s *Store) kind() string {
 }
 
 // check checks what can be checked without opening anything.
-func (s *Store) check() error {
+func (s *Store) check(setting settingNames) error {
 	var err error
 	switch s.kind() {
 	case storeMemory:
@@ -58,25 +58,25 @@ func (s *Store) check() error {
 		err = errors.New("want memory, disk:DIR, redis://HOST:PORT/DB or memcached://HOST:PORT")
 	}
 	if err != nil {
-		return s.fault(err)
+		return s.fault(err, setting)
 	}
 	if s.NoSync && s.kind() != storeDisk {
-		return fmt.Errorf("Config.Store.NoSync is for Config.Store.URL disk:DIR, not for %s", s.shown())
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.shown())
 	}
-	return s.checkMaxMemory()
+	return s.checkMaxMemory(setting)
 }
 
 // checkMaxMemory returns an error where no store could have that limit.
-func (s *Store) checkMaxMemory() error {
+func (s *Store) checkMaxMemory(setting settingNames) error {
 	if s.MaxMemory == 0 {
 		return nil
 	}
 	if s.kind() != storeMemory {
-		return fmt.Errorf("Config.Store.MaxMemory is for Config.Store.URL memory, not for %s", s.shown())
+		return fmt.Errorf("%s is for %s memory, not for %s", setting("Store.MaxMemory"), setting("Store.URL"), s.shown())
 	}
 	store, err := openMemory(s.MaxMemory)
 	if err != nil {
-		return fmt.Errorf("Config.Store.MaxMemory %s: %w", humanize.IBytes(uint64(s.MaxMemory)), err)
+		return fmt.Errorf("%s %s: %w", setting("Store.MaxMemory"), humanize.IBytes(uint64(s.MaxMemory)), err)
 	}
 	return store.Close()
 }
@@ -92,7 +92,7 @@ type nodeStore interface {
 }
 
 // open opens the store of the node called name, which is to keep to a plan.
-func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logger hclog.Logger) (nodeStore, error) {
+func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logger hclog.Logger, setting settingNames) (nodeStore, error) {
 	var store nodeStore
 	var err error
 	var wait waiting
@@ -114,7 +114,7 @@ func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logge
 		store, err = memcachekv.Open(ctx, s.URL, memcachekv.Options{Namespace: name, Waits: wait.note, Logger: logger})
 	}
 	if err != nil {
-		return nil, s.fault(err)
+		return nil, s.fault(err, setting)
 	}
 	return store, nil
 }
@@ -136,7 +136,9 @@ func (s *Store) hintDir() string {
 func (s *Store) outlives() bool { return s.kind() != storeMemory }
 
 // fault returns an error that names the store as it was asked for.
-func (s *Store) fault(err error) error { return fmt.Errorf("Config.Store.URL %s: %w", s.shown(), err) }
+func (s *Store) fault(err error, setting settingNames) error {
+	return fmt.Errorf("%s %s: %w", setting("Store.URL"), s.shown(), err)
+}
 
 // shown returns what was asked for without a password.
 func (s *Store) shown() string {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,14 +23,14 @@ type TLS struct {
 }
 
 // check returns what is wrong beside a token.
-func (t *TLS) check(token string) error {
+func (t *TLS) check(token string, name settingNames) error {
 	switch {
 	case *t == TLS{}:
 		return nil
 	case t.CA == "" || t.Cert == "" || t.Key == "":
-		return errors.New("a node that speaks TLS needs Config.TLS.CA, Config.TLS.Cert and Config.TLS.Key, as thunderdb certs makes them")
+		return fmt.Errorf("TLS needs %s, %s and %s: create the files with thunderdb certs", name("TLS.CA"), name("TLS.Cert"), name("TLS.Key"))
 	case token == "":
-		return errors.New("a node that speaks TLS needs Config.Token, too, which encrypts gossip: thunderdb certs ca makes one, as certs/token")
+		return fmt.Errorf("TLS needs %s, too, to encrypt gossip: thunderdb certs ca writes one to certs/token", name("Token"))
 	}
 	return nil
 }

@@ -51,8 +51,9 @@ func (c *Config) checkOpen() error {
 		if err != nil || at.IP.IsLoopback() { // what is wrong with a name is said where it is used
 			continue
 		}
-		return fmt.Errorf("Config.Listen.%s %s: without Config.Token, whoever reaches that may read and change everything. "+
-			"Give all nodes the same Config.Token, as from: openssl rand -hex 32. Or listen at 127.0.0.1, or allow it by Config.Insecure", a.field, a.addr)
+		return fmt.Errorf("%s %s: without %[3]s, anyone who can reach this address can read and change all data. "+
+			"Give all nodes the same %[3]s (generate one with: openssl rand -hex 32), listen on 127.0.0.1, or allow it with %s",
+			c.setting("Listen."+a.field), a.addr, c.setting("Token"), c.setting("Insecure"))
 	}
 	return nil
 }
@@ -123,6 +124,7 @@ func ClientToken(token string) (string, error) {
 // follows from them.
 type secret struct {
 	from      string       // Config.Token
+	setting   string       // its name in messages
 	text      []byte       // what its file held at first, nil where there is none
 	checkOpen func() error // of the Config
 	accepted  atomic.Pointer[accepted]
@@ -140,9 +142,9 @@ type accepted struct {
 func newSecret(cfg Config) (*secret, error) {
 	all, text, err := readTokens(cfg.Token)
 	if err != nil {
-		return nil, fmt.Errorf("Config.Token: %w", err)
+		return nil, fmt.Errorf("%s: %w", cfg.setting("Token"), err)
 	}
-	s := &secret{from: cfg.Token, text: text, checkOpen: cfg.checkOpen}
+	s := &secret{from: cfg.Token, setting: cfg.setting("Token"), text: text, checkOpen: cfg.checkOpen}
 	return s, s.set(all)
 }
 
@@ -169,7 +171,7 @@ func (s *secret) follow(ctx context.Context, logger hclog.Logger) {
 	if s.text == nil {
 		return
 	}
-	follow(ctx, logger, "Config.Token", strings.TrimPrefix(s.from, tokenFile), s.text, func(text []byte) ([]any, error) {
+	follow(ctx, logger, s.setting, strings.TrimPrefix(s.from, tokenFile), s.text, func(text []byte) ([]any, error) {
 		all, err := parseTokens(text)
 		if err == nil {
 			err = s.set(all)

@@ -19,7 +19,7 @@ const maxDemoNodes = 32
 func newDemoCommand() *cobra.Command {
 	var nodes int
 	var hurt bool
-	var cfg server.Config
+	cfg := server.Config{FlagNames: true}
 	log := newLogFlags("warn")
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -57,7 +57,7 @@ something was, and 1 if that could not be found out.`,
 	f.StringVar(&cfg.Listen.HTTP, "http", "127.0.0.1:8080", "host:port of the first node, or with --chaos of the page; the others take the next ports")
 	f.BoolVar(&cfg.Insecure, "insecure", false, insecureUsage)
 	f.StringVar(&cfg.Listen.Redis, "redis", "", "host:port of the first node for clients that speak Redis's protocol; the others take the next ports (default: 127.0.0.1:6379, or any ports where one of those is taken)")
-	f.Var(&log.level, "log-level", "lowest `LEVEL` that is logged: trace, debug, info, warn or error")
+	f.Var(&log.level, "log-level", logLevelUsage)
 	cmd.MarkFlagsMutuallyExclusive("chaos", "redis")
 	cmd.MarkFlagsMutuallyExclusive("chaos", "log-level")
 	return cmd
@@ -87,7 +87,7 @@ func newDemoNodeCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			logger := newLogFlags("info").logger(cmd.ErrOrStderr())
-			return byFlags(demo.RunNode(cmd.Context(), cmd.InOrStdin(), logger))
+			return demo.RunNode(cmd.Context(), cmd.InOrStdin(), logger)
 		},
 	}
 }
@@ -95,7 +95,7 @@ func newDemoNodeCommand() *cobra.Command {
 // demoError returns an error of package demo as the command ends with it.
 func demoError(err error) error {
 	if errors.As(err, new(demo.AddrError)) {
-		err = usageError{err}
+		return usageError{err}
 	}
-	return byFlags(err)
+	return err
 }

@@ -132,10 +132,10 @@ func newLogFlags(level string) *logFlags {
 	}
 }
 
-// logger writes to out in the format that was asked for, with the names of flags.
+// logger writes to out in the format that was asked for.
 func (l *logFlags) logger(out io.Writer) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
-		Name: "thunderdb", Output: flagWriter{out},
+		Name: "thunderdb", Output: out,
 		Level:      hclog.LevelFromString(l.level.value),
 		JSONFormat: l.format.value == "json",
 	})

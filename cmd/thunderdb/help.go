@@ -62,7 +62,10 @@ func printUsage(cmd *cobra.Command) error {
 			text += "\n" + group.Title + "\n" + lines
 		}
 	}
-	text += usageOf("Flags:", cmd.LocalFlags()) + usageOf("Flags of all commands:", cmd.InheritedFlags())
+	for _, group := range flagGroups(cmd) {
+		text += usageOf(group.title+":", group.flags)
+	}
+	text += usageOf("Global flags:", cmd.InheritedFlags())
 	if cmd.HasAvailableSubCommands() {
 		text += fmt.Sprintf("\nRun '%s COMMAND --help' for more about a command.\n", cmd.CommandPath())
 	}

@@ -110,7 +110,7 @@ func (t *TLS) reread() {
 		t.cfg.Logger.Info("using another certificate", "until", next.cert.NotAfter)
 	}
 	if !next.dials.RootCAs.Equal(last.dials.RootCAs) {
-		t.cfg.Logger.Info("the file of Config.TLS.CA has changed, and is in force")
+		t.cfg.Logger.Info("reloaded the CA file")
 	}
 }
 
@@ -120,7 +120,7 @@ func (t *TLS) warn(now time.Time) {
 	soon := cert.NotAfter.Add(-cert.NotAfter.Sub(cert.NotBefore) / 10)
 	if now.After(soon) && now.Sub(t.warned) > 24*time.Hour {
 		t.warned = now
-		t.cfg.Logger.Warn("the certificate ends soon: replace Config.TLS.Cert and Config.TLS.Key, which needs no restart", "until", cert.NotAfter)
+		t.cfg.Logger.Warn("the certificate ends soon: replace the certificate and key files, which needs no restart", "until", cert.NotAfter)
 	}
 }
 

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/server"
+)
+
+// serveOptions holds the flags of thunderdb serve.
+type serveOptions struct {
+	cfg     server.Config
+	sync    bool
+	data    string
+	backups backupFlags
+	log     *logFlags
+}
+
+func (o *serveOptions) addFlags(cmd *cobra.Command) {
+	addFlagGroup(cmd, "Network", o.networkFlags)
+	addFlagGroup(cmd, "Cluster", o.clusterFlags)
+	addFlagGroup(cmd, "Failed nodes", o.failureFlags)
+	addFlagGroup(cmd, "Storage", o.storageFlags)
+	addFlagGroup(cmd, "Security", o.securityFlags)
+	addFlagGroup(cmd, "Scheduled backups", o.scheduleFlags)
+	addFlagGroup(cmd, "Logging", o.loggingFlags)
+	_ = cmd.RegisterFlagCompletionFunc("replace", completeLost) // fails only if the flag does not exist
+}
+
+func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
+	l := &o.cfg.Listen
+	f.StringVar(&l.HTTP, "http", "127.0.0.1:8080", "`HOST:PORT` for HTTP clients")
+	f.StringVar(&l.Redis, "redis", "", "`HOST:PORT` for Redis clients, such as 127.0.0.1:6379 (default: disabled)")
+	f.StringVar(&l.Gossip, "gossip", "127.0.0.1:7946", "`HOST:PORT` for gossip, UDP and TCP")
+	f.StringVar(&l.Peer, "peer", "127.0.0.1:7947", "`HOST:PORT` for replication between nodes")
+	f.StringVar(&l.Advertise, "advertise", "", "`HOST` at which others reach this node (default: the listen address)")
+}
+
+func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
+	c := &o.cfg.Cluster
+	f.StringVar(&o.cfg.Name, "name", "", "node `NAME`, unique in the cluster (default: the host name)")
+	o.cfg.Name, _ = os.Hostname() // set afterwards, so that the help is the same on every machine
+	f.StringSliceVar(&c.Join, "join", nil, "gossip `HOST:PORT` of a seed node; repeatable or comma-separated, and a DNS name may resolve to several")
+	f.BoolVar(&c.Bootstrap, "bootstrap", false, "create a cluster once a majority of the --join nodes has been up for 5 s and none is in a cluster; safe to leave set on every node; implied without --join")
+	f.IntVar(&c.Replicas, "replicas", 3, "replication factor of a new cluster, 1 to 7; change it later with thunderdb replicas")
+	f.IntVar(&c.Weight, "weight", 1, "this node's share of the keys, relative to other nodes")
+	f.StringVar(&c.Zone, "zone", "", "failure `ZONE` of this node, such as a rack; replicas are spread across zones")
+	f.Var((*byteSize)(&o.cfg.Limits.Transfer), "transfer-rate", "bytes per second that this node fetches for rebalancing and repair, such as 64MiB (default: no limit)")
+}
+
+func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
+	c := &o.cfg.Cluster
+	c.ForgetAfter, c.ReplaceAfter = time.Hour, time.Minute
+	f.Var((*duration)(&c.ForgetAfter), "forget-after", "remove a member that has been down this long, if others can take over its replicas; 0 is never")
+	f.Var((*duration)(&c.ReplaceAfter), "replace-after", "let a joining node replace a member that has been down this long, if no data is lost; 0 is never")
+	f.StringSliceVar(&c.Replace, "replace", nil, "`NAME` of a permanently failed member that this new node replaces immediately; repeatable")
+}
+
+func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
+	f.StringVar(&o.cfg.Store.URL, "store", "memory", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...]")
+	f.BoolVar(&o.sync, "sync", true, "on the disk store, fsync before acknowledging a write; with --sync=false a process or machine crash loses the latest acknowledged writes")
+	f.Var((*byteSize)(&o.cfg.Store.MaxMemory), "max-memory", "capacity of the memory store; when it is full, writes get 507 while reads and deletes continue (default: half of the container's or machine's memory)")
+	o.cfg.Limits.Value = 1 << 20
+	f.Var((*byteSize)(&o.cfg.Limits.Value), "max-value", "maximum size of a value")
+	f.StringVar(&o.data, "data", "", "load `FILE` in the background, as thunderdb import does")
+}
+
+func (o *serveOptions) securityFlags(f *pflag.FlagSet) {
+	f.StringVar(&o.cfg.Tokens, "tokens", "", "`FILE` of scoped client tokens (see thunderdb token create); reloaded on change; needs --token")
+	f.BoolVar(&o.cfg.TLS.ClientAuth, "tls-client-auth", false, "require a client certificate signed by --tls-ca (mTLS)")
+	f.BoolVar(&o.cfg.TLS.Optional, "tls-optional", false, "also accept plaintext connections, while enabling TLS node by node")
+	f.StringSliceVar(&o.cfg.Listen.AllowHost, "allow-host", nil, "additional `HOST` name to accept, such as a proxy's; repeatable. Without --token, unknown names are rejected to prevent DNS rebinding")
+	f.BoolVar(&o.cfg.Insecure, "insecure", false, insecureUsage)
+}
+
+func (o *serveOptions) scheduleFlags(f *pflag.FlagSet) {
+	b := &o.backups
+	b.every, b.keep = time.Hour, 7*24*time.Hour
+	f.StringVar(&b.target, "backup", "", "back up the cluster to `TARGET`: a directory shared by all nodes, or s3://BUCKET/PREFIX. One of the nodes with this flag runs each backup")
+	f.Var((*duration)(&b.every), "backup-every", "interval between backups")
+	f.Var((*duration)(&b.keep), "backup-keep", "retention: delete older backups unless a newer one depends on them; the newest is always kept; 0 keeps all")
+}
+
+func (o *serveOptions) loggingFlags(f *pflag.FlagSet) {
+	f.Var(&o.log.level, "log-level", logLevelUsage)
+	f.Var(&o.log.format, "log-format", "log format")
+}
+
+const logLevelUsage = "log `LEVEL`: trace, debug, info, warn or error"

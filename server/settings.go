@@ -1,0 +1,45 @@
+package server
+
+// settingNames returns the name that errors and log messages use for a Config field, given
+// its path, such as "Listen.HTTP".
+type settingNames func(field string) string
+
+// setting is the settingNames that c.FlagNames selects.
+func (c *Config) setting(field string) string {
+	if flag, ok := flagOf[field]; ok && c.FlagNames {
+		return flag
+	}
+	return "Config." + field
+}
+
+// flagOf maps Config fields to the flags of thunderdb serve that set them.
+var flagOf = map[string]string{
+	"Name":                 "--name",
+	"Tokens":               "--tokens",
+	"Token":                "--token",
+	"Insecure":             "--insecure",
+	"TLS.CA":               "--tls-ca",
+	"TLS.Cert":             "--tls-cert",
+	"TLS.Key":              "--tls-key",
+	"TLS.ClientAuth":       "--tls-client-auth",
+	"TLS.Optional":         "--tls-optional",
+	"Listen.HTTP":          "--http",
+	"Listen.Redis":         "--redis",
+	"Listen.Gossip":        "--gossip",
+	"Listen.Peer":          "--peer",
+	"Listen.Advertise":     "--advertise",
+	"Listen.AllowHost":     "--allow-host",
+	"Cluster.Join":         "--join",
+	"Cluster.Bootstrap":    "--bootstrap",
+	"Cluster.Replicas":     "--replicas",
+	"Cluster.ForgetAfter":  "--forget-after",
+	"Cluster.ReplaceAfter": "--replace-after",
+	"Cluster.Replace":      "--replace",
+	"Cluster.Weight":       "--weight",
+	"Cluster.Zone":         "--zone",
+	"Store.URL":            "--store",
+	"Store.NoSync":         "--sync=false",
+	"Store.MaxMemory":      "--max-memory",
+	"Limits.Value":         "--max-value",
+	"Limits.Transfer":      "--transfer-rate",
+}
