@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/logthrottle"
@@ -25,8 +24,10 @@ type Schedule struct {
 
 	next time.Time // when to look at the target again; only the goroutine that does has it
 
-	mu    sync.Mutex // guards what follows
-	state State      // of the node that makes the backups, as far as this one knows
+	mu       sync.Mutex // guards what follows
+	state    State      // of the node that makes the backups, as far as this one knows
+	started  time.Time  // when Run was called
+	leaseErr error      // from the last attempt to read or renew the lease
 }
 
 // retryAfter is how long after a backup has failed it is tried again.
@@ -34,6 +35,9 @@ const retryAfter = time.Minute
 
 // Run makes backups until ctx ends, while no other node does.
 func (s *Schedule) Run(ctx context.Context) {
+	s.mu.Lock()
+	s.started = time.Now()
+	s.mu.Unlock()
 	turns := make(chan struct{}, 1) // gets one each time that the lease is renewed
 	var working sync.WaitGroup
 	working.Go(func() {
@@ -43,6 +47,9 @@ func (s *Schedule) Run(ctx context.Context) {
 	})
 	_ = logthrottle.Every(ctx, s.Logger, renewEvery, "the nodes cannot agree on who makes the backups", func(ctx context.Context) error {
 		held, err := s.renew(ctx)
+		s.mu.Lock()
+		s.leaseErr = err
+		s.mu.Unlock()
 		if held {
 			select {
 			case turns <- struct{}{}:
@@ -146,18 +153,4 @@ func (s *Schedule) attend(ctx context.Context) (time.Duration, error) {
 		}
 	}
 	return min(s.Every, time.Until(b.Began.Add(s.Every))), nil // of a clock that was set, no more is believed
-}
-
-// Metrics returns what GET /metrics tells of the backups.
-func (s *Schedule) Metrics() prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "thunderdb_backup_last_timestamp_seconds",
-		Help: "When the cluster's last good backup began, in Unix time; 0 where this node knows of none.",
-	}, func() float64 {
-		last := s.State().Last
-		if last.IsZero() {
-			return 0
-		}
-		return float64(last.UnixMilli()) / 1000
-	})
 }

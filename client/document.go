@@ -149,6 +149,9 @@ type Fault struct {
 	Node  string `json:"node,omitempty"` // that it is about; none where it is about several
 	What  string `json:"what"`           // is wrong, in a sentence
 	Do    string `json:"do,omitempty"`   // about it; none where it ends by itself
+	// Warning is "certificate", "store" or "backup" for a problem that needs action although
+	// its State is ok, and "" otherwise. Warnings come after all other problems.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Identity is who a client is by the token that it shows, and what that may do: GET /v1/whoami.

@@ -2,7 +2,7 @@
 
 import { byId, el, prose, put } from "./dom.js";
 
-const well = { what: "every key is served, and has all its copies" };
+const well = { what: "all keys are available and fully replicated" };
 
 // sentence begins with a capital letter, but for the name of a node.
 const sentence = (text, names) => (names.includes(text.split(" ")[0]) ? text : text[0].toUpperCase() + text.slice(1)) + ".";
@@ -18,7 +18,7 @@ export function showState(cluster) {
 }
 
 function showProblem({ what, do: todo, state }, i, names) {
-  const advice = todo || (state && state !== "ok" && "Nothing to do: this ends by itself.");
+  const advice = todo || (state && state !== "ok" && "No action needed: this resolves automatically.");
   return el("div", { class: i ? "also" : "first" },
     el("p", {}, prose(sentence(what, names))),
     advice && el("p", { class: "todo" }, prose(advice)));

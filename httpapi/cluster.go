@@ -28,7 +28,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
 	}
 	for i, p := range status.Problems {
-		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do}
+		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Warning: p.Warning}
 	}
 	if c := status.Change; c != nil {
 		change := client.Change(*c)

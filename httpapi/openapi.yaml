@@ -595,6 +595,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: What it makes of the cluster}
         node: {type: string}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store or backup"}
         what: {type: string, description: Is wrong}
         do: {type: string, description: What to do about it. Without this it ends by itself}
     Change:

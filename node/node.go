@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -55,6 +56,8 @@ type Config struct {
 	Deliver func(message *kv.Op) int
 	// Timeout bounds an operation whose context has no deadline: 10 s.
 	Timeout time.Duration
+	// Process reports certificate expiry and backup failures for Status. It may be nil.
+	Process func() health.Process
 	// Wall is the wall clock: time.Now.
 	Wall func() time.Time
 	// Secrets returns what only the nodes of the cluster know, see peer.Identity: none.

@@ -67,6 +67,10 @@ func (n *Node) ownStats() health.Stats {
 	out.Repaired, out.StoreBytes = n.Upkeep().Repaired, held.Resident
 	if free, total := n.Room(); total > 0 {
 		out.StoreLimit = held.Resident + free
+		out.StoreFree, out.StoreSize = free, total
+	}
+	if n.cfg.Process != nil {
+		out.Process = n.cfg.Process()
 	}
 	out.To, out.Coming, out.Moved = n.upkeep.Transfer()
 	if err := n.keeper.Hindrance(); err != nil {
@@ -157,6 +161,7 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 		silent = nil
 	}
 	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.began), n.keeper.Unfounded(), silent)}
+	out.Problems = append(out.Problems, (&health.View{Stats: held, Now: time.Now()}).Warnings()...)
 	return out
 }
 

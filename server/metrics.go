@@ -75,9 +75,9 @@ func holdings(n *node.Node) *metrics {
 	return &metrics{[]metric{
 		gauge("thunderdb_keys", "Live keys that this node holds."),
 		gauge("thunderdb_live_bytes", "Bytes of the live keys and their values that this node holds."),
-		gauge("thunderdb_store_bytes", "Bytes that the store takes for everything it holds."),
-		gauge("thunderdb_store_free_bytes", "Bytes that may still be written before the store refuses values."),
-		gauge("thunderdb_store_size_bytes", "Bytes that the store's disk or memory has for values, free ones included."),
+		gauge("thunderdb_store_bytes", "Bytes of memory or disk used by the store."),
+		gauge("thunderdb_store_free_bytes", "Free capacity of the store in bytes; writes fail at 0."),
+		gauge("thunderdb_store_size_bytes", "Total capacity of the store in bytes."),
 	}, func() ([]float64, error) {
 		held := n.Stats()
 		free, size := math.NaN(), math.NaN()
@@ -90,10 +90,10 @@ func holdings(n *node.Node) *metrics {
 
 func readiness(n *node.Node) *metrics {
 	return &metrics{[]metric{
-		gauge("thunderdb_ring_version", "Ring version that this node routes by; 0 where it knows none."),
+		gauge("thunderdb_ring_version", "Ring version that this node routes by; 0 before it joins a cluster."),
 		gauge("thunderdb_ready", "1 when this node is ready for clients, else 0."),
-		gauge("thunderdb_store_hanging_seconds", "For how long the store has not answered; 0 while it does."),
-		gauge("thunderdb_clock_offset_seconds", "How far this node's clock is ahead of most others', below 0 behind them."),
+		gauge("thunderdb_store_hanging_seconds", "How long the store has been unresponsive; 0 if it responds."),
+		gauge("thunderdb_clock_offset_seconds", "Clock skew of this node relative to the majority; positive if it is ahead."),
 	}, func() ([]float64, error) {
 		version := uint64(0)
 		if r := n.Ring(); r != nil {
@@ -107,14 +107,14 @@ func readiness(n *node.Node) *metrics {
 
 // upkeep is a node's care for its replicas.
 func upkeep(told func() node.Upkeep) *metrics {
-	repaired := gauge("thunderdb_repaired_entries_total", "Entries that replicas lacked and this node has mended, on itself or on others.")
+	repaired := gauge("thunderdb_repaired_entries_total", "Entries that this node has repaired, locally or on other replicas.")
 	repaired.kind = prometheus.CounterValue
 	return &metrics{[]metric{
-		gauge("thunderdb_ring_changing", "1 while a change of the ring is under way, else 0."),
-		gauge("thunderdb_hints", "Entries that this node keeps in mind for members that have missed them."),
+		gauge("thunderdb_ring_changing", "1 while a rebalance is in progress, else 0."),
+		gauge("thunderdb_hints", "Writes queued on this node for hinted handoff."),
 		repaired,
 		gauge("thunderdb_last_comparison_timestamp_seconds",
-			"When this node last began to compare all its copies with the other replicas' and had no error, in Unix time; 0 where it never has."),
+			"Unix start time of this node's last successful anti-entropy round; 0 if there was none."),
 	}, func() ([]float64, error) {
 		now := told()
 		compared := math.NaN() // there is nobody to compare with
@@ -131,7 +131,7 @@ func upkeep(told func() node.Upkeep) *metrics {
 // condition is how the cluster is, as this node sees it: what status says.
 func condition(status func(context.Context) (node.Status, error)) *metrics {
 	told := []metric{
-		gauge("thunderdb_cluster_state", "How the cluster is, as this node sees it: 0 ok, 1 degraded, 2 down."),
+		gauge("thunderdb_cluster_state", "Cluster state as this node sees it: 0 ok, 1 degraded, 2 down."),
 		gauge("thunderdb_unserved_partitions", "Partitions whose keys cannot be read or written, as this node sees it."),
 		gauge("thunderdb_under_replicated_partitions", "Partitions that lack a replica, as this node sees it."),
 	}

@@ -24,13 +24,13 @@ func TestUpkeepMetrics(t *testing.T) {
 	}), upkeep(func() node.Upkeep {
 		return node.Upkeep{Changing: true, Hints: 8, Repaired: 21, Compares: true, Compared: time.UnixMilli(12_500)}
 	}))
-	want := `# HELP thunderdb_cluster_state How the cluster is, as this node sees it: 0 ok, 1 degraded, 2 down.
+	want := `# HELP thunderdb_cluster_state Cluster state as this node sees it: 0 ok, 1 degraded, 2 down.
 # TYPE thunderdb_cluster_state gauge
 thunderdb_cluster_state 2
-# HELP thunderdb_hints Entries that this node keeps in mind for members that have missed them.
+# HELP thunderdb_hints Writes queued on this node for hinted handoff.
 # TYPE thunderdb_hints gauge
 thunderdb_hints 8
-# HELP thunderdb_last_comparison_timestamp_seconds When this node last began to compare all its copies with the other replicas' and had no error, in Unix time; 0 where it never has.
+# HELP thunderdb_last_comparison_timestamp_seconds Unix start time of this node's last successful anti-entropy round; 0 if there was none.
 # TYPE thunderdb_last_comparison_timestamp_seconds gauge
 thunderdb_last_comparison_timestamp_seconds 12.5
 # HELP thunderdb_members Nodes of the cluster by status, as this node sees them.
@@ -40,10 +40,10 @@ thunderdb_members{status="down"} 1
 thunderdb_members{status="joining"} 0
 thunderdb_members{status="leaving"} 0
 thunderdb_members{status="suspect"} 0
-# HELP thunderdb_repaired_entries_total Entries that replicas lacked and this node has mended, on itself or on others.
+# HELP thunderdb_repaired_entries_total Entries that this node has repaired, locally or on other replicas.
 # TYPE thunderdb_repaired_entries_total counter
 thunderdb_repaired_entries_total 21
-# HELP thunderdb_ring_changing 1 while a change of the ring is under way, else 0.
+# HELP thunderdb_ring_changing 1 while a rebalance is in progress, else 0.
 # TYPE thunderdb_ring_changing gauge
 thunderdb_ring_changing 1
 # HELP thunderdb_under_replicated_partitions Partitions that lack a replica, as this node sees it.

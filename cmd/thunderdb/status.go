@@ -21,32 +21,31 @@ func newStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "status",
 		SuggestFor: []string{"info", "members", "nodes", "cluster"},
-		Short:      "Tell whether all is well, and what to do if not",
-		Long: `Status says in its first word how the cluster is, as one node sees it, then why, then
-what to do:
+		Short:      "Show cluster health, problems and how to fix them",
+		Long: `Status shows the state of the cluster as one node sees it, the cause, and what to do:
 
-  OK        every key is served, and has all its copies       exit code 0
-  DEGRADED  every key is served, but copies are missing, or
-            no other node may be lost                         exit code 4
-  DOWN      some keys are not served                          exit code 5
+  OK        all keys are available and fully replicated       exit code 0
+  DEGRADED  all keys are available, but replicas are missing  exit code 4
+  DOWN      some keys are unavailable                         exit code 5
 
-The exit code is 6 where no node answers. With -o json status prints the node's document
-of /v1/cluster as it came.
+The exit code is 6 if no node answers. Warnings about expiring certificates, nearly
+full stores and failing backups do not change the state or the exit code. With -o json,
+status prints the response of /v1/cluster.
 
-With --wait it returns when the state is OK and nothing moves any more. That is what a
-script waits for before it restarts, replaces or removes the next node.`,
+With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
+it before you restart, replace or remove the next node.`,
 		Example: `  thunderdb status
   thunderdb status -o json | jq .problems
   systemctl restart thunderdb && thunderdb status --wait --timeout 10m`,
 		Args: cobra.NoArgs,
 	}
 	asJSON := addOutput(cmd)
-	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK and nothing moves any more")
+	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK and no rebalance or repair is pending")
 	var timeout time.Duration
-	cmd.Flags().Var((*duration)(&timeout), "timeout", "how long to wait with --wait; then the exit code is that of the state, or 4 where it is OK and something still moves (default: no limit)")
+	cmd.Flags().Var((*duration)(&timeout), "timeout", "time limit for --wait; on timeout, exit with the state's code, or 4 if it is OK but still rebalancing (default: no limit)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if timeout != 0 && !*wait || timeout < 0 {
-			return usageError{errors.New("--timeout is for --wait, and above 0")}
+			return usageError{errors.New("--timeout requires --wait and must be positive")}
 		}
 		c, err := newClient(cmd, client.Options{})
 		if err != nil {
@@ -155,10 +154,10 @@ func waitsFor(seen *look, err error) client.Fault {
 	switch {
 	case err != nil:
 		return client.Fault{What: "no node answers"}
-	case len(seen.state.Problems) > 0:
+	case len(seen.state.Problems) > 0 && seen.state.Problems[0].Warning == "":
 		return seen.state.Problems[0]
 	}
-	return client.Fault{What: "copies are being made"}
+	return client.Fault{What: "a rebalance is in progress"}
 }
 
 // reasons is what was said to be waited for. Something new is said at once. What has lasted
@@ -188,4 +187,4 @@ func (r *reasons) tell(w io.Writer, p client.Fault) {
 }
 
 // numbers are what changes in a reason that stays, such as 59 seconds. The 3 of n3 is none.
-var numbers = regexp.MustCompile(`\b\d+ ?(%|s\b|seconds?|minutes?|hours?|days?|entry|entries)`)
+var numbers = regexp.MustCompile(`\b\d+ ?(%|s\b|seconds?|minutes?|hours?|days?|entry|entries|missed writes?)`)

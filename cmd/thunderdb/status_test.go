@@ -19,35 +19,35 @@ func TestStatusInWords(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2033, 5, 18, 3, 33, 20, 0, time.UTC)
 	for want, state := range map[string]*client.Cluster{
-		`OK: every key is served, and has all its copies.
+		`OK: all keys are available and fully replicated.
 
 NAME  STATUS  HTTP  PARTITIONS  KEYS   BYTES    WEIGHT  ZONE  VERSION
 n1    alive   h:1   9           1,234  1.5 KiB  1       z     6088f8d1234a+dirty
 
-cluster c1, ring version 17, all copies found alike 2 min ago
+cluster c1, ring version 17, replicas last verified in sync 2 min ago
 `: {
 			State: "ok", Name: "c1", RingVersion: 17, Settled: true, LastRepair: &at,
 			Members: []client.Member{{Name: "n1", Status: "alive", HTTP: "h:1", Partitions: 9, Keys: 1234, Bytes: 1536, Weight: 1, Zone: "z", Version: "v0.1.1-0.20261221040857-6088f8d1234a+dirty"}},
 		},
 		`DEGRADED: n2 is down.
 Start it.
-Also: n1 lacks some of its copies: store full. Give it room.
-Also: n3 is being filled (50 %).
+Also: n1 is missing some of its data: store full. Give it room.
+Also: n3 is joining and receiving data (50%).
 
 NAME  STATUS   HTTP  PARTITIONS  KEYS  BYTES  WEIGHT  ZONE  VERSION
 n1    leaving  h:1   0           0     0 B    1       -     -
 n2    down     h:2   0           -     -      1       -     -
 
 cluster c1, ring version 17
-changing to ring version 18: 1.0 KiB of 2.0 KiB moved, waiting for n2, n3
-n3 cannot go on: store full
-nodes of other clusters were met, and kept apart: c2
+rebalancing to ring version 18: 1.0 KiB of 2.0 KiB moved, waiting for n2, n3
+n3 is blocked: store full
+ignoring nodes of other clusters: c2
 `: {
 			State: "degraded", Name: "c1", RingVersion: 17, Foreign: []string{"c2"},
 			Problems: []client.Fault{
 				{State: "degraded", Node: "n2", What: "n2 is down", Do: "Start it."},
-				{State: "degraded", Node: "n1", What: "n1 lacks some of its copies: store full", Do: "Give it room."},
-				{State: "ok", What: "n3 is being filled (50 %)"},
+				{State: "degraded", Node: "n1", What: "n1 is missing some of its data: store full", Do: "Give it room."},
+				{State: "ok", What: "n3 is joining and receiving data (50%)"},
 			},
 			Change: &client.Change{To: 18, WaitingFor: []string{"n2", "n3"}, Reasons: map[string]string{"n3": "store full"}, BytesToMove: 2048, BytesMoved: 1024},
 			Members: []client.Member{
@@ -55,8 +55,11 @@ nodes of other clusters were met, and kept apart: c2
 				{Name: "n2", Status: "down", HTTP: "h:2", Weight: 1, Silent: true},
 			},
 		},
-		"DOWN: n1 has been in no cluster for 3 seconds.\nNothing to do: this ends by itself.\n\n": {
-			State: "down", Problems: []client.Fault{{State: "down", What: "n1 has been in no cluster for 3 seconds"}},
+		"OK: all keys are available and fully replicated.\nWarning: backups fail. Fix them.\n\n": {
+			State: "ok", Problems: []client.Fault{{State: "ok", Warning: "backup", What: "backups fail", Do: "Fix them."}},
+		},
+		"DOWN: n1 has been waiting for a cluster for 3 seconds.\nNo action needed: this resolves automatically.\n\n": {
+			State: "down", Problems: []client.Fault{{State: "down", What: "n1 has been waiting for a cluster for 3 seconds"}},
 		},
 	} {
 		var out bytes.Buffer
@@ -84,7 +87,7 @@ func TestAwaitWell(t *testing.T) {
 			return seen, nil
 		}
 		seen, err := awaitWell(t.Context(), time.Hour, &out, next)
-		if want := "waiting: no node answers\nwaiting: n2 is down\nwaiting: copies are being made\n"; err != nil || seen != well || len(looks) > 0 || out.String() != want {
+		if want := "waiting: no node answers\nwaiting: n2 is down\nwaiting: a rebalance is in progress\n"; err != nil || seen != well || len(looks) > 0 || out.String() != want {
 			t.Errorf("%v, with %d looks left\n%swant\n%s", err, len(looks), &out, want)
 		}
 		seen, err = awaitWell(t.Context(), time.Minute, io.Discard, func(context.Context) (*look, error) { return down, nil })

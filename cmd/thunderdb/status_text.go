@@ -20,8 +20,14 @@ import (
 // nobody needs to act on.
 func writeStatus(w io.Writer, s *client.Cluster, now time.Time) error {
 	text := headline(s)
-	for _, p := range s.Problems[min(1, len(s.Problems)):] {
-		text += strings.TrimSpace(fmt.Sprintf("Also: %s. %s", p.What, p.Do)) + "\n"
+	for i, p := range s.Problems {
+		label := "Also"
+		if p.Warning != "" {
+			label = "Warning"
+		} else if i == 0 {
+			continue // already in the headline
+		}
+		text += strings.TrimSpace(fmt.Sprintf("%s: %s. %s", label, p.What, p.Do)) + "\n"
 	}
 	// The first word is coloured last, for colours have no width.
 	word, rest, _ := strings.Cut(fit(w, text), ":")
@@ -71,12 +77,12 @@ func writeMembers(w io.Writer, members []client.Member) error {
 
 // headline says whether one may go on sleeping, why not, and what to type.
 func headline(s *client.Cluster) string {
-	p := client.Fault{What: "every key is served, and has all its copies"}
-	if len(s.Problems) > 0 {
+	p := client.Fault{What: "all keys are available and fully replicated"}
+	if len(s.Problems) > 0 && s.Problems[0].Warning == "" {
 		p = s.Problems[0]
 	}
 	if p.Do == "" && s.State != client.StateOK {
-		p.Do = "Nothing to do: this ends by itself."
+		p.Do = "No action needed: this resolves automatically."
 	}
 	text := fmt.Sprintf("%s: %s.\n", strings.ToUpper(s.State), p.What)
 	if p.Do != "" {
@@ -109,7 +115,7 @@ func details(s *client.Cluster, now time.Time) string {
 	if s.Name != "" {
 		line := fmt.Sprintf("cluster %s, ring version %d", s.Name, s.RingVersion)
 		if s.LastRepair != nil {
-			line += ", all copies found alike " + ago(*s.LastRepair, now)
+			line += ", replicas last verified in sync " + ago(*s.LastRepair, now)
 		}
 		lines = append(lines, line)
 	}
@@ -117,7 +123,7 @@ func details(s *client.Cluster, now time.Time) string {
 		lines = append(lines, changing(s.Change))
 	}
 	if len(s.Foreign) > 0 {
-		lines = append(lines, "nodes of other clusters were met, and kept apart: "+strings.Join(s.Foreign, ", "))
+		lines = append(lines, "ignoring nodes of other clusters: "+strings.Join(s.Foreign, ", "))
 	}
 	if len(lines) == 0 {
 		return ""
@@ -127,7 +133,7 @@ func details(s *client.Cluster, now time.Time) string {
 
 // changing says in words how far a change of the ring is.
 func changing(c *client.Change) string {
-	text := fmt.Sprintf("changing to ring version %d", c.To)
+	text := fmt.Sprintf("rebalancing to ring version %d", c.To)
 	if c.BytesToMove > 0 {
 		text += fmt.Sprintf(": %s of %s moved", bytesOf(c.BytesMoved), bytesOf(c.BytesToMove))
 	}
@@ -135,7 +141,7 @@ func changing(c *client.Change) string {
 		text += ", waiting for " + strings.Join(c.WaitingFor, ", ")
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Reasons)) {
-		text += fmt.Sprintf("\n%s cannot go on: %s", name, c.Reasons[name])
+		text += fmt.Sprintf("\n%s is blocked: %s", name, c.Reasons[name])
 	}
 	return text
 }

@@ -83,22 +83,22 @@ func (v *View) absences() []Problem {
 	if c.Unserved > 0 {
 		return []Problem{v.outage(away, c.Unserved)}
 	}
-	effect := fmt.Sprintf("its keys have %d of %d copies", c.copies, v.State.Read.Copies())
+	effect := fmt.Sprintf("its keys have %d of %d replicas", c.copies, v.State.Read.Copies())
 	if !c.spare {
-		effect += ", and may not lose another"
+		effect += " and cannot tolerate another failure"
 	}
 	var out []Problem
 	for _, m := range away {
-		out = append(out, Problem{Degraded, m.Name, fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect), v.remedy(m)})
+		out = append(out, Problem{State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect), Do: v.remedy(m)})
 	}
 	return out
 }
 
 // outage is that some partitions are not served.
 func (v *View) outage(away []*ring.Member, unserved int) Problem {
-	share := "no key is served"
+	share := "all keys are unavailable"
 	if all := v.State.Ring.Partitions(); unserved < all {
-		share = fmt.Sprintf("%d %% of the keys are not served", max(1, 100*unserved/all))
+		share = fmt.Sprintf("%d%% of the keys are unavailable", max(1, 100*unserved/all))
 	}
 	members := v.State.Ring.Members()
 	there := 0
@@ -121,8 +121,8 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 		p.Do = v.remedy(away[0])
 		return p
 	}
-	p.Do = fmt.Sprintf("Start %s. If %s, %s is cut off: ask another node, by --addr. "+
-		"If what they held is lost for good: `thunderdb forget %s --force`.", list(lost), english.PluralWord(len(lost), "it runs", "they run"), v.Self, lost[0])
+	p.Do = fmt.Sprintf("Start %s. If %s, %s is in a network partition: ask another node with --addr. "+
+		"If the data is permanently lost, run `thunderdb forget %s --force`.", list(lost), english.PluralWord(len(lost), "it is running", "they are running"), v.Self, lost[0])
 	return p
 }
 
@@ -135,15 +135,15 @@ func (v *View) how(m *ring.Member) string {
 		}
 		return "is down"
 	case emptied:
-		return "is back without what it held, and gets it from the others" + v.Change.moved()
+		return "restarted with an empty store and is receiving its replicas" + v.Change.moved()
 	case forgotten:
-		return "was forgotten, and others take over its copies" + v.Change.moved()
+		return "was removed and its data is being re-replicated" + v.Change.moved()
 	case silent:
 		return "does not answer"
 	case hanging:
 		return "cannot use its store (" + v.Stats[m.Name].Trouble + ")"
 	}
-	return "does not serve (" + v.Stats[m.Name].Waits + ")"
+	return "is not serving (" + v.Stats[m.Name].Waits + ")"
 }
 
 // remedy says what to do about a member that does not do its part.
@@ -154,7 +154,7 @@ func (v *View) remedy(m *ring.Member) string {
 	case silent:
 		return reach(v.Self, m.Name)
 	case hanging:
-		return fmt.Sprintf("Look after the disk or the server that %s keeps its store on.", m.Name)
+		return fmt.Sprintf("Check the disk or storage server of %s.", m.Name)
 	}
 	return ""
 }
@@ -164,28 +164,28 @@ func (v *View) revive(m *ring.Member) string {
 	forget := fmt.Sprintf("`thunderdb forget %s`", m.Name)
 	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) {
 		if q.Why == nil {
-			return fmt.Sprintf("Start it, or wait: %s its place in %s.", takes(q.New), inWords(q.Ends.Sub(v.Now)))
+			return fmt.Sprintf("Start it, or wait: %s it in %s.", replaces(q.New), inWords(q.Ends.Sub(v.Now)))
 		}
-		return fmt.Sprintf("Start it, or if it is lost for good %s: %s cannot join before.", forget, list(q.New))
+		return fmt.Sprintf("Start it, or if it is permanently lost, run %s: %s cannot join until then.", forget, list(q.New))
 	}
 	joining := v.joining()
 	if slices.Contains(joining, m.Name) {
-		return fmt.Sprintf("Start it, or do without it: %s.", forget)
+		return fmt.Sprintf("Start it, or cancel its join with %s.", forget)
 	}
 	if len(joining) > 0 {
-		return fmt.Sprintf("Start it, or %s: %s cannot finish joining before.", forget, list(joining))
+		return fmt.Sprintf("Start it, or run %s: %s cannot finish joining until then.", forget, list(joining))
 	}
 	a := v.Down[m.Storage]
 	if a.Forgotten.IsZero() {
-		return fmt.Sprintf("Start it. If it is lost for good, start another in its place: `thunderdb serve --replace %s ...`", m.Name)
+		return fmt.Sprintf("Start it. If it is permanently lost, start a replacement: `thunderdb serve --replace %s ...`", m.Name)
 	}
-	return fmt.Sprintf("Start it, or %s. By itself it is forgotten in %s.", forget, inWords(a.Forgotten.Sub(v.Now)))
+	return fmt.Sprintf("Start it, or run %s. It will be removed automatically in %s.", forget, inWords(a.Forgotten.Sub(v.Now)))
 }
 
-// takes says who takes a place, of one or several.
-func takes(names []string) string {
+// replaces names the candidates for replacing a member, followed by the verb.
+func replaces(names []string) string {
 	if len(names) > 1 {
-		return "one of " + list(names) + " takes"
+		return "one of " + list(names) + " replaces"
 	}
-	return names[0] + " takes"
+	return names[0] + " replaces"
 }

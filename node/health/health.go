@@ -21,7 +21,7 @@ type State string
 
 // The states, as they stand in the contract with users.
 const (
-	// OK: every key is served, and has all its copies.
+	// OK: all keys are available and fully replicated.
 	OK State = "ok"
 	// Degraded: every key is served, but copies are missing, or no other node may be
 	// lost.
@@ -33,13 +33,16 @@ const (
 // Severity returns 0 for OK, 1 for Degraded and 2 for Down.
 func (s State) Severity() int { return max(0, slices.Index([]State{OK, Degraded, Down}, s)) }
 
-// Problem is one reason why the state is not OK. One whose own State is OK needs nobody
-// to act.
+// Problem is one reason why the state is not OK. One whose own State is OK needs no action,
+// unless it is a warning.
 type Problem struct {
 	State State  // what it makes of the cluster
 	Node  string // that it is about; "" where it is about none, or several
 	What  string // is wrong, in a sentence
 	Do    string // about it: sentences, with the command; "" where it ends by itself
+	// Warning is "certificate", "store" or "backup" for a problem that needs action but does
+	// not affect availability yet, and "" otherwise. Warnings have State OK and come last.
+	Warning string
 }
 
 // View is what a node sees of its cluster at one moment. What is wrong with that, its
@@ -70,7 +73,7 @@ func (v *View) Problems() []Problem {
 	} {
 		out = append(out, find(v)...)
 	}
-	return worstFirst(out)
+	return append(worstFirst(out), v.Warnings()...)
 }
 
 func worstFirst(problems []Problem) []Problem {
@@ -92,9 +95,9 @@ func (v *View) overtaken() []Problem {
 		return nil
 	}
 	return []Problem{{
-		Down, v.Self,
-		fmt.Sprintf("%s serves no more: the cluster was forced to go on without it", v.Self),
-		"Ask another node, by --addr. To have this one join again, start it with an empty store.",
+		State: Down, Node: v.Self,
+		What: fmt.Sprintf("%s was force-removed from the cluster and has stopped serving", v.Self),
+		Do:   "Ask another node with --addr. To rejoin, restart this node with an empty store.",
 	}}
 }
 
@@ -107,21 +110,21 @@ func (v *View) tooFew() []Problem {
 		if wanted > 2 || members == 1 {
 			return nil
 		}
-		return []Problem{{OK, "", fmt.Sprintf("each key has %s, as --replicas says: while a member is down, some keys are not served",
-			english.Plural(wanted, "copy", "")), ""}}
+		return []Problem{{State: OK, What: fmt.Sprintf("the replication factor is %d: some keys are unavailable whenever a member is down",
+			wanted)}}
 	}
 	self, _ := v.Pool.Find(v.Self)
 	more := fmt.Sprintf("%s with --join %s.", english.Plural(wanted-members, "more node", ""), self.Gossip)
 	if members > 1 || v.Expects || len(record.Removed) > 0 {
 		return []Problem{{
-			Degraded, "",
-			fmt.Sprintf("there %s %s for %d copies of each key, and none may be lost",
-				english.PluralWord(members, "is", "are"), english.Plural(members, "member", ""), wanted), "Start " + more,
+			State: Degraded,
+			What: fmt.Sprintf("the cluster has only %s for a replication factor of %d",
+				english.Plural(members, "member", ""), wanted), Do: "Start " + more,
 		}}
 	}
 	return []Problem{{
-		OK, v.Self, fmt.Sprintf("%s is a single node, with the only copy of each key", v.Self),
-		fmt.Sprintf("For %d copies start %s", wanted, more),
+		State: OK, Node: v.Self, What: fmt.Sprintf("%s is a single node, with the only copy of each key", v.Self),
+		Do: fmt.Sprintf("For %d replicas, start %s", wanted, more),
 	}}
 }
 
@@ -134,13 +137,13 @@ func (v *View) lacks() []Problem {
 	for _, m := range v.State.Ring.Members() {
 		if why := v.Stats[m.Name].Lacks; why != "" {
 			out = append(out, Problem{
-				Degraded, m.Name, fmt.Sprintf("%s lacks some of its copies: %s", m.Name, why),
-				fmt.Sprintf("Give the store of %s more room, or delete what is not needed.", m.Name),
+				State: Degraded, Node: m.Name, What: fmt.Sprintf("%s is missing some of its data: %s", m.Name, why),
+				Do: fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", m.Name),
 			})
 		}
 	}
 	if len(out) == 1 && len(v.away()) == 0 {
-		out[0].Do += fmt.Sprintf(" Or stop it, and start a node with more in its place: `thunderdb serve --replace %s ...`", out[0].Node)
+		out[0].Do += fmt.Sprintf(" Or stop it and start a larger replacement: `thunderdb serve --replace %s ...`", out[0].Node)
 	}
 	return out
 }
@@ -162,11 +165,11 @@ func (v *View) missed() []Problem {
 		return nil
 	}
 	if hints > 0 {
-		out = append(out, Problem{Degraded, "", fmt.Sprintf("members are being given %s that they have missed", english.Plural(int(hints), "entry", "")), ""})
+		out = append(out, Problem{State: Degraded, What: fmt.Sprintf("hinted handoff is delivering %s", english.Plural(int(hints), "missed write", ""))})
 	}
 	if len(comparing) > 0 {
-		out = append(out, Problem{Degraded, "", fmt.Sprintf("copies may lack what was written while a member was away: %s %s them with the others",
-			list(comparing), english.PluralWord(len(comparing), "compares", "compare")), ""})
+		out = append(out, Problem{State: Degraded, What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair",
+			list(comparing), english.PluralWord(len(comparing), "is", "are"))})
 	}
 	return out
 }
@@ -211,11 +214,11 @@ func (v *View) Settled() bool {
 	return true
 }
 
-// Outside is that a node has been in no cluster for a while, and why. See
+// Outside is that a node has been waiting for a cluster for a while, and why. See
 // [topology.Keeper.Unfounded]. If none of the nodes that it sees answers it, silent is their
 // names.
 func Outside(node string, since time.Duration, unfounded error, silent []string) Problem {
-	p := Problem{State: Down, Node: node, What: fmt.Sprintf("%s has been in no cluster for %s", node, inWords(since))}
+	p := Problem{State: Down, Node: node, What: fmt.Sprintf("%s has been waiting for a cluster for %s", node, inWords(since))}
 	if why := (*topology.Unfounded)(nil); errors.As(unfounded, &why) {
 		p.What += ": " + why.Why
 		p.Do = why.Do + "."
@@ -223,13 +226,13 @@ func Outside(node string, since time.Duration, unfounded error, silent []string)
 		p.What += fmt.Sprintf(": %s %s not answer it", list(silent), english.PluralWord(len(silent), "does", "do"))
 		p.Do = reach(node, silent[0])
 	} else {
-		p.What += ", and is about to join or to found one"
+		p.What += " and is about to join or bootstrap one"
 	}
 	return p
 }
 
 // reach says what to do if a node gets no answer from another one.
 func reach(from, to string) string {
-	return fmt.Sprintf("See whether %s is overloaded, and whether %s can reach the address of its --peer. "+
-		"Either both speak TLS, with valid certificates by the same CA, or neither does: see --tls-ca.", to, from)
+	return fmt.Sprintf("Check that %s is not overloaded and that %s can reach its --peer address. "+
+		"If either uses TLS, both need valid certificates from the same CA (--tls-ca).", to, from)
 }

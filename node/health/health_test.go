@@ -76,45 +76,45 @@ func TestProblems(t *testing.T) {
 		"all is well": {members: 3, see: func(*View) {}, state: OK},
 		"one of three is down": {
 			members: 3, see: func(v *View) { v.kill(0, 3) }, state: Degraded,
-			want: []string{"s3 has been down for 4 minutes; its keys have 2 of 3 copies, and may not lose another", "Start it. If it is lost for good", "`thunderdb serve --replace s3 ...`"},
+			want: []string{"s3 has been down for 4 minutes; its keys have 2 of 3 replicas and cannot tolerate another failure", "Start it. If it is permanently lost", "`thunderdb serve --replace s3 ...`"},
 		},
 		"one of four is down": {
 			members: 4, see: func(v *View) { v.kill(56*time.Minute, 3) }, state: Degraded,
-			want: []string{"2 of 3 copies", "Start it, or `thunderdb forget s3`. By itself it is forgotten in 56 minutes."},
+			want: []string{"2 of 3 replicas", "Start it, or run `thunderdb forget s3`. It will be removed automatically in 56 minutes."},
 		},
 		"one is down, and another waits to take its place": {
 			members: 3, see: func(v *View) {
 				v.kill(0, 3)
 				v.Queue = &topology.Queue{New: []string{"s4"}, Down: []string{"s3"}, Ends: v.Now.Add(34 * time.Second)}
 			}, state: Degraded,
-			want: []string{"s3 has been down", "Start it, or wait: s4 takes its place in 34 seconds."},
+			want: []string{"s3 has been down", "Start it, or wait: s4 replaces it in 34 seconds."},
 		},
 		"one is down, and cannot be replaced": {
 			members: 3, see: func(v *View) {
 				v.kill(0, 3)
 				v.Queue = &topology.Queue{New: []string{"s4"}, Down: []string{"s3"}, Why: topology.ErrTooFew}
 			}, state: Degraded,
-			want: []string{"`thunderdb forget s3`: s4 cannot join before."},
+			want: []string{"`thunderdb forget s3`: s4 cannot join until then."},
 		},
 		"two of three are down": {
 			members: 3, see: func(v *View) { v.kill(0, 2, 3) }, state: Down,
-			want: []string{"no key is served: s2 has been down", "s1 sees 1 of 3 members", "Start s2 and s3.", "s1 is cut off", "`thunderdb forget s2 --force`"},
+			want: []string{"all keys are unavailable: s2 has been down", "s1 sees 1 of 3 members", "Start s2 and s3.", "s1 is in a network partition", "`thunderdb forget s2 --force`"},
 		},
 		"it was started while the others are down": {
 			members: 3, see: func(v *View) { v.kill(0, 2, 3); v.Stats["s1"] = Stats{Waits: "not confirmed"} }, state: Down,
-			want: []string{"no key is served: s2 has been down", "s1 sees 1 of 3 members"},
+			want: []string{"all keys are unavailable: s2 has been down", "s1 sees 1 of 3 members"},
 		},
 		"two of six are down": {
 			members: 6, see: func(v *View) { v.kill(0, 2, 3) }, state: Down,
-			want: []string{" % of the keys are not served", "s1 sees 4 of 6 members"},
+			want: []string{"% of the keys are unavailable", "s1 sees 4 of 6 members"},
 		},
 		"a disk hangs": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Trouble: "no answer for 5s"} }, state: Degraded,
-			want: []string{"s2 cannot use its store (no answer for 5s)", "Look after the disk"},
+			want: []string{"s2 cannot use its store (no answer for 5s)", "Check the disk"},
 		},
 		"one is down, and a disk hangs": {
 			members: 3, see: func(v *View) { v.kill(0, 3); v.Stats["s2"] = Stats{Trouble: "no answer"} }, state: Down,
-			want: []string{"no key is served", "s2 cannot use its store", "Start s3."},
+			want: []string{"all keys are unavailable", "s2 cannot use its store", "Start s3."},
 		},
 		"two do not answer": {
 			members: 3, see: func(v *View) { delete(v.Stats, "s2"); delete(v.Stats, "s3") }, state: Down,
@@ -122,15 +122,15 @@ func TestProblems(t *testing.T) {
 		},
 		"one does not serve yet": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Waits: "shutting down"} }, state: Degraded,
-			want: []string{"s2 does not serve (shutting down)"},
+			want: []string{"s2 is not serving (shutting down)"},
 		},
 		"a full store": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Lacks: "store full"} }, state: Degraded,
-			want: []string{"s2 lacks some of its copies: store full", "more room", "`thunderdb serve --replace s2 ...`"},
+			want: []string{"s2 is missing some of its data: store full", "more space", "`thunderdb serve --replace s2 ...`"},
 		},
 		"full stores": {
 			members: 3, see: func(v *View) { v.Stats["s2"], v.Stats["s3"] = Stats{Lacks: "store full"}, Stats{Lacks: "store full"} },
-			state: Degraded, want: []string{"Give the store of s2 more room, or delete what is not needed.\x00"},
+			state: Degraded, want: []string{"Give the store of s2 more space, or delete unneeded keys.\x00"},
 		},
 		"another zone": {
 			members: 3, see: func(v *View) {
@@ -138,42 +138,42 @@ func TestProblems(t *testing.T) {
 				nodes[1].Zone = "b"
 				v.Pool = membership.NewView(nodes)
 			}, state: OK,
-			want: []string{"s2 has another --weight or --zone than before"},
+			want: []string{"s2 has a new --weight or --zone"},
 		},
 		"hints": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Hints: 2} }, state: Degraded,
-			want: []string{"2 entries that they have missed"},
+			want: []string{"delivering 2 missed writes"},
 		},
 		"hints were lost": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Unchecked: true} }, state: Degraded,
-			want: []string{"s2 compares them"},
+			want: []string{"s2 is running anti-entropy"},
 		},
 		"given up by force": {
 			members: 3, see: func(v *View) { v.State.Overtaken = "c.2" }, state: Down,
-			want: []string{"s1 serves no more", "empty store"},
+			want: []string{"s1 was force-removed", "empty store"},
 		},
 		"a single node": {
 			members: 1, see: func(*View) {}, state: OK,
-			want: []string{"s1 is a single node, with the only copy", "For 3 copies start 2 more nodes with --join s1:7946."},
+			want: []string{"s1 is a single node, with the only copy", "For 3 replicas, start 2 more nodes with --join s1:7946."},
 		},
 		"a single node that was to have others": {
 			members: 1, see: func(v *View) { v.Expects = true }, state: Degraded,
-			want: []string{"there is 1 member for 3 copies of each key", "Start 2 more nodes with --join s1:7946."},
+			want: []string{"only 1 member for a replication factor of 3", "Start 2 more nodes with --join s1:7946."},
 		},
 		"a newcomer that the others cannot reach": {
 			members: 3, see: func(v *View) {
 				s9 := membership.Node{Name: "s9", Status: membership.Joining, NodeMeta: membership.NodeMeta{Storage: 9}}
 				v.Pool = membership.NewView(append(slices.Clone(v.Pool.Nodes()), s9))
 			}, state: OK,
-			want: []string{"s9 is up, but does not answer s1, and so it cannot become a member", "the address of its --peer", "--tls-ca"},
+			want: []string{"s9 is up but does not answer s1, so it cannot join", "its --peer address", "--tls-ca"},
 		},
 		"a single copy, as was asked for": {
 			members: 3, see: func(v *View) { v.keep(t, 1) }, state: OK,
-			want: []string{"each key has 1 copy, as --replicas says: while a member is down, some keys are not served"},
+			want: []string{"the replication factor is 1: some keys are unavailable whenever a member is down"},
 		},
 		"two members": {
 			members: 2, see: func(*View) {}, state: Degraded,
-			want: []string{"there are 2 members for 3 copies", "Start 1 more node"},
+			want: []string{"only 2 members for a replication factor of 3", "Start 1 more node"},
 		},
 	} {
 		v := sightOf(t, []uint64{1, 2, 3, 4, 5, 6}[:c.members]...)
@@ -216,12 +216,12 @@ func TestProblemsOfAChange(t *testing.T) {
 		return v
 	}
 	filling := change(1, 2, 3, 4)
-	if p := filling.Problems(); Worst(p) != OK || len(p) != 1 || p[0].What != "s4 is being filled (40 %)" || filling.Settled() {
+	if p := filling.Problems(); Worst(p) != OK || len(p) != 1 || p[0].What != "s4 is joining and receiving data (40%)" || filling.Settled() {
 		t.Errorf("a newcomer: %q", p)
 	}
 	blocked := change(1, 2, 3, 4)
 	blocked.kill(0, 3)
-	if p := blocked.Problems(); Worst(p) != Degraded || !strings.HasPrefix(p[0].Do, "Start it, or `thunderdb forget s3`: s4 cannot") {
+	if p := blocked.Problems(); Worst(p) != Degraded || !strings.HasPrefix(p[0].Do, "Start it, or run `thunderdb forget s3`: s4 cannot") {
 		t.Errorf("a newcomer while a member is down: %q", p)
 	}
 	died := change(1, 2, 3, 4)
@@ -239,7 +239,7 @@ func TestOutside(t *testing.T) {
 		silent    []string
 		what, do  string
 	}{
-		"it joins":              {what: "s1 has been in no cluster for 9 seconds, and is about to join or to found one"},
+		"it joins":              {what: "s1 has been waiting for a cluster for 9 seconds and is about to join or bootstrap one"},
 		"nobody answers":        {silent: []string{"s2", "s3"}, what: ": s2 and s3 do not answer it", do: "--tls-ca"},
 		"it founds, but cannot": {&topology.Unfounded{Why: "few", Do: "Start more"}, []string{"s2"}, ": few", "Start more."},
 	} {

@@ -64,13 +64,13 @@ func CopySize(r *ring.Ring, held map[string]Stats) float64 {
 	return float64(bytes) / float64(max(1, copies))
 }
 
-// moved returns how much of a change's data is where it belongs, such as " (40 %)"; ""
+// moved returns how much of a change's data is where it belongs, such as " (40%)"; ""
 // where there is none to move.
 func (c *Change) moved() string {
 	if c == nil || c.BytesToMove == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%d %%)", 100*c.BytesMoved/c.BytesToMove)
+	return fmt.Sprintf(" (%d%%)", 100*c.BytesMoved/c.BytesToMove)
 }
 
 // hindrances finds members that cannot do their part in a change of the ring.
@@ -81,7 +81,7 @@ func (v *View) hindrances() []Problem {
 	var out []Problem
 	for _, name := range v.Change.WaitingFor {
 		if why := v.Change.Reasons[name]; why != "" {
-			out = append(out, Problem{Degraded, name, fmt.Sprintf("%s cannot take over its copies for now: %s", name, why), ""})
+			out = append(out, Problem{State: Degraded, Node: name, What: fmt.Sprintf("%s is blocking the rebalance: %s", name, why)})
 		}
 	}
 	return out
@@ -94,7 +94,7 @@ func (v *View) moving() []Problem {
 		return nil
 	}
 	if names := v.joining(); len(names) > 0 {
-		return []Problem{{OK, "", fmt.Sprintf("%s %s being filled%s", list(names), english.PluralWord(len(names), "is", "are"), v.Change.moved()), ""}}
+		return []Problem{{State: OK, What: fmt.Sprintf("%s %s joining and receiving data%s", list(names), english.PluralWord(len(names), "is", "are"), v.Change.moved())}}
 	}
 	var leaving []string
 	for _, m := range v.State.Read.Members() {
@@ -103,9 +103,9 @@ func (v *View) moving() []Problem {
 		}
 	}
 	if len(leaving) > 0 {
-		return []Problem{{OK, "", fmt.Sprintf("%s %s handing over%s", list(leaving), english.PluralWord(len(leaving), "is", "are"), v.Change.moved()), ""}}
+		return []Problem{{State: OK, What: fmt.Sprintf("%s %s being decommissioned%s", list(leaving), english.PluralWord(len(leaving), "is", "are"), v.Change.moved())}}
 	}
-	return []Problem{{OK, "", "copies are being made on other members" + v.Change.moved(), ""}}
+	return []Problem{{State: OK, What: "a rebalance is in progress" + v.Change.moved()}}
 }
 
 // joining returns the names of the members that a change of the ring brings in.
@@ -124,13 +124,13 @@ func (v *View) newcomers() []Problem {
 	var out []Problem
 	for _, seen := range v.Pool.Nodes() {
 		if v.State.Ring.Index(seen.Name) < 0 && seen.Status != membership.Down && seen.Status != membership.Leaving {
-			p := Problem{OK, seen.Name, seen.Name + " is up, and about to become a member", ""}
+			p := Problem{State: OK, Node: seen.Name, What: seen.Name + " is up and about to join"}
 			if v.Queue != nil && slices.Contains(v.Queue.New, seen.Name) {
-				p.What = fmt.Sprintf("%s waits to join while %s %s down", seen.Name, list(v.Queue.Down), english.PluralWord(len(v.Queue.Down), "is", "are"))
+				p.What = fmt.Sprintf("%s is waiting to join while %s %s down", seen.Name, list(v.Queue.Down), english.PluralWord(len(v.Queue.Down), "is", "are"))
 			} else if st, answered := v.Stats[seen.Name]; !answered {
-				p.What, p.Do = fmt.Sprintf("%s is up, but does not answer %s, and so it cannot become a member", seen.Name, v.Self), reach(v.Self, seen.Name)
+				p.What, p.Do = fmt.Sprintf("%s is up but does not answer %s, so it cannot join", seen.Name, v.Self), reach(v.Self, seen.Name)
 			} else if st.Waits != "" {
-				p.What = fmt.Sprintf("%s is up, and waits: %s", seen.Name, st.Waits)
+				p.What = fmt.Sprintf("%s is waiting to join: %s", seen.Name, st.Waits)
 			}
 			out = append(out, p)
 		}
@@ -151,6 +151,6 @@ func (v *View) altered() []Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	return []Problem{{OK, "", fmt.Sprintf("%s %s another --weight or --zone than before: data moves for that half a minute after the last restart",
-		list(names), english.PluralWord(len(names), "has", "have")), ""}}
+	return []Problem{{State: OK, What: fmt.Sprintf("%s %s a new --weight or --zone: the rebalance starts 30 seconds after the last restart",
+		list(names), english.PluralWord(len(names), "has", "have"))}}
 }

@@ -20,7 +20,11 @@ type Stats struct {
 	// Unchecked says that hints are lost which this node kept, and that it has not
 	// compared its copies with the others' since.
 	Unchecked bool `json:"unchecked,omitempty"`
+	// StoreFree and StoreSize are the store's free and total capacity in bytes, or 0 if unknown.
+	StoreFree int64 `json:"store_free,omitempty"`
+	StoreSize int64 `json:"store_size,omitempty"`
 	Work
+	Process
 }
 
 // Work is what a node has done since it began, and how much its store takes.

@@ -1,0 +1,94 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+)
+
+// Process describes the parts of a node's process that can need attention apart from its data.
+type Process struct {
+	// CertExpiry is when the node's TLS certificate expires, and CAExpiry when the first of its
+	// root and intermediate CAs does. Both are zero without TLS.
+	CertExpiry time.Time `json:"cert_expiry,omitzero"`
+	CAExpiry   time.Time `json:"ca_expiry,omitzero"`
+	// BackupError describes a failing or overdue backup schedule.
+	BackupError string `json:"backup_error,omitempty"`
+}
+
+// The alerts in deploy/prometheus use the same thresholds.
+const (
+	expiryNotice = 30 * 24 * time.Hour
+	minFreeShare = 0.15
+)
+
+// Warnings returns the problems that need action but do not affect availability yet. They leave
+// the state OK, because the fix may be a rolling restart, which waits for OK. Only Stats and Now
+// have to be set.
+func (v *View) Warnings() []Problem {
+	nodes := slices.Sorted(maps.Keys(v.Stats))
+	return slices.Concat(
+		v.nearlyFull(nodes),
+		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
+			"Rotate the CA (docs/security.md), or remove it from --tls-ca if it is no longer used."),
+		v.expiring(nodes, func(p Process) time.Time { return p.CertExpiry }, "the TLS certificate",
+			"Issue a new one with `thunderdb certs node` and replace the --tls-cert and --tls-key files; no restart is needed."),
+		v.backupFailure(nodes),
+	)
+}
+
+func (v *View) nearlyFull(nodes []string) []Problem {
+	var out []Problem
+	for _, name := range nodes {
+		st := v.Stats[name]
+		if st.Lacks != "" || float64(st.StoreFree) >= minFreeShare*float64(st.StoreSize) {
+			continue // a store that already misses data is reported as degraded
+		}
+		out = append(out, Problem{
+			State: OK, Warning: "store", Node: name,
+			What: fmt.Sprintf("the store of %s is nearly full: %s of %s free",
+				name, humanize.IBytes(uint64(st.StoreFree)), humanize.IBytes(uint64(st.StoreSize))),
+			Do: "Writes fail when it is full. Give it more disk space or memory, add a node, or delete unneeded keys.",
+		})
+	}
+	return out
+}
+
+// expiring reports each expiry time once, because nodes often share a certificate.
+func (v *View) expiring(nodes []string, expiry func(Process) time.Time, subject, advice string) []Problem {
+	affected := map[time.Time][]string{}
+	for _, name := range nodes {
+		if at := expiry(v.Stats[name].Process).UTC(); !at.IsZero() && at.Sub(v.Now) < expiryNotice {
+			affected[at] = append(affected[at], name)
+		}
+	}
+	var out []Problem
+	for _, at := range slices.SortedFunc(maps.Keys(affected), time.Time.Compare) {
+		when := "expires in " + inWords(at.Sub(v.Now))
+		if at.Before(v.Now) {
+			when = "expired " + v.since(at) + " ago"
+		}
+		p := Problem{
+			State: OK, Warning: "certificate", Do: advice,
+			What: fmt.Sprintf("%s of %s %s (%s)", subject, list(affected[at]), when, at.Format(time.RFC3339)),
+		}
+		if len(affected[at]) == 1 {
+			p.Node = affected[at][0]
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// backupFailure returns at most one problem, because all nodes report on the same schedule.
+func (v *View) backupFailure(nodes []string) []Problem {
+	for _, name := range nodes {
+		if what := v.Stats[name].BackupError; what != "" {
+			return []Problem{{State: OK, Warning: "backup", What: what, Do: "Check the --backup target and that node's log."}}
+		}
+	}
+	return nil
+}
