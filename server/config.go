@@ -45,6 +45,9 @@ type Config struct {
 
 	// Metrics are further ones for GET /metrics; nil is none.
 	Metrics prometheus.Collector
+	// BackupErr reports failing or overdue backups, as backup.Schedule.Err does. Every node's
+	// status shows the error as a warning. BackupErr may be nil and must not block.
+	BackupErr func() error `json:"-"`
 	// Logger is nil for silence.
 	Logger hclog.Logger
 	// FlagNames makes errors and log messages name settings by their thunderdb serve flags

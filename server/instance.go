@@ -167,7 +167,7 @@ func (i *instance) open(ctx context.Context) error {
 		Secrets: i.secret.peerSecrets, Dial: i.dialPeer,
 		KnownHost: i.knownHost(i.secret.open),
 		Memory:    budgetOf(i.memory.Peers),
-		Functions: functions(), MaxValue: i.largestValue(),
+		Functions: functions(), MaxValue: i.largestValue(), Process: i.processHealth,
 		Deliver: func(message *kv.Op) int { return i.resp.Deliver(message) }, // it is there before the node runs
 	}, i.store, i.pool, i.Logger.Named("node"))
 	if err != nil {
@@ -179,6 +179,7 @@ func (i *instance) open(ctx context.Context) error {
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
 	}, i.node, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, i.Metrics)
+	registry.MustRegister(certificateExpiry(i.tls))
 	if i.redis != nil {
 		registry.MustRegister(i.resp)
 	}

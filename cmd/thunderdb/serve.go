@@ -95,7 +95,7 @@ func orNever(flag string, after *time.Duration) error {
 // makes backups, where these are not "" and nil.
 func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule) error {
 	if schedule != nil {
-		cfg.Metrics = schedule.Metrics()
+		cfg.Metrics, cfg.BackupErr = schedule.Metrics(), schedule.Err
 	}
 	s, err := server.New(cfg)
 	if err != nil {

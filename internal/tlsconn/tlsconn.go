@@ -47,6 +47,7 @@ type TLS struct {
 // held is what the files held when they were right last.
 type held struct {
 	cert                  *x509.Certificate
+	caExpiry              time.Time
 	clients, peers, dials *tls.Config
 }
 
@@ -69,6 +70,9 @@ func (t *TLS) read() (*held, error) {
 		SessionTicketsDisabled: true, // whoever comes back shows a certificate again
 	}
 	h := &held{cert: pair.Leaf, clients: base.Clone(), peers: base.Clone(), dials: base}
+	if h.caExpiry, err = t.cfg.Files.CAExpiry(); err != nil {
+		return nil, err
+	}
 	if t.cfg.ClientAuth {
 		h.clients.ClientAuth = tls.RequireAndVerifyClientCert
 	}

@@ -1,0 +1,34 @@
+package server
+
+import (
+	"math"
+
+	"github.com/thunderdb/thunderdb/internal/tlsconn"
+	"github.com/thunderdb/thunderdb/node/health"
+)
+
+// processHealth collects the input for the certificate and backup warnings in status.
+func (i *instance) processHealth() health.Process {
+	var p health.Process
+	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
+	if i.BackupErr != nil {
+		if err := i.BackupErr(); err != nil {
+			p.BackupError = err.Error()
+		}
+	}
+	return p
+}
+
+// certificateExpiry returns the expiry metrics, which are absent without TLS.
+func certificateExpiry(t *tlsconn.TLS) *metrics {
+	return &metrics{[]metric{
+		gauge("thunderdb_tls_certificate_expiry_timestamp_seconds", "Unix time at which this node's TLS certificate expires."),
+		gauge("thunderdb_tls_ca_certificate_expiry_timestamp_seconds", "Unix time at which the first of this node's CA certificates expires."),
+	}, func() ([]float64, error) {
+		if t == nil {
+			return []float64{math.NaN(), math.NaN()}, nil
+		}
+		cert, ca := t.Expiry()
+		return []float64{float64(cert.Unix()), float64(ca.Unix())}, nil
+	}}
+}
