@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -234,6 +235,15 @@ func writeFile(f vfs.FS, path, text string) error {
 	return errors.Join(err, file.Close())
 }
 
+// openForSync opens an existing file so that it can be synced. Windows requires write access for
+// that. Elsewhere read access is enough, and also works on a read-only file system.
+func (c *config) openForSync(path string) (vfs.File, error) {
+	if runtime.GOOS == "windows" {
+		return c.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	}
+	return c.fs.Open(path)
+}
+
 // syncLogs syncs what is in the database's logs, so that what is read from them
 // lasts.
 func syncLogs(c *config) error {
@@ -247,7 +257,7 @@ func syncLogs(c *config) error {
 			continue
 		}
 		path := c.fs.PathJoin(dir, name)
-		f, err := c.fs.Open(path)
+		f, err := c.openForSync(path)
 		if err == nil {
 			err = errors.Join(f.Sync(), f.Close())
 		}
