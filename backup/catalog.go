@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -39,11 +40,17 @@ type File struct {
 type Backup struct {
 	Name string `json:"name"`
 	Manifest
-	// Fault is why it cannot be restored, "" where it can. Its files were not read.
+	// Fault is why it cannot be restored, "" where it can. Only [Verify] reads its files.
 	Fault string `json:"fault,omitempty"`
 
-	target Target
-	after  *Backup // that it has the changes since, nil where it has all
+	// Fallback is set by Save if it took a full backup because the previous chain failed
+	// verification, and gives the reason.
+	Fallback string `json:"-"`
+
+	target     Target
+	after      *Backup // that it has the changes since, nil where it has all
+	understood bool    // its manifest was parsed and has a known format
+	denied     bool    // its manifest cannot be read for lack of permission
 }
 
 const (
@@ -54,6 +61,22 @@ const (
 	// askedAtOnce is how many files are read or written at once.
 	askedAtOnce = 8
 )
+
+// faultUnfinished is the Fault of a backup without a manifest.
+const faultUnfinished = "it is unfinished: in progress or interrupted"
+
+// Unfinished reports whether the backup has no manifest, because it is in progress or was
+// interrupted.
+func (b *Backup) Unfinished() bool { return b.Fault == faultUnfinished }
+
+// parseName returns the start time in a backup's name, and false for any other name.
+func parseName(name string) (time.Time, bool) {
+	began, err := time.Parse(nameFormat, name)
+	return began, err == nil
+}
+
+// fileName returns the name of a backup's nth data file, counting from 1.
+func fileName(n int) string { return fmt.Sprintf("%06d.ndjson.zst", n) }
 
 // Records returns how many records the backup's own files have, deletions included.
 func (b *Backup) Records() (n int64) {
@@ -90,7 +113,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 	for _, name := range names {
 		files[name] = true
 		folder, _, _ := strings.Cut(name, "/")
-		if began, err := time.Parse(nameFormat, folder); err == nil && found[folder] == nil {
+		if began, ok := parseName(folder); ok && found[folder] == nil {
 			found[folder] = &Backup{Name: folder, Manifest: Manifest{Began: began}, target: at}
 		}
 	}
@@ -100,7 +123,7 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 	for _, b := range found {
 		all = append(all, b)
 		if !files[b.Name+"/"+manifestName] {
-			b.Fault = "it is unfinished: still being made, or cut off"
+			b.Fault = faultUnfinished
 			continue
 		}
 		reading.Go(func() error { return b.readManifest(readCtx, files) })
@@ -113,30 +136,46 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 		if b.Fault != "" || b.After == "" {
 			continue
 		}
-		if b.after = found[b.After]; b.after == nil || b.after.Fault != "" || b.After >= b.Name {
-			b.Fault, b.after = fmt.Sprintf("it has the changes since %s, which is missing or broken", b.After), nil
+		base := found[b.After]
+		if base == nil || base.Fault != "" || b.After >= b.Name || base.Cluster != b.Cluster || base.Partitions != b.Partitions {
+			b.Fault = brokenBase(b.After)
+			continue
 		}
+		b.after = base
 	}
 	return all, nil
 }
+
+// brokenBase is the Fault of an incremental backup whose base cannot be restored.
+func brokenBase(name string) string { return "its base backup " + name + " is missing or damaged" }
 
 // readManifest reads the manifest, and sets Fault where something is wrong with it. files are those
 // that there are. The error is one of reading.
 func (b *Backup) readManifest(ctx context.Context, files map[string]bool) error {
 	text, err := b.target.Get(ctx, b.Name+"/"+manifestName)
-	if err != nil {
+	switch {
+	case errors.Is(err, fs.ErrNotExist): // pruned since it was listed, or a dangling link
+		b.Fault = "its manifest is missing"
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		b.Fault, b.denied = err.Error(), true
+		return nil
+	case err != nil:
 		return fmt.Errorf("read the manifest of backup %s: %w", b.Name, err)
 	}
 	strict := json.NewDecoder(bytes.NewReader(text))
 	strict.DisallowUnknownFields() // one wrong letter in "after", and changes would pass for everything
 	err = strict.Decode(&b.Manifest)
+	b.understood = err == nil && b.Format == format
 	switch {
 	case err != nil:
-		b.Fault = "its manifest is damaged, or of a newer version of thunderdb: " + err.Error()
+		b.Fault = "its manifest is damaged, or was written by a newer version of thunderdb: " + err.Error()
 	case b.Format != format:
-		b.Fault = fmt.Sprintf("it has format %d, which another version of thunderdb reads", b.Format)
+		b.Fault = fmt.Sprintf("it has format %d, which this version of thunderdb cannot read", b.Format)
 	case b.Partitions < 1:
 		b.Fault = "its manifest is damaged: it has no partitions"
+	case files[b.Name+"/"+fileName(len(b.Files)+1)]:
+		b.Fault = "its manifest is damaged: it does not list all data files"
 	}
 	for i := range b.Files {
 		if name := b.Files[i].Name; b.Fault == "" && !files[b.Name+"/"+name] {
@@ -154,69 +193,26 @@ var ErrNone = errors.New("no backup can be restored")
 const maxAhead = time.Hour
 
 // Choose returns the newest backup that was complete at a moment, or by now where that is zero.
+// If several clusters share the target, filter with [OfCluster] first.
 func Choose(all []*Backup, at time.Time) (*Backup, error) {
 	text, clock := "", ""
 	if at.IsZero() {
-		at, clock = time.Now().Add(maxAhead), ", which is yet to come by the clock of this machine"
+		at, clock = time.Now().Add(maxAhead), ", which is in the future by the clock of this machine"
 	}
 	for _, b := range slices.Backward(all) {
 		switch {
+		case b.denied && !b.Began.After(at): // it may be intact, so do not settle for an older one
+			return nil, fmt.Errorf("read backup %s: %s", b.Name, b.Fault)
 		case b.Fault != "":
 			text += fmt.Sprintf("\n%s: %s", b.Name, b.Fault)
 		case b.Ended.After(at):
-			text = fmt.Sprintf("\n%s was complete only at %s%s", b.Name, b.Ended.UTC().Format(time.RFC3339), clock)
+			text = fmt.Sprintf("\n%s did not complete until %s%s", b.Name, b.Ended.UTC().Format(time.RFC3339), clock)
 		default:
 			return b, nil
 		}
 	}
 	if text == "" {
-		text = ": there is none"
+		text = ": the target contains no backups"
 	}
 	return nil, fmt.Errorf("%w%s", ErrNone, text)
-}
-
-// Prune removes the backups that are older than keep and that no younger one needs, and returns
-// their names. The newest that can be restored always stays. Age is counted back from when that
-// was made, so that no clock of this machine decides.
-func Prune(ctx context.Context, at Target, keep time.Duration) (removed []string, err error) {
-	all, err := List(ctx, at)
-	if err != nil {
-		return nil, err
-	}
-	for _, b := range slices.Backward(expendable(all, keep)) { // those that need others first
-		if err := b.remove(ctx); err != nil {
-			return removed, fmt.Errorf("remove backup %s: %w", b.Name, err)
-		}
-		removed = append(removed, b.Name)
-	}
-	return removed, nil
-}
-
-// minUnfinished is for how long at least an unfinished backup is left alone: it may still be made.
-const minUnfinished = 24 * time.Hour
-
-// expendable returns those of all backups that Prune removes.
-func expendable(all []*Backup, keep time.Duration) (out []*Backup) {
-	newest, err := Choose(all, time.Time{})
-	if err != nil {
-		return nil
-	}
-	needed := map[*Backup]bool{}
-	for _, b := range all {
-		age := newest.Began.Sub(b.Began)
-		switch {
-		case b.Fault != "":
-			needed[b] = age <= max(keep, minUnfinished)
-		case b == newest || age <= keep:
-			for _, part := range b.chain() {
-				needed[part] = true
-			}
-		}
-	}
-	for _, b := range all {
-		if !needed[b] {
-			out = append(out, b)
-		}
-	}
-	return out
 }

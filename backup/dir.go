@@ -1,11 +1,16 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
+	"runtime"
+	"syscall"
 )
 
 // dir is a directory as a Target. It is made when something is put there, if the one that it is in
@@ -13,19 +18,42 @@ import (
 type dir string
 
 // List implements Target.
-func (d dir) List(ctx context.Context) (names []string, err error) {
-	err = filepath.WalkDir(string(d), func(path string, e fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) { // there is nothing yet, or it was removed meanwhile
-			return nil
+func (d dir) List(ctx context.Context) ([]string, error) {
+	names, err := d.list(ctx, "")
+	if errors.Is(err, fs.ErrNotExist) { // created by the first backup
+		return nil, nil
+	}
+	return names, cmp.Or(ctx.Err(), err)
+}
+
+// list returns the files below folder. It follows symbolic links only for the target and for
+// backup folders, so it cannot loop. Unrelated directories that cannot be read, such as
+// lost+found, are skipped.
+func (d dir) list(ctx context.Context, folder string) (names []string, err error) {
+	entries, err := os.ReadDir(d.path(folder))
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		name := path.Join(folder, e.Name())
+		_, isBackup := parseName(name)
+		if descend := e.IsDir() || isBackup && d.isLink(name); !descend {
+			names = append(names, name)
+			continue
 		}
-		if err != nil || e.IsDir() {
-			return errors.Join(err, ctx.Err())
+		below, err := d.list(ctx, name)
+		if err != nil && isBackup {
+			// Do not hide the backup: reading its manifest reports the cause.
+			below = []string{name + "/" + manifestName}
 		}
-		name, err := filepath.Rel(string(d), path)
-		names = append(names, filepath.ToSlash(name))
-		return err
-	})
-	return names, err
+		names = append(names, below...)
+	}
+	return names, nil
+}
+
+func (d dir) isLink(name string) bool {
+	_, err := os.Readlink(d.path(name))
+	return err == nil
 }
 
 // Get implements Target.
@@ -34,8 +62,8 @@ func (d dir) Get(_ context.Context, name string) ([]byte, error) { return os.Rea
 func (d dir) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
 
 // Put implements Target.
-func (d dir) Put(_ context.Context, name string, data []byte) error {
-	if err := os.Mkdir(string(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+func (d dir) Put(ctx context.Context, name string, data []byte) error {
+	if err := cmp.Or(ctx.Err(), d.create()); err != nil {
 		return err
 	}
 	path := d.path(name)
@@ -56,16 +84,41 @@ func (d dir) Put(_ context.Context, name string, data []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return errors.Join(syncDir(filepath.Dir(path)), syncDir(string(d)))
+	return errors.Join(syncDir(filepath.Dir(path)), syncDir(d.path("")))
 }
 
-// syncDir has the names in a directory last.
+// create creates the target directory if it is missing, but not its parents.
+func (d dir) create() error {
+	root := d.path("")
+	if _, err := os.Stat(root); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if d.isLink("") {
+		return fmt.Errorf("%s is a symbolic link to a directory that does not exist", root)
+	}
+	if err := os.Mkdir(root, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := syncDir(filepath.Dir(root)); !errors.Is(err, fs.ErrPermission) { // the parent may be write-only
+		return err
+	}
+	return nil
+}
+
+// syncDir makes a directory's entries durable. It does nothing on Windows and on file systems
+// that cannot sync directories, such as some SMB and FUSE mounts.
 func syncDir(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	if err = f.Sync(); errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return errors.Join(err, f.Close())
 }
 
 // Remove implements Target.

@@ -1,7 +1,7 @@
-// Package backup keeps backups of a cluster at a [Target], a directory or a bucket of S3, and
-// restores them. docs/backup.md says what they promise, and has their format.
+// Package backup writes full and incremental backups of a cluster to a [Target], which is a
+// directory or an S3 bucket, and restores them. docs/backup.md describes the guarantees and format.
 //
-// A backup has each key as it was at some moment while the backup was made, and so all writes that
-// were acknowledged before it began. [Save] makes one, [List] finds them, and [Backup.Restore]
-// gives a cluster back what it lacks. A [Schedule] has one of many nodes do it regularly.
+// A backup holds each key as it was at some moment during the backup, so it includes every write
+// acknowledged before it started. [Save] takes a backup, [List] finds backups, [Verify] checks them
+// and [Backup.Restore] loads one. A [Schedule] takes them periodically on one elected node.
 package backup

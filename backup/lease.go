@@ -25,11 +25,14 @@ type State struct {
 	Node  string    `json:"node"`
 	Last  time.Time `json:"last,omitzero"`   // when the last good backup began
 	Error string    `json:"error,omitempty"` // why there is no newer one
+	// Running is set while the node works on a backup, so that a long retry is not duplicated.
+	Running bool `json:"running,omitempty"`
 }
 
 // acquire gives the lease to the node that mine names, for leaseTTL from now on, if no other node
 // has it. It returns the state of the node that has it, and the zero State if that is not known.
-func acquire(ctx context.Context, db *client.Client, mine State) (State, error) {
+// With takeOver, it also takes the lease from an idle holder that reports an error.
+func acquire(ctx context.Context, db *client.Client, mine State, takeOver bool) (State, error) {
 	value, err := json.Marshal(mine)
 	if err != nil {
 		return State{}, err
@@ -42,9 +45,9 @@ func acquire(ctx context.Context, db *client.Client, mine State) (State, error) 
 	default:
 		var held State
 		if err := json.Unmarshal(item.Value, &held); err != nil {
-			return State{}, fmt.Errorf("the key %s is for who makes the backups, and holds something else: delete it: %w", LeaseKey, err)
+			return State{}, fmt.Errorf("key %s is reserved for the backup lease but holds another value; delete it: %w", LeaseKey, err)
 		}
-		if held.Node != mine.Node {
+		if held.Node != mine.Node && (!takeOver || held.Error == "" || held.Running) {
 			return held, nil
 		}
 		unless = client.IfMatch(item.ETag)

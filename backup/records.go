@@ -5,8 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -71,13 +69,13 @@ func (r *reader) next(ctx context.Context) error {
 			return nil
 		}
 		if err := r.open(ctx, &r.files[0]); err != nil {
-			return fmt.Errorf("backup %s, file %s: %w", r.from.Name, r.files[0].Name, err)
+			return err
 		}
 		r.files = r.files[1:]
 	}
 	read, err := parseRecord(r.lines.Bytes(), r.from.Partitions)
 	if err == nil && r.now.line != nil && r.now.compare(&read) >= 0 {
-		err = errors.New("it is not in the order of its partitions and keys")
+		err = errors.New("records are not sorted by partition and key")
 	}
 	if err != nil {
 		return fmt.Errorf("backup %s: record %.100q: %w", r.from.Name, r.lines.Bytes(), err)
@@ -88,12 +86,9 @@ func (r *reader) next(ctx context.Context) error {
 
 // open reads a file, and checks it.
 func (r *reader) open(ctx context.Context, f *File) error {
-	packed, err := r.from.target.Get(ctx, r.from.Name+"/"+f.Name)
+	packed, err := r.from.readFile(ctx, f)
 	if err != nil {
 		return err
-	}
-	if sum := sha256.Sum256(packed); hex.EncodeToString(sum[:]) != f.SHA256 {
-		return fmt.Errorf("%w: it has %d bytes with another checksum than the %d that were written", ErrDamaged, len(packed), f.Bytes)
 	}
 	r.lines = bufio.NewScanner(r.text)
 	r.lines.Buffer(nil, math.MaxInt) // a line is as long as a value may be

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/url"
 	"os"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -20,7 +22,8 @@ import (
 type s3 struct {
 	client *minio.Client
 	bucket string
-	prefix string // "" or with a slash at its end
+	prefix string        // "" or with a slash at its end
+	stall  time.Duration // stallTimeout, except in tests
 }
 
 // openS3 returns the target that BUCKET/PREFIX names. Where it is, and who asks, comes from the
@@ -35,9 +38,14 @@ func openS3(text string) (Target, error) {
 	if err != nil || at.Host == "" || at.Scheme != "http" && at.Scheme != "https" {
 		return nil, fmt.Errorf("AWS_ENDPOINT_URL %q: want a URL such as http://10.0.0.1:9000", endpoint)
 	}
+	transport, err := minio.DefaultTransport(at.Scheme == "https")
+	if err != nil {
+		return nil, fmt.Errorf("s3://%s: %w", text, err)
+	}
 	client, err := minio.New(at.Host, &minio.Options{
-		Secure: at.Scheme == "https",
-		Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Transport: progressTransport{transport},
+		Secure:    at.Scheme == "https",
+		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 		Creds: credentials.NewChainCredentials([]credentials.Provider{
 			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
 		}),
@@ -48,51 +56,52 @@ func openS3(text string) (Target, error) {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	return &s3{client, bucket, prefix}, nil
+	return &s3{client, bucket, prefix, stallTimeout}, nil
 }
 
 // List implements Target.
 func (s *s3) List(ctx context.Context) ([]string, error) { return s.list(ctx, "") }
 
-// list returns the names that begin with one.
-func (s *s3) list(ctx context.Context, begin string) (names []string, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // or who lists would wait for us after an error
-	for found := range s.client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + begin, Recursive: true}) {
-		if found.Err != nil {
-			return nil, s.fault("", found.Err)
+// list returns the names with a prefix.
+func (s *s3) list(ctx context.Context, prefix string) (names []string, err error) {
+	err = s.do(ctx, "", func(ctx context.Context) error {
+		names = nil
+		for found := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
+			if found.Err != nil {
+				return found.Err
+			}
+			names = append(names, strings.TrimPrefix(found.Key, s.prefix))
 		}
-		names = append(names, strings.TrimPrefix(found.Key, s.prefix))
-	}
-	return names, ctx.Err()
+		return ctx.Err()
+	})
+	return names, err
 }
 
-// Get implements Target. The client repeats what S3 refuses for the moment; what breaks off is
-// repeated here, for a restore may read thousands of files.
+// Get implements Target.
 func (s *s3) Get(ctx context.Context, name string) (data []byte, err error) {
-	for range 3 {
-		data, err = s.get(ctx, name)
-		var refusal minio.ErrorResponse
-		if err == nil || errors.As(err, &refusal) || ctx.Err() != nil {
-			break
+	err = s.do(ctx, name, func(ctx context.Context) error {
+		body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+			return fs.ErrNotExist
 		}
-	}
-	return data, s.fault(name, err)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		data, err = io.ReadAll(body)
+		return err
+	})
+	return data, err
 }
 
-func (s *s3) get(ctx context.Context, name string) ([]byte, error) {
-	object, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(object)
-	return data, errors.Join(err, object.Close())
-}
-
-// Put implements Target.
+// Put implements Target. Content-MD5 lets the server reject a corrupted upload, and buckets with
+// Object Lock require a checksum. A single request leaves no parts behind if it is interrupted.
 func (s *s3) Put(ctx context.Context, name string, data []byte) error {
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{})
-	return s.fault(name, err)
+	return s.do(ctx, name, func(ctx context.Context) error {
+		_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
+			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true})
+		return err
+	})
 }
 
 // Remove implements Target.
@@ -105,17 +114,29 @@ func (s *s3) Remove(ctx context.Context, name string) error {
 		if found != name && !strings.HasPrefix(found, name+"/") {
 			continue
 		}
-		if err := s.client.RemoveObject(ctx, s.bucket, s.prefix+found, minio.RemoveObjectOptions{}); err != nil {
-			return s.fault(found, err)
+		err := s.do(ctx, found, func(ctx context.Context) error {
+			return s.client.RemoveObject(ctx, s.bucket, s.prefix+found, minio.RemoveObjectOptions{})
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// fault returns err with the place that it is about.
-func (s *s3) fault(name string, err error) error {
-	if err == nil {
-		return nil
+// s3Attempts is how often an operation is tried if it stalls or its connection breaks. The S3
+// client already retries error responses that are temporary.
+const s3Attempts = 3
+
+// do runs an idempotent operation on the named object, with a stall timeout and retries.
+func (s *s3) do(ctx context.Context, name string, op func(context.Context) error) (err error) {
+	for range s3Attempts {
+		if err = withStallTimeout(ctx, s.stall, op); err == nil {
+			return nil
+		}
+		if _, refused := errors.AsType[minio.ErrorResponse](err); refused || errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil {
+			break
+		}
 	}
 	return fmt.Errorf("s3://%s: %w", path.Join(s.bucket, s.prefix, name), err)
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,56 +35,58 @@ const (
 	maxChanges = 24
 )
 
-// Save makes a backup of a cluster: of what has changed since the last one at the target, if that
-// is known, and otherwise, or where whole says so, of all. Unless whole says so, it is an error if
-// the last one is of another cluster.
+// Save backs up a cluster. The backup is incremental if the cluster has a recent chain at the
+// target and all of that chain's checksums match. Otherwise, or if whole is set, it is a full
+// backup. Unless whole is set, Save refuses a target that holds only other clusters' backups.
 func Save(ctx context.Context, db *client.Client, to Target, whole bool) (*Backup, error) {
 	ring, err := db.Ring(ctx)
 	if err != nil {
 		return nil, err
 	}
+	var base *Backup
 	if !whole {
-		before, err := last(ctx, to, ring)
-		if err != nil {
+		if base, err = last(ctx, to, ring); err != nil {
 			return nil, err
 		}
-		if before != nil && before.goesOn(ring) {
-			b, err := save(ctx, db, to, ring, before)
-			if !errors.Is(err, client.ErrSince) {
+	}
+	var damage error
+	if base != nil && base.goesOn(ring) {
+		if damage = base.verifyChecksums(ctx); damage == nil {
+			if b, err := save(ctx, db, to, ring, base); !errors.Is(err, client.ErrSince) {
 				return b, err
 			}
 		}
 	}
-	return save(ctx, db, to, ring, nil)
+	b, err := save(ctx, db, to, ring, nil)
+	if err == nil && damage != nil {
+		b.Fallback = damage.Error()
+	}
+	return b, err
 }
 
-// last returns the newest backup at a target, nil where there is none. It is an error if that is of
-// another cluster. A cluster that has lost everything is another one when it is started again: its
-// first backup, of nothing, would be the newest, and in the end the only one.
+// last returns the cluster's newest usable backup at a target, or nil. It fails if the target holds
+// only other clusters' backups: a cluster that lost all its data restarts with a new ID, and a
+// backup of the empty cluster must not take precedence over the one to restore.
 func last(ctx context.Context, at Target, ring *client.Ring) (*Backup, error) {
 	all, err := List(ctx, at)
 	if err != nil {
 		return nil, err
 	}
-	b, err := Choose(all, time.Time{})
-	if errors.Is(err, ErrNone) {
-		return nil, nil
+	if ids := Clusters(all); len(ids) > 0 && !slices.Contains(ids, founded(ring.Cluster)) {
+		return nil, fmt.Errorf("the target holds backups of another cluster (%s) and none of this one: if that cluster was lost, "+
+			"restore it first. Then run `thunderdb backup TARGET --whole` to start this cluster's backups", strings.Join(ids, ", "))
 	}
-	if err != nil {
-		return nil, err
-	}
-	if founded(b.Cluster) != founded(ring.Cluster) {
-		return nil, fmt.Errorf("the newest backup there, %s, is of another cluster: if that is lost, restore it first. "+
-			"Then `thunderdb backup --whole` begins anew for this one", b.Name)
-	}
-	return b, nil
+	return latest(OfCluster(all, ring.Cluster)), nil
 }
 
-// founded returns what a cluster was called when it was founded. If members are given up by force,
-// something is put behind that, with a dot.
-func founded(cluster string) string {
-	name, _, _ := strings.Cut(cluster, ".")
-	return name
+// latest returns the newest backup without a Fault, or nil.
+func latest(all []*Backup) *Backup {
+	for _, b := range slices.Backward(all) {
+		if b.Fault == "" && time.Until(b.Ended) <= maxAhead {
+			return b
+		}
+	}
+	return nil
 }
 
 // goesOn reports whether the changes since this backup may be the next one.
@@ -99,6 +103,9 @@ func save(ctx context.Context, db *client.Client, to Target, ring *client.Ring, 
 	since := time.Time{}
 	if before != nil {
 		b.After, since = before.Name, before.Began
+		if named, _ := parseName(before.Name); named.Before(since) {
+			since = named // a corrupted time in the manifest must not hide changes
+		}
 	}
 	var failed error
 	err := db.Changes(ctx, since, func(began time.Time, records io.Reader) error {
@@ -146,6 +153,9 @@ func (b *Backup) writeManifest(ctx context.Context) error {
 // remove removes a backup, its manifest first: without that, one that is half removed is known as
 // such.
 func (b *Backup) remove(ctx context.Context) error {
+	if d, ok := b.target.(dir); ok && d.isLink(b.Name) {
+		return d.Remove(ctx, b.Name) // only the link: the files are outside the target
+	}
 	if err := b.target.Remove(ctx, b.Name+"/"+manifestName); err != nil {
 		return err
 	}
@@ -175,13 +185,14 @@ func writeFiles(ctx context.Context, to Target, folder string, records io.Reader
 		}
 		sum := sha256.Sum256(packed.Bytes())
 		f := File{
-			Name: fmt.Sprintf("%06d.ndjson.zst", len(files)+1), Records: count,
+			Name: fileName(len(files) + 1), Records: count,
 			Bytes: int64(packed.Len()), SHA256: hex.EncodeToString(sum[:]),
 		}
 		files = append(files, f)
 		writing.Go(func() error { return to.Put(ctx, folder+"/"+f.Name, packed.Bytes()) })
 	}
-	return files, errors.Join(writing.Wait(), err)
+	err = cmp.Or(err, ctx.Err()) // cancelled between two files; read it before Wait cancels ctx
+	return files, cmp.Or(writing.Wait(), err)
 }
 
 // copyLines copies lines until they have size bytes, and returns how many there were, and whether
@@ -199,7 +210,7 @@ func copyLines(to io.Writer, from *bufio.Reader, size int) (count int64, more bo
 		case errors.Is(err, io.EOF) && ended && len(part) == 0:
 			return count, false, nil
 		case errors.Is(err, io.EOF):
-			return count, false, errors.New("the export ends within a line")
+			return count, false, errors.New("the export was truncated in the middle of a record")
 		case !errors.Is(err, bufio.ErrBufferFull): // a long line comes in parts
 			return count, false, fmt.Errorf("read the node's export: %w", err)
 		}

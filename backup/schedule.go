@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -12,7 +14,7 @@ import (
 )
 
 // Schedule makes backups regularly. Of all nodes of a cluster that run one, a single one does, as
-// long as it is up; then another takes over. If two do for a moment, that harms nothing.
+// long as it is up and succeeds; otherwise another takes over. If two do for a moment, that harms nothing.
 type Schedule struct {
 	Target Target
 	Every  time.Duration // from the begin of one to that of the next
@@ -22,7 +24,13 @@ type Schedule struct {
 	Connect func() (*client.Client, error)
 	Logger  hclog.Logger
 
-	next time.Time // when to look at the target again; only the goroutine that does has it
+	// Only the goroutine that calls work uses these.
+	next   time.Time // when to look at the target again
+	failed bool      // whether this node's last attempt failed
+
+	// holderOK is when renew last saw a new lease holder or one without an error.
+	holderOK time.Time
+	running  atomic.Bool // work is in progress
 
 	mu       sync.Mutex // guards what follows
 	state    State      // of the node that makes the backups, as far as this one knows
@@ -30,8 +38,13 @@ type Schedule struct {
 	leaseErr error      // from the last attempt to read or renew the lease
 }
 
-// retryAfter is how long after a backup has failed it is tried again.
-const retryAfter = time.Minute
+const (
+	// retryAfter is the pause before a failed backup is retried.
+	retryAfter = time.Minute
+	// takeOverAfter is how long the lease holder may fail before another node tries: the cause
+	// may be its own mount, credentials or network.
+	takeOverAfter = 2 * retryAfter
+)
 
 // Run makes backups until ctx ends, while no other node does.
 func (s *Schedule) Run(ctx context.Context) {
@@ -45,7 +58,7 @@ func (s *Schedule) Run(ctx context.Context) {
 			s.work(ctx)
 		}
 	})
-	_ = logthrottle.Every(ctx, s.Logger, renewEvery, "the nodes cannot agree on who makes the backups", func(ctx context.Context) error {
+	_ = logthrottle.Every(ctx, s.Logger, renewEvery, "cannot read or renew the backup lease", func(ctx context.Context) error {
 		held, err := s.renew(ctx)
 		s.mu.Lock()
 		s.leaseErr = err
@@ -72,16 +85,18 @@ func (s *Schedule) renew(ctx context.Context) (bool, error) {
 	}
 	defer db.Close()
 	before := s.State()
-	mine := before
-	if mine.Node != s.Node {
-		mine = State{Node: s.Node, Last: before.Last}
-	}
-	now, err := acquire(ctx, db, mine)
+	mine := before // a previous holder's error stays visible until this node succeeds
+	mine.Node, mine.Running = s.Node, s.running.Load()
+	takeOver := before.Node != s.Node && before.Error != "" && time.Since(s.holderOK) > takeOverAfter
+	now, err := acquire(ctx, db, mine, takeOver)
 	if err != nil || now.Node == "" {
 		return false, err
 	}
+	if now.Node != before.Node || now.Error == "" {
+		s.holderOK = time.Now()
+	}
 	if now.Node != before.Node {
-		s.Logger.Info("a node makes the backups from now on", "node", now.Node)
+		s.Logger.Info("backup lease holder changed", "node", now.Node)
 	}
 	if now.Node != s.Node || before.Node != s.Node { // else this node may know more by now
 		s.set(func(state *State) { *state = now })
@@ -104,19 +119,22 @@ func (s *Schedule) set(change func(*State)) {
 
 // work makes a backup if one is due.
 func (s *Schedule) work(ctx context.Context) {
-	if time.Now().Before(s.next) {
+	inherited := s.State().Error != "" && !s.failed
+	if time.Now().Before(s.next) && !inherited {
 		return
 	}
+	s.running.Store(true)
+	defer s.running.Store(false)
 	wait, err := s.attend(ctx)
 	if ctx.Err() != nil {
 		return
 	}
 	text := ""
 	if err != nil {
-		s.Logger.Error("the backup failed, and is tried again", "error", err)
+		s.Logger.Error("backup failed; retrying in a minute", "error", err)
 		wait, text = retryAfter, err.Error()
 	}
-	s.next = time.Now().Add(wait)
+	s.next, s.failed = time.Now().Add(wait), err != nil
 	s.set(func(state *State) { state.Error = text })
 }
 
@@ -135,18 +153,24 @@ func (s *Schedule) attend(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	if b != nil {
+		s.set(func(state *State) { state.Last = b.Began })
+	}
 	due := b == nil || time.Since(b.Began) >= s.Every
 	if due {
 		if b, err = Save(ctx, db, s.Target, false); err != nil {
 			return 0, err
 		}
+		if b.Fallback != "" {
+			s.Logger.Warn("took a full backup because the previous one failed verification", "error", b.Fallback)
+		}
 		s.Logger.Info("backed up", "backup", b.Name, "since", b.After, "records", b.Records(), "bytes", b.Size())
 	}
 	s.set(func(state *State) { state.Last = b.Began })
 	if due && s.Keep > 0 {
-		removed, err := Prune(ctx, s.Target, s.Keep)
+		removed, err := b.Prune(ctx, s.Keep)
 		if err != nil {
-			return 0, err
+			return 0, fmt.Errorf("apply retention: %w", err)
 		}
 		if len(removed) > 0 {
 			s.Logger.Info("removed old backups", "backups", removed)

@@ -15,17 +15,16 @@ import (
 )
 
 func newRestoreCommand() *cobra.Command {
-	var at, prefix string
+	var at, prefix, cluster string
 	var overwrite, keepVersions, dryRun, yes bool
 	cmd := &cobra.Command{
 		Use:   "restore TARGET",
-		Short: "Give the cluster back what a backup has",
-		Long: `Restore stores again what the newest backup at TARGET has, or the newest that was
-complete at the moment --at. Keys that have a value now stay as they are, so it brings
-back what was deleted, and fills an empty cluster. With --overwrite they get the value of
-the backup. It deletes nothing.
+		Short: "Restore keys from a backup",
+		Long: `Restore loads the newest backup at TARGET, or the newest that had completed by --at.
+It writes only missing keys, so it can undo deletions or fill an empty cluster. With
+--overwrite it also replaces existing values. It never deletes keys.
 
-It reads the whole backup first, says what it will do, and asks; --yes does not ask.
+It verifies the backup and asks for confirmation before it writes anything.
 
 ` + targetHelp,
 		Example: `  thunderdb restore /mnt/backups
@@ -42,17 +41,13 @@ It reads the whole backup first, says what it will do, and asks; --yes does not 
 				return err
 			}
 			defer c.Close()
-			all, err := backup.List(cmd.Context(), from)
+			b, all, err := chooseBackup(cmd.Context(), c, from, cluster, moment)
 			if err != nil {
-				return err
-			}
-			b, err := backup.Choose(all, moment)
-			if err != nil {
-				return err
+				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			has, err := b.Check(cmd.Context(), prefix)
 			if errors.Is(err, backup.ErrDamaged) {
-				return fmt.Errorf("%w\nNothing was restored. An older backup may do: thunderdb backups lists them, and --at chooses", err)
+				return fmt.Errorf("%w\nNothing was restored. Find an intact backup with `thunderdb backups TARGET --verify` and select it with --at", err)
 			}
 			if err != nil {
 				return err
@@ -65,12 +60,13 @@ It reads the whole backup first, says what it will do, and asks; --yes does not 
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&at, "at", "", "restore what there was at this `TIME`, as in 2026-12-19T14:00:00Z (default: the newest)")
-	f.StringVar(&prefix, "prefix", "", "only keys that begin so")
-	f.BoolVar(&overwrite, "overwrite", false, "replace the values that keys have now")
-	f.BoolVar(&keepVersions, "keep-versions", false, "keep the ETags and times of values, but of those that were deleted since")
-	f.BoolVar(&dryRun, "dry-run", false, "check the backup, say what would be done, and do nothing")
-	f.BoolVar(&yes, "yes", false, "do not ask, for scripts")
+	f.StringVar(&at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z (default: the newest)")
+	f.StringVar(&prefix, "prefix", "", "restore only keys with this prefix")
+	f.StringVar(&cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
+	f.BoolVar(&overwrite, "overwrite", false, "replace existing values")
+	f.BoolVar(&keepVersions, "keep-versions", false, "preserve ETags and timestamps, except for keys deleted since the backup")
+	f.BoolVar(&dryRun, "dry-run", false, "verify the backup and show what would be restored")
+	f.BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
 	return cmd
 }
@@ -99,21 +95,21 @@ func parseMoment(text string) (time.Time, error) {
 
 // describeRestore says in words what a restore will do.
 func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) string {
-	which, others := "", "Keys that have a value now stay as they are."
+	which, others := "", "Existing keys are left unchanged."
 	if prefix != "" {
 		which = fmt.Sprintf(" whose keys begin with %q", prefix)
 	}
 	switch mode {
 	case backup.Overwrite:
-		others = "They replace the values that their keys have now."
+		others = "Existing values will be overwritten."
 	case backup.KeepVersions:
-		others += "\nThe others keep their versions, so backups of changes miss them: run `thunderdb backup --whole` afterwards."
+		others += "\nRestored keys keep their versions, so incremental backups miss them: run `thunderdb backup --whole` afterwards."
 	}
 	expired := ""
 	if has.Expired > 0 {
-		expired = fmt.Sprintf(" %s more have expired since, and are left out.", humanize.Comma(has.Expired))
+		expired = fmt.Sprintf(" %s more have expired and will be skipped.", humanize.Comma(has.Expired))
 	}
-	return fmt.Sprintf("Backup %s of cluster %s was complete at %s.\nIt has %s%s to restore.%s\n%s\n",
+	return fmt.Sprintf("Backup %s of cluster %s completed at %s.\nIt has %s%s to restore.%s\n%s\n",
 		b.Name, b.Cluster, b.Ended.UTC().Format(time.RFC3339), recordsOf(has.Records), which, expired, others)
 }
 
@@ -124,9 +120,9 @@ func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text st
 		switch {
 		case !at.IsZero() && b.Began.After(at):
 		case b.Fault != "":
-			text += fmt.Sprintf("Newer, but left out: %s: %s\n", b.Name, b.Fault)
+			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, b.Fault)
 		case at.IsZero():
-			text += fmt.Sprintf("Newer, but left out: %s: it is ahead of this machine's clock; --at chooses it\n", b.Name)
+			text += fmt.Sprintf("Skipping newer backup %s: it is ahead of this machine's clock; select it with --at\n", b.Name)
 		}
 	}
 	return text
@@ -141,7 +137,7 @@ func confirmRestore(cmd *cobra.Command, text string, dryRun, yes bool) error {
 	if _, err := io.WriteString(out, fit(out, text)); err != nil || dryRun || yes {
 		return err
 	}
-	return usageError{errors.New("nothing was done, for there is no terminal to ask on: give --yes as well")}
+	return usageError{errors.New("nothing was restored: no terminal for the confirmation prompt; pass --yes")}
 }
 
 // restore restores, showing what fails and the progress.
@@ -163,7 +159,7 @@ func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.
 	if err != nil && totals.Read == 0 {
 		return err // it has not begun
 	}
-	_, printErr := fmt.Fprintf(cmd.OutOrStdout(), "%s restored, %s left as they are, %s failed in %.2f s\n",
+	_, printErr := fmt.Fprintf(cmd.OutOrStdout(), "%s restored, %s left unchanged, %s failed in %.2f s\n",
 		humanize.Comma(totals.Stored), humanize.Comma(totals.Existing), humanize.Comma(totals.Failed), time.Since(began).Seconds())
 	if err == nil && totals.Failed > 0 {
 		err = fmt.Errorf("%d of %d records were not restored: try again", totals.Failed, totals.Read)

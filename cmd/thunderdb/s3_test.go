@@ -3,6 +3,8 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"crypto/md5"
+	"encoding/base64"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -55,6 +57,10 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		data, err := unchunk(r.Body)
 		if err != nil {
 			s3Refuses(w, http.StatusBadRequest, "IncompleteBody")
+			return
+		}
+		if sum := md5.Sum(data); r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) {
+			s3Refuses(w, http.StatusBadRequest, "InvalidDigest") // like a bucket with Object Lock
 			return
 		}
 		f.objects[name] = data

@@ -22,7 +22,7 @@ func (b *backupFlags) schedule() (*backup.Schedule, error) {
 	case b.every < time.Minute:
 		return nil, fmt.Errorf("--backup-every %s: want at least 1m", b.every)
 	case b.keep < 0:
-		return nil, fmt.Errorf("--backup-keep %s: want a duration, or 0 for ever", b.keep)
+		return nil, fmt.Errorf("--backup-keep %s: want a duration, or 0 to keep all backups", b.keep)
 	case b.target == "":
 		return nil, nil
 	}

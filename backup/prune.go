@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Prune calls [Backup.Prune] on the newest backup at the target. If several clusters share the
+// target, call that method on the result of Save instead.
+func Prune(ctx context.Context, at Target, keep time.Duration) (removed []string, err error) {
+	all, err := List(ctx, at)
+	if b := latest(all); b != nil {
+		return b.Prune(ctx, keep)
+	}
+	return nil, err
+}
+
+// Prune removes the backups of b's cluster that are older than keep and that no retained backup
+// depends on, and returns their names. Age counts from the cluster's newest backup, not from the
+// local clock. That backup always stays, and nothing is removed unless its checksums match.
+// Backups of other clusters, and those with a manifest this version cannot read, are never removed.
+func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []string, err error) {
+	all, err := List(ctx, b.target)
+	if err != nil {
+		return nil, err
+	}
+	own := slices.DeleteFunc(OfCluster(all, b.Cluster), func(b *Backup) bool { return !b.understood && !b.Unfinished() })
+	old := expendable(own, keep)
+	if len(old) == 0 {
+		return nil, nil
+	}
+	if err := latest(own).verifyChecksums(ctx); err != nil {
+		return nil, fmt.Errorf("kept the old backups because the newest failed verification: %w", err)
+	}
+	for _, b := range slices.Backward(old) { // incrementals before their bases
+		if err := b.remove(ctx); err != nil {
+			return removed, fmt.Errorf("remove backup %s: %w", b.Name, err)
+		}
+		removed = append(removed, b.Name)
+	}
+	return removed, nil
+}
+
+// minUnfinished is the minimum retention of an unfinished backup, which may still be in progress.
+const minUnfinished = 24 * time.Hour
+
+// expendable returns those of one cluster's backups that are past retention.
+func expendable(all []*Backup, keep time.Duration) []*Backup {
+	newest := latest(all)
+	if newest == nil {
+		return nil
+	}
+	needed := map[*Backup]bool{}
+	for _, b := range all {
+		age := newest.Began.Sub(b.Began)
+		switch {
+		case b.Fault != "":
+			needed[b] = age <= max(keep, minUnfinished)
+		case b == newest || age <= keep:
+			for _, part := range b.chain() {
+				needed[part] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return needed[b] })
+}

@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Verify is like List, but also reads every data file once, checks its checksum and parses its
+// records. It sets the Fault of each backup that fails, and of the backups that depend on it.
+func Verify(ctx context.Context, at Target) ([]*Backup, error) {
+	all, err := List(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range all { // bases come first
+		if b.after != nil && b.after.Fault != "" {
+			b.Fault = brokenBase(b.After)
+		}
+		if b.Fault != "" {
+			continue
+		}
+		alone := *b
+		alone.after = nil
+		if err := alone.read(ctx, func(*record) error { return nil }); err != nil {
+			b.Fault = err.Error()
+		}
+	}
+	return all, ctx.Err()
+}
+
+// verifyChecksums reads every file in the backup's chain, without decompressing it.
+func (b *Backup) verifyChecksums(ctx context.Context) error {
+	reading, ctx := errgroup.WithContext(ctx)
+	reading.SetLimit(writtenAtOnce) // use no more memory than writing a backup does
+	for _, part := range b.chain() {
+		for i := range part.Files {
+			reading.Go(func() error {
+				_, err := part.readFile(ctx, &part.Files[i])
+				return err
+			})
+		}
+	}
+	return reading.Wait()
+}
+
+// readFile returns the compressed content of a data file, or ErrDamaged if its checksum is wrong.
+func (b *Backup) readFile(ctx context.Context, f *File) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	data, err := b.target.Get(ctx, b.Name+"/"+f.Name)
+	if sum := sha256.Sum256(data); err == nil && hex.EncodeToString(sum[:]) != f.SHA256 {
+		err = fmt.Errorf("%w: checksum mismatch (%d bytes read, %d written)", ErrDamaged, len(data), f.Bytes)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("backup %s, file %s: %w", b.Name, f.Name, err)
+	}
+	return data, nil
+}
