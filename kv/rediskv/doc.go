@@ -10,6 +10,7 @@
 // has one hash tag, hence one slot of a Cluster:
 //
 //	thunderdb:{NAME}:lease      who uses the namespace, see below
+//	thunderdb:{NAME}:until      when a lease without a TTL lapses
 //	thunderdb:{NAME}:format     version of this layout, partitions, groups
 //	thunderdb:{NAME}:beat       counted up at each renewal of the lease
 //	thunderdb:{NAME}:meta       hash: metadata
@@ -48,7 +49,8 @@
 //
 // It needs Redis 7.0 or newer, or what is compatible, such as Valkey: scripts
 // with flags are what lets deletions go on in a full server. A server that
-// evicts entries without an expiry (maxmemory-policy allkeys-…) is refused.
+// evicts entries without an expiry (maxmemory-policy allkeys-…) is refused, also
+// if the policy changes later: see eviction.go.
 //
 // A namespace belongs to one process at a time. Its lease lapses 6 s after the
 // process was last heard of. A server alone refuses writes of any process but

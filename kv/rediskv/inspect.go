@@ -1,6 +1,7 @@
 package rediskv
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,15 +13,39 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// inspect checks that the servers are what the URL says, and fit to keep
-// entries.
+// inspect checks that the servers are what the URL says, and new enough.
 func (s *Store) inspect(ctx context.Context) error {
+	return s.eachServer(ctx, func(_ string, send sender) error {
+		info := &command{name: "INFO", args: []any{"server"}}
+		send(info)
+		return s.judgeInfo(redis.String(info.result()))
+	})
+}
+
+// inspectPolicy checks that the servers do not evict entries.
+func (s *Store) inspectPolicy(ctx context.Context) error {
+	policies, err := s.readPolicies(ctx)
+	if err != nil {
+		return err
+	}
+	if policies.any(func(p policy) bool { return p.name == "" }) {
+		s.log.Warn("cannot read maxmemory-policy with INFO or CONFIG; make sure that it is not allkeys-*", "redis", s.target.String())
+	}
+	s.eviction.adopt(policies)
+	return policies.check()
+}
+
+// sender sends commands to one server.
+type sender func(...*command)
+
+// eachServer calls do for the server, or for one node of a Cluster and then for all its masters.
+func (s *Store) eachServer(ctx context.Context, do func(addr string, send sender) error) error {
 	c := s.client.cluster
 	if c == nil {
-		return s.inspectServer(func(commands ...*command) { s.client.send(ctx, commands...) })
+		return do(s.target.hosts[0], func(commands ...*command) { s.client.send(ctx, commands...) })
 	}
 	inspect := func(m *member) error {
-		if err := s.inspectServer(func(commands ...*command) { c.ask(ctx, m, commands...) }); err != nil {
+		if err := do(m.addr, func(commands ...*command) { c.ask(ctx, m, commands...) }); err != nil {
 			return fmt.Errorf("%s: %w", m.addr, err)
 		}
 		return nil
@@ -40,15 +65,15 @@ func (s *Store) inspect(ctx context.Context) error {
 	return all.Wait()
 }
 
-// inspectServer checks the one server that send leads to.
-func (s *Store) inspectServer(send func(...*command)) error {
-	info := &command{name: "INFO", args: []any{"server"}}
-	policy := &command{name: "CONFIG", args: []any{"GET", "maxmemory-policy"}}
-	send(info, policy)
-	if err := s.judgeInfo(redis.String(info.result())); err != nil {
-		return err
+// parseInfo returns the fields of an INFO reply.
+func parseInfo(info string) map[string]string {
+	fields := make(map[string]string)
+	for line := range strings.Lines(info) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+			fields[name] = value
+		}
 	}
-	return s.judgePolicy(redis.StringMap(policy.result()))
+	return fields
 }
 
 // judgeInfo judges what INFO says.
@@ -60,40 +85,18 @@ func (s *Store) judgeInfo(info string, err error) error {
 	if err != nil {
 		return explainOpen(err)
 	}
-	facts := make(map[string]string)
-	for line := range strings.Lines(info) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			facts[name] = value
-		}
-	}
+	facts := parseInfo(info)
 	version := facts["redis_version"]
 	major, _, _ := strings.Cut(version, ".")
 	if n, err := strconv.Atoi(major); err == nil && n < minVersion {
 		return fmt.Errorf("it is Redis %s, and must be %d.0 or newer", version, minVersion)
 	}
-	switch cluster := facts["redis_mode"] == "cluster"; {
+	// Valkey 8 reports server_mode.
+	switch cluster := cmp.Or(facts["redis_mode"], facts["server_mode"]) == "cluster"; {
 	case cluster && !s.target.cluster():
 		return errors.New("it runs as part of a Redis Cluster: name two or more hosts of that, separated by commas")
 	case !cluster && s.target.cluster():
 		return errors.New("it is a server of its own and does not run in Cluster mode: name one host only")
-	}
-	return nil
-}
-
-// judgePolicy judges the server's maxmemory-policy.
-func (s *Store) judgePolicy(config map[string]string, err error) error {
-	if err != nil {
-		var answer redis.Error
-		if !errors.As(err, &answer) || passes(err) {
-			return explainOpen(err)
-		}
-		s.log.Warn("redis does not tell its maxmemory-policy; it must not be one that evicts keys without an expiry",
-			"redis", s.target.String(), "error", err)
-		return nil
-	}
-	if policy := config["maxmemory-policy"]; strings.HasPrefix(policy, "allkeys-") {
-		return fmt.Errorf("it would evict entries when its memory is full (maxmemory-policy %s): "+
-			"set maxmemory-policy noeviction", policy)
 	}
 	return nil
 }

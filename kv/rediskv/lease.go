@@ -71,8 +71,8 @@ type claim struct {
 func (s *Store) claim(ctx context.Context, format string) (claim, error) {
 	l := &s.lease
 	c := claim{asked: time.Since(l.began), dials: l.dials.Load()}
-	keys := []string{s.layout.root + "lease", s.layout.root + "format", s.layout.root + "beat"}
-	answer, err := redis.Values(s.client.run(ctx, s.scripts.lease, keys, l.holder, l.lasts.Milliseconds(), l.beat, format))
+	keys := []string{s.layout.root + "lease", s.layout.root + "format", s.layout.root + "beat", s.layout.root + "until"}
+	answer, err := redis.Values(s.client.run(ctx, s.scripts.lease, keys, l.holder, l.lasts.Milliseconds(), l.beat, format, s.eviction.never.Load()))
 	if err != nil {
 		return c, err
 	}
@@ -117,6 +117,9 @@ func (s *Store) hold(ctx context.Context) error {
 	if lost := s.lease.lost.Load(); lost != nil {
 		return *lost
 	}
+	if refusal := s.eviction.refusal.Load(); refusal != nil {
+		return *refusal
+	}
 	if s.lease.sure() {
 		return nil
 	}
@@ -142,6 +145,9 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 	if err == nil {
 		err = s.checkMarks(ctx)
 	}
+	if err == nil && s.eviction.happened.Load() {
+		err = &lossError{"the server evicted keys under an allkeys-* maxmemory-policy"}
+	}
 	var held *heldError
 	var loss *lossError
 	switch {
@@ -164,6 +170,9 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 func (s *Store) keep(ctx context.Context) {
 	every, away := s.lease.lasts/3, false
 	for wait(ctx, every) && s.lease.lost.Load() == nil {
+		if !s.watchPolicy(ctx, every) {
+			continue
+		}
 		bound, cancel := context.WithTimeout(ctx, every)
 		err := s.renew(bound, func() bool { return false })
 		cancel()

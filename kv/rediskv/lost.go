@@ -42,12 +42,17 @@ func (s *Store) lose(ctx context.Context, loss *lossError) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
 	s.log.Error("redis has lost what it held; this store stays unusable", "redis", s.target.String(), "lost", loss.what)
-	keys := []string{s.layout.root + "lease", s.layout.root + "meta"} // of one slot
-	if _, err := s.client.run(ctx, s.scripts.drop, keys, s.lease.holder); err != nil {
-		s.log.Warn("dropping the metadata of a namespace that was lost in redis", "redis", s.target.String(), "error", err)
-	}
+	s.dropMeta(ctx)
 	close(s.gone)
 	return lost
+}
+
+// dropMeta deletes the metadata and releases the lease, unless another process holds it.
+func (s *Store) dropMeta(ctx context.Context) {
+	keys := []string{s.layout.root + "lease", s.layout.root + "meta"} // of one slot
+	if _, err := s.client.run(ctx, s.scripts.drop, keys, s.lease.holder); err != nil {
+		s.log.Warn("cannot delete the stale node metadata in redis", "redis", s.target.String(), "error", err)
+	}
 }
 
 // guard returns the name of what is there as long as a group has lost nothing:

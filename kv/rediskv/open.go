@@ -125,6 +125,9 @@ func (s *Store) begin(ctx context.Context, opts *Options) error {
 	defer cancel()
 	err := s.await(patience, opts.Waits, s.inspect)
 	if err == nil {
+		err = s.await(patience, opts.Waits, s.inspectPolicy)
+	}
+	if err == nil {
 		err = s.await(patience, opts.Waits, func(ctx context.Context) error { return s.take(ctx, opts) })
 	}
 	switch {

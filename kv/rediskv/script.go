@@ -190,22 +190,40 @@ end
 return {entries, keys, bytes}
 `
 
-// leaseBody takes or renews the lease. KEYS are lease, format and beat; ARGV is
+// leaseBody takes or renews the lease. KEYS are lease, format, beat and until; ARGV is
 // the holder, for how many milliseconds, the beat that was there last, and the
 // format of a new namespace, or an empty string where there must be one. It
 // returns who else holds the lease and for how many milliseconds yet; or an empty
 // string, the beat that there is now, and the format that was there. The beat is
-// 0 where the namespace is gone or was set back, and then nothing is written.
+// 0 where the namespace is gone or was set back, and then the lease is released.
+//
+// ARGV[5] is 1 if the server evicts nothing, and then the lease has a TTL. Otherwise it has none,
+// because volatile-* policies evict keys with a TTL, and it lapses at the server time in until.
 const leaseBody = `
 local holder = redis.call('GET', KEYS[1])
-if holder and holder ~= ARGV[1] then
-  return {holder, redis.call('PTTL', KEYS[1]), ''}
-end
 local format, beat = redis.call('GET', KEYS[2]), tonumber(redis.call('GET', KEYS[3]) or 0)
+local function now()
+  local time = redis.call('TIME')
+  return time[1] * 1000 + math.floor(time[2] / 1000)
+end
+if holder and holder ~= ARGV[1] then
+  local left = redis.call('PTTL', KEYS[1])
+  local lapses = left < 0 and redis.call('GET', KEYS[4])
+  if lapses then left = lapses - now() end
+  if not lapses or left > 0 then
+    return {holder, left, ''}
+  end
+end
 if beat < tonumber(ARGV[3]) or not format and ARGV[4] == '' then
+  redis.call('DEL', KEYS[1])
   return {'', 0, format or ''}
 end
-redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
+if ARGV[5] == '1' then
+  redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
+else
+  redis.call('SET', KEYS[4], now() + ARGV[2])
+  redis.call('SET', KEYS[1], ARGV[1])
+end
 if not format then
   redis.call('SET', KEYS[2], ARGV[4])
 end

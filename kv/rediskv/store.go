@@ -16,6 +16,7 @@ var (
 	_ kv.Store        = (*Store)(nil)
 	_ kv.Scanner      = (*Store)(nil)
 	_ kv.Surveyor     = (*Store)(nil)
+	_ kv.Bounded      = (*Store)(nil)
 	_ kv.Counter      = (*Store)(nil)
 	_ kv.Expirer      = (*Store)(nil)
 	_ kv.Purger       = (*Store)(nil)
@@ -40,6 +41,7 @@ type Store struct {
 	log      hclog.Logger
 	gate     gate.Gate
 	lease    lease
+	eviction eviction
 	sweep    sweeper
 	last     lastStats
 	gone     chan struct{} // see Lost

@@ -1,0 +1,165 @@
+package rediskv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// The servers' maxmemory-policy is checked when the store opens and before each lease renewal:
+//
+//   - noeviction and volatile-* are safe. Entries never have a Redis TTL, and the lease has one
+//     only under noeviction.
+//   - allkeys-* is refused. An open store fails every call until the policy is changed back. If
+//     a server has evicted anything meanwhile, the store is then lost.
+
+// eviction is what the store knows about its servers' policies.
+type eviction struct {
+	last     policies               // used by Open, then only by keep
+	fullest  atomic.Pointer[policy] // the server with the smallest share of free memory
+	never    atomic.Bool            // all servers are known to use noeviction
+	refusal  atomic.Pointer[error]  // what calls fail with; nil while the policies are safe
+	happened atomic.Bool            // entries may have been evicted
+}
+
+func (e *eviction) adopt(now policies) {
+	e.last = now
+	var fullest policy
+	for _, p := range now {
+		if p.fill() > fullest.fill() {
+			fullest = p
+		}
+	}
+	e.fullest.Store(&fullest)
+	e.never.Store(!now.any(func(p policy) bool { return p.name != "noeviction" }))
+}
+
+// Room implements [kv.Bounded] by maxmemory. In a Cluster it describes the fullest server.
+func (s *Store) Room() (free, total int64) {
+	p := s.eviction.fullest.Load()
+	return max(0, p.limit-p.used), p.limit
+}
+
+// policy is one server's memory settings. A field is zero if the server hides it.
+type policy struct {
+	name, evicted string // maxmemory_policy, evicted_keys
+	used, limit   int64  // used_memory, maxmemory
+}
+
+func (p policy) fill() float64 {
+	if p.limit == 0 {
+		return 0
+	}
+	return float64(p.used) / float64(p.limit)
+}
+
+func (p policy) unsafe() bool { return strings.HasPrefix(p.name, "allkeys-") }
+
+// policies is keyed by server address.
+type policies map[string]policy
+
+func (ps policies) any(is func(policy) bool) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(ps)), is)
+}
+
+func (ps policies) check() error {
+	for addr, p := range ps {
+		if p.unsafe() {
+			return fmt.Errorf("%s evicts keys when its memory is full (maxmemory-policy %s): set maxmemory-policy noeviction", addr, p.name)
+		}
+	}
+	return nil
+}
+
+// evictedSince reports whether a server may have evicted entries between two readings.
+func (ps policies) evictedSince(before policies) bool {
+	for addr, p := range ps {
+		if was := before[addr]; (p.unsafe() || was.unsafe()) && p.evicted != "0" && (p.evicted != was.evicted || p.evicted == "") {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Store) readPolicies(ctx context.Context) (policies, error) {
+	var mu sync.Mutex // guards all
+	all := policies{}
+	err := s.eachServer(ctx, func(addr string, send sender) error {
+		p, err := readPolicy(send)
+		mu.Lock()
+		defer mu.Unlock()
+		all[addr] = p
+		return err
+	})
+	return all, err
+}
+
+// readPolicy tries INFO first, because managed services disable CONFIG.
+func readPolicy(send sender) (policy, error) {
+	info := &command{name: "INFO", args: []any{"memory", "stats"}}
+	send(info)
+	text, err := redis.String(info.result())
+	if err != nil && !denied(err) {
+		return policy{}, explainOpen(err)
+	}
+	fields := parseInfo(text)
+	p := policy{name: fields["maxmemory_policy"], evicted: fields["evicted_keys"]}
+	p.used, _ = strconv.ParseInt(fields["used_memory"], 10, 64)
+	p.limit, _ = strconv.ParseInt(fields["maxmemory"], 10, 64)
+	if p.name != "" {
+		return p, nil
+	}
+	config := &command{name: "CONFIG", args: []any{"GET", "maxmemory-policy"}}
+	send(config)
+	settings, err := redis.StringMap(config.result())
+	if err != nil && !denied(err) {
+		return policy{}, explainOpen(err)
+	}
+	p.name = settings["maxmemory-policy"]
+	return p, nil
+}
+
+// denied reports whether the server has rejected a command permanently.
+func denied(err error) bool {
+	var answer redis.Error
+	return errors.As(err, &answer) && !passes(err)
+}
+
+// watchPolicy reads the policies again and reports whether the store may be used.
+func (s *Store) watchPolicy(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	e := &s.eviction
+	now, err := s.readPolicies(ctx)
+	if err != nil {
+		return e.refusal.Load() == nil // the renewal reports a server that does not answer
+	}
+	if now.evictedSince(e.last) {
+		e.happened.Store(true)
+		s.lease.doubt()
+	}
+	e.adopt(now)
+	if err = now.check(); err == nil {
+		e.refusal.Store(nil)
+		return true
+	}
+	refusal := fmt.Errorf("%w: %w", kv.ErrUnavailable, err)
+	if e.refusal.Swap(&refusal) == nil {
+		s.log.Error("redis has an unsafe eviction policy; the store is unavailable until it is changed", "error", err)
+	}
+	if e.happened.Load() {
+		s.dropMeta(ctx) // so that the loss is also noticed after a restart of this process
+	}
+	return false
+}
