@@ -40,7 +40,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		doc.LastRepair = &at
 	}
 	for i, m := range status.Members {
-		doc.Members[i] = client.Member(m)
+		doc.Members[i] = memberDocument(&m)
 	}
 	return s.writeJSON(w, doc)
 }
@@ -202,4 +202,14 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) pathKey(r *http.Request, prefix string) ([]byte, error) {
 	key := []byte(strings.TrimPrefix(r.URL.Path, prefix))
 	return key, s.limits.checkKey(key)
+}
+
+func memberDocument(m *node.MemberState) client.Member {
+	return client.Member{
+		Name: m.Name, HTTP: m.HTTP, Peer: m.Peer, Gossip: m.Gossip, Status: m.Status, Weight: m.Weight, Zone: m.Zone,
+		Partitions: m.Partitions, Keys: m.Keys, Bytes: m.Bytes, Version: m.Version,
+		Trouble: m.Trouble, Lacks: m.Lacks, Silent: m.Silent,
+		Requests: m.Requests, RequestMicros: m.RequestMicros, Repaired: m.Repaired,
+		StoreBytes: m.StoreBytes, StoreLimit: m.StoreLimit,
+	}
 }

@@ -30,6 +30,10 @@ type Config struct {
 	Memory *budget.Budget
 	// Now is the clock that a TTL counts from; nil is time.Now.
 	Now func() time.Time
+	// Token is the token that requests must send if Accepts is nil.
+	//
+	// Deprecated: Use Accepts.
+	Token string
 }
 
 // Limits bounds what one request, and all of them together, may take. A zero
@@ -44,6 +48,10 @@ type Limits struct {
 	// their clients longest. 65,536 by default.
 	Connections int
 	Header      int // bytes of a request's line and headers; 64 KiB by default
+	// BodyBytes is the size of Config.Memory if that is nil.
+	//
+	// Deprecated: Use package server, which derives it from Limits.Memory.
+	BodyBytes int
 }
 
 // Timeouts bounds how long things take. A zero field stands for its default; a
@@ -85,6 +93,9 @@ const maxContentType = 255
 // withDefaults returns cfg with its zero fields filled, or an error that names
 // every field that is negative.
 func (cfg Config) withDefaults() (Config, error) {
+	if err := cfg.applyDeprecated(); err != nil {
+		return cfg, err
+	}
 	if cfg.Software == "" {
 		cfg.Software = "unknown"
 	}

@@ -12,7 +12,7 @@ const emptyChunk = 512
 // EmptyAll removes all entries from a store of so many partitions: at once
 // where it is a [Truncater], and else as [Empty] does.
 func EmptyAll(ctx context.Context, s Store, partitions int) error {
-	if f, ok := s.(Truncater); ok {
+	if f, ok := AsTruncater(s); ok {
 		return f.Truncate(ctx)
 	}
 	all := make([]int, partitions)

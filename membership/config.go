@@ -48,6 +48,10 @@ type Config struct {
 	// Keys are what the nodes of the pool have in common. They may change while the pool
 	// runs. nil means that gossip is open to all.
 	Keys *Keyring
+	// Key is the only gossip key if Keys is nil.
+	//
+	// Deprecated: Use Keys.
+	Key []byte
 	// Identify asks the node behind a peer address (NodeMeta.Peer) who it is. It
 	// tells a node that has this one's name from the trace of one that is gone.
 	// Where it is nil nobody is asked, and a name is free when the pool has

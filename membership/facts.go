@@ -47,6 +47,10 @@ type NodeMeta struct {
 	Software string
 	// Storage is the identity of its store; 0 where a program says none.
 	Storage uint64
+	// Ack, Sync and Done are gossiped if set, but package topology leaves them zero.
+	//
+	// Deprecated: Use topology.State.Progress.
+	Ack, Sync, Done uint64
 }
 
 // bootRandom is how many of the lower bits of a boot are random. The others
@@ -75,7 +79,7 @@ const (
 // encode returns f as: the format's version, boot (8 bytes, big endian), ring
 // (uvarint), flags, weight (varint), and the strings cluster, http, peer, zone
 // and software, each after its length (uvarint). What older programs do not
-// know follows: storage (8 bytes, big endian), and three more that are 0. The error is
+// know follows: storage (8 bytes, big endian), and ack, sync and done (uvarint). The error is
 // ErrTooLong.
 func (f *NodeMeta) encode() ([]byte, error) {
 	if len(f.Cluster) > MaxCluster {
@@ -104,7 +108,9 @@ func (f *NodeMeta) encode() ([]byte, error) {
 		buf = append(buf, s...)
 	}
 	buf = binary.BigEndian.AppendUint64(buf, f.Storage)
-	buf = append(buf, 0, 0, 0) // where older programs look for its progress with changes of the ring
+	for _, n := range []uint64{f.Ack, f.Sync, f.Done} {
+		buf = binary.AppendUvarint(buf, n)
+	}
 	if len(buf) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("%d bytes: %w", len(buf), ErrTooLong)
 	}
@@ -157,6 +163,11 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 	}
 	if len(r.buf) > 0 { // an older program ends here
 		f.Storage = r.uint64()
+	}
+	for _, n := range []*uint64{&f.Ack, &f.Sync, &f.Done} {
+		if len(r.buf) > 0 {
+			*n = r.uvarint()
+		}
 	}
 	if !r.ok || len(f.Cluster) > MaxCluster {
 		return NodeMeta{}, fmt.Errorf("%d bytes: %w", len(buf), errBadFacts)

@@ -61,6 +61,9 @@ func New(cfg Config) (*Pool, error) {
 	}
 	if cfg.Keys == nil {
 		cfg.Keys = new(Keyring)
+		if err := cfg.Keys.Set(cfg.Key); err != nil {
+			return nil, err
+		}
 	}
 	log := cfg.Logger
 	if log == nil {

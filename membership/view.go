@@ -31,6 +31,10 @@ type Node struct {
 	Gossip string // host:port of its gossip; the host is an IP
 	NodeMeta
 	Status Status
+	// Facts equals NodeMeta in the nodes of a View.
+	//
+	// Deprecated: Use NodeMeta.
+	Facts Facts
 }
 
 // View is what the pool looked like at one moment. It never changes.
@@ -45,6 +49,7 @@ type View struct {
 func NewView(nodes []Node, foreign ...string) *View {
 	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
 	slices.Sort(foreign)
+	mirrorFacts(nodes)
 	return &View{nodes: nodes, foreign: foreign}
 }
 

@@ -113,6 +113,8 @@ type MemberState struct {
 	// These are as in health.Work.
 	Requests, RequestMicros, Repaired int64
 	StoreBytes, StoreLimit            int64
+	// Deprecated: Use Version, which has the same value.
+	Software string
 }
 
 // Status is the state of the cluster, as the node asked sees it.

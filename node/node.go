@@ -70,6 +70,15 @@ type Config struct {
 	// listings: no bound. Its size is what counts: nobody else may take of it, for the
 	// reasons that peer.Memory has. Bulk loads take a sixteenth of that size beside it.
 	Memory *budget.Budget
+
+	// Deprecated: Use Ring.Founder.
+	Founder bool
+	// Deprecated: Use the fields of Ring, which take precedence.
+	FoundingWait, ForgetAfter time.Duration
+	// Deprecated: Use the fields of Ring, which take precedence.
+	Partitions, Replicas int
+	// Deprecated: Use Secrets, which takes precedence.
+	Secret string
 }
 
 // Node is one node. Its methods are safe for concurrent use.
@@ -110,6 +119,7 @@ type Node struct {
 // ErrForeignStore where the store is another node's, or one of reading or
 // writing it.
 func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, logger hclog.Logger) (*Node, error) {
+	cfg.applyDeprecated()
 	if cfg.Deliver == nil {
 		cfg.Deliver = func(*kv.Op) int { return 0 }
 	}

@@ -170,7 +170,7 @@ func memberState(seen membership.Node, held map[string]health.Stats) MemberState
 	return MemberState{
 		Name: seen.Name, HTTP: seen.HTTP, Peer: seen.Peer, Gossip: seen.Gossip,
 		Status: string(seen.Status), Weight: max(1, seen.Weight), Zone: seen.Zone,
-		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
+		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Software: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
 		Silent: !answered, Requests: has.Requests, RequestMicros: has.Micros, Repaired: has.Repaired,
 		StoreBytes: has.StoreBytes, StoreLimit: has.StoreLimit,
 	}
@@ -287,6 +287,10 @@ type Upkeep struct {
 	// it last began to do so with all of them and without an error; zero: never yet.
 	Compares bool
 	Compared time.Time
+	// UnderReplicated counts the partitions with a replica on a member that is down.
+	//
+	// Deprecated: Use Status.UnderReplicated, which also counts failing stores.
+	UnderReplicated int
 }
 
 // Upkeep returns what this node knows without asking others.
@@ -297,6 +301,7 @@ func (n *Node) Upkeep() Upkeep {
 	}
 	up := Upkeep{
 		Changing: !s.Settled(), Hints: n.upkeep.Hints(), Repaired: n.repaired.Load(),
+		UnderReplicated: underReplicated(s.Ring, n.pool.View()),
 	}
 	if repairs, ok := n.upkeep.Repairs(); ok {
 		up.Repaired += int64(repairs.Entries)

@@ -43,6 +43,7 @@ var mayImport = map[string][]string{
 	"node/clock":       {"internal/logthrottle", "kv", "node/peer", "node/quorum", "node/topology", "ring"},
 	"node/health":      {"membership", "node/quorum", "node/topology", "ring"},
 	"node/antientropy": {"internal/logthrottle", "kv"},
+	"node/handoff":     {"kv"},
 	"node/hints":       {"kv"},
 	"node/replica": {
 		"internal/logthrottle", "kv", "node/antientropy", "node/clock", "node/peer", "node/topology", "ring",

@@ -30,7 +30,7 @@ type Store struct {
 	lock io.Closer
 	room *room
 	last lastStats
-	said logthrottle.Throttle
+	said *logthrottle.Throttle
 	full bool // it was said that the disk is; of who opens the database
 
 	now    atomic.Pointer[condition]
@@ -72,7 +72,7 @@ func open(cfg config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), stop: make(chan struct{})}
+	s := &Store{cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle), stop: make(chan struct{})}
 	e, err := s.openFirst()
 	if err != nil {
 		return nil, errors.Join(cfg.advise(err), cfg.unlockDir(lock))

@@ -43,6 +43,10 @@ type Identity struct {
 	// others. There is at least one. A nil Secrets is for a cluster that is open to all. It
 	// is called as Cluster is, and for every control call.
 	Secrets func() [][]byte
+	// Secret is the only secret if Secrets is nil.
+	//
+	// Deprecated: Use Secrets.
+	Secret string
 }
 
 // DialFunc opens a connection to a host:port. It gives up when ctx ends.
@@ -151,7 +155,7 @@ func (id Identity) withDefaults() Identity {
 		id.Storage = func() uint64 { return 0 }
 	}
 	if id.Secrets == nil {
-		id.Secrets = func() [][]byte { return [][]byte{nil} }
+		id.Secrets = fixedSecret(id.Secret)
 	}
 	return id
 }

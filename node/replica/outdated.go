@@ -53,7 +53,7 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 // forgetOutdated makes sure that nothing old is left of partitions.
 func (r *Replica) forgetOutdated(ctx context.Context, partitions []int) error {
 	meta, ok := r.store.(kv.Metadata)
-	truncater, truncates := r.store.(kv.Truncater)
+	truncater, truncates := kv.AsTruncater(r.store)
 	if !ok || !truncates {
 		return nil
 	}

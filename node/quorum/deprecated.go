@@ -1,0 +1,6 @@
+package quorum
+
+// Groups is the former name of [Joint].
+//
+// Deprecated: Use [Joint].
+type Groups = Joint
