@@ -16,9 +16,16 @@ func TestRelease(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	unpack := exec.Command("sh", "-ec", `../../../.ci/release "$1" "linux/$2"
-		cd "$1"; sha256sum -c SHA256SUMS; tar -xzf "thunderdb-linux-$2.tar.gz"; ./thunderdb version`, "-", dir, runtime.GOARCH)
+		cd "$1"; sha256sum -c SHA256SUMS; tar -xzf "thunderdb-linux-$2.tar.gz"; "thunderdb-linux-$2/thunderdb" --version`, "-", dir, runtime.GOARCH)
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+	if files, _ := os.ReadDir(dir); len(files) != 3 {
+		t.Errorf("got %v, want the archive, its checksum and one directory", files)
+	}
+	dir = filepath.Join(dir, "thunderdb-linux-"+runtime.GOARCH)
+	if read(t, filepath.Join(dir, "README.md")) != read(t, "../../../README.md") {
+		t.Error("the archive has a different README")
 	}
 	program, err := elf.Open(filepath.Join(dir, "thunderdb"))
 	if err != nil {
