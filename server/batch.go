@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Batch carries out ops: see [client.Client.Batch].
+// Batch runs ops, not atomically, and returns one result for each. See [client.Client.Batch].
 func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client.Option) ([]client.BatchResult, error) {
 	each := make([]kv.Op, len(ops))
 	var replies []node.Reply

@@ -18,10 +18,10 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// Client reads and writes the keys of the cluster through the node in this process, without
-// HTTP. Its methods are those of [client.Client], with the same options, results and errors,
-// but that it does not try again by itself, and leaves receipts empty. It is safe for
-// concurrent use.
+// Client reads and writes any key of the cluster through the embedded node, without HTTP or
+// authentication. Its methods have the same options, results and errors as those of
+// [client.Client], except that it does not retry and leaves receipts empty. Operations time out
+// after 10 seconds at most. It is safe for concurrent use.
 type Client struct {
 	mu       sync.RWMutex // held for reading by each call, so that the node's end waits for it
 	node     *node.Node   // nil while it does not run
@@ -63,7 +63,7 @@ func (c *Client) with(ctx context.Context, do func(context.Context, *node.Node) 
 		return peer.ErrLate
 	}
 	if c.node == nil {
-		return fmt.Errorf("%w: it does not run", node.ErrNotReady)
+		return fmt.Errorf("%w: the node is not running", node.ErrNotReady)
 	}
 	if end, ok := ctx.Deadline(); ok && time.Until(end) > maxTimeout { // without any, the node has its own
 		var cancel context.CancelFunc
@@ -73,7 +73,7 @@ func (c *Client) with(ctx context.Context, do func(context.Context, *node.Node) 
 	return do(ctx, c.node)
 }
 
-// Get returns the value of key: see [client.Client.Get].
+// Get returns the value of key, or [client.ErrNotFound]. See [client.Client.Get].
 func (c *Client) Get(ctx context.Context, key string, opts ...client.Option) (*client.Item, error) {
 	reply, err := c.do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}}, opts)
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...client.Option) (*c
 	return item, nil
 }
 
-// Put stores value under key: see [client.Client.Put].
+// Put stores value under key. See [client.Client.Put].
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...client.Option) (*client.PutResult, error) {
 	reply, err := c.do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(key), Value: value}}, opts)
 	if err != nil {
@@ -99,7 +99,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...clie
 	return &client.PutResult{ETag: etag(reply.Entry.Version), Created: !reply.Existed, Owner: reply.Owner}, nil
 }
 
-// Add adds n to the number that key holds: see [client.Client.Add].
+// Add atomically adds n to the integer at key and returns the sum. See [client.Client.Add].
 func (c *Client) Add(ctx context.Context, key string, n int64, opts ...client.Option) (int64, error) {
 	sum, err := c.patch(ctx, key, client.Patch{Add: &n}, opts)
 	if err != nil {
@@ -108,7 +108,7 @@ func (c *Client) Add(ctx context.Context, key string, n int64, opts ...client.Op
 	return strconv.ParseInt(string(sum), 10, 64)
 }
 
-// Append puts data behind the value of key: see [client.Client.Append].
+// Append atomically appends data to the value of key. See [client.Client.Append].
 func (c *Client) Append(ctx context.Context, key string, data []byte, opts ...client.Option) error {
 	_, err := c.patch(ctx, key, client.Patch{AppendB64: append([]byte{}, data...)}, opts)
 	return err
@@ -124,13 +124,13 @@ func (c *Client) patch(ctx context.Context, key string, p client.Patch, opts []c
 	return reply.Entry.Value, err
 }
 
-// Delete removes key: see [client.Client.Delete].
+// Delete removes key. See [client.Client.Delete].
 func (c *Client) Delete(ctx context.Context, key string, opts ...client.Option) error {
 	_, err := c.do(ctx, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}}, opts)
 	return err
 }
 
-// Keys lists the cluster's live keys that begin with prefix: see [client.Client.Keys].
+// Keys lists the cluster's live keys that begin with prefix. See [client.Client.Keys].
 func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyInfo, error] {
 	return func(yield func(client.KeyInfo, error) bool) {
 		ask := node.ListRequest{Prefix: []byte(prefix), Limit: pageKeys}

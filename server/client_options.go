@@ -35,12 +35,12 @@ func (c *Client) ask(op *kv.Op, s *client.Settings, n *node.Node) error {
 		return fmt.Errorf("%w: the value has %d bytes, the limit is %d", client.ErrTooLarge, len(op.Value), c.maxValue)
 	}
 	if len(s.ContentType) > maxContentType || !httpguts.ValidHeaderFieldValue(s.ContentType) {
-		return fmt.Errorf("%w: content type %q", client.ErrBadRequest, s.ContentType)
+		return fmt.Errorf("%w: invalid content type %q", client.ErrBadRequest, s.ContentType)
 	}
 	op.ContentType = s.ContentType
 	if s.TTL != nil {
 		if *s.TTL <= 0 || op.Verb != kv.Put && op.Verb != kv.Update {
-			return fmt.Errorf("%w: a TTL of %s for a %s", client.ErrBadRequest, *s.TTL, op.Verb)
+			return fmt.Errorf("%w: invalid TTL %s for %s: want a positive TTL on a put or update", client.ErrBadRequest, *s.TTL, op.Verb)
 		}
 		op.Expires = n.Now().Add(max(*s.TTL, time.Millisecond)).UnixMilli()
 	}
@@ -62,7 +62,7 @@ func need(verb kv.Verb, s *client.Settings) (int, error) {
 	}
 	switch {
 	case count != nil && *count < 1:
-		return 0, fmt.Errorf("%w: %d replicas", client.ErrBadRequest, *count)
+		return 0, fmt.Errorf("%w: %d replicas, want at least 1", client.ErrBadRequest, *count)
 	case count != nil:
 		return *count, nil
 	case s.Consistency == client.One:
@@ -72,7 +72,7 @@ func need(verb kv.Verb, s *client.Settings) (int, error) {
 	case s.Consistency == client.Quorum || s.Consistency == "":
 		return 0, nil
 	}
-	return 0, fmt.Errorf("%w: consistency %q", client.ErrBadRequest, s.Consistency)
+	return 0, fmt.Errorf("%w: unknown consistency level %q", client.ErrBadRequest, s.Consistency)
 }
 
 // precondition returns the precondition that options ask for, nil where there is none.
@@ -97,7 +97,7 @@ func versions(etags []string) (found []kv.Version, any bool, err error) {
 		case tag == "*":
 			any = true
 		case !quoted || !ends:
-			return nil, false, fmt.Errorf("%w: ETag %q", client.ErrBadRequest, tag)
+			return nil, false, fmt.Errorf("%w: ETag %q must be in double quotes", client.ErrBadRequest, tag)
 		case err == nil:
 			found = append(found, v)
 		}

@@ -39,7 +39,7 @@ func readClients(name, setting string) (*clientsFile, error) {
 // Config.Token has a token there.
 func withoutName(err error) error {
 	if of := (*fs.PathError)(nil); errors.As(err, &of) {
-		return fmt.Errorf("%s the file that it names: %w", of.Op, of.Err)
+		return fmt.Errorf("cannot %s the file: %w", of.Op, of.Err)
 	}
 	return err
 }

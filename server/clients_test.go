@@ -58,10 +58,10 @@ func TestClientsAreReadAgain(t *testing.T) {
 			says  string
 		}{
 			{func() {}, "a", ""},
-			{func() { write("b", "c") }, "bc", "[INFO]  the file of Config.Tokens has changed"},
+			{func() { write("b", "c") }, "bc", "[INFO]  reloaded the Config.Tokens file"},
 			{func() { write("a", "a") }, "bc", "line 2: an earlier line has the same name"},
 			{func() { _ = os.Remove(name) }, "bc", "no such file"},
-			{func() { write("a", "c") }, "ac", "[INFO]  the file of Config.Tokens has changed"},
+			{func() { write("a", "c") }, "ac", "[INFO]  reloaded the Config.Tokens file"},
 		} {
 			mu.Lock()
 			log.Reset()

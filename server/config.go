@@ -15,26 +15,22 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Config says what a node is to be. The zero Config is a node alone, which keeps its
-// entries in memory and listens at free ports of this machine's loopback.
-//
-// What is wrong with a field is said with its whole name, such as Config.Listen.HTTP.
+// Config configures a node. The zero value is a single node with the memory store, listening on
+// free loopback ports.
 type Config struct {
-	// Name is unique in the cluster; "" is the name of this machine, which several
-	// nodes on it cannot have.
+	// Name identifies the node and must be unique in the cluster. The default is the host name.
 	Name string
-	// Token is what the nodes of a cluster have in common, and ask clients for. "" is
-	// none: then whoever reaches the node may read and change everything.
+	// Token is the cluster token. It authenticates nodes and fully privileged clients, and
+	// encrypts gossip. If it is empty, anyone who can reach the node has full access.
 	//
-	// @FILE is for a file with a token on each line, which is read again when it changes.
-	// All of them are taken, and the first is shown: so a token can be replaced while the
-	// cluster runs, see docs/api.md. The line none stands for no token.
+	// "@FILE" names a file with one token per line, which is reloaded on change. The node accepts
+	// all of them and uses the first, so tokens can be rotated without downtime. The line "none"
+	// stands for no token. See docs/security.md.
 	Token string
-	// Tokens is a file with further tokens, of clients that may do less: docs/api.md has its
-	// format. It is read again when it changes, and needs Token. "" is none.
+	// Tokens is an optional file of scoped client tokens, as written by thunderdb token create.
+	// It is reloaded on change and requires Token.
 	Tokens string
-	// Insecure allows Listen to name addresses that others than this machine reach, though
-	// there is no Token.
+	// Insecure allows non-loopback listen addresses without a Token.
 	Insecure bool
 
 	TLS     TLS
@@ -43,93 +39,89 @@ type Config struct {
 	Store   Store
 	Limits  Limits
 
-	// Metrics are further ones for GET /metrics; nil is none.
+	// Metrics is an optional collector of additional metrics for GET /metrics.
 	Metrics prometheus.Collector
 	// BackupErr reports failing or overdue backups, as backup.Schedule.Err does. Every node's
 	// status shows the error as a warning. BackupErr may be nil and must not block.
 	BackupErr func() error `json:"-"`
-	// Logger is nil for silence.
+	// Logger receives the node's log. The default discards it.
 	Logger hclog.Logger
 	// FlagNames makes errors and log messages name settings by their thunderdb serve flags
 	// (--http) instead of their fields (Config.Listen.HTTP).
 	FlagNames bool
-	// Cut says whether the node is cut off from the other nodes at this moment, for
-	// demonstrations and tests; clients reach it all the same. nil is never.
+	// Cut simulates a network partition, for tests and demos. While it returns true, traffic
+	// with other nodes is dropped; clients are unaffected. It may be nil.
 	Cut func() bool `json:"-"`
 }
 
-// Listen says where a node listens, each as host:port; "" is 127.0.0.1:0 but for Redis, and
-// port 0 any that is free.
+// Listen holds a node's listen addresses as host:port. Port 0 picks a free port.
 type Listen struct {
-	HTTP   string // for clients
-	Redis  string // for clients that speak Redis's protocol; "" is nowhere
-	Gossip string // for other nodes, UDP and TCP
-	Peer   string // for other nodes
-	// Advertise is the host that others reach the node at, an IP or a name; "" is where
-	// it listens.
+	HTTP   string // HTTP API and web console; 127.0.0.1:0 by default
+	Redis  string // Redis protocol; disabled by default
+	Gossip string // membership, UDP and TCP; 127.0.0.1:0 by default
+	Peer   string // replication between nodes; 127.0.0.1:0 by default
+	// Advertise is the IP address or host name at which others reach the node. The default is
+	// the listen address, or the machine's first private IP address for a wildcard.
 	Advertise string
-	// AllowHost is further names that clients may have for the node, such as that of a
-	// proxy. Without a Token it answers to no others than these, Name, Advertise, the name
-	// of the machine, localhost and IP addresses.
+	// AllowHost lists additional names to accept in the Host header, such as a proxy's. To
+	// prevent DNS rebinding, a node without a Token accepts only these, Name, Advertise, the
+	// machine's host name, localhost and IP addresses.
 	AllowHost []string
 }
 
-// Cluster is a node's place among others.
+// Cluster configures membership and replication.
 type Cluster struct {
-	// Join is the Gossip of nodes whose cluster this one joins; it tries them for ever. A
-	// name may stand for many. Without any, the node founds a cluster.
+	// Join lists the gossip addresses of seed nodes, which are retried until one answers. A DNS
+	// name may resolve to several. Without seeds, the node bootstraps a new cluster.
 	Join []string
-	// Bootstrap has a node found a cluster also where Join names others, once most of
-	// them are up and in none. It may be set on all of them.
+	// Bootstrap lets a node with seeds create a cluster, once a majority of them is up and none
+	// is in a cluster. It is safe to leave set on every node.
 	Bootstrap bool
-	// Replicas is how many nodes hold each key in a cluster that this one founds, 1 to
-	// MaxReplicas; 0 is 3, or as many as there are.
+	// Replicas is the replication factor, 1 to MaxReplicas; 3 by default. It applies only when
+	// this node bootstraps the cluster. A key never has more replicas than there are members.
 	Replicas int
-	// Weight is the share of the keys that the node takes, relative to the others'; 0 is 1.
+	// Weight is the node's share of the keys relative to other nodes; 1 by default.
 	Weight int
-	// Zone is what the node may fail together with: copies are spread over zones.
+	// Zone is the node's failure domain, such as a rack. Replicas are spread across zones.
 	Zone string
-	// ForgetAfter is how long a member may be down before it is removed, where others can
-	// take over its copies. 0 is an hour, below 0 is for ever.
+	// ForgetAfter is how long a member may be down before it is removed, if others can take
+	// over its replicas. The default is one hour; a negative value means never.
 	ForgetAfter time.Duration
-	// ReplaceAfter is how long a member may be down before a new node takes its place,
-	// where nothing is lost by it. 0 is a minute, below 0 is for ever.
+	// ReplaceAfter is how long a member may be down before a joining node replaces it, if no
+	// data is lost. The default is one minute; a negative value means never.
 	ReplaceAfter time.Duration
-	// Replace names members that are down for good, whose places this new node takes at
-	// once.
+	// Replace names permanently failed members that this new node replaces immediately.
 	Replace []string
 }
 
-// Store says where a node keeps its entries.
+// Store selects and configures the storage backend. See docs/stores.md.
 type Store struct {
 	// URL is memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or
-	// memcached://HOST:PORT[,HOST:PORT...]; "" is memory.
+	// memcached://HOST:PORT[,HOST:PORT...]. The default is memory.
 	URL string
-	// NoSync has a store on disk acknowledge writes before they are on the disk: a crash
-	// loses the last ones.
+	// NoSync makes the disk store acknowledge writes without fsync. A process or machine crash
+	// then loses the latest writes.
 	NoSync bool
-	// MaxMemory is how many bytes a store in memory may take, above which writes fail; 0 is
-	// half of Limits.Memory.
+	// MaxMemory is the capacity of the memory store in bytes. When it is full, writes fail with
+	// client.ErrFull. The default is half of Limits.Memory.
 	MaxMemory int64
-	// Discard has a node in memory end at once when it is asked to. Otherwise it leaves its
-	// cluster first, which hands over what it holds: see Server.Run.
+	// Discard makes a node with the memory store shut down without draining. See [Server.Run].
 	Discard bool
 }
 
-// Limits is what a node may take, in bytes.
+// Limits holds a node's resource limits, in bytes.
 type Limits struct {
-	// Memory is for all that the node does; 0 is what the container has, or else the
-	// machine. Nodes in one process share that out by it.
+	// Memory is the node's total memory budget. The default is the memory of the container or
+	// machine, so set it if the node shares its process with other nodes or a large application.
 	Memory int64
-	// Value is the size of the largest value; 0 is 1 MiB.
+	// Value is the maximum size of a value: 1 MiB by default, and at most 64 MiB.
 	Value int64
-	// Transfer is what the node fetches a second when data moves or is repaired; 0 is no
-	// limit.
+	// Transfer limits the bytes per second fetched for rebalancing and repair. 0 is unlimited.
 	Transfer int64
 }
 
 const (
-	// MaxReplicas is how many replicas of a key there may be.
+	// MaxReplicas is the highest replication factor.
 	MaxReplicas = node.MaxReplicas
 	// maxValue is the largest Limits.Value: a value is in memory while it travels.
 	maxValue = 64 << 20
@@ -138,8 +130,7 @@ const (
 	foundingWait = 5 * time.Second
 )
 
-// Validate returns what New would find wrong with a configuration without opening
-// anything, nil where it is right.
+// Validate checks c as [New] does, without opening files, listeners or the store.
 func (c Config) Validate() error {
 	_, err := c.withDefaults()
 	return err
@@ -201,7 +192,7 @@ func (c *Config) check() error {
 		return err
 	}
 	if min(c.Limits.Memory, c.Limits.Value, c.Limits.Transfer, c.Store.MaxMemory) < 0 {
-		return errors.New("Config.Limits and Config.Store.MaxMemory: no number of bytes is below 0")
+		return errors.New("Config.Limits and Config.Store.MaxMemory: sizes must not be negative")
 	}
 	if c.Limits.Value > maxValue {
 		return fmt.Errorf("%s %s: want at most 64MiB", c.setting("Limits.Value"), humanize.IBytes(uint64(c.Limits.Value)))

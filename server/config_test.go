@@ -37,7 +37,7 @@ func TestBadConfigs(t *testing.T) {
 		"Config.Store.MaxMemory is for":            {Store: Store{URL: "disk:x", MaxMemory: 1 << 20}},
 		"Config.Store.MaxMemory 1.0 TiB: ":         {Store: Store{MaxMemory: 1 << 40}, Limits: Limits{Memory: 1 << 30}},
 		"Config.Limits.Value 65 MiB: want at most": {Limits: Limits{Value: 65 << 20}},
-		"no number of bytes is below 0":            {Limits: Limits{Transfer: -1}},
+		"sizes must not be negative":               {Limits: Limits{Transfer: -1}},
 	} {
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, want %s", err, says)

@@ -7,7 +7,7 @@ import (
 )
 
 // errCut is why a connection to another node has ended, or was not made: see Config.Cut.
-var errCut = errors.New("the node is cut off")
+var errCut = errors.New("simulated network partition")
 
 // dialPeer connects to another node.
 func (i *instance) dialPeer(ctx context.Context, addr string) (net.Conn, error) {

@@ -41,7 +41,7 @@ type departing interface {
 // Why a node ends without having left.
 var (
 	errNoMajority = errors.New("a majority of the members is down")
-	errSlow       = errors.New("it was not done in time")
+	errSlow       = errors.New("draining timed out")
 )
 
 // leaveFirst makes a node in memory leave before it ends. ctx ends when a part of the node
@@ -57,15 +57,15 @@ func (i *instance) leaveFirst(ctx context.Context) {
 // depart makes a node leave, and logs what came of it. ctx ends it early.
 func depart(ctx context.Context, n departing, logger hclog.Logger) {
 	held := n.Stats()
-	logger.Info("leaving first, for what this node holds would be gone with it", "keys", held.Keys, "bytes", held.Bytes)
+	logger.Info("draining before shutdown, because the memory store is not persistent", "keys", held.Keys, "bytes", held.Bytes)
 	err := leave(ctx, n, logger)
 	switch {
 	case err == nil:
-		logger.Info("left the cluster, having handed over what this node held")
+		logger.Info("drained and left the cluster")
 	case errors.Is(err, node.ErrLastMember):
-		logger.Warn("this is the only member: what it holds is gone with it", "keys", held.Keys, "bytes", held.Bytes)
+		logger.Warn("the last member is shutting down; its in-memory data is lost", "keys", held.Keys, "bytes", held.Bytes)
 	default:
-		logger.Warn("not everything was handed over", append(rest(n), "error", err)...)
+		logger.Warn("shutting down before draining finished", append(rest(n), "error", err)...)
 	}
 }
 
@@ -78,7 +78,7 @@ func leave(ctx context.Context, n departing, logger hclog.Logger) error {
 		err := leaving(ctx, n)
 		if errors.Is(err, node.ErrBusy) {
 			if time.Since(told) >= neededEvery {
-				logger.Info("this node leaves once the ring has settled", "reason", err)
+				logger.Info("waiting for the current rebalance to finish before draining", "reason", err)
 				told = time.Now()
 			}
 			err = nil
@@ -92,7 +92,7 @@ func leave(ctx context.Context, n departing, logger hclog.Logger) error {
 				return err
 			}
 			if time.Since(said) >= neededEvery {
-				logger.Warn("this node does not end yet: it holds what too few others have; a second signal ends it all the same", "reason", needed)
+				logger.Warn("shutdown delayed: too few other nodes hold this node's data; send a second signal to exit anyway", "reason", needed)
 				said = time.Now()
 			}
 		}

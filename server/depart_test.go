@@ -64,14 +64,14 @@ func TestDepart(t *testing.T) {
 					begun.Do(func() { time.AfterFunc(3*time.Second, func() { close(f.left) }) })
 					return nil
 				}
-			}(), members("alive", "leaving", "down"), 3 * time.Second, []string{"handed over what this node held"},
+			}(), members("alive", "leaving", "down"), 3 * time.Second, []string{"drained and left"},
 		},
 		"too slow": {
 			func(f *fakeDeparting) error {
 				f.status.Change = &health.Change{To: 2, WaitingFor: []string{"n2"}, BytesToMove: 70, BytesMoved: 20}
 				return nil
 			}, members("alive", "leaving"), departTimeout,
-			[]string{"not everything was handed over", "keys_held=7", "bytes_to_move=70", "bytes_moved=20", `["n2"]`, "not done in time"},
+			[]string{"before draining finished", "keys_held=7", "bytes_to_move=70", "bytes_moved=20", `["n2"]`, "draining timed out"},
 		},
 		"busy for a while": {
 			func() func(f *fakeDeparting) error {
@@ -83,11 +83,11 @@ func TestDepart(t *testing.T) {
 					close(f.left)
 					return nil
 				}
-			}(), members("alive", "alive"), 4 * departPoll, []string{"once the ring has settled", "handed over what this node held"},
+			}(), members("alive", "alive"), 4 * departPoll, []string{"waiting for the current rebalance", "drained and left"},
 		},
 		"the only member": {
 			func(*fakeDeparting) error { return node.ErrLastMember },
-			members("alive"), 0, []string{"the only member", "keys=7"},
+			members("alive"), 0, []string{"the last member", "keys=7"},
 		},
 		"the only member, and others join": {
 			func(f *fakeDeparting) error {
@@ -95,7 +95,7 @@ func TestDepart(t *testing.T) {
 					f.needed = time.Now().Add(time.Minute)
 				}
 				return node.ErrLastMember
-			}, members("alive"), time.Minute, []string{"does not end yet", "waiting for n2"},
+			}, members("alive"), time.Minute, []string{"shutdown delayed", "waiting for n2"},
 		},
 		"the others leave first": {
 			func(f *fakeDeparting) error {
@@ -104,7 +104,7 @@ func TestDepart(t *testing.T) {
 				}
 				f.status = members("leaving")
 				return nil
-			}, members("alive", "alive"), departPoll, []string{"the only member"},
+			}, members("alive", "alive"), departPoll, []string{"the last member"},
 		},
 		"no majority": {
 			func(*fakeDeparting) error { return errors.New("asked all the same") },
@@ -122,11 +122,11 @@ func TestDepart(t *testing.T) {
 					f.needed = time.Now().Add(time.Minute)
 				}
 				return node.ErrTooFew
-			}, members("alive", "alive"), time.Minute, []string{"does not end yet", "waiting for n2", "not everything was handed over"},
+			}, members("alive", "alive"), time.Minute, []string{"shutdown delayed", "waiting for n2", "before draining finished"},
 		},
 		"refused": {
 			func(*fakeDeparting) error { return node.ErrTooFew },
-			members("alive", "alive"), 0, []string{"not everything was handed over", "too few replicas"},
+			members("alive", "alive"), 0, []string{"before draining finished", "too few replicas"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// A node of its own in this program: in memory, at free ports of this machine.
+// Run a single in-memory node on free loopback ports.
 func Example() {
 	node, err := server.New(server.Config{})
 	if err != nil {
@@ -44,15 +44,15 @@ func Example() {
 	// <nil>
 }
 
-// Three nodes form a cluster: the first founds it, and the others join. They could as well
-// be in three programs on three machines.
+// Three nodes form a cluster: the first bootstraps it and the others join. The same code works
+// across processes.
 func Example_cluster() {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2", "n3"} {
 		cfg := server.Config{Name: name}
-		cfg.Store.Discard = true // they all end together: nobody is left to take over
+		cfg.Store.Discard = true // all nodes stop together, so there is nowhere to drain to
 		if len(nodes) > 0 {
 			cfg.Cluster.Join = []string{nodes[0].GossipAddr()}
 		}
@@ -73,7 +73,7 @@ func Example_cluster() {
 		}
 	}
 
-	// What one node has acknowledged, all others have for their programs.
+	// An acknowledged write is visible through every node.
 	if _, err := nodes[0].Client().Put(ctx, "greeting", []byte("good morning")); err != nil {
 		log.Fatal(err)
 	}

@@ -20,9 +20,9 @@ func follow(
 			facts, err = set(text)
 		}
 		if err != nil {
-			logger.Error("the file of "+setting+" is not as it should be: what it held before stays in force", "file", file, "error", err)
+			logger.Error("cannot reload the "+setting+" file; the previous contents stay in effect", "file", file, "error", err)
 			return
 		}
-		logger.Info("the file of "+setting+" has changed, and is in force", append(facts, "file", file)...)
+		logger.Info("reloaded the "+setting+" file", append(facts, "file", file)...)
 	})
 }

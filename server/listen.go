@@ -31,7 +31,7 @@ func (l *Listen) check(name settingNames) error {
 	l.Advertise = host
 	for _, allowed := range l.AllowHost {
 		if host, err := advertisedHost(allowed); err != nil || host == "" {
-			return fmt.Errorf("%s %q: want a host name alone, as in db.example.org", name("Listen.AllowHost"), allowed)
+			return fmt.Errorf("%s %q: want a host name without a scheme or port, as in db.example.org", name("Listen.AllowHost"), allowed)
 		}
 	}
 	return nil
@@ -63,11 +63,11 @@ func (c *Config) listenFault(field, addr string, err error) error {
 	advice := ""
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		advice = ": another node or program has the port, which ss -lntup shows: each node on a machine needs ports of its own"
+		advice = ": choose another port, or find the process with ss -lntup; each node on a machine needs its own ports"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		advice = ": this machine has no such address: name one that it has, or 0.0.0.0 for all"
+		advice = ": this machine has no such address: use one of its own, or 0.0.0.0 for all"
 	case errors.Is(err, fs.ErrPermission):
-		advice = ": a port below 1024 needs a privilege: choose another"
+		advice = ": ports below 1024 require privileges: choose a higher port"
 	}
 	return fmt.Errorf("%s %s: %w%s", c.setting("Listen."+field), addr, err, advice)
 }
@@ -87,13 +87,13 @@ func advertisedHost(text string) (string, error) {
 	ip, err := netip.ParseAddr(host)
 	switch {
 	case err == nil && ip.IsUnspecified():
-		return "", errors.New("that stands for all addresses of a machine: name the one that the other nodes reach")
+		return "", errors.New("a wildcard address cannot be advertised: use the address that other nodes connect to")
 	case err == nil && ip.IsMulticast():
-		return "", errors.New("that is no address of a single machine")
+		return "", errors.New("a multicast address cannot be advertised")
 	case err == nil:
 		return host, nil
 	case strings.Contains(host, "/"):
-		return "", errors.New("want a host alone, as in 10.0.0.5 or db1.example.org, and no URL")
+		return "", errors.New("want a host such as 10.0.0.5 or db1.example.org, not a URL")
 	case strings.Contains(host, ":"):
 		return "", errHasPort
 	case strings.ContainsAny(host, " \t,[]"):

@@ -17,8 +17,8 @@ func TestAdvertisedHost(t *testing.T) {
 		}
 	}
 	for text, says := range map[string]string{
-		"0.0.0.0": "all addresses", "::": "all addresses", "[::]": "all addresses", "224.0.0.1": "single machine",
-		"http://10.0.0.5:8080": "no URL", "10.0.0.5:7946": "Config.Listen.Gossip", "[::1]:7946": "Config.Listen.Gossip", "db1:7946": "Config.Listen.Gossip",
+		"0.0.0.0": "wildcard", "::": "wildcard", "[::]": "wildcard", "224.0.0.1": "multicast",
+		"http://10.0.0.5:8080": "not a URL", "10.0.0.5:7946": "Config.Listen.Gossip", "[::1]:7946": "Config.Listen.Gossip", "db1:7946": "Config.Listen.Gossip",
 		"db1 db2": "one host", "db1,db2": "one host", "[db1": "one host",
 	} {
 		err := Config{Listen: Listen{Advertise: text}}.Validate()

@@ -55,7 +55,7 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 			p.Store = min(limit/2, most)
 		}
 		if p.Store > most {
-			return p, fmt.Errorf("of the %s that this container or machine has, the store may take %s at most",
+			return p, fmt.Errorf("with %s of memory in this container or machine, the store can use at most %s",
 				humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(most)))
 		}
 		taken = p.Store
@@ -106,9 +106,8 @@ func systemMemory() int64 {
 	return int64(limit)
 }
 
-// HeapLimit returns what a program that does nothing but run nodes should give
-// debug.SetMemoryLimit; 0 where it is not known how much memory there is. A node goes by
-// what is set, and sets nothing.
+// HeapLimit returns the recommended [debug.SetMemoryLimit] for a process that only runs nodes, or
+// 0 if the available memory is unknown. Nodes respect that limit but never set it.
 func HeapLimit() int64 { return heapOf(systemMemory()) }
 
 // heapOf returns how much of the memory Go may take. Beside the heap there are the program
@@ -119,7 +118,7 @@ func heapOf(limit int64) int64 { return max(0, limit-min(gib, limit/8)-16*mib) }
 // there several times while it is written.
 func (p *memoryPlan) check(value int64, setting settingNames) error {
 	if most := p.Requests / 4; p.Limit > 0 && value > most {
-		return fmt.Errorf("%s %s: with the %s that this container or machine has, a value may have %s at most",
+		return fmt.Errorf("%s %s: with %s of memory in this container or machine, the maximum value size is %s",
 			setting("Limits.Value"), humanize.IBytes(uint64(value)), humanize.IBytes(uint64(p.Limit)), humanize.IBytes(uint64(most)))
 	}
 	return nil

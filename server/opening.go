@@ -63,7 +63,7 @@ func (i *instance) lend(ctx context.Context, l net.Listener, serve func(context.
 	return func() error {
 		// A client that was cut off is no reason not to start.
 		if cut := <-served; cut != nil {
-			i.Logger.Debug("answering while the store was opened", "error", cut)
+			i.Logger.Debug("a client was disconnected when the store opened", "error", cut)
 		}
 		return tcp.SetDeadline(time.Time{})
 	}
@@ -122,7 +122,7 @@ func (o opening) Status(context.Context) (node.Status, error) {
 	return node.Status{State: health.Down, Problems: []health.Problem{{
 		State: health.Down, Node: o.name,
 		What: fmt.Sprintf("%s has been opening its store, %s, for %s", o.name, o.store, time.Since(o.since).Round(time.Second)),
-		Do:   "Wait, or look after that disk or server: a large store takes minutes after a crash.",
+		Do:   "Wait, or check the disk or storage server: recovering a large store after a crash takes minutes.",
 	}}}, nil
 }
 func (o opening) Explain(context.Context, []byte) (node.Explanation, error) {

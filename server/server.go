@@ -1,9 +1,3 @@
-// Package server puts a node together: its store, its listeners and its place in the gossip
-// pool. It is what `thunderdb serve` starts, and what other programs start to have a node
-// of their own.
-//
-// A [Server] installs no signal handlers, ends no process and has no global state: there
-// may be several in one process.
 package server
 
 import (
@@ -18,7 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 )
 
-// Server is one node. Its methods are safe for concurrent use, but for Run and Close.
+// Server is one ThunderDB node. Call either Run or Close, once. All other methods are safe for
+// concurrent use.
 type Server struct {
 	first   *instance
 	clients *clientsFile
@@ -26,12 +21,12 @@ type Server struct {
 	ended   chan struct{} // closed when Run has returned
 }
 
-// ErrEnded is returned by AwaitReady when the node has ended: Run says why.
-var ErrEnded = errors.New("the node has ended")
+// ErrEnded is returned by [Server.AwaitReady] if the node shuts down first. [Server.Run] returns
+// the cause.
+var ErrEnded = errors.New("the node has shut down")
 
-// New returns a node with its listeners open, so that its addresses are known. Run starts
-// it; where that is never called, Close releases them. The error names the field of the
-// configuration that is wrong.
+// New validates cfg, reads its token and TLS files, and binds the listeners, so the addresses are
+// known before [Server.Run] starts the node. A configuration error names the field at fault.
 func New(cfg Config) (*Server, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -56,10 +51,12 @@ func New(cfg Config) (*Server, error) {
 	return &Server{first: first, clients: clients, ended: make(chan struct{})}, nil
 }
 
-// Close releases a node that was not run, and is not to be.
+// Close releases the listeners of a node that will not be run. To stop a running node, cancel
+// the context passed to [Server.Run].
 func (s *Server) Close() { s.first.close() }
 
-// HTTPAddr returns an address at which clients on this machine reach the node.
+// HTTPAddr returns the host:port of the HTTP API for clients on this machine. A wildcard listen
+// address is reported as 127.0.0.1.
 func (s *Server) HTTPAddr() string {
 	addr := s.first.http.Addr().(*net.TCPAddr)
 	ip := addr.IP
@@ -69,8 +66,7 @@ func (s *Server) HTTPAddr() string {
 	return net.JoinHostPort(ip.String(), strconv.Itoa(addr.Port))
 }
 
-// RedisAddr returns where the node listens for clients that speak Redis's protocol, "" where it
-// does not.
+// RedisAddr returns the host:port of the Redis protocol listener, or "" if it is disabled.
 func (s *Server) RedisAddr() string {
 	if s.first.redis == nil {
 		return ""
@@ -78,21 +74,22 @@ func (s *Server) RedisAddr() string {
 	return s.first.redis.Addr().String()
 }
 
-// GossipAddr returns the address that other nodes join by: see Cluster.Join.
+// GossipAddr returns the host:port that other nodes list in Cluster.Join.
 func (s *Server) GossipAddr() string { return s.first.pool.Addr() }
 
-// PeerAddr returns where the node listens for the other nodes.
+// PeerAddr returns the host:port of the listener for replication between nodes.
 func (s *Server) PeerAddr() string { return s.first.peer.Addr().String() }
 
-// Client returns a client that reaches the node in this process, without HTTP. While the
-// node does not run, its calls fail with client.ErrUnavailable.
+// Client returns the node's in-process client. Its calls fail with client.ErrUnavailable while
+// the node is not running.
 func (s *Server) Client() *Client { return &s.client }
 
-// Ready returns nil where the node serves and holds its part of the data. Else the error says
-// what it waits for.
+// Ready returns nil if the node serves requests and holds all its replicas. Otherwise the error
+// says what the node is waiting for.
 func (s *Server) Ready() error { return s.client.ready() }
 
-// AwaitReady waits until the node is ready. The error is ctx's, or ErrEnded.
+// AwaitReady blocks until [Server.Ready] returns nil. It returns ctx.Err() if ctx is done first,
+// and [ErrEnded] if the node shuts down.
 func (s *Server) AwaitReady(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -110,15 +107,15 @@ func (s *Server) AwaitReady(ctx context.Context) error {
 	}
 }
 
-// Run opens the store and runs the node until ctx ends or the node has left its cluster,
-// and returns when everything has ended. It is called once.
+// Run opens the store, joins or bootstraps a cluster, and serves until ctx is canceled, the node
+// is decommissioned, or a fatal error occurs. It returns once all its goroutines have exited, with
+// nil after a clean shutdown.
 //
-// What a node in memory holds would be gone with it. So it leaves its cluster first, which
-// hands that over: as a rule in seconds, and in 15 s at most, unless the others need it for
-// longer. Store.Discard has it end at once.
+// A node with the memory store drains its data to the other members before it shuts down. It
+// gives up after 15 seconds, unless too few other nodes hold the data. Store.Discard skips this.
 //
-// Where the node finds that it was removed from the cluster while it was away, or that its
-// store has lost what it held, it goes on as a node that never was a member.
+// If the node was removed from the cluster while it was down, or its store has lost data, it
+// tries to rejoin as a new member. See docs/recovery.md.
 func (s *Server) Run(ctx context.Context) error {
 	defer close(s.ended)
 	i := s.first
@@ -184,6 +181,6 @@ func (i *instance) warnReplicas() {
 	if asked == 0 || r == nil || r.Record().Replicas == asked {
 		return
 	}
-	i.Logger.Warn(fmt.Sprintf("%s is ignored, for the cluster exists: thunderdb replicas %d changes it",
+	i.Logger.Warn(fmt.Sprintf("%s is ignored because the cluster already exists; change the replication factor with: thunderdb replicas %d",
 		i.setting("Cluster.Replicas"), asked), "replicas", r.Record().Replicas)
 }

@@ -1,10 +1,27 @@
 package server
 
 import (
+	"os"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
+
+// The configuration reference is generated from the real flags.
+func TestNamedFlagsExist(t *testing.T) {
+	t.Parallel()
+	reference, err := os.ReadFile("../docs/configuration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for field, flag := range flagOf {
+		flag, _, _ = strings.Cut(flag, "=")
+		if text := string(reference); !strings.Contains(text, "| `"+flag+" ") && !strings.Contains(text, "| `"+flag+"`") {
+			t.Errorf("%s is reported as %s, which is not a flag", field, flag)
+		}
+	}
+}
 
 func TestFieldsHaveFlags(t *testing.T) {
 	t.Parallel()
@@ -21,7 +38,7 @@ func TestFieldsHaveFlags(t *testing.T) {
 		}
 	}
 	visit(reflect.TypeFor[Config](), "")
-	if want := []string{"Store.Discard", "Limits.Memory", "Metrics", "Logger", "FlagNames", "Cut"}; !slices.Equal(without, want) {
+	if want := []string{"Store.Discard", "Limits.Memory", "Metrics", "BackupErr", "Logger", "FlagNames", "Cut"}; !slices.Equal(without, want) {
 		t.Errorf("fields without a flag: %v, want %v", without, want)
 	}
 }

@@ -48,7 +48,7 @@ func (s *Store) check(setting settingNames) error {
 	case storeMemory:
 	case storeDisk:
 		if s.dir() == "" {
-			err = errors.New("name a directory, as in disk:/var/lib/thunderdb")
+			err = errors.New("specify a directory, as in disk:/var/lib/thunderdb")
 		}
 	case storeRedis, storeRedisTLS:
 		err = rediskv.Check(s.URL)

@@ -9,16 +9,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/tlsconn"
 )
 
-// TLS has a node speak TLS, with clients and with other nodes. Its files are in PEM, as
-// thunderdb certs makes them. They are read again when they change. The zero TLS is none.
+// TLS configures TLS for clients and between nodes, and requires Config.Token. The zero value
+// disables it. The files are PEM, as created by thunderdb certs, and are reloaded on change.
 type TLS struct {
-	CA   string // file with the CAs of the cluster
-	Cert string // file with the certificate of the node
-	Key  string // file with its key
-	// ClientAuth has clients show a certificate of the CA.
+	CA   string // file of the cluster's CA certificates
+	Cert string // file of the node's certificate
+	Key  string // file of the node's private key
+	// ClientAuth requires clients to present a certificate signed by the CA (mTLS).
 	ClientAuth bool
-	// Optional takes connections without TLS, too. It is for the time in which a cluster
-	// changes to TLS, one node after the other.
+	// Optional also accepts plaintext connections, while TLS is enabled node by node.
 	Optional bool
 }
 
@@ -44,7 +43,7 @@ func (t *TLS) open(logger hclog.Logger) (*tlsconn.TLS, error) {
 		Files: certs.Files{CA: t.CA, Cert: t.Cert, Key: t.Key}, ClientAuth: t.ClientAuth, Optional: t.Optional, Logger: logger,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the files for TLS: %w", err)
+		return nil, fmt.Errorf("load the TLS files: %w", err)
 	}
 	return opened, nil
 }

@@ -41,14 +41,14 @@ func TestTokensAreReplaced(t *testing.T) {
 			takes []string
 			says  string
 		}{
-			{first + "\n" + second + "\n", []string{first, second}, "is in force: tokens=2"},
-			{"\n " + second + "\r\n" + first, []string{second, first}, "is in force: tokens=2"},
+			{first + "\n" + second + "\n", []string{first, second}, "reloaded the Config.Token file: tokens=2"},
+			{"\n " + second + "\r\n" + first, []string{second, first}, "reloaded the Config.Token file: tokens=2"},
 			{second + "\nshort", []string{second, first}, "line 2: want at least 16"},
 			{"\n", []string{second, first}, "it holds no token"},
-			{second, []string{second}, "is in force: tokens=1 open=false"},
-			{second + "\nnone", []string{second, ""}, "is in force: tokens=2 open=true"},
-			{"none\n" + second, []string{"", second}, "is in force: tokens=2 open=true"},
-			{"none", []string{""}, "is in force: tokens=1 open=true"},
+			{second, []string{second}, "reloaded the Config.Token file: tokens=1 open=false"},
+			{second + "\nnone", []string{second, ""}, "reloaded the Config.Token file: tokens=2 open=true"},
+			{"none\n" + second, []string{"", second}, "reloaded the Config.Token file: tokens=2 open=true"},
+			{"none", []string{""}, "reloaded the Config.Token file: tokens=1 open=true"},
 			{"none\nnobody", []string{""}, "line 2: want at least 16"},
 		} {
 			mu.Lock()
@@ -77,7 +77,7 @@ func TestTokensAreReplaced(t *testing.T) {
 				t.Errorf("with the file %q, nodes know %x", step.text, all.peerSecrets())
 			}
 			shown, err := ClientToken("@" + file)
-			if right := strings.Contains(step.says, "in force"); (err == nil) != right || right && shown != step.takes[0] {
+			if right := strings.Contains(step.says, "reloaded"); (err == nil) != right || right && shown != step.takes[0] {
 				t.Errorf("with the file %q, clients show %q, %v", step.text, shown, err)
 			}
 			if !strings.Contains(said, step.says) || strings.Count(said, "\n") != 1 {

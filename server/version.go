@@ -5,8 +5,8 @@ import "runtime/debug"
 // module is the path of this module.
 const module = "github.com/thunderdb/thunderdb"
 
-// Version returns the version of this module that the Go toolchain has stamped on the
-// program: that of the module, else the commit that the program was built from, else "devel".
+// Version returns the ThunderDB module version from the program's build information. It falls
+// back to the commit hash, and then to "devel".
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

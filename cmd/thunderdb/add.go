@@ -14,8 +14,8 @@ func newAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "add KEY [NUMBER]",
 		SuggestFor: []string{"incr", "increment"},
-		Short:      "Add to the number that a key holds, and print the sum",
-		Long:       "Add adds NUMBER, or 1, to the whole number that KEY holds, 0 where there is none.",
+		Short:      "Atomically increment a counter and print its new value",
+		Long:       "Add adds NUMBER (default 1) to the integer stored at KEY. A missing key counts as 0.",
 		Example:    "  thunderdb add visits\n  thunderdb add stock -2",
 		Args:       cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -23,7 +23,7 @@ func newAddCommand() *cobra.Command {
 			if len(args) == 2 {
 				var err error
 				if n, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-					return usageError{fmt.Errorf("%q: want a whole number of 64 bits", args[1])}
+					return usageError{fmt.Errorf("%q: want a 64-bit integer", args[1])}
 				}
 			}
 			c, err := newClient(cmd, client.Options{})

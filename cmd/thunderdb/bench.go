@@ -19,11 +19,10 @@ func newBenchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure throughput and latency under load",
-		Long: `Bench first stores --keys keys, bench:000000000000 and on, and leaves them
-there. Then --concurrency clients at once read and write them at random for
---duration, each sending its next request when the last is answered. A request
-that fails is counted and not sent again; a read that finds nothing is counted
-as a miss. Interrupt it, and it prints what it has measured so far.`,
+		Long: `Bench writes --keys keys, starting at bench:000000000000, and does not delete them.
+Then --concurrency clients read and write random keys for --duration, each with one
+request in flight. Failed requests are counted and not retried; a read of a missing
+key counts as a miss. Press Ctrl-C to print the results so far.`,
 		Example: `  thunderdb bench
   thunderdb bench --read-ratio 0.5 --value-size 1024 --zipf 1.1 --duration 1m
   thunderdb bench --addr 10.0.0.7:8080,10.0.0.8:8080 -o json`,
@@ -31,13 +30,13 @@ as a miss. Interrupt it, and it prints what it has measured so far.`,
 	}
 	asJSON := addOutput(cmd)
 	flags := cmd.Flags()
-	flags.Float64Var(&w.ReadRatio, "read-ratio", 0.9, "share of reads among the requests, 0 to 1")
+	flags.Float64Var(&w.ReadRatio, "read-ratio", 0.9, "fraction of requests that are reads, 0 to 1")
 	flags.IntVar(&w.ValueSize, "value-size", 100, "size of a value in `bytes`")
-	flags.IntVar(&w.Keys, "keys", 100_000, "how many keys there are")
+	flags.IntVar(&w.Keys, "keys", 100_000, "number of keys")
 	flags.Float64Var(&w.Zipf, "zipf", 0, "exponent of a Zipf distribution of the keys, above 1; 0 is uniform")
 	w.Duration = 10 * time.Second
 	flags.Var((*duration)(&w.Duration), "duration", "how long to measure")
-	flags.IntVar(&w.Concurrency, "concurrency", 64, "how many requests are under way at once")
+	flags.IntVar(&w.Concurrency, "concurrency", 64, "number of concurrent requests")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := checkBench(&w); err != nil {
 			return usageError{err}

@@ -11,30 +11,30 @@ import (
 func newCertsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "certs COMMAND",
-		Short: "Make the certificates of a cluster that speaks TLS",
-		Long: `Certs makes what a cluster needs to speak TLS, as files in --dir: a certificate authority
-(CA), the certificates that it signs, and a token. Keep ca.key where no node is: whoever has
-it can make nodes and clients. A certificate is good for a year. To renew one, make it with
-another --out, and replace the files of the node: it reads them again without a restart.`,
+		Short: "Create TLS certificates for a cluster",
+		Long: `Certs creates a certificate authority (CA), certificates signed by it, and a cluster token
+in --dir. Keep ca.key off the nodes: anyone who has it can issue node and client certificates.
+Certificates are valid for a year. To rotate one, create a new one with a different --out
+and replace the node's files. The node reloads them without a restart.`,
 		Example: `  thunderdb certs ca
   thunderdb certs node 10.0.0.1 10.0.0.2 10.0.0.3
   thunderdb certs client`,
 		Args: cobra.ArbitraryArgs, // judged by noCommand
 		RunE: noCommand,
 	}
-	dir := cmd.PersistentFlags().String("dir", "certs", "`DIR` of the files")
+	dir := cmd.PersistentFlags().String("dir", "certs", "`DIR` for certificates and keys")
 	cmd.AddCommand(newCACommand(dir), newCertCommand(dir, &cobra.Command{
 		Use:   "node [HOST ...]",
-		Short: "Make the certificate of nodes",
-		Long: `Node makes the certificate of one or more nodes. Name each IP or host name at which clients
-reach them. On its own machine a node is reached by it, too, and nodes need no names for each
-other. Several nodes may share a certificate, or have their own by --out.`,
+		Short: "Create a node certificate",
+		Long: `Node creates a node certificate. List every IP address and host name that clients connect
+to. Loopback is always included, and connections between nodes need no names. Nodes can
+share a certificate; use --out to give each its own.`,
 		Example: "  thunderdb certs node 10.0.0.1 10.0.0.2 db.example.org\n  thunderdb certs node --out n1 10.0.0.1",
 		Args:    cobra.ArbitraryArgs,
 	}, certs.Dir.MakeNode), newCertCommand(dir, &cobra.Command{
 		Use:     "client",
-		Short:   "Make the certificate of clients",
-		Long:    "Client makes a certificate for clients, which nodes ask for with --tls-client-auth.",
+		Short:   "Create a client certificate for mTLS",
+		Long:    "Client creates a client certificate, which nodes require with --tls-client-auth (mTLS).",
 		Example: "  thunderdb certs client --out alice",
 		Args:    cobra.NoArgs,
 	}, func(d certs.Dir, name string, _ []string) error { return d.MakeClient(name) }))
@@ -44,7 +44,7 @@ other. Several nodes may share a certificate, or have their own by --out.`,
 func newCACommand(dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ca",
-		Short:   "Make a certificate authority, and a token",
+		Short:   "Create a certificate authority and a cluster token",
 		Example: "  thunderdb certs ca",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -53,7 +53,7 @@ func newCACommand(dir *string) *cobra.Command {
 				return err
 			}
 			files := d.Files("ca")
-			cmd.PrintErrf("made %s, %s and %s\n", files.Cert, files.Key, d.Token())
+			cmd.PrintErrf("created %s, %s and %s\n", files.Cert, files.Key, d.Token())
 			return nil
 		},
 	}
@@ -61,10 +61,10 @@ func newCACommand(dir *string) *cobra.Command {
 
 // newCertCommand completes a command that makes a certificate.
 func newCertCommand(dir *string, cmd *cobra.Command, create func(d certs.Dir, name string, args []string) error) *cobra.Command {
-	out := cmd.Flags().String("out", cmd.Name(), "name of the files, without .crt and .key")
+	out := cmd.Flags().String("out", cmd.Name(), "base name of the .crt and .key files")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *out == "" || *out == "ca" {
-			return usageError{fmt.Errorf("--out %q: want a name, and not that of the CA", *out)}
+			return usageError{fmt.Errorf("--out %q: want a file name other than ca", *out)}
 		}
 		d := certs.Dir(*dir)
 		if err := create(d, *out, args); err != nil {
@@ -75,7 +75,7 @@ func newCertCommand(dir *string, cmd *cobra.Command, create func(d certs.Dir, na
 		if err != nil {
 			return err
 		}
-		cmd.PrintErrf("made %s and %s, good until %s\n", files.Cert, files.Key, pair.Leaf.NotAfter.Format("2006-01-02"))
+		cmd.PrintErrf("created %s and %s, valid until %s\n", files.Cert, files.Key, pair.Leaf.NotAfter.Format("2006-01-02"))
 		return nil
 	}
 	return cmd

@@ -28,24 +28,22 @@ type trial struct {
 func newChaosCommand() *cobra.Command {
 	var t trial
 	var compose bool
-	kill, pause, cut := harm{name: "kill"}, harm{name: "pause"}, harm{name: "cut off"}
+	kill, pause, cut := harm{name: "kill"}, harm{name: "pause"}, harm{name: "partition"}
 	cmd := &cobra.Command{
 		Use:   "chaos",
-		Short: "Find out whether a test cluster loses writes while its nodes are hurt",
-		Long: `Chaos writes and deletes keys that begin with thunderdb-chaos/, repeats each write until it
-is acknowledged, and reads each key before it writes it again, and all in the end. So it finds
-every acknowledged write that is missing, older, or back after its deletion. It removes its
-keys when it is done.
+		Short: "Inject faults into a test cluster and check for lost writes",
+		Long: `Chaos writes and deletes keys under thunderdb-chaos/, retrying each write until it is
+acknowledged. It reads each key before overwriting it, and all keys at the end, to detect
+lost writes, stale reads and deleted keys that reappear. Then it removes its keys.
 
-Meanwhile it hurts one node after the other, by the commands that you give it, and waits
-until the cluster is well before the next. In the commands, {} is the node's name, as
-thunderdb status shows it. Without any, hurt the nodes yourself: pull a plug.
+Meanwhile it runs your commands to inject a fault into one node at a time, and waits for
+the cluster to recover after each. In the commands, {} is the node's name as shown by
+thunderdb status. Without commands, inject the faults yourself.
 
-Name all nodes by --addr, so that there is always one that answers. The same --seed hurts
-the same nodes in the same order.
+List all nodes in --addr so that one always answers. The same --seed gives the same
+sequence of faults.
 
-The exit code is 0 if nothing was lost, 7 if something was, and 1 if that could not be found
-out.`,
+The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was inconclusive.`,
 		Example: `  thunderdb chaos --addr 127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082 --compose \
       --yes-this-is-a-test-cluster
   thunderdb chaos --kill 'ssh {} pkill -9 thunderdb' --start 'ssh {} systemctl start thunderdb' ...
@@ -55,20 +53,20 @@ out.`,
 	asJSON := addOutput(cmd)
 	f := cmd.Flags()
 	f.StringVar(&kill.do, "kill", "", "`COMMAND` that kills a node, such as 'docker kill {}'")
-	f.StringVar(&kill.undo, "start", "", "`COMMAND` that starts it again")
+	f.StringVar(&kill.undo, "start", "", "`COMMAND` that restarts a killed node")
 	f.StringVar(&pause.do, "pause", "", "`COMMAND` that pauses a node, such as 'docker pause {}'")
-	f.StringVar(&pause.undo, "resume", "", "`COMMAND` that has it go on")
-	f.StringVar(&cut.do, "cut", "", "`COMMAND` that cuts a node off from the others")
-	f.StringVar(&cut.undo, "mend", "", "`COMMAND` that connects it again")
-	f.BoolVar(&compose, "compose", false, "kill and pause by docker compose, in whose file here the services are called as the nodes")
+	f.StringVar(&pause.undo, "resume", "", "`COMMAND` that resumes a paused node")
+	f.StringVar(&cut.do, "cut", "", "`COMMAND` that partitions a node from the others")
+	f.StringVar(&cut.undo, "mend", "", "`COMMAND` that heals the network partition")
+	f.BoolVar(&compose, "compose", false, "kill and pause with docker compose; service names must match node names")
 	t.hurtFor, t.duration = 5*time.Second, time.Minute
-	f.Var((*duration)(&t.hurtFor), "hurt-for", "how long a node stays hurt, about")
-	f.Var((*duration)(&t.duration), "duration", "for how long to write; 0 is until Ctrl-C")
-	f.IntVar(&t.seed, "seed", 0, "what decides who is hurt when, and how (default: any)")
-	f.IntVar(&t.cfg.Keys, "keys", 10_000, "how many keys there are")
-	f.IntVar(&t.cfg.Writers, "writers", 16, "how many clients write them at once")
-	f.IntVar(&t.cfg.Rate, "rate", 1000, "writes a second, at most")
-	f.BoolVar(&t.test, "yes-this-is-a-test-cluster", false, "needed: this is load, and hurts nodes")
+	f.Var((*duration)(&t.hurtFor), "hurt-for", "approximate duration of each fault")
+	f.Var((*duration)(&t.duration), "duration", "how long to write; 0 runs until Ctrl-C")
+	f.IntVar(&t.seed, "seed", 0, "seed for the sequence of faults (default: random)")
+	f.IntVar(&t.cfg.Keys, "keys", 10_000, "number of keys")
+	f.IntVar(&t.cfg.Writers, "writers", 16, "number of concurrent writers")
+	f.IntVar(&t.cfg.Rate, "rate", 1000, "maximum writes per second")
+	f.BoolVar(&t.test, "yes-this-is-a-test-cluster", false, "confirm that the cluster may be loaded and disrupted (required)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if compose {
 			kill.do, kill.undo = "docker compose kill {}", "docker compose start {}"
@@ -106,7 +104,7 @@ out.`,
 func (t *trial) validate(harms ...harm) error {
 	for _, h := range harms {
 		if (h.do == "") != (h.undo == "") {
-			return fmt.Errorf("to %s a node takes two commands, one to do it and one to undo it: --kill and --start, --pause and --resume, --cut and --mend", h.name)
+			return fmt.Errorf("the %s fault needs one command to inject it and one to undo it: --kill and --start, --pause and --resume, --cut and --mend", h.name)
 		}
 		if h.do != "" {
 			t.harms = append(t.harms, h)
@@ -120,7 +118,7 @@ func (t *trial) validate(harms ...harm) error {
 	case t.cfg.Writers < 1 || t.cfg.Keys < t.cfg.Writers || t.cfg.Rate < 1:
 		return errors.New("--writers and --rate must be at least 1, and --keys at least as many as --writers")
 	case !t.test:
-		return errors.New("nothing was done: a cluster that people use must not be hurt, nor loaded. If this one is there for tests, say --yes-this-is-a-test-cluster")
+		return errors.New("chaos adds load and injects faults, so never run it in production. For a test cluster, pass --yes-this-is-a-test-cluster")
 	}
 	return nil
 }
@@ -132,7 +130,7 @@ func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.
 		return nil, err
 	}
 	if len(t.harms) > 0 && !seen.well() {
-		return nil, fmt.Errorf("a node is hurt only while all is well: %s. See thunderdb status", waitsFor(seen, nil).What)
+		return nil, fmt.Errorf("faults are injected only into a healthy cluster: %s. See thunderdb status", waitsFor(seen, nil).What)
 	}
 	if t.seed == 0 {
 		t.seed = rand.Int()
@@ -156,7 +154,7 @@ func (t *trial) run(ctx context.Context, c *client.Client, w *liveLine) (*chaos.
 		err = load.Clean(last)
 	}
 	if v.Error != "" || err != nil {
-		w.say("keys that begin with %s are left in the cluster", t.cfg.Prefix)
+		w.say("could not remove all keys that begin with %s", t.cfg.Prefix)
 	}
 	return v, nil
 }

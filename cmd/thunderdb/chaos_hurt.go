@@ -51,9 +51,9 @@ func (h *hurter) run(ctx context.Context) error {
 		// Also if it was done half.
 		undone := command(context.WithoutCancel(ctx), how.undo, name)
 		if err := errors.Join(err, undone); err != nil && ctx.Err() == nil || undone != nil {
-			return fmt.Errorf("%s may still be hurt: %w", name, err)
+			return fmt.Errorf("the fault on %s may still be active: %w", name, err)
 		}
-		h.out.say("%s is let go on", name)
+		h.out.say("%s is restored", name)
 		began := time.Now()
 		seen, err := awaitWell(ctx, wellAgain, h.out, func(ctx context.Context) (*look, error) { return lookAt(ctx, h.client) })
 		switch {
@@ -62,9 +62,9 @@ func (h *hurter) run(ctx context.Context) error {
 		case err != nil:
 			return err
 		case !seen.well():
-			return fmt.Errorf("the cluster is not well %s after %s was let go on: %s", wellAgain, name, waitsFor(seen, nil).What)
+			return fmt.Errorf("the cluster has not recovered %s after %s was restored: %s", wellAgain, name, waitsFor(seen, nil).What)
 		}
-		h.out.say("all is well after %s; the longest wait was %s", chaos.InSeconds(time.Since(began)), chaos.InSeconds(h.load.Counts().Lately))
+		h.out.say("recovered after %s; the longest wait was %s", chaos.InSeconds(time.Since(began)), chaos.InSeconds(h.load.Counts().Lately))
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (h *hurter) members(ctx context.Context) ([]string, error) {
 	var names []string
 	for _, m := range seen.Members {
 		if !plain.MatchString(m.Name) {
-			return nil, fmt.Errorf("node %q: a name has to be of letters, digits, dots and dashes to stand in a command", m.Name)
+			return nil, fmt.Errorf("node %q: only names of letters, digits, dots and dashes can be used in a command", m.Name)
 		}
 		names = append(names, m.Name)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -79,7 +80,7 @@ func TestChaosFindsLostWrites(t *testing.T) {
 		t.Errorf("without a word that it is for tests: exit code %d, and %d writes", code, l.writes)
 	}
 	code := run(t.Context(), append(args, "--yes-this-is-a-test-cluster"), nil, &stdout, &stderr)
-	if code != exitLost || !strings.Contains(stdout.String(), "was acknowledged, and ") {
+	if code != exitLost || !regexp.MustCompile("is missing|but the older|reappeared").MatchString(stdout.String()) {
 		t.Errorf("exit code %d after %d writes, want %d:\n%s%s", code, l.writes, exitLost, stdout.String(), stderr.String())
 	}
 	if len(l.values) > 0 {

@@ -19,6 +19,7 @@ func addCompletion(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
 		completion.Args, completion.RunE = cobra.ArbitraryArgs, noShell // judged there
+		completion.Short = "Print a completion script for bash, fish, powershell or zsh"
 		completion.Example = "  source <(thunderdb completion bash)"
 	}
 	eachCommand(root, func(cmd *cobra.Command) {
@@ -38,7 +39,7 @@ func addCompletion(root *cobra.Command) {
 // in: its output would be run.
 func noShell(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return usageError{errors.New("for which shell: bash, fish, powershell or zsh?")}
+		return usageError{errors.New("specify a shell: bash, fish, powershell or zsh")}
 	}
 	return usageError{fmt.Errorf("no completion for %q: want bash, fish, powershell or zsh", strings.Join(args, " "))}
 }

@@ -12,7 +12,7 @@ func newDeleteCommand() *cobra.Command {
 		Use:        "delete KEY",
 		Aliases:    []string{"del"},
 		SuggestFor: []string{"rm", "remove"},
-		Short:      "Remove a key; it is no error if there is none",
+		Short:      "Delete a key; a missing key is not an error",
 		Example:    "  thunderdb delete greeting",
 		Args:       cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -23,15 +23,14 @@ func newDemoCommand() *cobra.Command {
 	log := newLogFlags("warn")
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a cluster on this machine, to try things out",
-		Long: `Run a cluster in one process on loopback, with up to three replicas of each key.
-Everything is gone when it ends: press Ctrl-C.
+		Short: "Run a temporary cluster on this machine",
+		Long: `Demo runs a cluster in one process on loopback, with a replication factor of up to 3.
+Press Ctrl-C to stop it and discard its data.
 
-With --chaos, each node is a process of its own, with its store on disk and without a
-token or TLS, and clients write to them all the time. Kill the nodes, pause them and cut
-them off, in the terminal or in a browser, and see whether anything that was acknowledged
-is lost. In the end all keys are read. Then the exit code is 0 if nothing was lost, 7 if
-something was, and 1 if that could not be found out.`,
+With --chaos, each node is a separate process with a disk store and no token or TLS, and
+clients write continuously. Kill, pause or partition nodes from the terminal or a browser.
+On exit, all keys are verified. The exit code is 0 if no acknowledged write was lost, 7 if
+any was, and 1 if the check was inconclusive.`,
 		Example: "  thunderdb demo\n  thunderdb demo --nodes 5\n  thunderdb demo --chaos",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,11 +51,11 @@ something was, and 1 if that could not be found out.`,
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&nodes, "nodes", 3, "how many nodes")
-	f.BoolVar(&hurt, "chaos", false, "hurt the nodes while clients write, and see whether anything is lost")
-	f.StringVar(&cfg.Listen.HTTP, "http", "127.0.0.1:8080", "host:port of the first node, or with --chaos of the page; the others take the next ports")
+	f.IntVar(&nodes, "nodes", 3, "number of nodes")
+	f.BoolVar(&hurt, "chaos", false, "inject faults interactively and check for lost writes")
+	f.StringVar(&cfg.Listen.HTTP, "http", "127.0.0.1:8080", "`HOST:PORT` of the first node, or of the web page with --chaos; other nodes use the following ports")
 	f.BoolVar(&cfg.Insecure, "insecure", false, insecureUsage)
-	f.StringVar(&cfg.Listen.Redis, "redis", "", "host:port of the first node for clients that speak Redis's protocol; the others take the next ports (default: 127.0.0.1:6379, or any ports where one of those is taken)")
+	f.StringVar(&cfg.Listen.Redis, "redis", "", "`HOST:PORT` of the first node for Redis clients; other nodes use the following ports (default: 127.0.0.1:6379, or free ports if those are in use)")
 	f.Var(&log.level, "log-level", logLevelUsage)
 	cmd.MarkFlagsMutuallyExclusive("chaos", "redis")
 	cmd.MarkFlagsMutuallyExclusive("chaos", "log-level")
@@ -66,7 +65,7 @@ something was, and 1 if that could not be found out.`,
 // chaosCommand is demo --chaos. The nodes are on loopback, without a token or TLS.
 func chaosCommand(cmd *cobra.Command, cfg server.Config, nodes int) error {
 	if nodes < 3 {
-		return usageError{fmt.Errorf("--nodes %d: with --chaos want at least 3, so that one may be away", nodes)}
+		return usageError{fmt.Errorf("--nodes %d: with --chaos want at least 3, so that one can fail", nodes)}
 	}
 	v, err := demo.RunChaos(cmd.Context(), cfg, nodes, cmd.InOrStdin(), cmd.OutOrStdout())
 	if errors.Is(err, context.Canceled) {
@@ -81,7 +80,7 @@ func chaosCommand(cmd *cobra.Command, cfg server.Config, nodes int) error {
 func newDemoNodeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     demo.NodeCommand,
-		Short:   "A node of demo --chaos, which starts it",
+		Short:   "Run one node for demo --chaos",
 		Example: "  thunderdb demo --chaos",
 		Hidden:  true,
 		Args:    cobra.NoArgs,

@@ -17,7 +17,7 @@ import (
 func bindEnv(cmd *cobra.Command) error {
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed || f.Name == "help" {
+		if f.Changed || f.Name == "help" || f.Name == versionFlag {
 			return
 		}
 		value := os.Getenv(envName(f.Name))

@@ -29,6 +29,28 @@ const (
 	exitLost = 7 // of chaos: an acknowledged write was lost
 )
 
+// exitMeanings describes each exit code, for the help and docs/configuration.md.
+func exitMeanings() []string {
+	return []string{
+		exitDone:     "success",
+		exitFailed:   "failure",
+		exitUsage:    "invalid command line",
+		exitNotFound: "key or member not found",
+		exitDegraded: "status: the cluster is DEGRADED",
+		exitDown:     "status: the cluster is DOWN",
+		exitSilent:   "status: no node answers",
+		exitLost:     "chaos: an acknowledged write was lost",
+	}
+}
+
+func exitCodeHelp() string {
+	text := "Exit codes:"
+	for code, meaning := range exitMeanings() {
+		text += fmt.Sprintf("\n  %d  %s", code, meaning)
+	}
+	return text
+}
+
 // exitCode is what a command ends with that has said everything itself.
 type exitCode int
 
@@ -65,9 +87,9 @@ func markFailures(cmd *cobra.Command) {
 func advice(err error) string {
 	switch {
 	case errors.Is(err, client.ErrUnauthorized):
-		return "name the token by --token @FILE, or by THUNDERDB_TOKEN"
+		return "pass the token with --token @FILE or THUNDERDB_TOKEN"
 	case errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, errNoAnswer):
-		return "no node listens there: start one, as by thunderdb demo, or name another by --addr"
+		return "no node is listening at that address: start one (try thunderdb demo) or check --addr"
 	}
 	return tlsAdvice(err)
 }

@@ -14,7 +14,7 @@ func newExplainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "explain KEY",
 		SuggestFor: []string{"where", "locate"},
-		Short:      "Say where a key lives and why",
+		Short:      "Show a key's partition and the state of its replicas",
 		Example: `  thunderdb explain greeting
   thunderdb explain greeting -o json`,
 		Args: cobra.ExactArgs(1),

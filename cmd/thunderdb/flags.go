@@ -112,7 +112,7 @@ func (s *byteSize) Type() string { return "bytes" }
 func addConsistency(cmd *cobra.Command) func() []client.Option {
 	c := &choice{words: []string{string(client.One), string(client.Quorum), string(client.All)}}
 	cmd.Flags().Var(c, "consistency",
-		"how many replicas must take part: one, which promises no freshness, a quorum, or all (default: the cluster's, a quorum)")
+		"consistency level: how many replicas must respond; one may read stale data (default: quorum)")
 	return func() []client.Option {
 		if c.value == "" {
 			return nil

@@ -11,14 +11,14 @@ import (
 func newHealthCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "health",
-		Short: "Tell a supervisor of containers whether a node is well",
-		Long: `Health is for what restarts a node that is not healthy, such as the HEALTHCHECK of a
-container. It ends with 0 once the node has joined, serves, and holds everything that it
-is a replica of; from then on as long as the node answers. Whatever becomes of other
-nodes, or of the network, is no reason to restart this one: that is only said on standard
-error. Otherwise it ends with 1, and the reasons are on standard error.
+		Short: "Check one node, for container health checks",
+		Long: `Health is for supervisors that restart unhealthy nodes, such as a container's HEALTHCHECK.
+It exits with 0 once the node has joined and holds all its replicas, and from then on as
+long as the node responds. Failures of other nodes or the network are only reported on
+standard error, because a restart would not fix them. Otherwise it prints the reason and
+exits with 1.
 
-Whether the cluster is well, and another node may be restarted, says thunderdb status.`,
+To check the whole cluster before restarting a node, use thunderdb status.`,
 		Example: "  thunderdb health --addr 127.0.0.1:8080 && echo started",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -31,7 +31,7 @@ Whether the cluster is well, and another node may be restarted, says thunderdb s
 				return err
 			}
 			if err := c.Ready(cmd.Context()); err != nil {
-				cmd.PrintErrf("thunderdb: it needs no restart, but is %v\n", err)
+				cmd.PrintErrf("thunderdb: the node needs no restart, but is %v\n", err)
 			}
 			return nil
 		},

@@ -34,11 +34,11 @@ func wrongArgs(cmd *cobra.Command, args []string) error {
 	name, wanted, some := strings.Cut(cmd.Use, " ")
 	switch {
 	case !some:
-		return fmt.Errorf("%s takes no argument, such as %q", name, args[0])
+		return fmt.Errorf("%s takes no arguments, got %q", name, args[0])
 	case len(args) == 0:
-		return fmt.Errorf("%s wants %s", name, wanted)
+		return fmt.Errorf("%s requires %s", name, wanted)
 	}
-	return fmt.Errorf("%s wants %s, and not %d arguments: put quotes around what has spaces", name, wanted, len(args))
+	return fmt.Errorf("%s takes %s, got %d arguments: quote values that contain spaces", name, wanted, len(args))
 }
 
 // printUsage prints how a command is used. Cobra's own text is too wide, and with a template for it
@@ -46,7 +46,7 @@ func wrongArgs(cmd *cobra.Command, args []string) error {
 func printUsage(cmd *cobra.Command) error {
 	text := "Usage:\n  " + cmd.UseLine() + "\n"
 	if len(cmd.Aliases) > 0 {
-		text += "\nOther names: " + strings.Join(cmd.Aliases, ", ") + "\n"
+		text += "\nAliases: " + strings.Join(cmd.Aliases, ", ") + "\n"
 	}
 	if cmd.HasExample() {
 		text += "\nExamples:\n" + cmd.Example + "\n"
@@ -140,7 +140,7 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 		return err
 	}
 	if unknown.GetSpecifiedShortnames() != "" {
-		return fmt.Errorf("%w\nWhat begins with - and is no flag stands behind --, as in: %s -- -text", err, cmd.CommandPath())
+		return fmt.Errorf("%w\nPut -- before an argument that starts with a dash, as in: %s -- -text", err, cmd.CommandPath())
 	}
 	flags := &cobra.Command{} // cobra knows which of its commands are called alike
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

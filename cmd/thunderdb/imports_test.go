@@ -74,7 +74,7 @@ var mayImport = map[string][]string{
 	"internal/loadgen":  {"client"},
 	"internal/demo":     {"client", "console", "internal/chaos", "server"},
 	"cmd/thunderdb": {
-		"backup", "client", "internal/certs", "internal/chaos", "internal/charset", "internal/demo",
+		"backup", "client", "httpapi", "internal/certs", "internal/chaos", "internal/charset", "internal/demo",
 		"internal/heaptune", "internal/loadgen", "server",
 	},
 	"cmd/thunderdb/e2e": {},

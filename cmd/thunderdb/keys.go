@@ -20,17 +20,16 @@ func newKeysCommand() *cobra.Command {
 		Use:        "keys [PREFIX]",
 		Aliases:    []string{"ls"},
 		SuggestFor: []string{"list", "scan"},
-		Short:      "List keys, one a line",
-		Long: `Keys lists the cluster's keys that begin with PREFIX, one a line, as they come
-in. A key is written byte for byte; use -o json where keys may contain line
-breaks.`,
+		Short:      "List keys, one per line",
+		Long: `Keys lists the keys that start with PREFIX, one per line and unsorted by default.
+Keys are written byte for byte; use -o json if they may contain line breaks.`,
 		Example: `  thunderdb keys
   thunderdb keys session/ --sort
   thunderdb keys images/ -o json | jq -s 'map(.size) | add'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	asJSON := addOutput(cmd)
-	cmd.Flags().BoolVar(&sorted, "sort", false, "sort the keys by their bytes, holding all of them in memory")
+	cmd.Flags().BoolVar(&sorted, "sort", false, "sort the keys bytewise, in memory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := newClient(cmd, client.Options{})
 		if err != nil {

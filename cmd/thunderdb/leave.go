@@ -14,12 +14,13 @@ import (
 
 func newLeaveCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "leave",
-		Short: "Make a node hand over its data and leave the cluster",
-		Long: `Leave makes the node at --addr hand over what it holds and leave the cluster;
-its process ends with exit code 0. The command waits until that is done. When it
-is interrupted, the node goes on leaving. Where a member that is down is in the way
-it says so at once, and what to do.`,
+		Use:        "leave",
+		SuggestFor: []string{"decommission", "drain"},
+		Short:      "Decommission a node: drain its data and remove it from the cluster",
+		Long: `Leave moves the data of the node at --addr to the other members and removes the node
+from the cluster. The node then exits with code 0. The command waits for this; if it is
+interrupted, the node continues to drain. If a member that is down blocks the rebalance,
+the command fails immediately and says what to do.`,
 		Example: "  thunderdb leave --addr 10.0.0.7:8080",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -28,7 +29,7 @@ it says so at once, and what to do.`,
 				return err
 			}
 			if len(addrs) != 1 {
-				return usageError{fmt.Errorf("--addr names %d nodes: name the one that is to leave", len(addrs))}
+				return usageError{fmt.Errorf("--addr lists %d nodes: specify only the node to decommission", len(addrs))}
 			}
 			// What is asked again and again needs no second try.
 			opts, err := withSecrets(cmd, client.Options{Tries: 1})
@@ -82,7 +83,7 @@ func (d *departure) run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			d.say(d.node + " goes on leaving")
+			d.say(d.node + " continues to drain in the background")
 			return ctx.Err()
 		case <-tick.C:
 		}
@@ -110,7 +111,7 @@ func (d *departure) begin(ctx context.Context) error {
 
 // waitingFor says what a node waits for that cannot leave yet.
 func waitingFor(err error) string {
-	text := "waiting for another change of the ring to end"
+	text := "waiting for another rebalance to finish"
 	var p *client.Problem
 	if errors.As(err, &p) && p.Detail != "" {
 		text += ": " + p.Detail
@@ -160,7 +161,7 @@ func (d *departure) lookElsewhere(ctx context.Context, silence error) (bool, err
 	case handed:
 		return !heard || d.overdue(d.handed), nil
 	case d.overdue(d.silent):
-		return false, fmt.Errorf("%s does not answer, and whether it has handed everything over is not known: see thunderdb status of another node: %w",
+		return false, fmt.Errorf("%s is not responding and may not have finished draining: run thunderdb status against another node: %w",
 			d.node, silence)
 	}
 	return false, nil

@@ -94,8 +94,8 @@ func TestLeaveWaits(t *testing.T) {
 	n.busy.Store(2)
 	n.ends = true
 	said, err := n.depart(t.Context(), t)
-	want := "waiting for another change of the ring to end: n3 is leaving\n" +
-		"changing to ring version 3: 1.0 KiB of 2.0 KiB moved, waiting for n2\nn1 has left\n"
+	want := "waiting for another rebalance to finish: n3 is leaving\n" +
+		"rebalancing to ring version 3: 1.0 KiB of 2.0 KiB moved, waiting for n2\nn1 has left\n"
 	if err != nil || said != want {
 		t.Errorf("said %q, %v, want %q", said, err, want)
 	}
@@ -140,8 +140,8 @@ func TestLeaveAsksTheOthers(t *testing.T) {
 		want string         // in the error, "" for none
 	}{
 		"left":                  {state(nil, n2), ""},
-		"still a member":        {state(nil, n2, client.Member{Name: "n1", Status: "down", Partitions: 9}), "does not answer"},
-		"died while it left":    {state(&client.Change{To: 3}, n2), "does not answer"},
+		"still a member":        {state(nil, n2, client.Member{Name: "n1", Status: "down", Partitions: 9}), "is not responding"},
+		"died while it left":    {state(&client.Change{To: 3}, n2), "is not responding"},
 		"left, not yet unheard": {state(nil, n2, client.Member{Name: "n1", Status: "down"}), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -172,7 +172,7 @@ func TestLeaveInterrupted(t *testing.T) {
 		}
 		cancel()
 	}()
-	if said, err := n.depart(ctx, t); !errors.Is(err, context.Canceled) || !strings.HasSuffix(said, "n1 goes on leaving\n") {
+	if said, err := n.depart(ctx, t); !errors.Is(err, context.Canceled) || !strings.HasSuffix(said, "n1 continues to drain in the background\n") {
 		t.Errorf("said %q, %v", said, err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // known once the command runs.
 func addOutput(cmd *cobra.Command) func() bool {
 	c := &choice{value: "text", words: []string{"text", "json"}}
-	cmd.Flags().VarP(c, "output", "o", "how to print results")
+	cmd.Flags().VarP(c, "output", "o", "output format")
 	return func() bool { return c.value == "json" }
 }
 

@@ -20,12 +20,12 @@ func newPutCommand() *cobra.Command {
 		Use:     "put KEY [VALUE or - or @FILE]",
 		Aliases: []string{"set"},
 		Short:   "Store a value under a key",
-		Long: `Put stores VALUE under KEY, or the contents of FILE, or with - or nothing
-what it reads from standard input, byte for byte.
+		Long: `Put stores VALUE, or the contents of FILE, under KEY. With - or no value it reads
+standard input.
 
-A VALUE that begins with - and is no number stands behind --, as in: put -- KEY -x.
+Put -- before a VALUE that starts with a dash and is not a number: put -- KEY -x.
 
-Without --content-type, text (UTF-8) is stored as text/plain and anything else
+Without --content-type, UTF-8 text is stored as text/plain and anything else
 as application/octet-stream.`,
 		Example: `  thunderdb put greeting 'good morning'
   thunderdb put session/42 --ttl 30m < session.json
@@ -56,8 +56,8 @@ as application/octet-stream.`,
 			return err
 		},
 	}
-	cmd.Flags().Var((*duration)(&ttl), "ttl", "make the key expire after this `duration`, such as 90s or 12h; a number alone is seconds")
-	cmd.Flags().StringVar(&contentType, "content-type", "", "media type that the value is stored with")
+	cmd.Flags().Var((*duration)(&ttl), "ttl", "time to live, a `duration` such as 90s or 12h; a plain number is seconds")
+	cmd.Flags().StringVar(&contentType, "content-type", "", "media type to store with the value")
 	consistency = addConsistency(cmd)
 	return cmd
 }

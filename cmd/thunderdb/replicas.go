@@ -19,11 +19,11 @@ func newReplicasCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "replicas N",
-		Short: "Change how many copies of each key there are",
-		Long: fmt.Sprintf(`Replicas changes how many nodes hold each key, 1 to %d, while the cluster serves.
-It says first what will be copied or given up and what may be lost then, and asks;
---yes does not ask. It returns when that is decided: thunderdb status shows how far
-the copies are.`, server.MaxReplicas),
+		Short: "Change the replication factor",
+		Long: fmt.Sprintf(`Replicas sets the replication factor, 1 to %d, while the cluster keeps serving. It shows
+how much data will be copied or dropped and the resulting fault tolerance, then asks for
+confirmation. It returns once the change is committed; follow the rebalance with
+thunderdb status.`, server.MaxReplicas),
 		Example: "  thunderdb replicas 5",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +46,7 @@ the copies are.`, server.MaxReplicas),
 			return c.SetReplicas(cmd.Context(), n)
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask, for scripts")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
 	return cmd
 }
 
@@ -58,7 +58,7 @@ func confirmReplicas(cmd *cobra.Command, plan *client.ReplicasPlan, yes bool) er
 			return ask(cmd, text, strconv.Itoa(plan.To))
 		}
 		defer func() { _, _ = io.WriteString(out, text) }() // before the error
-		return usageError{errors.New("nothing was done, for there is no terminal to ask on: give --yes as well")}
+		return usageError{errors.New("cannot ask for confirmation without a terminal, so nothing was changed: pass --yes")}
 	}
 	_, err := io.WriteString(out, fit(out, text))
 	return err
@@ -67,27 +67,25 @@ func confirmReplicas(cmd *cobra.Command, plan *client.ReplicasPlan, yes bool) er
 // describe says in words what a plan changes.
 func describe(p *client.ReplicasPlan) string {
 	if p.From == p.To {
-		return fmt.Sprintf("Each key is to have %s already.\n", copies(p.To))
+		return fmt.Sprintf("The replication factor is already %d.\n", p.To)
 	}
-	lines := []string{fmt.Sprintf("Each key is to have %s, not %d.", copies(p.To), p.From)}
+	lines := []string{fmt.Sprintf("The replication factor changes from %d to %d.", p.From, p.To)}
 	if p.Copies < p.To {
-		lines = append(lines, fmt.Sprintf("There %s %s: it has %s until more join.", english.PluralWord(p.Members, "is", "are"), english.Plural(p.Members, "member", ""), copies(p.Copies)))
+		lines = append(lines, fmt.Sprintf("There %s %s, so each key has %s until more join.", english.PluralWord(p.Members, "is", "are"), english.Plural(p.Members, "member", ""), english.Plural(p.Copies, "replica", "")))
 	}
 	if p.Made > 0 {
-		lines = append(lines, fmt.Sprintf("%s copies of partitions are made: about %s to copy.", humanize.Comma(int64(p.Made)), bytesOf(p.BytesToCopy)))
+		lines = append(lines, fmt.Sprintf("%s partition replicas will be created: about %s to copy.", humanize.Comma(int64(p.Made)), bytesOf(p.BytesToCopy)))
 	}
 	if p.Dropped > 0 {
-		lines = append(lines, fmt.Sprintf("%s copies of partitions are given up: about %s less to hold.", humanize.Comma(int64(p.Dropped)), bytesOf(p.BytesToFree)))
+		lines = append(lines, fmt.Sprintf("%s partition replicas will be dropped: about %s freed.", humanize.Comma(int64(p.Dropped)), bytesOf(p.BytesToFree)))
 	}
-	risk := "Then no member may be lost: the writes that it holds are lost with it."
+	risk := "Afterwards, losing any member loses the writes that it holds."
 	if p.Spare > 0 {
-		risk = fmt.Sprintf("Then %s may be lost at once, and no acknowledged write with them; %s may be down while all keys are served.",
+		risk = fmt.Sprintf("Afterwards, acknowledged writes survive the loss of %s; %s may be down with all keys available.",
 			english.Plural(p.Spare, "member", ""), noneOr(p.Absent))
 	}
 	return strings.Join(append(lines, risk), "\n") + "\n"
 }
-
-func copies(n int) string { return english.Plural(n, "copy", "copies") }
 
 func noneOr(n int) string {
 	if n == 0 {

@@ -29,14 +29,13 @@ func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "thunderdb COMMAND",
 		Short: "A symmetric peer-to-peer key-value cluster",
-		Long: `ThunderDB is a symmetric peer-to-peer key-value cluster: every node answers
-every request, and has a node run it that holds the key.
+		Long: `ThunderDB is a symmetric peer-to-peer key-value cluster. Any node accepts any request
+and routes it to the replicas of the key.
 
-Every flag can be set in the environment instead: THUNDERDB_ and its name in
-capitals, with _ for -, such as THUNDERDB_ADDR. What stands on the command line
-wins. Results go to standard output, messages to standard error. The exit code
-is 0 when it is done, 1 when it failed, 2 when the command line is wrong, and 3
-when the key was not found; status and chaos have others, too.`,
+Each flag has an environment variable, such as THUNDERDB_ADDR for --addr; the flag takes
+precedence. Results go to standard output and messages to standard error.
+
+` + exitCodeHelp(),
 		Example: `  thunderdb put greeting 'good morning'
   thunderdb get greeting
   thunderdb status --addr http://10.0.0.7:8080`,
@@ -44,7 +43,7 @@ when the key was not found; status and chaos have others, too.`,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			for _, name := range strayEnv(cmd.Root(), os.Environ()) {
-				cmd.PrintErrf("thunderdb: %s is set, and no flag has that variable: is it misspelt?\n", name)
+				cmd.PrintErrf("thunderdb: ignoring unknown environment variable %s; check its spelling\n", name)
 			}
 			warnOfToken(cmd)
 			return bindEnv(cmd)
@@ -53,18 +52,19 @@ when the key was not found; status and chaos have others, too.`,
 		RunE: noCommand,
 	}
 	root.PersistentFlags().StringSlice("addr", []string{client.DefaultAddr},
-		"node to talk to, as `URL` or host:port; several, separated by commas, stand in for each other")
+		"node to connect to, as `URL` or host:port; separate several with commas for failover")
 	root.PersistentFlags().String(tokenFlag, "", tokenUsage)
 	addTLSFlags(root.PersistentFlags())
-	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand())
+	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand(), newTokenCommand())
 	addGroup(root, "Keys:", newGetCommand(), newPutCommand(), newAddCommand(), newDeleteCommand(), newKeysCommand(),
 		newExplainCommand(), newImportCommand(), newExportCommand())
-	addGroup(root, "The cluster:", newStatusCommand(), newLeaveCommand(), newForgetCommand(), newReplicasCommand(),
+	addGroup(root, "Cluster:", newStatusCommand(), newLeaveCommand(), newForgetCommand(), newReplicasCommand(),
 		newBackupCommand(), newBackupsCommand(), newRestoreCommand())
 	addGroup(root, "Tools:", newBenchCommand(), newChaosCommand(), newVersionCommand(), newDemoNodeCommand())
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)
 	addCompletion(root)
+	addVersionFlag(root)
 	markFailures(root)
 	return root
 }
@@ -85,7 +85,7 @@ func newClient(cmd *cobra.Command, opts client.Options) (*client.Client, error) 
 		return nil, err
 	}
 	if len(addrs) == 0 || slices.Contains(addrs, "") { // a variable that is not set is not the default
-		return nil, usageError{errors.New("--addr is empty: name a node as URL or host:port")}
+		return nil, usageError{errors.New("--addr is empty: specify a node as URL or host:port")}
 	}
 	if opts, err = withSecrets(cmd, opts); err != nil {
 		return nil, err

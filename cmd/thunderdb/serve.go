@@ -68,9 +68,9 @@ func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
 	}
 	switch {
 	case f.Changed("join") && len(c.Join) == 0:
-		return errors.New("--join is empty: a node without seeds founds a cluster of its own")
+		return errors.New("--join is empty: list seed nodes, or omit it to bootstrap a new cluster")
 	case f.Changed("advertise") && f.Lookup("advertise").Value.String() == "":
-		return errors.New("--advertise is empty: name a host that the other nodes reach, or leave it out")
+		return errors.New("--advertise is empty: specify a host that other nodes can reach, or omit it")
 	case c.Weight < 1:
 		return fmt.Errorf("--weight %d: want at least 1", c.Weight)
 	case c.Replicas < 1:
@@ -106,7 +106,7 @@ func serve(ctx context.Context, cfg server.Config, data string, schedule *backup
 	beside.Go(func() { heaptune.Run(running) })
 	beside.Go(func() {
 		if err := notifySystemd(running, s); err != nil {
-			cfg.Logger.Warn("systemd is not told whether the node is ready", "error", err)
+			cfg.Logger.Warn("cannot notify systemd of readiness", "error", err)
 		}
 	})
 	if data != "" {

@@ -43,7 +43,7 @@ func tellSystemd(ctx context.Context, s starting, tell func(string) error) error
 	for {
 		why := s.Ready()
 		if why == nil {
-			if err := tell("READY=1\nSTATUS=Serves clients at " + s.HTTPAddr() + "."); err != nil {
+			if err := tell("READY=1\nSTATUS=Serving clients at " + s.HTTPAddr() + "."); err != nil {
 				return err
 			}
 			break

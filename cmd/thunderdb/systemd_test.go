@@ -60,7 +60,7 @@ func TestSystemd(t *testing.T) {
 	}
 	p := start(t, "serve")
 	hears("EXTEND_TIMEOUT_USEC=")
-	addr := strings.TrimSuffix(hears("READY=1\nSTATUS=Serves clients at "), ".")
+	addr := strings.TrimSuffix(hears("READY=1\nSTATUS=Serving clients at "), ".")
 	if code := run(t.Context(), []string{"health", "--addr", addr}, nil, io.Discard, t.Output()); code != exitDone {
 		t.Errorf("it was said to be ready at %s, and is not", addr)
 	}

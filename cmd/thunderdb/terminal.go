@@ -82,7 +82,7 @@ var errNotConfirmed = errors.New("not confirmed: nothing was done")
 // word. Ctrl-C is an answer, too.
 func ask(cmd *cobra.Command, warning, word string) error {
 	out := cmd.ErrOrStderr()
-	if _, err := fmt.Fprintf(out, "%s\nType %q to go on: ", fit(out, warning), word); err != nil {
+	if _, err := fmt.Fprintf(out, "%s\nType %q to continue: ", fit(out, warning), word); err != nil {
 		return err
 	}
 	typed := make(chan error, 1)

@@ -30,7 +30,7 @@ func TestAsk(t *testing.T) {
 		if err := ask(cmd, "This may hurt.\n", "n3"); !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", typed, err, want)
 		}
-		if !strings.HasPrefix(out.String(), "This may hurt.\n\nType \"n3\" to go on: ") {
+		if !strings.HasPrefix(out.String(), "This may hurt.\n\nType \"n3\" to continue: ") {
 			t.Errorf("%q", out)
 		}
 	}

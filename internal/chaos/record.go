@@ -54,11 +54,11 @@ func (r *record) judge(found string) string {
 	number, err := strconv.Atoi(found)
 	switch {
 	case found == "":
-		return fmt.Sprintf("%d was acknowledged, and is missing", r.acked.number)
+		return fmt.Sprintf("acknowledged write %d is missing", r.acked.number)
 	case err != nil || number > r.tried.number:
-		return fmt.Sprintf("it holds %.40q, which was never written", found)
+		return fmt.Sprintf("read %.40q, which was never written", found)
 	case !r.acked.stored:
-		return fmt.Sprintf("its deletion was acknowledged, and %d is back", number)
+		return fmt.Sprintf("write %d reappeared after an acknowledged delete", number)
 	}
-	return fmt.Sprintf("%d was acknowledged, and the older %d is read", r.acked.number, number)
+	return fmt.Sprintf("write %d was acknowledged, but the older write %d was read", r.acked.number, number)
 }

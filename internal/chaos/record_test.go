@@ -14,20 +14,20 @@ func TestJudge(t *testing.T) {
 	}{
 		{"", "", ""},
 		{"put put", "2", ""},
-		{"put put", "1", "2 was acknowledged, and the older 1 is read"},
-		{"put put", "", "2 was acknowledged, and is missing"},
+		{"put put", "1", "write 2 was acknowledged, but the older write 1 was read"},
+		{"put put", "", "acknowledged write 2 is missing"},
 		{"put del", "", ""},
-		{"put del", "1", "its deletion was acknowledged, and 1 is back"},
+		{"put del", "1", "write 1 reappeared after an acknowledged delete"},
 		{"put put?", "1", ""},
 		{"put put?", "2", ""},
-		{"put put?", "", "1 was acknowledged, and is missing"},
-		{"put put put?", "1", "2 was acknowledged, and the older 1 is read"},
+		{"put put?", "", "acknowledged write 1 is missing"},
+		{"put put put?", "1", "write 2 was acknowledged, but the older write 1 was read"},
 		{"put del?", "", ""},
 		{"put del?", "1", ""},
 		{"put?", "", ""},
-		{"put? put", "1", "2 was acknowledged, and the older 1 is read"},
-		{"put", "2", `it holds "2", which was never written`},
-		{"put", "one", `it holds "one", which was never written`},
+		{"put? put", "1", "write 2 was acknowledged, but the older write 1 was read"},
+		{"put", "2", `read "2", which was never written`},
+		{"put", "one", `read "one", which was never written`},
 	} {
 		r := written(test.writes)
 		if got := r.judge(test.found); got != test.want {
@@ -54,7 +54,7 @@ func TestJudgeAgain(t *testing.T) {
 	for _, read := range []struct{ found, want string }{
 		{"1", ""},
 		{"2", ""},
-		{"1", "2 was acknowledged, and the older 1 is read"},
+		{"1", "write 2 was acknowledged, but the older write 1 was read"},
 		{"1", ""},
 	} {
 		if got := r.judge(read.found); got != read.want {

@@ -44,7 +44,7 @@ func Judge(ctx context.Context, load *Workload, took time.Duration, failed error
 	ctx, cancel := LastWork(ctx)
 	defer cancel()
 	if err := load.Check(ctx); err != nil {
-		failed = errors.Join(failed, fmt.Errorf("not all keys could be read again: %w", err))
+		failed = errors.Join(failed, fmt.Errorf("could not verify all keys: %w", err))
 	}
 	c := load.Counts()
 	if c.Acknowledged == 0 && failed == nil {
@@ -62,7 +62,7 @@ func Judge(ctx context.Context, load *Workload, took time.Duration, failed error
 
 // Print says it in words.
 func (v *Verdict) Print(w io.Writer) error {
-	least, sure := "", " Each was read again."
+	least, sure := "", " All keys were verified."
 	if v.Error != "" {
 		least, sure = "at least ", "\nMORE MAY BE LOST: "+v.Error
 	}
@@ -74,7 +74,7 @@ func (v *Verdict) Print(w io.Writer) error {
 	if more := v.Lost - int64(len(v.Faults)); more > 0 {
 		lines = append(lines, fmt.Sprintf("  and %s more", humanize.Comma(more)))
 	}
-	lines = append(lines, fmt.Sprintf("Refused: %s tries. The longest that one request was repeated is %s.",
+	lines = append(lines, fmt.Sprintf("Failed attempts: %s. The longest retry of one request took %s.",
 		humanize.Comma(v.Refused), InSeconds(time.Duration(v.LongestWait*float64(time.Second)))))
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err

@@ -64,7 +64,7 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 		return nil, err
 	}
 	defer hangUp()
-	out.say("Starting %d nodes, each a process of its own.", nodes)
+	out.say("Starting %d nodes as separate processes.", nodes)
 	if err := d.fleet.start(ctx); err != nil {
 		return nil, err
 	}
@@ -80,15 +80,15 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 }
 
 const chaosGreeting = `
-Clients write to them now. Kill some, and see whether anything is lost.
+Clients are writing. Inject faults and watch for lost writes.
 In a browser: http://%s
 Or type here:
 
-  kill n2     end its process, as a power cut does
-  pause n1    stop its process
-  cut n3      cut it off from the other nodes
-  heal        undo all that, or for one node: heal n2
-  quit        read all keys, and say what was lost; Ctrl-C does the same
+  kill n2     kill the node's process
+  pause n1    suspend its process
+  cut n3      partition it from the other nodes
+  heal        undo all faults, or those of one node: heal n2
+  quit        verify all keys and report lost writes (also Ctrl-C)
 `
 
 // play writes, and does what the person says, until that is quit or ctx ends.
@@ -128,7 +128,7 @@ func (d *chaosDemo) obey(line string) bool {
 	case act == "heal" && len(names) == 0:
 		names = d.fleet.away()
 	case len(names) == 0:
-		d.out.say("Say %s or heal and a node, as in kill n2, or quit.", strings.Join(d.fleet.acts(), ", "))
+		d.out.say("Type %s or heal followed by a node, as in kill n2, or quit.", strings.Join(d.fleet.acts(), ", "))
 	}
 	for _, name := range names {
 		if err := d.act(act, name); err != nil {

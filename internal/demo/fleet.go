@@ -96,7 +96,7 @@ func (f *fleet) start(ctx context.Context) error {
 	for _, n := range f.nodes {
 		for n.status() != nodeUp {
 			if n.status() == nodeKilled {
-				return fmt.Errorf("%s does not start", n.cfg.Name) // it was said why
+				return fmt.Errorf("%s failed to start", n.cfg.Name) // it was said why
 			}
 			select {
 			case <-time.After(pollEvery):
@@ -151,7 +151,7 @@ func (f *fleet) launch(n *node) error {
 		defer n.mu.Unlock()
 		if n.cmd == cmd && n.state != nodeKilled {
 			n.state = nodeKilled
-			f.say("%s has ended by itself: %s", n.cfg.Name, n.lastWords())
+			f.say("%s exited unexpectedly: %s", n.cfg.Name, n.lastWords())
 		}
 	})
 	return json.NewEncoder(n.orders).Encode(n.cfg)
@@ -216,7 +216,7 @@ func (f *fleet) act(act, name string) error {
 		return fmt.Errorf("%w node %q: want n1 to n%d", errNoSuch, name, len(f.nodes))
 	}
 	if act != "heal" && !slices.Contains(f.acts(), act) {
-		return fmt.Errorf("%w act %q: want %s or heal", errNoSuch, act, strings.Join(f.acts(), ", "))
+		return fmt.Errorf("%w action %q: want %s or heal", errNoSuch, act, strings.Join(f.acts(), ", "))
 	}
 	n := f.nodes[i]
 	n.mu.Lock()
@@ -300,5 +300,5 @@ func (f *fleet) notice() string {
 	if len(f.away()) < 2 {
 		return ""
 	}
-	return "More nodes are away than is promised: some requests wait until one is back."
+	return "Too many nodes are unavailable for a quorum: some requests wait until one recovers."
 }

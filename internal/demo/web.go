@@ -81,9 +81,9 @@ func onlyOwnPages(next http.HandlerFunc) http.Handler {
 		_, noIP := netip.ParseAddr(host)
 		switch {
 		case origins.Check(r) != nil:
-			refuse(w, http.StatusForbidden, "a page of another origin may change nothing here")
+			refuse(w, http.StatusForbidden, "cross-origin requests are not allowed")
 		case noIP != nil && host != "localhost":
-			refuse(w, http.StatusMisdirectedRequest, "ask by IP address or localhost")
+			refuse(w, http.StatusMisdirectedRequest, "unknown host: use an IP address or localhost")
 		default:
 			next(w, r)
 		}

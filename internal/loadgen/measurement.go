@@ -155,5 +155,5 @@ func (m *Measurement) Err() error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return fmt.Errorf("%d requests failed and %d were answered; the first: %w", total.Errors, total.Requests, m.first)
+	return fmt.Errorf("%d requests failed and %d succeeded; first error: %w", total.Errors, total.Requests, m.first)
 }

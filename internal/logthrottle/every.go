@@ -22,7 +22,7 @@ func Every(ctx context.Context, logger hclog.Logger, interval time.Duration, com
 			logger.Warn(complaint, "error", err)
 			told = true
 		case err == nil && told:
-			logger.Info("this is over: " + complaint)
+			logger.Info("resolved: " + complaint)
 			told = false
 		}
 		select {

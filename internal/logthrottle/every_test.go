@@ -29,7 +29,7 @@ func TestFailuresAreSaidSeldom(t *testing.T) {
 			}
 			return nil
 		})
-		want := "[WARN]  it hangs: error=\"no answer\"\n[INFO]  this is over: it hangs\n"
+		want := "[WARN]  it hangs: error=\"no answer\"\n[INFO]  resolved: it hangs\n"
 		if log.String() != want {
 			t.Errorf("%d turns: %s", turn, strings.TrimSpace(log.String()))
 		}

@@ -149,7 +149,7 @@ func TestDemoChaosMissesKeys(t *testing.T) {
 		}
 		return err
 	})
-	d.quit(7, "was acknowledged, and is missing")
+	d.quit(7, " is missing")
 }
 
 // The cluster of docs/chaos.md starts, is hurt, and loses nothing, by the commands that stand there.
@@ -184,7 +184,7 @@ func TestTheChaosPage(t *testing.T) {
 	shell.Env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
 		"THUNDERDB_DURATION=12s", "THUNDERDB_HURT_FOR=1s")
 	out, err := shell.CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "Lost: 0 of ") || !strings.Contains(string(out), " is let go on") {
+	if err != nil || !strings.Contains(string(out), "Lost: 0 of ") || !strings.Contains(string(out), " is restored") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -22,7 +22,7 @@ func (n *node) writeTokens(tokens ...string) {
 // replaceTokens waits until nodes have read theirs.
 func replaceTokens(t *testing.T, nodes []*node, tokens ...string) {
 	t.Helper()
-	const taken = "file of --token has changed"
+	const taken = "reloaded the --token file"
 	before := map[*node]int{}
 	for _, n := range nodes {
 		before[n] = strings.Count(n.logText(), taken)
