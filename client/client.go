@@ -142,7 +142,7 @@ func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return conn, err
 }
 
-var errAddr = errors.New("want host:port, http://host:port or https://host:port")
+var errAddr = errors.New("expected host:port or a URL such as https://host:port/path")
 
 // parseAddr returns the node at addr, which may leave it out whether it speaks TLS.
 func parseAddr(addr string, byTLS bool) (*endpoint, error) {
@@ -157,10 +157,8 @@ func parseAddr(addr string, byTLS bool) (*endpoint, error) {
 	if err != nil {
 		return nil, errAddr // the parser's own text speaks of URLs, not of addresses
 	}
-	bare := url.URL{Scheme: u.Scheme, Host: u.Host}
-	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
-		strings.TrimSuffix(u.String(), "/") != bare.String() {
+	if u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(addr, "?#") {
 		return nil, errAddr
 	}
-	return &endpoint{scheme: u.Scheme, host: u.Host}, nil
+	return &endpoint{scheme: u.Scheme, host: u.Host, base: strings.TrimRight(u.EscapedPath(), "/")}, nil
 }

@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 )
 
@@ -18,7 +20,9 @@ func (e *Explanation) RawKey() string {
 // Explain says where key lives and why.
 func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) {
 	var doc Explanation
-	if err := c.getJSON(ctx, "/v1/explain/"+escapeKey(key), "", &doc); err != nil {
+	r := &request{method: http.MethodGet, path: "/v1/explain/"}
+	r.setKey(key)
+	if err := c.send(ctx, r, func(resp *http.Response) error { return json.NewDecoder(resp.Body).Decode(&doc) }); err != nil {
 		return nil, fmt.Errorf("explain %q: %w", key, err)
 	}
 	return &doc, nil
@@ -160,6 +164,9 @@ func (c *Client) getBody(ctx context.Context, path, query string) ([]byte, error
 	r := &request{method: http.MethodGet, path: path, query: query}
 	err := c.send(ctx, r, func(resp *http.Response) (err error) {
 		body, err = readBody(resp)
+		if err == nil && resp.ContentLength < 0 && resp.Header.Get("Content-Type") == "application/json" && !json.Valid(body) {
+			return fmt.Errorf("the response was truncated: %w", io.ErrUnexpectedEOF) // a proxy can hide the break
+		}
 		return err
 	})
 	return body, err

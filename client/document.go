@@ -45,7 +45,8 @@ type BulkLine struct {
 	Existing int64     `json:"existing,omitempty"`
 	Line     int64     `json:"line,omitempty"` // counts from 1
 	Error    string    `json:"error,omitempty"`
-	Until    time.Time `json:"until,omitzero"` // as in Problem
+	Until    time.Time `json:"until,omitzero"`    // as in Problem
+	Warning  string    `json:"warning,omitempty"` // a CSV row or column was skipped or may not be data
 	Done     bool      `json:"done,omitempty"`
 }
 

@@ -11,13 +11,14 @@ const restAfterFailure = time.Second
 // endpoint is a node as this client reaches it.
 type endpoint struct {
 	scheme, host string
+	base         string // escaped path prefix at a proxy, without a trailing slash
 
 	// In Unix nanoseconds: until when other nodes are preferred to this one,
 	// and until when it asked to be left alone.
 	rests, refuses atomic.Int64
 }
 
-func (e *endpoint) String() string { return e.scheme + "://" + e.host }
+func (e *endpoint) String() string { return e.scheme + "://" + e.host + e.base }
 
 // note remembers that a try at now failed, and that the node asked to be left
 // alone for after.

@@ -68,6 +68,9 @@ func readProblem(resp *http.Response) *Problem {
 			break
 		}
 	}
+	if p.Node == "" && p.Detail == "" {
+		p.Detail = proxyAdvice(p.Status)
+	}
 	return &p
 }
 

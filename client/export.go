@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -66,12 +67,12 @@ func (c *Client) Changes(ctx context.Context, since time.Time, use func(began ti
 	if !since.IsZero() {
 		query.Set("since", since.UTC().Format(time.RFC3339Nano))
 	}
-	return c.exportBy(ctx, query, func(resp *http.Response) error {
-		began, err := time.Parse(time.RFC3339, resp.Header.Get("ThunderDB-Began"))
+	return c.exportBy(ctx, query, func(header http.Header, records io.Reader) error {
+		began, err := time.Parse(time.RFC3339, header.Get("ThunderDB-Began"))
 		if err != nil {
 			return fmt.Errorf("the node does not say when the export began, it runs an older version: %w", err)
 		}
-		return use(began, resp.Body)
+		return use(began, records)
 	})
 }
 
@@ -80,12 +81,20 @@ func (c *Client) export(ctx context.Context, prefix string, use func(io.Reader) 
 	if prefix != "" {
 		query.Set("prefix", prefix)
 	}
-	return c.exportBy(ctx, query, func(resp *http.Response) error { return use(resp.Body) })
+	return c.exportBy(ctx, query, func(_ http.Header, records io.Reader) error { return use(records) })
 }
 
-func (c *Client) exportBy(ctx context.Context, query url.Values, use func(*http.Response) error) error {
-	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), stream: true}
-	if err := c.send(ctx, r, use); err != nil {
+func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.Header, io.Reader) error) error {
+	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), header: http.Header{}, stream: true}
+	r.header.Set(headerEndMarker, "true")
+	err := c.send(ctx, r, func(resp *http.Response) error {
+		records := &exportReader{body: bufio.NewReaderSize(resp.Body, 64<<10), marked: resp.Header.Get(headerEndMarker) != ""}
+		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
+			return err
+		}
+		return records.err // even if use ignored it
+	})
+	if err != nil {
 		return fmt.Errorf("export %q: %w", query.Get("prefix"), err)
 	}
 	return nil

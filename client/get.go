@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -74,7 +75,7 @@ func itemOf(resp *http.Response) Item {
 	return Item{
 		Size:        max(0, resp.ContentLength),
 		ContentType: h.Get("Content-Type"),
-		ETag:        h.Get("ETag"),
+		ETag:        strings.TrimPrefix(h.Get("ETag"), "W/"), // added by a compressing proxy
 		Modified:    modified,
 		Expires:     expires,
 		Owner:       h.Get("ThunderDB-Owner"),

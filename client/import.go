@@ -7,37 +7,49 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"sync"
 	"sync/atomic"
 )
 
-// Format is the media type of a bulk load.
+// Format is the media type of the input to [Client.Import].
 type Format string
 
-// The formats of a bulk load, in UTF-8, or in UTF-16 with a byte order mark.
+// Import formats. The input must be UTF-8, or UTF-16 with a byte order mark.
 const (
-	Text   Format = "text/plain"           // a line each: the key, a space or tab, the value
-	CSV    Format = "text/csv"             // two columns; a first line "key,value" is a header
-	NDJSON Format = "application/x-ndjson" // a Record a line: what Export gives
+	Text   Format = "text/plain"           // one record per line: key, a space or tab, value
+	CSV    Format = "text/csv"             // CSV or TSV; see CSVLayout
+	NDJSON Format = "application/x-ndjson" // one Record per line, as ExportTo writes them
 )
 
 // maxBulkLine bounds a line of what a bulk load answers, in bytes.
 const maxBulkLine = 1 << 20
 
-// Import stores the records of input, reading it once and at the speed at
-// which the node takes them, and returns the totals. It calls report, where
-// that is not nil, with each line that the node answers meanwhile: progress at
-// least every second, and bad records by their line. Records that failed are
-// counted in the totals, and are no error. opts may ask for a consistency, and by
-// IfNoneMatch("*") for records to be left out whose keys have values.
+// Import stores the records in input and returns the totals. It reads input once, in constant
+// memory. Records for the same key are applied in order, but an import is not atomic.
 //
-// On an error the totals are the last that were heard, and the records behind
-// them may have been stored or not. Import does not wait for a Read of input
-// that is under way then, whose bytes are lost.
+// A rejected record does not stop the import and is not an error: check Failed in the totals.
+// If report is not nil, Import calls it with progress, warnings and each rejected record, one
+// call at a time and never after returning.
+//
+// Options: [WithConsistency], [WriteReplicas], [WithCSVLayout], [KeepVersions], and
+// IfNoneMatch("*") to skip keys that exist.
+//
+// Import first requests /livez to detect a reverse proxy. Behind one it sends a series of
+// small requests instead of one stream, because proxies buffer and limit request bodies.
+//
+// On error, the totals are the last ones received, and later records may or may not have been
+// stored. Import does not wait for a pending Read of input; the bytes of that Read are lost.
 func (c *Client) Import(
 	ctx context.Context, format Format, input io.Reader, report func(BulkLine), opts ...Option,
 ) (BulkLine, error) {
+	node, proxied := c.detectProxy(ctx)
+	progress := &importProgress{report: report}
+	settings := settingsOf(opts)
+	if format.is(CSV) && (proxied || settings.CSVLayout != CSVLayout{}) {
+		format, input = NDJSON, newCSVConverter(input, settings.CSVLayout, progress)
+	}
 	up := newUpload(input)
 	// The transport waits for a Read of the body even when ctx has ended, and
 	// input may be a terminal that gives nothing.
@@ -45,24 +57,51 @@ func (c *Client) Import(
 	defer stop()
 	defer up.abandon()
 
-	r := &request{method: http.MethodPost, path: "/v1/bulk", upload: up, write: true, stream: true}
+	r := &request{method: http.MethodPost, path: "/v1/bulk", write: true, stream: true, first: node}
 	r.ask(append(opts[:len(opts):len(opts)], ContentType(string(format))))
-	var totals BulkLine
-	err := c.send(ctx, r, func(resp *http.Response) error {
-		return readBulk(resp.Body, &totals, report)
-	})
+	var err error
+	if proxied {
+		parts := importParts{client: c, request: r, progress: progress, opts: opts, canPut: format.is(NDJSON) && !settings.KeepVersions}
+		err = parts.run(ctx, up)
+	} else {
+		r.upload = up
+		err = c.sendBulk(ctx, r, progress, 0)
+	}
 	if readErr := up.readError(); readErr != nil {
 		err = fmt.Errorf("read input: %w", readErr)
 	} else if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
+	totals := progress.finish()
 	if err != nil {
 		return totals, fmt.Errorf("import: %w", err)
 	}
+	totals.Done = true
 	return totals, nil
 }
 
-var errNoTotals = errors.New("the answer ended before its totals")
+// is reports whether f is the given format, ignoring case and media type parameters.
+func (f Format) is(format Format) bool {
+	mediaType, _, _ := mime.ParseMediaType(string(f))
+	return Format(mediaType) == format
+}
+
+// sendBulk sends one bulk request. offset converts its line numbers to those of the input.
+func (c *Client) sendBulk(ctx context.Context, r *request, progress *importProgress, offset int64) error {
+	var totals BulkLine
+	err := c.send(ctx, r, func(resp *http.Response) error {
+		return readBulk(resp.Body, &totals, func(line BulkLine) {
+			if line.Line > 0 {
+				line.Line += offset
+			}
+			progress.relay(line)
+		})
+	})
+	progress.add(totals)
+	return err
+}
+
+var errNoTotals = errors.New("the response was truncated before the totals; run the import again")
 
 // readBulk reads what a bulk load answers until the totals.
 func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
@@ -85,9 +124,7 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 		if line.Done {
 			return nil
 		}
-		if report != nil {
-			report(line)
-		}
+		report(line)
 	}
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("read progress: %w", err)

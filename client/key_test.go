@@ -3,13 +3,14 @@ package client_test
 import (
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// FuzzKeys holds that a key, whatever its bytes, reaches a node as one path
+// FuzzKeys holds that a key, whatever its bytes, reaches a node as a path or query
 // that decodes to it, and that nothing on the way has a reason to clean.
 func FuzzKeys(f *testing.F) {
 	for _, key := range []string{
@@ -33,6 +34,10 @@ func FuzzKeys(f *testing.F) {
 		escaped, ok := strings.CutPrefix(target, "/v1/kv/")
 		if !ok {
 			t.Fatalf("sent to %s", target)
+		}
+		escaped, inQuery := strings.CutPrefix(escaped, "?key=")
+		if !inQuery && (path.Clean("/v1/kv/"+key) != strings.TrimSuffix("/v1/kv/"+key, "/") || strings.Contains(key, "\x00")) {
+			t.Errorf("a proxy would alter %s", target)
 		}
 		if got, err := url.PathUnescape(escaped); err != nil || got != key {
 			t.Errorf("%q was sent as %s, which is %q, %v", key, target, got, err)

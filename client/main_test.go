@@ -17,7 +17,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // fakeNode starts a server that answers with h, and returns its address.
 func fakeNode(t testing.TB, h http.HandlerFunc) string {
 	t.Helper()
-	srv := httptest.NewServer(h)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/livez" { // Import's probe for a proxy
+			h(w, r)
+		}
+	}))
 	t.Cleanup(srv.Close)
 	return srv.URL
 }

@@ -23,6 +23,7 @@ type Settings struct {
 	IfMatch       []string
 	IfNoneMatch   []string
 	KeepVersions  bool
+	CSVLayout     CSVLayout
 }
 
 // Consistency is how many replicas of a key must take part in a request.
@@ -78,9 +79,17 @@ func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } 
 
 // keyRequest returns a request about one key.
 func keyRequest(method, key string, opts []Option) *request {
-	r := &request{method: method, path: "/v1/kv/" + escapeKey(key)}
+	r := &request{method: method, path: "/v1/kv/"}
+	r.setKey(key)
 	r.ask(opts)
 	return r
+}
+
+func settingsOf(opts []Option) (s Settings) {
+	for _, opt := range opts {
+		opt(&s)
+	}
+	return s
 }
 
 // ask has a request say what its options ask for.
@@ -88,10 +97,7 @@ func (r *request) ask(opts []Option) {
 	if len(opts) == 0 {
 		return
 	}
-	var s Settings
-	for _, opt := range opts {
-		opt(&s)
-	}
+	s := settingsOf(opts)
 	r.header = make(http.Header)
 	set := func(name, value string, asked bool) {
 		if asked {

@@ -36,6 +36,10 @@ type request struct {
 	conditional bool
 	// stream says that the answer takes its time, and is used as it comes.
 	stream bool
+
+	queryKey string            // escaped key to send in the query: see setKey
+	first    *endpoint         // where the first attempt goes; nil for the next in turn
+	inspect  func(http.Header) // if not nil, sees the response headers whatever the status
 }
 
 // failure is why a try failed, and what that allows.
@@ -52,7 +56,10 @@ func (c *Client) send(ctx context.Context, r *request, use func(*http.Response) 
 	if err := ctx.Err(); err != nil {
 		return err // and nothing is unclear
 	}
-	start := int(c.next.Add(1)-1) % len(c.nodes)
+	start := slices.Index(c.nodes, r.first)
+	if start < 0 {
+		start = int(c.next.Add(1)-1) % len(c.nodes)
+	}
 	var last *failure
 	unclear := false // whether any try may have been carried out
 	for attempt := range c.tries {
@@ -95,7 +102,7 @@ func (c *Client) repeatable(r *request, f *failure) bool {
 	case !r.write || !f.unclear:
 		return true
 	}
-	return c.repeatWrites && !r.conditional && r.upload == nil
+	return c.repeatWrites && !r.conditional && !r.stream
 }
 
 // sleep waits for d, and reports whether it did: not where ctx ends before.
@@ -115,6 +122,9 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // try sends r to n, once.
 func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*http.Response) error) *failure {
+	if r.queryKey != "" {
+		return c.tryQueryKey(ctx, n, *r, use)
+	}
 	whole := ctx
 	if c.timeout > 0 && !r.stream {
 		var cancel context.CancelFunc
@@ -156,8 +166,13 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 		r.drain(resp.Body)
 		_ = resp.Body.Close()
 	}()
+	if r.inspect != nil {
+		r.inspect(resp.Header)
+	}
 	if resp.StatusCode >= 300 && resp.StatusCode != http.StatusNotModified {
-		return refused(resp)
+		f := refused(resp)
+		f.again = f.again || !r.write && resp.StatusCode == http.StatusBadGateway // the node behind a proxy is down
+		return f
 	}
 	if err := use(resp); err != nil {
 		f := broken(err)
@@ -169,7 +184,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 
 // build returns r as it is sent to n.
 func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error) {
-	path, err := url.PathUnescape(r.path)
+	path, err := url.PathUnescape(n.base + r.path)
 	if err != nil {
 		return nil, fmt.Errorf("path %q: %w", r.path, err)
 	}
@@ -186,7 +201,7 @@ func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error)
 	}
 	// net/http sends RawPath byte for byte where it is a valid encoding of
 	// Path, and cleans neither.
-	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = path, r.path, r.query
+	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = path, n.base+r.path, r.query
 	for name, values := range r.header {
 		for _, value := range values {
 			if !httpguts.ValidHeaderFieldValue(value) { // net/http would say so as if it had tried

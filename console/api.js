@@ -21,6 +21,7 @@ export class Problem extends Error {
 export async function ask(path, { method = "GET", headers, body } = {}) {
   headers = new Headers(headers);
   if (token.get()) headers.set("Authorization", `Bearer ${token.get()}`);
+  headers.set("ThunderDB-Console", "true"); // proves the same origin if a proxy replaces Host
   let answer;
   try {
     answer = await fetch(path, { method, headers, body, cache: "no-store", signal: AbortSignal.timeout(12_000) });
@@ -29,7 +30,7 @@ export async function ask(path, { method = "GET", headers, body } = {}) {
   }
   if (answer.ok) return answer;
   const text = await answer.text();
-  let doc = { title: `${answer.status} ${answer.statusText}` };
+  let doc = { title: `${answer.status} ${answer.statusText}`, applied: answer.status >= 500 ? "unknown" : "" };
   try {
     doc = JSON.parse(text);
   } catch {} // a proxy's own page

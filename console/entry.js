@@ -2,7 +2,7 @@
 
 import { ahead, ask } from "./api.js";
 import { byId, bytes as inBytes, duration, el, list, put } from "./dom.js";
-import { fromText, isDots, show } from "./key.js";
+import { fromText, locate, show } from "./key.js";
 import { refresh } from "./keys.js";
 import * as receipt from "./receipt.js";
 import { may, prefix } from "./session.js";
@@ -55,7 +55,6 @@ export function create() {
 }
 
 export async function open(key) {
-  if (isDots(key)) return fail(`A browser cannot ask for this key. Try: thunderdb get ${show(key)}`);
   if (!may("read")) return fail("Your token may not read keys.");
   try {
     const found = await read(key);
@@ -76,7 +75,7 @@ function fail(text) {
 
 // read returns a key as it is now.
 async function read(key) {
-  const answer = await ask(`v1/kv/${key}`);
+  const answer = await ask(`v1/kv/${locate(key)}`);
   const bytes = new Uint8Array(await answer.arrayBuffer());
   const type = answer.headers.get("Content-Type") ?? "";
   return { ...opened(key, bytes, type), ...facts(answer), said: receipt.read(answer) };
@@ -87,7 +86,8 @@ const opened = (key, bytes, type) => ({ key, bytes, type, shown: value.open(byte
 // facts returns what the header of an answer says of a value, its times by the clock of this machine.
 function facts({ headers }) {
   const time = (name) => Date.parse(headers.get(name) ?? "") + ahead({ headers });
-  return { etag: headers.get("ETag") ?? "", written: time("Last-Modified"), expires: time("ThunderDB-Expires") || 0 };
+  const etag = (headers.get("ETag") ?? "").replace(/^W\//, ""); // a compressing proxy adds W/
+  return { etag, written: time("Last-Modified"), expires: time("ThunderDB-Expires") || 0 };
 }
 
 function showEntry(said) {
@@ -177,7 +177,6 @@ async function save() {
   else if (ttl.value) headers["ThunderDB-TTL"] = `${Math.max(1, entry.expires - Date.now()) / 1000}s`;
   try {
     if (!key) throw new Error("A key has at least one character.");
-    if (isDots(key)) throw new Error("A browser cannot ask for this key.");
     await change(key, { method: "PUT", headers, body: edited() }, entry.etag ? "Saved" : "Created");
   } catch (problem) {
     say(problem.message, true);
@@ -195,7 +194,7 @@ const condition = () => (entry.etag ? { "If-Match": entry.etag } : { "If-None-Ma
 // change writes, and shows what is there now and what the receipt says.
 async function change(key, request, done) {
   try {
-    const answer = await ask(`v1/kv/${key}`, request);
+    const answer = await ask(`v1/kv/${locate(key)}`, request);
     refresh();
     if (request.method === "DELETE") return leave(receipt.written(answer, done));
     history.replaceState(null, "", `#key/${key}`);

@@ -16,8 +16,13 @@ export const fromText = (text) => fromBytes(utf8.encode(text));
 export const fromListed = (entry) =>
   entry.key_b64 ? fromBytes(Uint8Array.from(atob(entry.key_b64), (c) => c.charCodeAt(0))) : fromText(entry.key);
 
-// isDots: a browser takes these for steps in the path, however they are written.
-export const isDots = (key) => key === "%2E" || key === "%2E%2E";
+/**
+ * Returns what follows a route such as v1/kv/ to address a key. Browsers and proxies normalize
+ * empty and dot segments in a path and reject NUL, so such keys go in the query.
+ * @param {string} key percent-encoded
+ * @returns {string}
+ */
+export const locate = (key) => (/^%2F|%2F%2F|%00|(^|%2F)(%2E){1,2}(%2F|$)/i.test(key) ? `?key=${key}` : key);
 
 // show returns a key as people read it. What is no text, does not show, or would turn the
 // text around is escaped.

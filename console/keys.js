@@ -77,7 +77,7 @@ function describe() {
   if (keys.length > 0) return "";
   if (begin) return "No key begins so.";
   return ["There are no keys yet. Create one here, or by ",
-    el("code", {}, `curl -X PUT -d 'good morning' ${location.origin}/v1/kv/greeting`)];
+    el("code", {}, `curl -X PUT -d 'good morning' ${new URL("v1/kv/greeting", location.href)}`)];
 }
 
 // ways returns buttons that lead to what many of the keys begin with, up to the next slash or

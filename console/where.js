@@ -3,13 +3,14 @@
 import { askJSON } from "./api.js";
 import { model } from "./cluster.js";
 import { count, el, put } from "./dom.js";
+import { locate } from "./key.js";
 import { drawRing } from "./ring.js";
 
 // where returns what the replica that has the newest version holds, undefined where none is known.
 export async function where(key, into) {
   let told;
   try {
-    told = await askJSON(`v1/explain/${key}`);
+    told = await askJSON(`v1/explain/${locate(key)}`);
   } catch ({ message }) {
     return put(into, message, () => el("p", { class: "note" }, message));
   }

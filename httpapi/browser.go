@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
 )
@@ -22,10 +23,21 @@ import (
 // page of another origin.
 var sandbox = []byte("Content-Security-Policy: sandbox\r\nCross-Origin-Resource-Policy: same-origin\r\n")
 
+// isProxiedConsole reports whether a request is from the console behind a proxy that replaced
+// Host. Over plain HTTP, browsers send no Sec-Fetch-Site to show that. Another origin cannot set
+// the console's header without a CORS preflight, which a node never grants, and the origin must
+// pass the DNS rebinding check in place of Host.
+func (s *Server) isProxiedConsole(r *http.Request) bool {
+	host, plainHTTP := strings.CutPrefix(r.Header.Get("Origin"), "http://")
+	return plainHTTP && r.Header[requestConsole] != nil && r.Header["Sec-Fetch-Site"] == nil && (s.known == nil || s.known(host))
+}
+
 // checkBrowser returns an error for a request that a page of another origin may have made.
 func (s *Server) checkBrowser(to *route, r *http.Request) error {
-	if s.origins.Check(r) != nil {
-		return &requestError{client.ErrCrossOrigin, "a page of another origin may change nothing here"}
+	if s.origins.Check(r) != nil && !s.isProxiedConsole(r) {
+		return &requestError{client.ErrCrossOrigin, fmt.Sprintf(
+			"writes from other origins are not allowed (Origin %q, Host %q); behind a proxy, forward the Host header "+
+				"and start the node with --token or --allow-host", r.Header.Get("Origin"), r.Host)}
 	}
 	if s.known == nil || to.public || s.known(r.Host) {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -28,13 +29,16 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	in := &patientReader{body: r.Body, controller: http.NewResponseController(w), timeout: s.timeouts.Stream}
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
+	ctx, cancel := loading(r)
+	defer cancel()
+	answer := s.newBulkAnswer(w, cancel)
 	records, err := s.newParser(r.Header.Get("Content-Type"), in, func(n int) error {
 		if n < 0 {
 			s.memory.Give(&kept, -n)
 			return nil
 		}
 		return s.take(httpconn.Context(r), &kept, n)
-	})
+	}, answer.warn)
 	if err != nil {
 		return err
 	}
@@ -48,20 +52,24 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := s.take(httpconn.Context(r), &kept, streamBytes); err != nil {
+	memory := streamBytes
+	if terms.halfDuplex {
+		memory += maxHeld
+	}
+	if err := s.take(httpconn.Context(r), &kept, memory); err != nil {
 		return err
 	}
 	s.loads.Add(1)
 	defer s.loads.Add(-1)
 	// Where this is not supported, the answer waits for the body's end.
 	_ = in.controller.EnableFullDuplex()
+	if terms.halfDuplex {
+		answer.awaitBody(in, r.ContentLength)
+	}
 	w.Header()["Content-Type"] = valueNDJSON
 
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	ctx, cancel := loading(r)
-	defer cancel()
-	answer := s.newBulkAnswer(w, cancel)
 	answer.load = s.node.Load(ctx, answer.report)
 	loads, loaded := context.WithCancel(ctx)
 	beside.Go(func() { answer.tellProgress(loads) })
@@ -77,6 +85,8 @@ type bulkTerms struct {
 	need     int  // as in kv.Op
 	create   bool // keys that have a value are left alone
 	versions bool // records keep theirs
+
+	halfDuplex bool // respond only after the whole body has arrived
 }
 
 func (s *Server) readTerms(r *http.Request, by *grant) (bulkTerms, error) {
@@ -84,6 +94,12 @@ func (s *Server) readTerms(r *http.Request, by *grant) (bulkTerms, error) {
 	var err error
 	if t.need, err = s.bulkNeed(r); err != nil {
 		return t, err
+	}
+	if t.halfDuplex, err = parseSwitch(r.URL.Query(), "half_duplex"); err != nil {
+		return t, err
+	}
+	if !r.URL.Query().Has("half_duplex") {
+		t.halfDuplex = viaProxy(r)
 	}
 	if t.versions, err = parseSwitch(r.URL.Query(), "versions"); !t.versions {
 		return t, err
@@ -118,7 +134,7 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 	for {
 		err := records.next(&rec)
 		if err == nil {
-			err = asBadLine(terms.by.checkKey(rec.Key))
+			err = ingest.BadLine(terms.by.checkKey(rec.Key))
 		}
 		if !terms.versions {
 			rec.Version = kv.Version{}
@@ -129,8 +145,9 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 			err = answer.load.Add(rec)
 		case errors.Is(err, io.EOF):
 			whole = true
+			answer.release()
 			return rec.Line, nil
-		case isBad(err):
+		case ingest.IsBadLine(err):
 			answer.read.Add(1)
 			answer.bad.Add(1)
 			answer.report(node.Failure{Line: rec.Line, Err: badRequest(err)})
@@ -147,6 +164,7 @@ type patientReader struct {
 	body       io.Reader
 	controller *http.ResponseController
 	timeout    time.Duration
+	failed     error // returned in place of io.EOF if body is only what arrived before an error
 }
 
 // Read passes on what comes.
@@ -155,8 +173,10 @@ func (p *patientReader) Read(b []byte) (int, error) {
 	_ = p.controller.SetReadDeadline(time.Now().Add(p.timeout))
 	n, err := p.body.Read(b)
 	switch {
-	case err == nil || err == io.EOF:
-		return n, err
+	case err == nil:
+		return n, nil
+	case err == io.EOF:
+		return n, cmp.Or(p.failed, err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return n, fmt.Errorf("nothing more of the body came within %v", p.timeout)
 	}

@@ -34,7 +34,8 @@ type bulkAnswer struct {
 	mu     sync.Mutex         // guards what follows
 	out    *bufio.Writer
 	flush  func() error
-	err    error // why nothing can be answered any more
+	held   *heldLines // not nil while the response must not start
+	err    error      // why nothing can be answered any more
 }
 
 // bulkError is the line of the answer for a record that was not stored.
@@ -57,6 +58,11 @@ func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc)
 func (a *bulkAnswer) report(f node.Failure) {
 	text, until := errorTable.describe(failure{err: f.Err, write: true, acked: f.Answered > 0, until: over(f.Until)})
 	_ = a.write(bulkError{f.Line, text[:min(len(text), maxBulkError)], until}, false) // it ends the load
+}
+
+// warn sends a warning about the input's layout. It precedes all records, so the counts are 0.
+func (a *bulkAnswer) warn(message string) {
+	_ = a.write(client.BulkLine{Warning: message}, false) // a failure ends the load
 }
 
 // tellProgress writes the counts at an interval, until ctx ends.
@@ -91,6 +97,7 @@ func (a *bulkAnswer) progress() client.BulkLine {
 // end writes the last line: the totals or, where err is not nil, why there are
 // none and at which line the load ended. Its own error is one of writing.
 func (a *bulkAnswer) end(line int64, err error) error {
+	a.release()
 	totals := a.progress()
 	if err != nil {
 		return a.write(bulkError{Line: line, Error: "the load ended here: " + err.Error()}, true)
@@ -107,6 +114,12 @@ func (a *bulkAnswer) write(line any, flush bool) error {
 	defer a.mu.Unlock()
 	if a.err != nil {
 		return a.err
+	}
+	if err == nil && a.held != nil {
+		if !flush { // progress would be stale by the time it is sent
+			a.held.add(text)
+		}
+		return nil
 	}
 	if err == nil {
 		_, err = a.out.Write(append(text, '\n'))

@@ -10,7 +10,7 @@ import (
 
 // Preconditions, as RFC 9110 (sections 8.8.3 and 13) has them:
 //
-//   - If-Match compares strongly: a weak tag matches nothing.
+//   - If-Match compares strongly: a weak tag matches nothing, but see restoreETags.
 //   - If-None-Match compares weakly: W/"v" matches "v".
 //   - A tag that is well formed and no version of ours matches nothing.
 //   - What is not a list of tags, or *, alone, is refused.

@@ -19,18 +19,22 @@ const (
 	headerDeleted  = "ThunderDB-Deleted"
 	headerBegan    = "ThunderDB-Began"
 	headerSkipped  = "ThunderDB-Skipped"
+	headerQueryKey = "ThunderDB-Query-Key"
+	headerEnd      = "ThunderDB-End-Marker"
 	headerETag     = "ETag"
 	headerModified = "Last-Modified"
 	headerNosniff  = "X-Content-Type-Options"
 
 	requestTTL         = "Thunderdb-Ttl"
 	requestConsistency = "Thunderdb-Consistency"
+	requestConsole     = "Thunderdb-Console"
 	requestTimeout     = "Thunderdb-Timeout"
 )
 
 // Header values that never change, shared by all responses.
 var (
 	valueOne     = []string{"1"}
+	valueTrue    = []string{"true"}
 	valueBearer  = []string{"Bearer"}
 	valueBinary  = []string{typeBinary}
 	valueText    = []string{typeText}

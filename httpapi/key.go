@@ -73,6 +73,7 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 		return err
 	}
 	x.op.Need = need.of(x.op.Verb)
+	restoreETags(r)
 	conditional, err := parseCondition(r.Header, &x.condition)
 	if err != nil {
 		return err

@@ -119,7 +119,8 @@ const (
 )
 
 // export serves GET /v1/export. An export that cannot go on breaks the
-// connection, so that what came of it is not taken for all.
+// connection, so that what came of it is not taken for all. A proxy may hide the break, so
+// clients can also ask for an end marker.
 func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	query, err := parseQuery(r.URL)
 	if err != nil {
@@ -139,9 +140,16 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	}
 	st := s.newStream(w, valueNDJSON)
 	w.Header()[headerBegan] = []string{s.now().UTC().Format(expiresFormat)}
+	marked := r.Header.Get(headerEnd) == "true"
+	if marked {
+		w.Header()[headerEnd] = valueTrue
+	}
 	err = s.visitAll(r, req, func(e *node.Listed) error {
 		return st.writeLine(appendRecord(st.line, e, versions))
 	})
+	if err == nil && marked {
+		_, err = st.out.WriteString(`{"done":true}` + "\n")
+	}
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -183,7 +184,7 @@ func TestListingsWaitAside(t *testing.T) {
 func TestLongLinesAreLetGo(t *testing.T) {
 	t.Parallel()
 	st := newFake(t).serve(t, Config{}).newStream(httptest.NewRecorder(), valueJSON)
-	if err := st.writeLine(make([]byte, 2*lineBuffer)); err != nil || cap(st.line) > lineBuffer {
+	if err := st.writeLine(make([]byte, 2*ingest.BufferSize)); err != nil || cap(st.line) > ingest.BufferSize {
 		t.Errorf("%d bytes are kept: %v", cap(st.line), err)
 	}
 }

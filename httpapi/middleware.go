@@ -51,6 +51,9 @@ func (s *Server) serve(w *response, r *http.Request) error {
 			return errTooMany
 		}
 	}
+	if r, err = withQueryKey(w, r); err != nil {
+		return err
+	}
 	do := w.route.methods[r.Method]
 	switch {
 	case w.route.methods == nil:

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -16,7 +17,7 @@ import (
 // which makes for a parser several times as fast as encoding/json; and unlike
 // that, it takes no text that it would have to change.
 type jsonParser struct {
-	lines   lines
+	lines   *ingest.Lines
 	server  *Server
 	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
 	space   []byte                     // for strings that do not stand in the line as they are
@@ -27,21 +28,21 @@ type jsonParser struct {
 var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version"}
 
 var (
-	errNotObject = badLine{errors.New("the line is not one JSON object")}
-	errNotString = badLine{errors.New("a member's name or value is not a JSON string")}
-	errBadEscape = badLine{errors.New("a JSON string has a bad escape")}
-	errLineUTF8  = badLine{errNotUTF8}
+	errNotObject = ingest.BadLine(errors.New("expected one complete JSON object per line; for indented JSON or an array, use thunderdb import or jq -c"))
+	errNotString = ingest.BadLine(errors.New("field names and values must be JSON strings"))
+	errBadEscape = ingest.BadLine(errors.New("a JSON string has a bad escape"))
+	errLineUTF8  = ingest.BadLine(errNotUTF8)
 )
 
 func (p *jsonParser) next(rec *node.Record) error {
-	p.space = spared(p.space)
+	p.space = ingest.Reuse(p.space)
 	for {
-		line, err := p.lines.line()
-		rec.Line = p.lines.number
+		line, err := p.lines.Line()
+		rec.Line = p.lines.Number()
 		if err != nil {
 			return err
 		}
-		if blank(line) {
+		if ingest.Blank(line) {
 			continue
 		}
 		if !utf8.Valid(line) {
@@ -51,7 +52,7 @@ func (p *jsonParser) next(rec *node.Record) error {
 			return err
 		}
 		if err := p.record(rec); err != nil {
-			return badLine{err}
+			return ingest.BadLine(err)
 		}
 		return p.server.limits.checkRecord(rec)
 	}
@@ -153,13 +154,16 @@ func endOfObject(rest []byte) error {
 
 // member reads the member that rest begins with, and returns what follows.
 func (p *jsonParser) member(rest []byte) ([]byte, error) {
+	if len(rest) == 0 {
+		return nil, errNotObject
+	}
 	name, rest, err := p.text(rest)
 	if err != nil {
 		return nil, err
 	}
 	at := memberIndex(name)
 	if at < 0 {
-		return nil, badLine{fmt.Errorf("unknown member %q", name)}
+		return nil, ingest.BadLine(fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}`, name))
 	}
 	rest, ok := cutByte(rest, ':')
 	if !ok {
@@ -169,7 +173,7 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 		return skipSpace(after), nil
 	}
 	if p.members[at] != nil {
-		return nil, badLine{fmt.Errorf("member %q is given twice", name)}
+		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
 	p.members[at], rest, err = p.text(rest)
 	return rest, err
@@ -230,7 +234,7 @@ func (p *jsonParser) unescape(s []byte) ([]byte, error) {
 	if s[0] == 'u' {
 		char, n, err := cutUnicodeEscape(s)
 		if err != nil {
-			return nil, badLine{err}
+			return nil, ingest.BadLine(err)
 		}
 		p.space = utf8.AppendRune(p.space, char)
 		return s[n:], nil

@@ -154,6 +154,10 @@ paths:
           in: header
           description: With `*`, keys that have a value are left alone
           schema: {const: "*"}
+        - name: half_duplex
+          in: query
+          description: Respond only after the whole body has arrived. On by default if the request appears to come from a proxy
+          schema: {type: boolean}
         - name: versions
           in: query
           description: Records keep their versions where they can. It needs If-None-Match and the right admin
@@ -182,6 +186,10 @@ paths:
           in: query
           description: Each value comes with its version
           schema: {type: boolean}
+        - name: ThunderDB-End-Marker
+          in: header
+          description: 'End a complete export with the line `{"done":true}`'
+          schema: {enum: ["true"]}
         - name: since
           in: query
           description: Only what has changed since then, deletions included. Say what ThunderDB-Began said
@@ -190,6 +198,7 @@ paths:
         "200":
           description: One record a line. The connection breaks if not all can be sent
           headers:
+            ThunderDB-End-Marker: {description: Confirms that an end marker will be sent, schema: {type: string}}
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Record"}}}
         default: {$ref: "#/components/responses/problem"}
@@ -407,7 +416,7 @@ components:
       name: key
       in: path
       required: true
-      description: 1 to 1024 bytes. A slash may stand as it is, or as %2F
+      description: 1 to 1024 bytes; a slash may be literal or %2F. To avoid path normalization, leave it empty and send `?key=`
       schema: {type: string, minLength: 1}
     prefix: {name: prefix, in: query, description: What the keys begin with, schema: {type: string}}
     r: {name: r, in: query, description: How many replicas must answer a read, schema: {type: integer, minimum: 1}}
@@ -511,6 +520,7 @@ components:
         line: {type: integer, description: "That failed, from 1"}
         error: {type: string}
         until: {type: string, format: date-time, description: "It may be stored all the same, until then"}
+        warning: {type: string, description: A CSV row or column was skipped or may not be data}
         done: {const: true, description: These are the totals}
     BatchOp:
       type: object

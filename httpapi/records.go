@@ -8,13 +8,14 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/charset"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // parser reads the records of a bulk load.
 type parser interface {
 	// next sets rec to the next record, whose bytes are valid until next is
-	// called again. The error is a badLine for a record that is not right, at
+	// called again. The error is a bad line for a record that is not right, at
 	// rec.Line; io.EOF at the end; or why the input could not be read.
 	next(rec *node.Record) error
 }
@@ -22,7 +23,7 @@ type parser interface {
 // newParser returns the parser of a media type, or an error that is answered
 // with 415. room is asked for memory for long lines, and gets it back as a number below
 // zero.
-func (s *Server) newParser(contentType string, from io.Reader, room func(bytes int) error) (parser, error) {
+func (s *Server) newParser(contentType string, from io.Reader, room func(bytes int) error, warn func(string)) (parser, error) {
 	mediaType, _, err := mime.ParseMediaType(contentType)
 	if err != nil {
 		mediaType = contentType
@@ -31,65 +32,67 @@ func (s *Server) newParser(contentType string, from io.Reader, room func(bytes i
 	longest := s.limits.Key + s.limits.Value
 	switch client.Format(mediaType) {
 	case client.Text:
-		return &textParser{lines: newLines(from, room, longest+len(" \r\n")), limits: &s.limits}, nil
+		return &textParser{lines: ingest.NewLines(from, room, longest+len(" \r\n")), limits: &s.limits}, nil
 	case client.CSV:
 		// Every byte may be a quote, which is written twice.
-		return &csvParser{lines: newLines(from, room, 2*longest+len("\"\",\"\"\r\n")), limits: &s.limits, separator: ','}, nil
+		lines := ingest.NewLines(from, room, 2*longest+len("\"\",\"\"\r\n"))
+		return &csvParser{table: ingest.NewTable(lines, ingest.Layout{}, warn), limits: &s.limits}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000; 1,024 is for the rest.
-		return &jsonParser{lines: newLines(from, room, 6*(longest+maxContentType)+1024), server: s}, nil
+		return &jsonParser{lines: ingest.NewLines(from, room, 6*(longest+maxContentType)+1024), server: s}, nil
 	}
 	return nil, &requestError{client.ErrMediaType,
 		"want the Content-Type text/plain, text/csv or application/x-ndjson"}
 }
 
-// checkRecord returns a badLine where a record's key or value is not within
+// checkRecord returns a bad line where a record's key or value is not within
 // the limits.
 func (l *Limits) checkRecord(rec *node.Record) error {
 	if err := l.checkKey(rec.Key); err != nil {
-		return badLine{err}
+		return ingest.BadLine(err)
 	}
 	if len(rec.Value) > l.Value {
-		return badLine{tooLarge("value", int64(len(rec.Value)), l.Value)}
+		return ingest.BadLine(tooLarge("value", int64(len(rec.Value)), l.Value))
 	}
 	return nil
 }
 
-// asBadLine returns err as one that concerns one line only, nil where it is nil.
-func asBadLine(err error) error {
-	if err == nil {
-		return nil
-	}
-	return badLine{err}
+// csvParser reads the rows of a table.
+type csvParser struct {
+	table  *ingest.Table
+	limits *Limits
 }
 
-// isBad reports whether err concerns one line only.
-func isBad(err error) bool {
-	var bad badLine
-	return errors.As(err, &bad)
+func (p *csvParser) next(rec *node.Record) error {
+	row, err := p.table.Next()
+	rec.Line, rec.Key, rec.Value, rec.ContentType = row.Line, row.Key, row.Value, typeText
+	if err != nil {
+		return err
+	}
+	return p.limits.checkRecord(rec)
 }
 
 // textParser reads plain text: a line each, the key, a space, the
 // value. The value may contain spaces, and be empty. A tab does as well, as spreadsheets
 // write it.
 type textParser struct {
-	lines  lines
+	lines  *ingest.Lines
 	limits *Limits
 }
 
-var errNoSpace = badLine{errors.New("no space stands between key and value")}
+var errNoSpace = ingest.BadLine(errors.New("no space stands between key and value"))
 
 func (p *textParser) next(rec *node.Record) error {
 	for {
-		line, err := p.lines.line()
-		rec.Line = p.lines.number
+		line, err := p.lines.Line()
+		rec.Line = p.lines.Number()
 		if err != nil {
 			return err
 		}
-		if blank(line) {
+		if ingest.Blank(line) {
 			continue
 		}
-		if err := checkLine(line); err != nil {
+		if err := ingest.CheckLine(line); err != nil {
 			return err
 		}
 		key := line

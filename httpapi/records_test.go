@@ -18,6 +18,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/charset"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -25,7 +26,7 @@ import (
 // and the record or the error.
 func parseAll(t testing.TB, s *Server, format client.Format, in io.Reader) []string {
 	t.Helper()
-	p, err := s.newParser(string(format), in, nil)
+	p, err := s.newParser(string(format), in, nil, func(string) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func parseAll(t testing.TB, s *Server, format client.Format, in io.Reader) []str
 			all = append(all, line)
 		case errors.Is(err, io.EOF):
 			return all
-		case isBad(err):
+		case ingest.IsBadLine(err):
 			all = append(all, fmt.Sprintf("%d: %v", rec.Line, err))
 		default:
 			return append(all, err.Error())
@@ -61,15 +62,15 @@ func TestParsers(t *testing.T) {
 	}{
 		"text": {client.Text, "a 1\nb  2 3\r\n\n \t\r\nbad\n x\nc \n\xff \xfe\nlast 1",
 			[]string{`1: "a" = "1"` + text, `2: "b" = " 2 3"` + text, "5: no space stands between key and value",
-				"6: the key is empty", `7: "c" = ""` + text, "8: " + errCharset.Error(), `9: "last" = "1"` + text}},
+				"6: the key is empty", `7: "c" = ""` + text, "8: " + ingest.ErrCharset.Error(), `9: "last" = "1"` + text}},
 		"text from Windows": {client.Text, mark + "a 1\r\n" + mark + "b 2\r\r\n" + mark + "\r\nc\t3 4\r\nd 5\re 6\r\nf\x00 \x007\n\x1a",
-			[]string{`1: "a" = "1"` + text, `2: "b" = "2"` + text, `4: "c" = "3 4"` + text, "5: " + errReturn.Error(),
-				"6: " + errCharset.Error()}},
+			[]string{`1: "a" = "1"` + text, `2: "b" = "2"` + text, `4: "c" = "3 4"` + text, "5: " + ingest.ErrReturn.Error(),
+				"6: " + ingest.ErrCharset.Error()}},
 		"csv with two marks": {client.CSV, mark + mark + "key;value\r\na;1\r\n", []string{`2: "a" = "1"` + text}},
 		"text in UTF-16":     {client.Text, utf16le(mark + "ü 1\r\nb 😀\r\n"), []string{`1: "ü" = "1"` + text, `2: "b" = "😀"` + text}},
 		"text too long": {client.Text, "a 1\nb " + long + "\nc 3\n" + long + "\nd 4\ne " + long,
-			[]string{`1: "a" = "1"` + text, "2: " + errLongLine.Error(), `3: "c" = "3"` + text,
-				"4: " + errLongLine.Error(), `5: "d" = "4"` + text, "6: " + errLongLine.Error()}},
+			[]string{`1: "a" = "1"` + text, "2: " + ingest.ErrLongLine.Error(), `3: "c" = "3"` + text,
+				"4: " + ingest.ErrLongLine.Error(), `5: "d" = "4"` + text, "6: " + ingest.ErrLongLine.Error()}},
 		"text above the limits": {client.Text, strings.Repeat("k", 21) + " v\na " + strings.Repeat("v", 51) + "\nb 2\n",
 			[]string{"1: the key has 21 bytes, the limit is 20", "2: the value of 51 bytes is above the limit of 50 bytes",
 				`3: "b" = "2"` + text}},
@@ -84,29 +85,29 @@ func TestParsers(t *testing.T) {
 		"csv with its columns swapped": {client.CSV, "Value;Key\n1,5;a\n;\n\"\";\"\"\n;b\n2;\n",
 			[]string{`2: "a" = "1,5"` + text, `5: "b" = ""` + text, "6: the key is empty"}},
 		"csv of an old Mac": {client.CSV, "a,1\rb,\"2\"\r\n\"a\",\"1\"\r\"b\",\"2\"\r",
-			[]string{"1: " + errReturn.Error(), "2: " + errReturn.Error()}},
+			[]string{"1: " + ingest.ErrReturn.Error(), "2: " + ingest.ErrReturn.Error()}},
 		"csv that says its separator": {client.CSV, "sep=\t\nKey\tValue\na;b\t1,5\n", []string{`3: "a;b" = "1,5"` + text}},
 		"csv that does not say it": {client.CSV, "a;1,5\n\"a\";1\na\t1\n\"a;b\",1\nc,d;e\nb,2\rc,3\n\"d\",\"\xfc\"\n",
-			[]string{"1: " + errSeparator.Error(), "2: " + errSeparator.Error(), "3: " + errSeparator.Error(), `4: "a;b" = "1"` + text,
-				`5: "c" = "d;e"` + text, "6: " + errReturn.Error(), "7: " + errCharset.Error()}},
+			[]string{"1: " + ingest.ErrSeparator.Error(), "2: " + ingest.ErrSeparator.Error(), "3: " + ingest.ErrSeparator.Error(), `4: "a;b" = "1"` + text,
+				`5: "c" = "d;e"` + text, "6: " + ingest.ErrReturn.Error(), "7: " + ingest.ErrCharset.Error()}},
 		"csv in UTF-16": {client.CSV, utf16le(mark + "key\tvalue\r\nü\tanna b\r\n"), []string{`2: "ü" = "anna b"` + text}},
 		"ndjson from Windows": {client.NDJSON, mark + `{"key":"a","value":"1"}` + "\r\n" + mark + `{"key":"` + mark + `b","value":"2"}` + "\r\n\x1a",
 			[]string{`1: "a" = "1"` + text, `2: "\ufeffb" = "2"` + text}},
 		"csv errors": {client.CSV, "a\na,b,c\n\"a\",\"b\",\"c\"\na\"b,c\n\"a\"b,c\n\"a\"\nok,1\n\"a\nb",
-			[]string{"1: the record has 1 columns, want 2", "2: the record has 3 columns, want 2",
-				"3: the record has 3 columns, want 2", "4: " + errBareQuote.Error(), "5: " + errAfterQuote.Error(),
-				"6: the record has 1 columns, want 2", `7: "ok" = "1"` + text, "8: " + errOpenQuote.Error(), "9: the record has 1 columns, want 2"}},
+			[]string{"1: expected 2 columns, found 1", "2: expected 2 columns, found 3",
+				"3: expected 2 columns, found 3", "4: " + ingest.ErrBareQuote.Error(), "5: " + ingest.ErrAfterQuote.Error(),
+				"6: expected 2 columns, found 1", `7: "ok" = "1"` + text, "8: " + ingest.ErrOpenQuote.Error(), "9: expected 2 columns, found 1"}},
 		"csv too long": {client.CSV, "a," + long + "\nb,2\n\"c\",\"x\n" + strings.Repeat(long+"\"\"\n", 3) + "\"\nd,4\n",
-			[]string{"1: " + errLongLine.Error(), `2: "b" = "2"` + text, "3: " + errOpenQuote.Error(), "4: " + errLongLine.Error(),
-				"5: " + errLongLine.Error(), "6: " + errLongLine.Error(), "7: " + errOpenQuote.Error(), `8: "d" = "4"` + text}},
+			[]string{"1: " + ingest.ErrLongLine.Error(), `2: "b" = "2"` + text, "3: " + ingest.ErrOpenQuote.Error(), "4: " + ingest.ErrLongLine.Error(),
+				"5: " + ingest.ErrLongLine.Error(), "6: " + ingest.ErrLongLine.Error(), "7: " + ingest.ErrOpenQuote.Error(), `8: "d" = "4"` + text}},
 		"csv of many lines too long": {client.CSV, "\"a\",\"" + strings.Repeat("x,y\n", 40) + "\"\nb,2\n",
-			append(append([]string{"1: " + errOpenQuote.Error()}, numbered(2, 40, `"x" = "y"`+text)...),
-				"41: "+errOpenQuote.Error(), `42: "b" = "2"`+text)},
+			append(append([]string{"1: " + ingest.ErrOpenQuote.Error()}, numbered(2, 40, `"x" = "y"`+text)...),
+				"41: "+ingest.ErrOpenQuote.Error(), `42: "b" = "2"`+text)},
 		"csv with a stray quote": {client.CSV, "a1,1\n\"oops,2\nb1,3\nc1,4\n",
-			[]string{`1: "a1" = "1"` + text, "2: " + errOpenQuote.Error(), `3: "b1" = "3"` + text, `4: "c1" = "4"` + text}},
+			[]string{`1: "a1" = "1"` + text, "2: " + ingest.ErrOpenQuote.Error(), `3: "b1" = "3"` + text, `4: "c1" = "4"` + text}},
 		"csv with two stray quotes": {client.CSV, "\"a,1\nb,2\nc,\"3\"\nd,\"\n4\",\"\ne,5\nf,\"6",
-			[]string{"1: " + errAfterQuote.Error(), `2: "b" = "2"` + text, `3: "c" = "3"` + text,
-				"4: " + errAfterQuote.Error(), "5: " + errBareQuote.Error(), `6: "e" = "5"` + text, "7: " + errOpenQuote.Error()}},
+			[]string{"1: " + ingest.ErrAfterQuote.Error(), `2: "b" = "2"` + text, `3: "c" = "3"` + text,
+				"4: " + ingest.ErrAfterQuote.Error(), "5: " + ingest.ErrBareQuote.Error(), `6: "e" = "5"` + text, "7: " + ingest.ErrOpenQuote.Error()}},
 		"ndjson": {client.NDJSON, `{"key":"a","value":"1"}
  { "value" : "\"\\\/\b\f\n\r\t\u00e9\ud83d\ude00" , "key" : "b" , "content_type": "x/y", "ttl":null } ` + `
 {"key_b64":"/w==","value_b64":""}
@@ -130,9 +131,9 @@ func TestParsers(t *testing.T) {
 			`{"key":"` + "\xff" + `","value":"1"}`, `{"key_b64":"Y","value":"1"}`, `{"key":"a","value":"1","expires":"soon"}`,
 			`{"key":"a","value":"1","ttl":"0s"}`, `{"key":"","value":"1"}`, `{"key":"a","value":"1","content_type":"\n"}`,
 			`{"key":"a","value":"` + "\t" + `"}`, `{"key":"a`, `{"key":"ok","value":"1"}`}, "\n"),
-			[]string{"1: " + errNotObject.Error(), "2: " + errNotString.Error(), "3: neither key nor key_b64 is given",
+			[]string{"1: " + errNotObject.Error(), "2: " + errNotObject.Error(), "3: neither key nor key_b64 is given",
 				"4: neither value nor value_b64 is given", "5: key and key_b64 are both given", "6: " + errNotString.Error(),
-				`7: unknown member "more"`, `8: member "key" is given twice`, "9: " + errNotObject.Error(),
+				`7: unknown field "more"; a record is {"key":"...","value":"..."}`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
 				"10: " + errNotString.Error(), "11: " + errNotObject.Error(), "12: " + errSurrogate.Error(),
 				"13: " + errBadEscape.Error(), "14: " + errNotUTF8.Error(), "15: key_b64: illegal base64 data at input byte 0",
 				`16: expires "soon": want a time as RFC 3339 has it`,
@@ -200,34 +201,6 @@ func TestParserReadError(t *testing.T) {
 		if len(got) != 2 || !strings.HasPrefix(got[0], `1: "a"`) || got[1] != "unexpected EOF" {
 			t.Errorf("%s: %q", format, got)
 		}
-	}
-}
-
-// The memory of a parser depends on its limits and not on its input.
-func TestParserMemoryIsFlat(t *testing.T) {
-	t.Parallel()
-	s := newFake(t).serve(t, Config{Limits: Limits{Key: 20, Value: 1000}})
-	endless := io.LimitReader(repeat(strings.Repeat("x", 999)), 4<<20)
-	p := &textParser{lines: newLines(endless, nil, 1100), limits: &s.limits}
-	var rec node.Record
-	if err := p.next(&rec); !isBad(err) {
-		t.Errorf("error %v", err)
-	}
-	if n := len(p.lines.buf); n > 2*lineBuffer {
-		t.Errorf("the buffer has grown to %d bytes", n)
-	}
-	quoted := &csvParser{
-		lines:  newLines(io.MultiReader(strings.NewReader(`a,"`), io.LimitReader(repeat("xy\n"), 4<<20)), nil, 2100),
-		limits: &s.limits,
-	}
-	if err := quoted.next(&rec); !isBad(err) {
-		t.Errorf("error %v", err)
-	}
-	if err := quoted.next(&rec); !isBad(err) || rec.Line != 2 {
-		t.Errorf("line %d: error %v", rec.Line, err)
-	}
-	if n := cap(quoted.text) + len(quoted.lines.buf); n > 2*lineBuffer {
-		t.Errorf("the record has grown to %d bytes", n)
 	}
 }
 
@@ -300,7 +273,7 @@ func FuzzCSV(f *testing.F) {
 				last = line
 			}
 		}
-		if text := strings.ToLower(string(in)); !utf8.Valid(in) || strings.ContainsAny(text, "\r\t ;\x00\x1a"+charset.Mark) ||
+		if text := strings.ToLower(string(in)); !utf8.Valid(in) || strings.ContainsAny(text, "\r\t ;|\x00\x1a"+charset.Mark) ||
 			strings.Contains(text, "key") || strings.Contains(text, "sep=") {
 			return
 		}
@@ -393,7 +366,7 @@ func BenchmarkParse(b *testing.B) {
 		b.Run(bench.name, func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(bench.line)))
-			p, err := s.newParser(string(bench.format), repeat(strings.Repeat(bench.line, 20)), nil)
+			p, err := s.newParser(string(bench.format), repeat(strings.Repeat(bench.line, 20)), nil, func(string) {})
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -64,7 +64,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/v1/keys", methods: get(rightRead, s.listKeys), judges: true},
 		{path: "/v1/batch", methods: post(rightRead|rightWrite, s.batch), judges: true},
 		{path: bulkPath, methods: post(rightWrite, s.bulk), judges: true},
-		{path: "/v1/export", methods: methods{http.MethodGet: {rightRead, s.export}}, judges: true},
+		{path: "/v1/export", methods: methods{http.MethodGet: {rightRead, resetIfKilled(s.export)}}, judges: true},
 		{path: "/v1/explain/{key}", methods: get(rightRead, s.explain)},
 		{path: "/v1/cluster", methods: get(rightMetrics, s.clusterStatus)},
 		{path: "/v1/cluster/leave", methods: post(rightAdmin, s.leaveCluster)},
@@ -89,7 +89,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/put", methods: post(rightWrite, s.legacyPut), judges: true},
 		{path: "/delete/{key}", methods: methods{http.MethodDelete: {rightWrite, s.legacyDelete}}},
 		{path: "/batch", methods: post(rightWrite, s.legacyBatch), judges: true},
-		{path: "/snapshot", methods: methods{http.MethodGet: {rightRead, s.legacySnapshot}}},
+		{path: "/snapshot", methods: methods{http.MethodGet: {rightRead, resetIfKilled(s.legacySnapshot)}}},
 		{path: "/ping", methods: get(rightMetrics, s.legacyPing)},
 
 		{path: noRoute},

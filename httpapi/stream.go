@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -28,7 +29,7 @@ func (s *Server) newStream(w http.ResponseWriter, contentType []string) *stream 
 // next may have to wait.
 func (st *stream) writeLine(line []byte) error {
 	_, err := st.out.Write(line)
-	st.line = spared(line)
+	st.line = ingest.Reuse(line)
 	return err
 }
 

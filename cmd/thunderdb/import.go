@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,29 +18,39 @@ func newImportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "import FILE or -",
 		SuggestFor: []string{"load"},
-		Short:      "Load records in bulk from a file, or - for standard input",
-		Long: `Import loads records in bulk, without holding the file in memory. The format is
-that of --format, or else what the name says: .csv and .tsv for CSV, .ndjson,
-.jsonl and .json for a JSON object a line, and for anything else text: a line
-each, the key and the value separated by the first space or tab. What is packed by
-gzip or zstd is unpacked.
+		Short:      "Import records from a file, or from standard input with -",
+		Long: `Import streams records into the cluster, overwriting keys that exist. The format
+comes from --format or from the file extension:
 
-CSV has two columns. Where anything but a comma separates them, as where Excel
-speaks German or French, the first line has to say so: key;value, or sep=;.
+  .csv .tsv              a table with a key column and a value column
+  .ndjson .jsonl .json   {"key":...,"value":...} objects, as export writes them;
+                         they may also be indented or in an array
+  anything else          text: a key, a space or tab, and a value on each line
 
-Files are in UTF-8, or in UTF-16 with a byte order mark, as Windows saves Unicode.
-Lines in another character set are refused. So is a file that is not text.
+Input must be UTF-8, or UTF-16 with a byte order mark. It may be compressed with
+gzip or zstd.
 
-Bad lines go to standard error by their number, and the rest goes on. The exit
-code is 1 when there were any.`,
+Rejected lines are listed on standard error and the import continues. The exit
+code is 1 if any line was rejected.`,
 		Example: `  thunderdb import pairs.txt
-  thunderdb import users.csv.zst
+  thunderdb import users.csv.zst --key-column id --value-column email
   thunderdb export --addr old:8080 | thunderdb import - --format ndjson`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
 	}
-	cmd.Flags().Var(format, "format", "format of the records (default: by the file's name)")
+	cmd.Flags().Var(format, "format", "input format (default: from the file extension)")
+	readLayout := addLayoutFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		layout, err := readLayout()
+		if err != nil {
+			return usageError{err}
+		}
+		if layout != (client.CSVLayout{}) {
+			if base, _ := splitPacking(args[0]); format.value == "text" || formatOf(base, format.value) == client.NDJSON {
+				return usageError{errors.New("the header, column and delimiter flags apply only to --format csv")}
+			}
+			format.value = "csv"
+		}
 		c, err := newClient(cmd, client.Options{})
 		if err != nil {
 			return err
@@ -50,7 +61,7 @@ code is 1 when there were any.`,
 			return err
 		}
 		began := time.Now()
-		totals, err := importFrom(cmd.Context(), c, in, cmd.ErrOrStderr())
+		totals, err := importFrom(cmd.Context(), c, in, layout, cmd.ErrOrStderr())
 		err = errors.Join(err, in.Close())
 		return reportImport(cmd.OutOrStdout(), totals, time.Since(began), err)
 	}
@@ -58,19 +69,22 @@ code is 1 when there were any.`,
 }
 
 // importFrom loads in, showing bad lines and the progress on stderr.
-func importFrom(ctx context.Context, c *client.Client, in *input, stderr io.Writer) (client.BulkLine, error) {
+func importFrom(ctx context.Context, c *client.Client, in *input, layout client.CSVLayout, stderr io.Writer) (client.BulkLine, error) {
 	// The bar measures the file, for only of that the end is known.
 	bar := newProgress(stderr, in.size)
+	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
 	totals, err := c.Import(ctx, in.format, in, func(l client.BulkLine) {
 		switch {
 		case l.Line > 0:
-			bar.message(fmt.Sprintf("line %d: %s", l.Line, l.Error))
+			bar.message(fmt.Sprintf("%s %d: %s", in.unit, l.Line, l.Error))
+		case l.Warning != "":
+			bar.message("warning: " + l.Warning)
 		case l.Error != "":
 			bar.message(l.Error)
 		default:
 			bar.update(in.read.Load(), l.Stored, l.Failed)
 		}
-	})
+	}, client.WithCSVLayout(layout))
 	bar.finish()
 	return totals, err
 }

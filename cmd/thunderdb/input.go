@@ -16,6 +16,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/charset"
+	"github.com/thunderdb/thunderdb/internal/ingest"
 )
 
 // input is what import reads: the records of a file, unpacked.
@@ -25,12 +26,15 @@ type input struct {
 	size   int64        // bytes of the file as it is packed; -1 where unknown
 	read   atomic.Int64 // bytes of it read so far
 	file   io.Closer    // nil for standard input
+
+	delimiter byte   // implied by the file name; 0 to detect it
+	unit      string // what positions in error reports count: "line" or "record"
 }
 
 // openInput opens the file called name, or stdin where it is "-". Format is
 // text, csv or ndjson, or "" for what the name says.
 func openInput(name, format string, stdin io.Reader) (*input, error) {
-	in := &input{size: -1}
+	in := &input{size: -1, unit: "line"}
 	raw := stdin
 	if name != "-" {
 		f, err := os.Open(name)
@@ -46,7 +50,7 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	base, packing := splitPacking(name)
 	in.format = formatOf(base, format)
 	if err := in.unpack(raw, packing); err != nil {
-		return nil, errors.Join(fmt.Errorf("unpack %s: %w", name, err), in.Close())
+		return nil, errors.Join(fmt.Errorf("decompress %s: %w", name, err), in.Close())
 	}
 	if err := in.check(name, format == "" && in.format == client.Text); err != nil {
 		return nil, errors.Join(err, in.Close())
@@ -54,36 +58,56 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	return in, nil
 }
 
-// check returns an error for what begins unlike text, and for text that begins like another
-// format, where guessed says that nobody has named one. What is not UTF-8 further on, the
-// node finds.
+// check inspects the start of the input. It rejects binary files and, if the format was only
+// guessed, text that looks like another format. It converts CR line endings and indented JSON.
 func (in *input) check(name string, guessed bool) error {
-	r := bufio.NewReader(charset.NewReader(in.Reader))
+	r := bufio.NewReaderSize(charset.NewReader(in.Reader), 64<<10)
 	in.Reader = r
-	_, _ = r.Peek(len(`{"key`)) // an error is met again by who reads on
-	begin, _ := r.Peek(r.Buffered())
-	line, _, _ := bytes.Cut(begin, []byte("\n"))
-	if bytes.IndexByte(line, 0) >= 0 {
-		return fmt.Errorf("%s is not text: save it as UTF-8, and what a spreadsheet has as CSV UTF-8", name)
+	sniff := len(`{"key`) // a pipe may be slow to give more
+	if in.size >= 0 {
+		sniff = r.Size()
 	}
-	if format, has := formatBy(string(line)); guessed && format != "" {
-		return usageError{fmt.Errorf("%s has %s: say --format %s, or --format text where they are meant as they stand",
-			name, has, format)}
+	_, _ = r.Peek(sniff) // the next Read returns any error again
+	head, _ := r.Peek(r.Buffered())
+	head = bytes.TrimLeft(head, charset.Mark)
+	line := head
+	if end := bytes.IndexAny(head, "\r\n"); end >= 0 {
+		line = head[:end]
+	}
+	if bytes.IndexByte(line, 0) >= 0 {
+		return fmt.Errorf(`%s is not text; save it as UTF-8 ("CSV UTF-8" in a spreadsheet)`, name)
+	}
+	format, looks := formatBy(string(line))
+	document := ingest.IsJSONDocument(head)
+	if document {
+		format, looks = "ndjson", "JSON"
+	}
+	switch {
+	case guessed && format != "":
+		return usageError{fmt.Errorf("%s looks like %s; use --format %s, or --format text to import the lines as they are", name, looks, format)}
+	case document && in.format == client.NDJSON:
+		_, _ = r.Discard(r.Buffered() - len(head)) // byte order marks, which are buffered
+		in.Reader, in.unit = ingest.FlattenJSON(r), "record"
+	case ingest.HasCRLineEnds(head):
+		in.Reader = ingest.ConvertCR(r)
+	}
+	if base, _ := splitPacking(name); strings.HasSuffix(base, ".tsv") && bytes.IndexByte(line, '\t') >= 0 {
+		in.delimiter = '\t'
 	}
 	return nil
 }
 
-// formatBy returns the format of a file that begins with line, and what shows it; "" where
+// formatBy returns the format of a file that begins with line, and its name for messages; "" where
 // that is not certain.
-func formatBy(line string) (format, has string) {
+func formatBy(line string) (format, name string) {
 	line = strings.ToLower(strings.TrimPrefix(line, charset.Mark))
 	line = strings.Join(strings.Fields(strings.ReplaceAll(line, "\t", ";")), "")
 	if strings.HasPrefix(line, `{"`) {
-		return "ndjson", "records as export writes them"
+		return "ndjson", "JSON"
 	}
 	switch strings.ReplaceAll(line, `"`, "") {
 	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
-		return "csv", "columns as CSV has them"
+		return "csv", "CSV"
 	}
 	return "", ""
 }

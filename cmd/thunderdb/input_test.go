@@ -31,16 +31,19 @@ func TestOpenInput(t *testing.T) {
 		{"x.JSONL", "", "{}\n", client.NDJSON, "{}\n"},
 		{"x.json", "", "{}\n", client.NDJSON, "{}\n"},
 		{"x.csv", "text", "a 1\n", client.Text, "a 1\n"},
+		{"mac.csv", "", "a,\"1\n2\"\rb,\"3\r\n4\"\r", client.CSV, "a,\"1\n2\"\nb,\"3\r\n4\"\n"},
+		{"quoted-cr.csv", "", "a,\"1\r2\"", client.CSV, "a,\"1\r2\""},
+		{"indented.json", "", "\ufeff{\r\n \"key\": \"a\"\r\n}", client.NDJSON, `{"key":"a"}` + "\n"},
 		{"empty", "", "", client.Text, ""},
 		{"unicode.txt", "", utf16, client.Text, "a 1\n"},
 		{"packed", "", packed.String(), client.Text, "a 1\n"},
 		{"packed.TXT.GZ", "", packed.String(), client.Text, "a 1\n"},
 		{"no-mark.txt", "", utf16[2:], "", "is not text"},
 		{"book.csv", "", "PK\x03\x04\x14\x00", "", "is not text"},
-		{"export", "", "\xef\xbb\xbf" + `{"key":"a b"}`, "", "say --format ndjson"},
-		{"object", "", `{ "id": 1 }`, "", "say --format ndjson"},
+		{"export", "", "\xef\xbb\xbf" + `{"key":"a b"}`, "", "use --format ndjson"},
+		{"object", "", `{ "id": 1 }`, "", "use --format ndjson"},
 		{"export", "text", `{"key":"a b"}`, client.Text, `{"key":"a b"}`},
-		{"columns", "", "Key\tValue\r\na\tb c\r\n", "", "say --format csv"},
+		{"columns", "", "Key\tValue\r\na\tb c\r\n", "", "use --format csv"},
 	} {
 		path := filepath.Join(t.TempDir(), test.name)
 		if err := os.WriteFile(path, []byte(test.in), 0o600); err != nil {

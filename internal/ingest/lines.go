@@ -1,4 +1,6 @@
-package httpapi
+// Package ingest splits import files into lines and table rows, in memory that does not grow
+// with the input. The server and the client share it, so both read a file the same way.
+package ingest
 
 import (
 	"bytes"
@@ -9,13 +11,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/charset"
 )
 
-// lineBuffer is the size that a reader of lines begins with, in bytes.
-const lineBuffer = 128 << 10
+// BufferSize is the size that a reader of lines begins with, in bytes.
+const BufferSize = 128 << 10
 
-// lines cuts an input into lines, in memory that does not grow with it.
-type lines struct {
+// Lines cuts an input into lines, in memory that does not grow with it.
+type Lines struct {
 	from   io.Reader
-	room   func(bytes int) error // is asked for more memory than lineBuffer; nil is no bound
+	room   func(bytes int) error // is asked for more memory than BufferSize; nil is no bound
 	most   int                   // about how many bytes the longest line has that is kept whole
 	number int64                 // of the line last returned, from 1
 
@@ -28,15 +30,31 @@ type lines struct {
 	err        error // why from gives no more
 }
 
-func newLines(from io.Reader, room func(bytes int) error, most int) lines {
-	return lines{from: from, room: room, most: most, buf: make([]byte, lineBuffer)}
+// NewLines returns a reader for lines of up to about most bytes. If reserve is not nil, it is
+// called before the buffer grows, and with a negative number when the buffer shrinks.
+func NewLines(from io.Reader, reserve func(bytes int) error, most int) *Lines {
+	return &Lines{from: from, room: reserve, most: most, buf: make([]byte, BufferSize)}
+}
+
+// Number returns the number of the last line read, from 1.
+func (l *Lines) Number() int64 { return l.number }
+
+// Ready reports whether a complete line is buffered, so that reading it will not block.
+func (l *Lines) Ready() bool { return bytes.IndexByte(l.buf[l.begin:l.end], '\n') >= 0 }
+
+// failure returns the input's read error, or nil if it had none or only ended.
+func (l *Lines) failure() error {
+	if errors.Is(l.err, io.EOF) {
+		return nil
+	}
+	return l.err
 }
 
 // lineCopies is how often a long line is in memory: as it came, and as a record.
 const lineCopies = 2
 
 // resize gives the buffer another size. What it holds stays.
-func (l *lines) resize(size int) error {
+func (l *Lines) resize(size int) error {
 	if l.room != nil {
 		if err := l.room(lineCopies * (size - len(l.buf))); err != nil {
 			return err
@@ -48,10 +66,9 @@ func (l *lines) resize(size int) error {
 	return nil
 }
 
-// spared returns what a long line has left behind for the next one: nothing, for that may
-// be long in coming.
-func spared(space []byte) []byte {
-	if cap(space) > lineBuffer {
+// Reuse empties a scratch buffer, or releases it if a long line made it large.
+func Reuse(space []byte) []byte {
+	if cap(space) > BufferSize {
 		return nil
 	}
 	return space[:0]
@@ -64,7 +81,7 @@ func spared(space []byte) []byte {
 //
 // A byte order mark is left out. It may stand within the input, too, where files were put
 // together; but not where a line is held, as part of a value.
-func (l *lines) piece() (piece []byte, ends bool, err error) {
+func (l *Lines) piece() (piece []byte, ends bool, err error) {
 	begins := !l.within && !l.holding
 	piece, ends, err = l.next()
 	if begins {
@@ -75,7 +92,7 @@ func (l *lines) piece() (piece []byte, ends bool, err error) {
 }
 
 // next is piece with the marks.
-func (l *lines) next() (piece []byte, ends bool, err error) {
+func (l *Lines) next() (piece []byte, ends bool, err error) {
 	if !l.within {
 		l.number++
 	}
@@ -99,7 +116,7 @@ func (l *lines) next() (piece []byte, ends bool, err error) {
 }
 
 // cut returns the next n bytes, which end a line.
-func (l *lines) cut(n int) []byte {
+func (l *Lines) cut(n int) []byte {
 	piece := l.buf[l.begin : l.begin+n]
 	l.begin += n
 	if l.holding {
@@ -110,20 +127,20 @@ func (l *lines) cut(n int) []byte {
 }
 
 // hold keeps what comes from here on until rewind or release is called.
-func (l *lines) hold() { l.holding, l.held = true, 0 }
+func (l *Lines) hold() { l.holding, l.held = true, 0 }
 
 // release ends hold.
-func (l *lines) release() { l.holding, l.held = false, 0 }
+func (l *Lines) release() { l.holding, l.held = false, 0 }
 
 // rewind ends hold and goes back to where it began, after line number.
-func (l *lines) rewind(number int64) {
+func (l *Lines) rewind(number int64) {
 	l.begin -= l.held
 	l.number, l.within = number, false
 	l.release()
 }
 
 // fill reads more of the input.
-func (l *lines) fill() {
+func (l *Lines) fill() {
 	if first := l.begin - l.held; first > 0 {
 		l.end = copy(l.buf, l.buf[first:l.end])
 		l.begin = l.held
@@ -133,45 +150,57 @@ func (l *lines) fill() {
 		if l.err = l.resize(2 * len(l.buf)); l.err != nil {
 			return
 		}
-	case len(l.buf) > lineBuffer && l.end < lineBuffer/2: // the long line is over
-		_ = l.resize(lineBuffer) // less is always there
+	case len(l.buf) > BufferSize && l.end < BufferSize/2: // the long line is over
+		_ = l.resize(BufferSize) // less is always there
 	}
 	n, err := l.from.Read(l.buf[l.end:])
 	l.end += n
 	l.err = err
 }
 
-// badLine is an error of one line. Those after it can be read.
 type badLine struct{ error }
 
+// BadLine marks err as affecting only one line, so reading can continue. It returns nil for nil.
+func BadLine(err error) error {
+	if err == nil {
+		return nil
+	}
+	return badLine{err}
+}
+
+// IsBadLine reports whether err affects only one line.
+func IsBadLine(err error) bool {
+	var bad badLine
+	return errors.As(err, &bad)
+}
+
+// Errors that reject one line in any format.
 var (
-	errCharset = badLine{errors.New("the record is not text in UTF-8: save the file as that, " +
-		"or load what is no text as NDJSON, with key_b64 or value_b64")}
-	errReturn = badLine{errors.New("a carriage return stands within the line: end lines with a line feed")}
+	ErrCharset  = BadLine(errors.New("the record is not UTF-8 text; save the file as UTF-8, or import binary data as NDJSON with key_b64 or value_b64"))
+	ErrReturn   = BadLine(errors.New("carriage return inside a line; use LF or CRLF line endings"))
+	ErrLongLine = BadLine(errors.New("the line exceeds the maximum record size"))
 )
 
 // checkText returns an error for what is no text, such as a file in another character set.
 // Text in UTF-16 without a byte order mark may be valid UTF-8, but has zeros.
 func checkText(b []byte) error {
 	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
-		return errCharset
+		return ErrCharset
 	}
 	return nil
 }
 
-// checkLine is checkText for a line without its end.
-func checkLine(line []byte) error {
+// CheckLine is checkText for a line without its end.
+func CheckLine(line []byte) error {
 	if bytes.IndexByte(line, '\r') >= 0 {
-		return errReturn
+		return ErrReturn
 	}
 	return checkText(line)
 }
 
-var errLongLine = badLine{errors.New("the line is too long for any record within the limits")}
-
-// line returns the next line without its end; errLongLine, having skipped it,
+// Line returns the next line without its end; ErrLongLine, having skipped it,
 // where it is above the limit.
-func (l *lines) line() ([]byte, error) {
+func (l *Lines) Line() ([]byte, error) {
 	piece, ends, err := l.piece()
 	if err != nil {
 		return nil, err
@@ -182,13 +211,13 @@ func (l *lines) line() ([]byte, error) {
 	return nil, l.skip()
 }
 
-// skip reads on to the end of a line, and returns errLongLine for it.
-func (l *lines) skip() error {
+// skip reads on to the end of a line, and returns ErrLongLine for it.
+func (l *Lines) skip() error {
 	for {
 		_, ends, err := l.piece()
 		switch {
 		case ends, errors.Is(err, io.EOF):
-			return errLongLine
+			return ErrLongLine
 		case err != nil:
 			return err
 		}
@@ -207,9 +236,9 @@ func trimEnd(line []byte) []byte {
 	return line
 }
 
-// blank reports whether a line has nothing but white space, or the Ctrl-Z that ends a
+// Blank reports whether a line has nothing but white space, or the Ctrl-Z that ends a
 // file of DOS.
-func blank(line []byte) bool {
+func Blank(line []byte) bool {
 	for _, c := range line {
 		if c != ' ' && c != '\t' && c != '\r' && c != '\n' && c != 0x1a {
 			return false

@@ -1,0 +1,63 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// A proxy may present a truncated export as a complete response. So the client sends
+// headerEndMarker, and a node that echoes it ends the export with the line endMarker.
+const (
+	headerEndMarker = "ThunderDB-End-Marker"
+	endMarker       = `{"done":true}` + "\n"
+)
+
+var errTruncated = fmt.Errorf("the export was truncated: %w", io.ErrUnexpectedEOF)
+
+// exportReader yields the records of an export without the end marker. It returns io.EOF only
+// if the export is complete.
+type exportReader struct {
+	body    *bufio.Reader
+	marked  bool   // the node sends an end marker; older nodes do not
+	midLine bool   // the data so far does not end with a newline
+	pending []byte // read from body, not yet returned
+	err     error
+}
+
+// Read implements io.Reader.
+func (r *exportReader) Read(p []byte) (n int, err error) {
+	for n < len(p) {
+		if len(r.pending) == 0 {
+			if r.err != nil || n > 0 && !r.lineBuffered() {
+				return n, r.err
+			}
+			r.readLine()
+		}
+		copied := copy(p[n:], r.pending)
+		n, r.pending = n+copied, r.pending[copied:]
+	}
+	return n, nil
+}
+
+// lineBuffered reports whether readLine can return without blocking.
+func (r *exportReader) lineBuffered() bool {
+	buffered, _ := r.body.Peek(r.body.Buffered())
+	return bytes.IndexByte(buffered, '\n') >= 0
+}
+
+func (r *exportReader) readLine() {
+	line, err := r.body.ReadSlice('\n')
+	switch {
+	case !r.midLine && string(line) == endMarker:
+		r.err = io.EOF
+	case err == nil, errors.Is(err, bufio.ErrBufferFull):
+		r.pending, r.midLine = line, err != nil
+	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && (r.marked || r.midLine || len(line) > 0):
+		r.err = errTruncated
+	default:
+		r.err = err
+	}
+}

@@ -1,0 +1,57 @@
+package client_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+func TestKeyFallsBackToThePathForOlderNodes(t *testing.T) {
+	t.Parallel()
+	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ThunderDB-Node", "n1")
+		if _, key, _ := strings.Cut(r.URL.Path, "/v1/kv/"); key == "" {
+			refuse(w, "bad_request", "")
+		} else {
+			io.WriteString(w, key)
+		}
+	})
+	if item, err := newClient(t, client.Options{Tries: 1}, addr).Get(t.Context(), "a//b"); err != nil || string(item.Value) != "a//b" {
+		t.Errorf("directly: %+v, %v", item, err)
+	}
+	if _, err := newClient(t, client.Options{}, addr+"/db").Get(t.Context(), "a//b"); !errors.Is(err, client.ErrBadRequest) {
+		t.Errorf("under a sub-path, where the key would change: %v", err)
+	}
+}
+
+func TestExportOfOlderNodeEndingMidLineIsAnError(t *testing.T) {
+	t.Parallel()
+	err := answering(t, 200, "application/x-ndjson", "{}\n{\"key\":").ExportTo(t.Context(), "", io.Discard)
+	if !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("error = %v", err)
+	}
+}
+
+func TestProxiedImportSendsSlowInputAndDropsAPartialLine(t *testing.T) {
+	t.Parallel()
+	broken := errors.New("broken input")
+	input, feed := io.Pipe()
+	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); len(body) > 0 {
+			if strings.TrimSpace(string(body)) != "a 1" {
+				t.Errorf("received %q", body)
+			}
+			feed.CloseWithError(broken)
+			io.WriteString(w, `{"read":1,"stored":1,"done":true}`)
+		}
+	})
+	go io.WriteString(feed, "a 1\nb 2")
+	totals, err := newClient(t, client.Options{}, addr+"/db").Import(t.Context(), client.Text, input, nil)
+	if !errors.Is(err, broken) || totals != (client.BulkLine{Read: 1, Stored: 1}) {
+		t.Errorf("totals %+v, %v", totals, err)
+	}
+}

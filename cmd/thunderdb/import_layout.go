@@ -1,0 +1,36 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/ingest"
+)
+
+// addLayoutFlags defines the flags that describe a CSV file. The returned function reads them.
+func addLayoutFlags(f *pflag.FlagSet) func() (client.CSVLayout, error) {
+	var layout client.CSVLayout
+	f.BoolVar(&layout.Header, "header", false, "the CSV has a header row; --header=false imports every row (default: only a row that names key and value is a header)")
+	f.IntVar(&layout.HeaderLine, "header-line", 0, "the CSV header is on line `N`; earlier lines are skipped")
+	f.StringVar(&layout.KeyColumn, "key-column", "", "CSV `COLUMN` of the keys, by header name or by number from 1")
+	f.StringVar(&layout.ValueColumn, "value-column", "", "CSV `COLUMN` of the values, by header name or by number from 1")
+	delimiter := f.String("delimiter", "", "`CHAR` between CSV columns, or \"tab\" (default: detected)")
+	return func() (client.CSVLayout, error) {
+		layout.NoHeader = f.Changed("header") && !layout.Header
+		switch d := *delimiter; {
+		case d == "tab", d == `\t`:
+			layout.Delimiter = '\t'
+		case len(d) == 1:
+			layout.Delimiter = d[0]
+		case f.Changed("delimiter"):
+			return layout, fmt.Errorf(`--delimiter %q: expected one ASCII character or "tab"`, d)
+		}
+		if f.Changed("header-line") && layout.HeaderLine == 0 {
+			return layout, errors.New("--header-line counts from 1; use --header=false for a file without a header")
+		}
+		return layout, ingest.Layout(layout).Check()
+	}
+}

@@ -1,0 +1,212 @@
+package ingest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// Table reads keys and values from CSV (RFC 4180) and TSV. A quoted field may span lines, and
+// its bytes are preserved. Unlike encoding/csv, Table recovers from a stray quote: if a field
+// is not closed within the record size limit, only its first line is rejected.
+type Table struct {
+	lines  *Lines
+	layout Layout
+	warn   func(message string)
+	shape  // detected by the first call of Next
+
+	// The row being read.
+	columns    int    // completed fields
+	quoted     bool   // inside a quoted field
+	text       []byte // the fields without their quotes
+	start      int    // offset in text of the current field
+	key, value []byte
+}
+
+// NewTable returns a Table that reads lines. It calls warn a few times at most, about rows or
+// columns that it skips or that may not be data.
+func NewTable(lines *Lines, layout Layout, warn func(message string)) *Table {
+	return &Table{lines: lines, layout: layout, warn: warn}
+}
+
+// Errors that reject one row of a Table.
+var (
+	ErrSeparator  = BadLine(errors.New("the key contains a semicolon or tab; if that is the delimiter, add a header such as key;value or import with --delimiter, otherwise quote the key"))
+	ErrBareQuote  = BadLine(errors.New("quote in an unquoted field; quote the field and double the quotes in it"))
+	ErrAfterQuote = BadLine(errors.New("unexpected text after a closing quote"))
+	ErrOpenQuote  = BadLine(errors.New("missing closing quote"))
+)
+
+// Row is one record of a Table.
+type Row struct {
+	Line       int64 // where the record starts, from 1
+	Key, Value []byte
+}
+
+// Next returns the next record, whose bytes are valid until the following call. The error is
+// io.EOF at the end of the input. If [IsBadLine] holds for it, Row.Line is set and reading can
+// continue.
+func (p *Table) Next() (Row, error) {
+	if p.separator == 0 {
+		if err := p.detect(); err != nil {
+			return Row{Line: 1}, err
+		}
+	}
+	p.text = Reuse(p.text)
+	for {
+		p.key, p.value = nil, nil
+		piece, ends, err := p.lines.piece()
+		line := p.lines.number
+		switch {
+		case err != nil:
+			return Row{Line: line}, err
+		case line <= p.skip, ends && (Blank(piece) || p.nextFile(line, piece)):
+			continue
+		case ends && p.plain(trimEnd(piece)):
+			err = CheckLine(trimEnd(piece))
+		default:
+			if err = p.record(line, piece, ends); err == nil && len(p.text) == 0 {
+				continue // an empty row of a spreadsheet
+			}
+		}
+		return Row{line, p.key, p.value}, err
+	}
+}
+
+// plain is the fast path for a row of an unquoted key and value. It reports whether line is one.
+func (p *Table) plain(line []byte) bool {
+	if p.width != 2 || p.keyAt != 0 || p.valueAt != 1 || len(line) < 2 || bytes.IndexByte(line, '"') >= 0 {
+		return false
+	}
+	var found bool
+	p.key, p.value, found = bytes.Cut(line, []byte{p.separator})
+	return found && bytes.IndexByte(p.value, p.separator) < 0 && !p.ambiguous(p.key)
+}
+
+// ambiguous reports whether an unquoted key suggests that the default delimiter is wrong.
+func (p *Table) ambiguous(key []byte) bool {
+	return !p.told && (bytes.IndexByte(key, ';') >= 0 || bytes.IndexByte(key, '\t') >= 0)
+}
+
+// record reads a record that begins with piece.
+func (p *Table) record(line int64, piece []byte, ends bool) error {
+	if !ends {
+		return p.lines.skip()
+	}
+	p.columns, p.start, p.quoted, p.text = 0, 0, false, p.text[:0]
+	if first, _, _ := bytes.Cut(piece, []byte{p.separator}); bytes.IndexByte(piece, '"') < 0 && p.ambiguous(first) {
+		return ErrSeparator
+	}
+	err := p.feed(piece)
+	if err == nil && p.quoted {
+		err = p.goOn(line, p.lines.most-len(piece))
+	}
+	if err != nil {
+		return err
+	}
+	if p.columns != p.width && (len(p.text) > 0 || p.columns == 1) {
+		return BadLine(fmt.Errorf("expected %d columns, found %d", p.width, p.columns))
+	}
+	return checkText(p.text)
+}
+
+// goOn reads the rest of a record whose first line, number first, ended within
+// quotes. The rest has at most most bytes. Where the quotes turn out to be
+// wrong, the first line alone is bad, and the next is read anew.
+//
+// However hostile the input, no line is read more than three times: of the
+// lines that a record went on over, each but the last has an even number of
+// quotes, as it began and ended within them. When it is read anew, it begins
+// outside of them, and so ends there: none of these goes on over others.
+func (p *Table) goOn(first int64, most int) error {
+	p.lines.hold()
+	for p.quoted {
+		piece, _, err := p.lines.piece()
+		switch {
+		case errors.Is(err, io.EOF), err == nil && p.lines.held > most:
+			err = ErrOpenQuote
+		case err == nil:
+			err = p.feed(piece)
+		}
+		if err != nil {
+			p.lines.rewind(first)
+			return err
+		}
+	}
+	p.lines.release()
+	return nil
+}
+
+// feed reads a line of the record.
+func (p *Table) feed(line []byte) error {
+	for {
+		if !p.quoted {
+			if len(line) == 0 || line[0] != '"' {
+				field, rest, more := bytes.Cut(line, []byte{p.separator})
+				if !more {
+					field = trimEnd(field)
+				}
+				if bytes.IndexByte(field, '\r') >= 0 {
+					return ErrReturn
+				}
+				if p.separator != '\t' && bytes.IndexByte(field, '"') >= 0 { // most TSV writers do not quote
+					return ErrBareQuote
+				}
+				p.text = append(p.text, field...)
+				p.endField()
+				if !more {
+					return nil
+				}
+				line = rest
+				continue
+			}
+			p.quoted = true
+			line = line[1:]
+		}
+		quote := bytes.IndexByte(line, '"')
+		if quote < 0 {
+			p.text = append(p.text, line...)
+			return nil
+		}
+		p.text = append(p.text, line[:quote]...)
+		line = line[quote+1:]
+		if len(line) > 0 && line[0] == '"' {
+			p.text = append(p.text, '"')
+			line = line[1:]
+			continue
+		}
+		p.quoted = false
+		p.endField()
+		if len(trimEnd(line)) == 0 {
+			return nil
+		}
+		if line[0] != p.separator {
+			return p.afterQuote(line[0])
+		}
+		line = line[1:]
+	}
+}
+
+// afterQuote returns why c may not follow a closing quote.
+func (p *Table) afterQuote(c byte) error {
+	switch {
+	case c == '\r':
+		return ErrReturn
+	case !p.told && (c == ';' || c == '\t'):
+		return ErrSeparator
+	}
+	return ErrAfterQuote
+}
+
+// endField ends a column.
+func (p *Table) endField() {
+	if p.columns == p.keyAt {
+		p.key = p.text[p.start:]
+	}
+	if p.columns == p.valueAt {
+		p.value = p.text[p.start:]
+	}
+	p.start = len(p.text)
+	p.columns++
+}

@@ -1,0 +1,188 @@
+package ingest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Layout describes a table. Anything left at its zero value is detected from the first lines.
+type Layout struct {
+	Header      bool   // the first row after any titles is a header
+	NoHeader    bool   // every row is data
+	HeaderLine  int    // line number of the header, from 1
+	KeyColumn   string // a name in the header, or a number from 1
+	ValueColumn string // like KeyColumn
+	Delimiter   byte
+}
+
+// Check returns an error if the layout cannot describe any table.
+func (l Layout) Check() error {
+	for _, column := range []string{l.KeyColumn, l.ValueColumn} {
+		if n, err := strconv.Atoi(column); err == nil && n < 1 {
+			return fmt.Errorf("column %d: columns are numbered from 1", n)
+		}
+	}
+	switch {
+	case l.HeaderLine < 0:
+		return fmt.Errorf("header line %d: lines are numbered from 1", l.HeaderLine)
+	case l.NoHeader && (l.Header || l.HeaderLine > 0 || len(l.names()) > 0):
+		return errors.New("a file without a header has no header line or column names; select columns by number")
+	case l.Delimiter > '~' || strings.IndexByte("\"\r\n", l.Delimiter) >= 0:
+		return fmt.Errorf("%q cannot be a delimiter", l.Delimiter)
+	}
+	return nil
+}
+
+// names returns the columns that are selected by name.
+func (l Layout) names() []string {
+	return slices.DeleteFunc([]string{l.KeyColumn, l.ValueColumn}, func(column string) bool {
+		_, err := strconv.Atoi(column)
+		return column == "" || err == nil
+	})
+}
+
+// shape is a Layout resolved against a file.
+type shape struct {
+	separator      byte
+	told           bool  // the separator is known, rather than the default
+	skip           int64 // last line before the data
+	declared       int64 // line of a concatenated file's sep= declaration, which its header may follow
+	width          int   // columns per row
+	keyAt, valueAt int   // column indexes
+}
+
+// detect resolves the layout from the first lines. It skips rows only above a certain header,
+// and with a warning. A row that merely looks like a header stays data, also with a
+// warning, so a guess never drops a record.
+func (p *Table) detect() error {
+	if err := p.layout.Check(); err != nil {
+		return err
+	}
+	p.shape = shape{separator: cmp.Or(p.layout.Delimiter, ','), told: p.layout.Delimiter != 0, width: 2, valueAt: 1}
+	rows, named := p.sample()
+	if !p.told {
+		p.separator = guessDelimiter(rows)
+		p.told = p.separator != ','
+	}
+	for i := range rows {
+		rows[i].cells = split(rows[i].text, p.separator)
+	}
+	first := max(0, slices.IndexFunc(rows, func(r sampleRow) bool { return !r.isTitle() }))
+	switch l, last := p.layout, len(rows)-1; {
+	case l.HeaderLine > 0 && (last < 0 || rows[0].line != int64(l.HeaderLine)):
+		return cmp.Or(p.lines.failure(), fmt.Errorf("header line %d is empty or past the end of the input", l.HeaderLine))
+	case last < 0:
+		return nil
+	case l.HeaderLine > 0:
+		return p.useHeader(rows, 0)
+	case named && (l.Header || len(l.names()) > 0 || isPreamble(rows)):
+		return p.useHeader(rows, last)
+	case l.Header || len(l.names()) > 0:
+		return p.useHeader(rows, first)
+	case named:
+		p.warnOfHeader(rows[last])
+	case !l.NoHeader:
+		p.warnOfGuesses(rows, first)
+	}
+	if p.layout.KeyColumn+p.layout.ValueColumn == "" {
+		return nil
+	}
+	return p.selectColumns(make([]string, len(rows[first].cells)))
+}
+
+// useHeader makes rows[at] the header and skips the rows above it.
+func (p *Table) useHeader(rows []sampleRow, at int) error {
+	header := rows[at]
+	if err := p.selectColumns(header.cells); err != nil {
+		return fmt.Errorf("header on line %d (%.200q): %w", header.line, header.text, err)
+	}
+	p.skip, p.told = header.line, true
+	for _, row := range rows[:at] {
+		p.warn(fmt.Sprintf("skipped line %d (%.60q) above the header", row.line, row.text))
+	}
+	if p.separator != ' ' && strings.Contains(header.text, string(p.separator)+" ") {
+		p.warn("the header has a space after a delimiter; in data rows, such spaces become part of the key or value")
+	}
+	if p.layout.ValueColumn == "" && header.filled() > 2 {
+		p.warn(fmt.Sprintf("only the key and value columns of %.200q are imported", header.text))
+	}
+	return nil
+}
+
+// selectColumns finds the key and value among the columns of a header.
+func (p *Table) selectColumns(names []string) error {
+	key, keyErr := findColumn(names, cmp.Or(p.layout.KeyColumn, "key"))
+	value, valueErr := findColumn(names, cmp.Or(p.layout.ValueColumn, "value"))
+	switch {
+	case keyErr != nil && p.layout.KeyColumn != "":
+		return keyErr
+	case valueErr != nil && p.layout.ValueColumn != "":
+		return valueErr
+	case len(names) != 2 && (keyErr != nil || valueErr != nil):
+		return fmt.Errorf("found %d columns; select two with --key-column and --value-column", len(names))
+	case keyErr != nil && valueErr != nil:
+		key, value = 0, 1
+	case len(names) == 2 && (keyErr != nil || key == value && p.layout.KeyColumn == ""):
+		key = 1 - value
+	case len(names) == 2 && (valueErr != nil || key == value && p.layout.ValueColumn == ""):
+		value = 1 - key
+	}
+	p.width, p.keyAt, p.valueAt = len(names), key, value
+	return nil
+}
+
+// findColumn returns the index of a column given by number or by case-insensitive name.
+func findColumn(names []string, column string) (int, error) {
+	if n, err := strconv.Atoi(column); err == nil && n <= len(names) {
+		return n - 1, nil
+	}
+	matches := func(name string) bool { return strings.EqualFold(name, column) }
+	at := slices.IndexFunc(names, matches)
+	switch {
+	case at < 0:
+		return 0, fmt.Errorf("no column %q among the %d columns", column, len(names))
+	case slices.ContainsFunc(names[at+1:], matches):
+		return 0, fmt.Errorf("several columns are named %q; select one by number", column)
+	}
+	return at, nil
+}
+
+// namedHeader reports whether a line has the selected column names, by default key and value,
+// and with which of the delimiters.
+func (p *Table) namedHeader(text, candidates string) (delimiter byte, ok bool) {
+	names := p.layout.names()
+	if len(names) == 0 {
+		names = []string{"key", "value"}
+	}
+	for _, delimiter := range []byte(candidates) {
+		cells := split(strings.ToLower(text), delimiter)
+		missing := func(name string) bool { return !slices.Contains(cells, strings.ToLower(name)) }
+		if !p.layout.NoHeader && len(cells) > 1 && !slices.ContainsFunc(names, missing) {
+			return delimiter, true
+		}
+	}
+	return 0, false
+}
+
+// nextFile reports whether a line is the header or delimiter declaration of a concatenated
+// file, which a byte order mark reveals, and applies it.
+func (p *Table) nextFile(line int64, piece []byte) bool {
+	if !p.lines.marked && (p.declared == 0 || line != p.declared+1) {
+		return false
+	}
+	text := sampleText(piece)
+	if delimiter, ok := declaredDelimiter(text); ok {
+		p.separator, p.told, p.declared = delimiter, true, line
+		return true
+	}
+	delimiter, ok := p.namedHeader(text, string(p.separator)+delimiters)
+	if !ok || p.selectColumns(split(text, delimiter)) != nil {
+		return false
+	}
+	p.separator, p.told = delimiter, true
+	return true
+}
