@@ -29,7 +29,8 @@ var mayImport = map[string][]string{
 	"kv/memorykv":          {"kv"},
 	"kv/pebblekv":          {"internal/logthrottle", "kv"},
 	"kv/rediskv":           {"internal/gate", "kv"},
-	"client":               {},
+	"internal/ingest":      {"internal/charset"},
+	"client":               {"internal/charset", "internal/ingest"},
 	"console":              {},
 	"internal/chaos":       {"client"},
 	"membership":           {"internal/budget", "internal/connlimit", "internal/logthrottle"},
@@ -58,7 +59,7 @@ var mayImport = map[string][]string{
 	},
 	"httpapi": {
 		"client", "console", "internal/budget", "internal/charset", "internal/clientmem", "internal/connlimit",
-		"internal/httpconn", "kv", "node", "node/peer", "ring",
+		"internal/httpconn", "internal/ingest", "kv", "node", "node/peer", "ring",
 	},
 	"redisapi": {
 		"client", "httpapi", "internal/budget", "internal/clientmem", "internal/connlimit", "internal/httpconn", "kv", "node",
@@ -75,7 +76,7 @@ var mayImport = map[string][]string{
 	"internal/demo":     {"client", "console", "internal/chaos", "server"},
 	"cmd/thunderdb": {
 		"backup", "client", "httpapi", "internal/certs", "internal/chaos", "internal/charset", "internal/demo",
-		"internal/heaptune", "internal/loadgen", "server",
+		"internal/heaptune", "internal/ingest", "internal/loadgen", "server",
 	},
 	"cmd/thunderdb/e2e": {},
 	"deploy":            {},
