@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint chart bench bench-peers scale ringmodel fuzz tools
+.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-peers scale ringmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -47,7 +47,7 @@ soak: tools # each fault under load for SOAK_TIME (3m), a million records that m
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
 	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 2h -v $(E2E)
 
-check: fmt build test # what CI runs; the others beside e2e, which mostly waits
+check: fmt build apidiff test # what CI runs; the others beside e2e, which mostly waits
 	$(MAKE) --no-print-directory -j2 e2e race lint
 
 fmt:
@@ -57,6 +57,12 @@ fmt:
 lint:
 	$(GO) vet -tags long ./...
 	$(GO) run $(LINT) run --build-tags long ./...
+
+apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
+	.ci/apidiff
+
+docs: # regenerates docs/configuration.md from the commands
+	$(TEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
 
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
 	cd deploy/helm/check && $(TEST) .
