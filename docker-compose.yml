@@ -1,30 +1,25 @@
-# Three nodes, with HTTP on this machine's ports 8080, 8081 and 8082, and Redis's
-# protocol on 6379, 6380 and 6381, which only this machine reaches. Each has a volume
-# for its data, which outlives it (docker compose down -v removes them).
-# Each of them has a replica of every key, so that any one may be away:
+# A three-node cluster that tolerates one failure. HTTP is on localhost ports 8080-8082 and the
+# Redis protocol on 6379-6381. Data stays in volumes until `docker compose down -v`.
 #
 #   docker compose up
 #
-# One more, as often as you like:
+# Add a node, as often as you like:
 #
 #   docker compose run -d node
 #
-# Whoever reaches a port may read and write, and so may other containers on this
-# network, unless a token is set, which each of them then asks for. Set it before
-# you publish the ports to others:
+# Without a token, anyone who can reach a port, including other containers on this network, can
+# read and write. Set one before you publish the ports beyond localhost:
 #
 #   export THUNDERDB_TOKEN=$(openssl rand -hex 32)
 #
-# To take one away for good, let it hand over what it holds:
+# Decommission a node:
 #
 #   docker exec CONTAINER /thunderdb leave
 #
-# A node of "docker compose run" ends then. One of the three would be started
-# again, and join anew: docker compose stop it when leave is done.
+# An added node then exits. The first three restart and rejoin, so follow up with
+# `docker compose stop SERVICE`.
 
 x-node: &node
-  build: .
-  image: thunderdb
   command:
     - serve
     - --http=0.0.0.0:8080
@@ -33,8 +28,8 @@ x-node: &node
     - --peer=0.0.0.0:7947
     - --store=disk:/data
     - --join=thunder1:7946,thunder2:7946,thunder3:7946
-    - --bootstrap # found a cluster while most of these are up and in none
-    - --insecure # on a network of its own, without a token
+    - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
+    - --insecure # allow running without a token on this private network
   environment:
     THUNDERDB_TOKEN: ${THUNDERDB_TOKEN:-}
   healthcheck:
@@ -42,39 +37,45 @@ x-node: &node
     interval: 5s
     timeout: 3s
     retries: 3
-    # What fails before the first success does not count for so long. A node is not healthy
-    # before it holds all its copies, and Swarm, or whoever restarts what is unhealthy,
-    # would have it begin anew again and again.
+    # A joining node is unhealthy until it has received its data. Keep Swarm and similar
+    # supervisors from restarting it meanwhile.
     start_period: 24h
-  stop_grace_period: 30s # draining takes 10 s at most; a node in memory first leaves, and needs longer where it holds much
+  stop_grace_period: 30s # draining takes up to 10 s; a memory store also needs time to move its data
   restart: unless-stopped
-  read_only: true # but for /data
+  read_only: true # except /data
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
+# Each service builds its own tag, because parallel builds of one tag race in Compose v2. The
+# builds share their layers.
 services:
   thunder1:
     <<: *node
-    hostname: thunder1 # a node's name, unless --name says otherwise
+    build: .
+    image: thunderdb
+    hostname: thunder1 # the default for --name
     ports: ["127.0.0.1:8080:8080", "127.0.0.1:6379:6379"]
     volumes: ["thunder1:/data"]
 
   thunder2:
     <<: *node
+    build: .
     hostname: thunder2
     ports: ["127.0.0.1:8081:8080", "127.0.0.1:6380:6379"]
     volumes: ["thunder2:/data"]
 
   thunder3:
     <<: *node
+    build: .
     hostname: thunder3
     ports: ["127.0.0.1:8082:8080", "127.0.0.1:6381:6379"]
     volumes: ["thunder3:/data"]
 
   node:
     <<: *node
+    image: thunderdb # built for thunder1
     profiles: [more]
-    volumes: [/data] # its own, as long as the container is there
+    volumes: [/data] # an anonymous volume for each container
     restart: "no"
 
 volumes:

@@ -19,3 +19,12 @@ func need(t *testing.T, tool string) {
 		t.Skip(err)
 	}
 }
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}

@@ -3,6 +3,7 @@ package deploy
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,10 +15,12 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/backup"
+	"github.com/thunderdb/thunderdb/internal/certs"
 	"github.com/thunderdb/thunderdb/server"
 )
 
 const (
+	token     = "0123456789abcdef0123456789abcdef"
 	rules     = "prometheus/thunderdb.rules.yml"
 	dashboard = "grafana/thunderdb.json"
 )
@@ -31,7 +34,7 @@ func TestMetricsExist(t *testing.T) {
 	for _, s := range series.FindAllStringSubmatch(text, -1) {
 		told[s[1]] += s[2]
 	}
-	for _, file := range []string{rules, dashboard} {
+	for _, file := range []string{rules, dashboard, "../docs/monitoring.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -62,10 +65,16 @@ var (
 
 // scrape returns what a node tells that has another beside it, and has had clients of all kinds.
 func scrape(t *testing.T) string {
+	dir := certs.Dir(t.TempDir())
+	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", nil)); err != nil {
+		t.Fatal(err)
+	}
+	files := dir.Files("node")
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2"} {
 		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: new(backup.Schedule).Metrics()}
 		cfg.Store.Discard = true
+		cfg.Token, cfg.TLS = token, server.TLS{CA: files.CA, Cert: files.Cert, Key: files.Key, Optional: true}
 		if len(nodes) > 0 {
 			cfg.Cluster.Join = []string{nodes[0].GossipAddr()}
 		}
@@ -90,7 +99,7 @@ func scrape(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer redis.Close()
-	fmt.Fprint(redis, "SET k v\r\nNONSENSE\r\n")
+	fmt.Fprint(redis, "AUTH "+token+"\r\nSET k v\r\nNONSENSE\r\n")
 	for replies := bufio.NewScanner(redis); replies.Scan() && !strings.HasPrefix(replies.Text(), "-ERR"); {
 	}
 	web := "http://" + nodes[0].HTTPAddr()
@@ -100,7 +109,12 @@ func scrape(t *testing.T) string {
 
 func get(t *testing.T, url string) string {
 	t.Helper()
-	r, err := http.Get(url)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer "+token)
+	r, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -24,5 +25,13 @@ func TestUnit(t *testing.T) {
 	}
 	if out, err := exec.CommandContext(t.Context(), "systemd-analyze", "verify", "--man=no", unit).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestDocumentedBackupDirectoryIsWritable(t *testing.T) {
+	t.Parallel()
+	documented := regexp.MustCompile(`--backup (/\S+)`).FindStringSubmatch(readFile(t, "../docs/backup.md"))
+	if documented == nil || !strings.Contains(readFile(t, "systemd/thunderdb.service"), "\nReadWritePaths=-"+documented[1]+"\n") {
+		t.Errorf("the unit does not allow writes for %q", documented)
 	}
 }

@@ -1,4 +1,4 @@
-# Builds for all platforms at each change, and publishes that for a tag such as v1.2.3.
+# Tests and builds every change, and publishes a release for a tag such as v1.2.3.
 name: release
 
 on:
@@ -11,6 +11,24 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the compatibility tests build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          check-latest: true
+      - run: make chart
+      # The runner already has PHP, so `make tools` would skip these.
+      - run: sudo .ci/install php-redis python3-redis
+      # Root is needed to install test servers and to create network namespaces.
+      - run: sudo env "PATH=$PATH" CI=true make check
+
   build:
     runs-on: ubuntu-latest
     steps:
@@ -30,7 +48,7 @@ jobs:
 
   publish:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [test, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write

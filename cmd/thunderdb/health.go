@@ -9,7 +9,8 @@ import (
 )
 
 func newHealthCommand() *cobra.Command {
-	return &cobra.Command{
+	probe := &choice{value: "startup", words: []string{"startup", "ready", "live"}}
+	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check one node, for container health checks",
 		Long: `Health is for supervisors that restart unhealthy nodes, such as a container's HEALTHCHECK.
@@ -27,6 +28,13 @@ To check the whole cluster before restarting a node, use thunderdb status.`,
 				return err
 			}
 			defer c.Close()
+			switch probe.value {
+			case "ready":
+				return c.Ready(cmd.Context())
+			case "live":
+				_, err := c.Document(cmd.Context(), "/livez")
+				return err
+			}
 			if err := c.Started(cmd.Context()); err != nil {
 				return err
 			}
@@ -36,4 +44,6 @@ To check the whole cluster before restarting a node, use thunderdb status.`,
 			return nil
 		},
 	}
+	cmd.Flags().Var(probe, "probe", "check /startupz, /readyz or /livez, for probes that cannot present a client certificate themselves")
+	return cmd
 }

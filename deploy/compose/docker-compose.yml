@@ -1,18 +1,18 @@
 # One node of a cluster over three machines: use the same file on each of them. Nodes and clients
-# speak TLS.
+# use TLS.
 #
-# Make what that needs on one machine, and copy certs/, but not ca.key, beside this file on all:
+# Create the certificates once, and copy certs/ without ca.key next to this file on each machine:
 #
 #   thunderdb certs ca && thunderdb certs node 10.0.0.1 10.0.0.2 10.0.0.3
 #   chown -R 65532 certs # the user of the image
 #
-# Say in .env, beside this file too, which machine it is:
+# Configure each machine in a .env file next to this one:
 #
 #   NODE=n1
 #   ADDRESS=10.0.0.1
 #   SEEDS=10.0.0.1:7946,10.0.0.2:7946,10.0.0.3:7946
 #
-# Start all three. Later, wait for the second line before you restart the next one:
+# Start all three. In a rolling restart, run the second command before each node:
 #
 #   docker compose up -d
 #   docker compose exec node /thunderdb status --wait
@@ -28,11 +28,11 @@ services:
       - --gossip=${ADDRESS}:7946
       - --peer=${ADDRESS}:7947
       - --store=disk:/data
-      - --bootstrap # found a cluster while most of the seeds are up and in none
-    environment: # what is here goes for other commands in the container, too
-      THUNDERDB_NAME: ${NODE:?say in .env which node this is}
-      THUNDERDB_ADDR: ${ADDRESS:?say in .env at which address the others reach this machine}:8080
-      THUNDERDB_JOIN: ${SEEDS:?say in .env where the nodes find each other}
+      - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
+    environment: # also used by CLI commands in the container
+      THUNDERDB_NAME: ${NODE:?set NODE in .env to the name of this node}
+      THUNDERDB_ADDR: ${ADDRESS:?set ADDRESS in .env to the IP address of this machine}:8080
+      THUNDERDB_JOIN: ${SEEDS:?set SEEDS in .env to the gossip addresses of the nodes}
       THUNDERDB_TOKEN: "@/certs/token"
       THUNDERDB_TLS_CA: /certs/ca.crt
       THUNDERDB_TLS_CERT: /certs/node.crt
@@ -43,10 +43,10 @@ services:
       interval: 5s
       timeout: 3s
       retries: 3
-      start_period: 24h # a node is not healthy before it holds all its copies
+      start_period: 24h # a joining node is unhealthy until it has received its data
     stop_grace_period: 30s
     restart: unless-stopped
-    read_only: true # but for /data
+    read_only: true # except /data
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
 

@@ -1,4 +1,4 @@
-# How Prometheus finds the nodes, and the rules. Each cluster is a job of its own, with "thunderdb" in
+# Example scrape configuration. Use a separate job for each cluster, with "thunderdb" in
 # its name.
 rule_files: [thunderdb.rules.yml]
 
@@ -6,8 +6,8 @@ scrape_configs:
   - job_name: thunderdb
     static_configs:
       - targets: ["10.0.0.1:8080", "10.0.0.2:8080", "10.0.0.3:8080"]
-    # Where the nodes have a token: better that of a client which has only the right "metrics".
+    # If the cluster requires a token, use one with only the "metrics" permission.
     authorization: {credentials_file: /etc/prometheus/thunderdb.token}
-    # Where they speak TLS:
+    # With TLS (add cert_file and key_file for mTLS):
     # scheme: https
     # tls_config: {ca_file: /etc/prometheus/thunderdb-ca.crt}

@@ -1,13 +1,19 @@
-# critical: clients fail, or will within hours. Wake somebody. warning: look at it by day.
+# critical: requests fail now or will within hours, so page. warning: handle in working hours.
 groups:
   - name: thunderdb
     rules:
+      # With service discovery, targets vanish instead of reporting up == 0. The third clause
+      # covers one cluster among several, for a day; the last covers having no targets at all.
       - alert: ThunderDBDown
-        expr: max by (job) (thunderdb_ready) == 0 or max by (job) (up{job=~".*thunderdb.*"}) == 0
+        expr: |
+          max by (job) (thunderdb_ready) == 0
+            or max by (job) (up{job=~".*thunderdb.*"}) == 0
+            or (max by (job) (max_over_time(up{job=~".*thunderdb.*"}[1d])) unless max by (job) (up))
+            or (absent(thunderdb_ready) and absent_over_time(up{job=~".*thunderdb.*"}[1d]))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No node of {{ $labels.job }} takes clients.
+          summary: No node of {{ or $labels.job "ThunderDB" }} is ready.
           description: Run `thunderdb status` on any node. If none answers, start them all.
 
       - alert: ThunderDBKeysNotServed
@@ -16,17 +22,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} cannot be read or written."
-          description: Too many of their replicas are away, or a node is cut off from the others. `thunderdb status` names them.
+          description: Too many replicas are down, or there is a network partition. `thunderdb status` names the nodes.
 
       - alert: ThunderDBMemberDown
         expr: max by (job) (thunderdb_members{status="down"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} lacks {{ $value }} of its members."
-          description: Start them. `thunderdb status` names them, and says what to do if one is lost for good.
+          summary: "{{ $labels.job }} has {{ $value }} of its members down."
+          description: Start them. `thunderdb status` names them and explains how to replace a lost one.
 
-      # While a member is down, the alert above says so, and these two are silent.
+      # The next two are suppressed while a member is down.
       - alert: ThunderDBCopiesMissing
         expr: |
           max by (job) (thunderdb_under_replicated_partitions) > 0
@@ -34,17 +40,17 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} lack a copy."
-          description: Stop no other node before `thunderdb status --wait` is done. It says which member lacks copies, and why.
+          summary: "{{ $value }} partitions of {{ $labels.job }} are under-replicated."
+          description: Do not stop another node until `thunderdb status --wait` returns. It shows the member and the cause.
       - alert: ThunderDBNotCompared
         expr: |
           time() - thunderdb_last_comparison_timestamp_seconds > 3600
             unless on (job) max by (job) (thunderdb_members{status="down"}) > 0
-        for: 1h # a node that was restarted begins with 0
+        for: 1h # the timestamp is 0 after a restart
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has not compared its copies with the others' for over an hour."
-          description: Its log says what fails. Until it is done, deletions take room, and copies may differ.
+          summary: "{{ $labels.instance }} has not completed anti-entropy repair for over an hour."
+          description: Check its log. Until repair succeeds, tombstones accumulate and replicas may differ.
 
       - alert: ThunderDBStoreFills
         expr: |
@@ -54,8 +60,32 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has room for {{ $value | humanizePercentage }} more, and may be full in 12 hours."
-          description: Writes get 507 then. Delete what is not needed, give its store more room, or start another node.
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its store free and may be full within 12 hours."
+          description: Writes will fail with 507. Add disk space, memory or a node, or delete unneeded keys.
+
+      - alert: ThunderDBStoreNearlyFull
+        expr: thunderdb_store_free_bytes / thunderdb_store_size_bytes < 0.15 >= 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The store of {{ $labels.instance }} has {{ $value | humanizePercentage }} free.
+          description: Add disk space, memory or a node, or delete unneeded keys.
+
+      - alert: ThunderDBCertificateExpiring
+        expr: thunderdb_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: Replace the --tls-cert and --tls-key files. No restart is needed.
+
+      - alert: ThunderDBCAExpiring
+        expr: thunderdb_tls_ca_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A CA certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: Rotate the CA, or remove it from --tls-ca if it is no longer used.
 
       - alert: ThunderDBStoreHangs
         expr: thunderdb_store_hanging_seconds > 0
@@ -63,7 +93,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store of {{ $labels.instance }} does not answer.
-          description: The other nodes do without this one. Look after its disk, or the server that its entries are on.
+          description: Requests bypass this node. Check its disk or storage server.
 
       - alert: ThunderDBClockOff
         expr: abs(thunderdb_clock_offset_seconds) > 0.2
@@ -71,16 +101,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off.
-          description: At 0.5 s other nodes refuse its writes. Have chrony, or another client of NTP, set the clock.
+          description: Other nodes reject its writes once it is 0.5 s ahead. Synchronize the clock with NTP.
 
-      # For nodes with --backup: three times --backup-every.
-      - alert: ThunderDBBackupOld
-        expr: time() - max by (job) (thunderdb_backup_last_timestamp_seconds) > 3 * 3600
-        for: 5m # nodes that were all restarted begin with 0
+      - alert: ThunderDBBackupFailing
+        expr: max by (job) (thunderdb_backup_failing) > 0
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} has had no good backup for {{ $value | humanizeDuration }}."
-          description: "`thunderdb get thunderdb/backup` names the node that makes them, and says what fails."
+          summary: Scheduled backups of {{ $labels.job }} are failing or overdue.
+          description: "`thunderdb status` shows the node and the cause."
+
+      # Three times --backup-every, or three hours if the nodes do not report it. Looking back a
+      # week keeps this working after every node with --backup is gone.
+      - alert: ThunderDBBackupOld
+        expr: |
+          time() - max by (job) (max_over_time(thunderdb_backup_last_timestamp_seconds[1w]))
+            > 3 * (max by (job) (last_over_time(thunderdb_backup_interval_seconds[1w]))
+              or 3600 * group by (job) (last_over_time(thunderdb_backup_last_timestamp_seconds[1w])))
+        for: 5m # the timestamp is 0 until the first backup
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has had no successful backup for {{ $value | humanizeDuration }}."
+          description: Run `thunderdb status`, and check that a node with --backup is running.
 
       - alert: ThunderDBSlow
         expr: |
@@ -91,10 +133,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: One in a hundred {{ $labels.method }}{{ $labels.command }} at {{ $labels.job }} takes {{ $value | humanizeDuration }} or longer.
-          description: The dashboard shows which node is slow. Often its disk is, or other programs use its processors.
+          summary: The p99 latency of {{ $labels.method }}{{ $labels.command }} at {{ $labels.job }} is {{ $value | humanizeDuration }}.
+          description: The dashboard shows which node is slow. Check its disk latency and CPU contention.
 
-      # 4xx is the client's fault, but for 429: a node is overloaded.
+      # 4xx responses are client errors, except 429, which means overload.
       - alert: ThunderDBErrors
         expr: |
           sum by (job) (rate(thunderdb_http_requests_total{code=~"429|500|503|504|507", route!~"/(live|ready|startup)z"}[5m]))

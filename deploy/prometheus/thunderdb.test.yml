@@ -28,7 +28,7 @@ tests:
       - {series: 'thunderdb_ready{job="unready", instance="a"}', values: 0x240}
       - {series: 'thunderdb_unserved_partitions{job="unserved", instance="a"}', values: 12x240}
 
-      # One member is down: what comes of that is no alert of its own.
+      # One member is down: its consequences raise no further alerts.
       - {series: 'thunderdb_members{job="down", instance="a", status="down"}', values: 1x240}
       - {series: 'thunderdb_under_replicated_partitions{job="down", instance="a"}', values: 4096x240}
       - {series: 'thunderdb_last_comparison_timestamp_seconds{job="down", instance="a"}', values: 0x240}
@@ -55,6 +55,20 @@ tests:
       - {series: 'thunderdb_http_requests_total{job="errors", route="/v1/kv/{key}", code="503"}', values: 0+10x240}
       - {series: 'thunderdb_redis_command_duration_seconds_count{job="errors-redis", command="set"}', values: 0+100x240}
       - {series: 'thunderdb_redis_errors_total{job="errors-redis", command="set", error="OOM"}', values: 0+10x240}
+
+      - {series: 'up{job="gone-thunderdb", instance="a"}', values: 1x60 stale}
+      - {series: 'thunderdb_tls_certificate_expiry_timestamp_seconds{job="certificate", instance="a"}', values: 2e6x240}
+      - {series: 'thunderdb_tls_ca_certificate_expiry_timestamp_seconds{job="certificate", instance="a"}', values: 3e6x240}
+      - {series: 'thunderdb_tls_ca_certificate_expiry_timestamp_seconds{job="ca", instance="a"}', values: 2e6x240}
+      - {series: 'thunderdb_tls_certificate_expiry_timestamp_seconds{job="ca", instance="a"}', values: 3e6x240}
+      - {series: 'thunderdb_store_free_bytes{job="nearly-full", instance="a"}', values: 10e9x240}
+      - {series: 'thunderdb_store_size_bytes{job="nearly-full", instance="a"}', values: 100e9x240}
+      - {series: 'thunderdb_backup_failing{job="backup-fails", instance="a"}', values: 1x240}
+      - {series: 'thunderdb_backup_last_timestamp_seconds{job="backup-gone", instance="a"}', values: 0+60x180 stale}
+      - {series: 'thunderdb_backup_interval_seconds{job="backup-gone", instance="a"}', values: 600x180 stale}
+      # A daily backup is not old after four hours.
+      - {series: 'thunderdb_backup_last_timestamp_seconds{job="daily", instance="a"}', values: 60x240}
+      - {series: 'thunderdb_backup_interval_seconds{job="daily", instance="a"}', values: 86400x240}
     promql_expr_test:
       - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
         eval_time: 4h
@@ -74,3 +88,19 @@ tests:
           - {labels: '{job="slow-redis", alertname="ThunderDBSlow"}', value: 1}
           - {labels: '{job="errors", alertname="ThunderDBErrors"}', value: 1}
           - {labels: '{job="errors-redis", alertname="ThunderDBErrors"}', value: 1}
+          - {labels: '{job="gone-thunderdb", alertname="ThunderDBDown"}', value: 1}
+          - {labels: '{job="certificate", alertname="ThunderDBCertificateExpiring"}', value: 1}
+          - {labels: '{job="ca", alertname="ThunderDBCAExpiring"}', value: 1}
+          - {labels: '{job="nearly-full", alertname="ThunderDBStoreNearlyFull"}', value: 1}
+          - {labels: '{job="backup-fails", alertname="ThunderDBBackupFailing"}', value: 1}
+          - {labels: '{job="backup-gone", alertname="ThunderDBBackupOld"}', value: 1}
+
+  # Prometheus has no ThunderDB targets at all.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="other"}', values: 1x10}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ThunderDBDown"}', value: 1}

@@ -27,7 +27,7 @@ func TestCompose(t *testing.T) {
 		if t.Failed() {
 			t.Log(c.run("logs", "--tail", "30"))
 		}
-		c.run("down", "-v", "--remove-orphans")
+		c.run("down", "-v", "--remove-orphans", "--rmi", "local")
 		c.docker("rmi", "-f", "thunderdb")
 	})
 	c.run("build")

@@ -57,6 +57,7 @@ type objects struct {
 	services map[string]corev1.Service
 	budget   policyv1.PodDisruptionBudget
 	monitor  string
+	account  corev1.ServiceAccount
 }
 
 // read takes no field that Kubernetes does not know.
@@ -82,6 +83,8 @@ func read(t *testing.T, values string) objects {
 			out.services[s.Name] = s
 		case "PodDisruptionBudget":
 			err = yaml.UnmarshalStrict([]byte(doc), &out.budget)
+		case "ServiceAccount":
+			err = yaml.UnmarshalStrict([]byte(doc), &out.account)
 		case "ServiceMonitor":
 			out.monitor = doc
 		default:

@@ -1,29 +1,46 @@
-# Three nodes are the least that can lose one and go on.
+# Number of nodes. Three is the minimum that tolerates a failure.
 replicaCount: 3
 
 image:
-  repository: thunderdb # where you have pushed what `docker build .` made
-  tag: latest
+  repository: thunderdb # where you pushed the result of `docker build .`
+  tag: latest # quote tags such as "1.0"
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The Secret that you make before you install: README.md has the command. Its key `token` holds the
-# cluster's token.
+# An existing Secret whose `token` key holds the cluster token; see README.md.
 secret: thunderdb
-# Whether its key `clients` has further tokens, of clients that may do less: docs/api.md, Rights.
+# Load scoped client tokens from that Secret's `clients` key; see docs/security.md.
 clients: false
 
 tls:
   # A Secret with ca.crt, tls.crt and tls.key. Without one, only gossip is encrypted.
   secret: ""
+  # Require client certificates (mTLS).
+  clientAuth: false
 
-# Whether the nodes answer clients that speak Redis's protocol, at port 6379.
+# Serve the Redis protocol on port 6379.
 redis: false
 
-# Further flags of `thunderdb serve`.
-extraArgs: []
+# Scheduled backups; see README.md.
+backup:
+  target: "" # s3://BUCKET/PREFIX, or a directory on a volume that all pods share
+  every: 1h
+  keep: 168h # 0 keeps all backups
 
-# A node keeps to the memory that it may have.
+serviceAccount:
+  create: false
+  name: "" # with create, defaults to the name of the StatefulSet
+  annotations: {} # for example, an IAM role for S3 backups
+
+# Additional flags for `thunderdb serve`.
+extraArgs: []
+# Additions to the pod, in Kubernetes syntax.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# A node sizes its caches and buffers from the memory limit.
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
@@ -32,15 +49,19 @@ persistence:
   size: 10Gi
   storageClass: "" # the cluster's default
 
-# For the Prometheus Operator. deploy/prometheus has rules for the alerts.
+# For the Prometheus Operator. Alert rules are in deploy/prometheus.
 serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
-  tokenKey: token # of the Secret: better that of a client which has only the right `metrics`
+  tokenKey: token # key in `secret`; prefer a token with only the `metrics` permission
+  tlsSecret: "" # with mTLS, a Secret with the scraper's tls.crt and tls.key; defaults to tls.secret
 
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
+# Pods prefer different hosts and zones. topologySpreadConstraints replaces the rule for hosts,
+# and affinity.podAntiAffinity the rule for zones.
+topologySpreadConstraints: []
 affinity: {}
 priorityClassName: ""

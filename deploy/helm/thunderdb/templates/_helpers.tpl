@@ -13,7 +13,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{- /* The first three nodes. They stay the same when there are more, so that nobody is restarted for that. */ -}}
+{{- /* The first three nodes. The list is fixed so that scaling up restarts no pods. */ -}}
 {{- define "thunderdb.seeds" -}}
 {{- $name := include "thunderdb.name" . }}
 {{- range $i := until (int (min 3 .Values.replicaCount)) }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc:7946{{ end }}
@@ -21,4 +21,29 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{- define "thunderdb.scheme" -}}
 {{ if .Values.tls.secret }}HTTPS{{ else }}HTTP{{ end }}
+{{- end }}
+
+{{- /* A numeric tag from a values file is a float, which would print as 2.0260101e+07. */ -}}
+{{- define "thunderdb.tag" -}}
+{{ if kindIs "string" .Values.image.tag }}{{ .Values.image.tag }}{{ else }}{{ int64 .Values.image.tag }}{{ end }}
+{{- end }}
+
+{{- define "thunderdb.serviceAccount" -}}
+{{ if (.Values.serviceAccount).name }}{{ .Values.serviceAccount.name }}{{ else if (.Values.serviceAccount).create }}{{ include "thunderdb.name" . }}{{ end }}
+{{- end }}
+
+{{- /* Non-empty if clients may need a certificate, however that was configured. */ -}}
+{{- define "thunderdb.clientAuth" -}}
+{{- if .Values.tls.clientAuth }}true{{ end }}
+{{- range .Values.extraArgs }}{{ if hasPrefix "--tls-client-auth" . }}true{{ end }}{{ end }}
+{{- range .Values.extraEnv }}{{ if eq .name "THUNDERDB_TLS_CLIENT_AUTH" }}true{{ end }}{{ end }}
+{{- end }}
+
+{{- /* Takes the context and a probe name. The kubelet has no client certificate, so mTLS needs the CLI. */ -}}
+{{- define "thunderdb.probe" -}}
+{{- if include "thunderdb.clientAuth" (first .) -}}
+exec: {command: [/thunderdb, health, --probe={{ last . }}]}
+{{- else -}}
+httpGet: {path: /{{ last . }}z, port: http, scheme: {{ include "thunderdb.scheme" (first .) }}}
+{{- end }}
 {{- end }}

@@ -10,11 +10,11 @@ metadata:
 spec:
   selector:
     matchLabels: {{- include "thunderdb.selector" . | nindent 6 }}
-      app.kubernetes.io/component: nodes # also those that are not ready
+      app.kubernetes.io/component: nodes # includes pods that are not ready
   endpoints:
     - port: http
       interval: {{ .Values.serviceMonitor.interval }}
-      relabelings: # each cluster is a job of its own, as deploy/prometheus wants it
+      relabelings: # the alert rules expect one job per cluster
         - {targetLabel: job, replacement: {{ .Release.Namespace }}/{{ include "thunderdb.name" . }}}
       authorization:
         credentials: {name: {{ .Values.secret }}, key: {{ .Values.serviceMonitor.tokenKey }}}
@@ -23,5 +23,10 @@ spec:
       tlsConfig:
         serverName: node.thunderdb.internal
         ca: {secret: {name: {{ .Values.tls.secret }}, key: ca.crt}}
+        {{- if include "thunderdb.clientAuth" . }}
+        {{- $client := .Values.serviceMonitor.tlsSecret | default .Values.tls.secret }}
+        cert: {secret: {name: {{ $client }}, key: tls.crt}}
+        keySecret: {name: {{ $client }}, key: tls.key}
+        {{- end }}
       {{- end }}
 {{- end }}

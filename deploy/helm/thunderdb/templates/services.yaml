@@ -13,7 +13,7 @@ spec:
     - {name: redis, port: 6379, targetPort: redis}
     {{- end }}
 ---
-# For nodes: a name for each. They find each other before any is ready.
+# Headless service for peer discovery, which must work before any pod is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -17,9 +17,12 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
+      {{- with include "thunderdb.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 150 # preStop, and then 10 s at most for requests that are under way
+      terminationGracePeriodSeconds: 150 # preStop, plus up to 10 s to drain requests
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -28,8 +31,12 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
-        {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
-        - topologyKey: {{ . }}
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
+        # Zones are spread by anti-affinity instead: the scheduler ignores all spread
+        # constraints on a node that lacks the label of any one of them.
+        - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
@@ -37,7 +44,7 @@ spec:
         {{- end }}
       containers:
         - name: thunderdb
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          image: "{{ .Values.image.repository }}:{{ include "thunderdb.tag" . }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - serve
@@ -47,17 +54,26 @@ spec:
             - --advertise=$(POD_IP)
             - --store=disk:/data
             - --join={{ include "thunderdb.seeds" . }}
-            - --bootstrap # found a cluster while most of these are up and in none
+            - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
             {{- if .Values.clients }}
             - --tokens=/etc/thunderdb/secret/clients
             {{- end }}
             {{- if .Values.redis }}
             - --redis=0.0.0.0:6379
             {{- end }}
+            {{- if .Values.tls.clientAuth }}
+            {{- $_ := required "tls.clientAuth requires tls.secret" .Values.tls.secret }}
+            - --tls-client-auth
+            {{- end }}
+            {{- if (.Values.backup).target }}
+            - {{ print "--backup=" .Values.backup.target | quote }}
+            - --backup-every={{ dig "every" "1h" .Values.backup }}
+            - --backup-keep={{ dig "keep" "168h" .Values.backup }}
+            {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          env: # what thunderdb status and others need, too, when they run in the pod
+          env: # also used by CLI commands in the pod
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: THUNDERDB_ZONE # Kubernetes gives pods this label since 1.35; before, all are in one zone
@@ -72,6 +88,12 @@ spec:
             - name: THUNDERDB_TLS_KEY
               value: /etc/thunderdb/tls/tls.key
             {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with .Values.extraEnvFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - {name: http, containerPort: 8080}
             - {name: gossip, containerPort: 7946}
@@ -80,27 +102,28 @@ spec:
             {{- if .Values.redis }}
             - {name: redis, containerPort: 6379}
             {{- end }}
-          startupProbe: # a node is filled first, which a restart would only begin anew
-            httpGet: {path: /startupz, port: http, scheme: {{ include "thunderdb.scheme" . }}}
+          startupProbe: # do not restart a joining node while it receives its data
+            {{- include "thunderdb.probe" (list . "startup") | nindent 12 }}
             periodSeconds: 5
+            timeoutSeconds: 5
             failureThreshold: 17280 # a day
           livenessProbe:
-            httpGet: {path: /livez, port: http, scheme: {{ include "thunderdb.scheme" . }}}
+            {{- include "thunderdb.probe" (list . "live") | nindent 12 }}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ include "thunderdb.scheme" . }}}
+            {{- include "thunderdb.probe" (list . "ready") | nindent 12 }}
             periodSeconds: 5
             timeoutSeconds: 3
           {{- if ge (int .Values.replicaCount) 3 }}
-          # Kubernetes restarts the next node once the last one is ready, whatever the others lack. So
-          # each waits until all copies are there, for some time.
+          # A rolling update checks only the pod it has just restarted, so each pod waits for full
+          # replication before it stops.
           lifecycle:
             preStop: {exec: {command: [/thunderdb, status, --wait, --timeout=2m]}}
           {{- end }}
           securityContext:
-            readOnlyRootFilesystem: true # but for /data
+            readOnlyRootFilesystem: true # except /data
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
           resources: {{- toYaml .Values.resources | nindent 12 }}
@@ -110,12 +133,18 @@ spec:
             {{- if .Values.tls.secret }}
             - {name: tls, mountPath: /etc/thunderdb/tls, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: secret
           secret: {secretName: {{ .Values.secret }}, defaultMode: 0440}
         {{- if .Values.tls.secret }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secret }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
@@ -126,9 +155,19 @@ spec:
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if not (hasKey .Values.affinity "podAntiAffinity") }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels: {{- include "thunderdb.selector" . | nindent 20 }}
+        {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
