@@ -141,7 +141,7 @@ groups:
         expr: |
           sum by (job) (rate(thunderdb_http_requests_total{code=~"429|500|503|504|507", route!~"/(live|ready|startup)z"}[5m]))
             / sum by (job) (rate(thunderdb_http_requests_total{route!~"/(live|ready|startup)z|/metrics"}[5m])) > 0.01
-          or sum by (job) (rate(thunderdb_redis_errors_total{error=~"CLUSTERDOWN|LOADING|NOREPLICAS|OOM|TRYAGAIN"}[5m]))
+          or sum by (job) (rate(thunderdb_redis_errors_total{error=~"CLUSTERDOWN|LOADING|NOREPLICAS|OOM|TRYAGAIN|UNAVAILABLE|UNCERTAIN"}[5m]))
             / sum by (job) (rate(thunderdb_redis_command_duration_seconds_count[5m])) > 0.01
         for: 5m
         labels: {severity: critical}
