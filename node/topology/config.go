@@ -119,6 +119,10 @@ type Config struct {
 	ReplaceAfter time.Duration
 	// Replace names members that are down. This node takes their places as soon as it joins.
 	Replace []string
+	// Tick is how often a keeper retries unfinished work. 0 means 250 ms.
+	//
+	// Deprecated: Leave it zero.
+	Tick time.Duration
 }
 
 // DefaultReplicas is the number of replicas of each partition, unless the founder says

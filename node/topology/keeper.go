@@ -135,7 +135,7 @@ func (k *Keeper) retry(ctx context.Context, what string, asked func(*State) bool
 
 // pause waits after a failure, longer after each one in a row.
 func (k *Keeper) pause(ctx context.Context, failures *int) {
-	d := min(tick<<min(*failures, 8), maxPause)
+	d := min(k.cfg.tick()<<min(*failures, 8), maxPause)
 	*failures++
 	select {
 	case <-ctx.Done():

@@ -27,7 +27,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	if d.wanted.IsZero() {
 		d.wanted = time.Now()
 	}
-	wait := tick
+	wait := d.cfg.tick()
 	for _, m := range s.Ring.Members()[:s.Self] {
 		if d.isUp(view, m) {
 			wait += rankDelay

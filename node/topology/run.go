@@ -17,7 +17,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	k.announce()
 	changed, stop := k.pool.Watch()
 	defer stop()
-	ticks := time.NewTicker(tick)
+	ticks := time.NewTicker(k.cfg.tick())
 	defer ticks.Stop()
 	ctx, cancel := context.WithCancel(ctx)
 	d := &driver{Keeper: k, began: time.Now(), contacts: contacts{}, talked: make(chan talkResult, maxTalks)}

@@ -41,6 +41,10 @@ type State struct {
 	// Overtaken is the identity of a later generation of the cluster that was met, "" if none
 	// was. Its members have gone on by force without this node.
 	Overtaken string
+	// Deprecated: Use Fence, which has the same value.
+	Seal uint64
+	// Deprecated: Use Progress, which has the same value.
+	Numbers map[uint64]Progress
 
 	hardState *hardState
 	gone      func(storage uint64) bool
@@ -60,6 +64,8 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 		Self:      -1,
 		Fence:     h.Fence,
 		Progress:  h.Progress,
+		Seal:      h.Fence,
+		Numbers:   h.Progress,
 		hardState: h,
 		gone:      gone(h.newest()),
 		drained:   drained,

@@ -105,7 +105,7 @@ func (d *driver) talkToAll(ctx context.Context, s *State, view *membership.View)
 			d.talkTo(ctx, name, ofBoth)
 		}
 	}
-	if s.Settled() && s.Confirmed || time.Since(d.asked) < tick {
+	if s.Settled() && s.Confirmed || time.Since(d.asked) < d.cfg.tick() {
 		return
 	}
 	d.asked = time.Now()
@@ -179,7 +179,7 @@ func (d *driver) hasTold(s *State, name string) bool {
 // just failed to.
 func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 	c := d.contacts[name]
-	if c.busy || d.talking == maxTalks || time.Since(c.failed) < tick {
+	if c.busy || d.talking == maxTalks || time.Since(c.failed) < d.cfg.tick() {
 		return
 	}
 	c.busy = true
