@@ -87,13 +87,22 @@ func (c *Client) export(ctx context.Context, prefix string, use func(io.Reader) 
 func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.Header, io.Reader) error) error {
 	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), header: http.Header{}, stream: true}
 	r.header.Set(headerEndMarker, "true")
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	defer stall.Stop()
 	err := c.send(ctx, r, func(resp *http.Response) error {
-		records := &exportReader{body: bufio.NewReaderSize(resp.Body, 64<<10), marked: resp.Header.Get(headerEndMarker) != ""}
+		stall.Stop()
+		body := bufio.NewReaderSize(watchedReader{resp.Body, stall}, 64<<10)
+		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
 			return err
 		}
 		return records.err // even if use ignored it
 	})
+	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
+		err = errStalled
+	}
 	if err != nil {
 		return fmt.Errorf("export %q: %w", query.Get("prefix"), err)
 	}

@@ -6,16 +6,36 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 )
 
 // A proxy may present a truncated export as a complete response. So the client sends
 // headerEndMarker, and a node that echoes it ends the export with the line endMarker.
+// That node also sends blank lines as heartbeats.
 const (
 	headerEndMarker = "ThunderDB-End-Marker"
 	endMarker       = `{"done":true}` + "\n"
 )
 
 var errTruncated = fmt.Errorf("the export was truncated: %w", io.ErrUnexpectedEOF)
+
+// stallTimeout is how long an export waits for the node to send anything.
+const stallTimeout = 5 * time.Minute
+
+var errStalled = fmt.Errorf("%w: the node sent nothing for %v", ErrTimeout, stallTimeout)
+
+// watchedReader runs a timer during each Read, so that a slow consumer does not count as a stall.
+type watchedReader struct {
+	body  io.Reader
+	stall *time.Timer
+}
+
+// Read implements io.Reader.
+func (r watchedReader) Read(p []byte) (int, error) {
+	r.stall.Reset(stallTimeout)
+	defer r.stall.Stop()
+	return r.body.Read(p)
+}
 
 // exportReader yields the records of an export without the end marker. It returns io.EOF only
 // if the export is complete.
@@ -53,6 +73,7 @@ func (r *exportReader) readLine() {
 	switch {
 	case !r.midLine && string(line) == endMarker:
 		r.err = io.EOF
+	case !r.midLine && string(line) == "\n": // a heartbeat
 	case err == nil, errors.Is(err, bufio.ErrBufferFull):
 		r.pending, r.midLine = line, err != nil
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF) && (r.marked || r.midLine || len(line) > 0):

@@ -1,11 +1,14 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 )
@@ -34,6 +37,30 @@ func TestExportOfOlderNodeEndingMidLineIsAnError(t *testing.T) {
 	if !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("error = %v", err)
 	}
+}
+
+func TestExportOutlastsHeartbeatsButNotSilence(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		body, node := io.Pipe()
+		go func() {
+			for range 20 {
+				<-time.After(time.Minute)
+				io.WriteString(node, "\n")
+			}
+			io.WriteString(node, "{}\n")
+		}()
+		c := newClient(t, client.Options{HTTP: &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
+			context.AfterFunc(r.Context(), func() { body.Close() })
+			resp := answer(r, 200, "ThunderDB-End-Marker", "true")
+			resp.Body = body
+			return resp, nil
+		})}})
+		var out strings.Builder
+		if err := c.ExportTo(t.Context(), "", &out); !errors.Is(err, client.ErrTimeout) || out.String() != "{}\n" {
+			t.Errorf("exported %q, %v", &out, err)
+		}
+	})
 }
 
 func TestProxiedImportSendsSlowInputAndDropsAPartialLine(t *testing.T) {

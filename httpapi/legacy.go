@@ -290,7 +290,7 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	shot := &snapshot{separator: "{", stream: s.newStream(w, valueJSON)}
 	w.Header()["Trailer"] = []string{headerSkipped}
 	if scope == "cluster" {
-		err = s.visitAll(r, node.ListRequest{Limit: exportPage, Values: true},
+		err = s.visitAll(r, node.ListRequest{Limit: exportPage, Values: true}, nil,
 			func(e *node.Listed) error { return shot.add(&e.Entry) })
 	} else {
 		err = s.snapshotOfNode(r, shot)

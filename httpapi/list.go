@@ -141,10 +141,12 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	st := s.newStream(w, valueNDJSON)
 	w.Header()[headerBegan] = []string{s.now().UTC().Format(expiresFormat)}
 	marked := r.Header.Get(headerEnd) == "true"
+	var heartbeat func() error
 	if marked {
 		w.Header()[headerEnd] = valueTrue
+		heartbeat = s.heartbeat(w, st)
 	}
-	err = s.visitAll(r, req, func(e *node.Listed) error {
+	err = s.visitAll(r, req, heartbeat, func(e *node.Listed) error {
 		return st.writeLine(appendRecord(st.line, e, versions))
 	})
 	if err == nil && marked {

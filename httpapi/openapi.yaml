@@ -188,8 +188,8 @@ paths:
           schema: {type: boolean}
         - name: ThunderDB-End-Marker
           in: header
-          description: 'End a complete export with the line `{"done":true}`'
-          schema: {enum: ["true"]}
+          description: 'End a complete export with the line `{"done":true}`, and send blank lines as heartbeats'
+          schema: {type: boolean}
         - name: since
           in: query
           description: Only what has changed since then, deletions included. Say what ThunderDB-Began said

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 )
@@ -61,6 +62,21 @@ func TestClientDetectsTruncationAtEveryByte(t *testing.T) {
 	var got bytes.Buffer
 	if err := c.ExportTo(ctx, "", &got); err != nil || got.String() != ask(proxy.node, "GET", "/v1/export", "").Body.String() {
 		t.Errorf("the client's export differs from the plain one: %q, %v", &got, err)
+	}
+}
+
+func TestSlowExportSendsHeartbeatsOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	s := newFake(t).serve(t, Config{Now: func() time.Time { now = now.Add(heartbeatInterval); return now }})
+	for i := range exportPage + 1 {
+		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("PUT", fmt.Sprint(keyPrefix, i), nil))
+	}
+	for _, want := range []bool{false, true} {
+		w := ask(s, "GET", "/v1/export", "", fmt.Sprint(headerEnd, ": ", want))
+		if got := strings.Contains(w.Body.String(), "\n\n") && w.Flushed; got != want {
+			t.Errorf("heartbeat sent: %v, want %v", got, want)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bufio"
+	"errors"
 	"net/http"
 	"time"
 
@@ -33,6 +34,23 @@ func (st *stream) writeLine(line []byte) error {
 	return err
 }
 
+// heartbeatInterval is well below the 60 s after which proxies drop a silent response.
+const heartbeatInterval = 5 * time.Second
+
+// heartbeat returns a function that sends a blank line, at most once per heartbeatInterval. An
+// export that matches few keys would otherwise be silent for its whole scan.
+func (s *Server) heartbeat(w http.ResponseWriter, st *stream) func() error {
+	w.Header()["X-Accel-Buffering"] = []string{"no"} // or nginx would hold the lines back
+	last := s.now()
+	return func() error {
+		if s.now().Sub(last) < heartbeatInterval {
+			return nil
+		}
+		last = s.now()
+		return errors.Join(st.out.WriteByte('\n'), st.out.Flush(), http.NewResponseController(w).Flush())
+	}
+}
+
 // patientWriter gives each write of a response as long as a stream may stand
 // still.
 type patientWriter struct {
@@ -53,8 +71,8 @@ func (p patientWriter) Write(b []byte) (int, error) {
 }
 
 // visitAll calls visit for the entries of a listing, a page at a time, until
-// it returns an error.
-func (s *Server) visitAll(r *http.Request, req node.ListRequest, visit func(*node.Listed) error) error {
+// it returns an error. It calls between, if not nil, before each further page.
+func (s *Server) visitAll(r *http.Request, req node.ListRequest, between func() error, visit func(*node.Listed) error) error {
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
 	for {
@@ -69,6 +87,11 @@ func (s *Server) visitAll(r *http.Request, req node.ListRequest, visit func(*nod
 		}
 		if page.Complete {
 			return nil
+		}
+		if between != nil {
+			if err := between(); err != nil {
+				return err
+			}
 		}
 		req.Cursor = page.Cursor
 	}
