@@ -14,8 +14,8 @@ func GetOp(key string) BatchOp { return keyOp("get", key) }
 // DeleteOp returns the batch operation that removes key.
 func DeleteOp(key string) BatchOp { return keyOp("delete", key) }
 
-// PutOp returns the batch operation that stores value under key. ContentType
-// and TTL may be set on it.
+// PutOp returns the batch operation that stores value under key. Set ContentType and TTL on
+// the result if needed.
 func PutOp(key string, value []byte) BatchOp {
 	op := keyOp("put", key)
 	op.Value, op.ValueB64 = encode(string(value))
@@ -31,12 +31,11 @@ func keyOp(verb, key string) BatchOp {
 // RawKey returns the key, which may hold any bytes.
 func (r *BatchResult) RawKey() string { return decode(r.Key, r.KeyB64) }
 
-// RawValue returns the value that a get found.
+// RawValue returns the value read by a get operation.
 func (r *BatchResult) RawValue() []byte { return []byte(decode(r.Value, r.ValueB64)) }
 
-// Err returns nil where the operation was done, else the error that it would
-// have had alone. A write that a node did not answer for is [ErrUnclear]: a
-// batch does not tell which of those were certainly not done.
+// Err returns the operation's error, or nil if it succeeded. A write that failed with
+// [ErrInternal], [ErrUnavailable] or [ErrTimeout] also matches [ErrUnclear].
 func (r *BatchResult) Err() error {
 	if r.Status < 300 {
 		return nil
@@ -55,10 +54,10 @@ func (r *BatchResult) Err() error {
 	return fmt.Errorf("%s %q: %w", r.Op, r.RawKey(), err)
 }
 
-// Batch carries out ops, in one request but not as one: each result, at the
-// place of its operation, has a status of its own. The error is nil whenever
-// the batch as a whole was taken. opts may ask for a consistency, which is
-// that of each operation.
+// Batch runs up to 10,000 operations in one request and returns their results in the same
+// order. It is not atomic, but operations on the same key run in order. A nil error means that
+// the batch was accepted: check [BatchResult.Err] for each operation. Consistency options
+// apply to every operation.
 func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]BatchResult, error) {
 	body, err := json.Marshal(ops)
 	if err != nil {
@@ -76,7 +75,7 @@ func (c *Client) Batch(ctx context.Context, ops []BatchOp, opts ...Option) ([]Ba
 			return err
 		}
 		if err := json.Unmarshal(answer, &results); err != nil {
-			return fmt.Errorf("decode answer: %w", err)
+			return fmt.Errorf("decode response: %w", err)
 		}
 		if len(results) != len(ops) {
 			return fmt.Errorf("%d results for %d operations", len(results), len(ops))

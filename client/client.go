@@ -13,45 +13,34 @@ import (
 	"time"
 )
 
-// DefaultAddr is where a node answers unless it was told otherwise.
+// DefaultAddr is the default HTTP address of a node.
 const DefaultAddr = "127.0.0.1:8080"
 
-// Options are the settings of a [Client]. The zero Options are good defaults.
+// Options configures a [Client]. The zero value is ready to use.
 type Options struct {
-	// HTTP sends the requests. Nil means a client that keeps connections open,
-	// leaves bodies as they are, and takes at most 3 s to connect. Redirects
-	// are not followed, unless it has a CheckRedirect of its own: no node
-	// answers with one, and who does may have changed the key.
+	// HTTP sends the requests. The default reuses connections, does not request compression, and
+	// has a 3 s connect timeout. Redirects are not followed unless CheckRedirect is set, because a
+	// redirect could change the key.
 	HTTP *http.Client
-	// Token is what the nodes ask for, where they do; it goes with every request.
+	// Token is sent as a bearer token with every request.
 	Token string
-	// TLS is how nodes are spoken to by TLS, unless HTTP is set. With it, an address without
-	// a scheme is https://, otherwise http://.
+	// TLS configures HTTPS, including mTLS, unless HTTP is set. If TLS is not nil, addresses
+	// without a scheme use https://.
 	TLS *tls.Config
-	// Timeout ends one try, from connecting to the last byte of the answer; 0
-	// means 10 s, a negative one that only the context ends it. Import, Export
-	// and ExportTo take as long as they take.
+	// Timeout limits each attempt, from connecting to the end of the response. The default is 10
+	// s; a negative value disables it. It does not apply to imports and exports, but an export
+	// fails after five minutes of silence.
 	Timeout time.Duration
-	// Tries is how often a request is sent at most; 0 means 4, 1 never again.
+	// Tries is the maximum number of attempts per request. The default is 4; 1 disables retries.
 	Tries int
-	// RepeatWrites says that an unconditional Put or Delete, and a Batch, may
-	// be sent again when it is not known whether the first try was done. Its
-	// effect is the same where nobody else writes the key meanwhile. Where
-	// somebody does, the second try may undo their newer write, which is why
-	// it is off unless asked for.
+	// RepeatWrites also retries a Batch, or an unconditional Put or Delete, whose outcome is
+	// unknown. It is off by default because the retry could overwrite another client's newer
+	// write.
 	RepeatWrites bool
 }
 
-// Client sends requests to the nodes of one cluster. It is safe for
-// concurrent use, and spreads requests over its nodes in turn.
-//
-// A request is sent again, to another node where there is one, when a node
-// cannot be reached, is overloaded (429) or unavailable (503), up to
-// Options.Tries times and as long as its context lasts. Retry-After is
-// honoured: a node is left alone until then, and where that is longer than the
-// context lasts, the error is returned at once. Reads are repeated also when a
-// connection broke under way; writes only when it is certain that nothing was
-// applied, and otherwise return [ErrUnclear] beside the cause.
+// Client is a connection pool for one cluster. It is safe for concurrent use and sends
+// requests to its addresses round-robin. See the package documentation for retries and errors.
 type Client struct {
 	http  *http.Client
 	nodes []*endpoint
@@ -63,14 +52,14 @@ type Client struct {
 	repeatWrites bool
 }
 
-// New returns a client of the cluster that has nodes at addrs, such as
-// "127.0.0.1:8080" or "https://db.example:8443"; without any, DefaultAddr. It
-// connects to none of them yet.
+// New returns a client with default options. Each address is a host:port or a URL, which may
+// include a reverse proxy's sub-path, such as "https://example.com/db". Without addresses it
+// uses [DefaultAddr]. New does not connect, and the client does not discover other nodes.
 func New(addrs ...string) (*Client, error) {
 	return Options{}.New(addrs...)
 }
 
-// New is [New] with settings of its own.
+// New is like the function [New], with these options.
 func (o Options) New(addrs ...string) (*Client, error) {
 	if len(addrs) == 0 {
 		addrs = []string{DefaultAddr}
@@ -101,7 +90,7 @@ func (o Options) New(addrs ...string) (*Client, error) {
 	return c, nil
 }
 
-// Close closes the connections that are kept open for later requests.
+// Close closes idle connections. It does not interrupt requests in flight.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // httpClient returns base, or where it is nil one that suits many small

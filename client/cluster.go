@@ -17,7 +17,7 @@ func (e *Explanation) RawKey() string {
 	return e.Key
 }
 
-// Explain says where key lives and why.
+// Explain returns the partition and replicas of key, and the version on each replica.
 func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) {
 	var doc Explanation
 	r := &request{method: http.MethodGet, path: "/v1/explain/"}
@@ -28,7 +28,7 @@ func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) 
 	return &doc, nil
 }
 
-// Cluster returns the state of the cluster, as the node that answers sees it.
+// Cluster returns the cluster's health and members, as seen by the responding node.
 func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	var doc Cluster
 	if err := c.getJSON(ctx, "/v1/cluster", "", &doc); err != nil {
@@ -37,7 +37,7 @@ func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	return &doc, nil
 }
 
-// Member returns the member called name, nil where there is none.
+// Member returns the member with the given name, or nil.
 func (c *Cluster) Member(name string) *Member {
 	for i := range c.Members {
 		if c.Members[i].Name == name {
@@ -47,15 +47,15 @@ func (c *Cluster) Member(name string) *Member {
 	return nil
 }
 
-// Leave makes the node at the client's only address hand over what it holds,
-// leave the cluster and end, and returns the node's name as soon as that is
-// under way. [Client.Cluster] tells how far it is. It is [ErrLastMember] where
-// there is nobody to hand over to, [ErrBusy] where it has to wait for another
-// change, and [ErrBlocked] or [ErrTooFew] where that would not help: the error
-// says what does.
+// Leave decommissions the node at the client's only address: the node drains its data, leaves
+// the cluster and exits. Leave returns the node's name once draining has started; poll
+// [Client.Cluster] for progress.
+//
+// It returns [ErrLastMember] for the only member, [ErrBusy] during another rebalance, and
+// [ErrBlocked] or [ErrTooFew] if members that are down prevent the change.
 func (c *Client) Leave(ctx context.Context) (node string, err error) {
 	if len(c.nodes) != 1 {
-		return "", fmt.Errorf("leave: which node? The client has %d addresses, want the one of the node that is to leave", len(c.nodes))
+		return "", fmt.Errorf("leave: the client has %d addresses; give only the address of the node to decommission", len(c.nodes))
 	}
 	// To be told twice does no harm, so this is no write.
 	r := &request{method: http.MethodPost, path: "/v1/cluster/leave"}
@@ -69,11 +69,12 @@ func (c *Client) Leave(ctx context.Context) (node string, err error) {
 	return node, nil
 }
 
-// Forget removes the member called name, which is down and will not come back,
-// and returns when that is decided: what it held is then copied among the
-// others. It is [ErrMemberUp] where the member is up, [ErrNoMember] where there
-// is none of that name, and [ErrTooFew] where acknowledged writes may be lost
-// by it or a majority is gone. With force it does it then all the same.
+// Forget removes a member that is permanently down. It returns once the removal is committed;
+// the member's data is then re-replicated in the background.
+//
+// It returns [ErrMemberUp] if the member is up and [ErrNoMember] if it does not exist. It
+// returns [ErrTooFew] if a majority is down or acknowledged writes could be lost. With force
+// it proceeds in that case, and removes every member that is down.
 func (c *Client) Forget(ctx context.Context, name string, force bool) error {
 	r := &request{method: http.MethodPost, path: "/v1/cluster/forget/" + escapeKey(name), write: true}
 	if force {
@@ -85,7 +86,7 @@ func (c *Client) Forget(ctx context.Context, name string, force bool) error {
 	return nil
 }
 
-// PlanReplicas returns what SetReplicas would change now. Its errors are the same.
+// PlanReplicas is a dry run of [Client.SetReplicas], with the same errors.
 func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan, error) {
 	var doc ReplicasPlan
 	if err := c.getJSON(ctx, fmt.Sprintf("/v1/cluster/replicas/%d", replicas), "", &doc); err != nil {
@@ -94,10 +95,10 @@ func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan,
 	return &doc, nil
 }
 
-// SetReplicas changes how many copies each key is to have, and returns when that is
-// decided: [Client.Cluster] tells how far it is. It is [ErrBusy] where it has to wait for
-// another change, and [ErrBlocked] or [ErrTooFew] where that would not help: the error
-// says what does.
+// SetReplicas changes the replication factor (1 to 7). It returns once the change is
+// committed; poll [Client.Cluster] for the progress of the rebalance. It returns [ErrBusy]
+// during another rebalance, and [ErrBlocked] or [ErrTooFew] if members that are down prevent
+// the change.
 func (c *Client) SetReplicas(ctx context.Context, replicas int) error {
 	r := &request{method: http.MethodPost, path: fmt.Sprintf("/v1/cluster/replicas/%d", replicas), write: true}
 	if err := c.send(ctx, r, func(*http.Response) error { return nil }); err != nil {
@@ -115,7 +116,7 @@ func (c *Client) Ring(ctx context.Context) (*Ring, error) {
 	return &doc, nil
 }
 
-// WhoAmI returns who the client is by its token, and what that may do.
+// WhoAmI returns the name and permissions of the client's token.
 func (c *Client) WhoAmI(ctx context.Context) (*Identity, error) {
 	var doc Identity
 	if err := c.getJSON(ctx, "/v1/whoami", "", &doc); err != nil {
@@ -124,8 +125,8 @@ func (c *Client) WhoAmI(ctx context.Context) (*Identity, error) {
 	return &doc, nil
 }
 
-// Document returns what GET of path, such as "/v1/cluster", answers, byte for
-// byte. The path is sent as it is: whoever calls has escaped it.
+// Document returns the raw response body of a GET request. The path, such as "/v1/cluster",
+// must already be escaped.
 func (c *Client) Document(ctx context.Context, path string) ([]byte, error) {
 	body, err := c.getBody(ctx, path, "")
 	if err != nil {
@@ -134,14 +135,14 @@ func (c *Client) Document(ctx context.Context, path string) ([]byte, error) {
 	return body, nil
 }
 
-// Ready asks each node in turn, once, and returns nil as soon as one is ready
-// to serve; otherwise what each of them said.
+// Ready checks /readyz once at each address and returns nil at the first node that is ready to
+// serve. Otherwise it returns the errors of all nodes.
 func (c *Client) Ready(ctx context.Context) error {
 	return c.probe(ctx, "/readyz", "not ready")
 }
 
-// Started is Ready for nodes that have joined and hold their copies, whatever becomes of the
-// others or of their stores after that.
+// Started is like [Client.Ready] for /startupz: it succeeds once a node has joined and
+// received its data, regardless of later failures.
 func (c *Client) Started(ctx context.Context) error {
 	return c.probe(ctx, "/startupz", "not started")
 }

@@ -6,8 +6,8 @@ import (
 	"net/http"
 )
 
-// Delete removes key. It is no error where key has no value, unless IfMatch
-// asks for one. Other errors are as those of Put.
+// Delete removes key. Deleting a missing key succeeds unless [IfMatch] is given. It returns
+// the same errors as [Client.Put].
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) error {
 	r := keyRequest(http.MethodDelete, key, opts)
 	r.write = true

@@ -1,21 +1,41 @@
-// Package client is ThunderDB's Go client, and the definition in Go of its
-// HTTP documents and error codes: the server encodes what this package
-// decodes.
+// Package client is the Go client for ThunderDB's HTTP API.
 //
 //	db, err := client.New("10.0.0.7:8080", "10.0.0.8:8080")
 //	if err != nil {
 //		return err
 //	}
 //	defer db.Close()
-//	if _, err := db.Put(ctx, "greeting", []byte("good morning")); err != nil {
+//	if _, err := db.Put(ctx, "greeting", []byte("hello"), client.TTL(time.Hour)); err != nil {
 //		return err
 //	}
 //	item, err := db.Get(ctx, "greeting")
-//	if errors.Is(err, client.ErrNotFound) {
-//		// somebody has deleted it meanwhile
-//	}
 //
-// A [Client] tries a request that is safe to repeat on another node when one
-// does not answer, and turns every error code back into the error that caused
-// it, so that errors.Is(err, client.ErrNotFound) holds across machines.
+// Create one [Client] and share it. Any node serves any key; list several for failover. Use
+// [Options] for a token, TLS and timeouts. Keys are 1 to 1,024 arbitrary bytes, and values are
+// limited to 1 MiB by default.
+//
+// # Consistency
+//
+// Reads and writes use a quorum by default, so a read sees every write acknowledged before it.
+// [WithConsistency] changes the level for one request. For atomic updates, use [Client.Add],
+// [Client.Append], or compare-and-swap with [IfMatch].
+//
+// # Errors
+//
+// Test errors with [errors.Is], for example against [ErrNotFound]. An error response is a
+// [*Problem] with further details. A failed write may still take effect if its error matches
+// [ErrUnclear]; otherwise it was not applied. A truncated response is an error.
+//
+// # Retries
+//
+// If a node is unreachable, overloaded (429) or unavailable (503), the client retries with
+// backoff, on another node if possible, up to [Options.Tries] attempts. It honors Retry-After,
+// and fails immediately if the wait would pass the context's deadline. Reads are also retried
+// after a broken connection. Writes are retried only if they were certainly not applied, unless
+// [Options.RepeatWrites] is set. An import or export is not retried once it is streaming.
+//
+// # Many keys
+//
+// [Client.Batch] runs many operations in one request, and [Client.Keys] lists keys by prefix.
+// [Client.Import], [Client.Export] and [Client.Changes] stream any amount of data.
 package client

@@ -2,8 +2,8 @@ package client
 
 import "time"
 
-// KeyInfo is one key of a listing. A key that is not UTF-8 stands in KeyB64,
-// in base64 (RFC 4648, standard alphabet, padded), and Key is empty.
+// KeyInfo describes a listed key. A key that is not UTF-8 is in KeyB64 instead of Key;
+// [KeyInfo.RawKey] returns either.
 type KeyInfo struct {
 	Key     string     `json:"key,omitempty"`
 	KeyB64  []byte     `json:"key_b64,omitempty"`
@@ -12,16 +12,16 @@ type KeyInfo struct {
 	Expires *time.Time `json:"expires,omitempty"`
 }
 
-// KeyPage is a page of GET /v1/keys. Complete, not an empty page, ends a
-// listing; until then Cursor asks for the next page, of any node.
+// KeyPage is a page of a key listing. Only Complete marks the last page; earlier pages may be
+// empty. Cursor is valid on any node.
 type KeyPage struct {
 	Keys     []KeyInfo `json:"keys"`
 	Cursor   string    `json:"cursor"`
 	Complete bool      `json:"complete"`
 }
 
-// Record is one line of an export, and of the NDJSON that a bulk load takes.
-// Exactly one of Key and KeyB64, and of Value and ValueB64, is set.
+// Record is one line of an NDJSON export or import. Keys and values that are not UTF-8 use
+// KeyB64 and ValueB64; [Record.RawKey] and [Record.RawValue] return either form.
 type Record struct {
 	Key         *string    `json:"key,omitempty"`
 	KeyB64      []byte     `json:"key_b64,omitempty"`
@@ -29,19 +29,18 @@ type Record struct {
 	ValueB64    []byte     `json:"value_b64,omitempty"`
 	ContentType string     `json:"content_type,omitempty"`
 	Expires     *time.Time `json:"expires,omitempty"`
-	TTL         string     `json:"ttl,omitempty"`     // taken in, never given out
-	Version     string     `json:"version,omitempty"` // given out by Changes; see KeepVersions
-	Deleted     bool       `json:"deleted,omitempty"` // given out by Changes, never taken in: the key has no value
+	TTL         string     `json:"ttl,omitempty"`     // import only; an alternative to Expires
+	Version     string     `json:"version,omitempty"` // set by Changes; see KeepVersions
+	Deleted     bool       `json:"deleted,omitempty"` // set by Changes; Import rejects it
 }
 
-// BulkLine is a line of what POST /v1/bulk answers: progress (Read, Stored,
-// Failed and Existing so far), an error of one input line (Line and Error), or, with
-// Done, the totals that end the stream.
+// BulkLine is an event of [Client.Import]: progress (the counts so far), a rejected record
+// (Line and Error), a Warning, or the final totals (Done).
 type BulkLine struct {
 	Read   int64 `json:"read"`
 	Stored int64 `json:"stored"`
 	Failed int64 `json:"failed"`
-	// Existing is how many records were left out, for their keys had values: see Import.
+	// Existing counts records skipped by IfNoneMatch("*").
 	Existing int64     `json:"existing,omitempty"`
 	Line     int64     `json:"line,omitempty"` // counts from 1
 	Error    string    `json:"error,omitempty"`
@@ -50,7 +49,7 @@ type BulkLine struct {
 	Done     bool      `json:"done,omitempty"`
 }
 
-// BatchOp is one element of what POST /v1/batch takes.
+// BatchOp is one operation of [Client.Batch]. Create it with [GetOp], [PutOp] or [DeleteOp].
 type BatchOp struct {
 	Op          string  `json:"op"` // get, put or delete
 	Key         *string `json:"key,omitempty"`
@@ -61,9 +60,8 @@ type BatchOp struct {
 	TTL         string  `json:"ttl,omitempty"` // a Go duration: 60s, 12h
 }
 
-// BatchResult is one element of what POST /v1/batch answers, at the place of
-// its BatchOp. Status is the status code that the operation alone would have
-// had.
+// BatchResult is the result of one [BatchOp]. Status is the HTTP status that the operation
+// would have as a single request.
 type BatchResult struct {
 	Op       string    `json:"op"`
 	Key      *string   `json:"key,omitempty"`
@@ -76,18 +74,18 @@ type BatchResult struct {
 	Until    time.Time `json:"until,omitzero"` // as in Problem
 }
 
-// Replica is one place where a key lives.
+// Replica is the state of a key on one node.
 type Replica struct {
 	Name    string `json:"name"`
-	Addr    string `json:"addr"` // of its HTTP listener
+	Addr    string `json:"addr"` // HTTP address
 	Alive   bool   `json:"alive"`
-	Version string `json:"version,omitempty"` // what it holds; none where it holds nothing
-	// Written is when that was written, by the clock of the node that stamped it.
+	Version string `json:"version,omitempty"` // empty if it has no entry
+	// Written is the time of Version, by the clock of the node that assigned it.
 	Written *time.Time `json:"written,omitempty"`
 	State   string     `json:"state"` // live, deleted, expired, absent or unknown
 }
 
-// Explanation says where a key lives and why: GET /v1/explain/{key}.
+// Explanation is the placement of a key, as returned by [Client.Explain].
 type Explanation struct {
 	Key         string    `json:"key,omitempty"`
 	KeyB64      []byte    `json:"key_b64,omitempty"`
@@ -97,14 +95,13 @@ type Explanation struct {
 	RingVersion uint64    `json:"ring_version"`
 }
 
-// Change is a change of the ring that is under way.
+// Change is a rebalance in progress.
 type Change struct {
-	To         uint64   `json:"to"` // the ring version that it leads to
+	To         uint64   `json:"to"` // target ring version
 	WaitingFor []string `json:"waiting_for"`
-	// Reasons is, by name, what keeps some of these from going on; nil where none
-	// has said so.
+	// Reasons maps members in WaitingFor to what blocks them, if they reported it.
 	Reasons     map[string]string `json:"reasons,omitempty"`
-	BytesToMove int64             `json:"bytes_to_move"` // in all, about
+	BytesToMove int64             `json:"bytes_to_move"` // estimated total
 	BytesMoved  int64             `json:"bytes_moved"`
 }
 
@@ -117,50 +114,50 @@ type Member struct {
 	Status     string `json:"status"` // alive, suspect, down, joining or leaving
 	Weight     int    `json:"weight"`
 	Zone       string `json:"zone"`
-	Partitions int    `json:"partitions"` // that it owns
-	Keys       int64  `json:"keys"`       // alive on it, at most 2 s old
+	Partitions int    `json:"partitions"` // partitions owned
+	Keys       int64  `json:"keys"`       // live keys, counted at most 2 s ago
 	Bytes      int64  `json:"bytes"`
-	Version    string `json:"version"` // of its software
-	// Trouble is why it cannot use its store; none where it can.
+	Version    string `json:"version"` // software version
+	// Trouble is the reason the member cannot use its store, if any.
 	Trouble string `json:"trouble,omitempty"`
-	// Lacks is why it does not hold all that it is a replica of; none where it does.
+	// Lacks is the reason the member is missing data, if any.
 	Lacks string `json:"lacks,omitempty"`
-	// Silent says that it has not answered: Keys, Bytes and what follows are not known.
+	// Silent means that the member did not respond, so its statistics are unknown.
 	Silent bool `json:"silent,omitempty"`
-	// Requests counts the reads and writes of keys that clients have asked it for since it
-	// began, and RequestMicros the microseconds that these took, one after the other.
+	// Requests counts client reads and writes since the member started. RequestMicros is the sum
+	// of their latencies in microseconds.
 	Requests      int64 `json:"requests"`
 	RequestMicros int64 `json:"request_micros"`
-	Repaired      int64 `json:"repaired"`              // entries that it has mended since then, here or elsewhere
-	StoreBytes    int64 `json:"store_bytes"`           // of memory or disk that its store takes
-	StoreLimit    int64 `json:"store_limit,omitempty"` // up to which these can grow now; 0 where that is not known
+	Repaired      int64 `json:"repaired"`              // entries it has repaired on any replica
+	StoreBytes    int64 `json:"store_bytes"`           // memory or disk in use
+	StoreLimit    int64 `json:"store_limit,omitempty"` // current capacity in bytes; 0 if unknown
 }
 
 // The states of a cluster.
 const (
-	StateOK       = "ok"       // every key is served, and has all its copies
-	StateDegraded = "degraded" // copies are missing, or no other node may be lost
-	StateDown     = "down"     // some keys are not served
+	StateOK       = "ok"       // all keys are available and fully replicated
+	StateDegraded = "degraded" // replicas are missing, or no further failure is tolerated
+	StateDown     = "down"     // some keys are unavailable
 )
 
-// Fault is one reason why the state of a cluster is not ok. One whose own State is ok
-// needs nobody to act.
+// Fault is a problem found in the cluster. One with [StateOK] does not affect the cluster's
+// state.
 type Fault struct {
-	State string `json:"state"`          // what it makes of the cluster
-	Node  string `json:"node,omitempty"` // that it is about; none where it is about several
-	What  string `json:"what"`           // is wrong, in a sentence
-	Do    string `json:"do,omitempty"`   // about it; none where it ends by itself
+	State string `json:"state"`          // the cluster state it causes
+	Node  string `json:"node,omitempty"` // the affected node; empty if several
+	What  string `json:"what"`           // description
+	Do    string `json:"do,omitempty"`   // suggested action; empty if it resolves automatically
 	// Warning is "certificate", "store" or "backup" for a problem that needs action although
 	// its State is ok, and "" otherwise. Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }
 
-// Identity is who a client is by the token that it shows, and what that may do: GET /v1/whoami.
+// Identity is the name and permissions of a token, as returned by [Client.WhoAmI].
 type Identity struct {
 	Client string   `json:"client"`
-	Rights []string `json:"rights"` // of read, write, admin and metrics
-	// The keys that it may use begin with Prefix, or PrefixB64 where that is not UTF-8; all
-	// where both are empty.
+	Rights []string `json:"rights"` // permissions: read, write, admin and metrics
+	// Prefix restricts the token to keys that start with it. PrefixB64 is used instead if it is
+	// not UTF-8. If both are empty, all keys are allowed.
 	Prefix    string `json:"prefix,omitempty"`
 	PrefixB64 []byte `json:"prefix_b64,omitempty"`
 }
@@ -169,34 +166,34 @@ type Identity struct {
 type Cluster struct {
 	State           string  `json:"state"`    // the worst of Problems
 	Problems        []Fault `json:"problems"` // the worst first
-	Name            string  `json:"name"`     // empty where the node is in none yet
+	Name            string  `json:"name"`     // empty until the node has joined
 	RingVersion     uint64  `json:"ring_version"`
-	Settled         bool    `json:"settled"` // every member has all its copies, and nobody comes or goes
+	Settled         bool    `json:"settled"` // fully replicated, with no member joining or leaving
 	Change          *Change `json:"change"`
-	Hints           int64   `json:"hints"`            // entries that the nodes keep in mind for members that have missed them
+	Hints           int64   `json:"hints"`            // writes awaiting hinted handoff
 	UnderReplicated int     `json:"under_replicated"` // partitions that lack a replica
 	Unserved        int     `json:"unserved"`         // partitions that cannot be read or written
-	// LastRepair is when the node last found all that it holds to be the same on
-	// the other replicas, nil before the first time.
+	// LastRepair is when anti-entropy last found this node in sync with the other replicas, or nil
+	// if it never has.
 	LastRepair *time.Time `json:"last_repair,omitempty"`
-	// Foreign is other clusters of which the node has met nodes since it started.
+	// Foreign lists other clusters whose nodes this node has met since it started.
 	Foreign []string `json:"foreign,omitempty"`
 	Members []Member `json:"members"`
 }
 
-// ReplicasPlan is what another number of replicas would change: GET
-// /v1/cluster/replicas/{n}.
+// ReplicasPlan is the effect of changing the replication factor, as returned by
+// [Client.PlanReplicas].
 type ReplicasPlan struct {
 	Members     int   `json:"members"`
-	From        int   `json:"from"`          // how many copies each key is to have now
-	To          int   `json:"to"`            // and then
-	Copies      int   `json:"copies"`        // how many it would have: no more than there are members
-	Made        int   `json:"made"`          // copies of partitions that members fetch
-	Dropped     int   `json:"dropped"`       // and that they give up
-	BytesToCopy int64 `json:"bytes_to_copy"` // about
-	BytesToFree int64 `json:"bytes_to_free"` // about
-	Spare       int   `json:"spare"`         // members that may be lost at once then, and no acknowledged write with them
-	Absent      int   `json:"absent"`        // members that may be down then while all keys are served
+	From        int   `json:"from"`          // current replication factor
+	To          int   `json:"to"`            // requested replication factor
+	Copies      int   `json:"copies"`        // To, capped at Members
+	Made        int   `json:"made"`          // partition replicas to create
+	Dropped     int   `json:"dropped"`       // partition replicas to drop
+	BytesToCopy int64 `json:"bytes_to_copy"` // estimate
+	BytesToFree int64 `json:"bytes_to_free"` // estimate
+	Spare       int   `json:"spare"`         // members that can be lost at once without losing acknowledged writes
+	Absent      int   `json:"absent"`        // members that can be down with all keys available
 }
 
 // Ring is the whole partition table: GET /v1/ring. The partition of a key is
@@ -209,11 +206,11 @@ type Ring struct {
 	Replicas   int          `json:"replicas"`
 	Members    []RingMember `json:"members"`
 	Table      [][]int      `json:"table"`
-	// Next is the ring that a change leads to; nil where none is under way.
+	// Next is the target ring of a rebalance in progress, or nil.
 	Next *Ring `json:"next,omitempty"`
 }
 
-// RingMember is a member as the ring knows it.
+// RingMember is a member's entry in a [Ring].
 type RingMember struct {
 	Name   string `json:"name"`
 	HTTP   string `json:"http"`

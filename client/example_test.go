@@ -9,12 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 )
 
 func Example() {
-	addr, stop := startNode() // stands for a node such as "10.0.0.7:8080"
+	addr, stop := startNode() // a test node; use an address such as "10.0.0.7:8080"
 	defer stop()
 	ctx := context.Background()
 
@@ -42,8 +43,8 @@ func Example() {
 	// true
 }
 
-// A counter that several clients increment at once: whoever loses the race
-// reads it again.
+// Compare-and-swap: read the value, write it back with its ETag, and retry if another client
+// wrote first. For a plain counter, Client.Add is simpler.
 func ExampleIfMatch() {
 	db, stop := connect("counter=41")
 	defer stop()
@@ -145,4 +146,25 @@ func ExampleClient_Batch() {
 	// get a 200 <nil>
 	// put b 201 <nil>
 	// get c 404 get "c": not found (404): no such key
+}
+
+func ExampleOptions() {
+	addr, stop := startNode()
+	defer stop()
+
+	db, err := client.Options{Token: os.Getenv("THUNDERDB_TOKEN"), Timeout: 2 * time.Second}.New(addr)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	_, err = db.Put(context.Background(), "session/1", []byte("ann"), client.TTL(time.Hour))
+	switch {
+	case errors.Is(err, client.ErrUnclear):
+		fmt.Println("may have been stored")
+	case err != nil:
+		fmt.Println("not stored:", err)
+	default:
+		fmt.Println("stored")
+	}
+	// Output: stored
 }

@@ -21,8 +21,8 @@ func (r *Record) RawValue() []byte { return []byte(decode(r.Value, r.ValueB64)) 
 
 var errStopped = errors.New("stopped")
 
-// Export gives the cluster's live records whose keys begin with prefix. It
-// ends with the first error; without one, it was complete.
+// Export iterates over the records whose keys start with prefix. It is not a point-in-time
+// snapshot. Iteration stops after the first error; without an error, the export is complete.
 func (c *Client) Export(ctx context.Context, prefix string) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		err := c.export(ctx, prefix, func(body io.Reader) error {
@@ -45,8 +45,8 @@ func (c *Client) Export(ctx context.Context, prefix string) iter.Seq2[Record, er
 	}
 }
 
-// ExportTo writes to w what Export gives, as NDJSON that Import takes back
-// with nothing lost. After an error, what was written is not complete.
+// ExportTo writes the records of [Client.Export] to w as NDJSON, which [Client.Import]
+// accepts. If it returns an error, the output is incomplete.
 func (c *Client) ExportTo(ctx context.Context, prefix string, w io.Writer) error {
 	return c.export(ctx, prefix, func(body io.Reader) error {
 		_, err := io.Copy(w, body)
@@ -54,14 +54,14 @@ func (c *Client) ExportTo(ctx context.Context, prefix string, w io.Writer) error
 	})
 }
 
-// Changes has use read, as NDJSON, a [Record] of each key that was written or deleted since an
-// earlier such export began: what it is now, with its version. With the zero time it has all live
-// records. Keys that have changed up to some minutes before may be there as well. The order is that
-// of the keys' partitions, and in these that of their bytes. began is when this export did, by the
-// cluster's clock.
+// Changes is an incremental export. It calls use with an NDJSON stream that has the current
+// [Record], with its version, of every key written or deleted after since. The zero time
+// selects all live keys. Pass began, the start of this export by the cluster's clock, as since
+// in the next call. Keys changed up to ten minutes before since may also appear. Records are
+// ordered by partition, then by key.
 //
-// It is [ErrSince] where deletions may have been forgotten since: after some hours. Unless Changes
-// returns nil, what was read is not complete.
+// It returns [ErrSince] if since is so old that tombstones may have been purged. If it returns
+// any error, the stream was incomplete.
 func (c *Client) Changes(ctx context.Context, since time.Time, use func(began time.Time, records io.Reader) error) error {
 	query := url.Values{"versions": {"true"}}
 	if !since.IsZero() {
@@ -70,7 +70,7 @@ func (c *Client) Changes(ctx context.Context, since time.Time, use func(began ti
 	return c.exportBy(ctx, query, func(header http.Header, records io.Reader) error {
 		began, err := time.Parse(time.RFC3339, header.Get("ThunderDB-Began"))
 		if err != nil {
-			return fmt.Errorf("the node does not say when the export began, it runs an older version: %w", err)
+			return fmt.Errorf("the response has no valid ThunderDB-Began header; upgrade the node: %w", err)
 		}
 		return use(began, records)
 	})

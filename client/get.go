@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// Item is the value of a key and what is known of it.
+// Item is a value with its metadata.
 type Item struct {
 	Value       []byte // nil after Head
 	Size        int64  // bytes of the value
 	ContentType string
 	ETag        string    // quotes included, ready for IfMatch
 	Modified    time.Time // to the second
-	Expires     time.Time // zero where it never does
+	Expires     time.Time // zero if the key has no TTL
 	Owner       string    // the node that owns the key
-	Receipt     string    // how the read came about: n=3; r=2; answered=2; ...
+	Receipt     string    // replica counts: n=3; r=2; answered=2; ...
 }
 
-// Get returns the value of key, which may hold any bytes. It is [ErrNotFound]
-// where key has none, and [ErrNotModified] where IfNoneMatch says so.
+// Get returns the value of key. It returns [ErrNotFound] if the key is missing or expired, and
+// [ErrNotModified] if an [IfNoneMatch] ETag matches.
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) (*Item, error) {
 	item, err := c.read(ctx, keyRequest(http.MethodGet, key, opts))
 	if err != nil {
@@ -31,7 +31,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) (*Item, er
 	return item, nil
 }
 
-// Head is Get without the value.
+// Head is like [Client.Get] but returns only the metadata.
 func (c *Client) Head(ctx context.Context, key string, opts ...Option) (*Item, error) {
 	item, err := c.read(ctx, keyRequest(http.MethodHead, key, opts))
 	if err != nil {
@@ -91,13 +91,13 @@ func readBody(resp *http.Response) ([]byte, error) {
 	if resp.ContentLength < 0 || resp.ContentLength > maxPrealloc {
 		body, err := io.ReadAll(resp.Body)
 		if err != nil {
-			return nil, fmt.Errorf("read answer: %w", err)
+			return nil, fmt.Errorf("read response: %w", err)
 		}
 		return body, nil
 	}
 	body := make([]byte, resp.ContentLength)
 	if _, err := io.ReadFull(resp.Body, body); err != nil {
-		return nil, fmt.Errorf("read answer: %w", err)
+		return nil, fmt.Errorf("read response: %w", err)
 	}
 	return body, nil
 }

@@ -17,9 +17,9 @@ func (k *KeyInfo) RawKey() string {
 	return k.Key
 }
 
-// Keys lists the cluster's live keys that begin with prefix, each once, in no
-// order that means anything, page by page. It ends with the first error. Keys
-// that are written meanwhile may be listed or not.
+// Keys iterates over the keys that start with prefix, fetching pages as needed. Each key
+// appears once, unsorted. Keys written during the iteration may or may not appear. Iteration
+// stops after the first error.
 func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[KeyInfo, error] {
 	return func(yield func(KeyInfo, error) bool) {
 		cursor := ""
@@ -42,8 +42,8 @@ func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[KeyInfo, err
 	}
 }
 
-// KeyPage returns one page of a listing: its first where cursor is "". It has
-// limit keys at most, and 1,000 where limit is 0.
+// KeyPage returns one page of up to limit keys (1,000 if limit is 0). Pass an empty cursor for
+// the first page, then the previous page's Cursor.
 func (c *Client) KeyPage(ctx context.Context, prefix, cursor string, limit int) (*KeyPage, error) {
 	q := make(url.Values, 3)
 	if prefix != "" {
@@ -60,7 +60,7 @@ func (c *Client) KeyPage(ctx context.Context, prefix, cursor string, limit int) 
 		return nil, fmt.Errorf("list keys %q: %w", prefix, err)
 	}
 	if !page.Complete && (page.Cursor == "" || page.Cursor == cursor) {
-		return nil, fmt.Errorf("list keys %q: the page neither ends the listing nor leads on", prefix)
+		return nil, fmt.Errorf("list keys %q: the node returned an incomplete page without a new cursor", prefix)
 	}
 	return &page, nil
 }

@@ -8,12 +8,11 @@ import (
 	"time"
 )
 
-// Option changes one request.
+// Option configures one request.
 type Option func(*Settings)
 
-// Settings is what the options of one request ask for; a nil or empty field asks for
-// nothing. Programs set them by options. It is for clients of other kinds, such as that of
-// package server.
+// Settings is the result of applying options; zero fields are unset. It is exported for other
+// client implementations, such as the one in package server. Applications use [Option] values.
 type Settings struct {
 	Consistency   Consistency
 	ReadReplicas  *int
@@ -29,52 +28,51 @@ type Settings struct {
 // Consistency is how many replicas of a key must take part in a request.
 type Consistency string
 
-// The consistencies. A cluster takes Quorum unless told otherwise.
+// Consistency levels. The default is Quorum, a majority of the replicas.
 const (
-	One    Consistency = "one" // promises no freshness
+	One    Consistency = "one" // reads may be stale
 	Quorum Consistency = "quorum"
 	All    Consistency = "all"
 )
 
-// WithConsistency is for Get, Head, Put, Add, Append, Delete, Batch and Import.
+// WithConsistency sets the consistency level of a Get, Head, Put, Add, Append, Delete, Batch
+// or Import.
 func WithConsistency(level Consistency) Option {
 	return func(s *Settings) { s.Consistency = level }
 }
 
-// ReadReplicas is how many replicas must answer what a request reads, whatever
-// WithConsistency says. [ErrBadRequest] is returned where a key has fewer.
+// ReadReplicas sets how many replicas must answer a read, overriding [WithConsistency]. The
+// request fails with [ErrBadRequest] if the key has fewer replicas.
 func ReadReplicas(n int) Option { return func(s *Settings) { s.ReadReplicas = &n } }
 
-// WriteReplicas is how many replicas must acknowledge what a request writes,
-// whatever WithConsistency says. [ErrBadRequest] is returned where a key has
-// fewer.
+// WriteReplicas sets how many replicas must acknowledge a write, overriding [WithConsistency].
+// The request fails with [ErrBadRequest] if the key has fewer replicas.
 func WriteReplicas(n int) Option { return func(s *Settings) { s.WriteReplicas = &n } }
 
-// TTL makes what a Put, Add or Append leaves expire after d, which must be above 0.
+// TTL makes the key of a Put, Add or Append expire after d, which must be positive.
 func TTL(d time.Duration) Option { return func(s *Settings) { s.TTL = &d } }
 
-// ContentType is the media type that a Put stores with the value, and that a
-// Get gives back; without it, application/octet-stream.
+// ContentType sets the media type that Put stores and Get returns. The default is
+// application/octet-stream.
 func ContentType(mediaType string) Option {
 	return func(s *Settings) { s.ContentType = mediaType }
 }
 
-// IfMatch makes a request depend on the key having one of these ETags, or with
-// "*" any value: otherwise [ErrPrecondition] is returned and nothing done.
+// IfMatch requires the key to have one of the ETags, or with "*" to exist. Otherwise the
+// request does nothing and returns [ErrPrecondition]. Use it for compare-and-swap.
 func IfMatch(etags ...string) Option {
 	return func(s *Settings) { s.IfMatch = append([]string{}, etags...) }
 }
 
-// IfNoneMatch makes a request depend on the key having none of these ETags, or
-// with "*" no value at all: otherwise a write returns [ErrPrecondition], and a
-// read [ErrNotModified].
+// IfNoneMatch requires the key to have none of the ETags, or with "*" not to exist. Otherwise
+// a write returns [ErrPrecondition] and a read returns [ErrNotModified].
 func IfNoneMatch(etags ...string) Option {
 	return func(s *Settings) { s.IfNoneMatch = append([]string{}, etags...) }
 }
 
-// KeepVersions has an Import with IfNoneMatch("*") store records under their own Version, and so with
-// their old ETags, where the cluster knows nothing of their keys. It needs the right admin.
-// [Client.Changes] since a later time does not have such records.
+// KeepVersions makes Import preserve each record's Version, and so its ETag, if the cluster
+// has no trace of the key. It requires IfNoneMatch("*") and the admin permission. Because
+// their versions are old, such records do not appear in an incremental [Client.Changes].
 func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } }
 
 // keyRequest returns a request about one key.

@@ -15,10 +15,11 @@ type Patch struct {
 	AppendB64 []byte  `json:"append_b64,omitempty"`
 }
 
-// Add adds n to the whole number that key holds in decimal digits, 0 where it has no value, and
-// returns the sum. The TTL of the key stays as it is, unless there is an option for it. The
-// error is [ErrRefused] where the value is no such number, or the sum is beyond 64 bits.
-// Others are as those of Put. It is never sent again where it may have been done.
+// Add atomically adds n to the decimal integer stored at key and returns the sum. A missing
+// key counts as 0. The expiry is unchanged unless [TTL] is given.
+//
+// It returns [ErrRefused] if the value is not an integer or the sum overflows int64, and
+// otherwise the errors of [Client.Put]. It is never retried if it may have been applied.
 func (c *Client) Add(ctx context.Context, key string, n int64, opts ...Option) (int64, error) {
 	var sum int64
 	err := c.patch(ctx, key, Patch{Add: &n}, opts, func(resp *http.Response) error {
@@ -34,8 +35,8 @@ func (c *Client) Add(ctx context.Context, key string, n int64, opts ...Option) (
 	return sum, nil
 }
 
-// Append puts data behind the value of key, or stores it where key has none. Errors and the TTL
-// are as with Add.
+// Append atomically appends data to the value of key, creating the key if needed. Expiry,
+// retries and errors are as for [Client.Add].
 func (c *Client) Append(ctx context.Context, key string, data []byte, opts ...Option) error {
 	var p Patch
 	p.Append, p.AppendB64 = encode(string(data))

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Errors that a node answers with. Every error of a [Client] that came from a
-// node is a [*Problem] and Is one of these.
+// Errors returned by nodes, for use with [errors.Is]. Each is wrapped in a [*Problem].
+// [Codes] maps them to HTTP statuses.
 var (
 	ErrBadRequest   = errors.New("malformed request")
 	ErrUnauthorized = errors.New("not authorized")
@@ -16,7 +16,7 @@ var (
 	ErrNotFound     = errors.New("key not found")
 	ErrNotText      = errors.New("value is not text")
 	ErrConflict     = errors.New("conflicting write")
-	ErrSince        = errors.New("what has changed since then is not known")
+	ErrSince        = errors.New("changes since that time are not available")
 	ErrPrecondition = errors.New("precondition failed")
 	ErrRefused      = errors.New("the value does not allow this change")
 	ErrTooLarge     = errors.New("too large")
@@ -33,13 +33,12 @@ var (
 	ErrNoMember     = errors.New("no such member")
 	ErrTooFew       = errors.New("too few replicas would be left")
 	ErrLastMember   = errors.New("the last member cannot leave")
-	ErrBusy         = errors.New("another change of the ring is under way")
-	ErrBlocked      = errors.New("the ring cannot change while a member is down")
+	ErrBusy         = errors.New("another topology change is in progress")
+	ErrBlocked      = errors.New("the topology cannot change while a member is down")
 	ErrUnsupported  = errors.New("not supported by the node's store")
 )
 
-// Code is one row of the table that both ends read: a server turns an error
-// into Status and Name, a client turns Name back into Err.
+// Code maps an API error code to its HTTP status and Go error.
 type Code struct {
 	Name      string // the problem's code
 	Status    int    // the HTTP status code
@@ -47,8 +46,8 @@ type Code struct {
 	Retryable bool // whether the same request may succeed later
 }
 
-// Codes lists every code that a server answers with. Of those that share a
-// status, the first is the one of operations on keys.
+// Codes returns all API error codes. If several share a status, the one for key operations
+// comes first.
 func Codes() []Code {
 	return []Code{
 		{"bad_request", 400, ErrBadRequest, false},
@@ -82,8 +81,8 @@ func Codes() []Code {
 	}
 }
 
-// Problem is the body of an error, application/problem+json (RFC 9457), with
-// ThunderDB's members: Code to Applied.
+// Problem is an error response (application/problem+json, RFC 9457). Use [errors.As] to get it
+// from an error, and [errors.Is] to test its code.
 type Problem struct {
 	Type     string `json:"type"`
 	Title    string `json:"title"`
@@ -96,14 +95,14 @@ type Problem struct {
 	KeyB64    []byte `json:"key_b64,omitempty"`
 	Node      string `json:"node,omitempty"` // the node that answered
 	Retryable bool   `json:"retryable"`
-	// Applied is "unknown" where a write may or may not have been stored.
+	// Applied is "unknown" if a write may or may not have been applied.
 	Applied string `json:"applied,omitempty"`
-	// Until is how long such a write may still be carried out. Whatever is written
-	// or deleted later stays above it.
+	// Until is the latest time at which such a write can be applied. Later writes and deletes take
+	// precedence over it.
 	Until time.Time `json:"until,omitzero"`
 }
 
-// Error returns the title and what is known beyond it.
+// Error returns the title and detail.
 func (p *Problem) Error() string {
 	if p.Detail == "" {
 		return p.Title
@@ -111,7 +110,7 @@ func (p *Problem) Error() string {
 	return p.Title + ": " + p.Detail
 }
 
-// Unwrap returns the error that the code stands for.
+// Unwrap returns the sentinel error for Code, or nil if the code is unknown.
 func (p *Problem) Unwrap() error {
 	for _, c := range Codes() {
 		if c.Name == p.Code {

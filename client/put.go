@@ -6,17 +6,16 @@ import (
 	"net/http"
 )
 
-// PutResult is what became of a Put.
+// PutResult describes a successful Put.
 type PutResult struct {
 	ETag    string // quotes included, ready for IfMatch
 	Created bool   // the key had no value before
 	Owner   string // the node that owns the key
-	Receipt string // how the write came about: n=3; w=2; acked=3; ...
+	Receipt string // replica counts: n=3; w=2; acked=3; ...
 }
 
-// Put stores value under key; both may hold any bytes. It is [ErrPrecondition]
-// where a condition does not hold, [ErrConflict] where a conditional Put raced
-// another write, and [ErrUnclear] where it may or may not have been stored.
+// Put stores value under key. It returns [ErrPrecondition] if a condition fails, [ErrConflict]
+// if a conditional Put raced with another write, and [ErrUnclear] if the outcome is unknown.
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (*PutResult, error) {
 	r := keyRequest(http.MethodPut, key, opts)
 	r.write = true

@@ -205,7 +205,7 @@ func (r *request) build(ctx context.Context, n *endpoint) (*http.Request, error)
 	for name, values := range r.header {
 		for _, value := range values {
 			if !httpguts.ValidHeaderFieldValue(value) { // net/http would say so as if it had tried
-				return nil, fmt.Errorf("%w: %s %q cannot stand in a header", ErrBadRequest, name, value)
+				return nil, fmt.Errorf("%w: %s %q is not a valid header value", ErrBadRequest, name, value)
 			}
 		}
 		req.Header[name] = slices.Clone(values)

@@ -354,7 +354,7 @@ func TestUnclearStaysUnclear(t *testing.T) {
 	})
 }
 
-// What cannot stand in a header is told before anything is sent, and not as a
+// What is not a valid header value is told before anything is sent, and not as a
 // write of unknown outcome.
 func TestHeaderThatCannotBe(t *testing.T) {
 	t.Parallel()

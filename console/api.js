@@ -26,7 +26,7 @@ export async function ask(path, { method = "GET", headers, body } = {}) {
   try {
     answer = await fetch(path, { method, headers, body, cache: "no-store", signal: AbortSignal.timeout(12_000) });
   } catch {
-    throw new Problem(0, { title: "The node does not answer", applied: "unknown" });
+    throw new Problem(0, { title: "The node is not responding", applied: "unknown" });
   }
   if (answer.ok) return answer;
   const text = await answer.text();

@@ -6,12 +6,12 @@ import { byId, count, el, put } from "./dom.js";
 import { kept, line } from "./line.js";
 
 const acts = {
-  kill: ["Kill", "End its process, as a power cut does"],
-  pause: ["Pause", "Stop its process, which does not know that"],
-  cut: ["Cut off", "Cut it off from the other nodes"],
-  heal: ["Heal", "Have it back"],
+  kill: ["Kill", "Kill the process without a clean shutdown"],
+  pause: ["Pause", "Suspend the process"],
+  cut: ["Partition", "Isolate the node with a network partition"],
+  heal: ["Heal", "Undo the fault"],
 };
-const states = { up: "up", starting: "is coming back", killed: "killed", paused: "paused", cut: "cut off" };
+const states = { up: "up", starting: "restarting", killed: "killed", paused: "paused", cut: "partitioned" };
 
 const seen = []; // writes that were acknowledged, second by second
 
@@ -41,7 +41,7 @@ function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, no
     sum("Acknowledged writes", acknowledged.toLocaleString("en")),
     sum("Lost", count(lost), lost ? "wrong" : "well"),
     sum("Longest wait", `${wait.toFixed(wait < 0.1 ? 2 : 1)} s`),
-    sum("Writes a second", count(rates.at(-1) ?? 0), "pace", line(rates)),
+    sum("Writes per second", count(rates.at(-1) ?? 0), "pace", line(rates)),
   ]);
   const at = document.activeElement?.closest("#victims li")?.id;
   put(byId("victims"), [nodes, can], () => nodes.map((node) => showNode(node, can)));

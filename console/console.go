@@ -23,7 +23,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // hello is for programs, which have no use for the page.
-const hello = `This is a node of ThunderDB. In a browser, this address shows its console.
+const hello = `This is a ThunderDB node. In a browser, this address shows its console.
 
   curl -X PUT -d 'good morning' %[1]s/v1/kv/greeting
   curl %[1]s/v1/kv/greeting

@@ -27,7 +27,7 @@ export const address = () => (entry ? (entry.key ? `#key/${entry.key}` : "#new")
 
 // mayLeave asks people whether to drop what they have changed.
 export const mayLeave = async () =>
-  !isChanged() || question("What you have changed is not stored yet.", "Drop it");
+  !isChanged() || question("You have unsaved changes.", "Discard");
 
 // follow shows what has become of the open key meanwhile: its age, its copies, a newer version.
 export async function follow() {
@@ -38,8 +38,8 @@ export async function follow() {
   const newest = await where(key, byId("where"));
   newer.hidden = !newest || newest.version <= etag.replaceAll('"', "");
   put(newer, newest?.state, () => [
-    newest.state === "live" ? "Somebody has written it since. " : `It is ${newest.state} by now. `,
-    el("button", { click: async () => (await mayLeave()) && open(key) }, "Show that"),
+    newest.state === "live" ? "A newer version exists. " : `This key is now ${newest.state}. `,
+    el("button", { click: async () => (await mayLeave()) && open(key) }, "Reload"),
   ]);
 }
 
@@ -64,7 +64,7 @@ export async function open(key) {
     panel().querySelector("h3").focus({ preventScroll: true });
     if (panel().getBoundingClientRect().top < 0) panel().scrollIntoView();
   } catch (problem) {
-    fail(problem.status === 404 ? `There is no key ${show(key)}, or no more.` : problem.message);
+    fail(problem.status === 404 ? `Key ${show(key)} was not found.` : problem.message);
   }
 }
 
@@ -131,7 +131,7 @@ function showValue(readonly) {
     const src = value.address(entry.bytes, entry.type);
     return el("img", { src, alt: "The value, an image", load: () => URL.revokeObjectURL(src) });
   }
-  if (kind === "large") return el("p", { class: "note" }, "This is no text, and too long to be edited here. Download it, or upload a file in its place.");
+  if (kind === "large") return el("p", { class: "note" }, "This binary value is too large to edit here. Download it, or upload a replacement.");
   const name = { text: "Text", json: "JSON", hex: "Bytes, in hexadecimal" }[kind];
   const area = el("textarea", { "aria-label": name, spellcheck: "false", readonly, class: kind });
   area.defaultValue = text;
@@ -176,7 +176,7 @@ async function save() {
   if (ttl.value !== ttl.defaultValue && ttl.value) headers["ThunderDB-TTL"] = ttl.value;
   else if (ttl.value) headers["ThunderDB-TTL"] = `${Math.max(1, entry.expires - Date.now()) / 1000}s`;
   try {
-    if (!key) throw new Error("A key has at least one character.");
+    if (!key) throw new Error("Enter a key.");
     await change(key, { method: "PUT", headers, body: edited() }, entry.etag ? "Saved" : "Created");
   } catch (problem) {
     say(problem.message, true);
@@ -203,7 +203,7 @@ async function change(key, request, done) {
     byId("save").focus();
   } catch (problem) {
     if (problem.status === 412 && may("read")) return conflict(key, request, done);
-    throw problem.unclear ? new Error(`${problem.message}. It may be done or not: open the key again to see.`) : problem;
+    throw problem.unclear ? new Error(`${problem.message}. The write may or may not have been applied; reopen the key to check.`) : problem;
   }
 }
 
@@ -220,7 +220,7 @@ async function conflict(key, request, done) {
     if (problem.status !== 404) throw problem;
   });
   const erases = request.method === "DELETE";
-  if (!theirs && erases) return leave("Somebody else has deleted it already.");
+  if (!theirs && erases) return leave("Another client already deleted this key.");
   const holds = ({ type, bytes }) => theirs?.type === type && value.same(theirs.bytes, bytes);
   if (entry.etag && holds(entry)) { // only the version is new: see If-Match in docs/api.md
     entry.etag = theirs.etag;
@@ -238,11 +238,11 @@ async function conflict(key, request, done) {
     open(key);
   };
   byId("conflict").replaceChildren(
-    el("h4", {}, `Somebody else has ${theirs ? "written" : "deleted"} this key meanwhile`),
+    el("h4", {}, `Another client ${theirs ? "changed" : "deleted"} this key`),
     theirs ? el("pre", { tabindex: "0", "aria-label": "Theirs" }, theirs.shown.text ?? inBytes(theirs.bytes.length)) : "",
     el("div", { class: "actions" },
-      el("button", { click: goOn }, erases ? "Delete it all the same" : "Store mine in its place"),
-      el("button", { click: take }, theirs ? "Take theirs" : "Leave it deleted")));
+      el("button", { click: goOn }, erases ? "Delete anyway" : "Overwrite"),
+      el("button", { click: take }, theirs ? "Keep theirs" : "Leave it deleted")));
   say("Nothing was changed.");
 }
 

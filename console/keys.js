@@ -58,7 +58,7 @@ function showPage(to, of, looking) {
   page = Math.min(to, Math.max(0, Math.ceil(of.keys.length / pageSize) - 1));
   const shown = of.keys.slice(page * pageSize, (page + 1) * pageSize);
   byId("list").replaceChildren(...shown.map(showKey));
-  byId("page").replaceChildren(...list(looking ? "Looking …" : describe()));
+  byId("page").replaceChildren(...list(looking ? "Loading …" : describe()));
   byId("more").hidden = looking || (of.complete && (page + 1) * pageSize >= of.keys.length);
   byId("back").hidden = page === 0;
   byId("ways").replaceChildren(...ways());
@@ -75,8 +75,8 @@ function describe() {
   const { keys, complete, begin } = found;
   if (keys.length > pageSize) return `Page ${count(page + 1)}${complete ? ` of ${count(Math.ceil(keys.length / pageSize))}` : ""}`;
   if (keys.length > 0) return "";
-  if (begin) return "No key begins so.";
-  return ["There are no keys yet. Create one here, or by ",
+  if (begin) return "No keys have this prefix.";
+  return ["There are no keys yet. Create one here, or run ",
     el("code", {}, `curl -X PUT -d 'good morning' ${new URL("v1/kv/greeting", location.href)}`)];
 }
 

@@ -36,7 +36,7 @@ function show() {
   showNodes(cluster.members, asked);
   const { name, ring_version: version, change } = cluster;
   put(byId("asked"), [asked, name, version], () =>
-    [`as ${asked} sees it`, name && el("span", {}, ` · cluster ${name} · ring ${version}`)]);
+    [`connected to ${asked}`, name && el("span", {}, ` · cluster ${name} · ring ${version}`)]);
   put(byId("ring"), [ring, change?.bytes_moved], () =>
     ring && [drawRing(ring, change), el("figcaption", {}, caption(ring))]);
   entry.follow();

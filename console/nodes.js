@@ -40,7 +40,7 @@ function showNode(member, asked) {
 }
 
 function nameOf({ name, status, zone, http, trouble, lacks, silent }, asked) {
-  const state = silent && status !== "down" ? "does not answer" : status === "alive" ? "" : status;
+  const state = silent && status !== "down" ? "is not responding" : status === "alive" ? "" : status;
   return [
     el("span", { class: "name" }, el("i", { class: `dot ${silent || trouble ? "down" : status}` }), name,
       state && el("em", {}, state), name === asked && el("em", { class: "here" }, "this page")),

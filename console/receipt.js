@@ -12,14 +12,14 @@ function parse(answer) {
 export function written(answer, done) {
   const { n, acked, durable, hinted } = parse(answer);
   if (!n) return `${done}.`;
-  const some = n === 1 ? "the only copy is" : acked === n ? `all ${n} copies are` : `${acked} of ${n} copies are`;
-  const rest = acked === n ? "" : hinted ? " The rest follows when its node is back." : " The rest is on its way.";
+  const some = n === 1 ? "the only replica" : acked === n ? `all ${n} replicas` : `${acked} of ${n} replicas`;
+  const rest = acked === n ? "" : hinted ? " Replicas that are down catch up when they return." : " Replication continues in the background.";
   const disk = durable ? `, ${durable === acked ? "safe" : `${durable} of them safe`} on disk` : ", in memory";
-  return `${done}: ${some} there${disk}.${rest}`;
+  return `${done}: ${some} acknowledged${disk}.${rest}`;
 }
 
 // read says of a read which copies it has found to be behind.
 export function read(answer) {
   const { repaired } = parse(answer);
-  return repaired ? `${plural(repaired, "copy was", "copies were")} behind. This read has mended that.` : "";
+  return repaired ? `Read repair updated ${plural(repaired, "stale replica", "stale replicas")}.` : "";
 }

@@ -58,10 +58,10 @@ export function modelOf(cluster, ring) {
 // headline is what the middle of the ring says.
 function headline(model, change) {
   const part = (n) => percent(n / model.total);
-  if (model.unserved) return [part(model.unserved), "of the keys are not served"];
+  if (model.unserved) return [part(model.unserved), "of keys unavailable"];
   if (model.coming && change?.bytes_to_move) return [percent(change.bytes_moved / change.bytes_to_move), "moved"];
-  if (model.lacking) return [part(model.lacking), "of the keys lack a copy"];
-  return [count(model.copies), model.copies === 1 ? "copy of each key" : "copies of each key"];
+  if (model.lacking) return [part(model.lacking), "of keys lack a replica"];
+  return [count(model.copies), model.copies === 1 ? "replica per key" : "replicas per key"];
 }
 
 // drawRing draws a model. With an explanation of a key it shows where that one lives.
@@ -169,7 +169,7 @@ function drawKey(model, holds) {
 // caption says what there is to see, "" where that is a single node.
 export function caption(model) {
   if (model.arcs.length === 1) return "";
-  let state = model.lacking ? "a gap is one that is missing" : "none is missing";
-  if (model.coming) state = `${plural(model.coming, "copy", "copies")} of partitions are on their way`;
-  return `An arc is a node, as long as its share of the keys. The ${model.copies} thin rings are the copies: ${state}.`;
+  let state = model.lacking ? "gaps are missing replicas" : "none is missing";
+  if (model.coming) state = `${plural(model.coming, "partition replica", "partition replicas")} being transferred`;
+  return `Each arc is a node's share of the keys. The ${model.copies} thin rings are the replicas: ${state}.`;
 }

@@ -12,7 +12,7 @@ export const prefix = () => me.prefix ?? "";
 
 // begin learns who the client is, and asks for a token until one is known.
 export async function begin() {
-  for (let wrong = ""; ; wrong = token.get() ? "No node knows this token." : "") {
+  for (let wrong = ""; ; wrong = token.get() ? "Invalid token." : "") {
     try {
       me = await askJSON("v1/whoami");
       byId("forget-token").hidden = !token.get();
@@ -47,9 +47,9 @@ byId("forget-token").onclick = () => {
 // limits says what the client may not do here, "" where that is nothing.
 export function limits() {
   const who = `Your token (${me.client})`;
-  if (!may("read") && !may("write")) return `${who} shows how the cluster is, and opens no keys.`;
+  if (!may("read") && !may("write")) return `${who} can view cluster status but not keys.`;
   const only = me.prefix ? `, and only keys that begin with ${me.prefix}` : "";
   if (!may("read")) return `${who} may write keys, but not read them${only}.`;
   if (!may("write")) return `${who} may read keys, but not change them${only}.`;
-  return only && `${who} is for keys that begin with ${me.prefix}`;
+  return only && `${who} is limited to the prefix ${me.prefix}`;
 }

@@ -31,7 +31,7 @@ export function showSilence(problem, cluster, asked) {
   put(byId("word"), "NO ANSWER", () => "NO ANSWER");
   const others = cluster?.members.filter((member) => member.name !== asked && member.http && member.status !== "down") ?? [];
   put(byId("why"), [problem.message, others.map((member) => member.http)], () => el("div", { class: "first" },
-    el("p", {}, problem.status ? problem.message : `${asked || "The node"} does not answer. What is below may be old.`),
-    el("p", { class: "todo" }, "This page tries again. ", others.length > 0 && "Or ask ",
+    el("p", {}, problem.status ? problem.message : `${asked || "The node"} is not responding. The data below may be stale.`),
+    el("p", { class: "todo" }, "Retrying. ", others.length > 0 && "Other nodes: ",
       others.map(({ name, http }, i) => [i > 0 && ", ", el("a", { href: `${location.protocol}//${http}/` }, name)]))));
 }

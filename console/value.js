@@ -58,12 +58,12 @@ export function open(bytes, type) {
 export function close({ kind, compact }, text, type) {
   if (kind === "hex") {
     const digits = text.replace(/\s/g, "");
-    if (/[^0-9a-f]/i.test(digits) || digits.length % 2) throw new Error("Want two hexadecimal digits for each byte.");
+    if (/[^0-9a-f]/i.test(digits) || digits.length % 2) throw new Error("Enter two hexadecimal digits for each byte.");
     return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
   }
   if (kind === "json") {
     const dense = formatJSON(text, "");
-    if (dense === null && isJSON(type)) throw new Error("This is no valid JSON.");
+    if (dense === null && isJSON(type)) throw new Error("The value is not valid JSON.");
     if (compact && dense !== null) text = dense;
   }
   return new TextEncoder().encode(text);

@@ -17,7 +17,7 @@ export async function where(key, into) {
   const ring = model();
   const newest = told.replicas.filter(({ version }) => version).sort((a, b) => (a.version < b.version ? -1 : 1)).at(-1);
   put(into, [told, ring], () => [
-    el("h4", {}, "Where it lives"),
+    el("h4", {}, "Replicas"),
     ring && drawRing(ring, null, told),
     el("ol", {}, told.replicas.map((replica) =>
       el("li", {}, el("b", {}, replica.name), " ", holds(replica, newest?.version)))),
@@ -27,17 +27,17 @@ export async function where(key, into) {
 }
 
 function holds({ state, version, alive }, newest) {
-  if (state === "unknown") return alive ? "does not answer" : "is down";
+  if (state === "unknown") return alive ? "is not responding" : "is down";
   if (state === "absent") return "does not have it yet";
-  const age = version === newest ? "the newest version" : "an older version, and will get the newest";
-  return state === "live" ? `has ${age}` : `knows that it is ${state}`;
+  const age = version === newest ? "the newest version" : "an older version, pending repair";
+  return state === "live" ? `has ${age}` : `has it marked as ${state}`;
 }
 
 function howRead({ replicas, owner, partition }) {
   const majority = Math.floor(replicas.length / 2) + 1;
   const up = replicas.filter(({ state }) => state !== "unknown").length;
   const asks = replicas.length === 1 ? `${owner} answers reads.`
-    : `A read asks ${majority} of these ${replicas.length}, and so meets the newest write.`;
-  const how = up < majority ? "Too few of them answer for reads and writes." : asks;
-  return `${how} It is in partition ${count(partition)}, owned by ${owner}.`;
+    : `A quorum read uses ${majority} of these ${replicas.length} replicas and sees the latest write.`;
+  const how = up < majority ? "Too few replicas are responding for a quorum." : asks;
+  return `${how} The key is in partition ${count(partition)}, owned by ${owner}.`;
 }

@@ -125,7 +125,7 @@ func endOfJSON(d *json.Decoder, end json.Delim) error {
 		return fmt.Errorf("the JSON does not end with %s", end)
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return fmt.Errorf("the JSON goes on after its end")
+		return fmt.Errorf("unexpected data after the JSON value")
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (s *Server) readBody(r *http.Request, b *body, what string, limit int) erro
 func (s *Server) bodyError(err error, n int) error {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return invalid("the body did not arrive within %v: %d bytes did", s.timeouts.Read, n)
+		return invalid("the body did not arrive within %v (received %d bytes)", s.timeouts.Read, n)
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		return invalid("the body ended early, after %d bytes", n)
 	}

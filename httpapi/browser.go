@@ -43,5 +43,5 @@ func (s *Server) checkBrowser(to *route, r *http.Request) error {
 		return nil
 	}
 	return &requestError{client.ErrUnknownHost, fmt.Sprintf(
-		"%q is no name of this node: ask by IP address, or start the node with --allow-host and that name, or with --token", r.Host)}
+		"%q is not an allowed host; use an IP address, or start the node with --allow-host or --token", r.Host)}
 }

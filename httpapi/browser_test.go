@@ -89,7 +89,7 @@ func TestUnknownHost(t *testing.T) {
 		r.Header = fromBrowser("", "", "", "") // of one origin, as the browser sees it
 		w := newRecorder()
 		s.ServeHTTP(w, r)
-		if w.Code != want || want == 421 && !strings.Contains(w.Body.String(), `\"evil.example:8080\" is no name`) {
+		if w.Code != want || want == 421 && !strings.Contains(w.Body.String(), `\"evil.example:8080\" is not an allowed host`) {
 			t.Errorf("%s: %d %s", url, w.Code, w.Body)
 		}
 	}

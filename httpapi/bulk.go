@@ -105,7 +105,7 @@ func (s *Server) readTerms(r *http.Request, by *grant) (bulkTerms, error) {
 		return t, err
 	}
 	if !t.create {
-		return t, invalid("versions=true needs If-None-Match: *, for an old version replaces no value")
+		return t, invalid("versions=true requires If-None-Match: *, because an old version cannot overwrite a value")
 	}
 	return t, by.check(rightAdmin) // what has an old version hides from backups of changes
 }
@@ -178,7 +178,7 @@ func (p *patientReader) Read(b []byte) (int, error) {
 	case err == io.EOF:
 		return n, cmp.Or(p.failed, err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return n, fmt.Errorf("nothing more of the body came within %v", p.timeout)
+		return n, fmt.Errorf("the request body stalled for %v", p.timeout)
 	}
 	// Not wrapped: no other error may be taken for the end.
 	return n, errors.New("read the body: " + err.Error())

@@ -100,7 +100,7 @@ func (a *bulkAnswer) end(line int64, err error) error {
 	a.release()
 	totals := a.progress()
 	if err != nil {
-		return a.write(bulkError{Line: line, Error: "the load ended here: " + err.Error()}, true)
+		return a.write(bulkError{Line: line, Error: "import aborted: " + err.Error()}, true)
 	}
 	totals.Done = true
 	return a.write(totals, true)

@@ -32,7 +32,7 @@ func TestBulk(t *testing.T) {
 	}
 	s := f.serve(t, Config{})
 	w := ask(s, "POST", "/v1/bulk", "a 1\n\nbad\nfull 2\nb 3 4\n", "Content-Type: text/plain; charset=utf-8")
-	want := `{"line":3,"error":"no space stands between key and value"}
+	want := `{"line":3,"error":"no space or tab between key and value"}
 {"line":4,"error":"store full"}
 {"read":4,"stored":2,"failed":2,"done":true}
 `
@@ -181,7 +181,7 @@ func TestBulkStandsStill(t *testing.T) {
 	for line, more := b.next(); more; line, more = b.next() {
 		last = line
 	}
-	if last.Done || !strings.Contains(last.Error, "nothing more of the body came within 50ms") {
+	if last.Done || !strings.Contains(last.Error, "the request body stalled for 50ms") {
 		t.Errorf("last %+v", last)
 	}
 	_ = b.body.Close()
@@ -197,9 +197,9 @@ func TestBulkClosesConnection(t *testing.T) {
 		after         time.Duration
 		want          string
 	}{
-		"stalled":          {"Content-Length: 100", "a 1\nb", false, time.Minute, "within 1m0s"},
-		"stalled, large":   {"Content-Length: 1000000000", "a 1\nb", false, time.Minute, "within 1m0s"},
-		"stalled in chunk": {"Transfer-Encoding: chunked", "99\r\na 1\nb", false, time.Minute, "within 1m0s"},
+		"stalled":          {"Content-Length: 100", "a 1\nb", false, time.Minute, "stalled for 1m0s"},
+		"stalled, large":   {"Content-Length: 1000000000", "a 1\nb", false, time.Minute, "stalled for 1m0s"},
+		"stalled in chunk": {"Transfer-Encoding: chunked", "99\r\na 1\nb", false, time.Minute, "stalled for 1m0s"},
 		"load failed":      {"Content-Length: 100", "a 1\nGET /v1/kv/k HTTP/1.1\r\nHost: n\r\n\r\n", true, 0, "node not ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -213,7 +213,7 @@ func TestBulkClosesConnection(t *testing.T) {
 				begin := time.Now()
 				resp, body := exchangeRaw(t, c, bufio.NewReader(c),
 					"POST /v1/bulk HTTP/1.1\r\nHost: n\r\nContent-Type: text/plain\r\n"+test.framing+"\r\n\r\n"+test.sent)
-				if resp.StatusCode != http.StatusOK || !strings.Contains(body, "the load ended here") || !strings.Contains(body, test.want) {
+				if resp.StatusCode != http.StatusOK || !strings.Contains(body, "import aborted") || !strings.Contains(body, test.want) {
 					t.Errorf("%d %s", resp.StatusCode, body)
 				}
 				more, err := io.ReadAll(c)

@@ -58,9 +58,9 @@ func (s *Server) leaveCluster(w http.ResponseWriter, r *http.Request) error {
 }
 
 // forceMeans is what whoever is refused for want of a majority has to know.
-const forceMeans = "force=true (thunderdb forget --force) removes the member all the same, " +
-	"and all others that are down: writes that only they have acknowledged are lost then, " +
-	"and when one of them comes back it must be emptied before it can join"
+const forceMeans = "force=true (thunderdb forget --force) removes this member " +
+	"and every other member that is down; writes that only they acknowledged are lost, " +
+	"and they can rejoin only with an empty store"
 
 // forgetMember serves POST /v1/cluster/forget/{name}.
 func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
@@ -85,7 +85,7 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 // be forgotten by force.
 func forgetRequest(r *http.Request) (name string, force bool, err error) {
 	if name = strings.TrimPrefix(r.URL.Path, "/v1/cluster/forget/"); name == "" {
-		return "", false, invalid("no member is named")
+		return "", false, invalid("the member name is missing")
 	}
 	query, err := parseQuery(r.URL)
 	if err != nil {

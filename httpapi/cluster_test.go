@@ -53,7 +53,7 @@ func TestForget(t *testing.T) {
 		{"n2?force=false", nil, 204, "n2 false", ""},
 		{"n2?force=", nil, 400, "", `force=\"\": want true or false`},
 		{"n2?force=yes", nil, 400, "", `force=\"yes\": want true or false`},
-		{"", nil, 400, "", "no member is named"},
+		{"", nil, 400, "", "the member name is missing"},
 		{"n2", fmt.Errorf("%w: n2", node.ErrMemberUp), 409, "n2 false", `"title":"the member is up","status":409,"detail":"n2"`},
 		{"n2", fmt.Errorf("ask n1: %w", node.ErrMemberUp), 409, "n2 false", `"title":"the member is up","status":409,"detail":"ask n1",`},
 		{"n9", node.ErrNoMember, 404, "n9 false", `"code":"no_member"`},

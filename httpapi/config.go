@@ -119,7 +119,7 @@ func (cfg Config) withDefaults() (Config, error) {
 		setDefault(&t.Write, time.Minute, "write timeout"),
 		setDefault(&t.Stream, time.Minute, "stream timeout"),
 		setDefault(&t.Idle, 2*time.Minute, "idle timeout"),
-		setDefault(&t.Age, 10*time.Minute, "greatest age of connections"),
+		setDefault(&t.Age, 10*time.Minute, "maximum connection age"),
 		setDefault(&t.Drain, 10*time.Second, "drain timeout"),
 	)
 }

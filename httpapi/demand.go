@@ -20,25 +20,25 @@ type demand struct {
 // demands returns them by their canonical names.
 func demands() map[string]demand {
 	const (
-		whole     = "a write concerns the whole value: send all of it"
-		tag       = "dates are too coarse for a write: name the version, by its ETag in "
-		unchecked = "digests are not checked: leave it out"
-		method    = "send the method itself"
-		condition = "conditions go with PUT, PATCH and DELETE of /v1/kv/ only, and If-None-Match: * with " + bulkPath
+		whole     = "partial writes are not supported; send the whole value"
+		tag       = "dates are too coarse for a conditional write; send the ETag in "
+		unchecked = "digests are not verified; remove this header"
+		method    = "method overrides are not supported; use the HTTP method itself"
+		condition = "preconditions apply only to PUT, PATCH and DELETE of /v1/kv/, and If-None-Match: * to " + bulkPath
 	)
 	return map[string]demand{
 		"Content-Range": {advice: whole},
 		"Range":         {advice: whole},
-		"Content-Encoding": {advice: "this is neither undone nor kept: send the body without it. " +
-			"A value that is to stay as it is needs another Content-Type, such as application/gzip"},
+		"Content-Encoding": {advice: "encoded request bodies are not supported. " +
+			"To store compressed data, remove this header and set a Content-Type such as application/gzip"},
 
 		"If-Match":            {onKeys: true, advice: condition},
 		"If-None-Match":       {onKeys: true, advice: condition},
 		"If-Unmodified-Since": {beside: "If-Match", advice: tag + "If-Match"},
 		"If-Modified-Since":   {beside: "If-None-Match", advice: tag + "If-None-Match"},
 
-		requestTTL:          {onKeys: true, advice: "it goes with PUT and PATCH of /v1/kv/ only; elsewhere each record has its own ttl"},
-		"Thunderdb-Expires": {advice: "say by ThunderDB-TTL how long the value is to live"},
+		requestTTL:          {onKeys: true, advice: "applies only to PUT and PATCH of /v1/kv/; elsewhere, set ttl on each record"},
+		"Thunderdb-Expires": {advice: "set the expiry with ThunderDB-TTL"},
 
 		"Content-Md5":    {advice: unchecked},
 		"Content-Digest": {advice: unchecked},

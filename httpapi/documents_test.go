@@ -113,7 +113,7 @@ func TestBatch(t *testing.T) {
 	}
 	put := `{"op":"put","key":"new","value":"1"}`
 	for bad, want := range map[string]string{
-		``: "JSON array", `{}`: "JSON array", `[` + put: "does not end", `[` + put + `]x`: "goes on",
+		``: "JSON array", `{}`: "JSON array", `[` + put: "does not end", `[` + put + `]x`: "unexpected data after",
 		`[` + put + `,{"op":"get"}]`:                                            "element 1: neither key nor key_b64",
 		`[` + put + `,{"op":"post","key":"a"}]`:                                 `element 1: op \"post\": want`,
 		`[` + put + `,{"op":"put","key":"a"}]`:                                  "element 1: neither value nor value_b64",

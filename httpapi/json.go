@@ -55,7 +55,7 @@ func textOrBytesPtr(b []byte) (*string, []byte) {
 
 var (
 	errNotUTF8   = errors.New("the JSON is not UTF-8")
-	errSurrogate = errors.New("the JSON has half of a surrogate pair")
+	errSurrogate = errors.New("the JSON has an unpaired UTF-16 surrogate")
 )
 
 // jsonText returns doc without its byte order mark, if it has one, or an error for JSON

@@ -90,7 +90,7 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	}
 	x.op.Expires, err = s.requestExpiry(r.Header, query)
 	if x.op.Expires != 0 && x.op.Verb == kv.Delete {
-		return invalid("ThunderDB-TTL or ttl: a deletion is done at once")
+		return invalid("DELETE does not accept ThunderDB-TTL or ttl")
 	}
 	return err
 }

@@ -80,7 +80,7 @@ func TestKeyRequests(t *testing.T) {
 		"ttl":                  {"PUT", "/v1/kv/k?ttl=60s", "w", nil, 204, ""},
 		"ttl in seconds":       {"PUT", "/v1/kv/k", "w", []string{"ThunderDB-TTL: 60"}, 204, ""},
 		"ttl twice, alike":     {"PUT", "/v1/kv/k?ttl=60s", "w", []string{"ThunderDB-TTL: 60s"}, 204, ""},
-		"ttl twice, differing": {"PUT", "/v1/kv/k?ttl=60s", "w", []string{"ThunderDB-TTL: 61s"}, 400, "two ttls"},
+		"ttl twice, differing": {"PUT", "/v1/kv/k?ttl=60s", "w", []string{"ThunderDB-TTL: 61s"}, 400, "conflicting TTLs"},
 		"ttl zero":             {"PUT", "/v1/kv/k?ttl=0s", "w", nil, 400, "above zero"},
 		"ttl negative":         {"PUT", "/v1/kv/k", "w", []string{"ThunderDB-TTL: -1s"}, 400, "above zero"},
 		"ttl empty":            {"PUT", "/v1/kv/k?ttl=", "w", nil, 400, "above zero"},

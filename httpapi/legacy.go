@@ -63,7 +63,7 @@ func (s *Server) doLegacy(w http.ResponseWriter, r *http.Request, op *kv.Op) (no
 }
 
 // errNotText is answered when a key or value cannot stand in JSON.
-var errNotText = &requestError{kind: client.ErrNotText, text: "the key or its value is not UTF-8; GET /v1/kv/ gives any bytes"}
+var errNotText = &requestError{kind: client.ErrNotText, text: "the key or its value is not UTF-8; use GET /v1/kv/ for binary data"}
 
 // appendPair appends a member of a JSON object. It reports whether it could:
 // not where the key or value is not UTF-8.
@@ -207,7 +207,7 @@ func (s *Server) readPairs(r *http.Request, b *body, by *grant) ([]kv.Op, error)
 	var ops []kv.Op
 	for pairs.More() {
 		if len(ops) == s.limits.BatchOps {
-			return nil, tooMany("the object has more pairs than the limit of %d; /v1/bulk has none", s.limits.BatchOps)
+			return nil, tooMany("the object has more pairs than the limit of %d; use /v1/bulk for more", s.limits.BatchOps)
 		}
 		op, err := s.readPair(pairs)
 		if err == nil {

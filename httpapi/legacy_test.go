@@ -64,7 +64,7 @@ func TestLegacyRoutes(t *testing.T) {
 		"put one name twice":  {"POST", "/put", `{"a":1,"a":1}`, 400, "2 pairs"},
 		"put a list":          {"POST", "/put", `[]`, 400, "JSON object"},
 		"put half":            {"POST", "/put", `{"a":1`, 400, "does not end"},
-		"put more":            {"POST", "/put", `{"a":1} {}`, 400, "goes on"},
+		"put more":            {"POST", "/put", `{"a":1} {}`, 400, "unexpected data after"},
 		"put bad JSON":        {"POST", "/put", `{"a":tru}`, 400, `"detail":"nothing was stored: pair 0: value: `},
 		"put half a pair":     {"POST", "/put", `{"a":"\ud83d"}`, 400, "surrogate"},
 		"put bytes":           {"POST", "/put", "{\"a\":\"\xff\"}", 400, "UTF-8"},

@@ -171,7 +171,7 @@ func parseSince(query url.Values) (int64, error) {
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return 0, invalid("since=%q: want a time as RFC 3339 has it, such as ThunderDB-Began of an earlier export", text)
+		return 0, invalid("since=%q: want an RFC 3339 timestamp, such as ThunderDB-Began of an earlier export", text)
 	}
 	return max(1, at.Add(-sinceOverlap).UnixMilli()), nil
 }

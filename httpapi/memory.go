@@ -26,7 +26,7 @@ const (
 )
 
 // errMemory is answered to who has waited for memory in vain.
-var errMemory = &requestError{kind: client.ErrOverloaded, text: "the requests under way take all the memory that there is for them"}
+var errMemory = &requestError{kind: client.ErrOverloaded, text: "requests in flight have reached the memory limit; retry later"}
 
 // room is what a request has taken of the budget.
 type room = clientmem.Room

@@ -26,11 +26,11 @@ func newMetrics(registry *prometheus.Registry, software string, inFlight func() 
 	}, []string{"version"}).WithLabelValues(software).Set(1)
 	to.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "thunderdb_http_requests_in_flight",
-		Help: "Requests being answered.",
+		Help: "HTTP requests in flight.",
 	}, func() float64 { return float64(inFlight()) })
 	records := to.NewCounterVec(prometheus.CounterOpts{
 		Name: "thunderdb_bulk_records_total",
-		Help: "Records of bulk loads by what became of them: stored or failed.",
+		Help: "Imported records by result: stored or failed.",
 	}, []string{"result"})
 	return &metrics{
 		requests: to.NewCounterVec(prometheus.CounterOpts{

@@ -22,7 +22,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch err := s.serve(to, r); {
 	case err != nil && to.status != 0:
-		s.logger.Debug("answer broken off", "path", r.URL.Path, "error", err)
+		s.logger.Debug("response aborted", "path", r.URL.Path, "error", err)
 		if !r.ProtoAtLeast(1, 1) {
 			conn.Reset() // without chunks a connection's end is the body's
 		}
@@ -78,7 +78,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 
 // recordAct logs who has changed the cluster, or may have.
 func (s *Server) recordAct(by *grant, r *http.Request, err error) {
-	what := "a client has changed the cluster"
+	what := "a client changed the cluster"
 	if err != nil {
 		if _, left := errorTable.classify(err); left == unapplied {
 			return
@@ -108,9 +108,9 @@ func (s *Server) authorize(to *route, r *http.Request) (*grant, error) {
 		return found, nil
 	}
 	if given != "" {
-		return nil, &requestError{client.ErrUnauthorized, "what Authorization says is not the cluster's token, as in Bearer TOKEN, nor a client's"}
+		return nil, &requestError{client.ErrUnauthorized, "invalid token; send the cluster token or a client token as Authorization: Bearer TOKEN"}
 	}
-	return nil, &requestError{client.ErrUnauthorized, "show the cluster's token, as in Authorization: Bearer TOKEN"}
+	return nil, &requestError{client.ErrUnauthorized, "a token is required; send Authorization: Bearer TOKEN"}
 }
 
 // enter counts a request that has arrived: one with a body when that is there. It reports

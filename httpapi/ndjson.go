@@ -92,7 +92,7 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 	case m[5] != nil:
 		at, err := time.Parse(time.RFC3339, string(m[5]))
 		if err != nil {
-			return fmt.Errorf("expires %q: want a time as RFC 3339 has it", m[5])
+			return fmt.Errorf("expires %q: want an RFC 3339 timestamp", m[5])
 		}
 		if rec.Expires, err = expiry(at); err != nil {
 			return fmt.Errorf("expires %q: %w", m[5], err)

@@ -14,9 +14,9 @@ security:
 tags:
   - {name: keys, description: Keys and their values}
   - {name: many keys, description: "Listings, batches and streams"}
-  - {name: cluster, description: "Who is in the cluster, and how it is"}
-  - {name: health, description: For what watches over nodes}
-  - {name: original, description: "The routes of the Python project of the same name: keys are text, and values JSON"}
+  - {name: cluster, description: "Membership, status and administration"}
+  - {name: health, description: Health checks and monitoring}
+  - {name: original, description: "Routes compatible with the Python ThunderDB: text keys and JSON values"}
 
 paths:
   /v1/kv/{key}:
@@ -35,8 +35,8 @@ paths:
         - {name: Range, in: header, schema: {type: string}, example: bytes=0-99}
       responses:
         "200": {$ref: "#/components/responses/value"}
-        "206": {$ref: "#/components/responses/value", description: The part that Range asks for}
-        "304": {$ref: "#/components/responses/entry", description: If-None-Match has the version that there is}
+        "206": {$ref: "#/components/responses/value", description: The requested range}
+        "304": {$ref: "#/components/responses/entry", description: Not modified}
         default: {$ref: "#/components/responses/problem"}
     put:
       operationId: putValue
@@ -49,7 +49,7 @@ paths:
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatch"
       requestBody:
-        description: Any bytes, 1 MiB at most unless the node says otherwise. The media type is kept
+        description: Any bytes, up to 1 MiB by default. The content type is stored too
         content: {"*/*": {}}
       responses:
         "201": {$ref: "#/components/responses/entry", description: The key had no value}
@@ -58,7 +58,7 @@ paths:
     patch:
       operationId: changeValue
       tags: [keys]
-      summary: Change a value by what it is, in one step
+      summary: Atomically increment or append to a value
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/ttl"
@@ -77,12 +77,12 @@ paths:
         "200":
           description: The sum
           content: {text/plain: {schema: {type: string, pattern: "^-?[0-9]+$"}}}
-        "204": {$ref: "#/components/responses/entry", description: "It was appended, or the client may not read the sum"}
+        "204": {$ref: "#/components/responses/entry", description: "Appended, or incremented without the read permission"}
         default: {$ref: "#/components/responses/problem"}
     delete:
       operationId: deleteValue
       tags: [keys]
-      summary: Delete a key; it is no error if there is none
+      summary: Delete a key, whether or not it exists
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/ifMatch"
@@ -95,7 +95,7 @@ paths:
     get:
       operationId: explainKey
       tags: [keys]
-      summary: Say where a key lives, and what each replica holds of it
+      summary: Get the placement of a key and its state on each replica
       parameters:
         - $ref: "#/components/parameters/key"
       responses:
@@ -111,8 +111,8 @@ paths:
       summary: List the keys of the whole cluster, page by page
       parameters:
         - $ref: "#/components/parameters/prefix"
-        - {name: limit, in: query, description: Keys of a page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
-        - {name: cursor, in: query, description: That of the page before, schema: {type: string}}
+        - {name: limit, in: query, description: Maximum keys per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: cursor, in: query, description: The cursor of the previous page, schema: {type: string}}
       responses:
         "200":
           description: A page. The last one has `complete`; others may be short or empty, too
@@ -123,7 +123,7 @@ paths:
       operationId: runBatch
       tags: [many keys]
       summary: Get, put and delete up to 10,000 keys
-      description: It is not atomic. Operations on one key take effect in their order.
+      description: Not atomic. Operations on the same key run in order.
       parameters:
         - $ref: "#/components/parameters/r"
         - $ref: "#/components/parameters/w"
@@ -146,13 +146,13 @@ paths:
     post:
       operationId: loadRecords
       tags: [many keys]
-      summary: Load any number of records
+      summary: Import a stream of records
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
         - name: If-None-Match
           in: header
-          description: With `*`, keys that have a value are left alone
+          description: With `*`, existing keys are skipped
           schema: {const: "*"}
         - name: half_duplex
           in: query
@@ -160,7 +160,7 @@ paths:
           schema: {type: boolean}
         - name: versions
           in: query
-          description: Records keep their versions where they can. It needs If-None-Match and the right admin
+          description: Preserve record versions if possible. Requires If-None-Match and the admin permission
           schema: {type: boolean}
       requestBody:
         required: true
@@ -171,20 +171,20 @@ paths:
       responses:
         "200":
           description: |
-            One object a line: progress each second, records that failed, and in the end the totals with
-            `done`. Without that, the load did not get through: repeat it.
+            One object per line: progress, warnings, rejected records, and finally the totals with
+            `done`. If that line is missing, the import is incomplete; run it again.
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BulkLine"}}}
         default: {$ref: "#/components/responses/problem"}
   /v1/export:
     get:
       operationId: exportRecords
       tags: [many keys]
-      summary: Export records, as /v1/bulk takes them
+      summary: Export records in the NDJSON format of /v1/bulk
       parameters:
         - $ref: "#/components/parameters/prefix"
         - name: versions
           in: query
-          description: Each value comes with its version
+          description: Include each record's version
           schema: {type: boolean}
         - name: ThunderDB-End-Marker
           in: header
@@ -192,11 +192,11 @@ paths:
           schema: {type: boolean}
         - name: since
           in: query
-          description: Only what has changed since then, deletions included. Say what ThunderDB-Began said
+          description: Export only later writes and deletes. Use ThunderDB-Began of the previous export
           schema: {type: string, format: date-time}
       responses:
         "200":
-          description: One record a line. The connection breaks if not all can be sent
+          description: One record per line. The connection is aborted if the export fails
           headers:
             ThunderDB-End-Marker: {description: Confirms that an end marker will be sent, schema: {type: string}}
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
@@ -207,7 +207,7 @@ paths:
     get:
       operationId: getCluster
       tags: [cluster]
-      summary: Say how the cluster is, what to do, and who is in it
+      summary: Get the cluster's health, problems and members
       responses:
         "200":
           description: The cluster, as this node sees it
@@ -217,31 +217,31 @@ paths:
     post:
       operationId: leaveCluster
       tags: [cluster]
-      summary: Have this node hand over what it holds, and leave
+      summary: Decommission this node
       responses:
-        "202": {description: It is under way}
+        "202": {description: Draining has started}
         default: {$ref: "#/components/responses/problem"}
   /v1/cluster/forget/{name}:
     post:
       operationId: forgetMember
       tags: [cluster]
-      summary: Remove a member that is down for good
+      summary: Remove a member that is permanently down
       parameters:
         - {name: name, in: path, required: true, schema: {type: string}}
         - name: force
           in: query
-          description: Also if acknowledged writes may be lost by it
+          description: Proceed even if acknowledged writes may be lost
           schema: {type: boolean, default: false}
       responses:
-        "204": {description: It is decided}
+        "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
   /v1/cluster/replicas/{n}:
     parameters:
-      - {name: n, in: path, required: true, description: Copies of each key, schema: {type: integer, minimum: 1, maximum: 7}}
+      - {name: n, in: path, required: true, description: Replication factor, schema: {type: integer, minimum: 1, maximum: 7}}
     get:
       operationId: planReplicas
       tags: [cluster]
-      summary: Say what another number of copies would change
+      summary: Preview a change of the replication factor
       responses:
         "200":
           description: Nothing was changed
@@ -250,15 +250,15 @@ paths:
     post:
       operationId: setReplicas
       tags: [cluster]
-      summary: Change the number of copies
+      summary: Change the replication factor
       responses:
-        "204": {description: It is decided}
+        "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
       operationId: getRing
       tags: [cluster]
-      summary: Get the table that says which members hold a key
+      summary: Get the partition table
       responses:
         "200":
           description: The partition of a key is its xxhash64 modulo `partitions`
@@ -268,7 +268,7 @@ paths:
     get:
       operationId: getIdentity
       tags: [cluster]
-      summary: Say who shows this token, and what that may do
+      summary: Get the token's name and permissions
       responses:
         "200":
           description: The client
@@ -279,7 +279,7 @@ paths:
     get:
       operationId: isAlive
       tags: [health]
-      summary: Say that the process lives
+      summary: Liveness probe
       security: [{}]
       responses:
         "200": {$ref: "#/components/responses/well"}
@@ -288,10 +288,10 @@ paths:
     get:
       operationId: isReady
       tags: [health]
-      summary: Say whether clients should come here
+      summary: Readiness probe
       security: [{}]
       parameters:
-        - {name: r, in: query, description: With 1 it is for clients that read with r=1, schema: {type: integer}}
+        - {name: r, in: query, description: 1 skips the quorum check, schema: {type: integer}}
       responses:
         "200": {$ref: "#/components/responses/well"}
         default: {$ref: "#/components/responses/problem"}
@@ -299,7 +299,7 @@ paths:
     get:
       operationId: hasStarted
       tags: [health]
-      summary: Say whether the node has joined, and holds its copies
+      summary: Startup probe; succeeds once the node has joined and received its data
       security: [{}]
       responses:
         "200": {$ref: "#/components/responses/well"}
@@ -334,7 +334,7 @@ paths:
         - {name: file, in: path, required: true, schema: {type: string}}
       responses:
         "200": {description: The file, content: {"*/*": {}}}
-        "404": {description: There is none of that name, content: {text/plain: {schema: {type: string}}}}
+        "404": {description: No such file, content: {text/plain: {schema: {type: string}}}}
         default: {$ref: "#/components/responses/problem"}
   /v1/openapi.yaml:
     get:
@@ -394,7 +394,7 @@ paths:
       tags: [original]
       summary: Get all keys and values that this node holds
       parameters:
-        - {name: scope, in: query, description: cluster is for those of all nodes, schema: {enum: [node, cluster], default: node}}
+        - {name: scope, in: query, description: Use cluster to include the keys of all nodes, schema: {enum: [node, cluster], default: node}}
       responses:
         "200": {description: One object, content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/problem"}
@@ -402,14 +402,14 @@ paths:
     get:
       operationId: originalPing
       tags: [original]
-      summary: Say that the node lives
+      summary: Check that the node is running
       responses:
         "200": {description: Always the same, content: {application/json: {schema: {const: {service: node, status: OK}}}}}
         default: {$ref: "#/components/responses/problem"}
 
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: "The cluster's token, or a client's own"}
+    token: {type: http, scheme: bearer, description: "The cluster token or a client token"}
 
   parameters:
     key:
@@ -418,7 +418,7 @@ components:
       required: true
       description: 1 to 1024 bytes; a slash may be literal or %2F. To avoid path normalization, leave it empty and send `?key=`
       schema: {type: string, minLength: 1}
-    prefix: {name: prefix, in: query, description: What the keys begin with, schema: {type: string}}
+    prefix: {name: prefix, in: query, description: Key prefix, schema: {type: string}}
     r: {name: r, in: query, description: How many replicas must answer a read, schema: {type: integer, minimum: 1}}
     w: {name: w, in: query, description: How many replicas must acknowledge a write, schema: {type: integer, minimum: 1}}
     consistency:
@@ -433,7 +433,7 @@ components:
       schema: {$ref: "#/components/schemas/Duration"}
     ttl: {name: ttl, in: query, description: The key expires after this long, schema: {$ref: "#/components/schemas/Duration"}}
     ttlHeader: {name: ThunderDB-TTL, in: header, description: The same as ttl, schema: {$ref: "#/components/schemas/Duration"}}
-    ifMatch: {name: If-Match, in: header, description: Only if the value has this ETag, schema: {type: string}}
+    ifMatch: {name: If-Match, in: header, description: Proceed only if the value has this ETag (compare-and-swap), schema: {type: string}}
     ifNoneMatch:
       name: If-None-Match
       in: header
@@ -446,7 +446,7 @@ components:
     ThunderDB-Expires: {description: When it expires, schema: {type: string, format: date-time}}
     ThunderDB-Owner: {description: The node that owns the key, schema: {type: string}}
     ThunderDB-Receipt:
-      description: Which replicas took part
+      description: How many replicas took part
       schema: {type: string, pattern: "^n=[0-9]+; [rw]="}
       example: n=3; w=2; acked=3; durable=2; hinted=0; ring=17
 
@@ -461,16 +461,16 @@ components:
         ThunderDB-Receipt: {$ref: "#/components/headers/ThunderDB-Receipt"}
       content: {"*/*": {}}
     entry:
-      description: What the answer says of the value stands in headers
+      description: The value's metadata is in the headers
       headers:
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/Last-Modified"}
         ThunderDB-Expires: {$ref: "#/components/headers/ThunderDB-Expires"}
         ThunderDB-Owner: {$ref: "#/components/headers/ThunderDB-Owner"}
         ThunderDB-Receipt: {$ref: "#/components/headers/ThunderDB-Receipt"}
-    well: {description: It is so, content: {text/plain: {schema: {const: "ok\n"}}}}
+    well: {description: Healthy, content: {text/plain: {schema: {const: "ok\n"}}}}
     problem:
-      description: Why not (RFC 9457). The status is that of the code
+      description: An error (RFC 9457). Each code has a fixed status
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
 
   schemas:
@@ -496,8 +496,8 @@ components:
       required: [keys, cursor, complete]
       properties:
         keys: {type: array, items: {$ref: "#/components/schemas/KeyInfo"}}
-        cursor: {type: string, description: Asks any node for the next page}
-        complete: {type: boolean, description: There is no other page}
+        cursor: {type: string, description: Cursor for the next page; valid on any node}
+        complete: {type: boolean, description: This is the last page}
     Record:
       type: object
       properties:
@@ -516,10 +516,10 @@ components:
         read: {type: integer, description: Records so far}
         stored: {type: integer}
         failed: {type: integer}
-        existing: {type: integer, description: "Left alone, since their keys have values"}
-        line: {type: integer, description: "That failed, from 1"}
+        existing: {type: integer, description: "Records skipped because their keys exist"}
+        line: {type: integer, description: "Line of the rejected record, from 1"}
         error: {type: string}
-        until: {type: string, format: date-time, description: "It may be stored all the same, until then"}
+        until: {type: string, format: date-time, description: "The write may still be applied until this time"}
         warning: {type: string, description: A CSV row or column was skipped or may not be data}
         done: {const: true, description: These are the totals}
     BatchOp:
@@ -541,12 +541,12 @@ components:
         op: {enum: [get, put, delete]}
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
-        status: {type: integer, description: The status that a request of its own would have got}
+        status: {type: integer, description: HTTP status of this operation}
         etag: {$ref: "#/components/schemas/ETag"}
         value: {type: string}
         value_b64: {$ref: "#/components/schemas/Base64"}
         error: {type: string}
-        until: {type: string, format: date-time, description: "It may be done all the same, until then"}
+        until: {type: string, format: date-time, description: "The write may still be applied until this time"}
     Patch:
       description: One of these changes
       type: object
@@ -554,8 +554,8 @@ components:
       maxProperties: 1
       additionalProperties: false
       properties:
-        add: {type: integer, format: int64, description: To the whole number that the key holds}
-        append: {type: string, description: Text to put behind the value}
+        add: {type: integer, format: int64, description: Amount to add to the stored integer}
+        append: {type: string, description: Text to append}
         append_b64: {$ref: "#/components/schemas/Base64"}
 
     Explanation:
@@ -573,10 +573,10 @@ components:
       required: [name, addr, alive, state]
       properties:
         name: {type: string}
-        addr: {type: string, description: "Of its HTTP, as host:port"}
+        addr: {type: string, description: "HTTP address, as host:port"}
         alive: {type: boolean}
-        version: {type: string, description: That it holds}
-        written: {type: string, format: date-time, description: When that was}
+        version: {type: string, description: Version on this replica}
+        written: {type: string, format: date-time, description: Time of that version}
         state: {enum: [live, deleted, expired, absent, unknown]}
 
     Cluster:
@@ -585,37 +585,37 @@ components:
       properties:
         state:
           description: |
-            ok: every key is served, and has all its copies. degraded: every key is served, but copies are
-            missing, or no other node may be lost. down: some keys are not served.
+            ok: all keys are available and fully replicated. degraded: all keys are available, but replicas are
+            missing or no further failure is tolerated. down: some keys are unavailable.
           enum: [ok, degraded, down]
         problems: {type: array, description: The worst first, items: {$ref: "#/components/schemas/Fault"}}
         name: {type: string}
         ring_version: {type: integer}
-        settled: {type: boolean, description: "All members have all their copies, and nobody comes or goes"}
+        settled: {type: boolean, description: "Fully replicated, with no member joining or leaving"}
         change: {oneOf: [{type: "null"}, {$ref: "#/components/schemas/Change"}]}
-        hints: {type: integer, description: Entries that nodes keep for members that have missed them}
-        under_replicated: {type: integer, description: Partitions that lack a copy}
+        hints: {type: integer, description: Writes awaiting hinted handoff}
+        under_replicated: {type: integer, description: Partitions that lack a replica}
         unserved: {type: integer, description: Partitions that cannot be read or written}
-        last_repair: {type: string, format: date-time, description: When this node last found all copies alike}
-        foreign: {type: array, description: Other clusters of which this node has met nodes, items: {type: string}}
+        last_repair: {type: string, format: date-time, description: When anti-entropy last found this node in sync}
+        foreign: {type: array, description: Other clusters whose nodes this node has met, items: {type: string}}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
     Fault:
       type: object
       required: [state, what]
       properties:
-        state: {enum: [ok, degraded, down], description: What it makes of the cluster}
+        state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
         warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store or backup"}
-        what: {type: string, description: Is wrong}
-        do: {type: string, description: What to do about it. Without this it ends by itself}
+        what: {type: string, description: Description of the problem}
+        do: {type: string, description: Suggested action; absent if the problem resolves automatically}
     Change:
-      description: A change of the ring that is under way
+      description: A rebalance in progress
       type: object
       required: [to, waiting_for, bytes_to_move, bytes_moved]
       properties:
-        to: {type: integer, description: The ring version that it leads to}
+        to: {type: integer, description: Target ring version}
         waiting_for: {type: array, items: {type: string}}
-        reasons: {type: object, description: "By member, what keeps it from going on", additionalProperties: {type: string}}
+        reasons: {type: object, description: "What blocks each member", additionalProperties: {type: string}}
         bytes_to_move: {type: integer}
         bytes_moved: {type: integer}
     Member:
@@ -630,31 +630,31 @@ components:
         status: {enum: [alive, suspect, down, joining, leaving]}
         weight: {type: integer}
         zone: {type: string}
-        partitions: {type: integer, description: That it owns}
-        keys: {type: integer, description: That it holds}
+        partitions: {type: integer, description: Partitions owned}
+        keys: {type: integer, description: Live keys stored}
         bytes: {type: integer}
-        version: {type: string, description: Of its software}
+        version: {type: string, description: Software version}
         trouble: {type: string, description: Why it cannot use its store}
-        lacks: {type: string, description: Why it does not hold all its copies}
-        silent: {type: boolean, description: "It has not answered, so its figures are not known"}
-        requests: {type: integer, description: Reads and writes of clients since it began}
-        request_micros: {type: integer, description: How long these took}
-        repaired: {type: integer, description: Entries that it has mended}
-        store_bytes: {type: integer, description: Memory or disk that its store takes}
-        store_limit: {type: integer, description: Up to how much that can grow}
+        lacks: {type: string, description: Why it is missing data}
+        silent: {type: boolean, description: "It did not respond, so its statistics are unknown"}
+        requests: {type: integer, description: Client reads and writes since startup}
+        request_micros: {type: integer, description: Sum of their latencies in microseconds}
+        repaired: {type: integer, description: Entries repaired since startup}
+        store_bytes: {type: integer, description: Memory or disk in use}
+        store_limit: {type: integer, description: Current store capacity in bytes}
     ReplicasPlan:
       type: object
       required: [members, from, to, copies, made, dropped, bytes_to_copy, bytes_to_free, spare, absent]
       properties:
         members: {type: integer}
-        from: {type: integer, description: Copies of each key now}
-        to: {type: integer, description: And then}
-        copies: {type: integer, description: "How many there would be, for no member has two"}
-        made: {type: integer, description: Copies of partitions}
+        from: {type: integer, description: Current replication factor}
+        to: {type: integer, description: Requested replication factor}
+        copies: {type: integer, description: "The requested factor, capped at the member count"}
+        made: {type: integer, description: Partition replicas to create}
         dropped: {type: integer}
         bytes_to_copy: {type: integer}
         bytes_to_free: {type: integer}
-        spare: {type: integer, description: "Members that may be lost at once, and no acknowledged write with them"}
+        spare: {type: integer, description: "Members that can be lost at once without losing acknowledged writes"}
         absent: {type: integer, description: Members that may be down while all keys are served}
     Ring:
       type: object
@@ -666,10 +666,10 @@ components:
         replicas: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/RingMember"}}
         table:
-          description: "For each partition the members that hold it, by their place in members; the owner first"
+          description: "The replicas of each partition as indexes into members, owner first"
           type: array
           items: {type: array, items: {type: integer}}
-        next: {$ref: "#/components/schemas/Ring", description: The ring that a change leads to}
+        next: {$ref: "#/components/schemas/Ring", description: Target ring of a rebalance in progress}
     RingMember:
       type: object
       required: [name, http, weight, zone]
@@ -684,7 +684,7 @@ components:
       properties:
         client: {type: string}
         rights: {type: array, items: {enum: [read, write, admin, metrics]}}
-        prefix: {type: string, description: "Of the keys that it may use; absent if these are all"}
+        prefix: {type: string, description: "Key prefix that the token is limited to, if any"}
         prefix_b64: {$ref: "#/components/schemas/Base64"}
 
     Problem:
@@ -704,7 +704,7 @@ components:
              unknown_host, overloaded, internal, not_supported, unavailable, timeout, store_full]
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
-        node: {type: string, description: That answers}
+        node: {type: string, description: The responding node}
         retryable: {type: boolean, description: The same request may succeed later}
-        applied: {const: unknown, description: A write that may or may not have been done}
-        until: {type: string, format: date-time, description: How long that may still happen}
+        applied: {const: unknown, description: The write may or may not have been applied}
+        until: {type: string, format: date-time, description: The write may still be applied until this time}

@@ -100,7 +100,7 @@ func (s *Server) requestExpiry(h http.Header, query url.Values) (int64, error) {
 	if len(given) == 0 {
 		return 0, nil
 	}
-	ttl, err := alike("two ttls are given", given)
+	ttl, err := alike("conflicting TTLs", given)
 	if err != nil {
 		return 0, err
 	}

@@ -80,4 +80,4 @@ func ChangeOf(p *client.Patch) (*kv.Change, error) {
 	return &all[0], nil
 }
 
-var errPatch = invalid(`want one change in JSON, such as {"add":1}, with a whole number of 64 bits, {"append":"text"} or {"append_b64":"AP8="}`)
+var errPatch = invalid(`want one JSON operation: {"add":1} with a 64-bit integer, {"append":"text"} or {"append_b64":"AP8="}`)

@@ -80,7 +80,7 @@ type textParser struct {
 	limits *Limits
 }
 
-var errNoSpace = ingest.BadLine(errors.New("no space stands between key and value"))
+var errNoSpace = ingest.BadLine(errors.New("no space or tab between key and value"))
 
 func (p *textParser) next(rec *node.Record) error {
 	for {

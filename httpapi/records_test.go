@@ -61,7 +61,7 @@ func TestParsers(t *testing.T) {
 		want   []string
 	}{
 		"text": {client.Text, "a 1\nb  2 3\r\n\n \t\r\nbad\n x\nc \n\xff \xfe\nlast 1",
-			[]string{`1: "a" = "1"` + text, `2: "b" = " 2 3"` + text, "5: no space stands between key and value",
+			[]string{`1: "a" = "1"` + text, `2: "b" = " 2 3"` + text, "5: no space or tab between key and value",
 				"6: the key is empty", `7: "c" = ""` + text, "8: " + ingest.ErrCharset.Error(), `9: "last" = "1"` + text}},
 		"text from Windows": {client.Text, mark + "a 1\r\n" + mark + "b 2\r\r\n" + mark + "\r\nc\t3 4\r\nd 5\re 6\r\nf\x00 \x007\n\x1a",
 			[]string{`1: "a" = "1"` + text, `2: "b" = "2"` + text, `4: "c" = "3 4"` + text, "5: " + ingest.ErrReturn.Error(),
@@ -122,7 +122,7 @@ func TestParsers(t *testing.T) {
 			`{"key":"a","value":"1","expires":"10000-01-01T00:00:00Z"}`, `{"key":"a","value":"1","ttl":"2562048h"}`}, "\n"),
 			[]string{`1: "a" = "1"` + text + " until 253402300799999", `2: expires "9999-12-31T23:59:59-05:00": ` + outside,
 				`3: expires "1970-01-01T00:00:00Z": ` + outside, `4: expires "0001-01-01T00:00:00Z": ` + outside,
-				`5: expires "10000-01-01T00:00:00Z": want a time as RFC 3339 has it`,
+				`5: expires "10000-01-01T00:00:00Z": want an RFC 3339 timestamp`,
 				`6: ttl "2562048h": want a duration above zero and up to 100 years, such as 60s or 12h`}},
 		"ndjson errors": {client.NDJSON, strings.Join([]string{
 			`[]`, `{`, `{}`, `{"key":"a"}`, `{"key":"a","key_b64":"YQ==","value":"1"}`, `{"key":"a","value":1}`,
@@ -136,7 +136,7 @@ func TestParsers(t *testing.T) {
 				`7: unknown field "more"; a record is {"key":"...","value":"..."}`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
 				"10: " + errNotString.Error(), "11: " + errNotObject.Error(), "12: " + errSurrogate.Error(),
 				"13: " + errBadEscape.Error(), "14: " + errNotUTF8.Error(), "15: key_b64: illegal base64 data at input byte 0",
-				`16: expires "soon": want a time as RFC 3339 has it`,
+				`16: expires "soon": want an RFC 3339 timestamp`,
 				`17: ttl "0s": want a duration above zero and up to 100 years, such as 60s or 12h`, "18: the key is empty",
 				"19: the content type has byte 0x0a, want printable ASCII", "20: " + errNotString.Error(),
 				"21: " + errNotString.Error(), `22: "ok" = "1"` + text}},

@@ -151,5 +151,5 @@ func (s *Server) drain(ctx context.Context, server *http.Server) error {
 	if left == 0 { // who is still sending, or waits for memory, has had nothing done
 		return server.Close()
 	}
-	return fmt.Errorf("drain http: %d requests cut off: %w", left, errors.Join(err, server.Close()))
+	return fmt.Errorf("drain http: %d requests aborted: %w", left, errors.Join(err, server.Close()))
 }

@@ -113,7 +113,7 @@ func TestSlowBody(t *testing.T) {
 		c := dial()
 		begin := time.Now()
 		resp, body := exchangeRaw(t, c, bufio.NewReader(c), "PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nabc")
-		if resp.StatusCode != http.StatusBadRequest || !strings.Contains(body, "did not arrive within 30s: 3 bytes did") {
+		if resp.StatusCode != http.StatusBadRequest || !strings.Contains(body, "did not arrive within 30s (received 3 bytes)") {
 			t.Errorf("%d %s", resp.StatusCode, body)
 		}
 		if took := time.Since(begin); took != 30*time.Second {

@@ -20,7 +20,7 @@ var (
 	ErrBadCursor = errors.New("bad cursor")
 	// ErrSince is returned for a listing of what has changed since a time from before which
 	// deletions may have been forgotten, or which is yet to come.
-	ErrSince = errors.New("what has changed since then is not known")
+	ErrSince = errors.New("changes since that time are not available")
 	// ErrBadNeed is returned for an operation that wants more replicas than its
 	// key has. Nothing was applied.
 	ErrBadNeed = kv.ErrBadNeed

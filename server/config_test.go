@@ -20,7 +20,7 @@ func TestBadConfigs(t *testing.T) {
 	for says, cfg := range map[string]Config{
 		"Config.Name: ":                            {Name: "a/b"},
 		"Config.Token: want at least 16":           {Token: "short"},
-		"Config.Token: a space or the end of a":    {Token: "0123456789abcdef\n"},
+		"Config.Token: the token has leading":      {Token: "0123456789abcdef\n"},
 		"Config.Tokens needs Config.Token":         {Tokens: "clients"},
 		"Config.TLS.CA, Config.TLS.Cert and":       {TLS: TLS{Optional: true}},
 		"needs Config.Token, too":                  {TLS: TLS{CA: "ca", Cert: "cert", Key: "key"}},

@@ -27,7 +27,8 @@ import (
 // 2.1). Shorter ones could be guessed by who listens to gossip.
 var tokenPattern = regexp.MustCompile(`^[A-Za-z0-9._~+/-]{16,}=*$`)
 
-// CheckToken returns what is wrong with a token, nil where it can be one.
+// CheckToken returns an error unless token is a valid cluster token: at least 16 letters,
+// digits or -._~+/ characters, optionally followed by = padding.
 func CheckToken(token string) error {
 	switch {
 	case tokenPattern.MatchString(token):
@@ -35,9 +36,9 @@ func CheckToken(token string) error {
 	case strings.HasPrefix(token, charset.Mark), strings.HasPrefix(token, "\xff\xfe"), strings.HasPrefix(token, "\xfe\xff"):
 		return errors.New("the token starts with a byte order mark (BOM); remove it, or pass the token's file as @FILE")
 	case len(strings.TrimSpace(token)) < len(token):
-		return errors.New("a space or the end of a line stands around it: leave that out")
+		return errors.New("the token has leading or trailing white space; remove it")
 	}
-	return errors.New("want at least 16 letters, digits and any of -._~+/, as from: openssl rand -hex 32")
+	return errors.New("want at least 16 letters, digits or -._~+/ characters; generate a token with: openssl rand -hex 32")
 }
 
 // checkOpen returns an error where a node may not go without a token: others than this
@@ -105,13 +106,13 @@ func parseTokens(text []byte) (all []string, err error) {
 		all = append(all, token)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("it holds no token")
+		return nil, errors.New("the file contains no token")
 	}
 	return all, nil
 }
 
-// ClientToken returns what a client shows to nodes with this Config.Token: itself, or the
-// first in the file that it names; "" for nothing.
+// ClientToken returns the bearer token that clients should send for a [Config.Token] value:
+// the value itself, or the first token of an @FILE. It returns "" if none is needed.
 func ClientToken(token string) (string, error) {
 	all, _, err := readTokens(token)
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *secret) set(all []string) error {
 	next := accepted{open: slices.Contains(all, "")}
 	if next.open {
 		if err := s.checkOpen(); err != nil {
-			return fmt.Errorf("%q is among the tokens: %w", noToken, err)
+			return fmt.Errorf("the token file contains %q: %w", noToken, err)
 		}
 	}
 	var keys [][]byte

@@ -44,7 +44,7 @@ func TestTokensAreReplaced(t *testing.T) {
 			{first + "\n" + second + "\n", []string{first, second}, "reloaded the Config.Token file: tokens=2"},
 			{"\n " + second + "\r\n" + first, []string{second, first}, "reloaded the Config.Token file: tokens=2"},
 			{second + "\nshort", []string{second, first}, "line 2: want at least 16"},
-			{"\n", []string{second, first}, "it holds no token"},
+			{"\n", []string{second, first}, "the file contains no token"},
 			{second, []string{second}, "reloaded the Config.Token file: tokens=1 open=false"},
 			{second + "\nnone", []string{second, ""}, "reloaded the Config.Token file: tokens=2 open=true"},
 			{"none\n" + second, []string{"", second}, "reloaded the Config.Token file: tokens=2 open=true"},
@@ -97,7 +97,7 @@ func TestNoTokenInAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := Config{Token: "@" + file, Listen: Listen{HTTP: ":0"}}
-	if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), `"none" is among the tokens: Config.Listen.HTTP :0`) {
+	if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), `the token file contains "none": Config.Listen.HTTP :0`) {
 		t.Errorf("a node starts, or says %v", err)
 	}
 	cfg.Token = token

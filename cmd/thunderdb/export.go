@@ -14,10 +14,10 @@ func newExportCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:        "export [PREFIX]",
 		SuggestFor: []string{"dump"},
-		Short:      "Write records to standard output as NDJSON, which import takes back",
-		Long: `Export writes the cluster's records whose keys begin with PREFIX, one JSON
-object a line, content type and expiry included. When it fails under way, its
-exit code is 1 and what it wrote is not complete.`,
+		Short:      "Export records to standard output as NDJSON",
+		Long: `Export writes every key that starts with PREFIX as one JSON object per line, with
+its value, content type and expiry. Import reads this format. If the export is
+interrupted, the exit code is 1 and the output is incomplete.`,
 		Example: `  thunderdb export > backup.ndjson
   thunderdb export session/ | zstd > sessions.ndjson.zst`,
 		Args: cobra.MaximumNArgs(1),

@@ -23,9 +23,9 @@ const (
 )
 
 func addTLSFlags(f *pflag.FlagSet) {
-	f.String(tlsCA, "", "speak TLS, by the certificate authority in `FILE`: see thunderdb certs")
+	f.String(tlsCA, "", "enable TLS and trust the CA certificates in `FILE` (see thunderdb certs)")
 	f.String(tlsCert, "", "`FILE` with the certificate of this node or client")
-	f.String(tlsKey, "", "`FILE` with the key of --tls-cert")
+	f.String(tlsKey, "", "`FILE` with the private key for --tls-cert")
 }
 
 // tlsFiles returns the files that a command was given.
@@ -82,7 +82,7 @@ func clientTLS(files certs.Files) (*tls.Config, error) {
 	switch {
 	case files.Cert == "" && files.Key == "":
 	case files.Cert == "" || files.Key == "":
-		return nil, usageError{fmt.Errorf("--%s and --%s belong together: want both", tlsCert, tlsKey)}
+		return nil, usageError{fmt.Errorf("--%s and --%s must be given together", tlsCert, tlsKey)}
 	default:
 		pair, err := files.ReadPair()
 		if err != nil {
@@ -96,19 +96,19 @@ func clientTLS(files certs.Files) (*tls.Config, error) {
 // tlsAdvice returns what to do about an error of TLS, "" for others.
 func tlsAdvice(err error) string {
 	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		return "name the file with the CA of the node by --tls-ca"
+		return "pass the node's CA certificate with --tls-ca"
 	}
 	if invalid := (x509.CertificateInvalidError{}); errors.As(err, &invalid) && invalid.Reason == x509.Expired {
-		return "replace it by a new one of thunderdb certs, or set the clock of this machine right"
+		return "issue a new certificate with thunderdb certs, or correct this machine's clock"
 	}
 	if host := (x509.HostnameError{}); errors.As(err, &host) {
 		if host.Host == certs.NodeName {
-			return "make one by thunderdb certs node"
+			return "issue a node certificate with thunderdb certs node"
 		}
-		return "make a certificate for the node that names this address, by thunderdb certs node"
+		return "issue a certificate for this address with thunderdb certs node HOST"
 	}
 	if alert := (*net.OpError)(nil); errors.As(err, &alert) && alert.Op == "remote error" {
-		return "the node asks for a certificate of its CA: name the files by --tls-cert and --tls-key"
+		return "the node requires a client certificate from its CA (mTLS); pass --tls-cert and --tls-key"
 	}
 	return ""
 }

@@ -61,12 +61,12 @@ func TestTLS(t *testing.T) {
 		}
 	}
 	for want, args := range map[string][]string{
-		"speaks TLS alone: use https://": {"--addr", addr},
-		"--tls-ca":                       {"--addr", "https://" + addr},
-		"--tls-cert and --tls-key":       append(ca, "--addr", addr),
-		"--tls-ca is empty":              {"--tls-ca", ""},
-		"no such file":                   {"--tls-ca", file("missing")},
-		"want both":                      {"--tls-cert", file("client.crt")},
+		"requires TLS: use https://": {"--addr", addr},
+		"--tls-ca":                   {"--addr", "https://" + addr},
+		"--tls-cert and --tls-key":   append(ca, "--addr", addr),
+		"--tls-ca is empty":          {"--tls-ca", ""},
+		"no such file":               {"--tls-ca", file("missing")},
+		"must be given together":     {"--tls-cert", file("client.crt")},
 	} {
 		if _, said, code := command(append(append(args, token...), "get", "greeting")...); code == exitDone || !strings.Contains(said, want) {
 			t.Errorf("%s: %d, %s; want %q", args, code, said, want)
@@ -98,10 +98,10 @@ func TestUnnamedAddress(t *testing.T) {
 func TestTLSAdvice(t *testing.T) {
 	t.Parallel()
 	for want, err := range map[string]error{
-		"a new one":               x509.CertificateInvalidError{Reason: x509.Expired},
-		"make one by":             x509.HostnameError{Certificate: &x509.Certificate{}, Host: certs.NodeName},
-		"that names this address": x509.HostnameError{Certificate: &x509.Certificate{}, Host: "10.0.0.1"},
-		"the CA of the node":      x509.UnknownAuthorityError{},
+		"a new certificate":        x509.CertificateInvalidError{Reason: x509.Expired},
+		"issue a node certificate": x509.HostnameError{Certificate: &x509.Certificate{}, Host: certs.NodeName},
+		"for this address":         x509.HostnameError{Certificate: &x509.Certificate{}, Host: "10.0.0.1"},
+		"the node's CA":            x509.UnknownAuthorityError{},
 	} {
 		if got := tlsAdvice(fmt.Errorf("dial: %w", err)); !strings.Contains(got, want) {
 			t.Errorf("%T: %q, want %q in it", err, got, want)

@@ -15,19 +15,19 @@ import (
 // tokenFlag is the flag of all commands that says it, and tokenUsage its help.
 const (
 	tokenFlag  = "token"
-	tokenUsage = "the cluster's `SECRET`, or @FILE that holds it: what nodes ask clients and each other for, and commands show. While it is replaced, FILE has the new one and the old one on a line each: nodes take both, commands show the first"
+	tokenUsage = "authentication token, as `SECRET` or @FILE. For rotation, FILE may list one token per line: nodes accept all of them and commands send the first"
 )
 
 // warnOfToken says so where the command line holds the token itself. It is called before the
 // environment sets flags.
 func warnOfToken(cmd *cobra.Command) {
 	if f := cmd.Flag(tokenFlag); f != nil && f.Changed && f.Value.String() != "" && !strings.HasPrefix(f.Value.String(), "@") {
-		cmd.PrintErrln("thunderdb: all users of this machine can read --token in the list of processes: set THUNDERDB_TOKEN, or write --token @FILE")
+		cmd.PrintErrln("thunderdb: --token is visible to other users in the process list; use THUNDERDB_TOKEN or --token @FILE")
 	}
 }
 
 // insecureUsage is the help of --insecure.
-const insecureUsage = "listen also where others than this machine reach it, though there is no --token: they may read and change everything"
+const insecureUsage = "allow non-loopback addresses without --token; anyone who can connect can read and change all data"
 
 // tokenOf returns the token that a command shows to nodes, "" for none.
 func tokenOf(cmd *cobra.Command) (string, error) {
@@ -39,7 +39,7 @@ func tokenOf(cmd *cobra.Command) (string, error) {
 		return "", err
 	}
 	if _, err := os.Stat(token); err == nil {
-		return "", usageError{errors.New("--token is the name of a file: for what stands in it, write @ before the name")}
+		return "", usageError{errors.New("--token is the name of a file; use --token @FILE to read the token from it")}
 	}
 	shown, err := server.ClientToken(token)
 	if unread := (*fs.PathError)(nil); errors.As(err, &unread) {

@@ -41,7 +41,7 @@ func TestToken(t *testing.T) {
 	}
 	join := []string{"--bootstrap", "--join", state.Members[0].Gossip}
 	second := start(t, append(append(args, "--name", "second", "--token", token), join...)...)
-	second.await(second.stderr, `list of processes: set THUNDERDB_TOKEN, or write --token @FILE`)
+	second.await(second.stderr, `process list; use THUNDERDB_TOKEN or --token @FILE`)
 	its := second.await(second.stderr, `serving: .*http=(\S+)`)[0]
 	other, err := client.Options{Token: token}.New(its)
 	if err != nil {
@@ -102,7 +102,7 @@ func TestBadTokens(t *testing.T) {
 			if got != code || !strings.Contains(said.String(), "--token") || strings.Contains(said.String(), "too short") {
 				t.Errorf("%s --token %q ends with %d:\n%s", command, token, got, &said)
 			}
-			if strings.HasPrefix(token, "@") && strings.Contains(said.String(), "list of processes") {
+			if strings.HasPrefix(token, "@") && strings.Contains(said.String(), "process list") {
 				t.Errorf("%s --token %q is warned of:\n%s", command, token, &said)
 			}
 		}

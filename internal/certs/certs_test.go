@@ -39,7 +39,7 @@ func TestReadNode(t *testing.T) {
 	mixed := d.Files("node")
 	mixed.Key = d.Files("client").Key
 	for wrong, f := range map[string]Files{
-		"client.crt is no certificate of a node": d.Files("client"),
+		"client.crt is not a valid node certificate": d.Files("client"),
 		"signed by unknown authority":            stranger,
 		"private key does not match":             mixed,
 		"no such file":                           d.Files("nobody"),

@@ -73,7 +73,7 @@ func (f Files) ReadNode() (tls.Certificate, *x509.CertPool, error) {
 			DNSName: NodeName, Roots: ca, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{use},
 		})
 		if err != nil {
-			return tls.Certificate{}, nil, fmt.Errorf("%s is no certificate of a node by %s: %w", f.Cert, f.CA, err)
+			return tls.Certificate{}, nil, fmt.Errorf("%s is not a valid node certificate for the CA in %s: %w", f.Cert, f.CA, err)
 		}
 	}
 	return pair, ca, nil

@@ -68,7 +68,7 @@ func (d Dir) MakeNode(name string, hosts []string) error {
 		case ip != nil:
 			node.IPAddresses = append(node.IPAddresses, ip)
 		case host == "" || strings.ContainsAny(host, " ,:/[]"):
-			return fmt.Errorf("%q: want an IP or a name alone, as in 10.0.0.5 or db1.example.org", host)
+			return fmt.Errorf("%q: want an IP address or host name without a port, such as 10.0.0.5 or db1.example.org", host)
 		default:
 			node.DNSNames = append(node.DNSNames, host)
 		}
@@ -97,7 +97,7 @@ func template(name string, years int) *x509.Certificate {
 func (d Dir) sign(name string, cert *x509.Certificate) error {
 	ca, err := d.Files("ca").ReadPair()
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no CA, which thunderdb certs ca makes: %w", err)
+		return fmt.Errorf("no CA found; create one with thunderdb certs ca: %w", err)
 	}
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (d Dir) make(name string, cert, parent *x509.Certificate, signer crypto.Pri
 func absent(files ...string) error {
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
-			return fmt.Errorf("%s exists, and is not overwritten: move it away, or choose another name or directory", file)
+			return fmt.Errorf("%s already exists; move it, or choose another name or directory", file)
 		}
 	}
 	return nil

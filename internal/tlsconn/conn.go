@@ -32,7 +32,7 @@ type peeked struct {
 // or one more for each hundred addresses.
 const maxHandshake = 32 << 10
 
-var errHandshake = fmt.Errorf("its handshake has more than %d bytes: are there too many certificates in its file, or too many names in one?", maxHandshake)
+var errHandshake = fmt.Errorf("the TLS handshake exceeds %d bytes; use a shorter certificate chain or fewer host names", maxHandshake)
 
 // Read returns the first byte before what follows.
 func (p *peeked) Read(b []byte) (int, error) {
@@ -101,11 +101,11 @@ func (c *conn) begin() error {
 }
 
 // needsTLS is the answer to HTTP without TLS. Nodes log its first line.
-const needsTLS = "HTTP/1.1 400 This port speaks TLS alone\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
-	"This port speaks TLS alone: use https://, and with the command thunderdb --tls-ca.\n"
+const needsTLS = "HTTP/1.1 400 This port requires TLS\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" +
+	"This port requires TLS: use https://, or pass --tls-ca to the thunderdb command.\n"
 
 // redisNeedsTLS is the same to a client that speaks Redis's protocol, whose requests begin with *.
-const redisNeedsTLS = "-ERR this port speaks TLS alone\r\n"
+const redisNeedsTLS = "-ERR this port requires TLS\r\n"
 
 // refuse tells a client that has begun with a byte which is none of TLS.
 func (c *conn) refuse(first byte) error {
@@ -116,7 +116,7 @@ func (c *conn) refuse(first byte) error {
 		answer = redisNeedsTLS
 	}
 	_, _ = io.WriteString(c.under.Conn, answer)
-	return errors.New("it speaks without TLS")
+	return errors.New("the client did not use TLS")
 }
 
 // Write sends b.

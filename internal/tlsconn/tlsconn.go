@@ -41,7 +41,7 @@ type TLS struct {
 
 	reading sync.Mutex // guards what follows, and is held while the files are read
 	looked  time.Time  // when they were read last
-	warned  time.Time  // that the certificate ends soon
+	warned  time.Time  // that the certificate expires soon
 }
 
 // held is what the files held when they were right last.
@@ -105,26 +105,26 @@ func (t *TLS) reread() {
 	next, err := t.read()
 	if err != nil {
 		if t.logged.Allow("") {
-			t.cfg.Logger.Warn("the files of certificates are wrong: going on with what they held before", "error", err)
+			t.cfg.Logger.Warn("cannot reload the TLS files; keeping the previous certificates", "error", err)
 		}
 		return
 	}
 	last := t.held.Swap(next)
 	if !next.cert.Equal(last.cert) {
-		t.cfg.Logger.Info("using another certificate", "until", next.cert.NotAfter)
+		t.cfg.Logger.Info("reloaded the certificate", "until", next.cert.NotAfter)
 	}
 	if !next.dials.RootCAs.Equal(last.dials.RootCAs) {
 		t.cfg.Logger.Info("reloaded the CA file")
 	}
 }
 
-// warn says once a day that the certificate ends soon.
+// warn says once a day that the certificate expires soon.
 func (t *TLS) warn(now time.Time) {
 	cert := t.held.Load().cert
 	soon := cert.NotAfter.Add(-cert.NotAfter.Sub(cert.NotBefore) / 10)
 	if now.After(soon) && now.Sub(t.warned) > 24*time.Hour {
 		t.warned = now
-		t.cfg.Logger.Warn("the certificate ends soon: replace the certificate and key files, which needs no restart", "until", cert.NotAfter)
+		t.cfg.Logger.Warn("the certificate expires soon; replace the certificate and key files (no restart needed)", "until", cert.NotAfter)
 	}
 }
 

@@ -93,8 +93,8 @@ func TestWebPages(t *testing.T) {
 
 	// The page's own name leads to the node now, so both are of one origin.
 	for port, path := range map[string]string{"8080": "/v1/export", "7947": "/v1/identify"} {
-		got := run("http://evil.example:"+port+"/livez", fmt.Sprintf(`fetch(%q).then(answer => answer.text())`, path))
-		if !strings.Contains(got, "is no name of this node") {
+		got := run("http://evil.example:"+port+"/livez", fmt.Sprintf(`fetch(%q).then(async answer => answer.status + " " + await answer.text())`, path))
+		if !strings.HasPrefix(got, "421 ") || !strings.Contains(got, "evil.example") {
 			t.Errorf("%s answers the page: %s", path, got)
 		}
 	}

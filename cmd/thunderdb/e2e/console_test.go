@@ -80,11 +80,11 @@ func TestConsole(t *testing.T) {
 
 	s.do(chromedp.EmulateViewport(1280, 900), chromedp.Navigate(nodes[0].url("/")))
 	s.fill("#token", "wrong\r")
-	s.see("#token-wrong", "No node knows this token")
+	s.see("#token-wrong", "Invalid token")
 	s.fill("#token", token+"\r")
 	s.see("#word", "OK")
 	s.see("#members", "n3")
-	s.see("#ring", "copies of each key")
+	s.see("#ring", "replicas per key")
 
 	s.click(`#list a[href*="onerror"]`)
 	s.see("#value textarea", evil)
@@ -99,11 +99,11 @@ func TestConsole(t *testing.T) {
 	s.fill("#value textarea", "good morning")
 	s.click("#save")
 	s.see("#said", "Created: ")
-	s.see("#said", " 3 copies are there") // 2 of them, or all
+	s.see("#said", " 3 replicas acknowledged") // 2 of them, or all
 	put("greeting", "text/plain", "good evening")
 	s.fill("#value textarea", "good night")
 	s.click("#save")
-	s.see("#conflict", "Somebody else has written this key meanwhile")
+	s.see("#conflict", "Another client changed this key")
 	s.see("#conflict pre", "good evening")
 	s.click("#conflict button")
 	s.see("#said", "Saved: ")
@@ -115,7 +115,7 @@ func TestConsole(t *testing.T) {
 	s.see("#word", "DEGRADED")
 	s.see("#why", "n3 has been down for")
 	s.see("#figures", "≈ ")
-	s.see("#ring", "of the keys lack a copy")
+	s.see("#ring", "of keys lack a replica")
 	title, err := chromedp.Run(s.tab, chromedp.Title())
 	if err != nil || title != "DEGRADED · ThunderDB" {
 		t.Errorf("the title is %q, %v", title, err)
