@@ -13,7 +13,9 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -71,7 +73,7 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 
 // readBatch returns the operations of a batch, read into b, having checked
 // them all, and that the client may perform them.
-func (s *Server) readBatch(r *http.Request, b *body, by *grant) ([]kv.Op, error) {
+func (s *Server) readBatch(r *http.Request, b *body, by *auth.Grant) ([]kv.Op, error) {
 	if err := s.readBody(r, b, "batch", s.limits.BatchBytes); err != nil {
 		return nil, err
 	}
@@ -96,7 +98,7 @@ func (s *Server) readBatch(r *http.Request, b *body, by *grant) ([]kv.Op, error)
 			err = s.readBatchOp(&ops[i], &element)
 		}
 		if err == nil {
-			err = by.checkOp(&ops[i])
+			err = by.CheckOp(&ops[i])
 		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
@@ -199,9 +201,9 @@ func (s *Server) batchResult(ctx context.Context, op *kv.Op, reply *node.Reply) 
 	switch {
 	case reply.Err != nil:
 		failed := failureOf(op, reply, until(ctx))
-		code, _ := errorTable.classify(failed.err)
+		code, _ := errclass.Of(failed.err, false)
 		result.Status = code.Status
-		result.Error, result.Until = errorTable.describe(failed)
+		result.Error, result.Until = failed.describe()
 	case op.Verb == kv.Get:
 		result.Status, result.ETag = http.StatusOK, etag(e.Version)
 		result.Value, result.ValueB64 = textOrBytesPtr(e.Value)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
@@ -81,7 +82,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 
 // bulkTerms is what holds for all records of a load.
 type bulkTerms struct {
-	by       *grant
+	by       *auth.Grant
 	need     int  // as in kv.Op
 	create   bool // keys that have a value are left alone
 	versions bool // records keep theirs
@@ -89,7 +90,7 @@ type bulkTerms struct {
 	halfDuplex bool // respond only after the whole body has arrived
 }
 
-func (s *Server) readTerms(r *http.Request, by *grant) (bulkTerms, error) {
+func (s *Server) readTerms(r *http.Request, by *auth.Grant) (bulkTerms, error) {
 	t := bulkTerms{by: by, create: r.Header["If-None-Match"] != nil} // it is *: see harmless
 	var err error
 	if t.need, err = s.bulkNeed(r); err != nil {
@@ -107,7 +108,7 @@ func (s *Server) readTerms(r *http.Request, by *grant) (bulkTerms, error) {
 	if !t.create {
 		return t, invalid("versions=true requires If-None-Match: *, because an old version cannot overwrite a value")
 	}
-	return t, by.check(rightAdmin) // what has an old version hides from backups of changes
+	return t, by.Check(rightAdmin) // what has an old version hides from backups of changes
 }
 
 // loading returns the context of a load. It lasts as long as its client sends, where that
@@ -134,7 +135,7 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 	for {
 		err := records.next(&rec)
 		if err == nil {
-			err = ingest.BadLine(terms.by.checkKey(rec.Key))
+			err = ingest.BadLine(terms.by.CheckKey(rec.Key))
 		}
 		if !terms.versions {
 			rec.Version = kv.Version{}

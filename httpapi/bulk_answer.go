@@ -56,7 +56,7 @@ func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc)
 // report tells the client of a record that was not stored. It waits for a client that does
 // not read, and does nothing once it cannot be reached.
 func (a *bulkAnswer) report(f node.Failure) {
-	text, until := errorTable.describe(failure{err: f.Err, write: true, acked: f.Answered > 0, until: over(f.Until)})
+	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: over(f.Until)}.describe()
 	_ = a.write(bulkError{f.Line, text[:min(len(text), maxBulkError)], until}, false) // it ends the load
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -210,7 +211,7 @@ func (s *Server) read(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 func (s *Server) tell(w http.ResponseWriter, r *http.Request, x *exchange, reply *node.Reply) error {
 	e := &reply.Entry
 	if reply.Err != nil {
-		code, _ := errorTable.classify(reply.Err)
+		code, _ := errclass.Of(reply.Err, false)
 		judged := code.Status == http.StatusNotFound || code.Status == http.StatusPreconditionFailed
 		switch {
 		case !judged: // something went wrong, and e says nothing of the key

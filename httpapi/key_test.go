@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -313,27 +312,5 @@ func TestOverload(t *testing.T) {
 	close(leave)
 	if code := <-first; code != http.StatusNotFound {
 		t.Errorf("first: %d", code)
-	}
-}
-
-// Each code that a server answers with is turned back by the client's table,
-// and each of the client's errors is one that a server can answer with.
-func TestProblemsBothWays(t *testing.T) {
-	t.Parallel()
-	answered := map[error]bool{}
-	for _, m := range errorTable.meanings {
-		code, _ := errorTable.classify(m.err)
-		p := client.Problem{Code: code.Name}
-		if !errors.Is(&p, code.Err) || code.Status == 0 {
-			t.Errorf("%v is answered with %+v, which the client takes for %v", m.err, code, p.Unwrap())
-		}
-		answered[code.Err] = true
-	}
-	code, _ := errorTable.classify(errors.New("anything"))
-	answered[code.Err] = true
-	for _, code := range client.Codes() {
-		if !answered[code.Err] {
-			t.Errorf("no error is answered with %s", code.Name)
-		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -192,7 +193,7 @@ func (s *Server) legacyPing(w http.ResponseWriter, _ *http.Request) error {
 
 // readPairs returns the operations that store the pairs of a JSON object, read
 // into b, in its order. A name that stands in it twice makes two.
-func (s *Server) readPairs(r *http.Request, b *body, by *grant) ([]kv.Op, error) {
+func (s *Server) readPairs(r *http.Request, b *body, by *auth.Grant) ([]kv.Op, error) {
 	if err := s.readBody(r, b, "object", s.limits.BatchBytes); err != nil {
 		return nil, err
 	}
@@ -211,7 +212,7 @@ func (s *Server) readPairs(r *http.Request, b *body, by *grant) ([]kv.Op, error)
 		}
 		op, err := s.readPair(pairs)
 		if err == nil {
-			err = by.checkOp(&op)
+			err = by.CheckOp(&op)
 		}
 		if err != nil {
 			return nil, &badPair{len(ops), op.Key, err}

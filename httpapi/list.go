@@ -27,7 +27,7 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	prefix := []byte(query.Get("prefix"))
-	if err := grantOf(w).checkListing(prefix); err != nil {
+	if err := grantOf(w).CheckListing(prefix); err != nil {
 		return err
 	}
 	limit, err := parseCount(query, "limit", pageDefault, pageMax)
@@ -127,7 +127,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	prefix := []byte(query.Get("prefix"))
-	if err := grantOf(w).checkListing(prefix); err != nil {
+	if err := grantOf(w).CheckListing(prefix); err != nil {
 		return err
 	}
 	req := node.ListRequest{Prefix: prefix, Limit: exportPage, Values: true}

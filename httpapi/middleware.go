@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 )
 
@@ -62,7 +64,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		w.Header()["Allow"] = w.route.methods.allow()
 		return client.ErrMethod
 	}
-	err = w.grant.checkRequest(w.route, do.needs, r)
+	err = checkRequest(w.grant, w.route, do.needs, r)
 	if err == nil && w.route.prefix != keyPrefix && r.Method != http.MethodGet && r.Method != http.MethodHead {
 		err = s.checkDemands(r, false)
 	}
@@ -77,15 +79,15 @@ func (s *Server) serve(w *response, r *http.Request) error {
 }
 
 // recordAct logs who has changed the cluster, or may have.
-func (s *Server) recordAct(by *grant, r *http.Request, err error) {
+func (s *Server) recordAct(by *auth.Grant, r *http.Request, err error) {
 	what := "a client changed the cluster"
 	if err != nil {
-		if _, left := errorTable.classify(err); left == unapplied {
+		if _, unknown := errclass.Of(err, false); !unknown {
 			return
 		}
 		what = "a client may have changed the cluster"
 	}
-	s.logger.Info(what, "client", by.client, "remote", r.RemoteAddr, "method", r.Method, "uri", r.RequestURI)
+	s.logger.Info(what, "client", by.Client, "remote", r.RemoteAddr, "method", r.Method, "uri", r.RequestURI)
 }
 
 // hasBody reports whether the handlers of a method read a body.
@@ -95,16 +97,16 @@ func hasBody(method string) bool {
 
 // authorize returns what a request may do by the token that it shows, or an error where it
 // shows none that is known.
-func (s *Server) authorize(to *route, r *http.Request) (*grant, error) {
+func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 	if s.accepts == nil || to.public {
-		return grantAnyone, nil
+		return auth.Anonymous, nil
 	}
 	given := r.Header.Get("Authorization")
 	scheme, token, _ := strings.Cut(given, " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		token = ""
 	}
-	if found := authorize(s.accepts, s.clients, token); found != nil {
+	if found := auth.Authenticate(s.accepts, s.clients, token); found != nil {
 		return found, nil
 	}
 	if given != "" {
@@ -126,8 +128,8 @@ var errTooMany = &requestError{kind: client.ErrOverloaded, text: "too many reque
 type response struct {
 	http.ResponseWriter
 	route  *route
-	grant  *grant // nil before the client is known
-	status int    // 0 before
+	grant  *auth.Grant // nil before the client is known
+	status int         // 0 before
 }
 
 // WriteHeader passes the status on.

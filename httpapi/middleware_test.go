@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
 // only returns a Config.Accepts that takes one token.
@@ -65,9 +67,9 @@ func TestNoTokenIsTaken(t *testing.T) {
 	s := newFake(t).serve(t, Config{
 		Accepts: func(shown string) bool { return shown == "" || shown == clusterToken }, Clients: clientsOf(t, "reader read"),
 	})
-	for shown, want := range map[string]*grant{
-		"": grantAnyone, "Bearer": grantAnyone, "Bearer unknown": grantAnyone, "Basic dTpw": grantAnyone,
-		"Bearer " + clusterToken: grantToken, "Bearer " + tokenOf("reader"): s.clients.find(tokenOf("reader")),
+	for shown, want := range map[string]*auth.Grant{
+		"": auth.Anonymous, "Bearer": auth.Anonymous, "Bearer unknown": auth.Anonymous, "Basic dTpw": auth.Anonymous,
+		"Bearer " + clusterToken: auth.Cluster, "Bearer " + tokenOf("reader"): auth.Authenticate(s.accepts, s.clients, tokenOf("reader")),
 	} {
 		r := httptest.NewRequest(http.MethodPut, "/v1/kv/k", nil)
 		r.Header.Set("Authorization", shown)

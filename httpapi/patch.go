@@ -37,7 +37,7 @@ func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) e
 	if err := s.tell(w, r, x, &reply); err != nil {
 		return err
 	}
-	if len(reply.Entry.Value) == 0 || grantOf(w).check(rightRead) != nil {
+	if len(reply.Entry.Value) == 0 || grantOf(w).Check(rightRead) != nil {
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}

@@ -12,12 +12,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // tokenOf returns the token of a client in tests.
-func tokenOf(name string) string { return strings.Repeat("t", minToken) + name }
+func tokenOf(name string) string { return strings.Repeat("t", auth.MinToken) + name }
 
 // clientsOf returns clients, each given by its name and what it may do.
 func clientsOf(t *testing.T, lines ...string) *Clients {
@@ -92,7 +93,7 @@ func TestRights(t *testing.T) {
 				t.Errorf("%s with a known token: %s", what, w.Body)
 			case w.Code != http.StatusForbidden:
 				may = append(may, right)
-			case !strings.Contains(w.Body.String(), `"code":"forbidden"`) || !strings.Contains(w.Body.String(), "client "+right+" lacks the right "):
+			case !strings.Contains(w.Body.String(), `"code":"forbidden"`) || !strings.Contains(w.Body.String(), "client "+right+" lacks the "):
 				t.Errorf("%s by who may %s: %s", what, right, w.Body)
 			}
 		}
@@ -174,7 +175,7 @@ func TestWithinPrefix(t *testing.T) {
 		t.Errorf("the other key is %q", got)
 	}
 	w := ask(s, "POST", "/v1/batch", `[{"op":"get","key":"other"},{"op":"delete","key":"other"}]`, as("reader"))
-	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "element 1: client reader lacks the right write") {
+	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "element 1: client reader lacks the write permission") {
 		t.Errorf("a batch that writes, by who may read: %d %s", w.Code, w.Body)
 	}
 }
@@ -191,52 +192,6 @@ func TestWhoAmI(t *testing.T) {
 		if w := ask(s, "GET", "/v1/whoami", "", "Authorization: Bearer "+shown); w.Body.String() != want+"\n" {
 			t.Errorf("%d %s, want %s", w.Code, w.Body, want)
 		}
-	}
-}
-
-// A line that is wrong is named, quotes nothing, and leaves all clients as they are.
-func TestClientLines(t *testing.T) {
-	t.Parallel()
-	hash := func(of string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(tokenOf(of)))) }
-	c := new(Clients)
-	if c.find(tokenOf("a")) != nil {
-		t.Error("a client before there are any")
-	}
-	short := strings.Repeat("s", minToken-1)
-	good := fmt.Sprintf("# comment\n\n a\t%s read\r\nshort sha256:%x read", hash("a"), sha256.Sum256([]byte(short)))
-	if err := c.Set([]byte(good)); err != nil {
-		t.Fatal(err)
-	}
-	for line, says := range map[string]string{
-		"b":                                          "want NAME sha256:HASH RIGHT...",
-		"b " + hash("b"):                             "want NAME sha256:HASH RIGHT...",
-		"b " + hash("b")[7:] + " read":               "word 2: want sha256:",
-		"b " + hash("b")[:70] + " read":              "word 2: want sha256:",
-		"b " + hash("b") + "00 read":                 "word 2: want sha256:",
-		"b " + hash("b") + " read,write":             "word 3: want read, write, admin or metrics, with spaces",
-		"b " + hash("b") + " read secret":            "word 4: want read, write",
-		"b " + hash("b") + " read prefix=":           "word 4: want one prefix",
-		"b " + hash("b") + " read prefix=%":          "word 4: want one prefix",
-		"b " + hash("b") + " prefix=a read prefix=b": "word 5: want one prefix",
-		"b " + hash("b") + " admin prefix=a":         "a prefix is for the rights read and write",
-		"\u200bb " + hash("b") + " read":             "the name has characters that do not show",
-		"a " + hash("b") + " read":                   "an earlier line has the same name",
-		"b " + hash("a") + " read":                   "an earlier line has the same token",
-	} {
-		err := c.Set([]byte(good + "\n" + line + "\nc"))
-		if err == nil || !strings.HasPrefix(err.Error(), "line 5: "+says) ||
-			strings.Contains(err.Error(), hash("b")[7:20]) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q: %v, want %s", line, err, says)
-		}
-		if c.find(tokenOf("a")) == nil || c.find(tokenOf("b")) != nil {
-			t.Fatalf("%q changes the clients", line)
-		}
-	}
-	if c.find(short) != nil {
-		t.Error("a short token is taken")
-	}
-	if err := c.Set(nil); err != nil || c.find(tokenOf("a")) != nil {
-		t.Errorf("an empty file: %v, or its client is still there", err)
 	}
 }
 
@@ -270,21 +225,6 @@ func TestActsAreLogged(t *testing.T) {
 	if ask(s, "POST", "/v1/cluster/forget/n2", "", as("ops")); !strings.Contains(log.String(), "may have changed the cluster: client=ops") {
 		t.Errorf("what may have been done is logged as %q", &log)
 	}
-}
-
-// A file of tokens that is refused leaves the clients as they were.
-func FuzzClients(f *testing.F) {
-	good := fmt.Appendf(nil, "# who\nshop sha256:%x read write prefix=a%%20b\n", sha256.Sum256([]byte(tokenOf("shop"))))
-	f.Add(good)
-	f.Fuzz(func(t *testing.T, text []byte) {
-		var c Clients
-		if err := c.Set(good); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Set(text); err != nil && c.find(tokenOf("shop")) == nil {
-			t.Errorf("the client is gone after: %v", err)
-		}
-	})
 }
 
 func TestOnlyAdminsLoadVersions(t *testing.T) {

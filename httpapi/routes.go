@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -26,17 +27,17 @@ type handler func(w http.ResponseWriter, r *http.Request) error
 
 // action is what a route does for a method, and the right that a client needs for it.
 type action struct {
-	needs  right
+	needs  auth.Permission
 	handle handler
 }
 
 // methods are the actions of a route.
 type methods map[string]action
 
-func get(needs right, h handler) methods {
+func get(needs auth.Permission, h handler) methods {
 	return methods{http.MethodGet: {needs, h}, http.MethodHead: {needs, h}}
 }
-func post(needs right, h handler) methods { return methods{http.MethodPost: {needs, h}} }
+func post(needs auth.Permission, h handler) methods { return methods{http.MethodPost: {needs, h}} }
 
 // route is a path with what it does for each method. A path that ends in
 // {key} or another name stands for all that begin so.

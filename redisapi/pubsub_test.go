@@ -121,7 +121,7 @@ func TestRightsToChannels(t *testing.T) {
 		t.Fatal(err)
 	}
 	addr := start(t, newFake(t), Config{Accepts: func(shown string) bool { return shown == testToken }, Clients: &clients})
-	const ok, outside, noWrite, noRead = "", "may only use channels that begin with", "lacks the right write", "lacks the right read"
+	const ok, outside, noWrite, noRead = "", "may only use channels that begin with", "lacks the write permission", "lacks the read permission"
 	for _, test := range []struct{ token, command, refusal string }{
 		{reader, "SUBSCRIBE app/a", ok},
 		{reader, "SUBSCRIBE app/a b", outside},

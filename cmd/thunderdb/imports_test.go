@@ -57,7 +57,10 @@ var mayImport = map[string][]string{
 		"internal/budget", "internal/logthrottle", "kv", "membership", "node/clock", "node/health",
 		"node/maintenance", "node/peer", "node/quorum", "node/replica", "node/topology", "ring",
 	},
+	"internal/auth":     {"client", "internal/charset", "kv"},
+	"internal/errclass": {"client", "internal/feature", "kv", "node", "node/peer"},
 	"httpapi": {
+		"internal/auth", "internal/errclass",
 		"client", "console", "internal/budget", "internal/charset", "internal/clientmem", "internal/connlimit",
 		"internal/httpconn", "internal/ingest", "kv", "node", "node/peer", "ring",
 	},
