@@ -5,20 +5,23 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
 // What clients say of themselves, and may know of each other.
 
 func clientID(c *conn, _ [][]byte) error {
-	c.out.int(c.about.id)
+	c.out.Int(c.about.id)
 	return nil
 }
 
 func clientGetName(c *conn, _ [][]byte) error {
 	if c.about.name == "" {
-		c.out.null()
+		c.out.Null()
 	} else {
-		c.out.string(c.about.name)
+		c.out.String(c.about.name)
 	}
 	return nil
 }
@@ -34,23 +37,23 @@ func clientSetInfo(c *conn, args [][]byte) error {
 	case "lib-ver":
 		return c.describe(&c.about.version, args[3], "ERR lib-ver cannot contain spaces, newlines or special characters.")
 	}
-	return replyError("ERR Unrecognized option '" + string(args[2]) + "'")
+	return resp.Error("ERR Unrecognized option '" + string(args[2]) + "'")
 }
 
 // describe sets what a client says of itself.
-func (c *conn) describe(field *string, text []byte, wrong replyError) error {
+func (c *conn) describe(field *string, text []byte, wrong resp.Error) error {
 	if !printableName(text) {
 		return wrong
 	}
 	c.mu.Lock()
 	*field = string(text)
 	c.mu.Unlock()
-	c.out.ok()
+	c.out.OK()
 	return nil
 }
 
 func clientInfo(c *conn, _ [][]byte) error {
-	c.out.verbatim(c.info())
+	c.out.Verbatim(c.info())
 	return nil
 }
 
@@ -69,19 +72,19 @@ func parseClients(words [][]byte) (chosen func(*conn) bool, err error) {
 		case "master", "replica", "slave": // other servers, which do not connect here
 			return func(*conn) bool { return false }, nil
 		}
-		return nil, replyError("ERR Unknown client type '" + string(words[1]) + "'")
+		return nil, resp.Error("ERR Unknown client type '" + string(words[1]) + "'")
 	case option == "ID" && len(words) > 1:
 		var ids []int64
 		for _, word := range words[1:] {
-			id, err := parseInt(word)
+			id, err := command.ParseInt(word)
 			if err != nil {
-				return nil, replyError("ERR Invalid client ID")
+				return nil, resp.Error("ERR Invalid client ID")
 			}
 			ids = append(ids, id)
 		}
 		return func(c *conn) bool { return slices.Contains(ids, c.about.id) }, nil
 	}
-	return nil, errSyntax
+	return nil, command.ErrSyntax
 }
 
 // subscribes reports whether the client has subscribed to anything.
@@ -108,7 +111,7 @@ func clientList(c *conn, args [][]byte) error {
 	for _, other := range all {
 		list.WriteString(other.info())
 	}
-	c.out.verbatim(list.String())
+	c.out.Verbatim(list.String())
 	return nil
 }
 
@@ -129,23 +132,23 @@ func (c *conn) info() string {
 // no command changes what is known of a key's last use.
 func onOrOff(c *conn, args [][]byte) error {
 	if word := strings.ToUpper(string(args[2])); word != "ON" && word != "OFF" {
-		return errSyntax
+		return command.ErrSyntax
 	}
-	c.out.ok()
+	c.out.OK()
 	return nil
 }
 
 func clientReply(c *conn, args [][]byte) error {
 	switch strings.ToUpper(string(args[2])) {
 	case "ON":
-		c.out.off, c.out.mute = false, false
-		c.out.ok()
+		c.repliesOff, c.out.Mute = false, false
+		c.out.OK()
 	case "OFF":
-		c.out.off = true
+		c.repliesOff = true
 	case "SKIP":
-		c.out.skip = true
+		c.skipReply = true
 	default:
-		return errSyntax
+		return command.ErrSyntax
 	}
 	return nil
 }

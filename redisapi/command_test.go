@@ -21,10 +21,10 @@ func TestDocumentedCommands(t *testing.T) {
 	for _, name := range regexp.MustCompile("`([A-Z_ -]+)`").FindAllStringSubmatch(listed, -1) {
 		documented = append(documented, strings.ReplaceAll(strings.ToLower(name[1]), " ", "|"))
 	}
-	for _, row := range table() {
-		there = append(there, row.name)
-		if ways := count(row.change != nil || row.view != nil || row.plan != nil, row.run != nil); ways != 1 || row.about == "" {
-			t.Errorf("%s can be done in %d ways, and is about %q", row.name, ways, row.about)
+	for _, r := range newTable().rows {
+		there = append(there, r.Name)
+		if r.Summary == "" {
+			t.Errorf("%s has no summary", r.Name)
 		}
 	}
 	slices.Sort(documented)
@@ -32,13 +32,4 @@ func TestDocumentedCommands(t *testing.T) {
 	if !slices.Equal(documented, there) {
 		t.Errorf("documented are\n%q, there are\n%q", documented, there)
 	}
-}
-
-func count(these ...bool) (n int) {
-	for _, holds := range these {
-		if holds {
-			n++
-		}
-	}
-	return n
 }

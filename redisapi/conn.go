@@ -4,43 +4,47 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"os"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
-// conn is a client's connection, served by one goroutine. What others may ask is in about.
+// conn is a client's connection, served by one goroutine.
 type conn struct {
 	*httpconn.Conn
-	s   *Server
-	ctx context.Context // of all that it asks the node for
-	in  reader
-	out writer
-	batch
+	s       *Server
+	ctx     context.Context // of all requests to the node
+	in      resp.Reader
+	out     resp.Writer
+	planner *command.Planner
 
-	tx      *transaction // since MULTI, nil outside of one
-	watches []watched
+	batch    batch
+	fetch    fetch
+	exchange exchange
+	overflow overflow
+	timing   timing
+	usage
 
-	sub *subscriber // nil before it subscribes to anything
+	tx      *transaction // nil outside of MULTI
+	watches map[string]watched
+	sub     *subscriber // nil before the first subscription
 
-	room    clientmem.Room // of Server.memory
-	working int            // how many bytes of it are for commands under way
-	words   int            // and how many for the words of a long one
+	repliesOff, skipReply bool        // set by CLIENT REPLY
+	quit                  atomic.Bool // start no more commands
 
-	quit bool // the client wants no more
-
-	mu    sync.Mutex // guards what follows; who serves reads token and grant without it
+	mu    sync.Mutex // guards what follows; the serving goroutine reads without it
 	about about
-	token string        // that was shown
-	grant httpapi.Grant // what the client may do, once it is known
+	token string
+	grant *auth.Grant // nil before authentication
 }
 
-// about is what CLIENT LIST tells of a connection.
+// about is what CLIENT LIST shows of a connection.
 type about struct {
 	id                 int64
 	name, lib, version string
@@ -51,213 +55,148 @@ type about struct {
 }
 
 func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
-	c := &conn{Conn: from, s: s, ctx: ctx, in: newReader(s.limits, small), room: clientmem.Room{Conn: from}}
-	c.out.to = c.send
+	c := &conn{Conn: from, s: s, ctx: ctx, in: resp.NewReader(s.limits, small)}
+	c.room.Conn, c.out.Send = from, c.send
+	c.planner = command.NewPlanner(s.cfg.Now, c.reserve)
 	c.admit("")
 	now := time.Now()
 	c.about = about{id: s.lastID.Add(1), since: now, active: now}
 	return c
 }
 
-// finish has the connection end when all that was read from it is answered.
+// finish closes the connection once everything read from it is answered.
 func (c *conn) finish() {
 	c.StopReading()
-	_ = c.Conn.Conn.SetReadDeadline(time.Now()) // wakes who reads; that fails only where it is closed
+	_ = c.Conn.Conn.SetReadDeadline(time.Now()) // wakes the reader; fails only if already closed
 }
 
-// serve answers commands until the connection ends.
+// serve runs commands until the input ends. It continues if replies cannot be sent, because a
+// client may close its connection right after sending.
 func (c *conn) serve() {
+	defer c.cleanUp()
+	for !c.quit.Load() && c.ctx.Err() == nil {
+		c.rejectDiscarded()
+		args, err := c.in.Next()
+		switch {
+		case len(args) > 0 || errors.Is(err, resp.ErrTooLarge):
+			c.exchange.commands++
+			c.receive(args, err)
+		case err != nil:
+			c.closeWith(err)
+		case c.catchUp() && c.fill() != nil:
+			return
+		}
+	}
+	c.runBatch()
+	c.out.Flush()
+}
+
+func (c *conn) cleanUp() {
+	if p := recover(); p != nil {
+		c.logPanic(p)
+	}
+	_ = c.Close()
+	if c.sub != nil {
+		c.sub.end()
+	}
+	_ = c.hold(0) // releasing cannot fail
+}
+
+// closeWith sends a last error and stops serving.
+func (c *conn) closeWith(err error) {
+	c.reject(err)
+	c.runBatch()
+	c.out.Flush()
+	c.StopReading()
+	c.quit.Store(true)
+}
+
+// receive handles one request, or the error that it was skipped with.
+func (c *conn) receive(args [][]byte, err error) {
+	if c.overflow.active {
+		c.overflow.discarded++
+		return
+	}
+	var r *row
+	if err == nil {
+		r, err = c.s.commands.Find(args)
+	}
+	switch {
+	case c.tx != nil && (err != nil || r.flags&notQueued == 0):
+		c.queue(r, args, err)
+	case err == nil:
+		c.dispatch(r, args)
+	case len(args) > 0 && isBrowser(args[0]):
+		c.quit.Store(true)
+	default:
+		c.reject(err)
+	}
+}
+
+// dispatch runs a command, or adds it to the batch.
+func (c *conn) dispatch(r *row, args [][]byte) {
+	switch {
+	case c.in.Unauthenticated && r.flags&noAuth == 0:
+		c.reject(errNoAuth)
+	case r.flags&whileSubscribed == 0 && c.listens():
+		c.reject(errListens(r.Name))
+	case r.run == nil:
+		c.enqueue(r, args)
+	default:
+		c.barrier()
+		c.beginReply()
+		c.runAlone(r, args)
+	}
+}
+
+// runAlone runs a command that cannot be batched.
+func (c *conn) runAlone(r *row, args [][]byte) {
+	began := c.begin(r.Name)
+	err := c.weigh(args)
+	if err == nil {
+		before := c.exchange.sent + c.out.Buffered()
+		err = c.guard(func() error { return r.run(c, args) })
+		if errors.Is(err, errInternal) && c.exchange.sent+c.out.Buffered() != before {
+			c.quit.Store(true) // half a reply cannot be taken back
+		}
+	}
+	c.rest()
+	if err != nil {
+		c.fail(err)
+		if c.tx != nil {
+			c.abort(errExecAbort) // such as MULTI inside MULTI
+		}
+	}
+	took := c.end(began)
+	c.s.count(r, took, err)
+	c.logIfSlow(r, args, took)
+	c.out.FlushIfFull()
+}
+
+// beginReply applies CLIENT REPLY to the next reply.
+func (c *conn) beginReply() { c.out.Mute, c.skipReply = c.repliesOff || c.skipReply, false }
+
+// errInternal is not a resp.Error, so a write that fails with it has an unknown outcome.
+var errInternal = errors.New("ERR internal error; see the node's log")
+
+// guard turns a panic in f into errInternal, so that it fails only the current request.
+func (c *conn) guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.s.logger.Error("command panicked", "panic", p, "stack", string(debug.Stack()))
+			c.logPanic(p)
+			err = errInternal
 		}
-		_ = c.Close()
-		if c.sub != nil {
-			c.sub.end()
-		}
-		_ = c.hold(0) // to give back needs no waiting
 	}()
-	for !c.quit && c.out.err == nil {
-		args, err := c.in.next()
-		switch {
-		case errors.Is(err, tooLargeError):
-			c.calls = append(c.calls, call{err: err})
-		case err != nil:
-			c.run()
-			c.out.begin()
-			c.out.fail(err)
-			c.StopReading()
-			c.quit = true
-		case len(args) > 0:
-			c.take(args)
-		default:
-			had := c.in.to - c.in.from
-			c.run()
-			c.out.flush()
-			if c.in.to-c.in.from > had { // see send
-				continue
-			}
-			if c.fill() != nil {
-				return
-			}
-		}
-	}
-	c.run()
-	c.out.flush()
+	return f()
 }
 
-// send sends replies. Clients may send a whole pipeline before they read any. So where one does
-// not read, what it sends is read meanwhile, as long as there is memory for that.
-func (c *conn) send(b []byte) error {
-	patience := readPatience
-	if !c.ByTLS() { // which writes nothing more after a timeout
-		_ = c.SetWriteDeadline(time.Now().Add(readPatience)) // where it fails, so does writing
-		n, err := c.Write(b)
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			return err
-		}
-		b, patience = b[n:], 0
-	}
-	read := make(chan struct{})
-	reading := time.AfterFunc(patience, func() {
-		defer close(read)
-		c.readOn()
-	})
-	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout))
-	_, err := c.Write(b)
-	if !reading.Stop() {
-		_ = c.SetReadDeadline(time.Unix(1, 0)) // ends the read
-		<-read
-		_ = c.SetReadDeadline(time.Time{})
-	}
-	return err
+func (c *conn) logPanic(p any) {
+	c.s.logger.Error("command panicked", "client", c.RemoteAddr(), "panic", p, "stack", string(debug.Stack()))
 }
 
-// readOn reads what comes until that fails, or there is no memory for more.
-func (c *conn) readOn() {
-	for err := error(nil); err == nil; {
-		if c.in.to == len(c.in.buf) {
-			size := 2 * len(c.in.buf)
-			if int64(size) > c.s.memory.Size()/8 || c.resize(size) != nil {
-				return
-			}
-		}
-		err = c.in.more(c.Conn)
-	}
-}
-
-// fill reads more, once there is room for it.
-func (c *conn) fill() error {
-	size := len(c.in.buf)
-	switch wants := c.in.wants(); {
-	case wants > size:
-		size = max(wants, 2*size)
-	case wants <= small:
-		size = small
-	}
-	if size != len(c.in.buf) {
-		if err := c.resize(size); err != nil {
-			c.out.begin()
-			c.out.fail(err)
-			c.out.flush()
-			c.StopReading()
-			return err
-		}
-	}
-	if c.sub != nil {
-		c.sub.turn.Unlock() // messages are written meanwhile
-		defer c.sub.resume()
-	}
-	return c.in.fill(c.Conn)
-}
-
-// take begins a command: what it asks of keys waits for what comes with it, and all else is
-// done at once.
-func (c *conn) take(args [][]byte) {
-	row, err := c.s.commands.find(args)
-	if err == nil && c.in.stranger && !row.stranger {
-		err = errNoAuth
-	}
-	if err == nil && !row.listener && c.listens() {
-		err = errListens(row.name)
-	}
-	if c.tx != nil && (row == nil || !row.control) {
-		c.run()
-		c.out.begin()
-		if err := c.queue(row, args, err); err != nil {
-			c.out.fail(err)
-		}
-		c.out.flushLong()
-		return
-	}
-	if err == nil && row.run != nil {
-		c.run()
-		c.out.begin()
-		began := c.note(row.name)
-		err := c.weigh(args)
-		if err == nil {
-			err = row.run(c, args)
-		}
-		c.rest()
-		if err != nil {
-			c.out.fail(err)
-			if c.tx != nil {
-				c.tx.failed = true // such as MULTI within MULTI
-			}
-		}
-		c.s.count(row, time.Since(began), err)
-		c.out.flushLong()
-		return
-	}
-	if err != nil && isBrowser(args[0]) {
-		c.run()
-		c.quit = true
-		return
-	}
-	if err == nil && row.publish && len(c.messages) < len(c.calls) {
-		c.run() // but for other messages: they go together
-	}
-	begun := call{args: args, err: err}
-	if err == nil {
-		first := len(c.ops)
-		begun.row = row
-		if begun.err = c.weigh(args); begun.err == nil {
-			begun.answer, begun.err = row.begin(c, args)
-		}
-		if begun.err != nil {
-			c.ops = c.ops[:first]
-		}
-		begun.ops = len(c.ops) - first
-	}
-	if c.calls = append(c.calls, begun); len(c.ops) >= maxOps || len(c.calls) >= maxOps {
-		c.run()
-	}
-}
-
-// isBrowser reports whether a line begins as what a browser sends: a web page must not have it do
-// what stands in the body of a request, or in a session ticket of TLS.
-func isBrowser(word []byte) bool {
+// isBrowser reports whether a line starts like HTTP or TLS. A web page must not be able to smuggle
+// commands in a request body or a TLS session ticket.
+func isBrowser(first []byte) bool {
 	const handshake = "\x16" // the first byte of TLS
-	return bytes.EqualFold(word, []byte("POST")) || bytes.EqualFold(word, []byte("Host:")) || bytes.HasPrefix(word, []byte(handshake))
-}
-
-// note begins commands: it keeps what CLIENT LIST tells of the last, and returns the time.
-func (c *conn) note(command string) time.Time {
-	now := time.Now()
-	c.step = nil
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.about.last, c.about.active = command, now
-	return now
-}
-
-// checkKey returns an error for a key that the node would not take.
-func checkKey(key []byte) error {
-	switch {
-	case len(key) == 0:
-		return replyError("ERR an empty key is not supported")
-	case len(key) > maxKey:
-		return replyError("ERR the key is longer than 1024 bytes")
-	}
-	return nil
+	return bytes.EqualFold(first, []byte("POST")) || bytes.EqualFold(first, []byte("Host:")) || bytes.HasPrefix(first, []byte(handshake))
 }

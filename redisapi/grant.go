@@ -4,23 +4,23 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
 // grantAge is how long a connection may go on after its token was taken away.
 const grantAge = time.Second
 
-// authorize returns what a client may do that shows a token, and false where that is nobody's.
-func (s *Server) authorize(token string) (httpapi.Grant, bool) {
-	return httpapi.Authorize(s.cfg.Accepts, s.cfg.Clients, token)
+// authorize returns the grant for a token, or nil if the token is unknown.
+func (s *Server) authorize(token string) *auth.Grant {
+	return auth.Authenticate(s.cfg.Accepts, s.cfg.Clients, token)
 }
 
 // admit has the client be the one with a token; "" is for who has shown none.
 func (c *conn) admit(token string) {
-	grant, known := c.s.authorize(token)
+	grant := c.s.authorize(token)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.token, c.grant, c.in.stranger = token, grant, !known
+	c.token, c.grant, c.in.Unauthenticated = token, grant, grant == nil
 }
 
 // expel ends connections whose tokens give something else than they did, until ctx ends. Clients
@@ -37,7 +37,7 @@ func (s *Server) expel(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		grants := map[string]httpapi.Grant{} // most connections show the same token
+		grants := map[string]*auth.Grant{} // most connections show the same token
 		for other := range s.conns.All() {
 			c := other.(*conn)
 			c.mu.Lock()
@@ -45,10 +45,11 @@ func (s *Server) expel(ctx context.Context) {
 			c.mu.Unlock()
 			has, looked := grants[token]
 			if !looked {
-				has, _ = s.authorize(token)
+				has = s.authorize(token)
 				grants[token] = has
 			}
-			if !has.Same(had) {
+			if !has.Equal(had) {
+				c.quit.Store(true) // a buffered pipeline could run for minutes
 				c.finish()
 			}
 		}

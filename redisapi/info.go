@@ -10,87 +10,47 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
 // What clients ask of the server itself before they work, or to show it to somebody.
 
 func timeNow(c *conn, _ [][]byte) error {
 	now := c.s.cfg.Now()
-	c.out.array(2)
-	c.out.string(strconv.FormatInt(now.Unix(), 10))
-	c.out.string(strconv.Itoa(now.Nanosecond() / 1000))
+	c.out.Array(2)
+	c.out.String(strconv.FormatInt(now.Unix(), 10))
+	c.out.String(strconv.Itoa(now.Nanosecond() / 1000))
 	return nil
 }
 
 // selectDB takes the only database that there is.
 func selectDB(c *conn, args [][]byte) error {
-	if err := checkDB(args[1]); err != nil {
+	if err := command.CheckDB(args[1]); err != nil {
 		return err
 	}
-	c.out.ok()
+	c.out.OK()
 	return nil
-}
-
-// checkDB returns an error for any database but 0.
-func checkDB(index []byte) error {
-	n, err := parseInt(index)
-	if err == nil && n != 0 {
-		err = replyError("ERR DB index is out of range")
-	}
-	return err
 }
 
 // wait answers how many replicas have each acknowledged write at least, beside the first: they
 // have it before a client is told that it was done.
 func wait(c *conn, args [][]byte) error {
-	if _, err := parseInt(args[1]); err != nil {
+	if _, err := command.ParseInt(args[1]); err != nil {
 		return err
 	}
-	switch timeout, err := parseInt(args[2]); {
+	switch timeout, err := command.ParseInt(args[2]); {
 	case err != nil:
-		return replyError("ERR timeout is not an integer or out of range")
+		return resp.Error("ERR timeout is not an integer or out of range")
 	case timeout < 0:
-		return replyError("ERR timeout is negative")
+		return resp.Error("ERR timeout is negative")
 	}
 	others := 0
 	if r := c.s.node.Ring(); r != nil {
 		others = r.Copies() / 2
 	}
-	c.out.int(int64(others))
-	return nil
-}
-
-// memoryPolicy says that a full node refuses writes, and drops no key for them. Programs that keep
-// queues here ask.
-const memoryPolicy = "noeviction"
-
-// setting is a row of CONFIG GET.
-type setting struct{ name, value string }
-
-func (s *Server) settings() []setting {
-	return []setting{
-		{"appendonly", "no"},
-		{"databases", "1"},
-		{"maxclients", strconv.Itoa(s.cfg.Connections)},
-		{"maxmemory-policy", memoryPolicy},
-		{"notify-keyspace-events", ""},
-		{"proto-max-bulk-len", strconv.Itoa(s.cfg.Value)},
-		{"save", ""},
-		{"timeout", "0"},
-	}
-}
-
-func configGet(c *conn, args [][]byte) error {
-	found := slices.DeleteFunc(c.s.settings(), func(s setting) bool {
-		return !slices.ContainsFunc(args[2:], func(pattern []byte) bool {
-			return match(appendLower(nil, pattern), []byte(s.name))
-		})
-	})
-	c.out.dict(len(found))
-	for _, s := range found {
-		c.out.string(s.name)
-		c.out.string(s.value)
-	}
+	c.out.Int(int64(others))
 	return nil
 }
 
@@ -116,26 +76,19 @@ func sections() []section {
 			for range c.s.conns.All() {
 				count++
 			}
-			return []string{fmt.Sprint("connected_clients:", count), fmt.Sprint("maxclients:", c.s.cfg.Connections)}
+			return []string{fmt.Sprint("connected_clients:", count), fmt.Sprint("maxclients:", c.s.cfg.Connections), "blocked_clients:0"} // no command blocks
 		}},
-		{"Memory", func(*conn) []string {
-			var m runtime.MemStats
-			runtime.ReadMemStats(&m)
-			return []string{fmt.Sprint("used_memory:", m.HeapAlloc), "maxmemory_policy:" + memoryPolicy}
-		}},
+		{"Memory", infoMemory},
 		{"Persistence", func(c *conn) []string {
 			if c.s.loading() != nil {
 				return []string{"loading:1"} // some clients wait for a 0 before they begin
 			}
 			return []string{"loading:0"}
 		}},
-		{"Stats", func(c *conn) []string {
-			has := c.s.subscribers.sizes()
-			return []string{
-				fmt.Sprint("pubsub_channels:", has[channels]), fmt.Sprint("pubsub_patterns:", has[patterns]), fmt.Sprint("pubsubshard_channels:", has[shards]),
-			}
-		}},
+		{"Stats", infoStats},
 		{"Replication", func(*conn) []string { return []string{"role:master", "connected_slaves:0"} }},
+		{"Commandstats", infoCommandStats},
+		{"Errorstats", infoErrorStats},
 		{"Cluster", func(*conn) []string { return []string{"cluster_enabled:0"} }},
 		{"Keyspace", func(c *conn) []string {
 			if n := c.keysAbout(); n > 0 {
@@ -150,9 +103,10 @@ func sections() []section {
 func info(c *conn, args [][]byte) error {
 	var text strings.Builder
 	for _, s := range sections() {
-		wanted := len(args) == 1 || slices.ContainsFunc(args[1:], func(arg []byte) bool {
+		byDefault := s.name != "Commandstats"
+		wanted := len(args) == 1 && byDefault || slices.ContainsFunc(args[1:], func(arg []byte) bool {
 			word := strings.ToLower(string(arg))
-			return word == strings.ToLower(s.name) || word == "all" || word == "default" || word == "everything"
+			return word == strings.ToLower(s.name) || word == "all" || word == "default" && byDefault || word == "everything"
 		})
 		if !wanted {
 			continue
@@ -165,7 +119,7 @@ func info(c *conn, args [][]byte) error {
 			text.WriteString(line + "\r\n")
 		}
 	}
-	c.out.verbatim(text.String())
+	c.out.Verbatim(text.String())
 	return nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
@@ -42,10 +41,10 @@ func serve(t testing.TB, s *Server) string {
 	return l.Addr().String()
 }
 
-// dial returns a client of one connection.
+// dial returns a client with default settings.
 func dial(t testing.TB, addr string, protocol int) *redis.Client {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol, PoolSize: 1, MaxRetries: -1, ReadTimeout: time.Minute})
+	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }

@@ -1,6 +1,9 @@
 package redisapi
 
-import "github.com/thunderdb/thunderdb/internal/clientmem"
+import (
+	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/resp"
+)
 
 // What connections hold beyond their buffers comes out of one budget, Config.Memory, by the rules
 // of package clientmem: a large request until it is answered, and what was read until it is sent.
@@ -15,8 +18,27 @@ const (
 	argBytes = 512
 )
 
-// errMemory is answered to who has waited for memory in vain.
-const errMemory = replyError("OOM command not allowed: the requests under way take all the memory that there is for them")
+// errMemory is the reply after waiting for memory in vain.
+const errMemory = resp.Error("OOM command not allowed: requests in flight use all of the node's request memory; retry later or send less at once")
+
+// usage is a connection's share of Server.memory, in bytes.
+type usage struct {
+	room    clientmem.Room
+	working int // for the values of running commands
+	scratch int // for what their handlers reserved
+	words   int // for the arguments of a long command
+	queued  int // for a transaction
+}
+
+// reserve implements command.Keyspace.Reserve. Handlers run one at a time, so they share the memory.
+func (c *conn) reserve(n int) error {
+	c.scratch = n
+	err := c.work(c.working)
+	if err != nil {
+		c.scratch = 0
+	}
+	return err
+}
 
 // hold takes more of the budget, and waits for it, or gives back, so that the connection has n
 // bytes in all.
@@ -37,11 +59,11 @@ func (c *conn) tryHold(n int) bool {
 
 // resize gives the connection a buffer of so many bytes for what comes.
 func (c *conn) resize(size int) error {
-	more := requestCopies * (size - len(c.in.buf))
+	more := requestCopies * (size - c.in.Size())
 	if err := c.hold(c.forBuffer() + more + c.working); err != nil {
 		return err
 	}
-	c.in.resize(size)
+	c.in.Resize(size)
 	return nil
 }
 
@@ -51,12 +73,16 @@ func (c *conn) weigh(args [][]byte) error {
 		return nil
 	}
 	c.words = len(args) * argBytes
-	return c.work(c.working)
+	err := c.work(c.working)
+	if err != nil {
+		c.words = 0
+	}
+	return err
 }
 
 // rest has the connection hold nothing more for commands.
 func (c *conn) rest() {
-	c.words = 0
+	c.words, c.scratch = 0, 0
 	_ = c.work(0) // to give back needs no waiting
 }
 
@@ -81,9 +107,9 @@ func (c *conn) tryWork(n int) bool {
 // forBuffer returns what the connection holds for its buffer, for the words of a long command, and
 // for what waits for EXEC.
 func (c *conn) forBuffer() int {
-	n := requestCopies*(len(c.in.buf)-small) + c.words
-	if c.tx != nil && c.tx.bytes > small {
-		n += c.tx.bytes
+	n := requestCopies*(c.in.Size()-small) + c.words + c.scratch
+	if c.queued > small {
+		n += c.queued
 	}
 	return n
 }

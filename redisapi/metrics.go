@@ -2,11 +2,12 @@ package redisapi
 
 import (
 	"math/bits"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
 // metrics tell what a server does. No label ever holds a key, or a word of a client.
@@ -18,10 +19,10 @@ type metrics struct {
 func newMetrics() metrics {
 	return metrics{
 		seconds: prometheus.NewDesc("thunderdb_redis_command_duration_seconds",
-			"Time that Redis's clients waited for commands. Those of a pipeline that ran together have taken the same.", []string{"command"}, nil),
-		connections: prometheus.NewDesc("thunderdb_redis_connections", "Open connections of Redis's clients.", nil, nil),
+			"Latency of Redis commands. Pipelined commands report the duration of their batch.", []string{"command"}, nil),
+		connections: prometheus.NewDesc("thunderdb_redis_connections", "Open Redis client connections.", nil, nil),
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "thunderdb_redis_errors_total", Help: "Errors that Redis's clients were answered, by their first words.",
+			Name: "thunderdb_redis_errors_total", Help: "Error replies to Redis clients, by command and error code.",
 		}, []string{"command", "error"}),
 	}
 }
@@ -35,21 +36,33 @@ const (
 
 // tally is how long a command has taken.
 type tally struct {
-	took        [buckets + 1]atomic.Uint64 // how often, by bucket
-	nanoseconds atomic.Uint64              // in all
+	took           [buckets + 1]atomic.Uint64 // how often, by bucket
+	nanoseconds    atomic.Uint64              // in all
+	denied, failed atomic.Uint64              // calls that got NOPERM, and other errors
 }
 
-// count counts a command that was answered. row is nil for one that there is not.
-func (s *Server) count(row *command, took time.Duration, err error) {
-	if row == nil {
-		row = &s.commands.unknown
+func (t *tally) calls() (n uint64) {
+	for i := range t.took {
+		n += t.took[i].Load()
 	}
-	row.tally.took[min(buckets, bits.Len64(uint64(took)>>shortest))].Add(1)
-	row.tally.nanoseconds.Add(uint64(took))
-	if err != nil {
-		word, _, _ := strings.Cut(err.Error(), " ")
-		s.metrics.errors.WithLabelValues(row.name, word).Inc()
+	return n
+}
+
+// count records a command that was answered.
+func (s *Server) count(r *row, took time.Duration, err error) {
+	r.tally.took[min(buckets, bits.Len64(uint64(took)>>shortest))].Add(1)
+	r.tally.nanoseconds.Add(uint64(took))
+	if err == nil {
+		return
 	}
+	code := resp.Error(err.Error()).Code()
+	if code == "NOPERM" {
+		r.tally.denied.Add(1)
+	} else {
+		r.tally.failed.Add(1)
+	}
+	s.stats.countError(code)
+	s.metrics.errors.WithLabelValues(r.Name, code).Inc()
 }
 
 // Describe implements [prometheus.Collector].
@@ -74,16 +87,16 @@ func (s *Server) Collect(to chan<- prometheus.Metric) {
 }
 
 // collect tells of a command that somebody has used.
-func (row *command) collect(desc *prometheus.Desc, to chan<- prometheus.Metric) {
+func (r *row) collect(desc *prometheus.Desc, to chan<- prometheus.Metric) {
 	count, upTo := uint64(0), make(map[float64]uint64, buckets)
-	for i := range row.tally.took {
-		count += row.tally.took[i].Load()
+	for i := range r.tally.took {
+		count += r.tally.took[i].Load()
 		if i < buckets {
 			upTo[time.Duration(1<<(shortest+i)).Seconds()] = count
 		}
 	}
 	if count > 0 {
-		sum := time.Duration(row.tally.nanoseconds.Load()).Seconds()
-		to <- prometheus.MustNewConstHistogram(desc, count, sum, upTo, row.name)
+		sum := time.Duration(r.tally.nanoseconds.Load()).Seconds()
+		to <- prometheus.MustNewConstHistogram(desc, count, sum, upTo, r.Name)
 	}
 }

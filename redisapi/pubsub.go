@@ -1,20 +1,24 @@
 package redisapi
 
 import (
+	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 // Who subscribes at any node gets what is published at any other: the node carries messages to all
 // others, and Deliver gives them to the subscribers here.
 
-const errChannelLength = replyError("ERR the channel is longer than 1024 bytes")
+const errChannelLength = resp.Error("ERR the channel is longer than 1024 bytes")
 
-// Deliver gives a message to who subscribes to its channel here, and returns how many got it: see
-// node.Config.Deliver.
+// Deliver passes a message to this node's subscribers and returns how many received it. It is
+// meant for node.Config.Deliver.
 func (s *Server) Deliver(message *kv.Op) int {
 	k := channels
 	if message.Blind {
@@ -23,33 +27,36 @@ func (s *Server) Deliver(message *kv.Op) int {
 	return s.subscribers.deliver(k, message.Key, message.Value)
 }
 
-// planPublish is PUBLISH and SPUBLISH. Those that come one after the other are published at once,
-// when the first is answered.
-func planPublish(sharded bool) func(*conn, [][]byte) (answer, error) {
-	return func(c *conn, args [][]byte) (answer, error) {
-		if err := c.s.loading(); err != nil {
-			return nil, err
-		}
-		if len(args[1]) > maxKey {
-			return nil, errChannelLength
-		}
-		if err := c.grant.CheckPublish(args[1]); err != nil {
-			return nil, noPermission(err)
-		}
-		c.messages = append(c.messages, kv.Op{Verb: kv.Publish, Entry: kv.Entry{Key: args[1], Value: args[2]}, Blind: sharded})
-		return answerPublish, nil
+// planPublish adds the message of a PUBLISH or SPUBLISH to the batch.
+func (c *conn) planPublish(r *row, args [][]byte) error {
+	if err := c.s.loading(); err != nil {
+		return err
 	}
+	if len(args[1]) > command.MaxKey {
+		return errChannelLength
+	}
+	if err := c.grant.CheckPublish(args[1]); err != nil {
+		return command.Rejection(err)
+	}
+	c.batch.ops = append(c.batch.ops, kv.Op{Verb: kv.Publish, Entry: kv.Entry{Key: args[1], Value: args[2]}, Blind: r.Name == "spublish"})
+	return nil
 }
 
-func answerPublish(c *conn, _ [][]byte, _ []node.Reply) error {
-	if len(c.messages) > 0 {
-		c.receivers = c.s.node.Publish(c.ctx, c.messages)
-		clear(c.messages)
-		c.messages = c.messages[:0]
+// publishBatch runs and answers a batch of messages.
+func (c *conn) publishBatch() {
+	c.exchange.unrepeatable = true
+	var receivers []int
+	err := c.guard(func() error {
+		receivers = c.s.node.Publish(c.ctx, c.batch.ops)
+		return nil
+	})
+	for i := range c.batch.calls {
+		call, count := &c.batch.calls[i], 0
+		if call.err = cmp.Or(call.err, err); call.err == nil {
+			count, receivers = receivers[0], receivers[1:]
+		}
+		c.respond(resp.Int(count), call.err)
 	}
-	c.out.int(int64(c.receivers[0]))
-	c.receivers = c.receivers[1:]
-	return nil
 }
 
 // subscribe is SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE.
@@ -59,7 +66,7 @@ func subscribe(k kind) func(*conn, [][]byte) error {
 			return err
 		}
 		for _, name := range args[1:] {
-			if len(name) > maxKey {
+			if len(name) > command.MaxKey {
 				return errChannelLength
 			}
 			if err := c.permitSubscribe(k, name); err != nil {
@@ -80,10 +87,10 @@ func subscribe(k kind) func(*conn, [][]byte) error {
 // pattern.
 func (c *conn) permitSubscribe(k kind, name []byte) error {
 	if k == patterns {
-		name = literal(name)
+		name = glob.Prefix(name)
 	}
 	if err := c.grant.CheckSubscribe(name); err != nil {
-		return noPermission(err)
+		return command.Rejection(err)
 	}
 	return nil
 }
@@ -114,21 +121,21 @@ func unsubscribe(k kind) func(*conn, [][]byte) error {
 // confirm tells the client that a command was done with one name, and how many subscriptions it
 // has. Those of SSUBSCRIBE are counted apart. CLIENT REPLY silences replies, and not this.
 func (c *conn) confirm(command, name []byte, k kind) {
-	muted := c.out.mute
-	c.out.mute = false
-	defer func() { c.out.mute = muted }()
-	c.out.push(3)
-	c.out.string(string(appendLower(nil, command)))
+	muted := c.out.Mute
+	c.out.Mute = false
+	defer func() { c.out.Mute = muted }()
+	c.out.Push(3)
+	c.out.String(string(bytes.ToLower(command)))
 	if name == nil {
-		c.out.null()
+		c.out.Null()
 	} else {
-		c.out.bulk(name)
+		c.out.Bulk(name)
 	}
 	has := c.subscriptions()
 	if k == shards {
-		c.out.int(int64(has[shards]))
+		c.out.Int(int64(has[shards]))
 	} else {
-		c.out.int(int64(has[channels] + has[patterns]))
+		c.out.Int(int64(has[channels] + has[patterns]))
 	}
 	c.mu.Lock()
 	c.about.subscriptions = has
@@ -148,11 +155,11 @@ func (c *conn) subscriptions() (count [kinds]int) {
 // listens reports whether the client can send few commands: whoever subscribes by RESP2 cannot
 // tell messages from replies.
 func (c *conn) listens() bool {
-	return c.sub != nil && !c.out.resp3 && c.subscriptions() != [kinds]int{}
+	return c.sub != nil && !c.out.RESP3 && c.subscriptions() != [kinds]int{}
 }
 
 func errListens(command string) error {
-	return replyError("ERR Can't execute '" + command + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	return resp.Error("ERR Can't execute '" + command + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
 // pubsubChannels is PUBSUB CHANNELS and SHARDCHANNELS, of this node.
@@ -162,15 +169,15 @@ func pubsubChannels(k kind) func(*conn, [][]byte) error {
 		if len(args) == 3 {
 			pattern = args[2]
 		} else if len(args) > 3 {
-			return replyError("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try PUBSUB HELP.")
+			return resp.Error("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try PUBSUB HELP.")
 		}
 		if err := c.permitSubscribe(patterns, pattern); err != nil {
 			return err
 		}
 		found := c.s.subscribers.names(k, pattern)
-		c.out.array(len(found))
+		c.out.Array(len(found))
 		for _, name := range found {
-			c.out.string(name)
+			c.out.String(name)
 		}
 		return nil
 	}
@@ -184,16 +191,16 @@ func pubsubNumSub(k kind) func(*conn, [][]byte) error {
 				return err
 			}
 		}
-		c.out.array(2 * len(args[2:]))
+		c.out.Array(2 * len(args[2:]))
 		for _, name := range args[2:] {
-			c.out.bulk(name)
-			c.out.int(int64(c.s.subscribers.count(k, name)))
+			c.out.Bulk(name)
+			c.out.Int(int64(c.s.subscribers.count(k, name)))
 		}
 		return nil
 	}
 }
 
 func pubsubNumPat(c *conn, _ [][]byte) error {
-	c.out.int(int64(c.s.subscribers.sizes()[patterns]))
+	c.out.Int(int64(c.s.subscribers.sizes()[patterns]))
 	return nil
 }

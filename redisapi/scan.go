@@ -5,6 +5,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -16,16 +19,16 @@ const (
 	pageKeys = 1000 // of a listing, but for that of a SCAN
 	scanKeys = 128  // of a SCAN at least: a page costs the same for fewer
 
-	errCursor = replyError("ERR invalid cursor")
+	errCursor = resp.Error("ERR invalid cursor")
 )
 
 // list returns a page of keys.
 func (c *conn) list(req node.ListRequest) (node.Page, error) {
 	ctx := c.deadline(false)
-	defer ctx.End()
+	defer c.release(ctx)
 	page, err := c.s.node.List(ctx, req)
 	if err != nil {
-		return page, fault(&node.Reply{Result: kv.Result{Err: err}}, false)
+		return page, command.Rejection(err)
 	}
 	return page, nil
 }
@@ -33,7 +36,7 @@ func (c *conn) list(req node.ListRequest) (node.Page, error) {
 // each calls visit for all keys that begin with a prefix, a page at a time.
 func (c *conn) each(prefix []byte, visit func([]node.Listed) error) error {
 	if err := c.grant.CheckListing(prefix); err != nil {
-		return noPermission(err)
+		return command.Rejection(err)
 	}
 	for req := (node.ListRequest{Prefix: prefix, Limit: pageKeys}); ; {
 		page, err := c.list(req)
@@ -51,7 +54,7 @@ func (c *conn) each(prefix []byte, visit func([]node.Listed) error) error {
 // where there is none.
 func (c *conn) partitions(first, limit int, prefix []byte) (found []node.Listed, next int, err error) {
 	if err := c.grant.CheckListing(prefix); err != nil {
-		return nil, 0, noPermission(err)
+		return nil, 0, command.Rejection(err)
 	}
 	for req := (node.ListRequest{From: first, Prefix: prefix, Limit: max(scanKeys, limit)}); ; {
 		page, err := c.list(req)
@@ -82,48 +85,48 @@ func scan(c *conn, args [][]byte) error {
 	pattern, count, ofType := []byte("*"), int64(10), "string"
 	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
 		if len(rest) == 1 {
-			return errSyntax
+			return command.ErrSyntax
 		}
 		switch strings.ToUpper(string(rest[0])) {
 		case "MATCH":
 			pattern = rest[1]
 		case "COUNT":
-			if count, err = parseInt(rest[1]); err != nil {
+			if count, err = command.ParseInt(rest[1]); err != nil {
 				return err
 			}
 			if count < 1 {
-				return errSyntax
+				return command.ErrSyntax
 			}
 		case "TYPE":
 			ofType = strings.ToLower(string(rest[1]))
 		default:
-			return errSyntax
+			return command.ErrSyntax
 		}
 	}
 	var found []node.Listed
 	next := 0
 	if ofType == "string" { // there are no others
-		found, next, err = c.partitions(int(min(first, 1<<31-1)), int(min(count, pageKeys)), literal(pattern))
+		found, next, err = c.partitions(int(min(first, 1<<31-1)), int(min(count, pageKeys)), glob.Prefix(pattern))
 	}
 	if err != nil {
 		return err
 	}
 	var keys [][]byte
 	for i := range found {
-		if match(pattern, found[i].Key) {
+		if glob.Match(pattern, found[i].Key) {
 			keys = append(keys, found[i].Key)
 		}
 	}
-	c.out.array(2)
-	c.out.string(strconv.Itoa(next))
+	c.out.Array(2)
+	c.out.String(strconv.Itoa(next))
 	c.bulks(keys)
 	return nil
 }
 
 func (c *conn) bulks(all [][]byte) {
-	c.out.array(len(all))
+	c.out.Array(len(all))
 	for _, b := range all {
-		c.out.bulk(b)
+		c.out.Bulk(b)
 	}
 }
 
@@ -131,11 +134,11 @@ func (c *conn) bulks(all [][]byte) {
 func keysLike(c *conn, args [][]byte) error {
 	var keys [][]byte
 	bytes := 0
-	err := c.each(literal(args[1]), func(page []node.Listed) error {
+	err := c.each(glob.Prefix(args[1]), func(page []node.Listed) error {
 		for i := range page {
-			if key := page[i].Key; match(args[1], key) {
+			if key := page[i].Key; glob.Match(args[1], key) {
 				keys = append(keys, key)
-				bytes += 2*len(key) + entryBytes // it is copied for the reply
+				bytes += 2*len(key) + queuedArgBytes // it is copied for the reply
 			}
 		}
 		if bytes <= small {
@@ -156,7 +159,7 @@ func dbSize(c *conn, _ [][]byte) error {
 		return nil
 	})
 	if err == nil {
-		c.out.int(int64(count))
+		c.out.Int(int64(count))
 	}
 	return err
 }
@@ -173,10 +176,10 @@ func randomKey(c *conn, _ [][]byte) error {
 		case err != nil:
 			return err
 		case len(found) > 0:
-			c.out.bulk(found[rand.IntN(len(found))].Key)
+			c.out.Bulk(found[rand.IntN(len(found))].Key)
 			return nil
 		case next == 0 && (around || begin == 0):
-			c.out.null()
+			c.out.Null()
 			return nil
 		}
 		around = around || next == 0
@@ -187,31 +190,28 @@ func randomKey(c *conn, _ [][]byte) error {
 // flush is FLUSHDB or FLUSHALL: it deletes every key that is there when it begins, one by one.
 func flush(c *conn, args [][]byte) error {
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "SYNC") && !strings.EqualFold(string(args[1]), "ASYNC") {
-		return errSyntax
+		return command.ErrSyntax
 	}
+	deleted := false
 	err := c.each(nil, func(page []node.Listed) error {
 		ops := make([]kv.Op, len(page))
 		for i := range page {
 			ops[i] = kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: page[i].Key}}
 			if err := c.grant.CheckOp(&ops[i]); err != nil {
-				return noPermission(err)
+				return command.Rejection(err)
 			}
 		}
 		if len(ops) == 0 {
 			return nil
 		}
-		replies := c.ask(ops, true)
-		for i := range replies {
-			if err := fault(&replies[i], true); err != nil {
-				return err
-			}
-		}
-		return nil
+		err := command.Failure(ops, c.ask(ops, true))
+		deleted = deleted || err == nil
+		return err
 	})
 	if err == nil {
-		c.out.ok()
+		c.out.OK()
+	} else if deleted {
+		err = command.Partial(err)
 	}
 	return err
 }
-
-func noPermission(err error) error { return replyError("NOPERM " + err.Error()) }

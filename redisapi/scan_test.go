@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/glob"
 )
 
 // A SCAN gives every key once, whatever the size of its pages, and leaves out what does not fit.
@@ -85,12 +87,12 @@ func TestPatterns(t *testing.T) {
 		for range 20 {
 			pattern := text(`abc*?[]^-\`, 8)
 			want := strings.HasPrefix(theirs.do(t, "KEYS", pattern), "*1")
-			if got := match([]byte(pattern), []byte(key)); got != want {
+			if got := glob.Match([]byte(pattern), []byte(key)); got != want {
 				t.Errorf("seed %d: %s fits %s: %v, want %v", seed, strconv.Quote(key), strconv.Quote(pattern), got, want)
 			}
 		}
 	}
-	if match([]byte(strings.Repeat("*a", 500)+"b"), []byte(strings.Repeat("a", 1000))) {
+	if glob.Match([]byte(strings.Repeat("*a", 500)+"b"), []byte(strings.Repeat("a", 1000))) {
 		t.Error("a pattern fits that does not")
 	}
 }

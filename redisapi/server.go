@@ -1,9 +1,8 @@
-// Package redisapi serves clients that speak Redis's protocol, RESP: it turns their commands
-// into operations of a node, and what became of those into Redis's replies.
+// Package redisapi serves a node to Redis clients over RESP2 and RESP3. It owns connections,
+// pipelines, transactions and Pub/Sub. Commands on keys are in internal/command.
 //
-// Begin with command.go: its table has all commands. What a command makes of a key's old value
-// is a pure function, a [kv.Func], which runs where the key is coordinated. So each command is
-// atomic on its key through whatever node it comes.
+// A request passes through conn.go (dispatch), pipeline.go (ordering), perform.go (calls to the
+// node) and retry.go (which errors clients may retry). table.go lists the server's own commands.
 package redisapi
 
 import (
@@ -18,11 +17,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
 	"github.com/thunderdb/thunderdb/internal/connlimit"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -46,31 +46,33 @@ type Node interface {
 type Config struct {
 	// Software is the version of this binary.
 	Software string
-	// Accepts reports whether a client shows by AUTH the token of who may do everything; nil is
-	// for those that show none as well.
+	// Accepts reports whether a token is the cluster token, which has all permissions. If it is
+	// nil, clients need no token.
 	Accepts func(token string) bool
-	// Clients has tokens for less, where there is an Accepts; nil is none.
-	Clients *httpapi.Clients
-	// Value is how many bytes a value may have; 0 is 1 MiB.
+	// Clients holds tokens with fewer permissions; its type is httpapi.Clients. It may be nil, and
+	// requires Accepts.
+	Clients *auth.Clients
+	// Value is the maximum size of a value in bytes; 0 means 1 MiB.
 	Value int
-	// Connections is how many may be open. Above it those are closed that have waited for
-	// their clients longest. 0 is 65,536.
+	// Connections limits open connections; 0 means 65,536. Above it, the longest idle are closed.
 	Connections int
-	// Memory is what large requests and replies may hold; nil is 1 GiB.
+	// Memory is the budget for large requests and replies; nil means 1 GiB.
 	Memory *budget.Budget
-	// Now is the clock by which keys expire; nil is time.Now.
+	// Now is the clock by which keys expire; nil means time.Now.
 	Now func() time.Time
-	// Drain is how long what is under way may take when the server stops. 0 is 10 s.
+	// Drain is how long commands in flight may take at shutdown; 0 means 10 s.
 	Drain time.Duration
+	// StrictOrder makes each pipelined command take effect before the next, as in Redis. By
+	// default, consecutive commands of one kind on different keys run concurrently.
+	StrictOrder bool
+	// MemoryUsage returns used_memory and maxmemory for INFO, in bytes. If it is nil, INFO reports
+	// the Go heap and its limit.
+	MemoryUsage func() (used, limit int64)
 }
 
 const (
-	maxKey   = 1024    // bytes, as over HTTP
-	maxWords = 1 << 20 // of a command, as in Redis
-
-	requestTimeout = 10 * time.Second      // of what the node is asked for
-	writeTimeout   = time.Minute           // for a client to read
-	readPatience   = 50 * time.Millisecond // after which what it sends meanwhile is read
+	maxArgs        = 1 << 20          // of a command
+	requestTimeout = 10 * time.Second // of each request to the node
 )
 
 // Server answers clients. While the node is not ready, it answers with errors. Its metrics are
@@ -79,13 +81,15 @@ type Server struct {
 	cfg      Config
 	node     Node
 	logger   hclog.Logger
-	commands commands
+	commands table
 	metrics  metrics
-	limits   limits
+	limits   resp.Limits
 	started  time.Time
 	timeout  time.Duration
 
 	subscribers subscribers
+	stats       stats
+	slowLog     slowLog
 
 	conns  connlimit.Conns
 	lastID atomic.Int64 // of a connection
@@ -109,10 +113,14 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	if cfg.Drain == 0 {
 		cfg.Drain = 10 * time.Second
 	}
-	return &Server{
-		cfg: cfg, node: n, logger: logger, commands: newCommands(), metrics: newMetrics(), started: time.Now(), timeout: requestTimeout,
-		limits: limits{count: maxWords, arg: cfg.Value, total: max(16<<20, 2*cfg.Value)}, memory: clientmem.New(cfg.Memory, requestTimeout),
+	s := &Server{
+		cfg: cfg, node: n, logger: logger, commands: newTable(), metrics: newMetrics(), started: time.Now(), timeout: requestTimeout,
+		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value)}, memory: clientmem.New(cfg.Memory, requestTimeout),
+		stats: stats{errors: map[string]int64{}},
 	}
+	s.slowLog.micros.Store(defaultSlowMicros)
+	s.slowLog.maxLen.Store(defaultSlowLen)
+	return s
 }
 
 // Serve answers the connections of l until ctx ends. Then it closes l, answers what it has read
@@ -124,6 +132,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	var connections, beside sync.WaitGroup
 	beside.Go(func() { s.memory.Relieve(commands, &s.conns, func() bool { return false }) })
 	beside.Go(func() { s.expel(commands) })
+	beside.Go(func() { s.sampleRate(commands) })
 	served := make(chan error, 1)
 	go func() { served <- s.accept(commands, httpconn.Listener{Listener: l}, &connections) }()
 	var err error
@@ -158,7 +167,7 @@ func (s *Server) accept(ctx context.Context, l net.Listener, connections *sync.W
 		accepted, err := l.Accept()
 		switch {
 		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
-			s.logger.Warn("no connection could be accepted", "error", err)
+			s.logger.Warn("cannot accept a connection; check the open file limit", "error", err)
 			time.Sleep(100 * time.Millisecond)
 			continue
 		case err != nil:

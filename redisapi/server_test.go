@@ -19,8 +19,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -69,7 +70,7 @@ func TestClientLibrary(t *testing.T) {
 	}
 }
 
-// The commands of a pipeline go to the node together, and the replies are in their order.
+// Pipelined commands go to the node in batches, and their replies keep their order.
 func TestPipelinesRunTogether(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
@@ -88,7 +89,7 @@ func TestPipelinesRunTogether(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("replies: %q, want %q", got, want)
 	}
-	if !slices.Equal(f.batches, []int{10}) {
+	if !slices.Equal(f.batches, []int{2, 2, 2, 3, 1}) {
 		t.Errorf("the node was asked for %v operations at a time", f.batches)
 	}
 }
@@ -114,7 +115,7 @@ func TestPipelinesAreReadWhileNobodyReadsReplies(t *testing.T) {
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	const reader, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
-	var clients httpapi.Clients
+	var clients auth.Clients
 	if err := clients.Set(fmt.Appendf(nil, "app sha256:%x read prefix=app/\nlog sha256:%x write",
 		sha256.Sum256([]byte(reader)), sha256.Sum256([]byte(writer)))); err != nil {
 		t.Fatal(err)
@@ -177,7 +178,7 @@ func TestTokens(t *testing.T) {
 // Who has lost his token, or some of its rights, is cut off, though he asks for nothing. Others are not.
 func TestTokenIsTakenAway(t *testing.T) {
 	t.Parallel()
-	var clients httpapi.Clients
+	var clients auth.Clients
 	set := func(rights ...string) {
 		var text strings.Builder
 		for i, right := range rights {
@@ -232,13 +233,13 @@ func TestFaults(t *testing.T) {
 		read, written string
 	}{
 		{fmt.Errorf("n1: %w", node.ErrNotReady), "LOADING", "LOADING"},
-		{peer.ErrUnavailable, "CLUSTERDOWN", "NOREPLICAS"},
+		{peer.ErrUnavailable, "CLUSTERDOWN", "UNCERTAIN"},
 		{peer.NotSent(errors.New("down")), "CLUSTERDOWN", "CLUSTERDOWN"},
-		{context.DeadlineExceeded, "CLUSTERDOWN", "NOREPLICAS"},
+		{context.DeadlineExceeded, "CLUSTERDOWN", "UNCERTAIN"},
 		{kv.ErrConflict, "TRYAGAIN", "TRYAGAIN"},
 		{kv.ErrFull, "OOM", "OOM"},
-		{errors.New("odd"), "ERR", "NOREPLICAS"},
-		{fmt.Errorf("%w: %w", peer.ErrUnavailable, kv.ErrNotFound), "CLUSTERDOWN", "NOREPLICAS"},
+		{errors.New("odd"), "ERR", "UNCERTAIN"},
+		{fmt.Errorf("%w: %w", peer.ErrUnavailable, kv.ErrNotFound), "CLUSTERDOWN", "UNCERTAIN"},
 	} {
 		f.mu.Lock()
 		f.fail = func(*kv.Op) error { return test.err }
@@ -252,7 +253,7 @@ func TestFaults(t *testing.T) {
 	f.mu.Lock()
 	f.fail = nil
 	f.mu.Unlock()
-	for _, args := range [][]string{{"SET", "k", strings.Repeat("x", 101)}, {"GET", ""}, {"GET", strings.Repeat("k", maxKey+1)}} {
+	for _, args := range [][]string{{"SET", "k", strings.Repeat("x", 101)}, {"GET", ""}, {"GET", strings.Repeat("k", command.MaxKey+1)}} {
 		if got := c.do(t, args...); got[0] != '-' {
 			t.Errorf("%.20q: %q", args, got)
 		}

@@ -3,6 +3,9 @@ package redisapi
 import (
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
 // protocolVersion is the version of Redis whose commands are spoken: clients choose by it what
@@ -12,7 +15,7 @@ const protocolVersion = "7.2.4"
 // loading returns an error while the node does not serve.
 func (s *Server) loading() error {
 	if s.node.Serves() != nil {
-		return errLoading
+		return command.ErrLoading
 	}
 	return nil
 }
@@ -21,50 +24,52 @@ func (s *Server) loading() error {
 // pools of connections go by that.
 func ping(c *conn, args [][]byte) error {
 	if len(args) <= 2 && c.listens() { // as a message looks
-		c.out.array(2)
-		c.out.string("pong")
-		c.out.bulk(slices.Concat(args[1:]...))
+		c.out.Array(2)
+		c.out.String("pong")
+		c.out.Bulk(slices.Concat(args[1:]...))
 		return nil
 	}
 	if err := c.s.loading(); err != nil {
 		return err
 	}
 	if err := c.s.node.Reaches(); err != nil {
-		return replyError("CLUSTERDOWN " + err.Error())
+		return resp.Error("CLUSTERDOWN " + err.Error())
 	}
 	switch len(args) {
 	case 1:
-		c.out.status("PONG")
+		c.out.Status("PONG")
 	case 2:
-		c.out.bulk(args[1])
+		c.out.Bulk(args[1])
 	default:
-		return arityError("ping")
+		return command.ArityError("ping")
 	}
 	return nil
 }
 
 func echo(c *conn, args [][]byte) error {
-	c.out.bulk(args[1])
+	c.out.Bulk(args[1])
 	return nil
 }
 
 func quit(c *conn, _ [][]byte) error {
-	c.out.ok()
-	c.quit = true
+	c.out.OK()
+	c.quit.Store(true)
 	return nil
 }
 
-func auth(c *conn, args [][]byte) error {
+const errNoAuth = resp.Error("NOAUTH Authentication required.")
+
+func authenticate(c *conn, args [][]byte) error {
 	switch {
 	case len(args) > 3:
-		return errSyntax
+		return command.ErrSyntax
 	case c.s.cfg.Accepts == nil && len(args) == 2:
-		return replyError("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+		return resp.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	}
 	if err := c.authorize(args[1:]); err != nil {
 		return err
 	}
-	c.out.ok()
+	c.out.OK()
 	return nil
 }
 
@@ -72,9 +77,9 @@ func auth(c *conn, args [][]byte) error {
 // default for the cluster's token.
 func (c *conn) authorize(args [][]byte) error {
 	token := string(args[len(args)-1])
-	grant, ok := c.s.authorize(token)
-	if !ok || len(args) == 2 && string(args[0]) != "default" && !grant.Named(string(args[0])) {
-		return replyError("WRONGPASS invalid username-password pair or user is disabled.")
+	grant := c.s.authorize(token)
+	if grant == nil || len(args) == 2 && string(args[0]) != "default" && !grant.Named(string(args[0])) {
+		return resp.Error("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.admit(token)
 	return nil
@@ -82,14 +87,14 @@ func (c *conn) authorize(args [][]byte) error {
 
 // hello is HELLO [2|3 [AUTH name token] [SETNAME name]].
 func hello(c *conn, args [][]byte) error {
-	resp3 := c.out.resp3
+	resp3 := c.out.RESP3
 	if len(args) > 1 {
 		version := string(args[1])
 		if version != "2" && version != "3" {
-			if _, err := parseInt(args[1]); err != nil {
-				return replyError("ERR Protocol version is not an integer or out of range")
+			if _, err := command.ParseInt(args[1]); err != nil {
+				return resp.Error("ERR Protocol version is not an integer or out of range")
 			}
-			return replyError("NOPROTO unsupported protocol version")
+			return resp.Error("NOPROTO unsupported protocol version")
 		}
 		resp3 = version == "3"
 	}
@@ -107,11 +112,11 @@ func hello(c *conn, args [][]byte) error {
 			}
 			rest = rest[2:]
 		default:
-			return replyError("ERR Syntax error in HELLO option '" + string(rest[0]) + "'")
+			return resp.Error("ERR Syntax error in HELLO option '" + string(rest[0]) + "'")
 		}
 	}
-	if c.in.stranger {
-		return replyError("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
+	if c.in.Unauthenticated {
+		return resp.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 	}
 	c.mu.Lock()
 	c.about.resp3 = resp3
@@ -120,33 +125,33 @@ func hello(c *conn, args [][]byte) error {
 	}
 	id := c.about.id
 	c.mu.Unlock()
-	c.out.resp3 = resp3
+	c.out.RESP3 = resp3
 	if c.sub != nil {
 		c.sub.catchUp()
 	}
-	c.out.dict(7)
-	c.out.string("server")
-	c.out.string("redis")
-	c.out.string("version")
-	c.out.string(protocolVersion)
-	c.out.string("proto")
+	c.out.Map(7)
+	c.out.String("server")
+	c.out.String("redis")
+	c.out.String("version")
+	c.out.String(protocolVersion)
+	c.out.String("proto")
 	if resp3 {
-		c.out.int(3)
+		c.out.Int(3)
 	} else {
-		c.out.int(2)
+		c.out.Int(2)
 	}
-	c.out.string("id")
-	c.out.int(id)
-	c.out.string("mode")
-	c.out.string("standalone")
-	c.out.string("role")
-	c.out.string("master")
-	c.out.string("modules")
-	c.out.array(0)
+	c.out.String("id")
+	c.out.Int(id)
+	c.out.String("mode")
+	c.out.String("standalone")
+	c.out.String("role")
+	c.out.String("master")
+	c.out.String("modules")
+	c.out.Array(0)
 	return nil
 }
 
-const errClientName = replyError("ERR Client names cannot contain spaces, newlines or special characters.")
+const errClientName = resp.Error("ERR Client names cannot contain spaces, newlines or special characters.")
 
 // printableName reports whether a name of a connection can stand in CLIENT LIST.
 func printableName(name []byte) bool {
@@ -161,7 +166,7 @@ func printableName(name []byte) bool {
 func reset(c *conn, _ [][]byte) error {
 	c.admit("")
 	c.endTransaction()
-	c.out.resp3, c.out.off, c.out.mute = false, false, false
+	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
 	if c.sub != nil {
 		c.sub.removeAll()
 		c.sub.catchUp()
@@ -169,6 +174,6 @@ func reset(c *conn, _ [][]byte) error {
 	c.mu.Lock()
 	c.about.name, c.about.resp3, c.about.subscriptions = "", false, [kinds]int{}
 	c.mu.Unlock()
-	c.out.status("RESET")
+	c.out.Status("RESET")
 	return nil
 }

@@ -39,7 +39,7 @@ func TestRenameLosesNothing(t *testing.T) {
 				switch got := move.do(t, "RENAME", "n", to); got {
 				case "+OK\r\n":
 					moved[i]++
-				case "-" + string(errNoSuchKey) + "\r\n":
+				case "-ERR no such key\r\n":
 					if got := move.do(t, "EXISTS", to); got != ":0\r\n" {
 						t.Errorf("nothing was moved, and then %s exists: %q", to, got)
 					}
@@ -100,21 +100,24 @@ func TestHalfDone(t *testing.T) {
 	}
 	f.mu.Lock()
 	f.fail = func(op *kv.Op) error {
-		if op.Verb == kv.Delete || string(op.Key) == "down" {
+		if op.Verb == kv.Delete || op.Verb == kv.Put && string(op.Key) == "down" {
 			return peer.NotSent(peer.ErrUnavailable)
 		}
 		return nil
 	}
 	f.mu.Unlock()
 	for _, step := range []struct{ command, want string }{
-		{"RENAME a b", "-NOREPLICAS both keys may hold the value now"},
+		{"RENAME a b", "-UNCERTAIN"},
 		{"MGET a b", "*2\r\n$1\r\n1\r\n$1\r\n1\r\n"},
 		{"RENAME a down", "-CLUSTERDOWN"},
 		{"COPY a down", "-CLUSTERDOWN"},
 		{"BITOP NOT down a", "-CLUSTERDOWN"},
 		{"MSETNX down 1", "-CLUSTERDOWN"},
-		{"MSETNX c 1 down 1", "-NOREPLICAS some of the keys may stay set"},
-		{"MSETNX d 1 z 1", "-NOREPLICAS some of the keys may stay set"},
+		{"MSETNX c 1 down 1", "-UNCERTAIN"},
+		{"MSETNX d 1 z 1", ":0"},
+		{"EXISTS d", ":0"},
+		{"MSET e 1 down 1", "-UNCERTAIN"},
+		{"MSET down 1 e 1", "-UNCERTAIN"},
 	} {
 		if got := c.do(t, strings.Fields(step.command)...); !strings.HasPrefix(got, step.want) {
 			t.Errorf("%s: %q, want %q", step.command, got, step.want)

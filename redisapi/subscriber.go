@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
 const (
@@ -41,7 +42,7 @@ type subscriber struct {
 // subscriber returns the connection's, which it makes when it is first wanted.
 func (c *conn) subscriber() *subscriber {
 	if c.sub == nil {
-		c.sub = &subscriber{c: c, wake: make(chan struct{}, 1), resp3: c.out.resp3}
+		c.sub = &subscriber{c: c, wake: make(chan struct{}, 1), resp3: c.out.RESP3}
 		for k := range c.sub.names {
 			c.sub.names[k] = map[string]struct{}{}
 		}
@@ -116,9 +117,9 @@ func appendMessage(dst []byte, resp3 bool, words [][]byte) []byte {
 	if resp3 {
 		mark = '>'
 	}
-	dst = appendHead(dst, mark, int64(len(words)))
+	dst = resp.AppendHeader(dst, mark, int64(len(words)))
 	for _, word := range words {
-		dst = append(appendHead(dst, '$', int64(len(word))), word...)
+		dst = append(resp.AppendHeader(dst, '$', int64(len(word))), word...)
 		dst = append(dst, "\r\n"...)
 	}
 	return dst
@@ -151,8 +152,8 @@ func (s *subscriber) resume() {
 // now on are in the version of the protocol that the connection speaks now.
 func (s *subscriber) catchUp() {
 	messages := s.take()
-	s.c.out.buf = append(s.c.out.buf, messages...)
-	s.c.out.flushLong()
+	s.c.out.Raw(messages)
+	s.c.out.FlushIfFull()
 	s.written(messages)
 }
 
@@ -161,7 +162,7 @@ func (s *subscriber) take() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	messages := s.queue
-	s.queue, s.resp3 = nil, s.c.out.resp3
+	s.queue, s.resp3 = nil, s.c.out.RESP3
 	return messages
 }
 
@@ -204,6 +205,6 @@ func (s *subscriber) end() {
 	s.turn.Unlock()
 	s.writing.Wait()
 	if s.cut {
-		s.c.s.logger.Warn("a subscriber was cut off, for it does not read its messages", "client", s.c.RemoteAddr())
+		s.c.s.logger.Warn("disconnected a Pub/Sub subscriber that was not reading its messages", "client", s.c.RemoteAddr())
 	}
 }

@@ -3,6 +3,8 @@ package redisapi
 import (
 	"slices"
 	"sync"
+
+	"github.com/thunderdb/thunderdb/internal/glob"
 )
 
 // kind is how a client listens.
@@ -62,7 +64,7 @@ func (s *subscribers) deliver(k kind, channel, message []byte) (taken int) {
 	}
 	give(s.byName[channels][string(channel)], []byte("message"), channel, message)
 	for pattern, to := range s.byName[patterns] {
-		if match([]byte(pattern), channel) {
+		if glob.Match([]byte(pattern), channel) {
 			give(to, []byte("pmessage"), []byte(pattern), channel, message)
 		}
 	}
@@ -74,7 +76,7 @@ func (s *subscribers) names(k kind, pattern []byte) (found []string) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for name := range s.byName[k] {
-		if match(pattern, []byte(name)) {
+		if glob.Match(pattern, []byte(name)) {
 			found = append(found, name)
 		}
 	}

@@ -2,257 +2,177 @@ package redisapi
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
-	"strconv"
+	"time"
 
+	"github.com/dustin/go-humanize"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A transaction on one key is one change of it: all its commands run where the key is
-// coordinated, and nobody sees it half done. With WATCH, the change has the version that was
-// watched as its condition.
-//
-// One on several keys runs as a pipeline does. Many clients wrap every pipeline in MULTI and do
-// not need more. Who watches a key does, and is refused where there is another. One on no key is
-// done if none of those that are watched has changed.
+// A transaction on one key is a single atomic update, conditional on the watched version if there
+// is one. A transaction on several keys runs like a pipeline: many clients wrap every pipeline in
+// MULTI and need no more. With WATCH they do need more, so that combination is refused.
 
 const (
-	// execute is the function that a transaction on one key runs.
-	execute = "redis exec"
-	// maxAnswer is how many bytes its replies may have.
-	maxAnswer = 16 << 20
+	errCrossSlot = resp.Error("CROSSSLOT Keys in request don't hash to the same slot: a transaction with WATCH can use only one key")
+	errExecAbort = resp.Error("EXECABORT Transaction discarded because of previous errors.")
 
-	errCrossSlot = replyError("CROSSSLOT Keys in request don't hash to the same slot: a transaction with WATCH can have one key")
+	// queuedArgBytes is the memory that a queued argument takes beyond its contents.
+	queuedArgBytes = 40
 )
 
-// transaction is what was queued since MULTI.
+// transaction holds the commands queued since MULTI.
 type transaction struct {
 	commands [][][]byte
-	rows     []*command
-	bytes    int
-	failed   bool // a command was wrong
+	rows     []*row
+	aborted  error // the reply to EXEC, if a command could not be queued
 }
 
-// watched is a key with the version that it had; zero where it held nothing.
-type watched struct {
-	key     []byte
-	version kv.Version
-}
+// maxTransaction returns how many bytes of commands may be queued.
+func (s *Server) maxTransaction() int { return max(s.limits.Bytes, int(s.memory.Size()/4)) }
 
 func multi(c *conn, _ [][]byte) error {
 	if c.tx != nil {
-		return replyError("ERR MULTI calls can not be nested")
+		return resp.Error("ERR MULTI calls can not be nested")
 	}
 	c.tx = &transaction{}
-	c.out.ok()
+	c.out.OK()
 	return nil
 }
 
 func discard(c *conn, _ [][]byte) error {
 	if c.tx == nil {
-		return replyError("ERR DISCARD without MULTI")
+		return resp.Error("ERR DISCARD without MULTI")
 	}
 	c.endTransaction()
-	c.out.ok()
+	c.out.OK()
 	return nil
 }
 
-// endTransaction forgets what was queued and watched.
+// endTransaction drops the queued commands and the watched keys.
 func (c *conn) endTransaction() {
-	c.tx, c.watches = nil, nil
-	_ = c.work(0) // to give back needs no waiting
+	c.tx, c.watches, c.queued, c.exchange.watchFailed = nil, nil, 0, false
+	c.rest()
 }
 
-// queue keeps a command until EXEC. err is what is wrong with it.
-func (c *conn) queue(row *command, args [][]byte, err error) error {
-	if err == nil {
-		c.tx.bytes += argBytes
-		for _, arg := range args {
-			c.tx.bytes += len(arg) + argBytes/8
-		}
-		if c.tx.bytes > c.s.limits.total {
-			err = tooLargeError
-		} else {
-			err = c.work(0) // which counts what is queued
-		}
-	}
+// abort drops the queued commands and makes EXEC fail with reply.
+func (c *conn) abort(reply error) {
+	*c.tx, c.queued = transaction{aborted: cmp.Or(c.tx.aborted, reply)}, 0
+	c.rest()
+}
+
+// queue keeps a command for EXEC, or aborts the transaction if err is set.
+func (c *conn) queue(r *row, args [][]byte, err error) {
+	c.progress()
 	if err != nil {
-		c.tx.failed = true
-		return err
+		c.abort(errExecAbort)
+	} else if c.tx.aborted == nil {
+		if err = c.keep(r, args); err != nil { // some clients show only the reply to EXEC
+			c.abort(resp.Error("EXECABORT Transaction discarded because of: " + err.Error()))
+		}
 	}
-	kept := make([][]byte, len(args))
+	c.respond(resp.Status("QUEUED"), err)
+}
+
+// keep copies a command out of the input buffer.
+func (c *conn) keep(r *row, args [][]byte) error {
+	contents, kept := slices.Concat(args...), make([][]byte, len(args))
+	if c.queued += len(contents) + len(args)*queuedArgBytes; c.queued > c.s.maxTransaction() {
+		return errTransactionSize("the transaction", c.s.maxTransaction())
+	}
 	for i, arg := range args {
-		kept[i] = bytes.Clone(arg)
+		kept[i], contents = contents[:len(arg):len(arg)], contents[len(arg):]
 	}
-	c.tx.commands, c.tx.rows = append(c.tx.commands, kept), append(c.tx.rows, row)
-	c.out.status("QUEUED")
-	return nil
+	c.tx.commands, c.tx.rows = append(c.tx.commands, kept), append(c.tx.rows, r)
+	return c.work(0)
 }
 
-func watch(c *conn, args [][]byte) error {
-	if c.tx != nil {
-		return replyError("ERR WATCH inside MULTI is not allowed")
-	}
-	found, err := c.read(args[1:]...)
-	if err != nil {
-		return err
-	}
-	for i, e := range found {
-		c.watches = append(c.watches, watched{bytes.Clone(args[1+i]), versionOf(e)})
-	}
-	c.out.ok()
-	return nil
+func errTransactionSize(what string, limit int) error {
+	return resp.Error("ERR " + what + " exceeds the size limit of " + humanize.IBytes(uint64(limit)) + "; split it, or use a pipeline without MULTI")
 }
 
-func unwatch(c *conn, _ [][]byte) error {
-	c.watches = nil
-	c.out.ok()
-	return nil
-}
-
-func endMulti(c *conn, _ [][]byte) error {
-	tx, watches := c.tx, c.watches
+func execTransaction(c *conn, _ [][]byte) error {
+	tx := c.tx
 	if tx == nil {
-		return replyError("ERR EXEC without MULTI")
+		return resp.Error("ERR EXEC without MULTI")
 	}
 	defer c.endTransaction()
-	if tx.failed {
-		return replyError("EXECABORT Transaction discarded because of previous errors.")
+	if len(c.watches) > 0 {
+		c.exchange.unrepeatable = true // a resent transaction would run without its WATCH
 	}
-	key, one := tx.key(watches)
-	switch {
+	switch key, one := tx.onlyKey(c.watches); {
+	case tx.aborted != nil:
+		return tx.aborted
+	case c.exchange.watchFailed:
+		return errExecAbort
 	case one:
-		return c.executeOn(key, tx, watches)
-	case len(watches) > 0 && tx.touchesKeys():
+		return c.execOn(key)
+	case len(c.watches) > 0 && slices.ContainsFunc(tx.rows, (*row).usesKeys):
 		return errCrossSlot
 	}
-	if same, err := c.unchanged(watches); err != nil {
+	if same, err := c.watchesUnchanged(); err != nil {
 		return err
 	} else if !same {
-		c.out.nullArray()
+		c.out.NullArray()
 		return nil
 	}
 	c.tx = nil
-	c.out.array(len(tx.commands))
-	for _, args := range tx.commands {
-		c.take(args)
+	c.out.Array(len(tx.commands))
+	for i, args := range tx.commands {
+		c.dispatch(tx.rows[i], args)
 	}
-	c.run()
+	c.runBatch()
 	return nil
 }
 
-// unchanged reports whether all keys that are watched are as they were then.
-func (c *conn) unchanged(watches []watched) (bool, error) {
-	keys := make([][]byte, len(watches))
-	for i, w := range watches {
-		keys[i] = w.key
-	}
-	found, err := c.read(keys...)
-	for i, e := range found {
-		if versionOf(e) != watches[i].version {
-			return false, err
-		}
-	}
-	return true, err
-}
-
-// touchesKeys reports whether a transaction may read or change any key.
-func (tx *transaction) touchesKeys() bool {
-	return slices.ContainsFunc(tx.rows, func(row *command) bool { return row.writes || row.keys != none })
-}
-
-// key returns the only key of a transaction, and false where there is none, or are several, or a
-// command that is not about keys.
-func (tx *transaction) key(watches []watched) (key []byte, one bool) {
-	var all [][]byte
-	for _, w := range watches {
-		all = append(all, w.key)
-	}
-	for i, row := range tx.rows {
-		keys := row.keys.of(tx.commands[i])
-		if row.change == nil && row.view == nil || len(keys) != 1 {
+// onlyKey returns the key that all commands and watches share, if the transaction can run there.
+func (tx *transaction) onlyKey(watches map[string]watched) (key []byte, one bool) {
+	for i, r := range tx.rows {
+		if r.data == nil {
 			return nil, false
 		}
-		all = append(all, keys[0])
-	}
-	for _, other := range all {
-		if !bytes.Equal(other, all[0]) {
+		its, ok := r.data.OnlyKey(tx.commands[i])
+		if !ok || one && !bytes.Equal(its, key) {
 			return nil, false
 		}
+		key, one = its, true
 	}
-	if len(all) == 0 {
-		return nil, false
+	for other := range watches {
+		one = one && other == string(key)
 	}
-	return all[0], true
+	return key, one
 }
 
-// executeOn runs a transaction on its only key.
-func (c *conn) executeOn(key []byte, tx *transaction, watches []watched) error {
-	op := kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: key}, Change: &kv.Change{Func: execute}}
-	for _, args := range tx.commands {
-		op.Change.Args = append(append(op.Change.Args, strconv.AppendInt(nil, int64(len(args)), 10)), args...)
+// execOn runs the transaction atomically on its only key.
+func (c *conn) execOn(key []byte) error {
+	if c.queued > c.s.limits.Bytes { // it travels as one operation
+		return errTransactionSize("a transaction on one key", c.s.limits.Bytes)
 	}
-	if len(watches) > 0 {
-		first := watches[0].version // a later one only matters where it is another
-		for _, w := range watches[1:] {
-			if w.version != first {
-				c.out.nullArray()
-				return nil
-			}
-		}
-		op.If = holding(first)
-	}
-	if err := c.check(&op); err != nil {
+	ops := []kv.Op{command.Exec(key, c.tx.commands)}
+	if err := command.Check(c.grant, &ops[0]); err != nil {
 		return err
 	}
-	reply := c.ask([]kv.Op{op}, true)[0]
-	if errors.Is(reply.Err, kv.ErrPrecondition) {
-		c.out.nullArray()
+	w, watching := c.watches[string(key)]
+	if watching {
+		ops[0].If = w.condition()
+	}
+	replies := c.ask(ops, true)
+	if err := replies[0].Err; watching && !command.MayHaveWritten(&ops[0], &replies[0]) && errors.Is(err, kv.ErrPrecondition) {
+		c.out.NullArray()
 		return nil
 	}
-	if err := fault(&reply, true); err != nil {
+	if err := command.Failure(ops, replies); err != nil {
 		return err
 	}
-	c.out.answer(reply.Entry.Value)
-	return nil
-}
-
-// execute is the [kv.Func] of a transaction. Before the words of each command, args have their
-// number. An error of one command is its reply, and the others are done all the same.
-func (t *commands) execute(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
-	const malformed = kv.Refusal("ERR this node does not know a command of the transaction")
-	replies := writer{resp3: true}
-	e, count := old, 0
-	for ; len(args) > 0; count++ {
-		n, ok := atoi(args[0])
-		if !ok || n < 1 || n >= len(args) {
-			return nil, nil, malformed
-		}
-		words := args[1 : n+1]
-		args = args[n+1:]
-		row, err := t.find(words)
-		if err != nil || row.change == nil && row.view == nil {
-			return nil, nil, malformed
-		}
-		if row.change != nil {
-			next, answer, failed := row.change(e, words[2:], now)
-			if err = failed; err == nil {
-				e = next
-				replies.answer(answer)
-			}
-		} else {
-			err = row.view(&replies, e, words, now)
-		}
-		if err != nil {
-			replies.fail(err)
-		}
-		if e != nil && !e.Live(now) {
-			e = nil
-		}
-		if len(replies.buf) > maxAnswer {
-			return nil, nil, kv.Refusal("ERR the replies of the transaction are too large")
-		}
+	took := time.Since(c.about.active)
+	for _, r := range c.tx.rows {
+		c.s.count(r, took, nil)
 	}
-	return e, append(appendHead(nil, '*', int64(count)), replies.buf...), nil
+	c.out.Value(resp.Encoded(replies[0].Entry.Value))
+	return nil
 }

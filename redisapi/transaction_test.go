@@ -19,7 +19,7 @@ func TestTransactions(t *testing.T) {
 	for _, test := range []struct {
 		keys    [3]string
 		batches []int
-	}{{[3]string{"a", "a", "a"}, []int{1}}, {[3]string{"b", "c", "b"}, []int{3}}} {
+	}{{[3]string{"a", "a", "a"}, []int{1}}, {[3]string{"b", "c", "b"}, []int{1, 1, 1}}} {
 		f.mu.Lock()
 		f.batches = nil
 		f.mu.Unlock()

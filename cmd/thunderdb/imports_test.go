@@ -64,9 +64,12 @@ var mayImport = map[string][]string{
 		"client", "console", "internal/budget", "internal/charset", "internal/clientmem", "internal/connlimit",
 		"internal/httpconn", "internal/ingest", "kv", "node", "node/peer", "ring",
 	},
+	"internal/glob":    {},
+	"internal/resp":    {},
+	"internal/command": {"client", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
-		"client", "httpapi", "internal/budget", "internal/clientmem", "internal/connlimit", "internal/httpconn", "kv", "node",
-		"ring",
+		"internal/auth", "internal/budget", "internal/clientmem", "internal/command", "internal/connlimit",
+		"internal/feature", "internal/glob", "internal/httpconn", "internal/resp", "internal/socket", "kv", "node", "ring",
 	},
 	"server": {
 		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/socket", "internal/tlsconn", "kv",

@@ -155,7 +155,7 @@ func (h *redisHistory) step(dice *rand.Rand, client int) {
 	switch {
 	case err != nil:
 		h.c.t.Errorf("%v: %v", args, err)
-	case word == "-NOREPLICAS":
+	case word == "-UNCERTAIN":
 		h.end(op, noReply)
 	case slices.Contains([]string{"-LOADING", "-CLUSTERDOWN", "-TRYAGAIN"}, word): // nothing was changed
 	default:

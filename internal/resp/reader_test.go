@@ -1,4 +1,4 @@
-package redisapi
+package resp
 
 import (
 	"bytes"
@@ -11,24 +11,24 @@ import (
 	"testing/iotest"
 )
 
-var testLimits = limits{count: 100, arg: 1000, total: 3000}
+var testLimits = Limits{Args: 100, ArgBytes: 1000, Bytes: 3000}
 
 // readAll returns all requests, each as one text, and the error that ended them.
-func readAll(r *reader, src io.Reader) (requests []string, err error) {
+func readAll(r *Reader, src io.Reader) (requests []string, err error) {
 	for {
-		args, err := r.next()
+		args, err := r.Next()
 		switch {
-		case errors.Is(err, tooLargeError):
+		case errors.Is(err, ErrTooLarge):
 			requests = append(requests, "too large")
 		case err != nil:
 			return requests, err
 		case len(args) > 0:
 			requests = append(requests, string(bytes.Join(args, []byte("|"))))
 		default:
-			if wants := r.wants(); wants > len(r.buf) {
-				r.resize(max(wants, 2*len(r.buf)))
+			if wants := r.Wants(); wants > len(r.buf) {
+				r.Resize(max(wants, 2*len(r.buf)))
 			}
-			if err := r.fill(src); err != nil {
+			if err := r.Fill(src); err != nil {
 				return requests, err
 			}
 		}
@@ -66,7 +66,7 @@ func TestRequests(t *testing.T) {
 		for name, pieces := range map[string]func(io.Reader) io.Reader{
 			"whole": func(r io.Reader) io.Reader { return r }, "byte by byte": iotest.OneByteReader, "halves": iotest.HalfReader,
 		} {
-			r := newReader(testLimits, 64)
+			r := NewReader(testLimits, 64)
 			requests, err := readAll(&r, pieces(strings.NewReader(test.text)))
 			if test.err == "" && !errors.Is(err, io.EOF) || test.err != "" && err.Error() != test.err || !slices.Equal(requests, test.requests) {
 				t.Errorf("%.60q, %s: %q, %v; want %q, %s", test.text, name, requests, err, test.requests, test.err)
@@ -82,14 +82,14 @@ func TestStrangersGetNoMemory(t *testing.T) {
 		"*11\r\n":                        "unauthenticated multibulk length",
 		"*2\r\n$4\r\nAUTH\r\n$16384\r\n": "unauthenticated bulk length",
 		"*10\r\n" + strings.Repeat("$4000\r\n"+strings.Repeat("x", 4000)+"\r\n", 10): "unauthenticated bulk length",
-		strings.Repeat("x", strangerBytes):                                           "too big inline request",
+		strings.Repeat("x", unauthenticatedBytes):                                    "too big inline request",
 	} {
-		r := newReader(limits{count: 1000, arg: 1 << 20, total: 1 << 20}, strangerBytes)
-		r.stranger = true
+		r := NewReader(Limits{Args: 1000, ArgBytes: 1 << 20, Bytes: 1 << 20}, unauthenticatedBytes)
+		r.Unauthenticated = true
 		if _, err := readAll(&r, strings.NewReader(text)); err == nil || !strings.HasSuffix(err.Error(), says) {
 			t.Errorf("%.30q: %v, want %s", text, err, says)
 		}
-		if len(r.buf) > strangerBytes {
+		if len(r.buf) > unauthenticatedBytes {
 			t.Errorf("%.30q: the buffer has %d bytes", text, len(r.buf))
 		}
 	}
@@ -100,13 +100,13 @@ func FuzzRequests(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nGET\r\n$1\r\na\r\nPING 'x'\r\n"))
 	f.Add([]byte("*1\r\n$1001\r\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		whole, pieces := newReader(testLimits, 64), newReader(testLimits, 64)
+		whole, pieces := NewReader(testLimits, 64), NewReader(testLimits, 64)
 		want, wantErr := readAll(&whole, bytes.NewReader(text))
 		got, gotErr := readAll(&pieces, iotest.OneByteReader(bytes.NewReader(text)))
 		if !slices.Equal(want, got) || fmt.Sprint(wantErr) != fmt.Sprint(gotErr) {
 			t.Errorf("whole %q, %v; in pieces %q, %v", want, wantErr, got, gotErr)
 		}
-		if limit := 4 * max(testLimits.total, maxLine); len(whole.buf) > limit {
+		if limit := 4 * max(testLimits.Bytes, maxLine); len(whole.buf) > limit {
 			t.Errorf("the buffer has %d bytes", len(whole.buf))
 		}
 	})
@@ -131,17 +131,17 @@ func (e *endless) Read(p []byte) (int, error) {
 func BenchmarkRequests(b *testing.B) {
 	one := []byte("*3\r\n$3\r\nSET\r\n$16\r\nkey:000000012345\r\n$36\r\n" + strings.Repeat("x", 36) + "\r\n")
 	b.ReportAllocs()
-	r := newReader(limits{count: 100, arg: 1 << 20, total: 1 << 20}, small)
+	r := NewReader(Limits{Args: 100, ArgBytes: 1 << 20, Bytes: 1 << 20}, 16<<10)
 	src := &endless{text: bytes.Repeat(one, 16), left: b.N * len(one)}
 	count := 0
 	for {
-		args, err := r.next()
+		args, err := r.Next()
 		if err != nil {
 			b.Fatal(err)
 		}
 		if len(args) > 0 {
 			count++
-		} else if r.fill(src) != nil {
+		} else if r.Fill(src) != nil {
 			break
 		}
 	}

@@ -1,4 +1,4 @@
-package redisapi
+package command
 
 import (
 	"encoding/binary"
@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -21,9 +22,9 @@ const (
 	dumpedString = 0  // the type
 	dumpFoot     = 10 // bytes behind the value
 
-	errDumpSum    = replyError("ERR DUMP payload version or checksum are wrong")
-	errDumpFormat = replyError("ERR Bad data format")
-	errDumpType   = replyError("ERR Bad data format: only strings can be restored here")
+	errDumpSum    = resp.Error("ERR DUMP payload version or checksum are wrong")
+	errDumpFormat = resp.Error("ERR Bad data format")
+	errDumpType   = resp.Error("ERR Bad data format: only strings can be restored")
 )
 
 // dumpSum returns the CRC-64 by which Redis protects what it dumps (that of Jones, 2002).
@@ -32,10 +33,10 @@ func dumpSum(b []byte) uint64 {
 	return ^crc64.Update(^uint64(0), crc64.MakeTable(jones), b) // Go inverts it before and after
 }
 
-func dump(w *writer, e *kv.Entry, _ [][]byte, _ int64) error {
+func dump(ks Keyspace, args [][]byte) resp.Value {
+	e := ks.Get(args[1])
 	if e == nil {
-		w.null()
-		return nil
+		return resp.Null()
 	}
 	b := append(make([]byte, 0, len(e.Value)+16), dumpedString)
 	switch n := len(e.Value); {
@@ -47,8 +48,7 @@ func dump(w *writer, e *kv.Entry, _ [][]byte, _ int64) error {
 		b = binary.BigEndian.AppendUint32(append(b, 0x80), uint32(n))
 	}
 	b = binary.LittleEndian.AppendUint16(append(b, e.Value...), dumpVersion)
-	w.bulk(binary.LittleEndian.AppendUint64(b, dumpSum(b)))
-	return nil
+	return resp.Bulk(binary.LittleEndian.AppendUint64(b, dumpSum(b)))
 }
 
 // parseDump returns the string that was dumped.
@@ -176,32 +176,34 @@ func unpack(packed []byte, size uint64) (value []byte, ok bool) {
 
 // restore is RESTORE key ttl dump [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]. How often
 // or when a key was used is not kept.
-func restore(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
-	replace, absolute, err := parseRestore(args[2:])
+func restore(ks Keyspace, args [][]byte) resp.Value {
+	old := ks.Get(args[1])
+	replace, absolute, err := parseRestore(args[4:])
 	if err != nil {
-		return refuse(err)
+		return resp.Fail(err)
 	}
 	if old != nil && !replace {
-		return refuse(replyError("BUSYKEY Target key name already exists."))
+		return resp.Fail(resp.Error("BUSYKEY Target key name already exists."))
 	}
-	expires, err := parseInt(args[0])
+	expires, err := ParseInt(args[2])
 	if err != nil {
-		return refuse(err)
+		return resp.Fail(err)
 	}
 	if expires < 0 {
-		return refuse(replyError("ERR Invalid TTL value, must be >= 0"))
+		return resp.Fail(resp.Error("ERR Invalid TTL value, must be >= 0"))
 	}
-	value, err := parseDump(args[1])
+	value, err := parseDump(args[3])
 	if err != nil {
-		return refuse(err)
+		return resp.Fail(err)
 	}
 	if expires > 0 && !absolute {
 		var ok bool
-		if expires, ok = moment("PX", expires, now); !ok {
-			return refuse(expiryError("restore"))
+		if expires, ok = moment("PX", expires, ks.Now()); !ok {
+			return resp.Fail(expiryError("restore"))
 		}
 	}
-	return expiring(&kv.Entry{Value: value}, expires, now), []byte(answerOK), nil
+	setExpiry(ks, args[1], &kv.Entry{Value: value}, expires)
+	return resp.OK()
 }
 
 func parseRestore(options [][]byte) (replace, absolute bool, err error) {
@@ -217,17 +219,17 @@ func parseRestore(options [][]byte) (replace, absolute bool, err error) {
 			absolute = true
 			continue
 		case word != "IDLETIME" && word != "FREQ", len(options) == 0, used != "" && used != word:
-			return false, false, errSyntax
+			return false, false, ErrSyntax
 		}
 		used = word
-		n, err := parseInt(options[0])
+		n, err := ParseInt(options[0])
 		switch {
 		case err != nil:
 			return false, false, err
 		case word == "IDLETIME" && n < 0:
-			return false, false, replyError("ERR Invalid IDLETIME value, must be >= 0")
+			return false, false, resp.Error("ERR Invalid IDLETIME value, must be >= 0")
 		case word == "FREQ" && (n < 0 || n > 255):
-			return false, false, replyError("ERR Invalid FREQ value, must be >= 0 and <= 255")
+			return false, false, resp.Error("ERR Invalid FREQ value, must be >= 0 and <= 255")
 		}
 		options = options[1:]
 	}

@@ -1,10 +1,10 @@
-package redisapi
+package command
 
 import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
 // lcsOptions are those of LCS, the longest common subsequence of two values.
@@ -25,78 +25,61 @@ func parseLCS(args [][]byte) (o lcsOptions, err error) {
 		case word == "WITHMATCHLEN":
 			o.withLength = true
 		case word == "MINMATCHLEN" && len(args) > 0:
-			if o.least, err = parseInt(args[0]); err != nil {
+			if o.least, err = ParseInt(args[0]); err != nil {
 				return o, err
 			}
 			args = args[1:]
 		default:
-			return o, errSyntax
+			return o, ErrSyntax
 		}
 	}
 	if o.length && o.index {
-		return o, replyError("ERR If you want both the length and indexes, please just use IDX.")
+		return o, resp.Error("ERR If you want both the length and indexes, please just use IDX.")
 	}
 	return o, nil
 }
 
-func planLCS(c *conn, args [][]byte) (answer, error) {
+func lcs(ks Keyspace, args [][]byte) resp.Value {
 	o, err := parseLCS(args[3:])
 	if err != nil {
-		return nil, err
+		return resp.Fail(err)
 	}
-	_, err = planMGet(c, args[:3])
-	return func(c *conn, _ [][]byte, replies []node.Reply) error {
-		return c.answerLCS(o, valueOf(live(&replies[0])), valueOf(live(&replies[1])))
-	}, err
-}
-
-func (c *conn) answerLCS(o lcsOptions, a, b []byte) error {
+	a, b := valueOf(ks.Get(args[1])), valueOf(ks.Get(args[2]))
 	size := 4 * (len(a) + 1) * (len(b) + 1)
 	if size > maxString {
-		return replyError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
+		return resp.Fail(resp.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"))
 	}
-	held := c.working
-	defer func() { _ = c.work(held) }() // to give back needs no waiting
-	if err := c.work(held + size); err != nil {
-		return err
+	if err := ks.Reserve(size); err != nil {
+		return resp.Fail(err)
 	}
 	table := commonLengths(a, b)
 	length := int64(table[len(table)-1])
 	if o.length {
-		c.out.int(length)
-		return nil
+		return resp.Int(length)
 	}
-	matches := commonRuns(a, b, table)
+	runs := commonRuns(a, b, table)
 	if !o.index {
 		text := make([]byte, 0, length)
-		for _, m := range slices.Backward(matches) {
+		for _, m := range slices.Backward(runs) {
 			text = append(text, a[m.a:m.a+m.length]...)
 		}
-		c.out.bulk(text)
-		return nil
+		return resp.Bulk(text)
 	}
-	matches = slices.DeleteFunc(matches, func(m matching) bool { return int64(m.length) < o.least })
-	c.out.dict(2)
-	c.out.string("matches")
-	c.out.array(len(matches))
-	parts := 2
-	if o.withLength {
-		parts++
-	}
-	for _, m := range matches {
-		c.out.array(parts)
-		for _, from := range []int{m.a, m.b} {
-			c.out.array(2)
-			c.out.int(int64(from))
-			c.out.int(int64(from + m.length - 1))
+	var matches []resp.Value
+	for _, m := range runs {
+		if int64(m.length) < o.least {
+			continue
+		}
+		match := []resp.Value{
+			resp.Array(resp.Int(m.a), resp.Int(m.a+m.length-1)),
+			resp.Array(resp.Int(m.b), resp.Int(m.b+m.length-1)),
 		}
 		if o.withLength {
-			c.out.int(int64(m.length))
+			match = append(match, resp.Int(m.length))
 		}
+		matches = append(matches, resp.Array(match...))
 	}
-	c.out.string("len")
-	c.out.int(length)
-	return nil
+	return resp.Map(resp.String("matches"), resp.Array(matches...), resp.String("len"), resp.Int(length))
 }
 
 // commonLengths returns how long the longest common subsequence of a[:i] and b[:j] is, at

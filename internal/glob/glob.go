@@ -1,11 +1,12 @@
-package redisapi
+// Package glob matches Redis's glob patterns.
+package glob
 
 import "bytes"
 
-// match reports whether a whole text fits a pattern of Redis: * is any bytes, ? is one, [a-c]
+// Match reports whether a whole text fits a pattern of Redis: * is any bytes, ? is one, [a-c]
 // and [^a-c] are one of some or of all others, and \ takes the special meaning from what
 // follows. It takes no longer than the product of the two lengths.
-func match(pattern, text []byte) bool {
+func Match(pattern, text []byte) bool {
 	var star, again []byte // what follows the last *, and what it began with; nil before any
 	for {
 		switch {
@@ -63,8 +64,8 @@ func matchClass(pattern []byte, c byte) (rest []byte, ok bool) {
 	return pattern[min(1, len(pattern)):], ok != not
 }
 
-// literal returns what all texts begin with that fit a pattern.
-func literal(pattern []byte) []byte {
+// Prefix returns the literal prefix of a pattern, which every match begins with.
+func Prefix(pattern []byte) []byte {
 	if end := bytes.IndexAny(pattern, `*?[\`); end >= 0 {
 		return pattern[:end]
 	}

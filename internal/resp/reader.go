@@ -1,27 +1,21 @@
-package redisapi
+package resp
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
 )
 
-// A request is an array of bulk strings, or a line of words (an inline command).
-//
-// What is read stays where it came: arguments are parts of the buffer. A request that came in
-// part is gone on with, and not parsed again from its beginning. So it costs no more than its
-// length, in whatever pieces it comes.
-
-// protocolError is answered to what is no request. The connection ends then, for nobody knows
-// where the next request begins.
+// protocolError reports malformed input. The start of the next request is unknown after it.
 type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-// tooLargeError is answered to a request with an argument, or as a whole, above a limit. It was
-// dropped as it came.
-const tooLargeError = replyError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+// ErrTooLarge is wrapped by the error for a request above a size limit. The request was skipped,
+// and the reader can continue.
+const ErrTooLarge = Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
 const (
 	maxLine = 64 << 10 // bytes of an inline command
@@ -29,22 +23,23 @@ const (
 
 	keptArgs = 1 << 10 // arguments that a reader keeps room for
 
-	// What Redis allows to who has not shown a password.
-	strangerArgs  = 10
-	strangerBytes = 16 << 10
+	// Redis's limits for unauthenticated clients.
+	unauthenticatedArgs  = 10
+	unauthenticatedBytes = 16 << 10
 )
 
-// limits of a request.
-type limits struct {
-	count int // of its arguments, the command's name among them
-	arg   int // bytes of one
-	total int // bytes of a request
+// Limits bounds one request.
+type Limits struct {
+	Args     int // arguments, including the command's name
+	ArgBytes int // size of one argument
+	Bytes    int // size of the request
 }
 
-// reader finds requests in what has come. The zero reader is to be given a buffer.
-type reader struct {
-	limits
-	stranger bool // who sends has shown no token yet
+// Reader parses requests: arrays of bulk strings, or inline commands. Arguments point into its
+// buffer. Parsing resumes where it stopped, so it takes linear time however the input is split.
+type Reader struct {
+	Limits
+	Unauthenticated bool // apply Redis's tighter limits for such clients
 
 	buf      []byte
 	from, to int      // what has come and was not returned is buf[from:to]
@@ -55,19 +50,29 @@ type reader struct {
 	left    int    // arguments that it lacks
 	size    int    // bytes of the next argument, -1 where that is not known
 	skip    int    // bytes of an argument that is dropped which are still to come
-	dropped bool   // it had such an argument
+	dropped error  // why it is skipped, if it is
 	ends    []span // its arguments, counted from from
 }
 
 type span struct{ begin, end int }
 
-func newReader(l limits, size int) reader {
-	return reader{limits: l, buf: make([]byte, size), size: -1}
+// NewReader returns a reader with a buffer of size bytes.
+func NewReader(l Limits, size int) Reader {
+	return Reader{Limits: l, buf: make([]byte, size), size: -1}
 }
 
-// next returns the arguments of the next request that has come whole, and nothing where there
-// is none. They are valid until fill is called. The error is a protocolError or tooLargeError.
-func (r *reader) next() ([][]byte, error) {
+// Size returns the size of the buffer.
+func (r *Reader) Size() int { return len(r.buf) }
+
+// Buffered returns the number of bytes read that Next has not returned.
+func (r *Reader) Buffered() int { return r.to - r.from }
+
+// Full reports whether More has no space to read into.
+func (r *Reader) Full() bool { return r.to == len(r.buf) }
+
+// Next returns the arguments of the next complete request, or nil if there is none. They are valid
+// until Fill is called. After any error but ErrTooLarge, the connection must be closed.
+func (r *Reader) Next() ([][]byte, error) {
 	for r.left == 0 {
 		if r.from == r.to {
 			return nil, nil
@@ -84,9 +89,9 @@ func (r *reader) next() ([][]byte, error) {
 			return nil, err
 		}
 		switch {
-		case count > r.count:
+		case count > r.Args:
 			return nil, protocolError("invalid multibulk length")
-		case r.stranger && count > strangerArgs:
+		case r.Unauthenticated && count > unauthenticatedArgs:
 			return nil, protocolError("unauthenticated multibulk length")
 		case count <= 0:
 			r.end()
@@ -99,20 +104,23 @@ func (r *reader) next() ([][]byte, error) {
 			return nil, err
 		}
 	}
+	if len(r.args) > keptArgs { // do not accumulate the arguments of a long pipeline
+		r.args = make([][]byte, 0, len(r.ends))
+	}
 	first := len(r.args)
 	for _, s := range r.ends {
 		r.args = append(r.args, r.buf[r.from+s.begin:r.from+s.end:r.from+s.end])
 	}
 	dropped := r.dropped
 	r.end()
-	if dropped {
-		return nil, tooLargeError
+	if dropped != nil {
+		return nil, dropped
 	}
 	return r.args[first:len(r.args):len(r.args)], nil
 }
 
-// wants returns how long the buffer has to be for more of the request that has begun.
-func (r *reader) wants() int {
+// Wants returns the buffer size needed to continue the current request.
+func (r *Reader) Wants() int {
 	have := r.to - r.from
 	if r.size >= 0 {
 		return max(have+1, r.at+r.size+2)
@@ -120,15 +128,15 @@ func (r *reader) wants() int {
 	return have + 1
 }
 
-// resize gives the reader a buffer of so many bytes, which is enough for what it holds.
-func (r *reader) resize(size int) {
+// Resize moves the buffered bytes to a new buffer that fits them. Earlier arguments stay valid.
+func (r *Reader) Resize(size int) {
 	buf := make([]byte, size)
 	r.to = copy(buf, r.buf[r.from:r.to])
 	r.buf, r.from = buf, 0
 }
 
-// more reads more, where there is room behind what has come. What next has returned stays valid.
-func (r *reader) more(src io.Reader) error {
+// More reads into the free end of the buffer. Earlier arguments stay valid.
+func (r *Reader) More(src io.Reader) error {
 	n, err := src.Read(r.buf[r.to:])
 	r.to += n
 	if n > 0 {
@@ -137,8 +145,8 @@ func (r *reader) more(src io.Reader) error {
 	return err
 }
 
-// fill is more with all of the buffer: what next has returned is not valid any more.
-func (r *reader) fill(src io.Reader) error {
+// Fill compacts the buffer and reads into it. It invalidates earlier arguments.
+func (r *Reader) Fill(src io.Reader) error {
 	if r.from > 0 {
 		r.to = copy(r.buf, r.buf[r.from:r.to])
 		r.from = 0
@@ -146,17 +154,17 @@ func (r *reader) fill(src io.Reader) error {
 	if r.args = r.args[:0]; cap(r.args) > keptArgs {
 		r.args, r.ends = nil, slices.Clip(r.ends)
 	}
-	return r.more(src)
+	return r.More(src)
 }
 
 // end goes on behind a request.
-func (r *reader) end() {
+func (r *Reader) end() {
 	r.from += r.at
-	r.at, r.dropped, r.ends = 0, false, r.ends[:0]
+	r.at, r.dropped, r.ends = 0, nil, r.ends[:0]
 }
 
 // argument parses the next argument, and reports whether it has come whole.
-func (r *reader) argument() (done bool, err error) {
+func (r *Reader) argument() (done bool, err error) {
 	if r.size < 0 && r.skip == 0 {
 		size, ok, err := r.head('$', "invalid bulk length", "too big bulk count string")
 		if !ok || err != nil {
@@ -165,10 +173,14 @@ func (r *reader) argument() (done bool, err error) {
 		switch {
 		case size < 0 || size > 512<<20: // Redis's limit
 			return false, protocolError("invalid bulk length")
-		case r.stranger && size > strangerBytes-r.at-2:
+		case r.Unauthenticated && size > unauthenticatedBytes-r.at-2:
 			return false, protocolError("unauthenticated bulk length")
-		case size > r.arg || r.at+size > r.total:
-			r.dropped, r.skip = true, size+2
+		case r.dropped != nil && r.at+size > r.Bytes:
+			r.skip = size + 2
+		case size > r.ArgBytes:
+			r.dropped, r.skip = fmt.Errorf("%w: an argument has %d bytes, the limit is %d", ErrTooLarge, size, r.ArgBytes), size+2
+		case r.at+size > r.Bytes:
+			r.dropped, r.skip = fmt.Errorf("%w: the command exceeds the limit of %d bytes; split it", ErrTooLarge, r.Bytes), size+2
 		default:
 			r.size = size
 		}
@@ -195,7 +207,7 @@ func (r *reader) argument() (done bool, err error) {
 }
 
 // head parses a line that says how much follows, and reports whether it has come.
-func (r *reader) head(mark byte, invalid, endless string) (n int, ok bool, err error) {
+func (r *Reader) head(mark byte, invalid, endless string) (n int, ok bool, err error) {
 	rest := r.buf[r.from+r.at : r.to]
 	if len(rest) > 0 && rest[0] != mark {
 		return 0, false, protocolError("expected '" + string(mark) + "', got '" + printable(rest[0]) + "'")
@@ -245,11 +257,11 @@ func printable(c byte) string {
 
 // inline returns the words of a line, nothing where it has not come whole: then at says how
 // much of it was looked at.
-func (r *reader) inline() ([][]byte, error) {
+func (r *Reader) inline() ([][]byte, error) {
 	rest := r.buf[r.from:r.to]
 	end := bytes.IndexByte(rest[r.at:], '\n')
 	if end < 0 {
-		if r.at = len(rest); r.at > maxLine || r.stranger && r.at >= strangerBytes {
+		if r.at = len(rest); r.at > maxLine || r.Unauthenticated && r.at >= unauthenticatedBytes {
 			return nil, protocolError("too big inline request")
 		}
 		return nil, nil

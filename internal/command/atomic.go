@@ -1,0 +1,137 @@
+package command
+
+import (
+	"strconv"
+
+	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Commands that modify one key travel to its coordinator as a kv.Update and run there under
+// consensus. The format is part of the peer protocol, shared with other releases:
+//
+//   - "redis NAME" takes the arguments after the key. It answers in RESP3, or fails with a
+//     kv.Refusal that holds the error reply.
+//   - "redis exec" takes whole commands, each preceded by its argument count in decimal. It answers
+//     with a RESP3 array of their replies, errors included.
+
+const (
+	execFunction = "redis exec"
+	// maxExecReply limits the replies of a transaction on one key, in bytes.
+	maxExecReply = 16 << 20
+	// maxExecWork limits the bytes of all its intermediate values, and so how long it blocks the key.
+	maxExecWork = 32 << 30
+)
+
+// Functions returns the functions that every node must have, by name.
+func Functions() map[string]kv.Func {
+	functions := map[string]kv.Func{}
+	var inExec []*Command
+	for _, cmd := range All() {
+		if cmd.Access == MultiKey {
+			continue
+		}
+		if inExec = append(inExec, &cmd); cmd.Access != Read {
+			functions[cmd.function] = cmd.apply
+		}
+	}
+	functions[execFunction] = (&executor{NewIndex(inExec)}).exec
+	return functions
+}
+
+// update returns the operation that runs a command at its key's coordinator.
+func (c *Command) update(args [][]byte) kv.Op {
+	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: args[1]}, Change: &kv.Change{Func: c.function, Args: args[2:]}}
+}
+
+// apply is the kv.Func of a command. Its name and key do not travel, so the handler gets them empty.
+func (c *Command) apply(old *kv.Entry, rest [][]byte, now int64) (*kv.Entry, []byte, error) {
+	ks := register{entry: old, now: now}
+	reply := c.Run(&ks, append(make([][]byte, 2, 2+len(rest)), rest...))
+	if err := reply.Err(); err != nil {
+		return nil, nil, kv.Refusal(err.Error())
+	}
+	return ks.result(old), reply.Append(nil), nil
+}
+
+// OnlyKey returns the key of a call that can be part of an Exec, and false for any other call.
+func (c *Command) OnlyKey(args [][]byte) (key []byte, ok bool) {
+	count := 0
+	for key = range c.Keys.Of(args) {
+		count++
+	}
+	return key, count == 1 && c.Access != MultiKey
+}
+
+// Exec returns the operation that atomically runs commands whose OnlyKey is key. The value of its
+// result is for resp.Encoded.
+func Exec(key []byte, commands [][][]byte) kv.Op {
+	change := &kv.Change{Func: execFunction}
+	for _, args := range commands {
+		change.Args = append(append(change.Args, strconv.AppendInt(nil, int64(len(args)), 10)), args...)
+	}
+	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: key}, Change: change}
+}
+
+type executor struct{ commands Index[*Command] }
+
+// exec is the kv.Func of Exec. As in Redis, a command that fails does not stop the others.
+func (x *executor) exec(old *kv.Entry, encoded [][]byte, now int64) (*kv.Entry, []byte, error) {
+	const unsupported = kv.Refusal("ERR the key's coordinator does not support a command in this transaction; upgrade all nodes")
+	ks := register{entry: old, now: now}
+	var replies []byte
+	count := int64(0)
+	for ; len(encoded) > 0; count++ {
+		n, err := strconv.Atoi(string(encoded[0]))
+		if err != nil || n < 1 || n >= len(encoded) {
+			return nil, nil, unsupported
+		}
+		args := encoded[1 : n+1]
+		encoded = encoded[n+1:]
+		cmd, err := x.commands.Find(args)
+		if err != nil {
+			return nil, nil, unsupported
+		}
+		if _, ok := cmd.OnlyKey(args); !ok {
+			return nil, nil, unsupported
+		}
+		switch replies = cmd.Run(&ks, args).Append(replies); {
+		case len(replies) > maxExecReply:
+			return nil, nil, kv.Refusal("ERR the replies of a transaction on one key exceed the limit of 16 MiB; split it")
+		case ks.written > maxExecWork:
+			return nil, nil, kv.Refusal("ERR the intermediate values of a transaction on one key exceed the limit of 32 GiB; split it")
+		}
+	}
+	return ks.result(old), append(resp.AppendHeader(nil, '*', count), replies...), nil
+}
+
+// register is a Keyspace of one key.
+type register struct {
+	entry   *kv.Entry
+	now     int64
+	wasSet  bool
+	written int64 // bytes of all values set
+}
+
+func (r *register) Now() int64           { return r.now }
+func (r *register) Get([]byte) *kv.Entry { return r.entry }
+func (r *register) Delete([]byte)        { r.entry = nil }
+func (r *register) Reserve(int) error    { return nil }
+
+func (r *register) Set(_ []byte, e kv.Entry) {
+	r.entry, r.wasSet = &e, true
+	r.written += int64(len(e.Value))
+	if !e.Live(r.now) {
+		r.entry = nil
+	}
+}
+
+// result returns the next entry for a kv.Func that started with old.
+func (r *register) result(old *kv.Entry) *kv.Entry {
+	if old == nil && r.entry == nil && r.wasSet {
+		// The key was created and removed again. nil would mean "unchanged"; an expired entry
+		// gets a new version, which WATCH sees.
+		return &kv.Entry{Expires: 1}
+	}
+	return r.entry
+}

@@ -1,0 +1,82 @@
+// Package command implements the Redis commands that read and write keys. Each command is one
+// [Handler]: a function of a [Keyspace] and its arguments that never sees a connection or a node.
+//
+// To add a command, write its handler and add a row to the table at the top of its family's file:
+// string.go, number.go, bitmap.go, key.go or expire.go. The row's [Access] selects how it runs:
+//
+//   - plan.go turns a command into node operations, and their results into its reply.
+//   - atomic.go runs commands on one key at the key's coordinator. That makes INCR atomic, and EXEC
+//     on one key.
+//   - multikey.go runs commands that move data between keys.
+package command
+
+import (
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Keyspace is the data that a command sees. A command may only use the keys that its Spec declares.
+type Keyspace interface {
+	// Now returns the time in Unix milliseconds. It is constant during a command.
+	Now() int64
+	// Get returns a key's entry, or nil if the key is missing or expired. The caller must not
+	// modify the entry or its value.
+	Get(key []byte) *kv.Entry
+	// Set stores the Value, ContentType and Expires of e. It keeps the value without copying it.
+	Set(key []byte, e kv.Entry)
+	// Delete removes a key.
+	Delete(key []byte)
+	// Reserve asks for temporary memory well beyond the size of the values read.
+	Reserve(bytes int) error
+}
+
+// Handler runs a command. args starts with the command's name and matches its arity. A handler may
+// run several times for one request, so it must depend only on its parameters. If it returns an
+// error reply, it must not have written anything.
+type Handler func(ks Keyspace, args [][]byte) resp.Value
+
+// Access says what a command does with its keys.
+type Access uint8
+
+const (
+	// Read commands write nothing.
+	Read Access = iota + 1
+	// Overwrite commands set keys regardless of their contents, which is cheaper than Modify. A
+	// call that does read its only key, such as SET with NX, runs as Modify.
+	Overwrite
+	// Remove commands delete all their keys, and learn only whether each existed.
+	Remove
+	// Modify commands atomically read and write one key, their first argument.
+	Modify
+	// MultiKey commands read and write several keys.
+	MultiKey
+)
+
+// Command is a command on keys.
+type Command struct {
+	Spec
+	Access Access
+	Run    Handler
+
+	function  string // its name in Functions
+	writeOnly bool   // a MultiKey command that reveals no values and needs no read permission
+}
+
+func define(name string, arity int, keys Keys, access Access, run Handler, summary string) Command {
+	return Command{
+		Spec:   Spec{Name: name, Arity: arity, Keys: keys, Summary: summary},
+		Access: access, Run: run, function: "redis " + name,
+	}
+}
+
+func (c Command) withoutReadPermission() Command {
+	c.writeOnly = true
+	return c
+}
+
+// All returns all commands.
+func All() []Command {
+	return slices.Concat(stringCommands(), numberCommands(), bitmapCommands(), keyCommands(), expireCommands())
+}

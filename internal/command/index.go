@@ -1,0 +1,124 @@
+package command
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/resp"
+)
+
+// Spec describes a command's syntax.
+type Spec struct {
+	Name    string // in lower case; a subcommand is written as object|encoding
+	Arity   int    // the number of arguments including the name; -n means at least n
+	Keys    Keys
+	Summary string // for COMMAND DOCS
+}
+
+// Keys says which arguments are keys, as COMMAND INFO does. A negative Last counts from the end.
+// The zero value means none.
+type Keys struct{ First, Last, Step int }
+
+var (
+	oneKey   = Keys{1, 1, 1}
+	twoKeys  = Keys{1, 2, 1}
+	allKeys  = Keys{1, -1, 1}
+	keyPairs = Keys{1, -1, 2} // keys alternate with values
+	subKey   = Keys{2, 2, 1}  // one key after a subcommand
+)
+
+// Of yields the keys among a command's arguments.
+func (k Keys) Of(args [][]byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		last := k.Last
+		if last < 0 {
+			last += len(args)
+		}
+		for i := k.First; i > 0 && i <= last; i += k.Step {
+			if !yield(args[i]) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Spec) spec() *Spec { return s }
+
+// Row is a pointer to a struct that embeds a Spec.
+type Row interface{ spec() *Spec }
+
+// Index finds commands by name. It is immutable.
+type Index[R Row] struct {
+	ByName      map[string]R
+	Subcommands map[string][]string // full names by container, such as object|encoding by object
+	Top         []string            // the names of commands and containers
+}
+
+// NewIndex returns an index of rows.
+func NewIndex[R Row](rows []R) Index[R] {
+	x := Index[R]{ByName: map[string]R{}, Subcommands: map[string][]string{}}
+	for _, row := range rows {
+		name := row.spec().Name
+		top, _, isSub := strings.Cut(name, "|")
+		if !x.Has(top) {
+			x.Top = append(x.Top, top)
+		}
+		if x.ByName[name] = row; isSub {
+			x.Subcommands[top] = append(x.Subcommands[top], name)
+		}
+	}
+	return x
+}
+
+// Has reports whether name is a command or a container.
+func (x *Index[R]) Has(name string) bool {
+	_, found := x.ByName[name]
+	return found || len(x.Subcommands[name]) > 0
+}
+
+// Find returns the command that args invokes, and checks its arity.
+func (x *Index[R]) Find(args [][]byte) (R, error) {
+	var none R
+	var space [64]byte // avoids an allocation
+	name := appendLower(space[:0], args[0])
+	row, found := x.ByName[string(name)]
+	if len(x.Subcommands[string(name)]) > 0 && (!found || len(args) > 1) {
+		if len(args) == 1 {
+			return none, ArityError(string(name))
+		}
+		if row, found = x.ByName[string(appendLower(append(name, '|'), args[1]))]; !found {
+			return none, resp.Error(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try %s HELP.", args[1], strings.ToUpper(string(name))))
+		}
+	}
+	if !found || bytes.IndexByte(args[0], '|') >= 0 {
+		return none, unknown(args)
+	}
+	if s := row.spec(); s.Arity > 0 && len(args) != s.Arity || len(args) < -s.Arity {
+		return none, ArityError(s.Name)
+	}
+	return row, nil
+}
+
+func appendLower(dst, text []byte) []byte {
+	for _, c := range text {
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		dst = append(dst, c)
+	}
+	return dst
+}
+
+func unknown(args [][]byte) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "ERR unknown command '%.128s', with args beginning with: ", args[0])
+	for _, arg := range args[1:] {
+		if text.Len() >= 256 {
+			break
+		}
+		fmt.Fprintf(&text, "'%.*s' ", 128, arg)
+	}
+	return resp.Error(text.String())
+}

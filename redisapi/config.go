@@ -1,0 +1,87 @@
+package redisapi
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/resp"
+)
+
+// memoryPolicy says that a full node refuses writes, and drops no key for them. Programs that keep
+// queues here ask.
+const memoryPolicy = "noeviction"
+
+// setting is a row of CONFIG GET.
+type setting struct{ name, value string }
+
+func (s *Server) settings() []setting {
+	_, maxMemory := s.memoryUsage()
+	return []setting{
+		{"appendonly", "no"},
+		{"databases", "1"},
+		{"maxclients", strconv.Itoa(s.cfg.Connections)},
+		{"maxmemory", fmt.Sprint(maxMemory)},
+		{"maxmemory-policy", memoryPolicy},
+		{"notify-keyspace-events", ""},
+		{"proto-max-bulk-len", strconv.Itoa(s.cfg.Value)},
+		{"save", ""},
+		{"slowlog-log-slower-than", fmt.Sprint(s.slowLog.micros.Load())},
+		{"slowlog-max-len", fmt.Sprint(s.slowLog.maxLen.Load())},
+		{"timeout", "0"},
+	}
+}
+
+func configGet(c *conn, args [][]byte) error {
+	found := slices.DeleteFunc(c.s.settings(), func(s setting) bool {
+		return !slices.ContainsFunc(args[2:], func(pattern []byte) bool {
+			return glob.Match(bytes.ToLower(pattern), []byte(s.name))
+		})
+	})
+	c.out.Map(len(found))
+	for _, s := range found {
+		c.out.String(s.name)
+		c.out.String(s.value)
+	}
+	return nil
+}
+
+// configSet is CONFIG SET parameter value [parameter value...]. It sets all parameters or none.
+func configSet(c *conn, args [][]byte) error {
+	if err := c.grant.Check(auth.Admin); err != nil {
+		return command.Rejection(err)
+	}
+	if len(args)%2 != 0 {
+		return command.ArityError("config|set")
+	}
+	changes := map[*atomic.Int64]int64{}
+	for pair := range slices.Chunk(args[2:], 2) {
+		var target *atomic.Int64
+		var low, high int64
+		switch strings.ToLower(string(pair[0])) {
+		case "slowlog-log-slower-than":
+			target, low, high = &c.s.slowLog.micros, -1, math.MaxInt64
+		case "slowlog-max-len":
+			target, low, high = &c.s.slowLog.maxLen, 0, maxSlowLen
+		default:
+			return resp.Error(fmt.Sprintf("ERR CONFIG SET does not support '%.128s': configure nodes with the flags of thunderdb serve", pair[0]))
+		}
+		n, err := command.ParseInt(pair[1])
+		if err != nil || n < low || n > high {
+			return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s' must be an integer from %d to %d", pair[0], low, high))
+		}
+		changes[target] = n
+	}
+	for target, n := range changes {
+		target.Store(n)
+	}
+	c.out.OK()
+	return nil
+}

@@ -1,0 +1,83 @@
+package redisapi
+
+import (
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/socket"
+)
+
+// Each request to the node gets the full timeout, however long its command waited behind earlier
+// ones on the connection. Time during which the connection was not served at all does count against
+// writes: if the process was paused, the client may have given up and written elsewhere since.
+
+// stallThreshold is the gap in serving a connection after which the age of its input is checked.
+const stallThreshold = time.Second
+
+type timing struct {
+	served  time.Time     // when the connection last made progress
+	arrival time.Time     // what the next write's timeout counts from; zero means its start
+	expired bool          // the input is too old for any write
+	silence time.Duration // spent on commands since replies were last sent
+}
+
+// begin marks the start of a command or batch, and returns the time.
+func (c *conn) begin(name string) time.Time {
+	now := c.progress()
+	c.mu.Lock()
+	c.about.last, c.about.active = name, now
+	c.mu.Unlock()
+	return now
+}
+
+// progress records that the connection is being served, and returns the time.
+func (c *conn) progress() time.Time {
+	now, t := time.Now(), &c.timing
+	if t.arrival = (time.Time{}); t.expired || now.Sub(t.served) >= stallThreshold {
+		c.checkAge()
+	}
+	t.served = now
+	return now
+}
+
+// end marks the end of a command or batch, and returns its duration.
+func (c *conn) end(began time.Time) time.Duration {
+	took := time.Since(began)
+	c.timing.served = began.Add(took)
+	c.timing.silence += took
+	return took
+}
+
+func (c *conn) checkAge() {
+	t := &c.timing
+	if c.repliesOff { // closing the connection is then no sign of giving up
+		t.arrival = time.Now().Add(-socket.Of(c.Conn.Conn).Waited)
+	} else {
+		t.arrival = c.Arrival(c.s.timeout / 100)
+	}
+	t.expired = time.Since(t.arrival) >= c.s.timeout
+}
+
+// deadline returns the context for one request to the node. The caller passes it to release.
+func (c *conn) deadline(writes bool) *httpconn.Timeout {
+	var from time.Time
+	if writes {
+		from = c.timing.arrival
+	}
+	return httpconn.NewTimeout(c.ctx, from, c.s.timeout)
+}
+
+// release ends a context from deadline. A request that overran it by far shows that the process was
+// paused.
+func (c *conn) release(ctx *httpconn.Timeout) {
+	ctx.End()
+	if !c.timing.expired {
+		c.timing.arrival = time.Time{}
+	}
+	if time.Since(c.timing.served) < stallThreshold {
+		return
+	}
+	if at, _ := ctx.Deadline(); time.Since(at) >= stallThreshold {
+		c.checkAge()
+	}
+}

@@ -1,0 +1,181 @@
+package redisapi
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/resp"
+)
+
+// What COMMAND answers comes from the table.
+
+// help says what there is of a command of two words.
+func help(c *conn, args [][]byte) error {
+	first := strings.ToLower(string(args[0]))
+	lines := []string{strings.ToUpper(first) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
+	for _, name := range c.s.commands.Subcommands[first] {
+		lines = append(lines, strings.ToUpper(name[len(first)+1:]), "    "+c.s.commands.ByName[name].Summary)
+	}
+	c.out.Array(len(lines))
+	for _, line := range lines {
+		c.out.Status(line)
+	}
+	return nil
+}
+
+func commandCount(c *conn, _ [][]byte) error {
+	c.out.Int(int64(len(c.s.commands.Top)))
+	return nil
+}
+
+// commandAll is COMMAND.
+func commandAll(c *conn, _ [][]byte) error {
+	c.out.Array(len(c.s.commands.Top))
+	for _, name := range c.s.commands.Top {
+		c.describeCommand(name)
+	}
+	return nil
+}
+
+func commandInfo(c *conn, args [][]byte) error {
+	if len(args) == 2 {
+		return commandAll(c, args)
+	}
+	c.out.Array(len(args) - 2)
+	for _, arg := range args[2:] {
+		c.describeCommand(strings.ToLower(string(arg)))
+	}
+	return nil
+}
+
+// describeCommand writes what COMMAND INFO says of a command, null where there is none.
+func (c *conn) describeCommand(name string) {
+	r, parts := c.s.commands.ByName[name], c.s.commands.Subcommands[name]
+	if r == nil && parts == nil {
+		c.out.Null()
+		return
+	}
+	if r == nil {
+		r = &row{Spec: command.Spec{Name: name, Arity: -2}}
+	}
+	var flags []string
+	switch {
+	case r.flags&write != 0:
+		flags = append(flags, "write")
+	case r.Keys.First > 0:
+		flags = append(flags, "readonly")
+	}
+	if r.flags&noAuth != 0 {
+		flags = append(flags, "no_auth")
+	}
+	c.out.Array(10)
+	c.out.String(r.Name)
+	c.out.Int(int64(r.Arity))
+	c.out.Set(len(flags))
+	for _, flag := range flags {
+		c.out.Status(flag)
+	}
+	c.out.Int(int64(r.Keys.First))
+	c.out.Int(int64(r.Keys.Last))
+	c.out.Int(int64(r.Keys.Step))
+	c.out.Set(0)   // categories of access
+	c.out.Array(0) // tips
+	c.out.Array(0) // more of the keys
+	c.out.Array(len(parts))
+	for _, part := range parts {
+		c.describeCommand(part)
+	}
+}
+
+// commandList is COMMAND LIST [FILTERBY PATTERN pattern | MODULE name | ACLCAT category]. There are
+// no modules, and no categories.
+func commandList(c *conn, args [][]byte) error {
+	pattern := []byte("*")
+	if len(args) > 2 {
+		if len(args) != 5 || !strings.EqualFold(string(args[2]), "FILTERBY") {
+			return command.ErrSyntax
+		}
+		switch strings.ToUpper(string(args[3])) {
+		case "PATTERN":
+			pattern = bytes.ToLower(args[4])
+		case "MODULE", "ACLCAT":
+			pattern = nil
+		default:
+			return command.ErrSyntax
+		}
+	}
+	names := slices.Clone(c.s.commands.Top)
+	for _, parts := range c.s.commands.Subcommands {
+		names = append(names, parts...)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !glob.Match(pattern, []byte(name)) })
+	c.out.Array(len(names))
+	for _, name := range names {
+		c.out.String(name)
+	}
+	return nil
+}
+
+func commandDocs(c *conn, args [][]byte) error {
+	var names []string
+	for _, arg := range args[2:] {
+		if name := strings.ToLower(string(arg)); c.s.commands.Has(name) {
+			names = append(names, name)
+		}
+	}
+	if len(args) == 2 {
+		names = c.s.commands.Top
+	}
+	c.out.Map(len(names))
+	for _, name := range names {
+		c.document(name)
+	}
+	return nil
+}
+
+// document writes the name and the description of a command.
+func (c *conn) document(name string) {
+	r, parts := c.s.commands.ByName[name], c.s.commands.Subcommands[name]
+	c.out.String(name)
+	switch {
+	case r == nil:
+		c.out.Map(2)
+		c.out.String("summary")
+		c.out.String("A container for subcommands.")
+	case parts == nil:
+		c.out.Map(1)
+		c.out.String("summary")
+		c.out.String(r.Summary)
+		return
+	default:
+		c.out.Map(2)
+		c.out.String("summary")
+		c.out.String(r.Summary)
+	}
+	c.out.String("subcommands")
+	c.out.Map(len(parts))
+	for _, part := range parts {
+		c.document(part)
+	}
+}
+
+func commandGetKeys(c *conn, args [][]byte) error {
+	r, err := c.s.commands.Find(args[2:])
+	switch {
+	case err != nil && c.s.commands.Has(strings.ToLower(string(args[2]))):
+		return resp.Error("ERR Invalid number of arguments specified for command")
+	case err != nil:
+		return resp.Error("ERR Invalid command specified")
+	case r.Keys.First == 0:
+		return resp.Error("ERR The command has no key arguments")
+	}
+	found := slices.Collect(r.Keys.Of(args[2:]))
+	c.out.Array(len(found))
+	for _, key := range found {
+		c.out.Bulk(key)
+	}
+	return nil
+}

@@ -1,0 +1,208 @@
+package redisapi
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// Consecutive commands of a pipeline go to the node as one batch, in which operations on different
+// keys run concurrently. Each batch finishes before the next starts. A batch holds either:
+//
+//   - any commands on one key, which the node runs in order;
+//   - published messages, which are also delivered in order; or
+//   - unless Config.StrictOrder is set, commands of one class.
+
+const (
+	// maxOps is the number of operations or commands at which a batch is full.
+	maxOps = 256
+	// maxSilence is how long replies wait in the buffer while a pipeline is running.
+	maxSilence = 100 * time.Millisecond
+)
+
+// class identifies commands that may overtake each other: reads, plain writes, deletes, or calls of
+// one read-modify-write command. Different ones may not, because GETDEL, DELIFEQ or EXPIRE can
+// release the lock that protects an INCR.
+type class struct {
+	access command.Access // 0 for messages
+	row    *row           // set for Modify and for messages
+}
+
+// call is a command in a batch.
+type call struct {
+	row  *row
+	args [][]byte
+	plan command.Plan
+	ops  int // the number of its operations
+	err  error
+}
+
+func (c *call) class() class {
+	if c.plan.Access == command.Modify || c.row.data == nil {
+		return class{c.plan.Access, c.row}
+	}
+	return class{access: c.plan.Access}
+}
+
+// batch holds the commands that wait to run together.
+type batch struct {
+	calls []call
+	ops   []kv.Op // of all calls, in order
+	class class   // of all calls; zero if they differ
+	key   []byte  // of all calls; nil if they differ
+}
+
+// admit reports whether a call, whose operations were just appended, may join the batch.
+func (b *batch) admit(next *call, strict bool) bool {
+	its, message := next.class(), next.row.data == nil
+	var key []byte
+	if next.ops == 1 && !message {
+		key = b.ops[len(b.ops)-1].Key
+	}
+	if next.ops == len(b.ops) {
+		b.class, b.key = its, key
+		return true
+	}
+	sameKey := key != nil && bytes.Equal(key, b.key)
+	switch sameClass := its == b.class; {
+	case sameKey && sameClass:
+	case sameKey:
+		b.class = class{}
+	case sameClass && (!strict || message):
+		b.key = nil
+	default:
+		return false
+	}
+	return true
+}
+
+// enqueue adds a command to the batch, and first runs the batch if the two must not overlap.
+func (c *conn) enqueue(r *row, args [][]byte) {
+	b, next := &c.batch, call{row: r, args: args}
+	before := len(b.ops)
+	next.err = c.guard(func() error { return c.plan(&next) })
+	next.ops = len(b.ops) - before
+	if next.err == nil && !b.admit(&next, c.s.cfg.StrictOrder) {
+		b.ops = b.ops[:before]
+		c.barrier()
+		c.enqueue(r, args) // plan again, because a time to live counts from now
+		return
+	}
+	c.add(&next)
+}
+
+// plan appends a call's operations to the batch.
+func (c *conn) plan(next *call) (err error) {
+	if next.row.data == nil {
+		return c.planPublish(next.row, next.args)
+	}
+	if err = c.weigh(next.args); err == nil {
+		next.plan, err = c.planner.Plan(c.grant, next.row.data, next.args, &c.batch.ops)
+	}
+	return err
+}
+
+// reject answers a request with an error, after the replies to earlier ones.
+func (c *conn) reject(err error) { c.add(&call{row: c.s.commands.unknown, err: err}) }
+
+func (c *conn) add(next *call) {
+	b := &c.batch
+	if b.calls = append(b.calls, *next); len(b.ops) >= maxOps || len(b.calls) >= maxOps {
+		c.barrier()
+	}
+}
+
+// barrier runs the batch in the middle of a pipeline. It sends replies from time to time, so that
+// clients with a read timeout see progress.
+func (c *conn) barrier() {
+	c.runBatch()
+	if c.timing.silence >= maxSilence {
+		c.out.Flush()
+	}
+}
+
+// runBatch runs the waiting commands and writes their replies.
+func (c *conn) runBatch() {
+	b := &c.batch
+	if len(b.calls) == 0 {
+		return
+	}
+	began := c.begin(b.calls[len(b.calls)-1].row.Name)
+	if len(b.ops) > 0 && b.ops[0].Verb == kv.Publish {
+		c.publishBatch()
+	} else {
+		c.performBatch()
+	}
+	took := c.end(began)
+	for i := range b.calls {
+		c.s.count(b.calls[i].row, took, b.calls[i].err)
+	}
+	if i := slices.IndexFunc(b.calls, func(c call) bool { return c.ops > 0 }); i >= 0 {
+		c.logIfSlow(b.calls[i].row, b.calls[i].args, took)
+	}
+	clear(b.calls)
+	clear(b.ops)
+	if *b = (batch{calls: b.calls[:0], ops: b.ops[:0]}); cap(b.ops) > 2*maxOps {
+		b.ops = nil
+	}
+	c.rest()
+}
+
+// performBatch runs the batch's operations in parts that fit into memory, and answers each command
+// as soon as its results are complete.
+func (c *conn) performBatch() {
+	var replies []node.Reply // not yet answered
+	held := 0                // bytes of their values
+	unanswered, unsent := c.batch.ops, c.batch.ops
+	for i := range c.batch.calls {
+		call := &c.batch.calls[i]
+		for call.ops > len(replies) {
+			part := unsent[:c.part(unsent)]
+			unsent = unsent[len(part):]
+			more, size := c.perform(part, held)
+			if len(part) < call.ops {
+				c.fetch.value = nil // it may hold one of the reply's values
+			}
+			if len(replies) == 0 && len(more) >= call.ops {
+				replies = more
+			} else {
+				replies = append(replies, more...)
+			}
+			held += size
+		}
+		c.answer(call, unanswered[:call.ops], replies[:call.ops])
+		clear(replies[:call.ops]) // frees the values early
+		if unanswered, replies = unanswered[call.ops:], replies[call.ops:]; len(replies) == 0 {
+			held = 0
+		}
+	}
+}
+
+func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {
+	var reply resp.Value
+	if call.err == nil {
+		call.err = c.guard(func() error {
+			reply = c.planner.Reply(&call.plan, call.args, ops, replies)
+			return reply.Err()
+		})
+	}
+	if call.plan.Access == command.Read && call.err == nil {
+		c.s.stats.countLookups(replies)
+	}
+	c.respond(reply, call.err)
+}
+
+// respond writes a command's reply, or err if that is set.
+func (c *conn) respond(reply resp.Value, err error) {
+	if c.beginReply(); err != nil {
+		c.fail(err)
+	} else {
+		c.out.Value(reply)
+	}
+	c.out.FlushIfFull()
+}

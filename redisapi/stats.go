@@ -1,0 +1,141 @@
+package redisapi
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"math/bits"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// stats holds the counters that INFO reports. It is safe for concurrent use.
+type stats struct {
+	hits, misses   atomic.Int64 // keys that read commands found and did not find
+	received, sent atomic.Int64 // bytes
+	perSecond      atomic.Int64 // commands in the last second
+
+	mu     sync.Mutex       // guards errors
+	errors map[string]int64 // by code
+}
+
+// countLookups counts the results of a successful read command.
+func (s *stats) countLookups(replies []node.Reply) {
+	for i := range replies {
+		if replies[i].Err == nil {
+			s.hits.Add(1)
+		} else {
+			s.misses.Add(1)
+		}
+	}
+}
+
+func (s *stats) countError(code string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.errors[code]++
+}
+
+func (s *stats) errorCounts() map[string]int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.errors)
+}
+
+// processed returns the number of commands run so far.
+func (s *Server) processed() (n uint64) {
+	for _, r := range s.commands.rows {
+		n += r.tally.calls()
+	}
+	return n
+}
+
+// sampleRate updates stats.perSecond until ctx is done.
+func (s *Server) sampleRate(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		before, began := s.processed(), time.Now()
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			s.stats.perSecond.Store(int64(math.Round(float64(s.processed()-before) / time.Since(began).Seconds())))
+		}
+	}
+}
+
+// memoryUsage returns used_memory and maxmemory in bytes. A limit of 0 means none.
+func (s *Server) memoryUsage() (used, limit int64) {
+	if s.cfg.MemoryUsage != nil {
+		return s.cfg.MemoryUsage()
+	}
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	if limit = debug.SetMemoryLimit(-1); limit == math.MaxInt64 {
+		limit = 0
+	}
+	return int64(m.HeapAlloc), limit
+}
+
+func infoMemory(c *conn) []string {
+	used, limit := c.s.memoryUsage()
+	return []string{
+		fmt.Sprint("used_memory:", used), "used_memory_human:" + humanBytes(used),
+		fmt.Sprint("maxmemory:", limit), "maxmemory_human:" + humanBytes(limit), "maxmemory_policy:" + memoryPolicy,
+	}
+}
+
+// humanBytes formats a size as INFO does, such as 1.50M.
+func humanBytes(n int64) string {
+	if n < 1<<10 {
+		return fmt.Sprint(n, "B")
+	}
+	unit := (bits.Len64(uint64(n)) - 1) / 10
+	return fmt.Sprintf("%.2f%c", float64(n)/float64(int64(1)<<(10*unit)), "BKMGTPE"[unit])
+}
+
+func infoStats(c *conn) []string {
+	s, subscribed, failed := &c.s.stats, c.s.subscribers.sizes(), int64(0)
+	for _, n := range s.errorCounts() {
+		failed += n
+	}
+	return []string{
+		fmt.Sprint("total_connections_received:", c.s.lastID.Load()),
+		fmt.Sprint("total_commands_processed:", c.s.processed()),
+		fmt.Sprint("instantaneous_ops_per_sec:", s.perSecond.Load()),
+		fmt.Sprint("total_net_input_bytes:", s.received.Load()),
+		fmt.Sprint("total_net_output_bytes:", s.sent.Load()),
+		fmt.Sprint("keyspace_hits:", s.hits.Load()),
+		fmt.Sprint("keyspace_misses:", s.misses.Load()),
+		fmt.Sprint("pubsub_channels:", subscribed[channels]),
+		fmt.Sprint("pubsub_patterns:", subscribed[patterns]),
+		fmt.Sprint("pubsubshard_channels:", subscribed[shards]),
+		fmt.Sprint("total_error_replies:", failed),
+	}
+}
+
+func infoCommandStats(c *conn) (lines []string) {
+	for _, r := range c.s.commands.rows {
+		if calls, micros := r.tally.calls(), r.tally.nanoseconds.Load()/1000; calls > 0 {
+			lines = append(lines, fmt.Sprintf("cmdstat_%s:calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+				r.Name, calls, micros, float64(micros)/float64(calls), r.tally.denied.Load(), r.tally.failed.Load()))
+		}
+	}
+	return lines
+}
+
+func infoErrorStats(c *conn) (lines []string) {
+	for code, n := range c.s.stats.errorCounts() {
+		lines = append(lines, fmt.Sprintf("errorstat_%s:count=%d", code, n))
+	}
+	slices.Sort(lines)
+	return lines
+}

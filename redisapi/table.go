@@ -1,0 +1,153 @@
+package redisapi
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// row is a command as the server runs it.
+type row struct {
+	command.Spec
+	// data is set for a command on keys.
+	data *command.Command
+	// run runs the command by itself, and writes its reply unless it returns an error. It is nil for
+	// commands that run in batches: most commands on keys, PUBLISH and SPUBLISH.
+	run   func(c *conn, args [][]byte) error
+	flags flags
+	tally tally
+}
+
+type flags uint8
+
+const (
+	write           flags = 1 << iota // may change keys
+	noAuth                            // allowed before authentication
+	notQueued                         // runs immediately inside MULTI
+	whileSubscribed                   // allowed for a RESP2 subscriber
+	secret                            // its arguments may contain a password
+)
+
+func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.First > 0 }
+
+func define(name string, arity int, run func(*conn, [][]byte) error, f flags, summary string) *row {
+	return &row{Spec: command.Spec{Name: name, Arity: arity, Summary: summary}, run: run, flags: f}
+}
+
+// onKeys declares that all arguments are keys.
+func (r *row) onKeys() *row {
+	r.Keys = command.Keys{First: 1, Last: -1, Step: 1}
+	return r
+}
+
+// serverCommands returns the commands that need a connection or the node. Commands on keys belong
+// in package command.
+func serverCommands() []*row {
+	return []*row{
+		// The whole database: scan.go.
+		define("scan", -2, scan, 0, "Iterates over the keys."),
+		define("keys", 2, keysLike, 0, "Returns all keys that match a pattern."),
+		define("randomkey", 1, randomKey, 0, "Returns a random key."),
+		define("dbsize", 1, dbSize, 0, "Counts the keys."),
+		define("flushdb", -1, flush, write, "Deletes all keys, not atomically."),
+		define("flushall", -1, flush, write, "Deletes all keys, not atomically."),
+
+		// Transactions: transaction.go, watch.go.
+		define("multi", 1, multi, notQueued, "Starts a transaction."),
+		define("exec", 1, execTransaction, notQueued, "Runs a transaction."),
+		define("discard", 1, discard, notQueued, "Discards a transaction."),
+		define("watch", -2, watch, notQueued, "Makes the next transaction conditional on keys being unchanged.").onKeys(),
+		define("unwatch", 1, unwatch, 0, "Forgets all watched keys."),
+
+		// Pub/Sub: pubsub.go.
+		define("publish", 3, nil, 0, "Publishes a message to a channel."),
+		define("subscribe", -2, subscribe(channels), whileSubscribed, "Subscribes to channels."),
+		define("unsubscribe", -1, unsubscribe(channels), whileSubscribed, "Unsubscribes from channels."),
+		define("psubscribe", -2, subscribe(patterns), whileSubscribed, "Subscribes to channel patterns."),
+		define("punsubscribe", -1, unsubscribe(patterns), whileSubscribed, "Unsubscribes from channel patterns."),
+		define("spublish", 3, nil, 0, "Publishes a message to a shard channel."),
+		define("ssubscribe", -2, subscribe(shards), whileSubscribed, "Subscribes to shard channels."),
+		define("sunsubscribe", -1, unsubscribe(shards), whileSubscribed, "Unsubscribes from shard channels."),
+		define("pubsub|channels", -2, pubsubChannels(channels), 0, "Lists the channels with subscribers on this node."),
+		define("pubsub|numsub", -2, pubsubNumSub(channels), 0, "Counts the subscribers of channels on this node."),
+		define("pubsub|numpat", 2, pubsubNumPat, 0, "Counts the patterns with subscribers on this node."),
+		define("pubsub|shardchannels", -2, pubsubChannels(shards), 0, "Lists the shard channels with subscribers on this node."),
+		define("pubsub|shardnumsub", -2, pubsubNumSub(shards), 0, "Counts the subscribers of shard channels on this node."),
+
+		// Connections: session.go, client.go.
+		define("ping", -1, ping, whileSubscribed, "Returns PONG or its argument if the node can serve requests."),
+		define("echo", 2, echo, 0, "Returns its argument."),
+		define("auth", -2, authenticate, noAuth|secret, "Authenticates with a token."),
+		define("hello", -1, hello, noAuth|secret, "Selects the protocol version."),
+		define("quit", -1, quit, noAuth|notQueued|whileSubscribed, "Closes the connection."),
+		define("reset", 1, reset, noAuth|notQueued|whileSubscribed, "Resets the connection's state."),
+		define("select", 2, selectDB, 0, "Selects database 0, the only one."),
+		define("client|id", 2, clientID, 0, "Returns the connection's ID."),
+		define("client|getname", 2, clientGetName, 0, "Returns the connection's name."),
+		define("client|setname", 3, clientSetName, 0, "Sets the connection's name."),
+		define("client|setinfo", 4, clientSetInfo, 0, "Sets the name or version of the client library."),
+		define("client|info", 2, clientInfo, 0, "Describes the connection."),
+		define("client|list", -2, clientList, 0, "Lists the connections to this node."),
+		define("client|no-evict", 3, onOrOff, 0, "Accepted for compatibility; has no effect."),
+		define("client|no-touch", 3, onOrOff, 0, "Accepted for compatibility; has no effect."),
+		define("client|reply", 3, clientReply, 0, "Turns replies on or off."),
+
+		// The server: info.go, config.go, slowlog.go, introspection.go.
+		define("time", 1, timeNow, 0, "Returns the server time."),
+		define("info", -1, info, 0, "Returns information and statistics about the node."),
+		define("wait", 3, wait, 0, "Returns how many additional replicas acknowledge each write."),
+		define("config|get", -3, configGet, 0, "Returns configuration parameters."),
+		define("config|set", -4, configSet, secret, "Sets the slow log parameters of this node."),
+		define("slowlog|get", -2, slowLogGet, 0, "Returns the newest entries of this node's slow log."),
+		define("slowlog|len", 2, slowLogLen, 0, "Counts the entries of this node's slow log."),
+		define("slowlog|reset", 2, slowLogReset, 0, "Clears this node's slow log."),
+		define("command", -1, commandAll, 0, "Describes all commands."),
+		define("command|count", 2, commandCount, 0, "Counts the commands."),
+		define("command|docs", -2, commandDocs, 0, "Returns command summaries."),
+		define("command|info", -2, commandInfo, 0, "Describes commands."),
+		define("command|list", -2, commandList, 0, "Lists the command names."),
+		define("command|getkeys", -4, commandGetKeys, 0, "Returns the keys of a command."),
+	}
+}
+
+// table holds all commands of a server.
+type table struct {
+	command.Index[*row]
+	rows    []*row
+	unknown *row // counts the requests that were rejected outright
+}
+
+func newTable() table {
+	var rows []*row
+	for _, cmd := range command.All() {
+		rows = append(rows, dataRow(&cmd))
+	}
+	rows = append(rows, serverCommands()...)
+	for _, container := range slices.Sorted(maps.Keys(command.NewIndex(rows).Subcommands)) {
+		rows = append(rows, define(container+"|help", 2, help, 0, "Returns this text."))
+	}
+	return table{Index: command.NewIndex(rows), rows: rows, unknown: &row{Spec: command.Spec{Name: "unknown"}}}
+}
+
+func dataRow(cmd *command.Command) *row {
+	r := &row{Spec: cmd.Spec, data: cmd}
+	if cmd.Access != command.Read {
+		r.flags = write
+	}
+	if cmd.Access == command.MultiKey {
+		r.run = func(c *conn, args [][]byte) error {
+			reply := c.planner.RunMultiKey(c.grant, cmd, args, c.performAll)
+			if reply.Err() == nil {
+				c.out.Value(reply)
+			}
+			return reply.Err()
+		}
+	}
+	return r
+}
+
+// Functions returns the functions that run Redis commands at a key's coordinator, for
+// node.Config.Functions. Every node of a cluster needs them.
+func Functions() map[string]kv.Func { return command.Functions() }

@@ -1,0 +1,79 @@
+package redisapi
+
+import (
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// watched is the state of a key when it was watched.
+type watched struct {
+	version kv.Version // zero for a missing key
+}
+
+// condition returns the condition that the key has not changed.
+func (w watched) condition() *kv.Condition { return command.IfVersion(w.version) }
+
+func watch(c *conn, args [][]byte) error {
+	if c.tx != nil {
+		return resp.Error("ERR WATCH inside MULTI is not allowed")
+	}
+	states, err := c.observe(args[1:])
+	if err != nil {
+		c.exchange.watchFailed = true // an EXEC that was already sent must not run unguarded
+		return err
+	}
+	if c.watches == nil {
+		c.watches = map[string]watched{}
+	}
+	for i, key := range args[1:] {
+		if _, again := c.watches[string(key)]; !again {
+			c.watches[string(key)] = states[i]
+		}
+	}
+	c.out.OK()
+	return nil
+}
+
+func unwatch(c *conn, _ [][]byte) error {
+	c.watches, c.exchange.watchFailed = nil, false
+	c.out.OK()
+	return nil
+}
+
+// watchesUnchanged reports whether all watched keys are as they were.
+func (c *conn) watchesUnchanged() (bool, error) {
+	var keys [][]byte
+	for key := range c.watches {
+		keys = append(keys, []byte(key))
+	}
+	states, err := c.observe(keys)
+	for i, now := range states {
+		if now != c.watches[string(keys[i])] {
+			return false, nil
+		}
+	}
+	return err == nil, err
+}
+
+// observe reads the current state of keys.
+func (c *conn) observe(keys [][]byte) ([]watched, error) {
+	ops := make([]kv.Op, len(keys))
+	for i, key := range keys {
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}
+		if err := command.Check(c.grant, &ops[i]); err != nil {
+			return nil, err
+		}
+	}
+	replies := c.performAll(ops)
+	if err := command.Failure(ops, replies); err != nil {
+		return nil, err
+	}
+	states := make([]watched, len(keys))
+	for i := range replies {
+		if replies[i].Err == nil {
+			states[i].version = replies[i].Entry.Version
+		}
+	}
+	return states, nil
+}
