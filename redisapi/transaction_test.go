@@ -2,6 +2,7 @@ package redisapi
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
 // A transaction on one key is one operation of the node, and one on several keys a pipeline.
@@ -116,5 +119,51 @@ func TestWatchWithoutKeys(t *testing.T) {
 		if got := c.do(t, "EXEC"); got != step.want {
 			t.Errorf("after %s: %q, want %q", step.change, got, step.want)
 		}
+	}
+}
+
+func TestLargeTransactionRunsOrNamesTheLimit(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		memory            int64
+		count, size, keys int
+		err               string
+	}{
+		{64 << 20, 20_000, 200, 20_000, ""},
+		{64 << 20, 20_000, 200, 1, ""},
+		{1 << 30, 20, 1 << 20, 20, ""},
+		{1 << 30, 20, 1 << 20, 1, "a transaction on one key exceeds the size limit of 16 MiB"},
+		{64 << 20, 20, 1 << 20, 20, "the transaction exceeds the size limit of 16 MiB"},
+	} {
+		c := dialRaw(t, "tcp", start(t, newFake(t), Config{Memory: budget.New(test.memory)}))
+		c.do(t, "MULTI")
+		for i := range test.count {
+			c.send(t, "SET", strconv.Itoa(i%test.keys), strings.Repeat("v", test.size))
+		}
+		for range test.count {
+			c.reply(t)
+		}
+		want, keys := strings.Repeat("+OK\r\n", test.count), test.keys
+		if test.err != "" {
+			want, keys = test.err, 0
+		}
+		if got := c.do(t, "EXEC"); !strings.Contains(got, want) {
+			t.Errorf("%+v: %.200q", test, got)
+		}
+		if got := c.do(t, "EXISTS", "0"); got != fmt.Sprintf(":%d\r\n", min(1, keys)) {
+			t.Errorf("%+v: EXISTS returns %q", test, got)
+		}
+	}
+}
+
+func TestOversizedValueAbortsItsTransaction(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Value: 100}))
+	c.pipeline(t, "MULTI;SET a 1")
+	if got := c.do(t, "SET", "b", strings.Repeat("x", 101)); !strings.Contains(got, "the limit is 100") {
+		t.Errorf("SET: %q", got)
+	}
+	if got := c.pipeline(t, "EXEC;GET a"); got != "-EXECABORT $-1" {
+		t.Error(got)
 	}
 }

@@ -1,0 +1,141 @@
+package redisapi
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// pipeline sends commands separated by semicolons at once, and returns the first word of each reply.
+func (r *raw) pipeline(t *testing.T, commands string) string {
+	t.Helper()
+	if _, err := io.WriteString(r, strings.ReplaceAll(commands, ";", "\r\n")+"\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	var replies []string
+	for range strings.SplitSeq(commands, ";") {
+		replies = append(replies, strings.Fields(r.reply(t))[0])
+	}
+	return strings.Join(replies, " ")
+}
+
+func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ commands, batches, strict string }{
+		{"GET a;TTL b;MGET c d", "[4]", "[1 1 2]"},
+		{"SET a 1;SETEX b 9 1;SET c 1 EX 9", "[3]", "[1 1 1]"},
+		{"DEL a;UNLINK b", "[2]", "[1 1]"},
+		{"INCR a;INCR b;INCR b", "[3]", "[1 2]"},
+		{"SET data 1;DEL lock", "[1 1]", "[1 1]"},
+		{"SET data 1;nosuch;DEL lock", "[1 1]", "[1 1]"},
+		{"INCR data;DELIFEQ lock me", "[1 1]", "[1 1]"},
+		{"SET lock 1 NX;SET data 1", "[1 1]", "[1 1]"},
+		{"SET a 1;GET b;SET c 1", "[1 1 1]", "[1 1 1]"},
+		{"SET a 1;INCR a;GET a;GET b", "[3 1]", "[3 1]"},
+		{"SET a 1;GET a;SET b 1", "[2 1]", "[2 1]"},
+		{"SET a 1;SET b 1;DEL a", "[2 1]", "[1 1 1]"},
+		{"MULTI;SET a 1;SET b 1;DEL lock;EXEC", "[2 1]", "[1 1 1]"},
+	} {
+		for strict, want := range map[bool]string{false: test.batches, true: test.strict} {
+			f := newFake(t)
+			dialRaw(t, "tcp", start(t, f, Config{StrictOrder: strict})).pipeline(t, test.commands)
+			f.mu.Lock()
+			if got := fmt.Sprint(f.batches); got != want {
+				t.Errorf("%s, strict %v: batches %s, want %s", test.commands, strict, got, want)
+			}
+			f.mu.Unlock()
+		}
+	}
+}
+
+func TestCommandsRunAfterTheClientCloses(t *testing.T) {
+	t.Parallel()
+	const count = 5000
+	for _, first := range []string{"CLIENT REPLY OFF", "PING"} {
+		f, closed, done, seen := newFake(t), make(chan struct{}), make(chan struct{}), 0
+		f.fail = func(*kv.Op) error {
+			<-closed
+			if seen++; seen == count {
+				close(done)
+			}
+			return nil
+		}
+		c := dialRaw(t, "tcp", start(t, f, Config{}))
+		_, err := io.WriteString(c, first+"\r\n"+strings.Repeat("INCR counter\r\n", count))
+		err = errors.Join(err, c.Close())
+		if close(closed); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-done:
+		case <-time.After(30 * time.Second):
+			t.Errorf("after %s: some commands were dropped", first)
+		}
+	}
+}
+
+func TestEachBatchGetsTheFullTimeout(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	var previous time.Time
+	f.fail = func(op *kv.Op) error {
+		if f.until.Before(previous.Add(requestTimeout)) {
+			t.Errorf("%s: the timeout started before the previous command ran", op.Verb)
+		}
+		previous = time.Now()
+		return nil
+	}
+	dialRaw(t, "tcp", start(t, f, Config{})).pipeline(t, "SET a 1;PING;DEL b;INCR c")
+}
+
+func TestOversizedPipelineGetsAnErrorPerCommand(t *testing.T) {
+	t.Parallel()
+	s := New(Config{Memory: budget.New(8 << 20)}, newFake(t), hclog.NewNullLogger())
+	s.timeout = 200 * time.Millisecond
+	c := dialRaw(t, "tcp", serve(t, s))
+	const count = 6000 // 60 MB, more than kernels buffer
+	for range count {
+		c.send(t, "ECHO", strings.Repeat("x", 10_000))
+	}
+	rejected := 0
+	for range count {
+		if got := c.reply(t); strings.Contains(got, "the pipeline exceeds the limit of 1.0 MiB") {
+			rejected++
+		} else if got[0] != '$' || rejected > 0 {
+			t.Fatalf("after %d errors: %.100q", rejected, got)
+		}
+	}
+	if got := c.do(t, "PING"); rejected == 0 || got != "+PONG\r\n" {
+		t.Errorf("%d errors, then %q", rejected, got)
+	}
+}
+
+func TestPanicFailsOnlyItsRequest(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	f.fail = func(op *kv.Op) error {
+		if string(op.Key) == "bad" {
+			panic("in the node")
+		}
+		return nil
+	}
+	s := New(Config{}, f, hclog.NewNullLogger())
+	for _, name := range []string{"strlen", "mset", "copy"} {
+		s.commands.ByName[name].data.Run = func(command.Keyspace, [][]byte) resp.Value { panic("in a handler") }
+	}
+	s.commands.ByName["time"].run = func(*conn, [][]byte) error { panic("in a server command") }
+	got := dialRaw(t, "tcp", serve(t, s)).pipeline(t, "STRLEN a;GET a;MSET a 1;COPY a b;TIME;SET bad 1;INCR a")
+	if want := "-ERR $-1 -ERR -ERR -ERR -UNCERTAIN :1"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

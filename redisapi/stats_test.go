@@ -1,0 +1,23 @@
+package redisapi
+
+import (
+	"regexp"
+	"testing"
+)
+
+func TestInfoReportsStatistics(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{MemoryUsage: func() (int64, int64) { return 1536, 1 << 30 }}))
+	c.pipeline(t, "SET a x;MGET a b c;INCR a;MULTI;SET a y;EXEC")
+	got := c.do(t, "INFO", "all")
+	for _, line := range []string{
+		"total_connections_received:1", "total_commands_processed:6", "keyspace_hits:1", "keyspace_misses:2",
+		"total_net_input_bytes:74", "total_net_output_bytes:95", "blocked_clients:0",
+		"used_memory:1536", "used_memory_human:1.50K", "maxmemory:1073741824",
+		"cmdstat_set:calls=2,.*,failed_calls=0", "cmdstat_incr:calls=1,.*,failed_calls=1", "errorstat_ERR:count=1",
+	} {
+		if !regexp.MustCompile("\n" + line + "\r").MatchString(got) {
+			t.Errorf("no line %s in\n%s", line, got)
+		}
+	}
+}
