@@ -84,7 +84,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	switch {
 	case h.gone:
 		return nil, errCrashed
-	case to == nil, !to.listening, len(to.queue) >= backlog:
+	case to == nil, !to.listening, len(to.queue) >= backlog, n.link(h.name, name).refused:
 		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
 	}
 	p := newPipe(n, h, to)

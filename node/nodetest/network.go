@@ -59,6 +59,7 @@ type direction struct{ from, to string }
 // link is the faults of a direction.
 type link struct {
 	cut     Cut
+	refused bool // see RefuseDials
 	own     bool // transit is this link's own
 	transit Transit
 }
@@ -94,6 +95,20 @@ func (n *Network) cut(from, to string, kind Cut) {
 	}
 }
 
+// RefuseDials resets the connections that one host has opened to another, and refuses new ones
+// until Heal, as a firewall rule would. Gossip and connections opened the other way keep working.
+func (n *Network) RefuseDials(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).refused = true
+	for p := range n.conns {
+		if dialer := &p.ends[0]; dialer.host.name == from && dialer.peer == to {
+			n.reset(p)
+		}
+	}
+	n.ring()
+}
+
 // Partition cuts both directions between hosts of different groups. What is
 // cut already stays so.
 func (n *Network) Partition(kind Cut, groups ...[]string) {
@@ -115,7 +130,7 @@ func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.links {
-		l.cut = Open
+		l.cut, l.refused = Open, false
 	}
 	n.ring()
 }
