@@ -136,8 +136,9 @@ func (d *driver) opens(s *State, view *membership.View, forget []uint64) bool {
 // A node can be told whose place to take, see [Config.Replace]. It does not wait then, and
 // joins in the change that forgets that member.
 
-// takePlaces has this node take the places in [Config.Replace], until ctx ends. A node that
-// is a member, or comes back under a member's name, is not new and takes none.
+// takePlaces replaces the members in [Config.Replace], until ctx ends. This node may already have
+// been admitted, if their failure has not been detected yet. A node that returns under a member's
+// name with another store replaces only itself.
 func (k *Keeper) takePlaces(ctx context.Context) {
 	if len(k.cfg.Replace) == 0 {
 		return
@@ -146,7 +147,9 @@ func (k *Keeper) takePlaces(ctx context.Context) {
 	switch {
 	case err != nil:
 		return
-	case s.holds() || s.Ring.Index(k.cfg.Name) >= 0:
+	case slices.ContainsFunc(slices.Collect(s.members()), func(m ring.Member) bool {
+		return m.Name == k.cfg.Name && m.Storage != k.cfg.Storage
+	}):
 		k.logger.Info("this node is a member already, and takes no other's place", "members", k.cfg.Replace)
 		return
 	}

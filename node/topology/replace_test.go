@@ -191,6 +191,26 @@ func TestHeirReplacesAtOnce(t *testing.T) {
 	})
 }
 
+// The replacement is admitted before it has heard from a majority, and before gossip has detected
+// the failure.
+func TestReplaceAfterBeingAdmitted(t *testing.T) {
+	replacing(t, func(w *world) {
+		w.founded("n1", "n2", "n3")
+		w.breaks(func(from, to, _ string) (time.Duration, bool) {
+			return 0, from == "n3" || to == "n3" || from == "n4" || from == "n2" && to == "n4"
+		})
+		w.change = func(c *Config) { c.Replace = []string{"n3"} }
+		w.start("n4", false)
+		w.awaitThat("n4 to be admitted", func() bool { return w.state("n4") != nil && w.state("n4").Self >= 0 })
+		w.kill("n3")
+		w.breaks(nil)
+		w.pass(20 * time.Second)
+		if !w.settled(3, []string{"n1", "n2", "n4"}) {
+			t.Errorf("n3 was not replaced: %s", w.describe())
+		}
+	})
+}
+
 // Who is up, or no member, loses no place, and the newcomer joins beside it.
 func TestHeirOfTheLiving(t *testing.T) {
 	for _, name := range []string{"n3", "n9"} {
