@@ -78,7 +78,12 @@ func (n *Node) Needed() error { return n.keeper.Needed() }
 // data. Its errors are ErrMemberUp, ErrNoMember, ErrTooFew, ErrLastMember,
 // ErrNotReady, ErrBusy, peer.ErrLate and ctx's.
 func (n *Node) Forget(ctx context.Context, name string, force bool) error {
-	return n.changeRing(ctx, func() error { return n.keeper.Forget(ctx, name, force) })
+	return n.changeRing(ctx, func() error {
+		if force {
+			n.mergeBeforeForce(ctx, name)
+		}
+		return n.keeper.Forget(ctx, name, force)
+	})
 }
 
 // changeRing does what an operator wants of the ring. Who was given up does not, or it would

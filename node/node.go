@@ -35,6 +35,10 @@ type Config struct {
 	// Others says that the node was told to be one of several. Alone it has copies
 	// missing then, and is no single node that somebody tries out.
 	Others bool
+	// Quarantine protects entries that the store holds without a ring state: the node neither
+	// bootstraps with them nor deletes them, unless a healthy majority can rebuild the store. See
+	// [Node.Recover].
+	Quarantine bool
 	// TransferRate bounds what this node fetches when partitions move or are
 	// repaired, in bytes a second; 0 means no bound.
 	TransferRate int64
@@ -100,6 +104,8 @@ type Node struct {
 	memory     peer.Memory
 	windows    *budget.Budget // of bulk loads
 	upkeep     *maintenance.Maintenance
+	quarantine *quarantine // nil unless the node started on a quarantined store
+	seeds      seedLog
 	stats      statsCache
 
 	began time.Time
@@ -155,7 +161,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	evictor, _ := store.(kv.Evictor)
 	cfg.Ring.Name, cfg.Ring.Storage, cfg.Ring.Cache = cfg.Name, n.id, evictor != nil && evictor.Evicts()
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))
-	if err := n.keeper.Load(ctx); err != nil {
+	if err := n.loadState(ctx, meta); err != nil {
 		return nil, err
 	}
 	if n.replica, err = replica.New(ctx, replica.Config{
@@ -175,6 +181,17 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	}
 	n.keeper.Manage(n.upkeep)
 	return n, nil
+}
+
+// loadState reads what the store has saved about the cluster.
+func (n *Node) loadState(ctx context.Context, meta kv.Metadata) error {
+	if err := n.keeper.Load(ctx); err != nil {
+		return err
+	}
+	if err := n.loadQuarantine(ctx, meta); err != nil {
+		return err
+	}
+	return n.seeds.open(ctx, meta, n.keeper.State() != nil || n.quarantine != nil)
 }
 
 func (n *Node) identity() peer.Identity {
@@ -225,6 +242,8 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	for question, answer := range n.replica.Answers() {
 		server.Answer(question, answer)
 	}
+	server.Answer(recoverQuestion, n.answerRecover)
+	server.Answer(seedQuestion, n.answerSeeds)
 	server.Answer(clock.Question, n.clock.Answer)
 	server.Answer(statsQuestion, func(context.Context, json.RawMessage) (any, error) {
 		return n.ownStats(), nil
@@ -237,6 +256,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchPulse, n.watchLacks, n.keepTime, n.upkeep.Run, n.leaves,
+		n.watchQuarantine, n.gossipSeeds,
 	} {
 		group.Go(func() error { return run(ctx) })
 	}

@@ -82,6 +82,7 @@ func (n *Node) ownStats() health.Stats {
 	if err := n.idles(); err != nil {
 		out.Waits = err.Error()
 	}
+	out.Quarantine = n.quarantineState()
 	out.Unchecked = n.upkeep.Unchecked()
 	if err := cmp.Or(n.clock.Full(), n.lacking()); err != nil {
 		out.Lacks = err.Error()
@@ -117,6 +118,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 		Problems: v.Problems(), Cluster: s.Cluster(), Ring: s.Version(), Foreign: view.Foreign(),
 		Change: v.Change, Settled: v.Settled(), UnderReplicated: c.Lacking, Unserved: c.Unserved,
 	}
+	out.Problems = health.WithDataLoss(out.Problems, s, view, held, nil)
 	out.State = health.Worst(out.Problems)
 	if repairs, ok := n.upkeep.Repairs(); ok {
 		out.LastRepair = repairs.Alike
@@ -161,6 +163,7 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 		silent = nil
 	}
 	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.began), n.keeper.Unfounded(), silent)}
+	out.Problems = health.WithDataLoss(out.Problems, nil, view, held, n.formerMembers())
 	out.Problems = append(out.Problems, (&health.View{Stats: held, Now: time.Now()}).Warnings()...)
 	return out
 }

@@ -30,8 +30,9 @@ type start struct {
 	// rejoins is the cluster that an earlier instance was a member of, "" for none: this
 	// one joins it, and founds nothing.
 	rejoins string
-	// empties says that the store is emptied when it is opened.
-	empties bool
+	// handoff prepares the store when it is reopened: see node.Node.Handoff. It is nil otherwise.
+	handoff func(context.Context, kv.Store) error
+	seeder  *seeder // shared by all instances
 }
 
 // instance is a node as one member of its cluster, with its listeners, store and place in
@@ -55,6 +56,9 @@ type instance struct {
 
 // newInstance opens the listeners. The caller closes the instance.
 func newInstance(from start) (*instance, error) {
+	if from.seeder == nil {
+		from.seeder = new(seeder)
+	}
 	i := &instance{start: from, boot: membership.NewBoot()}
 	if err := i.listen(); err != nil {
 		i.close()
@@ -145,19 +149,13 @@ func (i *instance) identify(ctx context.Context, addr string) (string, uint64, e
 
 // open opens the store, which may take its time, and puts the node together.
 func (i *instance) open(ctx context.Context) error {
-	err := i.whileOpening(ctx, func() (err error) {
-		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"), i.setting)
-		if err == nil && i.empties {
-			err = node.Reset(ctx, i.store, i.Name, 0)
-		}
-		return err
-	})
+	err := i.whileOpening(ctx, func() error { return i.openStore(ctx) })
 	if err != nil {
 		return err
 	}
 	i.known.meta = i.store
 	i.node, err = node.New(ctx, node.Config{
-		Name: i.Name, Boot: i.boot,
+		Name: i.Name, Boot: i.boot, Quarantine: true,
 		Ring: topology.Config{
 			Founder: i.founds(), FoundingWait: i.foundingWait(), Replicas: i.Cluster.Replicas,
 			ForgetAfter: max(0, i.Cluster.ForgetAfter), ReplaceAfter: max(0, i.Cluster.ReplaceAfter), Replace: i.Cluster.Replace,
@@ -235,7 +233,7 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 		i.Logger.Info("stopping")
 		i.leaveFirst(ended)
 	case <-i.node.Left():
-		i.Logger.Info("stopping, for this node has left the cluster")
+		i.Logger.Info("stopping: this node has left the cluster")
 	case <-ended.Done():
 		i.Logger.Info("stopping")
 	}
@@ -259,6 +257,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 		{"membership", i.pool.Run},
 		{"node", func(ctx context.Context) error { return i.node.Run(ctx, i.peers()) }},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
+		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
 		{"client", func(ctx context.Context) error { return local.serve(ctx, i.node, i.largestValue()) }},
 	}
 	if i.redis != nil {

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -16,26 +15,52 @@ import (
 // next returns what a node goes on with whose instance has ended with an error, nil and that
 // error where it does not. It listens at the same addresses.
 func (i *instance) next(ctx context.Context, err error) (*start, error) {
-	var next start
+	next := i.rejoin()
 	switch {
-	case errors.Is(err, node.ErrLostStore):
-		next = i.afterLoss()
-		i.Logger.Warn("the store has lost what it held: this node goes on as another member, over what the store has",
-			"name", i.Name, "store", i.Store.shown(), "empties", next.empties, "founds", next.founds())
-		return &next, nil
 	case errors.Is(err, node.ErrRemoved):
-		i.Logger.Warn("the cluster has gone on without this node's store: it is emptied, and the node joins anew",
+		// A majority has confirmed a settled ring without this store, so the data is with them.
+		i.Logger.Warn("this node was removed from the cluster: emptying its store and rejoining", "name", i.Name, "store", i.Store.shown())
+		return &next, i.empty(ctx)
+	case errors.Is(err, node.ErrLostStore), errors.Is(err, node.ErrSetBack):
+		i.Logger.Warn("the store has lost data: restarting the node and keeping the remaining keys",
 			"name", i.Name, "store", i.Store.shown(), "error", err)
-		next = i.rejoin()
+	case errors.Is(err, node.ErrResume):
+		i.Logger.Warn("recovering: restarting the node with the remaining keys", "name", i.Name)
 	case errors.Is(err, node.ErrForsaken):
-		i.Logger.Warn("no member answers of the cluster that this node was to join, or those were given up by force: it asks "+i.setting("Cluster.Join")+" anew",
+		i.Logger.Warn("the members of the cluster to join are unreachable or were force-removed: retrying "+i.setting("Cluster.Join"),
 			"name", i.Name)
 		next = i.again()
 		next.rejoins = "" // as if it had never heard of that cluster
 	default:
 		return nil, err
 	}
-	return &next, i.empty(ctx)
+	next.handoff = i.node.Handoff(err)
+	return &next, nil
+}
+
+// openStore opens the store and applies the previous instance's handoff, if any. It retries that
+// until ctx ends, because the handoff may hold the only copy of the node's ring state.
+func (i *instance) openStore(ctx context.Context) (err error) {
+	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
+		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"), i.setting)
+		if i.handoff == nil {
+			return err
+		}
+		if err == nil {
+			if err = i.handoff(ctx, i.store); err == nil {
+				i.handoff = nil
+				return nil
+			}
+			err = errors.Join(err, i.store.Close())
+			i.store = nil
+		}
+		i.Logger.Error("cannot reopen the store; retrying", "error", err)
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+	}
 }
 
 // portPatience is how long a node that goes on waits for its ports, which were free for a moment:
@@ -52,7 +77,7 @@ func nextInstance(ctx context.Context, from start) (*instance, error) {
 			return i, err
 		}
 		if !told {
-			from.Logger.Warn("waiting for a port of this node that somebody has taken", "error", err)
+			from.Logger.Warn("a listen port is in use by another process; waiting for it", "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -65,7 +90,6 @@ func nextInstance(ctx context.Context, from start) (*instance, error) {
 // again returns what the instance began with, at the addresses that it has.
 func (i *instance) again() start {
 	next := i.start
-	next.empties = false
 	next.Listen.HTTP = atPort(next.Listen.HTTP, i.http.Addr().String())
 	next.Listen.Peer = atPort(next.Listen.Peer, i.peer.Addr().String())
 	if i.redis != nil {
@@ -75,39 +99,19 @@ func (i *instance) again() start {
 	return next
 }
 
-// rejoin returns what a node begins with that joins its cluster anew: as another member,
-// and never as a founder. What it held the other members have long handed on without it,
-// and have since replaced or deleted.
+// rejoin returns the settings for rejoining the same cluster, without bootstrapping.
 func (i *instance) rejoin() start {
 	next := i.again()
 	if r := i.node.Ring(); r != nil {
 		next.rejoins = r.Cluster()
 	}
 	next.Cluster.Replace = nil // it comes back to a place of its own
-	// The store, which knew them, is empty.
+	// The store may have lost the peers' addresses.
 	next.Cluster.Join = slices.Clone(next.Cluster.Join)
 	for _, n := range i.pool.View().Nodes() {
 		if n.Name != i.Name && n.Gossip != "" && !slices.Contains(next.Cluster.Join, n.Gossip) {
 			next.Cluster.Join = append(next.Cluster.Join, n.Gossip)
 		}
-	}
-	return next
-}
-
-// afterLoss returns what a node goes on with whose store has lost what it held. In a
-// cluster of others it joins anew, over a store that is emptied: they have what is lost,
-// and what is left may be older. Alone it is a fresh node over what is left, for nobody
-// else has any of it.
-func (i *instance) afterLoss() start {
-	r := i.node.Ring()
-	if r != nil && (len(r.Members()) > 1 || i.node.Upkeep().Changing) {
-		next := i.rejoin()
-		next.empties = true
-		return next
-	}
-	next := i.again()
-	if r != nil {
-		next.rejoins = ""
 	}
 	return next
 }
@@ -119,7 +123,7 @@ func (i *instance) empty(ctx context.Context) error {
 		partitions = r.Partitions()
 	}
 	if err := node.Reset(ctx, i.store, i.Name, partitions); err != nil {
-		return i.Store.fault(fmt.Errorf("empty the store: %w", err), i.setting)
+		return i.Store.fault(err, i.setting)
 	}
 	return nil
 }

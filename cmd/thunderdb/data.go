@@ -3,47 +3,73 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/certs"
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// load loads a file into the cluster through this node's own HTTP, as any
-// client would, once the node is ready. What goes wrong is logged; the node
-// serves on.
+// load imports the file of --data unless the cluster has done so before. Errors are logged, and
+// the node keeps serving.
 func load(ctx context.Context, s *server.Server, cfg *server.Config, path string) {
 	logger := cfg.Logger.Named("data")
-	totals, err := loadFile(ctx, s, cfg, path, func(line client.BulkLine) {
-		if line.Error != "" {
-			logger.Warn("not stored", "line", line.Line, "error", line.Error)
-		}
+	totals, err := loadFile(ctx, s, path, func(line int64, err error) {
+		logger.Warn("not stored", "line", line, "error", err)
 	})
 	switch {
 	case ctx.Err() != nil, errors.Is(err, server.ErrEnded):
-		return // the node stops, and has said so
+		return // the node is shutting down, and has logged why
 	case err != nil:
-		logger.Error("load", "file", path, "stored", totals.Stored, "error", err)
+		logger.Error("load failed", "file", path, "stored", totals.Stored, "error", err)
+	case totals.Skipped:
+		logger.Info("skipping a file that the cluster has already loaded", "file", path)
 	default:
 		logger.Info("loaded", "file", path, "read", totals.Read, "stored", totals.Stored, "failed", totals.Failed)
 	}
 }
 
-func loadFile(ctx context.Context, s *server.Server, cfg *server.Config, path string, report func(client.BulkLine)) (client.BulkLine, error) {
-	if err := s.AwaitReady(ctx); err != nil {
-		return client.BulkLine{}, err
-	}
-	in, err := openInput(path, "", nil)
+func loadFile(ctx context.Context, s *server.Server, path string, report func(int64, error)) (server.SeedResult, error) {
+	info, err := os.Stat(path)
 	if err != nil {
-		return client.BulkLine{}, err
+		return server.SeedResult{}, err
 	}
-	c, err := connectOwn(s, cfg)
+	if !info.Mode().IsRegular() && !info.IsDir() {
+		if path, err = spool(ctx, path); err != nil {
+			return server.SeedResult{}, err
+		}
+		defer func() { _ = os.Remove(path) }()
+	}
+	return s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (io.ReadCloser, client.Format, error) {
+		in, err := openInput(path, "", nil)
+		if err != nil {
+			return nil, "", err
+		}
+		return in, in.format, nil
+	}})
+}
+
+// spool copies a pipe to a temporary file with the same extension, because a seed is read more
+// than once.
+func spool(ctx context.Context, path string) (string, error) {
+	from, err := os.Open(path)
 	if err != nil {
-		return client.BulkLine{}, errors.Join(err, in.Close())
+		return "", err
 	}
-	defer c.Close()
-	totals, err := c.Import(ctx, in.format, in, report)
-	return totals, errors.Join(err, in.Close())
+	closePipe := func() { _ = from.Close() }
+	defer closePipe()
+	defer context.AfterFunc(ctx, closePipe)()
+	to, err := os.CreateTemp("", "thunderdb-*-"+filepath.Base(path))
+	if err != nil {
+		return "", err
+	}
+	_, err = io.Copy(to, from)
+	if err = errors.Join(err, to.Close()); err != nil {
+		return "", errors.Join(err, os.Remove(to.Name()))
+	}
+	return to.Name(), nil
 }
 
 // connectOwn returns a client of a node in this process.

@@ -78,14 +78,16 @@ func (s *redisServer) command(args ...string) string {
 }
 
 // age has the server keep on disk what it holds, and waits until that is old
-// enough for the node of this name to notice when it is all there is.
-func (s *redisServer) age(name string) {
+// enough for the named nodes to notice when it is all there is.
+func (s *redisServer) age(names ...string) {
 	s.t.Helper()
 	s.command("SAVE")
-	beat := func() string { return s.command("GET", "thunderdb:{"+name+"}:beat") }
-	saved := beat()
-	if err := poll(s.t.Context(), func() (bool, error) { return beat() != saved, nil }); err != nil {
-		s.t.Fatal(err)
+	for _, name := range names {
+		beat := func() string { return s.command("GET", "thunderdb:{"+name+"}:beat") }
+		saved := beat()
+		if err := poll(s.t.Context(), func() (bool, error) { return beat() != saved, nil }); err != nil {
+			s.t.Fatal(err)
+		}
 	}
 }
 
@@ -112,7 +114,7 @@ func TestLostStoreAlone(t *testing.T) {
 		t.Helper()
 		redis.kill()
 		redis.start()
-		p.await(p.stderr, `the store has lost what it held: .*empties=false founds=true`)
+		p.await(p.stderr, `the store has lost data: `)
 		p.await(p.stderr, `serving: `)
 		ready(t, db)
 	}
@@ -174,7 +176,7 @@ func TestLostStoreOfAMember(t *testing.T) {
 		}
 		redis.kill()
 		redis.start()
-		second.await(second.stderr, `the store has lost what it held: .*empties=true founds=false`)
+		second.await(second.stderr, `the store has lost data: `)
 		second.await(second.stderr, `serving: `)
 		members()
 		for i := range 50 {

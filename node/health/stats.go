@@ -17,6 +17,8 @@ type Stats struct {
 	Lacks string `json:"lacks,omitempty"`
 	// Waits is why it does not serve; "" where it does.
 	Waits string `json:"waits,omitempty"`
+	// Quarantine is set from when its store lost data until it is a member again.
+	Quarantine Quarantine `json:"quarantine,omitempty"`
 	// Unchecked says that hints are lost which this node kept, and that it has not
 	// compared its copies with the others' since.
 	Unchecked bool `json:"unchecked,omitempty"`

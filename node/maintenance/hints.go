@@ -88,6 +88,9 @@ func (m *Maintenance) Hints() int64 { return m.hints.Count() }
 // in mind for them. Comparing all copies finds them.
 func (m *Maintenance) Unchecked() bool {
 	s, lost := m.Ring.State(), m.hints.Lost()
+	if s != nil && s.Merging() {
+		return true
+	}
 	compares := m.repairer != nil && s != nil && s.Ring.Copies() > 1
 	return compares && !lost.IsZero() && !m.repairer.Stats().Sound.After(lost)
 }

@@ -229,6 +229,11 @@ func (m *Maintenance) Clean(ctx context.Context, s *topology.State, partitions [
 	if m.repairer == nil {
 		return m.Replica.LeaveOutdated(ctx, partitions)
 	}
+	if s.Merging() {
+		if err := m.merge(ctx, s); err != nil {
+			return err
+		}
+	}
 	heirs := map[uint64]*source{}
 	for _, p := range partitions {
 		for _, at := range s.Ring.Replicas(p) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,8 +42,9 @@ type StallDetector struct {
 	back       func()          // called when the store has answered late
 	background *sync.WaitGroup // has what was left behind
 
-	made time.Time
-	owed atomic.Int64 // since when a save is under way, or fails, as nanoseconds after made; 0: none
+	made  time.Time
+	cause atomic.Pointer[error] // why the store has rejected the last save; nil if it has not
+	owed  atomic.Int64          // since when a save is under way, or fails, as nanoseconds after made; 0: none
 }
 
 // NewStallDetector returns the detector of a store. It calls back when the store has answered
@@ -73,6 +75,9 @@ func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
 	d := p.d
 	d.owed.CompareAndSwap(0, int64(time.Since(d.made)))
 	err := p.Metadata.SaveMeta(ctx, name, data)
+	if errors.Is(err, kv.ErrUnavailable) {
+		d.cause.Store(&err)
+	}
 	if errors.Is(err, kv.ErrUnavailable) || err != nil && ctx.Err() != nil {
 		return err // that is no sign of life
 	}
@@ -80,6 +85,7 @@ func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
 		d.back()
 	}
 	d.owed.Store(0)
+	d.cause.Store(nil)
 	return err
 }
 
@@ -98,6 +104,10 @@ func (d *StallDetector) Stalled() error {
 	silent := d.Silent()
 	if silent < Silence {
 		return nil
+	}
+	if cause := d.cause.Load(); cause != nil { // as text: a timeout in it is not the caller's
+		return fmt.Errorf("%w for %s: %s", kv.ErrUnavailable, silent.Truncate(time.Second),
+			strings.Replace((*cause).Error(), kv.ErrUnavailable.Error()+": ", "", 1))
 	}
 	return fmt.Errorf("%w: it has not answered for %s", kv.ErrUnavailable, silent.Truncate(time.Second))
 }

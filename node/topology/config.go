@@ -17,7 +17,7 @@ var (
 	ErrRemoved = errors.New("this node's store is out of the ring")
 	// ErrForsaken is returned by [Keeper.Run] of a node that holds nothing yet, and has met
 	// no member of its cluster for long. There may be none any more, or only members that
-	// were given up by force. After its store is emptied, the node can ask its seeds again.
+	// were given up by force. With a new storage identity, the node can ask its seeds again.
 	ErrForsaken = errors.New("no member answers of the cluster that this node was to join")
 	// ErrSetBack is returned by [Keeper.Run] when the store has an older state than others
 	// remember, for example after a backup was restored. Writes that it has acknowledged may
@@ -74,7 +74,8 @@ type Data interface {
 	// Clean removes entries of partitions that this node does not hold any more. Before that,
 	// it gives every current replica what it lacks. It is called in the background, and again
 	// after an error. It must end soon after ctx has, because the node may be about to hold
-	// such a partition again.
+	// such a partition again. If s is Merging, it also reconciles the partitions that this node
+	// holds with their other replicas.
 	Clean(ctx context.Context, s *State, partitions []int) error
 }
 

@@ -63,7 +63,8 @@
 //
 //  7. No old entries (update.go, sync.go). A node empties a partition that it is to hold
 //     before it knows the version that says so. It deletes a partition that it does not hold
-//     any more when one version is live, and no request uses the partition.
+//     any more when one version is live, and no request uses the partition. Entries that may
+//     be the last copy are merged instead (leftovers.go).
 //
 //  8. Forgetting (forget.go, force.go). A member can be forgotten if every partition keeps
 //     enough replicas for rule 5. Otherwise it takes force. Then a new generation of the

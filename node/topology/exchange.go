@@ -29,7 +29,7 @@ const (
 func (k *Keeper) knowledge() Knowledge {
 	h := k.hardState()
 	return Knowledge{
-		Storage: k.cfg.Storage, Cache: k.cfg.Cache,
+		Storage: k.cfg.Storage, Cache: k.cfg.Cache, Held: k.Leftovers() == HoldLeftovers,
 		Records: h.Records, Accepted: digest(h.Vote.Record), Progress: h.Progress, Clock: k.clock.Last(),
 	}
 }

@@ -29,7 +29,7 @@ func (u *Unfounded) Error() string { return u.Why + ". " + u.Do }
 // Unfounded returns an [Unfounded] if that is so, else nil.
 func (k *Keeper) Unfounded() error {
 	view := k.pool.View()
-	if self, _ := view.Find(k.cfg.Name); self.Cluster == "" {
+	if self, _ := view.Find(k.cfg.Name); self.Cluster == "" || k.Leftovers() == HoldLeftovers {
 		return k.unfounded(&self, view)
 	}
 	return nil
@@ -39,7 +39,9 @@ func (k *Keeper) Unfounded() error {
 func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
 	fresh, silent := census(self, view)
 	switch {
-	case !k.cfg.Founder:
+	case k.Leftovers() == HoldLeftovers:
+		return &Unfounded{"the store has lost data and is quarantined", "Run `thunderdb recover` to continue from the remaining keys"}
+	case !k.cfg.Founder && k.Leftovers() != MergeLeftovers:
 		return &Unfounded{
 			"no node that answers at --join is in a cluster, and this one may not found any",
 			"Start them, one at least with --bootstrap",

@@ -21,6 +21,9 @@ type hardState struct {
 	// Clean is the partitions that this node held under a dropped version, holds
 	// under none that is live, and has not deleted yet.
 	Clean []int `json:"clean,omitempty"`
+	// Merge says that the store has recovered entries that other replicas may lack. They are sent
+	// there during the next cleanup, and no partition in Clean is emptied before that.
+	Merge bool `json:"merge,omitempty"`
 }
 
 // lo returns the oldest live version, 0 if none is known.
@@ -66,7 +69,7 @@ func (h *hardState) equal(o *hardState) bool {
 // be saved: those who have made it tell it again.
 func (h *hardState) sameButOthers(o *hardState) bool {
 	return h.sameVersions(o) && h.Read == o.Read && h.Fence == o.Fence && h.Vote == o.Vote &&
-		h.own() == o.own() && slices.Equal(h.Clean, o.Clean)
+		h.own() == o.own() && slices.Equal(h.Clean, o.Clean) && h.Merge == o.Merge
 }
 
 // sameVersions reports whether the same versions are live.

@@ -34,6 +34,8 @@ type Knowledge struct {
 	// Lacks says that the sender does not have the records that were named to it, and has
 	// learned nothing.
 	Lacks bool `json:"lacks,omitempty"`
+	// Held says that the sender must not be admitted yet: see HoldLeftovers.
+	Held bool `json:"held,omitempty"`
 }
 
 // versions names the records of consecutive ring versions.

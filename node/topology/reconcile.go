@@ -136,6 +136,8 @@ func (k *Keeper) fits(ctx context.Context, s *State, m ring.Member) error {
 		return fmt.Errorf("it has another store than it gossips: %x, not %x", said.Storage, m.Storage)
 	case said.wasMember() && said.version() == s.Version(): // a newer version may have taken it in
 		return errors.New("its store was removed from the ring, and has to be emptied")
+	case said.Held:
+		return errors.New("its store is quarantined: see thunderdb status")
 	case said.Cache != s.hardState.newest().Cache:
 		return fmt.Errorf("its store evicts entries: %v, and those of the members: %v", said.Cache, !said.Cache)
 	}

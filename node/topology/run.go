@@ -23,7 +23,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 	d := &driver{Keeper: k, began: time.Now(), contacts: contacts{}, talked: make(chan talkResult, maxTalks)}
 	d.working.Go(func() { k.keepSyncing(ctx) })
 	d.working.Go(func() { k.keepCleaning(ctx) })
-	d.working.Go(func() { k.takePlaces(ctx) })
+	if s := k.State(); s == nil || !s.Filled { // a member that restarts with the flag replaces nobody
+		d.working.Go(func() { k.takePlaces(ctx) })
+	}
 	defer func() {
 		cancel()
 		d.working.Wait()
@@ -114,6 +116,8 @@ func (d *driver) out(view *membership.View) error {
 	removed, forgotten := s.hardState.removed(d.cfg.Storage)
 	needed := s.holds() || slices.ContainsFunc(d.others(s, view), func(name string) bool { return !d.hasTold(s, name) })
 	switch {
+	case !s.Confirmed && !d.leaving.Load():
+		return nil // without a majority that answers, this store may hold the last copy
 	case forgotten && !s.Settled():
 		return nil // others may still need its entries; see plan
 	case forgotten:

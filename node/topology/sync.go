@@ -68,7 +68,7 @@ func (k *Keeper) keepCleaning(ctx context.Context) {
 
 // toClean reports whether there are such partitions, and they may be deleted.
 func (s *State) toClean() bool {
-	return s.Settled() && s.Confirmed && s.Self >= 0 && len(s.hardState.Clean) > 0
+	return s.Settled() && s.Confirmed && s.Self >= 0 && (len(s.hardState.Clean) > 0 || s.Merging())
 }
 
 // clean deletes them. It looks at the state again when nobody else deletes.
@@ -91,7 +91,7 @@ func (k *Keeper) clean(ctx context.Context, _ *State) error {
 		return err
 	}
 	return k.update(ctx, func(h *hardState) error { // which brings nothing, so it needs no deletion
-		h.Clean = without(h.Clean, partitions)
+		h.Clean, h.Merge = without(h.Clean, partitions), false
 		return nil
 	})
 }

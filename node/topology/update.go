@@ -72,7 +72,7 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 		return nil, err
 	}
 	gained, lost := moved(k.cfg.Storage, before, rings)
-	gained = without(gained, emptied)
+	gained = without(k.toEmpty(next, rings, gained), emptied)
 	if founds := old.hi() == 0 && next.hi() == 1 && len(next.newest().Members) == 1; len(gained) > 0 && !founds {
 		return gained, nil
 	}
@@ -89,7 +89,7 @@ func (k *Keeper) changed(old *hardState, change func(*hardState) error) (*hardSt
 	next := old.clone()
 	if err := change(next); err != nil {
 		if errors.Is(err, ErrSetBack) {
-			err = fmt.Errorf("%w: start this node with an empty store, or have the others forget it", err)
+			err = fmt.Errorf("%w: the node must rejoin under a new storage identity, or with an empty store", err)
 			select {
 			case k.fatal <- err:
 			default: // Run ends already

@@ -38,12 +38,13 @@ type world struct {
 	change   func(*Config)
 	logs     io.Writer // of all keepers; nil: nowhere
 	// fault says what becomes of one question; nil: nothing.
-	fault   func(from, to, question string) (late time.Duration, lost bool)
-	decided map[string]ring.Record // by cluster and version
-	acked   []int                  // by partition: the last write that was acknowledged
-	writes  int
-	transit time.Duration                   // of a message that dice do not delay
-	tap     func(to string, message []byte) // sees each question and answer that arrives, under mu
+	fault     func(from, to, question string) (late time.Duration, lost bool)
+	decided   map[string]ring.Record // by cluster and version
+	acked     []int                  // by partition: the last write that was acknowledged
+	writes    int
+	leftovers Leftovers                       // of the nodes that start next
+	transit   time.Duration                   // of a message that dice do not delay
+	tap       func(to string, message []byte) // sees each question and answer that arrives, under mu
 }
 
 // place is where a node of some name runs, or ran.
@@ -121,6 +122,7 @@ func (w *world) run(p *place, founder bool) *Keeper {
 	}
 	p.keeper = New(cfg, p.meta, p, asker{w, p.name}, p.clock, hclog.New(&hclog.LoggerOptions{Output: cmp.Or[io.Writer](w.logs, io.Discard)}))
 	p.keeper.Manage(p.data)
+	p.keeper.SetLeftovers(w.leftovers)
 	if err := p.keeper.Load(w.t.Context()); err != nil {
 		w.t.Error(err)
 	}

@@ -1,0 +1,33 @@
+package httpapi
+
+import (
+	"errors"
+	"io"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// ReadRecords parses trusted input with the formats and limits of POST /v1/bulk. It calls add for
+// each valid record, whose bytes are valid only during the call, and reject for each invalid one.
+// warn receives remarks about the layout. It stops at the first error of add or of the input.
+func (s *Server) ReadRecords(
+	format client.Format, in io.Reader, add func(node.Record) error, reject func(node.Failure), warn func(string),
+) error {
+	records, err := s.newParser(string(format), in, func(int) error { return nil }, warn)
+	for rec := (node.Record{}); err == nil; {
+		switch err = records.next(&rec); {
+		case err == nil:
+			rec.Version = kv.Version{}
+			err = add(rec)
+		case errors.Is(err, io.EOF):
+			return nil
+		case ingest.IsBadLine(err):
+			reject(node.Failure{Line: rec.Line, Err: err})
+			err = nil
+		}
+	}
+	return err
+}

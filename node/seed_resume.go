@@ -1,0 +1,129 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"hash/maphash"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// seedResume finishes an interrupted load. It reads each key, and writes it by compare-and-swap
+// only if its entry or tombstone is older than the cutoff.
+type seedResume struct {
+	node   *Node
+	report func(Failure)
+	cutoff uint64
+	salt   maphash.Seed
+
+	batch  []seedRecord
+	bytes  int
+	result SeedResult
+}
+
+// seedRecord is the last record of a key in the file.
+type seedRecord struct {
+	Record
+	// earlier holds hashes of the key's previous values in the file. The interrupted load may have
+	// stopped at one of them.
+	earlier []uint64
+}
+
+func (n *Node) resumeSeed(ctx context.Context, seed Seed, cutoff uint64) (SeedResult, error) {
+	r := seedResume{node: n, report: seed.Report, cutoff: cutoff, salt: maphash.MakeSeed()}
+	repeated, err := r.repeatedKeys(ctx, seed)
+	if err != nil {
+		return r.result, err
+	}
+	last := map[string]seedRecord{}
+	err = seed.Read(func(rec Record) error {
+		rec.Key, rec.Value = bytes.Clone(rec.Key), bytes.Clone(rec.Value)
+		if !repeated[r.hash(rec.Key)] {
+			r.add(ctx, seedRecord{Record: rec})
+			return ctx.Err()
+		}
+		next, seen := last[string(rec.Key)]
+		if seen {
+			next.earlier = append(next.earlier, r.hash(next.Value))
+		}
+		next.Record = rec
+		last[string(rec.Key)] = next
+		return ctx.Err()
+	})
+	if err != nil {
+		return r.result, err
+	}
+	for _, rec := range last {
+		r.add(ctx, rec)
+	}
+	r.flush(ctx)
+	return r.result, ctx.Err()
+}
+
+func (r *seedResume) hash(b []byte) uint64 { return maphash.Bytes(r.salt, b) }
+
+// repeatedKeys returns the hashes of the keys that occur more than once. It needs 8 bytes per record.
+func (r *seedResume) repeatedKeys(ctx context.Context, seed Seed) (map[uint64]bool, error) {
+	var all []uint64
+	err := seed.Read(func(rec Record) error {
+		all = append(all, r.hash(rec.Key))
+		return ctx.Err()
+	})
+	slices.Sort(all)
+	repeated := map[uint64]bool{}
+	for i := 1; i < len(all); i++ {
+		if all[i] == all[i-1] {
+			repeated[all[i]] = true
+		}
+	}
+	return repeated, err
+}
+
+func (r *seedResume) add(ctx context.Context, rec seedRecord) {
+	r.batch = append(r.batch, rec)
+	if r.bytes += len(rec.Key) + len(rec.Value); r.bytes >= batchBytes || len(r.batch) == leastLoad.batch {
+		r.flush(ctx)
+	}
+}
+
+func (r *seedResume) flush(ctx context.Context) {
+	batch := r.batch
+	r.batch, r.bytes = nil, 0
+	if ctx.Err() != nil {
+		return
+	}
+	reads := make([]kv.Op, len(batch))
+	for i := range batch {
+		reads[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: batch[i].Key}}
+	}
+	var writes []kv.Op
+	var lines []int64
+	for i, found := range r.node.DoAll(ctx, reads) {
+		rec, live := &batch[i], found.Err == nil
+		switch {
+		case !live && !errors.Is(found.Err, kv.ErrNotFound):
+			r.fail(rec.Line, found.Err)
+		case found.Entry.Version.IsZero(), found.Entry.Version.Time < r.cutoff, live && slices.Contains(rec.earlier, r.hash(found.Entry.Value)):
+			unchanged := &kv.Condition{NoneMatchAny: true}
+			if live {
+				unchanged = &kv.Condition{Matches: true, Match: []kv.Version{found.Entry.Version}}
+			}
+			entry := kv.Entry{Key: rec.Key, Value: rec.Value, ContentType: rec.ContentType, Expires: rec.Expires}
+			writes, lines = append(writes, kv.Op{Verb: kv.Put, Entry: entry, If: unchanged}), append(lines, rec.Line)
+		}
+	}
+	for i, written := range r.node.DoAll(ctx, writes) {
+		if written.Err == nil {
+			r.result.Stored++
+		} else if !errors.Is(written.Err, kv.ErrPrecondition) {
+			r.fail(lines[i], written.Err)
+		}
+	}
+}
+
+func (r *seedResume) fail(line int64, err error) {
+	r.result.Failed++
+	r.report(Failure{Line: line, Err: err})
+}

@@ -1,0 +1,132 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// Seed is initial data for [Server.LoadOnce].
+type Seed struct {
+	// Open returns the records and their format. It is called several times, and must return the
+	// same content each time.
+	Open func() (io.ReadCloser, client.Format, error)
+	// Modified is when the content last changed. If an older release may have loaded it without
+	// recording that, keys that were written since then are left alone.
+	Modified time.Time
+	// Report, if not nil, is called from any goroutine for each record that is not stored.
+	Report func(line int64, err error)
+}
+
+// SeedResult is the outcome of [Server.LoadOnce].
+type SeedResult struct {
+	Skipped              bool // the cluster has loaded the same content before
+	Read, Stored, Failed int64
+}
+
+// LoadOnce waits until the node is ready and imports a seed, unless any node of the cluster has
+// imported the same content before. If that import was interrupted, LoadOnce finishes it without
+// touching keys that were written or deleted since. Failed records are counted and are not an error.
+func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
+	id, err := seed.checksum()
+	if err != nil {
+		return SeedResult{}, err
+	}
+	for {
+		if err := s.AwaitReady(ctx); err != nil {
+			return SeedResult{}, err
+		}
+		if result, err := s.first.seeder.load(ctx, id, &seed); !errors.Is(err, errRestarted) {
+			return result, err
+		}
+	}
+}
+
+func (s *Seed) checksum() (string, error) {
+	in, format, err := s.Open()
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.New()
+	_, err = io.Copy(sum, in)
+	return fmt.Sprintf("%s:%x", format, sum.Sum(nil)), errors.Join(err, in.Close())
+}
+
+var errRestarted = errors.New("the node stopped during the load")
+
+// seeder runs loads on whichever instance is current.
+type seeder struct {
+	mu       sync.RWMutex // held for reading by each load, so that the instance's shutdown waits for it
+	instance *instance    // nil while none is running
+	running  context.Context
+}
+
+// serve directs loads to an instance until ctx ends, which cancels them.
+func (s *seeder) serve(ctx context.Context, i *instance) error {
+	set := func(to *instance) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.instance, s.running = to, ctx
+	}
+	set(i)
+	<-ctx.Done()
+	set(nil)
+	return nil
+}
+
+func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.instance == nil {
+		return SeedResult{}, errRestarted
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.running, cancel)()
+	result, err := s.instance.loadSeed(ctx, id, seed)
+	if err != nil && s.running.Err() != nil {
+		err = errRestarted
+	}
+	return result, err
+}
+
+func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
+	report := func(f node.Failure) {
+		if seed.Report != nil && ctx.Err() == nil {
+			seed.Report(f.Line, f.Err)
+		}
+	}
+	var valid, invalid, passes int64
+	reject := func(f node.Failure) {
+		if passes == 1 {
+			invalid++
+			report(f)
+		}
+	}
+	warn := func(text string) {
+		if passes == 1 {
+			i.Logger.Named("data").Warn("check the layout of the file", "warning", text)
+		}
+	}
+	read := func(add func(node.Record) error) error {
+		in, format, err := seed.Open()
+		if err != nil {
+			return err
+		}
+		valid, passes = 0, passes+1
+		err = i.api.ReadRecords(format, in, func(rec node.Record) error {
+			valid++
+			return add(rec)
+		}, reject, warn)
+		return errors.Join(err, in.Close())
+	}
+	done, err := i.node.LoadOnce(ctx, node.Seed{ID: id, Modified: seed.Modified, Read: read, Report: report})
+	return SeedResult{Skipped: done.Skipped, Read: valid + invalid, Stored: done.Stored, Failed: done.Failed + invalid}, err
+}
