@@ -52,14 +52,14 @@ func Add(old *Entry, args [][]byte, _ int64) (*Entry, []byte, error) {
 		}
 	}
 	if len(args) != 1 {
-		return nil, nil, Refusal("want one number to add")
+		return nil, nil, Refusal("expected exactly one increment")
 	}
 	n, err := strconv.ParseInt(string(args[0]), 10, 64)
 	if err != nil {
-		return nil, nil, Refusal("what is to be added is not a whole number of 64 bits")
+		return nil, nil, Refusal("the increment is not a 64-bit integer")
 	}
 	if n > 0 && sum > math.MaxInt64-n || n < 0 && sum < math.MinInt64-n {
-		return nil, nil, Refusal("the sum is beyond 64 bits")
+		return nil, nil, Refusal("the result would overflow 64 bits")
 	}
 	next.Value = strconv.AppendInt(nil, sum+n, 10)
 	return &next, next.Value, nil

@@ -21,7 +21,7 @@ const maxDrift = 5 * time.Second
 
 // ErrClockCeiling is returned by [Clock.Next] for readings above the ceiling:
 // what keeps it does not answer, or the wall clock has jumped ahead.
-var ErrClockCeiling = errors.New("the clock has reached its saved ceiling")
+var ErrClockCeiling = errors.New("the clock has reached its persisted upper bound")
 
 // Clock is a hybrid logical clock: it follows the wall clock, never goes
 // back, and never gives the same reading twice. It is safe for concurrent use.

@@ -84,7 +84,7 @@ func Rank(data []byte) (version Version, deleted bool, err error) {
 }
 
 func errCut(data []byte) error {
-	return fmt.Errorf("%w: an entry of %d bytes is cut short", ErrCorrupt, len(data))
+	return fmt.Errorf("%w: an entry of %d bytes is truncated", ErrCorrupt, len(data))
 }
 
 // contentTypeOf returns b as a string, without allocating for the common ones.

@@ -27,7 +27,7 @@ var (
 	ErrUnavailable = errors.New("store unavailable")
 	// ErrLost is returned by every method of a [LossNotifier] store once it has lost
 	// what it held. It is ErrUnavailable as well.
-	ErrLost = fmt.Errorf("%w: it has lost what it held", ErrUnavailable)
+	ErrLost = fmt.Errorf("%w: it has lost data", ErrUnavailable)
 	// ErrCorrupt is returned for what a store holds and cannot have written.
 	ErrCorrupt = errors.New("store corrupt")
 )

@@ -57,7 +57,7 @@ func TestUpdate(t *testing.T) {
 				{change(key, "add", "40"), "40", "40", false, nil},
 				{change(key, "add", "2"), "42", "42", true, nil},
 				{change(key, "look"), "42", "42", true, nil},
-				{change(key, "add", "x"), "", "42", false, kv.Refusal("what is to be added is not a whole number of 64 bits")},
+				{change(key, "add", "x"), "", "42", false, kv.Refusal("the increment is not a 64-bit integer")},
 				{change(key, "append", strings.Repeat("0", 1<<20)), "", "42", false, kv.ErrTooLarge},
 				{change(key, "append", "0", "1"), "", "4201", true, nil},
 				{change(key, "unheard of"), "", "4201", false, peer.ErrNotSent},

@@ -9,18 +9,17 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// forceWarning is what whoever forces a member out has to know. Its verb is the
-// member's name.
-const forceWarning = `Removing %s by force goes on where a majority of the members is gone, or where
-too few replicas are left to know of every write. Where that is so
+// forceWarning is shown before a forced removal. %s is the member's name.
+const forceWarning = `Force-removing %s works even if a majority of the members is down, or too few
+replicas are left to have every write. In that case:
 
-  - all members that are down are given up, and writes that only they have
+  - all members that are down are removed, and writes that only they
     acknowledged are lost;
-  - those that are left begin a new generation of the cluster: a node of the old
-    one that comes back must be emptied before it can join.
+  - the remaining members start a new generation of the cluster, which a removed
+    node can join only with an empty store.
 
-Where those members may come back, wait for them instead: they are listed by
-thunderdb status.
+If those members may come back, wait for them instead. thunderdb status lists
+them.
 `
 
 func newForgetCommand() *cobra.Command {
@@ -28,13 +27,12 @@ func newForgetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget NAME",
 		Short: "Remove a member that is down and will not come back",
-		Long: `Forget removes a member that is down, and returns when that is decided: what it
-held is then copied among the others, as thunderdb status shows. A member that
-is up is not removed: use leave, or stop it first.
+		Long: `Forget removes a member that is down. It returns once the removal is committed;
+the other members then rebuild its replicas, as thunderdb status shows. To
+decommission a member that is up, use thunderdb leave.
 
-It is refused where that may lose acknowledged writes, or where a majority of
-the members is gone. With --force it is done all the same, having said what may
-be lost and asked; --yes does not ask.`,
+The removal is refused if it could lose acknowledged writes, or if a majority of
+the members is down. --force overrides this after asking for confirmation.`,
 		Example: `  thunderdb forget n3
   thunderdb forget n3 --force`,
 		Args:              cobra.ExactArgs(1),
@@ -56,15 +54,15 @@ be lost and asked; --yes does not ask.`,
 			return c.Forget(cmd.Context(), args[0], force)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "also where acknowledged writes may be lost, or a majority is gone")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask, for scripts")
+	cmd.Flags().BoolVar(&force, "force", false, "remove it even if acknowledged writes may be lost or a majority is down")
+	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }
 
 // confirmForce says what may be lost and asks whether to go on, on a terminal.
 func confirmForce(cmd *cobra.Command, name string) error {
 	if !isTerminal(cmd.InOrStdin()) {
-		return usageError{errors.New("--force may lose data, and there is no terminal to ask on: give --yes as well")}
+		return usageError{errors.New("--force may lose data, and there is no terminal for confirmation: add --yes")}
 	}
 	return ask(cmd, fmt.Sprintf(forceWarning, name), name)
 }

@@ -114,7 +114,7 @@ func (b *batch) apply(ctx context.Context, changes []*change) error {
 			if err = pause(ctx, rand.N(time.Millisecond<<min(round, 5))); err == nil {
 				continue
 			}
-			err = fmt.Errorf("%w: memcached %s: %d writes of one key at once: %w", kv.ErrUnavailable, b.srv.addr, round, err)
+			err = fmt.Errorf("%w: memcached %s: %d concurrent writes of one key: %w", kv.ErrUnavailable, b.srv.addr, round, err)
 		}
 		for _, ch := range changes {
 			b.forget(ch)

@@ -16,7 +16,7 @@ import (
 
 // errChanged is returned where an item is not written, for it is not any more what
 // was read.
-var errChanged = errors.New("the item has changed meanwhile")
+var errChanged = errors.New("the item was modified concurrently")
 
 // conn is a connection to a server, and all that is read and written there. One
 // call uses it at a time. Requests wait until an answer is read, and travel together
@@ -121,7 +121,7 @@ func (c *conn) readLine() ([]byte, error) {
 	}
 	line, err := c.in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
-		return nil, fmt.Errorf("%w: it answers %.60q", errNotMemcached, line)
+		return nil, fmt.Errorf("%w: unexpected reply %.60q", errNotMemcached, line)
 	}
 	return bytes.TrimRight(line, " \r\n"), err // versions before 1.6.18 add a space
 }
@@ -148,7 +148,7 @@ func (c *conn) readItem() (item, error) {
 		}
 	}
 	if it.cas == 0 || size < 0 || size > maxItem {
-		return item{}, fmt.Errorf("it answers %.60q", line)
+		return item{}, fmt.Errorf("unexpected reply %.60q", line)
 	}
 	value := c.value[:]
 	if size+2 > len(value) {
@@ -158,7 +158,7 @@ func (c *conn) readItem() (item, error) {
 		return item{}, err
 	}
 	if string(value[size:size+2]) != "\r\n" {
-		return item{}, errors.New("an item does not end where it should")
+		return item{}, errors.New("an item has no terminator")
 	}
 	it.value = value[:size]
 	return it, nil
@@ -180,7 +180,7 @@ func (c *conn) readDone() error {
 	case "SERVER_ERROR object too large for cache":
 		return kv.ErrTooLarge
 	}
-	return fmt.Errorf("it answers %.60q", line)
+	return fmt.Errorf("unexpected reply %.60q", line)
 }
 
 // get does what sendGet says, and returns the item with a value of its own.

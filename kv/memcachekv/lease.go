@@ -49,7 +49,7 @@ func (srv *server) acquire(ctx context.Context) error {
 			case found.cas == 0, asked && string(found.value) == st.holder:
 				return nil
 			case string(found.value) == st.holder:
-				return fmt.Errorf("%s is a server that is listed under another address as well", srv.addr)
+				return fmt.Errorf("%s is also listed under another address", srv.addr)
 			case last.cas == 0:
 				st.opts.Waits(err)
 			case found.cas != last.cas || found.ttl > last.ttl: // it was renewed
@@ -92,9 +92,9 @@ func (srv *server) watch(ctx context.Context) {
 		case ctx.Err() != nil || srv.store.lost.Load() != nil:
 			return
 		case err != nil && !away:
-			srv.store.opts.Logger.Warn("a Memcached server does not answer", "server", srv.addr, "error", err)
+			srv.store.opts.Logger.Warn("a Memcached server is unreachable", "server", srv.addr, "error", err)
 		case err == nil && away:
-			srv.store.opts.Logger.Info("a Memcached server answers again", "server", srv.addr)
+			srv.store.opts.Logger.Info("a Memcached server is reachable again", "server", srv.addr)
 		}
 		away = err != nil
 	}
@@ -114,7 +114,7 @@ func (srv *server) check(ctx context.Context, c *conn) error {
 	select {
 	case srv.checking <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("wait for a check: %w", ctx.Err())
+		return fmt.Errorf("wait for a lease check: %w", ctx.Err())
 	}
 	defer func() { <-srv.checking }()
 	begun := time.Now()
@@ -155,7 +155,7 @@ func (srv *server) renew(c *conn) (lapsed bool, err error) {
 func (st *Store) lose(why string) error {
 	err := fmt.Errorf("%w: namespace %q: %s", kv.ErrUnavailable, st.opts.Namespace, why)
 	if st.lost.CompareAndSwap(nil, &err) {
-		st.opts.Logger.Error("the store is lost to another process, restart this one", "namespace", st.opts.Namespace, "why", why)
+		st.opts.Logger.Error("another process has taken this node's namespace in Memcached; stop that process and restart this node", "namespace", st.opts.Namespace, "why", why)
 	}
 	return *st.lost.Load()
 }

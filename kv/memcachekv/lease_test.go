@@ -98,7 +98,7 @@ func TestSameServer(t *testing.T) {
 	addr := sharedServers(t, 1)[0]
 	_, port, _ := net.SplitHostPort(addr)
 	ns := unique()
-	openFails(t, Options{Namespace: ns}, []string{addr, "localhost:" + port}, "listed under another address as well")
+	openFails(t, Options{Namespace: ns}, []string{addr, "localhost:" + port}, "also listed under another address")
 	open(t, Options{Namespace: ns, Patience: time.Second}, addr)
 }
 
@@ -193,7 +193,7 @@ func TestUnknownRecord(t *testing.T) {
 	addrs := sharedServers(t, 1)
 	st := open(t, Options{}, addrs...)
 	st.Close()
-	for data, want := range map[string]string{`{"Format":2}`: "format 2 is not 1", "nonsense": "no record"} {
+	for data, want := range map[string]string{`{"Format":2}`: "format 2, but this version supports only format 1", "nonsense": "invalid store record"} {
 		set(t, addrs[0], st.names.record, data)
 		openFails(t, Options{Namespace: st.opts.Namespace}, addrs, want, st.names.record)
 	}

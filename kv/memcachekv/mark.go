@@ -41,16 +41,16 @@ func (srv *server) keepMark(ctx context.Context, c *conn) error {
 		return err
 	}
 	if err := c.put(st.names.mark, []byte(st.markItem(mark)), found.cas, 0); err != nil {
-		return fmt.Errorf("put a mark there: %w", err)
+		return fmt.Errorf("write the server marker: %w", err)
 	}
 	srv.spent.Store(false) // before anything is written under the new mark
 	srv.mark.Store(&mark)
 	if kept {
-		st.opts.Logger.Info("what a Memcached server held of this node is given up, as the node asked", "server", srv.addr)
+		st.opts.Logger.Info("invalidated this node's entries on a Memcached server, as requested", "server", srv.addr)
 	} else if old != "" {
-		st.opts.Logger.Warn("a Memcached server has lost its entries, or is another one: it begins anew", "server", srv.addr)
+		st.opts.Logger.Warn("a Memcached server has lost its entries or was replaced; treating it as empty", "server", srv.addr)
 	} else if found.cas != 0 {
-		st.opts.Logger.Warn("what a Memcached server held of this node is given up, for metadata are lost", "server", srv.addr)
+		st.opts.Logger.Warn("invalidated this node's entries on a Memcached server, because the metadata is lost", "server", srv.addr)
 	}
 	return nil
 }
@@ -71,8 +71,8 @@ func (srv *server) checkList(ctx context.Context) error {
 }
 
 func (st *Store) errList(srv *server, list string) error {
-	return fmt.Errorf("namespace %q on %s: the entries are spread over %s, not over %s: list those in that order, or "+
-		"to begin anew without what they hold delete the items %s and %s on each",
+	return fmt.Errorf("namespace %q on %s: the entries are spread over %s, not over %s: list the original servers in that order, or "+
+		"to start empty, delete the items %s and %s on each server",
 		st.opts.Namespace, srv.addr, list, strings.Join(st.addrs, ","), st.names.record, st.names.mark)
 }
 
@@ -88,7 +88,7 @@ func (st *Store) Truncate(ctx context.Context) error {
 	}
 	for _, srv := range st.servers {
 		if err := srv.checkNow(ctx); err != nil {
-			return fmt.Errorf("forget all entries: %w", err)
+			return fmt.Errorf("invalidate all entries: %w", err)
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ type settings struct {
 
 // errNotMemcached is wrapped by what a wrong answer means: asking again does
 // not help.
-var errNotMemcached = errors.New("this is no Memcached that a store can use")
+var errNotMemcached = errors.New("unsupported Memcached server")
 
 // probe asks the server what it is, until ctx ends where it does not answer, and
 // tells the store's Waits why it goes on.
@@ -60,9 +60,9 @@ func (c *conn) readSettings() (settings, error) {
 	case strings.HasPrefix(version, "ERROR Too many"):
 		return set, errors.New(version) // may pass
 	case strings.HasPrefix(version, "CLIENT_ERROR unauthenticated"):
-		return set, fmt.Errorf("%w: it asks for a password (-Y)", errNotMemcached)
+		return set, fmt.Errorf("%w: it requires a password (-Y)", errNotMemcached)
 	default:
-		return set, fmt.Errorf("%w: it answers %.60q", errNotMemcached, line)
+		return set, fmt.Errorf("%w: unexpected reply %.60q", errNotMemcached, line)
 	}
 	var major, minor, patch int // 1.6.13 is the first whose md compares the cas
 	if _, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); err == nil && major*1e6+minor*1e3+patch < 1_006_013 {
@@ -80,7 +80,7 @@ func (c *conn) readSettings() (settings, error) {
 		case stat == "END":
 			return set, nil
 		case !ok:
-			return set, fmt.Errorf("%w: it does not tell its settings, but %.60q", errNotMemcached, line)
+			return set, fmt.Errorf("%w: unexpected reply to stats settings: %.60q", errNotMemcached, line)
 		case name == "item_size_max":
 			set.maxItem, _ = strconv.Atoi(value) // 0, which is too small
 		case name == "evictions":

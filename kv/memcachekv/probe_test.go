@@ -64,7 +64,7 @@ func TestNotMemcached(t *testing.T) {
 		server := httptest.NewServer(http.NotFoundHandler())
 		defer server.Close()
 		addr := server.Listener.Addr().String()
-		openFails(t, Options{}, []string{addr}, addr, "no Memcached", "HTTP/1.1 400")
+		openFails(t, Options{}, []string{addr}, addr, "unsupported Memcached", "HTTP/1.1 400")
 	})
 	t.Run("Redis", func(t *testing.T) {
 		t.Parallel()
@@ -80,7 +80,7 @@ func TestNotMemcached(t *testing.T) {
 		}
 		defer cmd.Wait()
 		defer cmd.Process.Kill()
-		openFails(t, Options{}, []string{addr}, addr, "no Memcached", "-ERR") // it waits for it to start
+		openFails(t, Options{}, []string{addr}, addr, "unsupported Memcached", "-ERR") // it waits for it to start
 	})
 }
 
@@ -98,7 +98,7 @@ func TestUnsuitable(t *testing.T) {
 	}{
 		"without cas": {[]string{"-C"}, "without cas (-C)"},
 		"small items": {[]string{"-I", "64k", "-o", "slab_chunk_max=32"}, "start it with -I 128k or more"},
-		"a password":  {[]string{"-Y", passwords, "-u", "root"}, "it asks for a password (-Y)"},
+		"a password":  {[]string{"-Y", passwords, "-u", "root"}, "it requires a password (-Y)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -149,7 +149,7 @@ func TestLog(t *testing.T) {
 		var log bytes.Buffer
 		open(t, Options{Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}, c.addrs...).Close()
 		line, more, _ := strings.Cut(log.String(), "\n")
-		for _, want := range []string{"[WARN]", "no listing, export, snapshot, hand-over, repair or counts", c.want} {
+		for _, want := range []string{"[WARN]", "no listing, export, backup, rebalancing, anti-entropy or key counts", c.want} {
 			if !strings.Contains(line, want) || more != "" {
 				t.Errorf("it logs %s%s, want one line with %s", line, more, want)
 			}

@@ -46,13 +46,13 @@ func (st *Store) readRecord(ctx context.Context) error {
 	}
 	switch where := fmt.Sprintf("item %s on %s", st.names.record, st.addrs[0]); {
 	case err != nil:
-		return fmt.Errorf("%s: it is no record of a store: %w", where, err)
+		return fmt.Errorf("%s: invalid store record: %w", where, err)
 	case r.Format != recordFormat:
-		return fmt.Errorf("%s: format %d is not %d, as this version of thunderdb writes it", where, r.Format, recordFormat)
+		return fmt.Errorf("%s: the store has format %d, but this version supports only format %d", where, r.Format, recordFormat)
 	case !slices.Equal(r.Servers, st.addrs):
 		return st.errList(st.servers[0], strings.Join(r.Servers, ","))
 	case len(r.Marks) != len(st.addrs):
-		return fmt.Errorf("%s: %d marks of %d servers", where, len(r.Marks), len(st.addrs))
+		return fmt.Errorf("%s: %d markers for %d servers", where, len(r.Marks), len(st.addrs))
 	}
 	st.written.Store(r.Number)
 	r.Holder, r.Number = st.holder, r.Number+1
@@ -110,7 +110,7 @@ func (srv *server) writeRecord(c *conn) error {
 			return err
 		}
 	}
-	return errors.New("the record changes all the time")
+	return errors.New("too many concurrent updates of the store record")
 }
 
 // maxRoomPause is the longest pause before room that is to be free soon is tried again.

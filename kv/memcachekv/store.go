@@ -142,7 +142,7 @@ func (st *Store) open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	st.opts.Logger.Warn("entries are kept in Memcached: no listing, export, snapshot, hand-over, repair or counts",
+	st.opts.Logger.Warn("using Memcached: no listing, export, backup, rebalancing, anti-entropy or key counts",
 		"servers", st.addrs, "evicts", evicts, "max_value", st.maxValue)
 	return nil
 }
@@ -224,7 +224,7 @@ func (st *Store) leave(servers []*server) {
 		group.Go(func() {
 			err := srv.release(ctx)
 			if err != nil && st.lost.Load() == nil {
-				st.opts.Logger.Warn("a lease is left to lapse", "error", err)
+				st.opts.Logger.Warn("cannot release a lease; it will expire", "error", err)
 			}
 		})
 	}

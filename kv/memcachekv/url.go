@@ -41,7 +41,7 @@ func checkAddress(addr string) error {
 		return fmt.Errorf("an address is missing")
 	}
 	if i := strings.IndexAny(addr, "/?#@ \t\r\n"); i >= 0 {
-		return fmt.Errorf("%q has no meaning in an address", addr[i:i+1])
+		return fmt.Errorf("%q is not allowed in an address", addr[i:i+1])
 	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -44,13 +44,13 @@ func TestMalformedURL(t *testing.T) {
 		"memcached://cache:65536":       "no port from 1 to 65535",
 		"memcached://cache:http":        "no port from 1 to 65535",
 		"memcached://::1:11211":         "too many colons",
-		"memcached://cache:11211/":      `"/" has no meaning`,
-		"memcached://cache:11211/0":     `"/" has no meaning`,
-		"memcached://cache:11211?a=b":   `"?" has no meaning`,
-		"memcached://user:pw@cache:1":   `"@" has no meaning`,
-		"memcached://a:1, b:1":          `" " has no meaning`,
+		"memcached://cache:11211/":      `"/" is not allowed`,
+		"memcached://cache:11211/0":     `"/" is not allowed`,
+		"memcached://cache:11211?a=b":   `"?" is not allowed`,
+		"memcached://user:pw@cache:1":   `"@" is not allowed`,
+		"memcached://a:1, b:1":          `" " is not allowed`,
 		"memcached://a:1,b:1,a:1":       "a:1 is listed twice",
-		"memcached://a:1,memcached://b": `"/" has no meaning`,
+		"memcached://a:1,memcached://b": `"/" is not allowed`,
 	} {
 		err := Check(url)
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -82,7 +82,7 @@ func New(opts Options) (*Store, error) {
 		shards:     make([]shard, min(opts.Partitions, maxShards)),
 	}
 	if opts.MaxBytes > 0 {
-		m.full = fmt.Errorf("%w: the memory it may take, %d bytes, is in use", kv.ErrFull, opts.MaxBytes)
+		m.full = fmt.Errorf("%w: the memory limit of %d bytes is reached", kv.ErrFull, opts.MaxBytes)
 	}
 	perShard := (opts.Partitions + len(m.shards) - 1) / len(m.shards)
 	empty := len(m.shards) * (shardBytes + perShard*tableBytes)

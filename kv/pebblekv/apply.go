@@ -239,7 +239,7 @@ func (w *work) applyKey(places []place) error {
 func (w *work) held() (*kv.Entry, error) {
 	data, found, err := w.find()
 	if err != nil {
-		return nil, w.mapError("read the entry before", err)
+		return nil, w.mapError("read the previous entry", err)
 	}
 	if !found {
 		return nil, nil

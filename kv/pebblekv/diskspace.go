@@ -179,13 +179,13 @@ func (r *room) refusal() error {
 	if known && int64(usage.AvailBytes) <= reserve(usage) {
 		return fmt.Errorf("%w: %s", kv.ErrFull, r.describe())
 	}
-	return fmt.Errorf("%w: the file system of %s takes nothing more, though it has %s left: look for a quota, and for too many files (df -i)",
+	return fmt.Errorf("%w: the file system of %s rejects writes although it has %s left: check the quota and free inodes (df -i)",
 		kv.ErrFull, r.dir, humanize.IBytes(usage.AvailBytes))
 }
 
 // describe says how full the disk is.
 func (r *room) describe() string {
 	usage, _ := r.ask()
-	return fmt.Sprintf("the file system of %s has %s of %s left, and %s are kept for deletions and upkeep",
+	return fmt.Sprintf("the file system of %s has %s of %s left, and %s are reserved for deletes and compaction",
 		r.dir, humanize.IBytes(usage.AvailBytes), humanize.IBytes(usage.TotalBytes), humanize.IBytes(uint64(reserve(usage))))
 }

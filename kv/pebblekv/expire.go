@@ -143,7 +143,7 @@ func (e *engine) expired(from []byte, now int64) (*pebble.Iterator, error) {
 	}
 	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: bound})
 	if err != nil {
-		return nil, e.mapError("read the index of expiries", err)
+		return nil, e.mapError("read the expiry index", err)
 	}
 	return it, nil
 }
@@ -198,7 +198,7 @@ func (e *engine) due(now int64, most int) ([][]byte, error) {
 		due = append(due, bytes.Clone(it.Key()))
 	}
 	if err := it.Error(); err != nil {
-		return nil, e.mapError("read the index of expiries", err)
+		return nil, e.mapError("read the expiry index", err)
 	}
 	return due, e.trusted()
 }
@@ -280,5 +280,5 @@ func (w *work) checkPurged(indexed []byte) error {
 		return w.mapError("sweep", err)
 	}
 	defer closer.Close()
-	return w.corrupt(errors.New("the index of expiries names an entry that is not there"))
+	return w.corrupt(errors.New("the expiry index refers to a missing entry"))
 }

@@ -43,20 +43,20 @@ func checkFormat(path, text string, partitions int) error {
 	title, rest, _ := strings.Cut(text, "\n")
 	var version, had int
 	if title != formatTitle {
-		return fmt.Errorf("%w: %s does not say that this is a store: %s", kv.ErrCorrupt, path, whatToDo)
+		return fmt.Errorf("%w: %s is not a ThunderDB store marker: %s", kv.ErrCorrupt, path, whatToDo)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\n", &version); err != nil {
-		return fmt.Errorf("%w: %s names no format: %s", kv.ErrCorrupt, path, whatToDo)
+		return fmt.Errorf("%w: %s has no format version: %s", kv.ErrCorrupt, path, whatToDo)
 	}
 	if version != formatVersion {
-		return fmt.Errorf("%s: the store has format %d, and this program knows format %d only: use the program that wrote it",
+		return fmt.Errorf("%s: the store has format %d, but this version supports only format %d: use the version that wrote it",
 			path, version, formatVersion)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\npartitions %d\n", &version, &had); err != nil {
-		return fmt.Errorf("%w: %s names no number of partitions: %s", kv.ErrCorrupt, path, whatToDo)
+		return fmt.Errorf("%w: %s has no partition count: %s", kv.ErrCorrupt, path, whatToDo)
 	}
 	if had != partitions {
-		return fmt.Errorf("%s: the store has %d partitions, not %d: they are fixed when a cluster is founded",
+		return fmt.Errorf("%s: the store has %d partitions, not %d: the count is fixed when a cluster is bootstrapped",
 			path, had, partitions)
 	}
 	return nil
@@ -84,7 +84,7 @@ func (c *config) prepare() (fresh bool, err error) {
 		case name == lockName, name == holderName, name == unfinished, name == "lost+found":
 		case name == databaseName && began:
 		default:
-			return false, fmt.Errorf("%s holds %s, which is not a store's: give it an empty directory, or one that does not exist",
+			return false, fmt.Errorf("%s contains %s, which is not part of a store: use a new or empty directory",
 				c.dir, name)
 		}
 	}
@@ -110,7 +110,7 @@ func (c *config) finish() error {
 // anew.
 func (c *config) checkDatabase() error {
 	path := c.path(databaseName)
-	gone := errors.New("there is no list of its tables")
+	gone := errors.New("its MANIFEST is missing")
 	if _, err := c.fs.Stat(path); err == nil {
 		desc, err := pebble.Peek(path, c.fs)
 		if err == nil && desc.Exists {
@@ -120,7 +120,7 @@ func (c *config) checkDatabase() error {
 			gone = err
 		}
 	}
-	return c.corrupt(fmt.Errorf("the database in %s is damaged or gone: %w", path, gone))
+	return c.corrupt(fmt.Errorf("the database in %s is damaged or missing: %w", path, gone))
 }
 
 // makeDir creates the store's directory so that it lasts.
@@ -179,11 +179,11 @@ func (c *config) keepPrivate() {
 func (c *config) advise(err error) error {
 	switch {
 	case errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%w: mount it for writing; the system makes a disk that fails read-only, see dmesg", err)
+		return fmt.Errorf("%w: mount it read-write; check dmesg, because the kernel remounts a failing disk read-only", err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: let user %d, who runs this, write to %s, as by chown", err, os.Getuid(), c.dir)
+		return fmt.Errorf("%w: give user %d write access to %s, for example with chown", err, os.Getuid(), c.dir)
 	case noRoom(err):
-		return fmt.Errorf("%w: make room, for a new store needs some MiB", err)
+		return fmt.Errorf("%w: free some disk space: a new store needs a few MiB", err)
 	}
 	return err
 }

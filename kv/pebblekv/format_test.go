@@ -83,11 +83,11 @@ func TestRefusedDirectories(t *testing.T) {
 				t.Fatal(err)
 			}
 			db.Close()
-			refusal(t, cfg, nil, cfg.dir, "not a store's")
+			refusal(t, cfg, nil, cfg.dir, "not part of a store")
 		},
 		"database of that name": func(t *testing.T, cfg config) {
 			mustWrite(t, cfg.fs, cfg.path("pebble/000001.sst"), "mine")
-			refusal(t, cfg, nil, cfg.dir, "not a store's")
+			refusal(t, cfg, nil, cfg.dir, "not part of a store")
 		},
 		"other partitions": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)
@@ -97,7 +97,7 @@ func TestRefusedDirectories(t *testing.T) {
 		"newer format": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)
 			mustWrite(t, cfg.fs, cfg.path(formatName), formatText(formatVersion+1, 5))
-			refusal(t, cfg, nil, cfg.path(formatName), "format 2", "use the program that wrote it")
+			refusal(t, cfg, nil, cfg.path(formatName), "format 2", "use the version that wrote it")
 		},
 		"format garbled": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)

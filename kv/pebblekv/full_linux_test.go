@@ -215,13 +215,13 @@ func TestRefusedMounts(t *testing.T) {
 	}
 	fillUp(t, filepath.Join(mount, "filler"))
 	cfg := small(filepath.Join(mount, "empty"), vfs.Default)
-	refusal(t, cfg, kv.ErrFull, cfg.dir, "make room")
+	refusal(t, cfg, kv.ErrFull, cfg.dir, "free some disk space")
 	if err := syscall.Mount("", mount, "", syscall.MS_REMOUNT|syscall.MS_RDONLY, ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"empty", "new"} {
 		_, err := open(small(filepath.Join(mount, dir), vfs.Default))
-		if err == nil || strings.Contains(err.Error(), "in use") || !strings.Contains(err.Error(), "mount it for writing") {
+		if err == nil || strings.Contains(err.Error(), "in use") || !strings.Contains(err.Error(), "mount it read-write") {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}

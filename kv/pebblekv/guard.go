@@ -61,7 +61,7 @@ func noRoom(err error) bool {
 }
 
 // errBroken is what Pebble gets that would read through a broken guard.
-var errBroken = errors.New("the disk failed, and this opening of the store is at its end")
+var errBroken = errors.New("the store is closed after a disk error")
 
 // guard implements [vfs.FS] by the one that it embeds, as the rules above say.
 type guard struct {

@@ -54,7 +54,7 @@ func appendExpiryKey(dst []byte, expires int64, partition int, key []byte) []byt
 // of data.
 func parseExpiryKey(data []byte) (expires int64, partition int, key []byte, err error) {
 	if len(data) < expiryHeader {
-		return 0, 0, nil, fmt.Errorf("%w: a key of the index of expiries has %d bytes", kv.ErrCorrupt, len(data))
+		return 0, 0, nil, fmt.Errorf("%w: a key of the expiry index has %d bytes", kv.ErrCorrupt, len(data))
 	}
 	expires = int64(binary.BigEndian.Uint64(data[1:]) ^ 1<<63)
 	partition = int(binary.BigEndian.Uint32(data[9:]))

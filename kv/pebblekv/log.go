@@ -25,7 +25,7 @@ func (l pebbleLog) Infof(format string, args ...any) {
 
 func (l pebbleLog) Errorf(format string, args ...any) {
 	if l.disk.fault() == nil {
-		l.log.Warn("pebble met an error", "error", fmt.Sprintf(format, args...))
+		l.log.Warn("pebble error", "error", fmt.Sprintf(format, args...))
 	}
 }
 
@@ -33,7 +33,7 @@ func (l pebbleLog) Errorf(format string, args ...any) {
 func (l pebbleLog) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	if l.disk.fault() == nil {
-		l.log.Error("pebble cannot go on", "error", err)
+		l.log.Error("fatal pebble error", "error", err)
 	}
 	l.disk.fail(&fault{op: "run", path: "pebble", err: err, sync: true})
 }
@@ -53,7 +53,7 @@ func (g *guard) listener(log hclog.Logger) *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) { // Pebble's lock is held: this must not wait
 			if g.fault() == nil && logged.Allow("upkeep") {
-				log.Warn("upkeep met an error, and will try again", "error", plain(err))
+				log.Warn("a flush or compaction failed and will be retried", "error", plain(err))
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {

@@ -57,11 +57,11 @@ func (s *Store) reclaim(e *engine) {
 		})
 		had := e.garbage.bytes.Load()
 		if err := e.compact(ctx); err != nil {
-			s.cfg.log.Warn("the room of old values is not won back", "dir", s.cfg.dir, "error", err)
+			s.cfg.log.Warn("cannot reclaim disk space", "dir", s.cfg.dir, "error", err)
 			return
 		}
 		e.garbage.bytes.Add(-had)
-		s.cfg.log.Info("won back the room of old values", "dir", s.cfg.dir, "bytes", had)
+		s.cfg.log.Info("reclaimed disk space", "dir", s.cfg.dir, "bytes", had)
 	})
 }
 

@@ -35,7 +35,7 @@ func (s *Store) openEngine() (*engine, error) {
 		if e, rerr := openEngine(&s.cfg, s.room, true); rerr == nil {
 			if !s.full {
 				s.full = true
-				s.cfg.log.Error("the disk is full: reads go on, and no write or deletion is taken until there is room: delete other files there, or make it larger",
+				s.cfg.log.Error("the disk is full: reads continue, but writes and deletes are rejected: free some space or enlarge the disk",
 					"dir", s.cfg.dir, "error", s.room.refusal(), "cause", f)
 			}
 			return e, nil
@@ -59,7 +59,7 @@ func (s *Store) watch() {
 		case <-s.room.wanted:
 			s.reclaim(c.engine)
 		case <-s.roomAgain(c.engine):
-			s.mend(c.engine, fmt.Errorf("%w: %s is being opened for writing again", kv.ErrFull, s.cfg.dir))
+			s.mend(c.engine, fmt.Errorf("%w: %s is being reopened for writing", kv.ErrFull, s.cfg.dir))
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 // what calls get meanwhile.
 func (s *Store) mend(old *engine, cause error) {
 	if !old.readOnly {
-		s.cfg.log.Error("the disk failed, and the store is being opened anew", "dir", s.cfg.dir, "error", cause)
+		s.cfg.log.Error("the disk failed; reopening the store", "dir", s.cfg.dir, "error", cause)
 	}
 	// No more of it may reach the disk, and all that is read from it is void.
 	old.disk.fail(&fault{op: "use", path: s.cfg.dir, err: cause})
@@ -111,7 +111,7 @@ func (s *Store) mend(old *engine, cause error) {
 			return
 		}
 		if s.said.Allow(err.Error()) {
-			s.cfg.log.Error("the store cannot be opened, and is tried again and again", "dir", s.cfg.dir, "error", err)
+			s.cfg.log.Error("cannot reopen the store; retrying", "dir", s.cfg.dir, "error", err)
 		}
 		s.replace(&condition{err: err, again: true})
 		select {

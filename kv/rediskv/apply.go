@@ -176,7 +176,7 @@ func (w *writing) take(p *piece) error {
 		return err
 	}
 	if len(answer) != len(p.at) {
-		return fmt.Errorf("%w: %d answers for %d entries", kv.ErrCorrupt, len(answer), len(p.at))
+		return fmt.Errorf("%w: %d replies for %d entries", kv.ErrCorrupt, len(answer), len(p.at))
 	}
 	for n, i := range p.at {
 		text, ok := answer[n].([]byte)

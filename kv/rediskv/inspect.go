@@ -79,7 +79,7 @@ func parseInfo(info string) map[string]string {
 // judgeInfo judges what INFO says.
 func (s *Store) judgeInfo(info string, err error) error {
 	if says(err, "NOPERM") {
-		s.log.Warn("redis does not let this user see its version; it must be 7.0 or newer", "redis", s.target.String())
+		s.log.Warn("cannot check the redis version without permission for INFO; 7.0 or newer is required", "redis", s.target.String())
 		return nil
 	}
 	if err != nil {
@@ -89,14 +89,14 @@ func (s *Store) judgeInfo(info string, err error) error {
 	version := facts["redis_version"]
 	major, _, _ := strings.Cut(version, ".")
 	if n, err := strconv.Atoi(major); err == nil && n < minVersion {
-		return fmt.Errorf("it is Redis %s, and must be %d.0 or newer", version, minVersion)
+		return fmt.Errorf("the server is Redis %s, but must be %d.0 or newer", version, minVersion)
 	}
 	// Valkey 8 reports server_mode.
 	switch cluster := cmp.Or(facts["redis_mode"], facts["server_mode"]) == "cluster"; {
 	case cluster && !s.target.cluster():
-		return errors.New("it runs as part of a Redis Cluster: name two or more hosts of that, separated by commas")
+		return errors.New("the server is part of a Redis Cluster: list two or more hosts, separated by commas")
 	case !cluster && s.target.cluster():
-		return errors.New("it is a server of its own and does not run in Cluster mode: name one host only")
+		return errors.New("the server does not run in Cluster mode: list one host only")
 	}
 	return nil
 }
@@ -108,11 +108,11 @@ func explainOpen(err error) error {
 	var certificate *tls.CertificateVerificationError
 	for _, prefix := range [...]string{"NOAUTH", "WRONGPASS", "NOPERM"} {
 		if says(err, prefix) {
-			return fmt.Errorf("it refuses this user: %w", err)
+			return fmt.Errorf("access denied: %w", err)
 		}
 	}
 	if errors.As(err, &answer) || errors.As(err, &held) || errors.As(err, &certificate) || isNetwork(err) {
 		return err
 	}
-	return fmt.Errorf("what answers does not speak the protocol of Redis: %w", err)
+	return fmt.Errorf("the server does not speak the Redis protocol: %w", err)
 }

@@ -106,10 +106,10 @@ func parseFormat(text string) (partitions, groups int, err error) {
 	var version int
 	n, err := fmt.Sscanf(text, "%d %d %d", &version, &partitions, &groups)
 	if n > 0 && version != formatVersion {
-		return 0, 0, fmt.Errorf("its entries have format %d, and this program knows %d only", version, formatVersion)
+		return 0, 0, fmt.Errorf("the store has format %d, but this version supports only format %d", version, formatVersion)
 	}
 	if err != nil || partitions < 1 || groups < 1 {
-		return 0, 0, fmt.Errorf("%w: its format is %q", kv.ErrCorrupt, text)
+		return 0, 0, fmt.Errorf("%w: invalid format record %q", kv.ErrCorrupt, text)
 	}
 	return partitions, groups, nil
 }

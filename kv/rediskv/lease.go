@@ -55,7 +55,7 @@ type heldError struct {
 }
 
 func (e *heldError) Error() string {
-	return fmt.Sprintf("in use by another process (%s), whose claim lapses in %v unless it is renewed", e.holder, e.left)
+	return fmt.Sprintf("in use by another process (%s), whose lease expires in %v unless it is renewed", e.holder, e.left)
 }
 
 // claim is what a renewal of the lease has found.
@@ -77,7 +77,7 @@ func (s *Store) claim(ctx context.Context, format string) (claim, error) {
 		return c, err
 	}
 	if len(answer) != 3 {
-		return c, fmt.Errorf("%w: lease: %d answers", kv.ErrCorrupt, len(answer))
+		return c, fmt.Errorf("%w: lease: %d replies", kv.ErrCorrupt, len(answer))
 	}
 	holder, _ := redis.String(answer[0], nil)
 	number, _ := answer[1].(int64)
@@ -86,9 +86,9 @@ func (s *Store) claim(ctx context.Context, format string) (claim, error) {
 	case holder != "":
 		return c, &heldError{holder, time.Duration(number) * time.Millisecond}
 	case number == 0 && c.format == "":
-		return c, &lossError{"all entries of this node are gone, as after a restart without persistence"}
+		return c, &lossError{"all of this node's keys are gone, for example after FLUSHALL or a restart without persistence"}
 	case number == 0:
-		return c, &lossError{"the entries of this node are as they were some time ago, as after a restart from a snapshot"}
+		return c, &lossError{"this node's keys were rolled back, for example by a failover or a restart from a snapshot"}
 	}
 	l.beat = number
 	return c, nil
@@ -154,7 +154,7 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 	case errors.As(err, &held):
 		lost := fmt.Errorf("%w: namespace lost to another process (%s)", kv.ErrUnavailable, held.holder)
 		s.lease.lost.Store(&lost)
-		s.log.Error("another process has taken this node's namespace in redis; this store stays unusable until a restart",
+		s.log.Error("another process has taken this node's namespace in redis; stop that process and restart this node",
 			"redis", s.target.String(), "holder", held.holder)
 		return lost
 	case errors.As(err, &loss):
@@ -179,9 +179,9 @@ func (s *Store) keep(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil || s.lease.lost.Load() != nil:
 		case err != nil && !away:
-			s.log.Warn("redis does not answer", "redis", s.target.String(), "error", err)
+			s.log.Warn("redis is unreachable", "redis", s.target.String(), "error", err)
 		case err == nil && away:
-			s.log.Info("redis answers again", "redis", s.target.String())
+			s.log.Info("redis is reachable again", "redis", s.target.String())
 		}
 		away = err != nil
 	}
@@ -198,6 +198,6 @@ func (s *Store) release() {
 	defer cancel()
 	_, err := s.client.run(ctx, s.scripts.release, []string{s.layout.root + "lease"}, s.lease.holder)
 	if err != nil {
-		s.log.Warn("giving back the claim on the namespace in redis; it lapses by itself", "redis", s.target.String(), "error", err)
+		s.log.Warn("cannot release the lease in redis; it will expire", "redis", s.target.String(), "error", err)
 	}
 }

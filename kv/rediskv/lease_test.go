@@ -56,7 +56,7 @@ func TestLeaseHeld(t *testing.T) {
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
 		name := newNamespace()
 		first := open(t, url, Options{Namespace: name, lease: time.Hour})
-		refused(t, url, Options{Namespace: name, Patience: time.Second}, "given up after 1s: in use by another process ("+host+" pid ")
+		refused(t, url, Options{Namespace: name, Patience: time.Second}, "timed out after 1s: in use by another process ("+host+" pid ")
 		put(t, first, kv.Entry{Key: []byte("k"), Version: at(1)})
 		if err := first.Close(); err != nil {
 			t.Fatal(err)

@@ -41,7 +41,7 @@ func (s *Store) lose(ctx context.Context, loss *lossError) error {
 	s.lease.doubt()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
-	s.log.Error("redis has lost what it held; this store stays unusable", "redis", s.target.String(), "lost", loss.what)
+	s.log.Error("redis has lost data", "redis", s.target.String(), "lost", loss.what)
 	s.dropMeta(ctx)
 	close(s.gone)
 	return lost

@@ -86,7 +86,7 @@ func TestEmptied(t *testing.T) {
 			t.Errorf("%s where everything is lost: %v", name, err)
 		}
 		expectLost(t, s)
-		if !log.has("redis has lost what it held") {
+		if !log.has("redis has lost data") {
 			t.Error("the loss is not logged")
 		}
 		if n := server.command(t, "DBSIZE").Val(); n != int64(0) {

@@ -21,8 +21,8 @@ func (s *Store) takeMarks(ctx context.Context, used bool) error {
 			return err
 		}
 		if lost > 0 {
-			s.log.Error("redis has lost some entries of this node, as a restart of one of its servers without persistence does; "+
-				"its metadata are dropped as well, so the node is a new one",
+			s.log.Error("redis has lost some entries of this node, for example because a shard restarted without persistence; "+
+				"the node gets a new storage identity",
 				"redis", s.target.String(), "lost", lost, "of", len(s.layout.groups))
 			if _, err := s.client.do(ctx, "DEL", s.layout.root+"meta"); err != nil {
 				return err
@@ -41,8 +41,8 @@ func (s *Store) checkMarks(ctx context.Context) error {
 	}
 	lost, err := s.countMarks(ctx, 1)
 	if err == nil && lost > 0 {
-		err = &lossError{fmt.Sprintf("some entries of this node (%d groups of %d) are gone or as they were some time ago, "+
-			"as after a restart of one server without persistence", lost, len(s.layout.groups))}
+		err = &lossError{fmt.Sprintf("some entries of this node (%d groups of %d) are missing or rolled back, "+
+			"for example after a failover or the restart of a shard", lost, len(s.layout.groups))}
 	}
 	return err
 }

@@ -134,7 +134,7 @@ func (s *Store) begin(ctx context.Context, opts *Options) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil && patience.Err() != nil:
-		return fmt.Errorf("given up after %v: %w", opts.Patience, err)
+		return fmt.Errorf("timed out after %v: %w", opts.Patience, err)
 	}
 	return err
 }

@@ -73,10 +73,10 @@ func TestOpenNoServer(t *testing.T) {
 	}
 	soon := Options{Patience: 500 * time.Millisecond}
 	addr := net.JoinHostPort("127.0.0.1", port)
-	refused(t, "redis://u:secret@"+addr, soon, addr, "given up after 500ms", "refused")
-	refused(t, "redis://u:secret@"+addr+","+addr, soon, addr, "given up after 500ms", "refused")
+	refused(t, "redis://u:secret@"+addr, soon, addr, "timed out after 500ms", "refused")
+	refused(t, "redis://u:secret@"+addr+","+addr, soon, addr, "timed out after 500ms", "refused")
 	silent := listen(t, "")
-	refused(t, "redis://u:secret@"+silent, soon, silent, "given up after 500ms", "does not answer")
+	refused(t, "redis://u:secret@"+silent, soon, silent, "timed out after 500ms", "does not answer")
 }
 
 func TestOpenNotRedis(t *testing.T) {
@@ -85,8 +85,8 @@ func TestOpenNotRedis(t *testing.T) {
 		"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", "ERROR\r\n", "220 mail.example.org ESMTP\r\n", "\x15\x03\x01\x00\x02\x02\x0a\r\n",
 	} {
 		addr := listen(t, answer)
-		refused(t, "redis://:secret@"+addr, Options{}, addr, "does not speak the protocol of Redis")
-		refused(t, "redis://:secret@"+addr+","+addr, Options{}, addr, "does not speak the protocol of Redis")
+		refused(t, "redis://:secret@"+addr, Options{}, addr, "does not speak the Redis protocol")
+		refused(t, "redis://:secret@"+addr+","+addr, Options{}, addr, "does not speak the Redis protocol")
 	}
 	s := commonServer(t)
 	refused(t, "rediss://"+s.addr, Options{Patience: 100 * time.Millisecond}, s.addr)
@@ -116,10 +116,10 @@ func TestOpenPassword(t *testing.T) {
 	s.command(t, "ACL", "SETUSER", "modest", "on", ">secret", "+@all", "-info", "-config", "~thunderdb:*")
 	open(t, "redis://app:secret@"+s.addr, Options{})
 	open(t, "redis://modest:secret@"+s.addr, Options{})
-	refused(t, "redis://app:secrets@"+s.addr, Options{}, "refuses this user", "WRONGPASS", s.addr)
+	refused(t, "redis://app:secrets@"+s.addr, Options{}, "access denied", "WRONGPASS", s.addr)
 	refused(t, "redis://reader:secret@"+s.addr, Options{}, "NOPERM", s.addr)
 	s.command(t, "ACL", "SETUSER", "default", "off")
-	refused(t, s.url(), Options{}, "refuses this user", "NOAUTH", s.addr)
+	refused(t, s.url(), Options{}, "access denied", "NOAUTH", s.addr)
 }
 
 func TestOpenMode(t *testing.T) {
@@ -186,7 +186,7 @@ func TestOpenFormat(t *testing.T) {
 	s := commonServer(t)
 	client := s.client()
 	defer client.Close()
-	for format, want := range map[string]string{"2 4096 1": "format 2", "1 x": `format is "1 x"`, "1 4096 0": "format"} {
+	for format, want := range map[string]string{"2 4096 1": "format 2", "1 x": `invalid format record "1 x"`, "1 4096 0": "format"} {
 		name := newNamespace()
 		if err := client.Set(context.Background(), newLayout(name, 1, 1).root+"format", format, 0).Err(); err != nil {
 			t.Fatal(err)

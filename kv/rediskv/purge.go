@@ -57,7 +57,7 @@ func (s *Store) purgePiece(ctx context.Context, refs []kv.Ref, at []int, purged 
 	err := s.do(ctx, "purge", func(ctx context.Context) (err error) {
 		answer, err = redis.Ints(s.client.run(ctx, s.scripts.purge, keys, args...))
 		if err == nil && len(answer) != len(at) {
-			err = fmt.Errorf("%w: %d answers for %d entries", kv.ErrCorrupt, len(answer), len(at))
+			err = fmt.Errorf("%w: %d replies for %d entries", kv.ErrCorrupt, len(answer), len(at))
 		}
 		return err
 	})

@@ -61,7 +61,7 @@ var passing = [...]string{
 
 // errUnguarded is why an answer is not believed: the guard that must be there
 // with the entries is not.
-var errUnguarded = errors.New("the claim on the namespace is not there")
+var errUnguarded = errors.New("the namespace lease is missing")
 
 // passes reports whether it may help to try again.
 func passes(err error) bool {

@@ -38,7 +38,7 @@ func parseURL(text string) (*target, error) {
 	t := &target{}
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok || scheme != "redis" && scheme != "rediss" {
-		return nil, errors.New("redis URL: it does not begin with redis:// or rediss://")
+		return nil, errors.New("redis URL: must begin with redis:// or rediss://")
 	}
 	if scheme == "rediss" {
 		t.tls = &tls.Config{MinVersion: tls.VersionTLS12}
@@ -50,7 +50,7 @@ func parseURL(text string) (*target, error) {
 		rest = rest[at+1:]
 	}
 	if strings.ContainsAny(rest, "?#") {
-		return nil, errors.New("redis URL: it has parameters, which are not supported")
+		return nil, errors.New("redis URL: query parameters are not supported")
 	}
 	hosts, db, _ := strings.Cut(rest, "/")
 	for _, host := range strings.Split(hosts, ",") {
@@ -71,7 +71,7 @@ func (t *target) setUser(userinfo string) error {
 	t.user, err1 = url.PathUnescape(user)
 	t.password, err2 = url.PathUnescape(password)
 	if err1 != nil || err2 != nil { // they quote what they do not like
-		return errors.New("redis URL: a % in user or password that is no escape (write %25 for a percent sign)")
+		return errors.New("redis URL: invalid % escape in the user or password (write %25 for a percent sign)")
 	}
 	return nil
 }

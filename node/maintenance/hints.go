@@ -36,7 +36,7 @@ func (m *Maintenance) loadHints(ctx context.Context) error {
 	known, had := false, true
 	if m.Meta != nil {
 		var err error
-		if known, err = kv.LoadJSON(ctx, m.Meta, hintsName, "whether there are hints", &had); err != nil {
+		if known, err = kv.LoadJSON(ctx, m.Meta, hintsName, "the pending-hints flag", &had); err != nil {
 			return err
 		}
 	}
@@ -59,7 +59,7 @@ func (m *Maintenance) saveHints(ctx context.Context) error {
 	if m.Meta == nil || hinted == m.hinted {
 		return nil
 	}
-	err := kv.SaveJSON(ctx, m.Meta, hintsName, "whether there are hints", hinted)
+	err := kv.SaveJSON(ctx, m.Meta, hintsName, "the pending-hints flag", hinted)
 	if err == nil {
 		m.hinted = hinted
 	}
@@ -71,7 +71,7 @@ func (m *Maintenance) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if err := m.saveHints(ctx); err != nil {
-		m.Logger.Debug("whether there are hints is not saved", "error", err)
+		m.Logger.Debug("cannot save the pending-hints flag", "error", err)
 	}
 }
 
@@ -135,7 +135,7 @@ func (m *Maintenance) giveHints(ctx context.Context, full map[uint64]time.Time) 
 			full[target] = time.Now()
 		}
 		if err != nil {
-			m.Logger.Debug("hints are not given yet", "member", to.Name, "error", err)
+			m.Logger.Debug("hinted handoff failed; will retry", "member", to.Name, "error", err)
 		}
 	}
 }
@@ -183,7 +183,7 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 		if r.Err == nil || errors.Is(r.Err, kv.ErrTooLarge) {
 			m.hints.Done(to.Storage, given[i])
 		} else if !errors.Is(fault, kv.ErrFull) {
-			fault = fmt.Errorf("give %q to %s: %w", ops[i].Key, to.Name, r.Err)
+			fault = fmt.Errorf("send %q to %s: %w", ops[i].Key, to.Name, r.Err)
 		}
 	}
 	return fault

@@ -119,19 +119,19 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	if m.repairer != nil {
 		group.Go(func() error { return m.repair(ctx) })
 	}
-	every(hintsEvery, "conditional writes that failed half-way are not settled yet", m.settlePromises)
+	every(hintsEvery, "cannot resolve interrupted conditional writes; will retry", m.settlePromises)
 	if m.Replica.DropsTombstones() {
-		every(m.cfg.TombstoneGrace/graceParts, "tombstones are not dropped for now", func(ctx context.Context) error {
+		every(m.cfg.TombstoneGrace/graceParts, "tombstone collection failed; will retry", func(ctx context.Context) error {
 			return m.DropTombstones(ctx, m.Clock.Passed())
 		})
 	}
 	if expirer, ok := m.Store.(kv.Expirer); ok { // whether an entry is live does not depend on it
-		every(sweepEvery, "expired entries are not swept for now", func(ctx context.Context) error {
+		every(sweepEvery, "cannot remove expired entries; will retry", func(ctx context.Context) error {
 			_, err := expirer.Expire(ctx, m.Clock.Passed(), sweepBudget)
 			return err
 		})
 	}
-	every(saveHintsEvery, "whether there are hints is not saved", m.saveHints)
+	every(saveHintsEvery, "cannot save the pending-hints flag", m.saveHints)
 	group.Go(func() error { return m.replayHints(ctx) })
 	return group.Wait()
 }

@@ -84,7 +84,7 @@ func (m *Maintenance) Pairs() []antientropy.Pair {
 func (m *Maintenance) Refused(ctx context.Context, keys [][]byte) {
 	for _, key := range keys {
 		if err := m.Coordinator.Settle(ctx, key); err != nil && ctx.Err() == nil {
-			m.Logger.Debug("a key is not repaired for now", "key", string(key), "error", err)
+			m.Logger.Debug("cannot repair a key; will retry", "key", string(key), "error", err)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func (l *lack) error(failed map[uint64]error) error {
 	for i, m := range l.group.Members {
 		names[i] = m.Name
 	}
-	return fmt.Errorf("%d partitions wait for %d of %v: %w",
+	return fmt.Errorf("%d partitions need %d of the replicas %v: %w",
 		l.stuck, l.group.Need, names, errors.Join(slices.Collect(maps.Values(failed))...))
 }
 
@@ -246,7 +246,7 @@ func (m *Maintenance) Clean(ctx context.Context, s *topology.State, partitions [
 			return err
 		}
 		if len(moved.Done) < len(to.partitions) {
-			return fmt.Errorf("%s has not taken all of %d partitions", to.member.Name, len(to.partitions))
+			return fmt.Errorf("%s has not accepted all %d partitions", to.member.Name, len(to.partitions))
 		}
 	}
 	return m.Empty(ctx, partitions)

@@ -36,7 +36,7 @@ func (d *driver) bypass(ctx context.Context, view *membership.View) {
 		d.stalled = time.Now()
 	case time.Since(d.stalled) < bypassAfter:
 	case s.Own().Sync < s.Version():
-		d.complain("go on without members that are down", d.Fence(ctx, s.Version()))
+		d.complain("cannot continue the rebalance without the members that are down", d.Fence(ctx, s.Version()))
 	}
 }
 

@@ -63,12 +63,12 @@ func next(live []*ring.Ring, c change) (ring.Record, error) {
 		r.Members = append(r.Members, m)
 	}
 	if len(r.Members) == 0 {
-		return r, fmt.Errorf("%w: %d would go", ErrLastMember, before)
+		return r, fmt.Errorf("%w: all %d members would be removed", ErrLastMember, before)
 	}
 	sortMembers(r.Members) // in this order they propose
 	prune(&r, live)
 	if forgets && !enough(live, gone(&r)) {
-		return r, fmt.Errorf("%w: not all that was written could be found in them", ErrTooFew)
+		return r, fmt.Errorf("%w: acknowledged writes could be lost", ErrTooFew)
 	}
 	return r, nil
 }

@@ -14,16 +14,16 @@ var (
 	ErrNoRing = errors.New("no ring is known yet")
 	// ErrRemoved is returned by [Keeper.Run] when this node's store is out of the ring for
 	// good. Its entries count no more. The store must be emptied, and take a new identity.
-	ErrRemoved = errors.New("this node's store is out of the ring")
+	ErrRemoved = errors.New("this node was removed from the cluster")
 	// ErrForsaken is returned by [Keeper.Run] of a node that holds nothing yet, and has met
 	// no member of its cluster for long. There may be none any more, or only members that
 	// were given up by force. With a new storage identity, the node can ask its seeds again.
-	ErrForsaken = errors.New("no member answers of the cluster that this node was to join")
+	ErrForsaken = errors.New("no member of the cluster to join is reachable")
 	// ErrSetBack is returned by [Keeper.Run] when the store has an older state than others
 	// remember, for example after a backup was restored. Writes that it has acknowledged may
 	// be missing, so the node must not take part. People have to decide whether its entries
 	// are still needed.
-	ErrSetBack = errors.New("this node's store has been put back to an older state than this node has promised to others")
+	ErrSetBack = errors.New("this node's store was rolled back to an older ring state")
 	// ErrMemberUp is returned by [Keeper.Forget] of a member that is up.
 	ErrMemberUp = errors.New("the member is up")
 	// ErrNoMember is returned by [Keeper.Forget] of a name that no member has.
@@ -34,10 +34,10 @@ var (
 	// ErrLastMember is returned if no member would be left.
 	ErrLastMember = errors.New("the last member cannot leave")
 	// ErrBusy is returned while another change of the ring is under way.
-	ErrBusy = errors.New("another change of the ring is under way")
+	ErrBusy = errors.New("another topology change is in progress")
 	// ErrBlocked is returned if a change would wait for a member that is down, or one under
 	// way does.
-	ErrBlocked = errors.New("the ring cannot change while a member is down")
+	ErrBlocked = errors.New("the topology cannot change while a member is down")
 )
 
 // Pool is what a keeper needs of the gossip pool. It is safe for concurrent use.

@@ -64,7 +64,7 @@ func answer[In, Out any](do func(context.Context, *In) (Out, error)) func(contex
 	return func(ctx context.Context, raw json.RawMessage) (any, error) {
 		in := new(In)
 		if err := json.Unmarshal(raw, in); err != nil {
-			return nil, fmt.Errorf("read a question about the ring: %w", err)
+			return nil, fmt.Errorf("decode a topology request: %w", err)
 		}
 		return do(ctx, in)
 	}

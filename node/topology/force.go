@@ -48,7 +48,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	}
 	in := k.knowledge()
 	in.Records = append(slices.Clone(s.hardState.Records), record)
-	k.logger.Warn("giving up the members that are down", "version", record.Version,
+	k.logger.Warn("force-removing the members that are down", "version", record.Version,
 		"cluster", record.Cluster, "members", len(record.Members))
 	// Once others have adopted the record, this node has to as well, whoever has asked
 	// for it and waits no more.
@@ -58,7 +58,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 		return uerr
 	}
 	if err != nil {
-		return fmt.Errorf("not told of the new generation: %w", err)
+		return fmt.Errorf("cannot notify all members of the forced removal: %w", err)
 	}
 	return nil
 }

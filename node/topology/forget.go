@@ -42,7 +42,7 @@ func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force boo
 		case !ok:
 			return ring.Record{}, ErrNoMember
 		case k.isUp(k.pool.View(), m):
-			return ring.Record{}, fmt.Errorf("have it leave, or stop it, which others notice after some seconds: %w", ErrMemberUp)
+			return ring.Record{}, fmt.Errorf("run thunderdb leave on it, or stop it and wait a few seconds: %w", ErrMemberUp)
 		}
 		known = true
 		joins, err := k.heir(ctx, s, heir)
@@ -120,7 +120,7 @@ func (d *driver) watchDown(s *State, view *membership.View) {
 		if spared := s.Ring.IndexOf(m.Storage) < 0 || up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared {
 			a.Forgotten = latest(a.Since, d.counted).Add(d.cfg.ForgetAfter)
 		} else if d.cfg.ForgetAfter > 0 && !a.said && now.Sub(a.Since) >= d.cfg.ForgetAfter {
-			d.logger.Warn("a member has been down for long, and is not forgotten: too few others are up to take over its copies; start it, or another node in its place",
+			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement",
 				"member", m.Name, "down_for", now.Sub(a.Since).Round(time.Second))
 			a.said = true
 		}

@@ -50,7 +50,7 @@ func TestForgetAfter(t *testing.T) {
 		if kept := w.places["n2"].kept; !slices.Equal(kept, []string{"n2", "n3", "n4"}) {
 			t.Errorf("the pool is to look for %q", kept)
 		}
-		if said := logs.count("a member was forgotten: others take over its copies: member=n1"); said != 3 {
+		if said := logs.count("a member was removed; its replicas are being rebuilt on other nodes: member=n1"); said != 3 {
 			t.Errorf("%d of 3 nodes have said that it was forgotten", said)
 		}
 	})
@@ -70,7 +70,7 @@ func TestForgetNobodyWhoseCopiesNoneCanTake(t *testing.T) {
 		if a := w.places["n2"].keeper.Absent()[gone]; !a.Forgotten.IsZero() || time.Since(a.Since) < 2*time.Hour {
 			t.Errorf("%+v", a)
 		}
-		if said := logs.count("is not forgotten"); said != 2 {
+		if said := logs.count("is not removed"); said != 2 {
 			t.Errorf("two nodes have said %d times that it is not forgotten", said)
 		}
 		w.start("n4", false)
@@ -89,7 +89,7 @@ func TestKeptMemberIsLoggedOnce(t *testing.T) {
 		w.awaitThat("a change waits for n1", func() bool { return len(w.state("n3").Live) == 2 })
 		w.kill("n2")
 		w.pass(2 * time.Minute)
-		if said := logs.count("is not forgotten: too few others are up to take over its copies; start it, or another node in its place: member=n1"); said < 1 || said > 2 {
+		if said := logs.count("is not removed, because too few nodes are up to take over its replicas; start it or a replacement: member=n1"); said < 1 || said > 2 {
 			t.Errorf("the two nodes that are up have said %d times that n1 is not forgotten", said)
 		}
 	})
@@ -121,7 +121,7 @@ func TestForget(t *testing.T) {
 			return w.in(func(ctx context.Context) error { return w.places[by].keeper.Forget(ctx, name, force) })
 		}
 		for _, force := range []bool{false, true} {
-			if err := forget("n2", "n3", force); !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "have it leave") {
+			if err := forget("n2", "n3", force); !errors.Is(err, ErrMemberUp) || !strings.Contains(err.Error(), "thunderdb leave on it") {
 				t.Errorf("%v, want ErrMemberUp, and what to do", err)
 			}
 			if err := forget("n2", "n9", force); !errors.Is(err, ErrNoMember) {

@@ -43,18 +43,18 @@ func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
 		return &Unfounded{"the store has lost data and is quarantined", "Run `thunderdb recover` to continue from the remaining keys"}
 	case !k.cfg.Founder && k.Leftovers() != MergeLeftovers:
 		return &Unfounded{
-			"no node that answers at --join is in a cluster, and this one may not found any",
-			"Start them, one at least with --bootstrap",
+			"no reachable node in --join belongs to a cluster, and this node has no --bootstrap",
+			"Start those nodes, at least one with --bootstrap",
 		}
 	case fresh == 1 && len(view.Seeds()) > 0 && len(silent) == 0 && len(view.Foreign()) > 0:
 		return &Unfounded{
-			fmt.Sprintf("--join names this node alone, and cluster %s looks for a member at its address", view.Foreign()[0]),
-			"To go back there name another member; for a new cluster leave --join out",
+			fmt.Sprintf("--join lists only this node, but cluster %s expects a member at its address", view.Foreign()[0]),
+			"To rejoin, add another member to --join; for a new cluster, omit --join",
 		}
 	case fresh <= len(silent):
 		return &Unfounded{
-			"--bootstrap founds one once most of the nodes at --join are up and in none; missing: " + strings.Join(silent, ", "),
-			"Start them, with this node at their --join, too; or leave --join out for a cluster of this node alone",
+			"--bootstrap waits until a majority of the nodes in --join are up and in no cluster; missing: " + strings.Join(silent, ", "),
+			"Start them with this node in their --join, or omit --join for a single-node cluster",
 		}
 	}
 	return nil
@@ -90,12 +90,12 @@ func (d *driver) prepare(view *membership.View) {
 	case err != nil:
 		d.founding = time.Time{}
 		if time.Since(d.began) >= d.cfg.FoundingWait+noticeAfter && d.complaints.Allow("unfounded") {
-			d.logger.Warn("this node is in no cluster yet", "reason", err)
+			d.logger.Warn("this node has not joined a cluster yet", "reason", err)
 		}
 	case d.founding.IsZero():
 		d.founding = time.Now()
 	}
-	d.complain("gossip that a cluster is to be founded", d.pool.Update(func(f *membership.NodeMeta) {
+	d.complain("cannot announce the bootstrap", d.pool.Update(func(f *membership.NodeMeta) {
 		f.Founding = err == nil && f.Cluster == ""
 	}))
 }
@@ -119,7 +119,7 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 		Members:    []ring.Member{{Name: d.cfg.Name, Storage: d.cfg.Storage, Weight: max(1, self.Weight), Zone: self.Zone}},
 		Cache:      d.cfg.Cache,
 	}
-	d.logger.Info("founding a cluster", "cluster", record.Cluster)
+	d.logger.Info("bootstrapping a cluster", "cluster", record.Cluster)
 	err := d.update(ctx, func(h *hardState) error {
 		if h.hi() > 0 {
 			return nil // it has learned of a ring meanwhile
@@ -129,7 +129,7 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 		return nil
 	})
 	if err != nil {
-		d.logger.Error("found a cluster", "error", err)
+		d.logger.Error("cannot bootstrap a cluster", "error", err)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestUnfounded(t *testing.T) {
 	}{
 		"no seeds":                    {},
 		"itself":                      {seeds: seeds(1)},
-		"itself, looked for":          {seeds: seeds(1), foreign: []string{"red"}, want: "cluster red looks for a member"},
+		"itself, looked for":          {seeds: seeds(1), foreign: []string{"red"}, want: "cluster red expects a member"},
 		"a majority":                  {seeds: seeds(1, 2, 0), foreign: []string{"red"}},
 		"half":                        {seeds: seeds(1, 0), want: "missing: b."},
 		"half, itself not among them": {seeds: seeds(0), want: "missing: a."},
@@ -97,8 +97,8 @@ func TestUnfounded(t *testing.T) {
 		"one is down":                 {seeds: seeds(1, 3, 0), want: "missing: b, c."},
 		"one is on its way elsewhere": {seeds: seeds(1, 4, 0), want: "missing: b, c."},
 		"one node at two addresses":   {seeds: seeds(1, 1, 2, 2, 0, 0), want: "missing: e, f."},
-		"all, and may not":            {seeds: seeds(1, 2), joins: true, want: "one at least with --bootstrap"},
-		"silent, and may not":         {seeds: seeds(1, 0), joins: true, want: "one at least with --bootstrap"},
+		"all, and may not":            {seeds: seeds(1, 2), joins: true, want: "at least one with --bootstrap"},
+		"silent, and may not":         {seeds: seeds(1, 0), joins: true, want: "at least one with --bootstrap"},
 	} {
 		k := &Keeper{cfg: Config{Name: "n1", Founder: !c.joins}}
 		err := k.unfounded(&self, membership.NewView(slices.Clone(nodes), c.foreign...).WithSeeds(c.seeds))
@@ -115,7 +115,7 @@ func TestClusterWithOtherPartitionsIsRefused(t *testing.T) {
 		w.change = func(c *Config) { c.Partitions *= 2 }
 		k := w.start("n2", false)
 		err := k.Refresh(w.t.Context(), "n1")
-		if err == nil || !strings.Contains(err.Error(), "16 partitions, and this node is made for 32") {
+		if err == nil || !strings.Contains(err.Error(), "16 partitions, but this node's store has 32") {
 			t.Errorf("it has learned the ring: %v", err)
 		}
 		w.pass(20 * time.Second)

@@ -195,7 +195,7 @@ func check(records []ring.Record) error {
 		case r.Version == 0 || r.Cluster == "":
 			return errors.New("a ring record without a version or a cluster")
 		case memberOf(r, 0):
-			return fmt.Errorf("ring record %d has a member of an unknown store", r.Version)
+			return fmt.Errorf("ring record %d has a member without a storage ID", r.Version)
 		case i == 0:
 			continue
 		}
@@ -214,7 +214,7 @@ func (h *hardState) checkPartitions(want int) error {
 	if h.hi() == 0 || h.newest().Partitions == want {
 		return nil
 	}
-	return fmt.Errorf("the ring of cluster %s has %d partitions, and this node is made for %d",
+	return fmt.Errorf("the ring of cluster %s has %d partitions, but this node's store has %d",
 		h.newest().Cluster, h.newest().Partitions, want)
 }
 

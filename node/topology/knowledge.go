@@ -96,7 +96,7 @@ func (in Knowledge) beyond(said *Knowledge) Knowledge {
 }
 
 // errLacks is returned if one node has only named records that the other does not have.
-var errLacks = errors.New("records of the ring were named to a node that lacks them")
+var errLacks = errors.New("the request refers to unknown ring versions")
 
 // recordsOf returns the records that another node names and tells, without named ones that were
 // dropped here. A version has one record in a cluster, so its own are as good.

@@ -44,7 +44,7 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		if errors.Is(err, ErrLastMember) || err != nil && ctx.Err() != nil {
 			return k.stay(err, ctx.Err())
 		}
-		k.complain("leave the ring", err)
+		k.complain("cannot leave the cluster yet", err)
 		if k.State().Self >= 0 {
 			k.pause(ctx, &failures)
 		}
@@ -113,7 +113,7 @@ func (k *Keeper) Needed() error {
 		down = k.Waiting(view)
 	}
 	if len(down) == 0 { // they are about to have what only this node has
-		return fmt.Errorf("%w: the others do not have all of it yet", ErrTooFew)
+		return fmt.Errorf("%w: this node is not fully drained yet", ErrTooFew)
 	}
 	return fmt.Errorf("%w: waiting for %s", ErrTooFew, names(down))
 }
@@ -132,7 +132,7 @@ func (k *Keeper) without(s *State, storage uint64) (ring.Record, error) {
 	}
 	record, err := next(s.Live, change{leave: []uint64{storage}})
 	if err == nil && !k.majorityUp(k.pool.View(), &record) {
-		err = fmt.Errorf("%w: no majority of those who stay is up", ErrTooFew)
+		err = fmt.Errorf("%w: a majority of the remaining members is down", ErrTooFew)
 	}
 	return record, err
 }

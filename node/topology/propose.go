@@ -11,7 +11,7 @@ import (
 )
 
 // errOvertaken is returned if another record was decided, or may be.
-var errOvertaken = errors.New("another change of the ring came first")
+var errOvertaken = errors.New("a concurrent topology change was committed first")
 
 // voteQuestion is what an acceptor is asked. It names what the proposer knows, so that
 // both vote on the same version.
@@ -87,7 +87,7 @@ func (k *Keeper) introduce(ctx context.Context, p *proposer) {
 		return k.ask(ctx, m.Name, askExchange, &told, nil)
 	})...)
 	if ctx.Err() == nil {
-		k.complain("tell new members of their ring", err)
+		k.complain("cannot send the ring to new members", err)
 	}
 }
 
@@ -105,7 +105,7 @@ func (k *Keeper) beginVote(ctx context.Context, s *State, record *ring.Record) (
 		p = newProposer(h.newest(), h.ballot(k.met), record)
 		own := h.prepare(p.version, p.ballot)
 		if !own.OK {
-			return fmt.Errorf("no member of ring %d proposes its successor", h.hi())
+			return fmt.Errorf("only a member of ring %d can propose the next version", h.hi())
 		}
 		p.onPromise(k.cfg.Storage, own)
 		return nil
@@ -147,7 +147,7 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 			return nil
 		}
 		if err != nil {
-			k.complain("a vote on the ring does not come", fmt.Errorf("%s: %w", m.Name, err))
+			k.complain("a member did not vote on a topology change", fmt.Errorf("%s: %w", m.Name, err))
 			return nil
 		}
 		if k.hardState().hi() < p.version {
@@ -182,7 +182,7 @@ func (k *Keeper) answerPrepare(ctx context.Context, in *voteQuestion) (voteAnswe
 func (k *Keeper) answerAccept(ctx context.Context, in *voteQuestion) (voteAnswer, error) {
 	return k.answerVote(ctx, in, func(h *hardState) (vote, error) {
 		if in.Record == nil || in.Record.Version != in.Version {
-			return vote{}, errors.New("asked to accept no record")
+			return vote{}, errors.New("the accept request has no matching ring record")
 		}
 		if in.Version == h.hi()+1 {
 			if err := check(append(slices.Clone(h.Records), *in.Record)); err != nil {

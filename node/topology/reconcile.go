@@ -46,7 +46,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 		err = d.propose(ctx, s, record)
 	}
 	if !errors.Is(err, errOvertaken) {
-		d.complain("change the ring", err)
+		d.complain("cannot change the topology yet", err)
 	}
 }
 
@@ -97,7 +97,7 @@ func (d *driver) possible(s *State, c change) (ring.Record, error) {
 	try := func(join []ring.Member, forget []uint64) {
 		more := change{join: slices.Concat(all.join, join), forget: slices.Concat(all.forget, forget), alter: c.alter}
 		if _, err := next(s.Live, more); err != nil {
-			d.complain("a member cannot be replaced, or forgotten", err)
+			d.complain("cannot replace or remove a member", err)
 			return
 		}
 		all = more
@@ -133,13 +133,13 @@ func (k *Keeper) fits(ctx context.Context, s *State, m ring.Member) error {
 	case err != nil:
 		return err
 	case said.Storage != m.Storage:
-		return fmt.Errorf("it has another store than it gossips: %x, not %x", said.Storage, m.Storage)
+		return fmt.Errorf("its storage ID is %x, but gossip reports %x", said.Storage, m.Storage)
 	case said.wasMember() && said.version() == s.Version(): // a newer version may have taken it in
 		return errors.New("its store was removed from the ring, and has to be emptied")
 	case said.Held:
 		return errors.New("its store is quarantined: see thunderdb status")
 	case said.Cache != s.hardState.newest().Cache:
-		return fmt.Errorf("its store evicts entries: %v, and those of the members: %v", said.Cache, !said.Cache)
+		return fmt.Errorf("Memcached cannot be mixed with other stores (its store evicts entries: %v; the members' stores do: %v)", said.Cache, !said.Cache)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ type Queue struct {
 }
 
 // errFewCome is why a member keeps its place though it is down and a node waits.
-var errFewCome = errors.New("more members are down than nodes have come")
+var errFewCome = errors.New("more members are down than there are replacement nodes")
 
 // Queue returns who waits for members that are down, nil if nobody does or this node is no
 // member.
@@ -69,11 +69,11 @@ func (d *driver) line(s *State, view *membership.View, absent map[uint64]Absence
 	if d.queue.Swap(q) != nil {
 		return
 	}
-	what := []any{"down", q.Down, "to_join", q.New, "they_lose_their_places_in", time.Until(q.Ends).Round(time.Second)}
+	what := []any{"down", q.Down, "to_join", q.New, "replaced_in", time.Until(q.Ends).Round(time.Second)}
 	if q.Why != nil {
-		what = append(what[:4], "they_keep_their_places", q.Why)
+		what = append(what[:4], "not_replaced_because", q.Why)
 	}
-	d.logger.Info("a change of the ring waits for members that are down", what...)
+	d.logger.Info("a topology change is waiting for members that are down", what...)
 }
 
 // onlyReplaced reports whether a member is forgotten only because a node takes its place.
@@ -102,7 +102,7 @@ func (d *driver) keepsPlaces(s *State, absent map[uint64]Absence, away, come int
 	case !majority(s.hardState.newest(), func(m ring.Member) bool { return !gone(m.Storage) }):
 		return fmt.Errorf("%w: a majority of the members is down", ErrTooFew)
 	case !enough(s.Live, gone):
-		return fmt.Errorf("%w: those who are up may not have all that was written", ErrTooFew)
+		return fmt.Errorf("%w: the members that are up may lack acknowledged writes", ErrTooFew)
 	case come < away:
 		return errFewCome
 	}
@@ -150,7 +150,7 @@ func (k *Keeper) takePlaces(ctx context.Context) {
 	case slices.ContainsFunc(slices.Collect(s.members()), func(m ring.Member) bool {
 		return m.Name == k.cfg.Name && m.Storage != k.cfg.Storage
 	}):
-		k.logger.Info("this node is a member already, and takes no other's place", "members", k.cfg.Replace)
+		k.logger.Info("ignoring --replace: this node is already a member", "members", k.cfg.Replace)
 		return
 	}
 	for _, name := range k.cfg.Replace {
@@ -165,13 +165,13 @@ func (k *Keeper) takePlace(ctx context.Context, name string) {
 		err := k.request(ctx, k.firstUp(), changeQuestion{Forget: name, Heir: k.cfg.Storage})
 		switch {
 		case err == nil:
-			k.logger.Info("this node takes the place of a member that is down", "member", name)
+			k.logger.Info("replacing a member that is down", "member", name)
 			return
 		case errors.Is(err, ErrNoMember), errors.Is(err, ErrMemberUp) && s.Self >= 0 && s.Settled():
-			k.logger.Warn("this node takes nobody's place, and joins beside the others", "member", name, "reason", err)
+			k.logger.Warn("ignoring --replace: joining as an additional member", "member", name, "reason", err)
 			return
 		case !errors.Is(err, ErrMemberUp) && ctx.Err() == nil: // that one may have died just now
-			k.complain("take the place of "+name, fmt.Errorf("%w; thunderdb forget %s --force goes on where that may lose writes", err, name))
+			k.complain("cannot replace "+name, fmt.Errorf("%w; thunderdb forget %s --force removes it anyway, and may lose writes", err, name))
 		}
 	}
 }
@@ -188,5 +188,5 @@ func (k *Keeper) heir(ctx context.Context, s *State, storage uint64) ([]ring.Mem
 			return []ring.Member{m}, k.fits(ctx, s, m)
 		}
 	}
-	return nil, fmt.Errorf("%w: who is to take the place has not been met yet", ErrBusy)
+	return nil, fmt.Errorf("%w: the replacement node is not known to gossip yet", ErrBusy)
 }

@@ -222,7 +222,7 @@ func TestHeirOfTheLiving(t *testing.T) {
 				w.start("n4", false)
 				w.await(4, "n1", "n2", "n3", "n4")
 				w.pass(10 * time.Second)
-				if logs.count("takes nobody's place") != 1 {
+				if logs.count("joining as an additional member") != 1 {
 					t.Error("it does not say that it takes no place")
 				}
 			})

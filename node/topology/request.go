@@ -180,17 +180,17 @@ func (k *Keeper) free(s *State) error {
 	}
 	switch {
 	case !k.majorityUp(view, s.hardState.newest()):
-		return fmt.Errorf("%w: most of the members are down: %s; start them again", ErrTooFew, names(down))
+		return fmt.Errorf("%w: a majority of the members is down: %s; start them again", ErrTooFew, names(down))
 	case len(down) > 0:
-		return fmt.Errorf("%w: %s; start it again, or say that it is lost: thunderdb forget %s", ErrBlocked, names(down), names(down[:1]))
+		return fmt.Errorf("%w: %s; start it again, or remove it with: thunderdb forget %s", ErrBlocked, names(down), names(down[:1]))
 	case len(back) > 0:
-		return fmt.Errorf("%w: %s came back without what it held, and is being filled", ErrBusy, names(back))
+		return fmt.Errorf("%w: %s restarted without its data and is being rebuilt", ErrBusy, names(back))
 	case s.Settled():
 		return nil
 	case len(leaving) > 0:
 		return fmt.Errorf("%w: %s is leaving", ErrBusy, names(leaving))
 	}
-	return fmt.Errorf("%w: it waits for %s", ErrBusy, names(k.Waiting(view)))
+	return fmt.Errorf("%w: waiting for %s", ErrBusy, names(k.Waiting(view)))
 }
 
 // names joins names in order, each once.

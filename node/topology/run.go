@@ -104,7 +104,7 @@ func (d *driver) ack(ctx context.Context) {
 		h.raise(Progress{Ack: v})
 		return nil
 	})
-	d.complain("acknowledge the ring version", err)
+	d.complain("cannot acknowledge the ring version", err)
 }
 
 // out finds out whether this node is out of the ring, and nobody needs it any more.

@@ -13,7 +13,7 @@ import (
 // keepSyncing synchronizes each version when it is due, until ctx ends.
 func (k *Keeper) keepSyncing(ctx context.Context) {
 	asked := func(s *State) bool { return s.hardState.toSync() > 0 }
-	k.retry(ctx, "compare entries for a change of the ring", asked, func(ctx context.Context, s *State) error {
+	k.retry(ctx, "cannot copy partitions for the rebalance yet", asked, func(ctx context.Context, s *State) error {
 		err := k.sync(ctx, s)
 		k.syncing.Store(&err)
 		return err
@@ -63,7 +63,7 @@ func (k *Keeper) sync(ctx context.Context, s *State) error {
 
 // keepCleaning deletes partitions that this node does not hold any more, until ctx ends.
 func (k *Keeper) keepCleaning(ctx context.Context) {
-	k.retry(ctx, "delete what other nodes hold now", (*State).toClean, k.clean)
+	k.retry(ctx, "cannot clean up after the rebalance yet", (*State).toClean, k.clean)
 }
 
 // toClean reports whether there are such partitions, and they may be deleted.

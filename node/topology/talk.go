@@ -216,7 +216,7 @@ func (d *driver) note(t talkResult) {
 	d.talking--
 	if t.err != nil {
 		d.contacts[t.with] = contact{told: d.contacts[t.with].told, failed: time.Now()}
-		d.complain(fmt.Sprintf("talk to %s about the ring", t.with), t.err)
+		d.complain(fmt.Sprintf("cannot exchange ring state with %s", t.with), t.err)
 		return
 	}
 	d.contacts[t.with] = contact{told: t.told}

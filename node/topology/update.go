@@ -30,7 +30,7 @@ func (k *Keeper) update(ctx context.Context, change func(*hardState) error) erro
 		return err
 	}
 	if err := k.deletion.preempt(ctx); err != nil {
-		return fmt.Errorf("wait for the end of a deletion: %w", err)
+		return fmt.Errorf("wait for partition cleanup: %w", err)
 	}
 	defer k.deletion.release()
 	var emptied []int
@@ -51,7 +51,7 @@ func (k *Keeper) update(ctx context.Context, change func(*hardState) error) erro
 // returns them, and nothing has changed.
 func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied []int) (gained []int, err error) {
 	if err := k.changing.Acquire(ctx, 1); err != nil {
-		return nil, fmt.Errorf("change what is known of the ring: %w", err)
+		return nil, fmt.Errorf("update the ring state: %w", err)
 	}
 	defer k.changing.Release(1)
 	old := k.hardState()
@@ -114,7 +114,7 @@ func (k *Keeper) empty(ctx context.Context, partitions []int) error {
 		err = k.data.Empty(ctx, partitions)
 	}
 	if err != nil {
-		return fmt.Errorf("empty %d partitions that come here: %w", len(partitions), err)
+		return fmt.Errorf("empty %d incoming partitions: %w", len(partitions), err)
 	}
 	return nil
 }
@@ -163,8 +163,8 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 // logChange logs what has become of the ring.
 func (k *Keeper) logChange(old, next *State) {
 	if next.Overtaken != "" && (old == nil || old.Overtaken != next.Overtaken) {
-		k.logger.Error("this node serves no more: the cluster has gone on without it, for its members that are down were given up by force; "+
-			"to join anew it must be started with an empty store", "cluster", next.Cluster(), "successor", next.Overtaken)
+		k.logger.Error("this node was force-removed and has stopped serving; "+
+			"restart it with an empty store to rejoin", "cluster", next.Cluster(), "successor", next.Overtaken)
 	}
 	if old != nil && old.Version() == next.Version() {
 		if !old.Settled() && next.Settled() {
@@ -183,7 +183,7 @@ func (k *Keeper) logChange(old, next *State) {
 	}
 	for _, m := range old.Ring.Members() {
 		if next.Forgotten(m.Storage) && next.Ring.Index(m.Name) < 0 {
-			k.logger.Warn("a member was forgotten: others take over its copies", "member", m.Name, "members_left", len(next.Ring.Members()))
+			k.logger.Warn("a member was removed; its replicas are being rebuilt on other nodes", "member", m.Name, "members_left", len(next.Ring.Members()))
 		}
 	}
 }
@@ -268,9 +268,9 @@ func (k *Keeper) Load(ctx context.Context) error {
 func (h *hardState) checkSaved() error {
 	switch {
 	case h.Storage == 0:
-		return errors.New("it is of no store")
+		return errors.New("saved ring state has no storage ID")
 	case len(h.Records) == 0:
-		return errors.New("no version of it was saved")
+		return errors.New("saved ring state has no versions")
 	case h.Read < h.lo() || h.Read > h.hi():
 		return fmt.Errorf("reads use version %d of %d to %d", h.Read, h.lo(), h.hi())
 	}
@@ -310,7 +310,7 @@ func (k *Keeper) announce() {
 		f.Ring, f.Founding = s.Version(), false
 		f.Member = s.Self >= 0 && s.Confirmed
 	})
-	k.complain("gossip of the ring version", err)
+	k.complain("cannot announce the ring version", err)
 	if s == nil || !s.Confirmed {
 		return
 	}
