@@ -235,6 +235,20 @@ paths:
       responses:
         "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
+  /v1/cluster/recover:
+    post:
+      operationId: recoverCluster
+      tags: [cluster]
+      summary: Continue from the remaining keys after stores lost data
+      description: Repeat the request while it returns 409 with the code `busy`.
+      parameters:
+        - name: force
+          in: query
+          description: Continue without members that are down
+          schema: {type: boolean, default: false}
+      responses:
+        "204": {description: Nothing is left to recover}
+        default: {$ref: "#/components/responses/problem"}
   /v1/cluster/replicas/{n}:
     parameters:
       - {name: n, in: path, required: true, description: Replication factor, schema: {type: integer, minimum: 1, maximum: 7}}

@@ -171,7 +171,7 @@ func TestReceiptInABatch(t *testing.T) {
 	f := newFake(t)
 	f.acked, f.do = 1, func(context.Context, *kv.Op) error { return kv.ErrFull }
 	w := ask(f.serve(t, Config{}), "POST", "/v1/batch?r=4", `[{"op":"get","key":"a"},{"op":"put","key":"a","value":"1"}]`)
-	want := `[{"op":"get","key":"a","status":400,"error":"4: more replicas asked for than the key has, which is 3"},` +
+	want := `[{"op":"get","key":"a","status":400,"error":"4: more replicas requested than the key has, which is 3"},` +
 		`{"op":"put","key":"a","status":507,"error":"store full; it may or may not have been stored"}]` + "\n"
 	if got := regexp.MustCompile(`,"until":"[^"]+"`).ReplaceAllString(w.Body.String(), ""); got != want {
 		t.Errorf("got %swant %s", got, want)

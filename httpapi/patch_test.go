@@ -20,7 +20,7 @@ func TestPatch(t *testing.T) {
 		"bytes":          {"4", `{"append_b64":"AP8="}`, nil, 204, "", "4\x00\xff"},
 		"of that one":    {"4", `{"add":1}`, []string{`If-Match: "0190000000010000-0000000000000007"`}, 200, "5", "5"},
 		"of another":     {"4", `{"add":1}`, []string{`If-Match: "x"`}, 412, "precondition_failed", "4"},
-		"no number held": {"four", `{"add":1}`, nil, 409, `"detail":"the value is not a whole number of 64 bits"`, "four"},
+		"no number held": {"four", `{"add":1}`, nil, 409, `"detail":"the value is not a 64-bit integer"`, "four"},
 		"a fraction":     {"4", `{"add":0.5}`, nil, 400, "want one JSON operation", "4"},
 		"too large":      {"4", `{"add":9223372036854775808}`, nil, 400, "want one JSON operation", "4"},
 		"two":            {"4", `{"add":1,"append":"1"}`, nil, 400, "want one JSON operation", "4"},

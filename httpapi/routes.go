@@ -69,6 +69,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/v1/explain/{key}", methods: get(rightRead, s.explain)},
 		{path: "/v1/cluster", methods: get(rightMetrics, s.clusterStatus)},
 		{path: "/v1/cluster/leave", methods: post(rightAdmin, s.leaveCluster)},
+		{path: "/v1/cluster/recover", methods: post(rightAdmin, s.recoverCluster)},
 		{path: "/v1/cluster/forget/{name}", methods: post(rightAdmin, s.forgetMember)},
 		{path: "/v1/cluster/replicas/{n}", methods: methods{
 			http.MethodGet: {rightMetrics, s.planReplicas}, http.MethodPost: {rightAdmin, s.setReplicas},

@@ -48,7 +48,7 @@ func Add(old *Entry, args [][]byte, _ int64) (*Entry, []byte, error) {
 		next = *old
 		var err error
 		if sum, err = strconv.ParseInt(string(old.Value), 10, 64); err != nil {
-			return nil, nil, Refusal("the value is not a whole number of 64 bits")
+			return nil, nil, Refusal("the value is not a 64-bit integer")
 		}
 	}
 	if len(args) != 1 {

@@ -18,7 +18,7 @@ func TestFunctions(t *testing.T) {
 		"up to the top": {Add, "1", "9223372036854775806", most, most, ""},
 		"above it":      {Add, "1", most, "", "", "the result would overflow 64 bits"},
 		"below":         {Add, "-1", least, "", "", "the result would overflow 64 bits"},
-		"no number":     {Add, "1\n", "1", "", "", "the value is not a whole number of 64 bits"},
+		"no number":     {Add, "1\n", "1", "", "", "the value is not a 64-bit integer"},
 		"to add none":   {Add, "1", "x", "", "", "the increment is not a 64-bit integer"},
 		"append":        {Append, "ab", "cd", "abcd", "", ""},
 		"begin":         {Append, "", "cd", "cd", "", ""},

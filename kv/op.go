@@ -15,7 +15,7 @@ var (
 	ErrConflict = errors.New("conflicting write")
 	// ErrBadNeed is returned for an operation that asks for the answers of more
 	// replicas than its key has. Nothing was applied.
-	ErrBadNeed = errors.New("more replicas asked for than the key has")
+	ErrBadNeed = errors.New("more replicas requested than the key has")
 )
 
 // Verb is what an operation does.

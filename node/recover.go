@@ -82,10 +82,11 @@ func (n *Node) Recover(ctx context.Context, force bool) error {
 	case d.unstable:
 		return recovering("waiting for the nodes to check their stores")
 	case !d.held && d.stuck == "":
-		if d.rejoining || s == nil {
+		if d.rejoining {
 			return recovering("waiting for the nodes to join")
 		}
-		return nil
+		_, err = n.state()
+		return err
 	case len(d.missing) > 0 && !force:
 		return &recoveryError{ErrBlocked, fmt.Sprintf("unavailable members may have newer data: start %s, "+
 			"or run `thunderdb recover --force` to continue without them", strings.Join(d.missing, ", "))}
