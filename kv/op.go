@@ -162,6 +162,10 @@ type Condition struct {
 	// must be no live entry.
 	NoneMatch    []Version
 	NoneMatchAny bool
+	// Tombstones makes Match apply to the key's last write even if it has been deleted or has
+	// expired. The zero Version then matches a key with no entry. On a Get, it requests the
+	// version of an expired entry, which is returned as a tombstone.
+	Tombstones bool
 }
 
 // Holds reports whether c is true of e, judged live or not at now in Unix
@@ -171,7 +175,7 @@ func (c *Condition) Holds(e *Entry, now int64) bool {
 	switch {
 	case c.MatchAny && !live:
 		return false
-	case c.Matches && !c.MatchAny && (!live || !slices.Contains(c.Match, e.Version)):
+	case c.Matches && !c.MatchAny && (!live && !c.Tombstones || !slices.Contains(c.Match, e.Version)):
 		return false
 	case c.NoneMatchAny && live:
 		return false

@@ -51,6 +51,15 @@ type NodeMeta struct {
 	//
 	// Deprecated: Use topology.State.Progress.
 	Ack, Sync, Done uint64
+	Levels          Levels
+}
+
+// Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
+// release 5c5d0bd.
+type Levels struct {
+	Supported uint32 // the highest that its build implements
+	Required  uint32 // it refuses peers that support less
+	Enabled   uint32 // all members require it, so its features may be used
 }
 
 // bootRandom is how many of the lower bits of a boot are random. The others
@@ -79,8 +88,8 @@ const (
 // encode returns f as: the format's version, boot (8 bytes, big endian), ring
 // (uvarint), flags, weight (varint), and the strings cluster, http, peer, zone
 // and software, each after its length (uvarint). What older programs do not
-// know follows: storage (8 bytes, big endian), and ack, sync and done (uvarint). The error is
-// ErrTooLong.
+// know follows: storage (8 bytes, big endian), and ack, sync, done and the levels (uvarint).
+// The error is ErrTooLong.
 func (f *NodeMeta) encode() ([]byte, error) {
 	if len(f.Cluster) > MaxCluster {
 		return nil, fmt.Errorf("cluster identity of %d bytes, at most %d: %w", len(f.Cluster), MaxCluster, ErrTooLong)
@@ -110,6 +119,9 @@ func (f *NodeMeta) encode() ([]byte, error) {
 	buf = binary.BigEndian.AppendUint64(buf, f.Storage)
 	for _, n := range []uint64{f.Ack, f.Sync, f.Done} {
 		buf = binary.AppendUvarint(buf, n)
+	}
+	for _, level := range []uint32{f.Levels.Supported, f.Levels.Required, f.Levels.Enabled} {
+		buf = binary.AppendUvarint(buf, uint64(level))
 	}
 	if len(buf) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("%d bytes: %w", len(buf), ErrTooLong)
@@ -168,6 +180,9 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 		if len(r.buf) > 0 {
 			*n = r.uvarint()
 		}
+	}
+	if len(r.buf) > 0 { // release 5c5d0bd ends here
+		f.Levels = Levels{Supported: uint32(r.uvarint()), Required: uint32(r.uvarint()), Enabled: uint32(r.uvarint())}
 	}
 	if !r.ok || len(f.Cluster) > MaxCluster {
 		return NodeMeta{}, fmt.Errorf("%d bytes: %w", len(buf), errBadFacts)

@@ -20,7 +20,7 @@ func TestFactsRoundTrip(t *testing.T) {
 		{Boot: math.MaxUint64, Ring: math.MaxUint64, Weight: math.MaxInt32},
 		{Founding: true}, {Member: true}, {Leaving: true},
 		{Cluster: "c", HTTP: "h:1", Peer: "p:2", Zone: "zone é", Software: "v1", Weight: -1, Boot: 3, Ring: 4},
-		{Storage: math.MaxUint64},
+		{Storage: math.MaxUint64}, {Levels: Levels{Supported: 3, Required: 2, Enabled: 1}},
 	} {
 		buf, err := f.encode()
 		if err != nil {
@@ -31,9 +31,9 @@ func TestFactsRoundTrip(t *testing.T) {
 		if err != nil || got != f {
 			t.Errorf("decoded %+v, %v, want %+v", got, err, f)
 		}
-		older := len(buf) - 8 - 3 // without storage, and what was after it once
-		for n := range len(buf) - 3 {
-			if n == older {
+		levels := len(buf) - 3
+		for n := range len(buf) {
+			if n == levels-3-8 || n >= levels-3 && n <= levels { // where older programs end
 				continue
 			}
 			if _, err := decodeFacts(buf[:n]); !errors.Is(err, errBadFacts) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/feature"
 )
 
 // PeerStore is where a pool keeps what it wants to know again after a restart.
@@ -22,6 +24,15 @@ type knownPeer struct {
 	Gossip string `json:"gossip"`
 }
 
+// savedPeer is an element of the saved list. The first has only a Format, and releases that save
+// no format skip it because it has no address.
+type savedPeer struct {
+	knownPeer
+	Format int `json:"format,omitempty"`
+}
+
+const knownFormat = 1
+
 // loadKnown returns the gossip addresses of the nodes that were met in an
 // earlier life, by name.
 func loadKnown(from PeerStore) (map[string]string, error) {
@@ -32,12 +43,15 @@ func loadKnown(from PeerStore) (map[string]string, error) {
 	if data == nil {
 		return nil, nil
 	}
-	var peers []knownPeer
+	var peers []savedPeer
 	if err := json.Unmarshal(data, &peers); err != nil {
 		return nil, fmt.Errorf("load known peers: %w", err)
 	}
 	out := make(map[string]string, len(peers))
 	for _, p := range peers {
+		if err := feature.CheckFormat(p.Format, knownFormat); err != nil {
+			return nil, fmt.Errorf("load known peers: %w", err)
+		}
 		if _, _, err := splitSeed(p.Gossip); err == nil {
 			out[p.Name] = p.Gossip
 		}
@@ -46,7 +60,11 @@ func loadKnown(from PeerStore) (map[string]string, error) {
 }
 
 func saveKnown(to PeerStore, peers []knownPeer) error {
-	data, err := json.Marshal(peers)
+	saved := []savedPeer{{Format: knownFormat}}
+	for _, p := range peers {
+		saved = append(saved, savedPeer{knownPeer: p})
+	}
+	data, err := json.Marshal(saved)
 	if err == nil {
 		err = to.Save(data)
 	}

@@ -30,6 +30,8 @@ type Pool struct {
 	logged  logthrottle.Throttle
 	met     logthrottle.Throttle // what was said of strangers
 
+	sightings sightings
+
 	self     atomic.Pointer[words] // replaced whole, by Update alone
 	view     atomic.Pointer[View]
 	joined   atomic.Bool
@@ -96,6 +98,8 @@ func New(cfg Config) (*Pool, error) {
 		refused:  p.refuse,
 		drop:     p.drop,
 		heard:    p.table.hear,
+
+		incompatible: p.sight,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("gossip on %s: %w", cfg.Listen, err)
@@ -179,6 +183,7 @@ func (p *Pool) publishLocked() {
 	nodes = append(nodes, self)
 	others := slices.DeleteFunc(p.table.foreigners(), func(other string) bool { return SameCluster(other, facts.Cluster) })
 	next := NewView(nodes, others...).WithSeeds(p.table.found())
+	next.incompatible = p.sightings.current(time.Now(), nodes)
 	old := p.view.Load()
 	if old != nil && old.Equal(next) {
 		return

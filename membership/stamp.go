@@ -104,7 +104,10 @@ func readStamp(r io.Reader) (s stamp, err error) {
 // begin reads the head of a stamp, and returns the length of the cluster.
 func (s *stamp) begin(head []byte) (int, error) {
 	n := int(head[3])
-	if head[0] != stampMagic || head[1] != stampVersion || head[2] > stampAsks|stampMember || n > MaxCluster {
+	if head[0] == stampMagic && head[1] != stampVersion {
+		return 0, protocolError(head[1])
+	}
+	if head[0] != stampMagic || head[2] > stampAsks|stampMember || n > MaxCluster {
 		return 0, fmt.Errorf("begins with % x: %w", head[:4], errBadStamp)
 	}
 	s.asks, s.member = head[2]&stampAsks != 0, head[2]&stampMember != 0

@@ -77,6 +77,7 @@ func (s *stream) Read(buf []byte) (int, error) {
 func (s *stream) receive() error {
 	theirs, err := readStamp(s.Conn)
 	if err != nil {
+		s.diagnose(err)
 		return err
 	}
 	dialed := s.stop != nil

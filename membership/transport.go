@@ -54,6 +54,8 @@ type gate struct {
 	refused  func(cluster, addr string, dialed bool)   // contact with a node of another cluster
 	drop     func(addr string, dialed bool, why error) // what came from there is not for memberlist
 	heard    func(name string)                         // a sign of life of a node that was dialed by name
+
+	incompatible func(addr string, dialed bool, protocol int) // contact with another gossip protocol
 }
 
 // judge returns nil where a node with this stamp may pass, else ErrForeign.

@@ -42,6 +42,8 @@ type View struct {
 	nodes   []Node   // sorted by name, each name once
 	foreign []string // sorted, each once
 	seeds   []Seed
+
+	incompatible []Incompatible
 }
 
 // NewView returns a view of nodes, whose names differ, and of the identities of
@@ -55,8 +57,12 @@ func NewView(nodes []Node, foreign ...string) *View {
 
 // WithSeeds returns a view that shows the same, and seeds.
 func (v *View) WithSeeds(seeds []Seed) *View {
-	return &View{nodes: v.nodes, foreign: v.foreign, seeds: seeds}
+	return &View{nodes: v.nodes, foreign: v.foreign, seeds: seeds, incompatible: v.incompatible}
 }
+
+// Incompatible returns the nodes of incompatible versions that were seen recently. The caller
+// must not change them.
+func (v *View) Incompatible() []Incompatible { return v.incompatible }
 
 // Seeds returns who was found at the seeds of a node that knows no cluster, this node
 // included where it is one of them. The caller must not change them.
@@ -64,7 +70,8 @@ func (v *View) Seeds() []Seed { return v.seeds }
 
 // Equal reports whether two views show the same.
 func (v *View) Equal(o *View) bool {
-	return slices.Equal(v.nodes, o.nodes) && slices.Equal(v.foreign, o.foreign) && slices.Equal(v.seeds, o.seeds)
+	return slices.Equal(v.nodes, o.nodes) && slices.Equal(v.foreign, o.foreign) && slices.Equal(v.seeds, o.seeds) &&
+		slices.Equal(v.incompatible, o.incompatible)
 }
 
 // Foreign returns the identities of the other clusters of which this node has met

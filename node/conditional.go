@@ -40,7 +40,7 @@ func (n *Node) writeIf(ctx context.Context, s *topology.State, op *kv.Op) kv.Res
 	}
 	defer func() { <-lock }()
 	if op.If != nil {
-		found := n.get(ctx, s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}, Blind: true}, nil)
+		found := n.get(ctx, s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}, Blind: true, If: op.If}, nil)
 		if found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound) {
 			return kv.Result{Err: unbegun(found.Err)}
 		}

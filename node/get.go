@@ -28,10 +28,12 @@ func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte
 	for attempt := 0; ; attempt++ {
 		e, receipt, err := n.find(ctx, s, op, dst)
 		if !errors.Is(err, errOvertaken) || !backOff(ctx, attempt) {
-			return n.shown(e, receipt, err)
+			return n.shown(op, e, receipt, err)
 		}
 	}
 }
+
+func seesTombstones(op *kv.Op) bool { return op.If != nil && op.If.Tombstones }
 
 // errOvertaken says that what was read has been replaced before it was confirmed.
 var errOvertaken = fmt.Errorf("%w: overtaken by a newer write", peer.ErrUnavailable)
@@ -40,10 +42,13 @@ var errOvertaken = fmt.Errorf("%w: overtaken by a newer write", peer.ErrUnavaila
 func overtaken(err error) error { return fmt.Errorf("%w: %s", errOvertaken, err.Error()) }
 
 // shown returns the result of reading a key whose newest entry is e.
-func (n *Node) shown(e kv.Entry, receipt kv.Receipt, err error) kv.Result {
+func (n *Node) shown(op *kv.Op, e kv.Entry, receipt kv.Receipt, err error) kv.Result {
 	switch {
 	case err != nil:
 		return kv.Result{Receipt: receipt, Err: err}
+	case seesTombstones(op) && e.Expired(n.clock.Now()):
+		e.Deleted, e.Value = true, nil
+		return kv.Result{Entry: e, Receipt: receipt, Err: kv.ErrNotFound}
 	case e.Version.IsZero(), e.Expires != 0 && e.Expired(n.clock.Now()):
 		return kv.Result{Receipt: receipt, Err: kv.ErrNotFound}
 	case e.Deleted:

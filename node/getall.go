@@ -24,7 +24,8 @@ func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []
 	if n.allAlone(a.s, ops) {
 		n.replica.Read(ctx, ops, results, a.room)
 		for i := range results {
-			results[i] = n.shown(foundAlone(a.s, results[i].Entry, results[i].Err))
+			e, receipt, err := foundAlone(a.s, results[i].Entry, results[i].Err)
+			results[i] = n.shown(&ops[i], e, receipt, err)
 		}
 		return
 	}
@@ -36,7 +37,7 @@ func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []
 		switch {
 		case m.later[i]:
 		case ok:
-			results[i] = n.shown(e, receipt, nil)
+			results[i] = n.shown(&ops[i], e, receipt, nil)
 			return nil
 		case a.room == 0 || singly < fewValues:
 			singly++

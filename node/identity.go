@@ -1,11 +1,16 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
 
@@ -14,8 +19,49 @@ const identityName = "identity"
 
 // identity is what a store remembers of the node whose entries it holds.
 type identity struct {
+	Format  int    `json:"format"`
 	Node    string `json:"node"`
 	Storage uint64 `json:"storage"`
+	// Required and Enabled are as in membership.Levels.
+	Required feature.Level `json:"required,omitempty"`
+	Enabled  feature.Level `json:"enabled,omitempty"`
+}
+
+const (
+	identityFormat = 1
+	// downgradeGuard follows the saved node name once a feature level is required. Releases up
+	// to 5c5d0bd check nothing but that name, so this makes them exit and print the reason.
+	downgradeGuard = " (this store needs a newer version of ThunderDB; do not empty it)"
+)
+
+// loadIdentity returns feature.ErrTooNew for a store that a newer build has upgraded.
+func loadIdentity(ctx context.Context, meta kv.Metadata) (id identity, found bool, err error) {
+	if meta == nil {
+		return id, false, nil
+	}
+	found, err = kv.LoadJSON(ctx, meta, identityName, "the storage identity", &id)
+	id.Node = strings.TrimSuffix(id.Node, downgradeGuard)
+	if id.Required > feature.Supported {
+		err = fmt.Errorf("%w: the store is at feature level %d, and this build supports %d (see docs/upgrading.md)",
+			feature.ErrTooNew, id.Required, feature.Supported)
+	}
+	return id, found, cmp.Or(feature.CheckFormat(id.Format, identityFormat), err)
+}
+
+// newNegotiator returns a negotiator whose levels are saved with the store's identity.
+func newNegotiator(ctx context.Context, meta kv.Metadata, cfg upgrade.Config) (*upgrade.Negotiator, error) {
+	id, _, err := loadIdentity(ctx, meta)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Save = func(ctx context.Context, levels membership.Levels) error {
+		if meta == nil {
+			return nil
+		}
+		id.Required, id.Enabled = levels.Required, levels.Enabled
+		return saveIdentity(ctx, meta, id)
+	}
+	return upgrade.New(cfg, membership.Levels{Supported: feature.Supported, Required: id.Required, Enabled: id.Enabled})
 }
 
 // storageIdentity returns the number that stands for this store in the stamps
@@ -28,8 +74,8 @@ func storageIdentity(ctx context.Context, meta kv.Metadata, name string) (uint64
 	if meta == nil {
 		return fresh.Storage, nil
 	}
-	var known identity
-	switch found, err := kv.LoadJSON(ctx, meta, identityName, "the storage identity", &known); {
+	known, found, err := loadIdentity(ctx, meta)
+	switch {
 	case err != nil:
 		return 0, err
 	case !found:
@@ -43,6 +89,10 @@ func storageIdentity(ctx context.Context, meta kv.Metadata, name string) (uint64
 }
 
 func saveIdentity(ctx context.Context, meta kv.Metadata, id identity) error {
+	id.Format = identityFormat
+	if id.Required > 0 {
+		id.Node += downgradeGuard
+	}
 	return kv.SaveJSON(ctx, meta, identityName, "the storage identity", id)
 }
 

@@ -15,8 +15,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -98,6 +100,7 @@ type Node struct {
 	pool       topology.Pool
 	peers      *peer.Directory
 	keeper     *topology.Keeper
+	levels     *upgrade.Negotiator
 	locks      *keyLocks
 	groups     writeGroups
 	maybeStale maybeStale
@@ -161,6 +164,9 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	evictor, _ := store.(kv.Evictor)
 	cfg.Ring.Name, cfg.Ring.Storage, cfg.Ring.Cache = cfg.Name, n.id, evictor != nil && evictor.Evicts()
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))
+	if n.levels, err = newNegotiator(ctx, meta, upgrade.Config{Pool: pool, State: n.keeper.State, Logger: logger}); err != nil {
+		return nil, err
+	}
 	if err := n.loadState(ctx, meta); err != nil {
 		return nil, err
 	}
@@ -197,7 +203,7 @@ func (n *Node) loadState(ctx context.Context, meta kv.Metadata) error {
 func (n *Node) identity() peer.Identity {
 	return peer.Identity{
 		Name: n.cfg.Name, Boot: n.cfg.Boot, Cluster: n.cluster, Storage: func() uint64 { return n.id },
-		Secrets: n.cfg.Secrets,
+		Secrets: n.cfg.Secrets, Levels: func() membership.Levels { return n.levels.Levels() },
 	}
 }
 
@@ -218,7 +224,7 @@ func (n *Node) peersChanged() {
 }
 
 // How many connections others may have open to this node, at least and for each node of
-// the pool: one has four for operations, and those of its control calls.
+// the pool: one has five for operations, and those of its control calls.
 const (
 	minConns    = 512
 	connsOfNode = 16
@@ -256,7 +262,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchPulse, n.watchLacks, n.keepTime, n.upkeep.Run, n.leaves,
-		n.watchQuarantine, n.gossipSeeds,
+		n.watchQuarantine, n.gossipSeeds, n.levels.Run,
 	} {
 		group.Go(func() error { return run(ctx) })
 	}

@@ -87,7 +87,8 @@ func (n *Node) Handoff(cause error) func(context.Context, kv.Store) error {
 		if err != nil {
 			return err
 		}
-		return saveIdentity(ctx, meta, identity{Node: n.cfg.Name, Storage: record.Storage})
+		levels := n.levels.Levels() // the remaining entries may need them
+		return saveIdentity(ctx, meta, identity{Node: n.cfg.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
 	}
 }
 

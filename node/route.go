@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -26,6 +27,9 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 		return Reply{Result: kv.Result{Err: peer.Late(n.cfg.Name)}}
 	}
 	s, err := n.state()
+	if err == nil {
+		err = n.checkLevel(op)
+	}
 	if err != nil {
 		return Reply{Result: kv.Result{Err: err}}
 	}
@@ -37,6 +41,14 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 	})
 	result.Err = err
 	return Reply{Result: result, Owner: owner(s, op.Key)}
+}
+
+// checkLevel returns feature.ErrDisabled if some member cannot run an operation yet.
+func (n *Node) checkLevel(op *kv.Op) error {
+	if seesTombstones(op) {
+		return n.levels.Check(feature.TombstoneConditions, "a condition on a deleted key")
+	}
+	return nil
 }
 
 // owner returns the name of the first replica of a key.
@@ -210,9 +222,11 @@ func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result) (*to
 	if err != nil {
 		return nil, err
 	}
-	todo := make([]int, len(ops))
-	for i := range todo {
-		todo[i] = i
+	todo := make([]int, 0, len(ops))
+	for i := range ops {
+		if results[i].Err = n.checkLevel(&ops[i]); results[i].Err == nil {
+			todo = append(todo, i)
+		}
 	}
 	err = n.retry(ctx, nil, func() error {
 		s = n.keeper.State()

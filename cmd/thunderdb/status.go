@@ -92,6 +92,9 @@ func lookAt(ctx context.Context, c *client.Client) (*look, error) {
 	if err := json.Unmarshal(doc, &seen.state); err != nil {
 		return nil, fmt.Errorf("decode /v1/cluster: %w", err)
 	}
+	if seen.state.State == "" {
+		return nil, errServerTooOld
+	}
 	return seen, nil
 }
 

@@ -69,7 +69,7 @@ func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
 		(*View).overtaken, (*View).absences, (*View).tooFew, (*View).lacks, (*View).missed,
-		(*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered,
+		(*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/socket"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
 )
 
 // Limits that hold where a configuration leaves them zero.
@@ -43,6 +44,8 @@ type Identity struct {
 	// others. There is at least one. A nil Secrets is for a cluster that is open to all. It
 	// is called as Cluster is, and for every control call.
 	Secrets func() [][]byte
+	// Levels returns the node's feature levels; nil means all 0. It is called as Storage is.
+	Levels func() membership.Levels
 	// Secret is the only secret if Secrets is nil.
 	//
 	// Deprecated: Use Secrets.
@@ -150,6 +153,9 @@ func (cfg ServerConfig) withDefaults() ServerConfig {
 func (id Identity) withDefaults() Identity {
 	if id.Cluster == nil {
 		id.Cluster = func() string { return "" }
+	}
+	if id.Levels == nil {
+		id.Levels = func() membership.Levels { return membership.Levels{} }
 	}
 	if id.Storage == nil {
 		id.Storage = func() uint64 { return 0 }

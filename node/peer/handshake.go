@@ -68,6 +68,7 @@ func sign(h http.Header, self *Identity, clock *kv.Clock) {
 	h.Set(headerBoot, strconv.FormatUint(self.Boot, 10))
 	h.Set(headerStorage, strconv.FormatUint(self.Storage(), 10))
 	h.Set(headerCluster, url.QueryEscape(self.Cluster()))
+	h.Set(headerLevel, strconv.FormatUint(uint64(self.Levels().Supported), 10))
 	stamp(h, clock)
 }
 
@@ -151,7 +152,10 @@ func (c *Client) recognize(h http.Header) error {
 	if err := sameStorage(c.storage, storageOf(h, headerStorage)); err != nil {
 		return err
 	}
-	return sameCluster(header(h, headerCluster), c.cfg.Self.Cluster())
+	if err := sameCluster(header(h, headerCluster), c.cfg.Self.Cluster()); err != nil {
+		return err
+	}
+	return c.cfg.Self.acceptsLevel(header(h, headerFrom), levelOf(h))
 }
 
 // connect dials, and makes the connection a stream of l.

@@ -45,6 +45,7 @@ const (
 	ifMatches      byte = 1
 	ifMatchAny     byte = 2
 	ifNoneMatchAny byte = 4
+	ifTombstones   byte = 8 // see feature.TombstoneConditions
 )
 
 // minOp is the size of the shortest operation: verb, flags, empty key.
@@ -187,7 +188,7 @@ func (d *decoder) change() *kv.Change {
 
 func appendCondition(dst []byte, c *kv.Condition) []byte {
 	dst = append(dst, flag(c.Matches, ifMatches)|flag(c.MatchAny, ifMatchAny)|
-		flag(c.NoneMatchAny, ifNoneMatchAny))
+		flag(c.NoneMatchAny, ifNoneMatchAny)|flag(c.Tombstones, ifTombstones))
 	for _, list := range [2][]kv.Version{c.Match, c.NoneMatch} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for _, v := range list {
@@ -257,11 +258,12 @@ func (d *decoder) op(op *kv.Op) {
 
 func (d *decoder) condition() *kv.Condition {
 	flags := d.byte()
-	d.known(flags, ifMatches|ifMatchAny|ifNoneMatchAny)
+	d.known(flags, ifMatches|ifMatchAny|ifNoneMatchAny|ifTombstones)
 	return &kv.Condition{
 		Matches:      flags&ifMatches != 0,
 		MatchAny:     flags&ifMatchAny != 0,
 		NoneMatchAny: flags&ifNoneMatchAny != 0,
+		Tombstones:   flags&ifTombstones != 0,
 		Match:        d.versions(),
 		NoneMatch:    d.versions(),
 	}

@@ -66,6 +66,9 @@ func (s *Server) check(c *caller, h http.Header) error {
 	if to := header(h, headerTo); to != s.cfg.Self.Name {
 		return fmt.Errorf("%w: this is %q, not %q", ErrForeign, s.cfg.Self.Name, to)
 	}
+	if err := s.cfg.Self.acceptsLevel(header(h, headerFrom), levelOf(h)); err != nil {
+		return err
+	}
 	return sameStorage(storageOf(h, headerToStorage), s.cfg.Self.Storage())
 }
 

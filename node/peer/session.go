@@ -39,6 +39,7 @@ type session struct {
 	lane   Lane
 	peer   string // who asks
 	meant  uint64 // the storage identity that it asks; 0 is any
+	level  uint32 // the feature level that it supports
 	conn   net.Conn
 	end    time.Time // when the connection is too old
 	from   stallReader
@@ -91,6 +92,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	t := &session{
 		server: s, lane: Lane(lane), conn: conn,
 		peer:  header(r.Header, headerFrom),
+		level: levelOf(r.Header),
 		meant: storageOf(r.Header, headerToStorage),
 		w:     stallWriter{conn: conn, stall: s.cfg.Stall},
 		end:   time.Now().Add(2 * maxAge), // a node connects anew before that
@@ -226,6 +228,9 @@ func (t *session) objects() error {
 	cfg := &t.server.cfg
 	if err := sameStorage(t.meant, cfg.Self.Storage()); err != nil {
 		return err // the node has taken a new identity since the handshake
+	}
+	if err := cfg.Self.acceptsLevel(t.peer, t.level); err != nil {
+		return err
 	}
 	theirs, ours := t.req.wall, cfg.Clock.Now()
 	switch {

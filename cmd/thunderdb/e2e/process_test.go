@@ -35,6 +35,8 @@ type node struct {
 	// inside begins the command line of what runs where the node does: nothing,
 	// or `ip netns exec` of its namespace.
 	inside []string
+	// program is the binary that serves. Client commands always use the one under test.
+	program string
 }
 
 // startCluster starts nodes n1 to n<count>, each a process, and waits until all
@@ -65,7 +67,7 @@ func newNodes(t testing.TB, count int) []*node {
 
 // newNode returns a node that is not started.
 func newNode(t testing.TB, name, ip string) *node {
-	n := &node{t: t, name: name, ip: ip, base: "http://" + ip + ":8080", log: filepath.Join(t.TempDir(), name+".log")}
+	n := &node{t: t, program: binary, name: name, ip: ip, base: "http://" + ip + ":8080", log: filepath.Join(t.TempDir(), name+".log")}
 	n.args = []string{
 		"serve", "--name", name,
 		"--http", ip + ":8080", "--gossip", ip + ":7946", "--peer", ip + ":7947",
@@ -90,7 +92,7 @@ func (n *node) start() {
 		n.t.Fatal(err)
 	}
 	defer log.Close()
-	line := append(append(append([]string{}, n.inside...), binary), n.args...)
+	line := append(append(append([]string{}, n.inside...), n.program), n.args...)
 	n.cmd = exec.Command(line[0], line[1:]...)
 	n.cmd.Stdout, n.cmd.Stderr = log, log
 	if err := n.cmd.Start(); err != nil {

@@ -1,0 +1,41 @@
+// Package feature names the changes to stored and replicated data that a cluster enables once
+// all its members support them. Package node/internal/upgrade negotiates the level.
+//
+// To add a feature, give it a level above that of the last release, raise [Supported] to it,
+// and check the level before writing or sending anything that an older build would misread.
+package feature
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Level is a version of the peer protocol's extensions and of the stored formats. Each level
+// includes those below it. Release 5c5d0bd is at level 0.
+type Level = uint32
+
+// Supported is the highest level that this build implements.
+const Supported Level = 1
+
+// The level that each feature needs.
+const (
+	// TombstoneConditions lets a condition refer to the version of a deleted or expired key.
+	TombstoneConditions Level = 1
+)
+
+var (
+	// ErrDisabled is returned for an operation that needs a level which the cluster has not
+	// enabled. Nothing was applied.
+	ErrDisabled = errors.New("feature not enabled")
+	// ErrTooNew is returned for a store or a cluster that needs a newer build.
+	ErrTooNew = errors.New("a newer version of ThunderDB is required")
+)
+
+// CheckFormat returns ErrTooNew if a saved record's format is above the newest that this build
+// reads. Records without a format field have format 0.
+func CheckFormat(format, newest int) error {
+	if format > newest {
+		return fmt.Errorf("%w: the record has format %d, and this build reads up to %d (see docs/upgrading.md)", ErrTooNew, format, newest)
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Incompatible is a ThunderDB node whose gossip protocol this build does not speak.
+type Incompatible struct {
+	Addr     string // host:port if it was dialed, otherwise the host
+	Protocol int
+	// Dialed is true for a seed or a known member. Otherwise the node contacted this one, which
+	// proves little: its messages cannot be authenticated.
+	Dialed bool
+}
+
+// firstReleaseGossip is the gossip protocol of release 87364f8.
+const firstReleaseGossip = 2
+
+// String names the node and its version.
+func (i Incompatible) String() string {
+	version := "another version of ThunderDB"
+	if i.Protocol == firstReleaseGossip {
+		version = "ThunderDB 87364f8"
+	}
+	return fmt.Sprintf("%s runs %s (gossip protocol %d), which cannot share a cluster with this version (protocol %d)",
+		i.Addr, version, i.Protocol, stampVersion)
+}
+
+// Advice returns the safe upgrade procedure, as sentences without the final period.
+func (i Incompatible) Advice() string {
+	return "Do not upgrade node by node. Stop writes, run `thunderdb export` against the old nodes, stop all nodes, " +
+		"then start all on one version; with the memory store, import the export. See docs/upgrading.md"
+}
+
+// protocolError is errBadStamp for a stamp of another gossip protocol.
+type protocolError int
+
+func (e protocolError) Error() string {
+	return fmt.Sprintf("gossip protocol %d, want %d", int(e), stampVersion)
+}
+func (e protocolError) Unwrap() error { return errBadStamp }
+
+// sightings remembers the incompatible nodes that were seen recently.
+type sightings struct {
+	mu   sync.Mutex // guards seen
+	seen map[Incompatible]time.Time
+}
+
+const (
+	// sightingAge is how long a sighting lasts. Seeds and absent members are dialed more often.
+	sightingAge = 15 * time.Second
+	// maxSightings bounds what unauthenticated senders can add.
+	maxSightings = 16
+)
+
+func (s *sightings) add(node Incompatible, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.seen == nil {
+		s.seen = map[Incompatible]time.Time{}
+	}
+	if _, known := s.seen[node]; known || node.Dialed || len(s.seen) < maxSightings {
+		s.seen[node] = now
+	}
+}
+
+// current returns the sightings that have not expired, except at the addresses of compatible
+// nodes that are up.
+func (s *sightings) current(now time.Time, nodes []Node) []Incompatible {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.seen, func(old Incompatible, at time.Time) bool {
+		return now.Sub(at) > sightingAge || slices.ContainsFunc(nodes, func(n Node) bool { return n.Gossip == old.Addr && n.Status != Down })
+	})
+	return slices.SortedFunc(maps.Keys(s.seen), func(a, b Incompatible) int { return strings.Compare(a.String(), b.String()) })
+}
+
+// sight records and logs contact with an incompatible node.
+func (p *Pool) sight(addr string, dialed bool, protocol int) {
+	node := Incompatible{Addr: caller(addr, dialed), Protocol: protocol, Dialed: dialed}
+	p.sightings.add(node, time.Now())
+	signal(p.changed)
+	if p.met.Allow("incompatible " + node.Addr) {
+		p.log.Error("incompatible node", "reason", node.String(), "advice", node.Advice())
+	}
+}
+
+// diagnose finds out whether a stream failed to deliver its stamp because the other end speaks
+// another protocol.
+func (s *stream) diagnose(err error) {
+	dialed := s.stop != nil
+	if protocol, ok := errors.AsType[protocolError](err); ok {
+		s.t.gate.incompatible(s.addr, dialed, int(protocol))
+	} else if dialed && !errors.Is(err, os.ErrDeadlineExceeded) && s.t.isFirstRelease(s.addr) {
+		s.t.gate.incompatible(s.addr, dialed, firstReleaseGossip)
+	}
+}
+
+// isFirstRelease reports whether a node of 87364f8 listens at addr. That release closes the
+// connection silently on today's stamp, but answers a stamp in its own format whose key it does
+// not know. The probe holds no secret, and is too short for later releases to take for a stamp.
+func (t *transport) isFirstRelease(addr string) bool {
+	dialer := net.Dialer{Deadline: time.Now().Add(2 * time.Second)}
+	conn, err := dialer.DialContext(t.ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(dialer.Deadline) // fails only on a closed connection, as the write does then
+	if _, err := conn.Write(append([]byte{stampMagic, firstReleaseGossip, 0}, "version?"...)); err != nil {
+		return false
+	}
+	var head [2]byte
+	_, err = io.ReadFull(conn, head[:])
+	return err == nil && head == [2]byte{stampMagic, firstReleaseGossip}
+}

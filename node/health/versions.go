@@ -1,0 +1,43 @@
+package health
+
+import (
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/membership"
+)
+
+// versions reports nodes that run an incompatible version, and an unfinished rolling upgrade.
+func (v *View) versions() []Problem {
+	var out []Problem
+	for _, other := range v.Pool.Incompatible() {
+		p := Problem{State: Degraded, What: other.String(), Do: other.Advice() + "."}
+		// Any host can contact a node. But a single node that is contacted has probably been
+		// upgraded out of that cluster.
+		if !other.Dialed && len(v.State.Ring.Members()) > 1 {
+			p.State, p.Warning = OK, "version"
+		}
+		out = append(out, p)
+	}
+	self, _ := v.Pool.Find(v.Self)
+	var older []string
+	for _, node := range v.Pool.Nodes() {
+		switch {
+		case node.Status == membership.Down || node.Storage == 0: // it has not opened its store yet
+		case node.Levels.Supported < self.Levels.Required:
+			out = append(out, Problem{
+				State: Degraded, Node: node.Name, Do: "Upgrade it; see docs/upgrading.md.",
+				What: fmt.Sprintf("%s is refused: its version (%s) supports feature level %d, and the cluster requires %d",
+					node.Name, node.Software, node.Levels.Supported, self.Levels.Required),
+			})
+		case node.Levels.Supported < self.Levels.Supported:
+			older = append(older, node.Name)
+		}
+	}
+	if len(older) > 0 {
+		out = append(out, Problem{
+			State: OK, Warning: "version", Do: fmt.Sprintf("Upgrade %s, one at a time.", list(older)),
+			What: fmt.Sprintf("a rolling upgrade is unfinished: feature level %d is not enabled yet", self.Levels.Supported),
+		})
+	}
+	return out
+}

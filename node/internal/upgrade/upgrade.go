@@ -1,0 +1,171 @@
+// Package upgrade raises a cluster's feature level during a rolling upgrade. It guarantees that
+// no node uses a level while an older build can still join, or open a member's store.
+//
+// Each node gossips three levels, see [membership.Levels], and raises them in two phases:
+//
+//  1. When every member is up and every node supports a level, the node requires it. It saves
+//     that in its store, which older builds refuse from then on, and it refuses older peers.
+//  2. When every member requires the level, the node enables it, and may use its features.
+//
+// Levels never fall. A node adopts those of any member, so it catches up while others are down.
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Config holds a Negotiator's collaborators.
+type Config struct {
+	Pool topology.Pool
+	// State returns the node's ring state, or nil if it has none.
+	State func() *topology.State
+	// Save makes new levels durable.
+	Save   func(context.Context, membership.Levels) error
+	Logger hclog.Logger
+}
+
+// Negotiator holds one node's levels. It is safe for concurrent use.
+type Negotiator struct {
+	cfg    Config
+	levels atomic.Pointer[membership.Levels]
+}
+
+// New returns a Negotiator that starts from the saved levels, and announces them to the pool.
+func New(cfg Config, saved membership.Levels) (*Negotiator, error) {
+	n := &Negotiator{cfg: cfg}
+	return n, n.publish(saved)
+}
+
+// Levels returns the node's current levels.
+func (n *Negotiator) Levels() membership.Levels { return *n.levels.Load() }
+
+// Enabled reports whether the features of a level may be used.
+func (n *Negotiator) Enabled(level feature.Level) bool { return n.levels.Load().Enabled >= level }
+
+// Check returns nil if a level is enabled. Otherwise the error is feature.ErrDisabled, and names
+// the operation, what, and the members to upgrade.
+func (n *Negotiator) Check(level feature.Level, what string) error {
+	if n.Enabled(level) {
+		return nil
+	}
+	advice := "it is enabled as soon as all members are up and have agreed; try again"
+	if names := behind(level, n.members(), n.cfg.Pool.View()); len(names) > 0 {
+		advice = "upgrade " + strings.Join(names, ", ")
+	}
+	return fmt.Errorf("%w: %s needs feature level %d on every member: %s", feature.ErrDisabled, what, level, advice)
+}
+
+// Run negotiates until ctx is cancelled. It returns feature.ErrTooNew if the cluster requires a
+// level that this build does not support.
+func (n *Negotiator) Run(ctx context.Context) error {
+	changed, stop := n.cfg.Pool.Watch()
+	defer stop()
+	tick := time.NewTicker(time.Second) // for failed saves, and ring changes that gossip does not show
+	defer tick.Stop()
+	var warned logthrottle.Throttle
+	for {
+		own := n.Levels()
+		want := next(own, n.members(), n.cfg.Pool.View())
+		if want.Required > own.Supported {
+			return fmt.Errorf("%w: the cluster requires feature level %d, and this build supports %d (see docs/upgrading.md)",
+				feature.ErrTooNew, want.Required, own.Supported)
+		}
+		if want != own {
+			if err := n.raise(ctx, want); err != nil && ctx.Err() == nil && warned.Allow("") {
+				n.cfg.Logger.Warn("cannot save the feature level; retrying", "error", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-tick.C:
+		}
+	}
+}
+
+func (n *Negotiator) raise(ctx context.Context, to membership.Levels) error {
+	if err := n.cfg.Save(ctx, to); err != nil {
+		return err
+	}
+	if !n.Enabled(to.Enabled) {
+		n.cfg.Logger.Info("feature level enabled", "level", to.Enabled)
+	}
+	return n.publish(to)
+}
+
+func (n *Negotiator) publish(levels membership.Levels) error {
+	n.levels.Store(&levels)
+	return n.cfg.Pool.Update(func(meta *membership.NodeMeta) { meta.Levels = levels })
+}
+
+// members returns the members of all live rings, or none unless this node is a confirmed member.
+func (n *Negotiator) members() []ring.Member {
+	s := n.cfg.State()
+	if s == nil || !s.Confirmed || s.Self < 0 {
+		return nil
+	}
+	var all []ring.Member
+	for _, r := range s.Live {
+		all = append(all, r.Members()...)
+	}
+	return slices.DeleteFunc(all, func(m ring.Member) bool { return s.Forgotten(m.Storage) })
+}
+
+// next returns the levels that a node should have, by the rules in the package comment.
+func next(own membership.Levels, members []ring.Member, view *membership.View) membership.Levels {
+	supported, required := own.Supported, own.Required // by all
+	for _, node := range view.Nodes() {
+		if node.Status != membership.Down {
+			supported = min(supported, node.Levels.Supported)
+		}
+		if node.Member {
+			own.Required, own.Enabled = max(own.Required, node.Levels.Required), max(own.Enabled, node.Levels.Enabled)
+		}
+	}
+	for _, m := range members {
+		node, known := view.Find(m.Name)
+		if !known || node.Storage != m.Storage {
+			return own
+		}
+		if node.Status == membership.Down { // it may return with an older build
+			supported = min(supported, node.Levels.Required)
+		}
+		required = min(required, node.Levels.Required)
+	}
+	if len(members) > 0 {
+		own.Required, own.Enabled = max(own.Required, supported), max(own.Enabled, required)
+	}
+	return own
+}
+
+// behind returns the sorted names of the members and running nodes that are not known to
+// support a level.
+func behind(level feature.Level, members []ring.Member, view *membership.View) []string {
+	var names []string
+	for _, m := range members {
+		if node, _ := view.Find(m.Name); node.Levels.Supported < level {
+			names = append(names, m.Name)
+		}
+	}
+	for _, node := range view.Nodes() {
+		if node.Status != membership.Down && node.Levels.Supported < level {
+			names = append(names, node.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

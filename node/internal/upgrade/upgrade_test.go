@@ -1,0 +1,84 @@
+package upgrade
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+func levels(supported, required, enabled feature.Level) membership.Levels {
+	return membership.Levels{Supported: supported, Required: required, Enabled: enabled}
+}
+
+func node(name string, status membership.Status, l membership.Levels) membership.Node {
+	return membership.Node{Name: name, Status: status, NodeMeta: membership.NodeMeta{
+		Storage: uint64(name[0]), Member: status != membership.Joining, Levels: l,
+	}}
+}
+
+func TestLevelsRiseInTwoPhases(t *testing.T) {
+	t.Parallel()
+	const up, down, joining = membership.Alive, membership.Down, membership.Joining
+	members := []ring.Member{{Name: "a", Storage: 'a'}, {Name: "b", Storage: 'b'}}
+	type nodes = []membership.Node
+	for name, c := range map[string]struct {
+		own, want membership.Levels
+		others    nodes
+	}{
+		"an old member":        {levels(1, 0, 0), levels(1, 0, 0), nodes{node("b", up, levels(0, 0, 0))}},
+		"an unknown member":    {levels(1, 0, 0), levels(1, 0, 0), nil},
+		"a member is down":     {levels(1, 0, 0), levels(1, 0, 0), nodes{node("b", down, levels(1, 0, 0))}},
+		"an old node joins":    {levels(1, 0, 0), levels(1, 0, 0), nodes{node("b", up, levels(1, 0, 0)), node("c", joining, levels(0, 0, 0))}},
+		"all support it":       {levels(1, 0, 0), levels(1, 1, 0), nodes{node("b", up, levels(1, 0, 0))}},
+		"the lowest in common": {levels(3, 1, 1), levels(3, 2, 1), nodes{node("b", up, levels(2, 1, 1))}},
+		"one has not saved it": {levels(1, 1, 0), levels(1, 1, 0), nodes{node("b", up, levels(1, 0, 0))}},
+		"all require it":       {levels(1, 1, 0), levels(1, 1, 1), nodes{node("b", up, levels(1, 1, 0))}},
+		"a member enabled it":  {levels(1, 0, 0), levels(1, 1, 1), nodes{node("b", down, levels(1, 1, 1))}},
+		"it never falls":       {levels(1, 1, 1), levels(1, 1, 1), nodes{node("b", up, levels(0, 0, 0))}},
+		"a joiner has no say":  {levels(1, 0, 0), levels(1, 0, 0), nodes{node("b", up, levels(0, 0, 0)), node("c", joining, levels(1, 1, 1))}},
+	} {
+		view := membership.NewView(append(c.others, node("a", up, c.own)))
+		if got := next(c.own, members, view); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+// fixedPool is a pool whose view never changes.
+type fixedPool struct {
+	topology.Pool
+	nodes []membership.Node
+}
+
+func (p fixedPool) View() *membership.View                { return membership.NewView(p.nodes) }
+func (fixedPool) Watch() (<-chan struct{}, func())        { return nil, func() {} }
+func (fixedPool) Update(func(*membership.NodeMeta)) error { return nil }
+
+func negotiator(t *testing.T, others ...membership.Node) *Negotiator {
+	t.Helper()
+	n, err := New(Config{Pool: fixedPool{nodes: others}, State: func() *topology.State { return nil }}, levels(1, 0, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func TestDisabledFeatureNamesTheMembersToUpgrade(t *testing.T) {
+	t.Parallel()
+	n := negotiator(t, node("b", membership.Alive, levels(0, 0, 0)), node("c", membership.Alive, levels(1, 0, 0)), node("d", membership.Alive, levels(0, 0, 0)))
+	if err := n.Check(1, "X"); !errors.Is(err, feature.ErrDisabled) || !strings.HasSuffix(err.Error(), "upgrade b, d") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestRefusesANewerCluster(t *testing.T) {
+	t.Parallel()
+	if err := negotiator(t, node("b", membership.Alive, levels(2, 2, 0))).Run(t.Context()); !errors.Is(err, feature.ErrTooNew) {
+		t.Errorf("got %v", err)
+	}
+}
