@@ -147,7 +147,7 @@ type Fault struct {
 	Node  string `json:"node,omitempty"` // the affected node; empty if several
 	What  string `json:"what"`           // description
 	Do    string `json:"do,omitempty"`   // suggested action; empty if it resolves automatically
-	// Warning is "certificate", "store" or "backup" for a problem that needs action although
+	// Warning is "certificate", "store", "backup" or "version" for a problem that needs action although
 	// its State is ok, and "" otherwise. Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }

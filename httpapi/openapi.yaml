@@ -619,7 +619,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store or backup"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, backup or version"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: Suggested action; absent if the problem resolves automatically}
     Change:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"regexp"
 	"time"
 
@@ -82,7 +83,7 @@ type look struct {
 // lookAt asks a node. The error is errNoAnswer where none answers.
 func lookAt(ctx context.Context, c *client.Client) (*look, error) {
 	doc, err := c.Document(ctx, "/v1/cluster")
-	if answered := (*client.Problem)(nil); err != nil && !errors.As(err, &answered) {
+	if answered := (*client.Problem)(nil); err != nil && (!errors.As(err, &answered) || fromGateway(answered)) {
 		return nil, fmt.Errorf("%w\n%w", errNoAnswer, err)
 	}
 	if err != nil {
@@ -96,6 +97,11 @@ func lookAt(ctx context.Context, c *client.Client) (*look, error) {
 		return nil, errServerTooOld
 	}
 	return seen, nil
+}
+
+// fromGateway reports whether a proxy has answered because it reached no node.
+func fromGateway(p *client.Problem) bool {
+	return p.Node == "" && (p.Status == http.StatusBadGateway || p.Status == http.StatusGatewayTimeout)
 }
 
 // exit returns the exit code. Who has waited in vain must not go on to the next node.

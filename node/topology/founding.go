@@ -37,6 +37,11 @@ func (k *Keeper) Unfounded() error {
 
 // unfounded does so for a node that knows no cluster.
 func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
+	for _, seed := range view.Incompatible() {
+		if seed.Dialed {
+			return &Unfounded{"this node will not bootstrap or join, because the seed " + seed.String(), seed.Advice()}
+		}
+	}
 	fresh, silent := census(self, view)
 	switch {
 	case k.Leftovers() == HoldLeftovers:

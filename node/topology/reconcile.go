@@ -68,8 +68,10 @@ func (d *driver) wants(s *State, view *membership.View) change {
 	}
 	c.alter = d.altered(s, view)
 	open := d.opens(s, view, c.forget)
+	self, _ := view.Find(d.cfg.Name)
 	for _, n := range view.Nodes() {
-		if s.awaits(&n) && (open || s.Ring.Index(n.Name) >= 0) {
+		// A node gets no data before it has closed its store to older builds.
+		if n.Levels.Required >= self.Levels.Required && s.awaits(&n) && (open || s.Ring.Index(n.Name) >= 0) {
 			c.join = append(c.join, asMember(&n))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
@@ -224,7 +225,13 @@ const (
 	savedName = "ring"
 	// saveTimeout bounds one attempt to save it.
 	saveTimeout = 5 * time.Second
+	savedFormat = 1
 )
+
+// savedHead is the part of a saved hard state that every build can read.
+type savedHead struct {
+	Format int `json:"format"`
+}
 
 // Load reads what an earlier process over the same store knew of the ring, and tells the
 // pool. It is called before Run, if at all. It ignores what was saved under another identity
@@ -240,6 +247,12 @@ func (k *Keeper) Load(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("load the ring: %w", err)
+	}
+	var head savedHead
+	if json.Unmarshal(data, &head) == nil {
+		if err := feature.CheckFormat(head.Format, savedFormat); err != nil {
+			return fmt.Errorf("load the ring: %w", err)
+		}
 	}
 	saved := new(hardState)
 	err = json.Unmarshal(data, saved)
@@ -282,7 +295,10 @@ func (k *Keeper) save(ctx context.Context, h *hardState) error {
 	if k.meta == nil {
 		return nil
 	}
-	data, err := json.Marshal(h)
+	data, err := json.Marshal(struct {
+		savedHead
+		*hardState
+	}{savedHead{savedFormat}, h})
 	if err != nil {
 		return fmt.Errorf("save the ring: %w", err)
 	}

@@ -1,0 +1,271 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	firstRelease   = "87364f8" // cannot share a cluster with later ones, and has no backups
+	rollingRelease = "5c5d0bd" // the oldest that upgrades node by node
+)
+
+// releases builds each release from git history on first use. Add every new release.
+var releases = map[string]func() (string, error){
+	firstRelease:   builder(firstRelease),
+	rollingRelease: builder(rollingRelease),
+}
+
+func builder(commit string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
+		dir := filepath.Join(filepath.Dir(binary), commit)
+		build := exec.Command("sh", "-ec", `mkdir "$2"; git -C ../../.. archive -o "$2/src.tar" "$1"; cd "$2"; tar xf src.tar
+			go build -trimpath -ldflags='-s -w' -o thunderdb ./cmd/thunderdb`, "sh", commit, dir)
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := build.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build %s: %w\n%s", commit, err, out)
+		}
+		return filepath.Join(dir, "thunderdb"), nil
+	})
+}
+
+// released returns the path of a release's binary.
+func released(t *testing.T, commit string) string {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		lack(t, "release %s is not in the git history; run git fetch --unshallow", commit)
+	}
+	path, err := releases[commit]()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// startReleased starts three nodes of a release, configured as in the compose file.
+func startReleased(t *testing.T, commit string, store backing) []*node {
+	t.Helper()
+	nodes := newNodes(t, 3)
+	seeds := fmt.Sprintf("%s:7946,%s:7946,%s:7946", nodes[0].ip, nodes[1].ip, nodes[2].ip)
+	for _, n := range nodes {
+		n.program = released(t, commit)
+		n.args = append(append(n.args, "--bootstrap", "--join", seeds), store.flags(t)...)
+		n.start()
+	}
+	awaitMembers(t, nodes, 3)
+	return nodes
+}
+
+// restartAs shuts the node down and starts another program with the same arguments.
+func (n *node) restartAs(program string) {
+	n.t.Helper()
+	if err := n.stop(); err != nil {
+		n.t.Fatalf("stop %s: %v", n.name, err)
+	}
+	n.program = program
+	n.start()
+}
+
+func (n *node) awaitLogged(text string) {
+	n.t.Helper()
+	await(n.t, time.Minute, func() error { return mentions(n.logText(), text) })
+}
+
+func (n *node) awaitStatusSays(texts ...string) {
+	n.t.Helper()
+	await(n.t, time.Minute, func() error {
+		out, errs, _ := n.try("status")
+		return mentions(out+errs, texts...)
+	})
+}
+
+func mentions(output string, texts ...string) error {
+	for _, text := range texts {
+		if !strings.Contains(output, text) {
+			return fmt.Errorf("%q is missing in: %s", text, output[max(0, len(output)-2000):])
+		}
+	}
+	return nil
+}
+
+func TestRollingUpgradeLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	for _, store := range backings()[:2] {
+		t.Run(store.name, func(t *testing.T) {
+			t.Parallel()
+			nodes, old := startReleased(t, rollingRelease, store), released(t, rollingRelease)
+			bulk(t, nodes[0], 2000)
+			load := startTraffic(t, seeded(t), true, nodes...)
+			counted := 0
+			roll := func(n *node, program string) {
+				n.restartAs(program)
+				awaitReady(t, n)
+				awaitMembers(t, nodes, 3)
+				load.more(100)
+				for _, through := range nodes { // read-modify-write between any two versions
+					counted++
+					for key := range 4 {
+						if out, errs, _ := through.try("add", fmt.Sprint("counter", key), "1"); out != fmt.Sprintln(counted) {
+							t.Fatalf("add through %s: %q %s, want %d", through.name, out, errs, counted)
+						}
+					}
+				}
+			}
+			roll(nodes[0], binary)
+			nodes[0].awaitStatusSays("OK", "Upgrade n2 and n3")
+			roll(nodes[0], old) // a rollback works until the last member is upgraded
+			for _, n := range nodes {
+				roll(n, binary)
+			}
+			for _, n := range nodes {
+				n.awaitLogged("feature level enabled")
+			}
+			load.more(100)
+			load.check(nodes...)
+
+			nodes[2].restartAs(old)
+			if store.lasts {
+				nodes[2].awaitLogged("needs a newer version of ThunderDB")
+			} else {
+				nodes[0].awaitStatusSays("n3 is refused", "Upgrade it")
+				expect(t, 503, http.MethodGet, nodes[2].key(bulkKey(0)), "")
+			}
+			nodes[2].kill()
+			nodes[2].program = binary
+			nodes[2].start()
+			awaitMembers(t, nodes, 3)
+			checkBulk(t, nodes, 2000)
+		})
+	}
+}
+
+func TestNeverBootstrapsBesideTheFirstRelease(t *testing.T) {
+	t.Parallel()
+	nodes := startReleased(t, firstRelease, backings()[0])
+	for _, n := range nodes[:2] { // a majority of the seeds
+		n.kill()
+		n.program = binary
+		n.start()
+	}
+	for _, n := range nodes[:2] {
+		n.awaitLogged("runs ThunderDB 87364f8")
+		n.awaitStatusSays("DOWN", "runs ThunderDB 87364f8", "stop all nodes")
+		n.awaitLogged("will not bootstrap") // logged after the time that a bootstrap takes
+		expect(t, 503, http.MethodPut, n.key("k"), "v")
+	}
+	for _, args := range [][]string{{"status"}, {"status", "--wait"}, {"replicas", "2"}, {"add", "k", "1"}, {"backup", t.TempDir()}} {
+		if out, errs, code := nodes[2].try(args...); code != 1 || !strings.Contains(errs, "too old") {
+			t.Errorf("%v against the old server: exit code %d, %s%s", args, code, out, errs)
+		}
+	}
+	nodes[2].kill()
+	nodes[2].program = binary
+	nodes[2].start()
+	awaitMembers(t, nodes, 3)
+}
+
+// writeSamples stores each kind of entry, and returns a check that a node serves them unchanged.
+func writeSamples(t *testing.T, n *node) func(*node) {
+	t.Helper()
+	bulk(t, n, 2000)
+	expect(t, 201, http.MethodPut, n.key("typed"), `{"a":1}`, "Content-Type", "application/json")
+	expect(t, 201, http.MethodPut, n.key("\x00\xff"), strings.Repeat("\xfe\x00", 100_000))
+	expect(t, 201, http.MethodPut, n.key("expiring")+"?ttl=1h", "v")
+	expect(t, 201, http.MethodPut, n.key("conditional"), "", "If-None-Match", "*")
+	expect(t, 201, http.MethodPut, n.key("deleted"), "v")
+	expect(t, 204, http.MethodDelete, n.key("deleted"), "")
+	read := func(n *node) (all []string) {
+		for _, key := range []string{"typed", "\x00\xff", "expiring", "conditional"} {
+			r := expect(t, 200, http.MethodGet, n.key(key), "")
+			all = append(all, fmt.Sprint(r.header["Etag"], r.header["Content-Type"], r.header["Thunderdb-Expires"], r.body))
+		}
+		return all
+	}
+	want := read(n)
+	return func(n *node) {
+		t.Helper()
+		for i, got := range read(n) {
+			if got != want[i] {
+				t.Errorf("got %.200q, want %.200q", got, want[i])
+			}
+		}
+		expect(t, 404, http.MethodGet, n.key("deleted"), "")
+		checkBulk(t, []*node{n}, 2000)
+	}
+}
+
+func TestOpensTheStoresOfEachRelease(t *testing.T) {
+	t.Parallel()
+	for commit := range releases {
+		for _, store := range backings()[1:] {
+			t.Run(commit+"/"+store.name, func(t *testing.T) {
+				t.Parallel()
+				nodes := startReleased(t, commit, store)
+				check := writeSamples(t, nodes[0])
+				for _, n := range nodes {
+					if err := n.stop(); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for _, n := range nodes {
+					n.program = binary
+					n.start()
+				}
+				awaitMembers(t, nodes, 3)
+				check(nodes[1])
+				nodes[0].awaitLogged("feature level enabled")
+				nodes[0].restartAs(released(t, commit))
+				nodes[0].awaitLogged("needs a newer version of ThunderDB")
+			})
+		}
+	}
+}
+
+func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
+	t.Parallel()
+	for commit := range releases {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			nodes, target := newNodes(t, 2), t.TempDir()
+			nodes[0].program = released(t, commit)
+			for _, n := range nodes {
+				n.start()
+				awaitReady(t, n)
+			}
+			run := func(n *node, args ...string) []byte {
+				out, err := exec.Command(n.program, append(args, "--addr", n.url(""))...).Output()
+				if err != nil {
+					t.Fatalf("%v: %v", args, err)
+				}
+				return out
+			}
+			if commit == firstRelease { // an export is its only backup
+				bulk(t, nodes[0], 2000)
+				file := filepath.Join(target, "export.ndjson")
+				if err := os.WriteFile(file, run(nodes[0], "export"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				run(nodes[1], "import", file)
+				checkBulk(t, nodes[1:], 2000)
+				return
+			}
+			expect(t, 201, http.MethodPut, nodes[0].key("old"), "v")
+			check := writeSamples(t, nodes[0])
+			run(nodes[0], "backup", target)
+			expect(t, 204, http.MethodDelete, nodes[0].key("old"), "")
+			run(nodes[0], "backup", target)
+			// A restore keeps versions that are over a second old, and this takes two.
+			run(nodes[1], "status", "--wait")
+			run(nodes[1], "restore", "--yes", target)
+			check(nodes[1])
+			expect(t, 404, http.MethodGet, nodes[1].key("old"), "")
+		})
+	}
+}
