@@ -96,7 +96,10 @@ func newMachines(t *testing.T, count int) []*machine {
 			t.Fatalf("%v: %s", args, errs)
 		}
 	}
-	common, own, _ := strings.Cut(read(t, "../../../deploy/systemd/thunderdb.env"), "# This node's own.")
+	common, own, found := strings.Cut(read(t, "../../../deploy/systemd/thunderdb.env"), "# Different on each node.")
+	if !found {
+		t.Fatal("thunderdb.env lacks the comment that introduces the per-node settings")
+	}
 	var machines []*machine
 	for _, n := range nodes {
 		m := &machine{node: n, settings: filepath.Join(t.TempDir(), "thunderdb.env"), disk: t.TempDir()}
