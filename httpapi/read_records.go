@@ -10,13 +10,24 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
+// RecordSource is input for [Server.ReadRecords].
+type RecordSource struct {
+	io.ReadCloser
+	Format client.Format
+	Layout client.CSVLayout // applies to CSV only
+}
+
 // ReadRecords parses trusted input with the formats and limits of POST /v1/bulk. It calls add for
 // each valid record, whose bytes are valid only during the call, and reject for each invalid one.
 // warn receives remarks about the layout. It stops at the first error of add or of the input.
 func (s *Server) ReadRecords(
-	format client.Format, in io.Reader, add func(node.Record) error, reject func(node.Failure), warn func(string),
+	in RecordSource, add func(node.Record) error, reject func(node.Failure), warn func(string),
 ) error {
-	records, err := s.newParser(string(format), in, func(int) error { return nil }, warn)
+	unlimited := func(int) error { return nil }
+	records, err := s.newParser(string(in.Format), in, unlimited, warn)
+	if csv, ok := records.(*csvParser); ok {
+		csv.table.SetLayout(ingest.Layout(in.Layout))
+	}
 	for rec := (node.Record{}); err == nil; {
 		switch err = records.next(&rec); {
 		case err == nil:

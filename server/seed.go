@@ -9,15 +9,18 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/node"
 )
+
+// Records is a stream of records with its format.
+type Records = httpapi.RecordSource
 
 // Seed is initial data for [Server.LoadOnce].
 type Seed struct {
 	// Open returns the records and their format. It is called several times, and must return the
 	// same content each time.
-	Open func() (io.ReadCloser, client.Format, error)
+	Open func() (Records, error)
 	// Modified is when the content last changed. If an older release may have loaded it without
 	// recording that, keys that were written since then are left alone.
 	Modified time.Time
@@ -50,13 +53,13 @@ func (s *Server) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 }
 
 func (s *Seed) checksum() (string, error) {
-	in, format, err := s.Open()
+	in, err := s.Open()
 	if err != nil {
 		return "", err
 	}
 	sum := sha256.New()
 	_, err = io.Copy(sum, in)
-	return fmt.Sprintf("%s:%x", format, sum.Sum(nil)), errors.Join(err, in.Close())
+	return fmt.Sprintf("%s:%x", in.Format, sum.Sum(nil)), errors.Join(err, in.Close())
 }
 
 var errRestarted = errors.New("the node stopped during the load")
@@ -116,12 +119,12 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 		}
 	}
 	read := func(add func(node.Record) error) error {
-		in, format, err := seed.Open()
+		in, err := seed.Open()
 		if err != nil {
 			return err
 		}
 		valid, passes = 0, passes+1
-		err = i.api.ReadRecords(format, in, func(rec node.Record) error {
+		err = i.api.ReadRecords(in, func(rec node.Record) error {
 			valid++
 			return add(rec)
 		}, reject, warn)

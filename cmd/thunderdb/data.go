@@ -42,12 +42,12 @@ func loadFile(ctx context.Context, s *server.Server, path string, report func(in
 		}
 		defer func() { _ = os.Remove(path) }()
 	}
-	return s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (io.ReadCloser, client.Format, error) {
+	return s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {
 		in, err := openInput(path, "", nil)
 		if err != nil {
-			return nil, "", err
+			return server.Records{}, err
 		}
-		return in, in.format, nil
+		return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
 	}})
 }
 

@@ -45,7 +45,7 @@ func TestDataFileLoadsOncePerCluster(t *testing.T) {
 	<-n1.code
 	skips(serveNode(t, "n3", "--store", "disk:"+t.TempDir(), "--join", n2.gossip, "--data", write("renamed.txt", content)))
 
-	n4 := serveNode(t, "n4", "--store", "disk:"+t.TempDir(), "--join", n2.gossip, "--data", write("a.txt", "changed edited\n"))
+	n4 := serveNode(t, "n4", "--store", "disk:"+t.TempDir(), "--join", n2.gossip, "--data", write("a.tsv", "changed\tedited, again\n"))
 	n4.await(n4.stderr, `loaded: .*stored=1`)
-	n4.expectValue("changed", "edited")
+	n4.expectValue("changed", "edited, again")
 }

@@ -186,3 +186,6 @@ func (p *Table) nextFile(line int64, piece []byte) bool {
 	p.separator, p.told = delimiter, true
 	return true
 }
+
+// SetLayout replaces the layout. It must be called before the first row is read.
+func (p *Table) SetLayout(l Layout) { p.layout = l }

@@ -213,7 +213,7 @@ func TestForgottenNodeReturns(t *testing.T) {
 	l.more(500)
 	nodes[2].start()
 	awaitMembers(t, nodes, 3)
-	if log := nodes[2].logText(); !strings.Contains(log, "it is emptied, and the node joins anew") {
+	if log := nodes[2].logText(); !strings.Contains(log, "emptying its store and rejoining") {
 		t.Error("n3 does not say that it starts over")
 	}
 	l.of(nodes[2]).shaking.Store(false)
