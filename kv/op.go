@@ -52,6 +52,14 @@ const (
 	// Publish gives Value to who subscribes to the channel Key, and stores nothing: see
 	// node.Node.Publish. Blind says that it is a channel of SPUBLISH.
 	Publish Verb = 9
+
+	// Barrier has a majority hold the key's content under Version or a newer one, so that no
+	// older write can take effect any more. With the zero Version the key always gets a new one.
+	// The result's Entry.Version is what they hold. Only nodes send it.
+	Barrier Verb = 10
+	// Trace asks a replica for the Tag with which it recently applied Version of Key. The result's
+	// Entry.Value is that, or empty. Only nodes send it.
+	Trace Verb = 11
 )
 
 // IsWrite reports whether the verb changes its key for a client: it is Put, Delete or
@@ -59,7 +67,7 @@ const (
 func (v Verb) IsWrite() bool { return v == Put || v == Delete || v == Update }
 
 // String returns the verb as it stands in a batch, or in a message: get, put,
-// delete, apply, promise, withdraw, drop, update, publish.
+// delete, apply, promise, withdraw, drop, update, publish, barrier, trace.
 func (v Verb) String() string {
 	switch v {
 	case Get:
@@ -80,6 +88,10 @@ func (v Verb) String() string {
 		return "update"
 	case Publish:
 		return "publish"
+	case Barrier:
+		return "barrier"
+	case Trace:
+		return "trace"
 	}
 	return "invalid verb"
 }
@@ -109,6 +121,9 @@ type Op struct {
 	// Need is how many replicas must answer a read or acknowledge a write: 0 is
 	// a majority, All is all of them, any other is that many.
 	Need int
+	// Tag identifies the operation between nodes, so that it is applied exactly once. Clients
+	// leave it nil.
+	Tag []byte
 }
 
 // Result is what became of an Op.

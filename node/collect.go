@@ -179,7 +179,7 @@ func (n *Node) inOrder(to *topology.ReplicaPlan, now time.Time) (order []int, ab
 		switch {
 		case err != nil:
 			absent = append(absent, err)
-		case client.Silent(now) > hedgeAfter:
+		case client.Silent(now) > hedgeAfter, client.Suspect(now):
 			slow = append(slow, at)
 		default:
 			order = append(order, at)

@@ -1,303 +1,229 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// How a write that depends on what its key holds is coordinated where there are several
-// replicas (CASPaxos: Rystsov, 2018). It has a condition, or is an Update.
-//
-//  0. Where there is a condition, the key is read. Where it does not hold then, nothing else
-//     is done.
-//  1. A majority of the replicas under each live ring version promises to take
-//     nothing of the key that is older than a new stamp, and tells what it holds.
-//  2. The operation is judged by the newest of that.
-//  3. What follows is applied under the promised stamp: the new entry; or, where
-//     the key is to stay as it is, and what it was judged by is not held by
-//     enough to stay, that once more.
-//
-// Step 1 is left out where this node has changed the key a moment ago: see follow.go. All begins
-// again where another write was faster, and nobody has taken anything of this one.
+// This file connects package caspaxos to the node's clock, locks and replicas.
 
-// depends reports whether what an operation does depends on what its key holds.
-func depends(op *kv.Op) bool { return op.If != nil || op.Verb == kv.Update }
+// depends reports whether the effect of a write depends on what its key holds.
+func depends(op *kv.Op) bool { return op.If != nil || op.Verb == kv.Update || op.Verb == kv.Barrier }
 
-// writeIf coordinates a write that depends on what its key holds, where others hold that, too.
-func (n *Node) writeIf(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
-	lock, err := n.locks.one(ctx, op.Key)
+func newProposer(n *Node) *caspaxos.Proposer {
+	return caspaxos.New(caspaxos.Config{
+		Now: n.clock.Now, Evaluate: n.judge, BackOff: backOff,
+		Stamp: func(ctx context.Context, above kv.Version) (kv.Version, error) {
+			n.hlc.Observe(above.Time)
+			next, err := n.clock.Stamp(ctx, 1)
+			return n.stamp(next, above), unbegun(err)
+		},
+	})
+}
+
+// acceptors is the replicas of all keys under one ring state.
+type acceptors struct {
+	n *Node
+	s *topology.State
+}
+
+const (
+	// batchValueBytes bounds the values that one batch evaluates, estimated by the local copies.
+	// Each replica's copy is in memory meanwhile, and each operation may return one.
+	batchValueBytes = 4 << 20
+	// unknownValueBytes is the estimate for a key whose local copy cannot be read.
+	unknownValueBytes = batchValueBytes / 16
+)
+
+// propose coordinates a prefix of ops, which depend on their keys' entries and have the same Need.
+// It returns the length of that prefix, at least 1.
+func (a acceptors) propose(ctx context.Context, ops []kv.Op, results []kv.Result) int {
+	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, a.n.id)
+	var unlock func()
+	if err == nil {
+		unlock, err = a.n.locks.all(ctx, ops)
+	}
 	if err != nil {
-		return kv.Result{Err: err}
+		kv.FailAll(results, unbegun(err))
+		return len(ops)
 	}
-	defer func() { <-lock }()
-	if op.If != nil {
-		found := n.get(ctx, s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}, Blind: true, If: op.If}, nil)
-		if found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound) {
-			return kv.Result{Err: unbegun(found.Err)}
-		}
-		if now := n.clock.Now(); !op.If.Holds(&found.Entry, now) {
-			return kv.Result{Entry: judged(found.Entry, now), Receipt: found.Receipt, Err: kv.ErrPrecondition}
-		}
+	defer unlock()
+	local, count := a.localCopies(ctx, ops)
+	a.n.proposer.Run(ctx, a, ops[:count], results[:count], local)
+	for i := range count {
+		redactFailure(&ops[i], &results[i])
 	}
-	for attempt := 0; ; attempt++ {
-		result := n.tryIf(ctx, s, op)
-		if !errors.Is(result.Err, kv.ErrConflict) || !backOff(ctx, attempt) {
-			return result
-		}
-	}
+	return count
 }
 
-// ballot is a stamp that was promised for a key, and what the key held.
-type ballot struct {
-	promised *round // nil where it needed none
-	follows  int    // how many such there were in a row
-	to       topology.ReplicaPlan
-	stamp    kv.Version
-	old      kv.Entry // the newest; zero where nobody holds anything
-	holders  quorum.Mask
+// localCopies reads this node's copies of the keys, and returns how many of ops fit into a batch.
+func (a acceptors) localCopies(ctx context.Context, ops []kv.Op) (local func(key []byte) kv.Entry, count int) {
+	index, gets := make(map[string]int, len(ops)), make([]kv.Op, 0, len(ops))
+	for i := range ops {
+		if _, seen := index[string(ops[i].Key)]; !seen {
+			index[string(ops[i].Key)], gets = len(gets), append(gets, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: ops[i].Key}})
+		}
+	}
+	found := make([]kv.Result, len(gets))
+	a.n.replica.RecallWithin(ctx, gets, found, batchValueBytes)
+	for size := 0; count < len(ops) && size < batchValueBytes; count++ {
+		r := &found[index[string(ops[count].Key)]]
+		if size += len(r.Entry.Value); r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound) {
+			size += unknownValueBytes
+		}
+	}
+	return func(key []byte) kv.Entry { return found[index[string(key)]].Entry }, count
 }
 
-// tryIf is writeIf where the condition seems to hold. The error is kv.ErrConflict where another
-// write was faster, and nothing was given to anybody.
-func (n *Node) tryIf(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
-	key := bytes.Clone(op.Key)
-	var e kv.Entry
-	var result kv.Result
-	var err error
-	b, do := n.follow(ctx, s, key)
-	if do {
-		e, result, do = n.judge(op, &b.old, b.stamp, n.clock.Now())
+// restamp gives a key's entry a new version, which ends the promises to writers that have failed.
+// It does not lock the key, because a batch that holds the lock may be the reader that needs it.
+func (a acceptors) restamp(ctx context.Context, key []byte) error {
+	var result [1]kv.Result
+	a.n.proposer.Run(ctx, a, []kv.Op{{Verb: kv.Barrier, Entry: kv.Entry{Key: key}}}, result[:], func([]byte) kv.Entry { return kv.Entry{} })
+	if errors.Is(result[0].Err, kv.ErrConflict) {
+		return overtaken(result[0].Err)
 	}
-	if !do { // or nothing would show that what it was judged by is still the newest
-		if b, err = n.prepare(ctx, s, key, op.Need); err != nil {
-			return kv.Result{Err: unbegun(err)}
-		}
-		e, result, do = n.judge(op, &b.old, b.stamp, n.clock.Now())
-	}
-	if !do {
-		result.Receipt, err = n.keep(ctx, s, &b)
-		if errors.Is(err, errOvertaken) {
-			return n.tryIf(ctx, s, op) // nothing of op was given to anybody
-		}
-		if err != nil {
-			return kv.Result{Receipt: result.Receipt, Err: err}
-		}
-		if !result.Entry.Version.IsZero() {
-			result.Entry.Version = b.old.Version
-		}
-		return result
-	}
-	e.Key, e.Value = key, bytes.Clone(e.Value)
-	receipt, err := n.accept(ctx, s, &b, &e, op.Need)
-	if err != nil {
-		return kv.Result{Receipt: receipt, Err: err}
-	}
-	n.remember(s, key, &b)
-	result.Receipt = receipt
-	return result
+	return result[0].Err
 }
 
-// keep ends a ballot after which its key is to stay as it is: later reads have to find what
-// was judged. Its error is as that of accept.
-func (n *Node) keep(ctx context.Context, s *topology.State, b *ballot) (kv.Receipt, error) {
-	if n.stays(ctx, s, b) {
-		n.withdraw(ctx, b.promised)
-		return kv.Receipt{N: b.to.N, Need: b.to.Read.Need, Ring: s.Version()}, nil
+// Read implements [caspaxos.Replicas].
+func (a acceptors) Read(ctx context.Context, ops []kv.Op) []kv.Result {
+	results := make([]kv.Result, len(ops))
+	if len(ops) == 1 {
+		results[0] = a.n.get(ctx, a.s, &ops[0], nil)
+	} else {
+		a.n.getAll(ctx, &admission{s: a.s}, ops, results)
 	}
-	b.old.Version = b.stamp
-	return n.accept(ctx, s, b, &b.old, 0)
+	for i := range results {
+		results[i].Err = unbegun(results[i].Err)
+	}
+	return results
 }
 
-// stays reports whether what a ballot has found will be found by later reads,
-// too: it is nothing, or held by enough, of whom some may have answered later.
-func (n *Node) stays(ctx context.Context, s *topology.State, b *ballot) bool {
-	return b.old.Version.IsZero() || b.to.Write.Reached(b.holders) ||
-		b.to.Write.Reached(n.holders(ctx, s, &b.to, &b.old, b.holders))
+// run performs a round that needs a majority, or as many replicas as an operation asks for if
+// that is more.
+func (a acceptors) run(ctx context.Context, ops []kv.Op) *round {
+	to := make([]topology.ReplicaPlan, len(ops))
+	for i := range ops {
+		p := a.s.Ring.Partition(ops[i].Key)
+		to[i], _ = topology.ReplicasOf(a.s, p, 0, a.n.id) // a majority can always be asked for
+		if ops[i].Need != 0 {
+			wider, _ := topology.ReplicasOf(a.s, p, ops[i].Need, a.n.id) // propose has checked it
+			for g := range wider.Write {
+				to[i].Write[g].Need = max(to[i].Write[g].Need, wider.Write[g].Need)
+			}
+		}
+	}
+	r := a.n.newRound(a.s, ops, to, nil)
+	r.run(ctx)
+	return r
 }
 
-// prepare has a majority promise a new stamp. The error is kv.ErrConflict where
-// another write was faster, peer.ErrStale or peer.ErrUnavailable. Nothing is
-// applied.
-func (n *Node) prepare(ctx context.Context, s *topology.State, key []byte, asked int) (ballot, error) {
-	p := s.Ring.Partition(key)
-	if _, err := topology.ReplicasOf(s, p, asked, n.id); err != nil {
-		return ballot{}, err
+// Prepare implements [caspaxos.Replicas].
+func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
+	return &promises{round: a.run(ctx, ops), found: make([]promised, len(ops))}
+}
+
+// Accept implements [caspaxos.Replicas].
+func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
+	r, results := a.run(ctx, ops), make([]kv.Result, len(ops))
+	for i := range results {
+		results[i].Receipt, results[i].Err = r.outcome(ctx, i)
 	}
-	to, err := topology.ReplicasOf(s, p, 0, n.id)
-	if err != nil {
-		return ballot{}, err
+	if !slices.ContainsFunc(results, func(result kv.Result) bool { return result.Err != nil }) {
+		return results
 	}
-	var mine [1]kv.Result // only to begin high enough
-	n.replica.Recall(ctx, []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: key}, Blind: true}}, mine[:])
-	above := mine[0].Entry.Version
-	for attempt := 0; ; attempt++ {
-		next, err := n.clock.Stamp(ctx, 1)
-		if err != nil {
-			return ballot{}, err
-		}
-		r := n.newRound(s, []kv.Op{{Verb: kv.Promise, Entry: kv.Entry{Key: key, Version: n.stamp(next, above)}}}, []topology.ReplicaPlan{to}, nil)
-		r.run(ctx)
-		if _, err = r.outcome(ctx, 0); err == nil {
-			return ballotOf(r), nil
-		}
-		n.withdraw(ctx, r)
+	r.awaitStragglers(ctx)
+	for i := range results {
+		err, said := results[i].Err, r.said(i)
+		stale, untaken := errors.Is(err, peer.ErrStale), said.never.Count() == len(r.to[i].Members)
 		switch {
-		case errors.Is(err, peer.ErrStale), !r.said().barred:
-			return ballot{}, err
-		case attempt == maxPrepared:
-			return ballot{}, fmt.Errorf("%q: %w", key, kv.ErrConflict)
+		case err == nil, stale && untaken:
+		case untaken:
+			results[i].Err = kv.ErrConflict
+		case stale:
+			results[i].Err = unclear(err)
+		case said.contended():
+			results[i].Err = contended(err)
 		}
-		above = r.said().met
 	}
+	return results
 }
 
-// unbegun returns the error of a write that was given to nobody, for it was promised nothing.
+// promises is a finished prepare round.
+type promises struct {
+	*round
+	found []promised // filled by Result
+}
+
+// promised is the newest entry that a prepare round has found, and its holders.
+type promised struct {
+	entry   kv.Entry
+	holders quorum.Mask
+}
+
+// Result implements [caspaxos.Promises].
+func (p *promises) Result(ctx context.Context, i int) kv.Result {
+	_, err := p.outcome(ctx, i)
+	switch said := p.said(i); {
+	case err == nil:
+		p.found[i] = newestPromised(said.answers, p.node)
+		p.found[i].entry.Key = p.ops[i].Key
+		return kv.Result{Entry: p.found[i].entry, Receipt: kv.Receipt{N: p.to[i].N, Need: p.to[i].Read.Need, Ring: p.s.Version()}}
+	case said.barred && !errors.Is(err, peer.ErrStale):
+		return kv.Result{Entry: kv.Entry{Version: said.met}, Err: fmt.Errorf("%q: %w", p.ops[i].Key, kv.ErrConflict)}
+	}
+	return kv.Result{Err: unbegun(err)}
+}
+
+// newestPromised returns the newest of the answers. It may be restamped, which cannot be undone,
+// so it keeps its value until it has expired by the clocks of a majority.
+func newestPromised(answers []quorum.Answer, n *Node) promised {
+	if at, holders := quorum.Newest(answers, n.clock.Passed()); at >= 0 {
+		return promised{answers[at].Entry, holders}
+	}
+	return promised{}
+}
+
+// Stable implements [caspaxos.Promises].
+func (p *promises) Stable(ctx context.Context, i int) bool {
+	found, to := &p.found[i], &p.to[i]
+	return found.entry.Version.IsZero() || to.Write.Reached(found.holders) ||
+		to.Write.Reached(p.node.holders(ctx, p.s, to, &found.entry, found.holders))
+}
+
+// Withdraw implements [caspaxos.Promises]. It waits for the last promise, which a withdrawal must
+// not overtake. A replica that misses it settles the promise later.
+func (p *promises) Withdraw(ctx context.Context, which []int) {
+	ops := make([]kv.Op, len(which))
+	for i, at := range which {
+		ops[i] = kv.Op{Verb: kv.Withdraw, Entry: p.ops[at].Entry}
+	}
+	ctx = context.WithoutCancel(ctx)
+	p.node.background.Go(func() {
+		<-p.ended
+		ctx, cancel := context.WithTimeout(ctx, p.node.cfg.Timeout)
+		defer cancel()
+		acceptors{p.node, p.s}.run(ctx, ops)
+	})
+}
+
+// unbegun marks the failure of a write that was sent to no replica as peer.ErrNotSent.
 func unbegun(err error) error {
-	if errors.Is(err, peer.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) {
+	switch {
+	case err == nil, errors.Is(err, peer.ErrNotSent):
+	case errors.Is(err, peer.ErrUnavailable):
+		return peer.NotSent(err)
+	case errors.Is(err, context.DeadlineExceeded):
 		return peer.NotSent(fmt.Errorf("%w: %w", peer.ErrUnavailable, err))
 	}
 	return err
 }
-
-// maxPrepared is how often a promise is asked for anew, above what was in its
-// way.
-const maxPrepared = 2
-
-// ballotOf returns what those hold who have given the promises of a round. That may be
-// given a new stamp, which cannot be taken back: so it keeps its value until its time has
-// passed for good.
-func ballotOf(r *round) ballot {
-	b := ballot{promised: r, to: r.to[0], stamp: r.ops[0].Version}
-	answers := r.said().answers
-	if at, holders := quorum.Newest(answers, r.node.clock.Passed()); at >= 0 {
-		b.old, b.holders = answers[at].Entry, holders
-		b.old.Key = r.ops[0].Key
-	}
-	return b
-}
-
-// withdraw gives back what a round has promised, when the last promise was given:
-// nothing was applied under that stamp, and never will be. Nobody waits for it;
-// who does not hear of it settles that later.
-func (n *Node) withdraw(ctx context.Context, r *round) {
-	ctx = context.WithoutCancel(ctx)
-	n.background.Go(func() {
-		<-r.ended
-		ctx, cancel := context.WithTimeout(ctx, n.cfg.Timeout)
-		defer cancel()
-		op := r.ops[0]
-		op.Verb = kv.Withdraw
-		n.newRound(r.s, []kv.Op{op}, r.to, nil).run(ctx)
-	})
-}
-
-// accept has an entry applied under the stamp that was promised. After an error some may hold
-// it, but nobody does where that is kv.ErrConflict or peer.ErrStale. It is errOvertaken where a
-// newer write was faster.
-func (n *Node) accept(ctx context.Context, s *topology.State, b *ballot, e *kv.Entry, asked int) (kv.Receipt, error) {
-	to := b.to
-	if asked != 0 {
-		wider, err := topology.ReplicasOf(s, s.Ring.Partition(e.Key), asked, n.id)
-		if err != nil {
-			return kv.Receipt{}, err
-		}
-		to.Write = slices.Clone(to.Write) // the ballot's own stay as they are
-		for i := range to.Write {
-			to.Write[i].Need = max(to.Write[i].Need, wider.Write[i].Need)
-		}
-	}
-	r := n.newRound(s, []kv.Op{{Verb: kv.Apply, Entry: *e, Need: asked}}, []topology.ReplicaPlan{to}, nil)
-	r.run(ctx)
-	receipt, err := r.outcome(ctx, 0)
-	if err == nil {
-		return receipt, nil
-	}
-	stale, untaken := errors.Is(err, peer.ErrStale), r.untaken(ctx)
-	switch said := r.said(); {
-	case stale && untaken:
-	case stale:
-		err = unclear(err)
-	case untaken:
-		err = fmt.Errorf("%w: %s", kv.ErrConflict, err.Error())
-	case said.over && (said.newer || said.barred):
-		err = overtaken(err)
-	}
-	return receipt, err
-}
-
-// restamp gives what a key holds a new stamp, which ends promises to writers
-// that failed half-way. It returns the entry and how many replicas were given
-// it. The error is errOvertaken where a newer write was faster.
-func (n *Node) restamp(ctx context.Context, s *topology.State, key []byte) (kv.Entry, int, error) {
-	b, err := n.prepare(ctx, s, key, 0)
-	if err != nil {
-		return kv.Entry{}, 0, outrun(err)
-	}
-	e := b.old
-	if e.Version.IsZero() {
-		e = kv.Entry{Key: key, Deleted: true}
-	}
-	e.Version = b.stamp
-	receipt, err := n.accept(ctx, s, &b, &e, 0)
-	if err != nil {
-		return kv.Entry{}, 0, outrun(err)
-	}
-	return e, receipt.Answered, nil
-}
-
-// outrun makes errOvertaken of kv.ErrConflict.
-func outrun(err error) error {
-	if errors.Is(err, kv.ErrConflict) {
-		return overtaken(err)
-	}
-	return err
-}
-
-// coordinator is a node as maintenance needs it.
-type coordinator struct{ n *Node }
-
-var _ maintenance.Coordinator = coordinator{}
-
-// Settle implements [maintenance.Coordinator].
-func (c coordinator) Settle(ctx context.Context, key []byte) error {
-	a, err := c.n.admit(ctx, 0, 0)
-	if err != nil {
-		return err
-	}
-	defer a.release()
-	if !a.s.Holds(c.n.id, a.s.Ring.Partition(key)) {
-		c.n.replica.Promises.Drop(key) // its vote counts no more, and what it holds is deleted
-		return nil
-	}
-	_, _, err = c.n.restamp(ctx, a.s, key)
-	return err
-}
-
-// Purge implements [maintenance.Coordinator].
-func (c coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (purged int) {
-	ops, to := make([]kv.Op, len(refs)), make([]topology.ReplicaPlan, len(refs))
-	for i, ref := range refs {
-		ops[i] = kv.Op{Verb: kv.Purge, Entry: kv.Entry{Key: ref.Key, Version: ref.Version}}
-		to[i], _ = topology.ReplicasOf(s, s.Ring.Partition(ref.Key), kv.All, c.n.id) // all always can be asked for
-	}
-	r := c.n.newRound(s, ops, to, nil)
-	r.run(ctx)
-	for i := range ops {
-		if _, err := r.outcome(ctx, i); err == nil {
-			purged++
-		}
-	}
-	return purged
-}
-
-// TakesPart implements [maintenance.Coordinator].
-func (c coordinator) TakesPart() error { return c.n.takesPart() }

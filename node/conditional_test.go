@@ -7,7 +7,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/quorum"
-	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // What a clock that is ahead takes for expired keeps its value where it may be given a
@@ -20,11 +19,8 @@ func TestBallotKeepsValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	held := kv.Entry{Key: []byte("k"), Value: []byte("v"), Expires: hour, Version: kv.Version{Time: 1}}
-	r := &round{
-		node: &Node{clock: ahead}, ops: []kv.Op{{Entry: kv.Entry{Key: held.Key}}}, to: make([]topology.ReplicaPlan, 1),
-		votes: []vote{{answers: []quorum.Answer{{Entry: held}}}},
-	}
-	if b := ballotOf(r); b.old.Deleted || string(b.old.Value) != "v" || b.old.Live(ahead.Now()) {
-		t.Errorf("%+v at %d", b.old, ahead.Now())
+	e := newestPromised([]quorum.Answer{{Entry: held}}, &Node{clock: ahead}).entry
+	if e.Deleted || string(e.Value) != "v" || e.Live(ahead.Now()) {
+		t.Errorf("%+v at %d", e, ahead.Now())
 	}
 }

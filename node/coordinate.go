@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -33,8 +33,13 @@ func (n *Node) Serve(ctx context.Context, call *peer.Call) {
 		kv.FailAll(call.Results, peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)))
 		return
 	}
-	refusal := n.serveRouted(ctx, call)
-	_ = n.learnFrom(ctx, refusal) // for who asked, and learns the ring here; else that one is refused again
+	if s := n.keeper.State(); s != nil && len(call.Ops) > 0 && depends(&call.Ops[0]) {
+		n.coordinateCall(ctx, s, call)
+	} else {
+		n.coordinateAllHere(ctx, call)
+	}
+	// The sender learns the ring from this node, and would be refused again otherwise.
+	_ = n.learnFrom(ctx, firstRefusal(call.Results))
 }
 
 // Scan returns what this node's store holds of a range of partitions, tombstones and expired
@@ -44,40 +49,46 @@ func (n *Node) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, e
 	return n.replica.Scan(ctx, req)
 }
 
-// serveRouted coordinates the operations of a call, see runAll.
-func (n *Node) serveRouted(ctx context.Context, call *peer.Call) (refusal error) {
+// coordinateAllHere coordinates the operations of a call, see runAll.
+func (n *Node) coordinateAllHere(ctx context.Context, call *peer.Call) {
 	a, err := n.admit(ctx, call.Ring, call.Read)
 	if errors.Is(err, ErrNotReady) { // which does not travel: another may coordinate
-		err = peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err))
+		err = fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)
 	}
 	if err != nil {
-		kv.FailAll(call.Results, err)
-		return nil
+		kv.FailAll(call.Results, unbegun(err))
+		return
 	}
 	defer a.release()
 	a.room = call.Room
-	return n.runAll(ctx, a, call.Ops, call.Results)
+	n.runAll(ctx, a, call.Ops, call.Results)
 }
 
-// coordinateAllHere coordinates the operations of a call for clients of this node.
-func (n *Node) coordinateAllHere(ctx context.Context, call *peer.Call) {
-	_ = n.serveRouted(ctx, call) // what it refuses stands in the results
-}
-
-// coordinateHere coordinates an operation for a client of this node.
-func (n *Node) coordinateHere(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) kv.Result {
-	if groupable(s, *op) && s.Confirmed {
-		c := newCallOfOne(s, op)
-		defer c.free()
-		n.groups.do(ctx, &c.Call)
-		return c.Results[0]
+// coordinateCall is coordinateAllHere, in a group with other calls if possible.
+func (n *Node) coordinateCall(ctx context.Context, s *topology.State, call *peer.Call) {
+	switch {
+	case !groupable(s, call.Ops...):
+		n.coordinateAllHere(ctx, call)
+	case depends(&call.Ops[0]):
+		n.batches.do(ctx, call)
+	default:
+		n.groups.do(ctx, call)
 	}
-	a, err := n.admit(ctx, s.Version(), s.Read.Version())
+}
+
+// coordinateHere coordinates a call of one operation for a client of this node.
+func (n *Node) coordinateHere(ctx context.Context, s *topology.State, call *peer.Call, dst []byte) {
+	if groupable(s, call.Ops...) && s.Confirmed {
+		n.coordinateCall(ctx, s, call)
+		return
+	}
+	a, err := n.admit(ctx, call.Ring, call.Read)
 	if err != nil {
-		return kv.Result{Err: err}
+		call.Results[0] = kv.Result{Err: unbegun(err)}
+		return
 	}
 	defer a.release()
-	return n.coordinate(ctx, a, op, dst)
+	call.Results[0] = n.coordinate(ctx, a, &call.Ops[0], dst)
 }
 
 // admission is what the operations that this node coordinates run under. No
@@ -109,8 +120,10 @@ func (n *Node) coordinate(ctx context.Context, a *admission, op *kv.Op, dst []by
 		return n.unknown(fmt.Sprintf("the function %q", op.Change.Func))
 	case op.Verb.IsWrite() && op.Need <= 1 && n.alone(a.s, a.s.Ring.Partition(op.Key)):
 		return n.writeAlone(ctx, a.s, op)
-	case op.Verb.IsWrite() && depends(op):
-		return n.writeIf(ctx, a.s, op)
+	case op.Verb.IsWrite() && depends(op), op.Verb == kv.Barrier:
+		var results [1]kv.Result
+		acceptors{n, a.s}.propose(ctx, []kv.Op{*op}, results[:])
+		return results[0]
 	case op.Verb.IsWrite():
 		var results [1]kv.Result
 		n.writeAll(ctx, a, []kv.Op{*op}, results[:])
@@ -136,9 +149,8 @@ const atOnce = 64
 // that take their time hold up few others.
 const maxWriting = 256
 
-// maxJudged is how many writes of a run are judged at once by what their keys hold: the
-// values of all replicas are in memory meanwhile.
-const maxJudged = 16
+// maxSingle is how many operations of kind single run at once, each with a value in memory.
+const maxSingle = 16
 
 // kind is how a node runs an operation.
 type kind int
@@ -147,9 +159,10 @@ const (
 	foreign kind = iota // this node is no replica of the key
 	reading
 	writing
-	blind    // a put that nobody wants an answer of
-	creating // the same, where its key has no value
-	single   // what is run by itself: a write that depends on what its key holds, or what is no operation of a client
+	blind     // a put that nobody wants an answer of
+	creating  // the same, where its key has no value
+	proposing // a write that depends on what several replicas hold
+	single    // runs by itself: a dependent write with one replica, or an unknown operation
 )
 
 func (n *Node) kindOf(s *topology.State, op *kv.Op) kind {
@@ -160,8 +173,14 @@ func (n *Node) kindOf(s *topology.State, op *kv.Op) kind {
 		return reading
 	case creates(op):
 		return creating
-	case !op.Verb.IsWrite() || depends(op):
+	case op.Verb == kv.Barrier:
+		return proposing
+	case !op.Verb.IsWrite(), op.Verb == kv.Update && n.cfg.Functions[op.Change.Func] == nil:
 		return single
+	case depends(op) && n.alone(s, s.Ring.Partition(op.Key)):
+		return single
+	case depends(op):
+		return proposing
 	case op.Verb == kv.Put && op.Blind:
 		return blind
 	}
@@ -170,25 +189,20 @@ func (n *Node) kindOf(s *topology.State, op *kv.Op) kind {
 
 // runAll coordinates operations, in order where they are on one key. One on a key of which
 // this node is no replica has the error peer.ErrStale. Once an operation is refused so, those
-// behind it are, too, and that is returned.
-func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) (refusal error) {
+// behind it are, too.
+func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
+	answers := 0 // bytes that writes have returned
 	for len(ops) > 0 {
-		k, end := n.kindOf(a.s, &ops[0]), 1
-		for end < len(ops) && n.kindOf(a.s, &ops[end]) == k {
-			end++
-		}
-		switch k {
-		case writing, creating:
-			end = distinct(ops[:min(end, maxWriting)])
-		case single:
-			end = distinct(ops[:min(end, maxJudged)])
-		}
+		k, end := n.nextRun(a.s, ops)
 		now, out := ops[:end], results[:end]
 		switch {
 		case k == foreign:
 			kv.FailAll(out, replica.Stale(n.cfg.Name, a.s))
 		case end == 1 && k != creating:
 			out[0] = n.coordinate(ctx, a, &now[0], nil)
+		case k == proposing:
+			end = acceptors{n, a.s}.propose(ctx, now, out)
+			out = out[:end]
 		case k == single:
 			inParallel(end, func(i int) func() {
 				return func() { out[i] = n.coordinate(ctx, a, &now[i], nil) }
@@ -199,9 +213,45 @@ func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []
 			n.writeAll(ctx, a, now, out)
 		}
 		ops, results = ops[end:], results[end:]
-		if at := slices.IndexFunc(out, func(r kv.Result) bool { return errors.Is(r.Err, peer.ErrStale) }); at >= 0 {
-			kv.FailAll(results, out[at].Err)
-			return out[at].Err
+		stop := firstRefusal(out)
+		for i := 0; i < len(out) && k != reading; i++ {
+			answers += len(out[i].Entry.Value)
+		}
+		if stop == nil && a.room > 0 && answers >= a.room {
+			stop = peer.ErrLater
+		}
+		if stop != nil {
+			kv.FailAll(results, stop)
+			return
+		}
+	}
+}
+
+// nextRun returns how many of the first operations can run together, and their kind.
+func (n *Node) nextRun(s *topology.State, ops []kv.Op) (k kind, end int) {
+	k, end = n.kindOf(s, &ops[0]), 1
+	switch k {
+	case writing, creating:
+		ops = ops[:min(len(ops), maxWriting)]
+	case proposing:
+		ops = ops[:min(len(ops), caspaxos.MaxBatch)]
+	case single:
+		ops = ops[:min(len(ops), maxSingle)]
+	}
+	for end < len(ops) && n.kindOf(s, &ops[end]) == k && (k != proposing || ops[end].Need == ops[0].Need) {
+		end++
+	}
+	if k == writing || k == creating || k == single {
+		end = distinct(ops[:end])
+	}
+	return k, end
+}
+
+// firstRefusal returns the first peer.ErrStale among results, or nil.
+func firstRefusal(results []kv.Result) error {
+	for i := range results {
+		if errors.Is(results[i].Err, peer.ErrStale) {
+			return results[i].Err
 		}
 	}
 	return nil

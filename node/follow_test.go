@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -18,7 +19,7 @@ type promising struct {
 }
 
 func (s promising) SaveMeta(ctx context.Context, name string, data []byte) error {
-	if name == "promises" {
+	if strings.HasPrefix(name, "promises") {
 		s.saves.Add(1)
 	}
 	return s.Store.SaveMeta(ctx, name, data)
@@ -41,7 +42,7 @@ func TestChangesFollow(t *testing.T) {
 	owner, key := c.node("n1"), c.keyOf("n1", "counter", 0)
 	c.mustDo(owner, change(key, "add", "1"))
 	before := saves.Load()
-	const more = 4 * (maxFollows + 1)
+	const more = 32
 	for i := range more {
 		if r := c.mustDo(owner, change(key, "add", "1")); string(r.Entry.Value) != fmt.Sprint(i+2) || !r.Existed {
 			t.Fatalf("change %d: %+v", i+2, r)
@@ -56,8 +57,9 @@ func TestChangesFollow(t *testing.T) {
 	} {
 		op.Need = kv.All // also the owner, which else may notice too late to begin again
 		other := c.node("n2")
-		if r := other.coordinateHere(t.Context(), other.keeper.State(), op, nil); r.Err != nil {
-			t.Fatal(r.Err)
+		call := newCallOfOne(other.keeper.State(), op)
+		if other.coordinateAllHere(t.Context(), &call.Call); call.Results[0].Err != nil {
+			t.Fatal(call.Results[0].Err)
 		}
 		want := []string{"101", "152"}[i]
 		if r := c.mustDo(owner, change(key, "add", "1")); string(r.Entry.Value) != want {

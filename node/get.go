@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +26,17 @@ import (
 // get reads a key. An entry that has expired is absent, as if it had never
 // been; of a deleted one the tombstone is returned with the error.
 func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) kv.Result {
+	var blocked kv.Version // what a promise keeps from being written back
+	var since time.Time
 	for attempt := 0; ; attempt++ {
 		e, receipt, err := n.find(ctx, s, op, dst)
+		switch {
+		case !errors.Is(err, errPromised):
+		case e.Version != blocked:
+			blocked, since = e.Version, time.Now()
+		case time.Since(since) > promisePatience:
+			err = cmp.Or(acceptors{n, s}.restamp(ctx, op.Key), err)
+		}
 		if !errors.Is(err, errOvertaken) || !backOff(ctx, attempt) {
 			return n.shown(op, e, receipt, err)
 		}
@@ -37,6 +47,13 @@ func seesTombstones(op *kv.Op) bool { return op.If != nil && op.If.Tombstones }
 
 // errOvertaken says that what was read has been replaced before it was confirmed.
 var errOvertaken = fmt.Errorf("%w: overtaken by a newer write", peer.ErrUnavailable)
+
+// errPromised is errOvertaken if the newer write has only been promised so far. A reader waits
+// for it, because restamping the key would make that write fail.
+var errPromised = fmt.Errorf("%w that is in progress", errOvertaken)
+
+// promisePatience is how long a reader waits before it assumes that the writer has failed.
+const promisePatience = 100 * time.Millisecond
 
 // overtaken returns errOvertaken, with how that showed.
 func overtaken(err error) error { return fmt.Errorf("%w: %s", errOvertaken, err.Error()) }
@@ -109,7 +126,7 @@ func foundAlone(s *topology.State, e kv.Entry, err error) (kv.Entry, kv.Receipt,
 // ask asks any replica. The operation's key may still be read when ctx has ended.
 func (n *Node) ask(ctx context.Context, s *topology.State, m *ring.Member, op kv.Op) kv.Result {
 	call := &peer.Call{Lane: peer.ReplicaReads, Ring: s.Version(), Read: s.Read.Version(), Ops: []kv.Op{op}, Results: make([]kv.Result, 1)}
-	if err := n.call(ctx, m, call); err != nil {
+	if err := n.callBy(ctx, (*peer.Client).DoWhileResponsive, m, call); err != nil {
 		return kv.Result{Err: err}
 	}
 	return call.Results[0]
@@ -135,6 +152,8 @@ func (n *Node) fetch(ctx context.Context, s *topology.State, to *topology.Replic
 			return kv.Entry{}, 0, r.Err
 		case errors.Is(r.Err, kv.ErrNotFound): // it was dropped since, or its partition has moved
 			return kv.Entry{}, 0, errOvertaken
+		case errors.Is(r.Err, peer.ErrUnavailable) && holders.Count() == 1 && ctx.Err() == nil:
+			return kv.Entry{}, 0, overtaken(r.Err) // another majority may do without that replica
 		case r.Err != nil:
 			faults = append(faults, r.Err)
 		case r.Entry.Version == e.Version:
@@ -153,7 +172,11 @@ func (n *Node) confirm(
 ) (kv.Entry, int, error) {
 	held := e
 	held.Key, held.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
-	r := n.newRound(s, []kv.Op{{Verb: kv.Apply, Entry: held, Blind: true}}, []topology.ReplicaPlan{*to}, []quorum.Mask{holders})
+	trace, err := acceptors{n, s}.traceOf(ctx, to, &held, holders)
+	if err != nil {
+		return kv.Entry{}, 0, err
+	}
+	r := n.newRound(s, []kv.Op{{Verb: kv.Apply, Entry: held, Blind: true, Tag: trace}}, []topology.ReplicaPlan{*to}, []quorum.Mask{holders})
 	r.run(ctx)
 	receipt, err := r.outcome(ctx, 0)
 	repaired := receipt.Answered - (holders & to.Write[len(to.Write)-1].Of).Count()
@@ -163,10 +186,10 @@ func (n *Node) confirm(
 		return e, repaired, nil
 	case errors.Is(err, peer.ErrStale):
 		return kv.Entry{}, 0, err
-	case r.said().newer:
+	case r.said(0).newer:
 		return kv.Entry{}, 0, overtaken(err)
-	case r.said().barred:
-		return n.restamp(ctx, s, held.Key)
+	case r.said(0).barred:
+		return e, 0, errPromised
 	case to.Write.Reached(n.holders(ctx, s, to, &held, holders)):
 		return e, 0, nil
 	}
@@ -179,7 +202,7 @@ func (n *Node) confirm(
 func (n *Node) holders(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e *kv.Entry, known quorum.Mask) quorum.Mask {
 	found := make([]bool, len(to.Members))
 	inParallel(len(to.Members), func(at int) func() {
-		if known.Has(at) {
+		if known.Has(at) || n.suspects(to.Members[at]) {
 			return nil
 		}
 		return func() {

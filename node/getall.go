@@ -94,7 +94,7 @@ func (m *many) ask(ctx context.Context, room int) {
 	ask := func(c *replicaCall) {
 		c.call.Lane, c.call.Ring, c.call.Read = peer.ReplicaReads, m.s.Version(), m.s.Read.Version()
 		c.call.Room = room
-		if m.n.call(ctx, c.member, &c.call) != nil {
+		if m.n.callBy(ctx, m.n.sender(m.s, c.member), c.member, &c.call) != nil {
 			c.at = nil // nothing was answered
 		}
 	}

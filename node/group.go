@@ -1,10 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,7 +14,8 @@ import (
 )
 
 // Group commit. Writes that other nodes forward come together, for they gather in a lane. Those of
-// this node's own clients gather here, and so share one round with the replicas:
+// this node's own clients gather here, and so share one round with the replicas. Writes that depend
+// on their keys gather in groups of their own, forwarded ones too, because they contend for keys:
 //
 //  1. A write that finds none under way is coordinated at once, by its caller.
 //  2. Those that come meanwhile form a group. It begins when the one before has ended, or takes
@@ -35,6 +36,7 @@ const (
 type writeGroups struct {
 	coordinate func(context.Context, *peer.Call)
 	background *sync.WaitGroup // has the groups
+	room       int             // of a group's call, see peer.Call
 
 	mu      sync.Mutex  // guards what follows, and a group while it is open
 	last    *writeGroup // nil once it has ended
@@ -52,11 +54,11 @@ type writeGroup struct {
 	done            chan struct{} // closed when call has its results
 }
 
-// groupable reports whether operations are few and small writes of one kind, which depend on
-// nothing and wait for a majority of several replicas.
+// groupable reports whether operations are few and small writes of one kind, which wait for a
+// majority of several replicas.
 func groupable(s *topology.State, ops ...kv.Op) bool {
 	for i := range ops {
-		if op := &ops[i]; !op.Verb.IsWrite() || depends(op) || op.Need != 0 || op.Blind != ops[0].Blind {
+		if op := &ops[i]; !op.Verb.IsWrite() || depends(op) != depends(&ops[0]) || creates(op) || op.Need != 0 || op.Blind != ops[0].Blind {
 			return false
 		}
 	}
@@ -66,7 +68,7 @@ func groupable(s *topology.State, ops ...kv.Op) bool {
 // bytesOf returns the size of the operations' keys and values.
 func bytesOf(ops []kv.Op) (size int) {
 	for i := range ops {
-		size += len(ops[i].Key) + len(ops[i].Value)
+		size += sizeOf(&ops[i])
 	}
 	return size
 }
@@ -105,6 +107,11 @@ func (gs *writeGroups) do(ctx context.Context, call *peer.Call) {
 		<-g.done // its deadline has passed, too, and it knows who holds what
 	}
 	copy(call.Results, g.call.Results[at:])
+	if later := slices.IndexFunc(call.Results, func(r kv.Result) bool { return errors.Is(r.Err, peer.ErrLater) }); later >= 0 {
+		rest := *call
+		rest.Ops, rest.Results = call.Ops[later:], call.Results[later:]
+		gs.coordinate(ctx, &rest)
+	}
 }
 
 // begin opens a group for calls like this one, which follows the last. mu is held.
@@ -112,7 +119,7 @@ func (gs *writeGroups) begin(ctx context.Context, like *peer.Call, deadline time
 	before := gs.last
 	g := &writeGroup{
 		open: true, first: deadline, earliest: deadline, spread: time.Until(deadline) / 100, done: make(chan struct{}),
-		call: peer.Call{Ring: like.Ring, Read: like.Read, Ops: make([]kv.Op, 0, len(before.call.Ops))},
+		call: peer.Call{Ring: like.Ring, Read: like.Read, Room: gs.room, Ops: make([]kv.Op, 0, len(before.call.Ops))},
 	}
 	gs.last = g
 	gs.background.Go(func() {
@@ -156,9 +163,8 @@ func (g *writeGroup) suits(call *peer.Call, deadline time.Time) bool {
 // add copies writes into the group, and returns where the first of them is.
 func (g *writeGroup) add(ops []kv.Op, deadline time.Time) (at int) {
 	at = len(g.call.Ops)
-	for _, op := range ops {
-		op.Key, op.Value = bytes.Clone(op.Key), bytes.Clone(op.Value)
-		g.call.Ops = append(g.call.Ops, op)
+	for i := range ops {
+		g.call.Ops = append(g.call.Ops, cloneOp(&ops[i]))
 	}
 	if deadline.Before(g.earliest) {
 		g.earliest = deadline

@@ -20,7 +20,6 @@ const stripes = 4096
 // longer than its context lasts.
 type keyLocks struct {
 	stripe [stripes]chan struct{} // each has room for one: who holds it
-	last   [stripes]lastWrite     // each is for who holds the lock
 }
 
 func newKeyLocks() *keyLocks {

@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -102,7 +103,9 @@ type Node struct {
 	keeper     *topology.Keeper
 	levels     *upgrade.Negotiator
 	locks      *keyLocks
-	groups     writeGroups
+	groups     writeGroups // of plain writes
+	batches    writeGroups // of writes that depend on what their keys hold
+	proposer   *caspaxos.Proposer
 	maybeStale maybeStale
 	memory     peer.Memory
 	windows    *budget.Budget // of bulk loads
@@ -147,6 +150,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		memory: peer.NewMemory(cfg.Memory), windows: budget.New(cmp.Or(cfg.Memory.Size()/16, 2*diskLoad.windows)),
 	}
 	n.groups = writeGroups{coordinate: n.coordinateAllHere, background: &n.background}
+	n.batches = writeGroups{coordinate: n.coordinateAllHere, background: &n.background, room: batchValueBytes}
 	n.stall = replica.NewStallDetector(store, n.maybeStale.raise, &n.background)
 	meta := n.stall.Metadata(store)
 	var err error
@@ -156,6 +160,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if n.clock, err = clock.New(ctx, cfg.Name, n.hlc, meta); err != nil {
 		return nil, err
 	}
+	n.proposer = newProposer(n)
 	n.maybeStale.raise()
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
@@ -172,7 +177,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	}
 	if n.replica, err = replica.New(ctx, replica.Config{
 		Name: cfg.Name, Store: store, Meta: meta, Stall: n.stall, Ring: n.keeper, HLC: n.hlc, Clock: n.clock,
-		Partitions: cfg.Ring.Partitions, TombstoneGrace: cfg.TombstoneGrace,
+		Partitions: cfg.Ring.Partitions, TombstoneGrace: cfg.TombstoneGrace, Levels: n.levels,
 	}); err != nil {
 		return nil, err
 	}
@@ -315,10 +320,13 @@ func (n *Node) watchStore(ctx context.Context) error {
 	}
 }
 
-// watchPulse logs when the store begins to hang, until ctx ends.
+// watchPulse logs when the store begins to hang, and frees the replica's expired log, until ctx ends.
 func (n *Node) watchPulse(ctx context.Context) error {
 	return logthrottle.Every(ctx, n.logger, time.Second, "the store hangs: others do without this node until it is back",
-		func(context.Context) error { return n.stall.Stalled() })
+		func(context.Context) error {
+			n.replica.Log.Trim()
+			return n.stall.Stalled()
+		})
 }
 
 // Name returns the node's name.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // Conditional writes that come to nothing leave no promise behind, which would
@@ -32,7 +33,7 @@ func TestFailedConditionsLeaveNoPromise(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Past the first look, as when another writer comes in between.
-		r := a.tryIf(t.Context(), admitted.s, &create)
+		r := writeWithoutRead(t.Context(), a, admitted.s, &create)
 		admitted.release()
 		if !errors.Is(r.Err, kv.ErrPrecondition) {
 			t.Fatalf("created what is there: %v", r.Err)
@@ -63,7 +64,7 @@ func TestCoordinatorsAtOnceHaveOneWinner(t *testing.T) {
 					return
 				}
 				defer a.release()
-				if n.tryIf(t.Context(), a.s, &create).Err == nil {
+				if writeWithoutRead(t.Context(), n, a.s, &create).Err == nil {
 					created.Add(1)
 				}
 			})
@@ -86,14 +87,14 @@ func TestNewStampsAtOnceFailNobody(t *testing.T) {
 	for _, n := range c.nodes()[:2] {
 		others.Go(func() {
 			for restamping.Err() == nil {
-				_, _, _ = n.restamp(restamping, n.keeper.State(), []byte("k"))
+				_ = acceptors{n, n.keeper.State()}.restamp(restamping, []byte("k"))
 			}
 		})
 	}
 	n := c.node("n3")
 	create := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("k")}, If: &kv.Condition{NoneMatchAny: true}}
 	for range 500 {
-		if r := n.tryIf(t.Context(), n.keeper.State(), &create); !errors.Is(r.Err, kv.ErrPrecondition) && !errors.Is(r.Err, kv.ErrConflict) {
+		if r := writeWithoutRead(t.Context(), n, n.keeper.State(), &create); !errors.Is(r.Err, kv.ErrPrecondition) && !errors.Is(r.Err, kv.ErrConflict) {
 			t.Errorf("create what is there: %v", r.Err)
 		}
 		if r := n.get(t.Context(), n.keeper.State(), &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte("k")}}, nil); r.Err != nil {
@@ -115,4 +116,13 @@ func (c *cluster) awaitNoPromises() {
 		}
 		return true
 	})
+}
+
+// writeWithoutRead runs a dependent write whose local copy is missing, and takes no lock.
+func writeWithoutRead(ctx context.Context, n *Node, s *topology.State, op *kv.Op) kv.Result {
+	var results [2]kv.Result
+	// A barrier that any version satisfies forces the prepare round.
+	ops := []kv.Op{*op, {Verb: kv.Barrier, Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: 1}}}}
+	n.proposer.Run(ctx, acceptors{n, s}, ops, results[:], func([]byte) kv.Entry { return kv.Entry{} })
+	return results[0]
 }

@@ -1,12 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,33 +29,13 @@ type round struct {
 	ops  []kv.Op                // whose bytes nobody changes
 	to   []topology.ReplicaPlan // by operation
 
-	mu      sync.Mutex // guards what follows
-	votes   []vote     // by operation
-	open    int        // operations that are not decided
-	decided chan struct{}
-	ended   chan struct{} // closed when nothing of it is on its way any more
-	stale   string        // a node that knows a newer ring than s; "" for none
-}
-
-// vote is what the replicas said to one operation.
-type vote struct {
-	yes, no quorum.Mask
-	never   quorum.Mask // who has certainly not taken an entry, and will not
-	durable int
-	hinted  int
-	newer   bool       // somebody holds a newer version
-	barred  bool       // somebody has promised to take nothing so old
-	met     kv.Version // the newest that was promised or held where a promise was refused
-	over    bool
-	refused []refusal
-	answers []quorum.Answer // of those who did anything but an Apply: what they hold, as far as they say
-	faults  []error
-}
-
-// refusal is a replica whose store has not taken an entry, and why.
-type refusal struct {
-	member *ring.Member
-	err    error
+	mu        sync.Mutex // guards what follows
+	votes     []vote     // by operation
+	open      int        // operations that are not decided
+	decided   chan struct{}
+	ended     chan struct{} // closed when nothing of it is on its way any more
+	contested chan struct{} // signalled when a concurrent write has cost a vote
+	stale     string        // a node that knows a newer ring than s; "" for none
 }
 
 // replicaCall is the part of a round, or of a read of many keys, that one replica performs.
@@ -100,7 +78,7 @@ func (c *replicaCall) free() {
 // entry already are counted in by have, unless it is nil.
 func (n *Node) newRound(s *topology.State, ops []kv.Op, to []topology.ReplicaPlan, have []quorum.Mask) *round {
 	r := &round{node: n, s: s, ops: ops, to: to, votes: make([]vote, len(ops)), decided: make(chan struct{}), ended: make(chan struct{})}
-	r.open = len(ops)
+	r.open, r.contested = len(ops), make(chan struct{}, 1)
 	for i := range r.votes {
 		if have != nil {
 			r.votes[i].yes = have[i]
@@ -153,8 +131,46 @@ func (r *round) run(ctx context.Context) {
 	end()
 	select {
 	case <-r.decided:
+	case <-r.contested:
+		r.awaitContested(ctx)
 	case <-ctx.Done():
 	}
+}
+
+// contestedPatience is how long a silent replica may hold up an operation that a concurrent write has
+// cost another vote. A retry can do without that replica.
+const contestedPatience = 200 * time.Millisecond
+
+// awaitContested waits until the round is decided, and fails such operations meanwhile.
+func (r *round) awaitContested(ctx context.Context) {
+	tick := time.NewTicker(contestedPatience / 20)
+	defer tick.Stop()
+	for {
+		select {
+		case <-r.decided:
+			return
+		case <-ctx.Done():
+			return
+		case now := <-tick.C:
+			r.mu.Lock()
+			for i := range r.votes {
+				if v := &r.votes[i]; !v.over && (v.newer || v.barred) && r.to[i].Write.Lost(v.no|r.silent(i, now)&^v.yes) {
+					r.decide(v)
+				}
+			}
+			r.mu.Unlock()
+		}
+	}
+}
+
+// silent returns the replicas of an operation that have not responded for contestedPatience.
+func (r *round) silent(at int, now time.Time) (silent quorum.Mask) {
+	for bit, m := range r.to[at].Members {
+		if client, err := r.node.peers.To(m); err == nil && client.Silent(now) > contestedPatience {
+			silent = silent.With(bit)
+		}
+	}
+	return silent
 }
 
 // roomEvery is how often a call is tried again that found no room on its way.
@@ -211,116 +227,8 @@ func (r *round) took(c *replicaCall, err error) {
 	}
 }
 
-// count counts what one replica said to one operation. mu is held.
-func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
-	op, v := &r.ops[at], &r.votes[at]
-	switch {
-	case result.Err == nil && op.Verb != kv.Apply:
-		v.yes = v.yes.With(bit)
-		v.answers = append(v.answers, quorum.Answer{Replica: bit, Entry: result.Entry})
-	case result.Err == nil && result.Entry.Version == op.Version:
-		v.yes = v.yes.With(bit)
-		v.durable += result.Receipt.Durable
-	case result.Err == nil:
-		v.no = v.no.With(bit)
-		if result.Existed {
-			v.never = v.never.With(bit)
-		}
-		v.newer = true
-		v.faults = append(v.faults, fmt.Errorf("%s holds a newer version", m.Name))
-	default:
-		v.no = v.no.With(bit)
-		if errors.Is(result.Err, kv.ErrConflict) || errors.Is(result.Err, peer.ErrStale) || errors.Is(result.Err, peer.ErrNotSent) {
-			v.never = v.never.With(bit)
-		}
-		v.faults = append(v.faults, result.Err)
-		switch {
-		case errors.Is(result.Err, peer.ErrStale):
-			r.stale = m.Name
-		case errors.Is(result.Err, kv.ErrConflict):
-			v.barred = true
-			if v.met.Compare(result.Entry.Version) < 0 {
-				v.met = result.Entry.Version
-			}
-		}
-		if op.Verb == kv.Apply && missed(result.Err) && m.Storage != r.node.id {
-			v.hinted++
-			r.node.upkeep.Hint(m, r.s.Ring.Partition(op.Key), &op.Entry)
-		}
-		if op.Verb == kv.Apply && replica.Refuses(result.Err) {
-			v.refused = append(v.refused, refusal{m, result.Err})
-		}
-	}
-	if v.yes != 0 && len(v.refused) > 0 {
-		r.remind(op, v)
-	}
-	r.settle(at)
-}
-
-// remind keeps in mind that replicas have refused what others have taken. mu is held.
-func (r *round) remind(op *kv.Op, v *vote) {
-	for _, f := range v.refused {
-		if f.member.Storage == r.node.id {
-			r.node.replica.Lacks.Note(f.err)
-			continue
-		}
-		v.hinted++
-		r.node.upkeep.Hint(f.member, r.s.Ring.Partition(op.Key), &op.Entry)
-	}
-	v.refused = nil
-}
-
-// missed reports whether a replica that failed so is to be told later.
-func missed(err error) bool {
-	return errors.Is(err, peer.ErrUnavailable) || errors.Is(err, peer.ErrOverloaded) ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
-}
-
-// settle decides an operation as soon as more votes cannot change what becomes
-// of it. Where all have been full so far, the others are waited for: that nobody
-// has taken it is for all to say. mu is held.
-func (r *round) settle(at int) {
-	v, to := &r.votes[at], &r.to[at]
-	full := v.yes == 0 && v.no.Count() < len(to.Members) && all(v.faults, kv.ErrFull)
-	if v.over || !to.Write.Reached(v.yes) && (full || !to.Write.Lost(v.no)) {
-		return
-	}
-	v.over = true
-	if r.open--; r.open == 0 {
-		close(r.decided)
-	}
-}
-
-// outcome returns nil where enough replicas did an operation, and says who did.
-// Otherwise some may have done it, and the error is peer.ErrStale where it may
-// be tried again under a newer ring, kv.ErrFull where nobody had room, or
-// peer.ErrUnavailable; with it ctx's error where that is why.
-func (r *round) outcome(ctx context.Context, at int) (kv.Receipt, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	v, to := &r.votes[at], &r.to[at]
-	newest := to.Write[len(to.Write)-1]
-	receipt := kv.Receipt{
-		N: to.N, Need: newest.Need, Ring: r.s.Version(),
-		Answered: (v.yes & newest.Of).Count(), Durable: v.durable, Hinted: v.hinted,
-	}
-	switch {
-	case to.Write.Reached(v.yes):
-		return receipt, nil
-	case r.stale != "":
-		return receipt, &refused{r.stale, fmt.Errorf("%s knows a newer ring than %d: %w", r.stale, r.s.Version(), peer.ErrStale)}
-	case v.no.Count() == len(to.Members) && (all(v.faults, kv.ErrFull) || all(v.faults, kv.ErrTooLarge)):
-		return receipt, v.faults[0]
-	case !v.over && ctx.Err() != nil:
-		return receipt, fmt.Errorf("%d of %d replicas hold %q, %d are needed: %w",
-			receipt.Answered, to.N, r.ops[at].Key, newest.Need, ctx.Err())
-	}
-	return receipt, &tooFew{receipt: receipt, key: bytes.Clone(r.ops[at].Key), faults: v.faults}
-}
-
-// untaken reports whether it is certain that nobody has taken the entry of a round of one Apply.
-// It waits a moment for those who have not answered.
-func (r *round) untaken(ctx context.Context) bool {
+// awaitStragglers waits a moment for the replicas that have not answered.
+func (r *round) awaitStragglers(ctx context.Context) {
 	moment := time.NewTimer(replica.Patience)
 	defer moment.Stop()
 	select {
@@ -328,7 +236,6 @@ func (r *round) untaken(ctx context.Context) bool {
 	case <-moment.C:
 	case <-ctx.Done():
 	}
-	return r.said().never.Count() == len(r.to[0].Members)
 }
 
 // all reports whether there are faults, and all of them are one.
@@ -341,33 +248,11 @@ func all(faults []error, is error) bool {
 	return len(faults) > 0
 }
 
-// tooFew says that too few replicas did what was asked. It is
-// peer.ErrUnavailable and nothing else: what single replicas said must not be
-// taken for the answer.
-type tooFew struct {
-	receipt kv.Receipt
-	key     []byte
-	faults  []error
-}
-
-// Error names each replica's fault.
-func (e *tooFew) Error() string {
-	why := make([]string, len(e.faults))
-	for i, err := range e.faults {
-		why[i] = err.Error()
-	}
-	return fmt.Sprintf("%d of %d replicas answered for %q, %d are needed: %s",
-		e.receipt.Answered, e.receipt.N, e.key, e.receipt.Need, strings.Join(why, "; "))
-}
-
-// Unwrap returns peer.ErrUnavailable.
-func (e *tooFew) Unwrap() error { return peer.ErrUnavailable }
-
-// said returns what the replicas have said so far in a round of one operation.
-func (r *round) said() vote {
+// said returns what the replicas have said so far to an operation.
+func (r *round) said(at int) vote {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := r.votes[0]
+	v := r.votes[at]
 	v.answers = slices.Clone(v.answers) // who counts them changes them, and more may come
 	return v
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -57,7 +58,7 @@ const (
 // The pause is random: coordinators that begin again at once keep overtaking each other, as the
 // duelling proposers of Paxos do.
 func backOff(ctx context.Context, attempt int) bool {
-	if attempt == maxOvertaken {
+	if attempt >= maxOvertaken {
 		return false
 	}
 	time.Sleep(rand.N(1 + time.Duration(attempt)*backOffStep))
@@ -85,6 +86,32 @@ func (n *Node) learnFrom(ctx context.Context, err error) error {
 // call has a member perform a call, see [peer.Client.Do]; this node as a replica. What
 // another refuses is marked as refused by it.
 func (n *Node) call(ctx context.Context, m *ring.Member, call *peer.Call) error {
+	return n.callBy(ctx, (*peer.Client).Do, m, call)
+}
+
+// sendFunc is a way to have a peer perform a call.
+type sendFunc func(*peer.Client, context.Context, *peer.Call) error
+
+// sender returns how to send a call that is safe to abandon. A member that stops responding is
+// given up if a majority can do without it, unless it is being asked as the last resort.
+func (n *Node) sender(s *topology.State, m *ring.Member) sendFunc {
+	if s.Read.Copies() < 3 || n.suspects(m) {
+		return (*peer.Client).Do
+	}
+	return (*peer.Client).DoWhileResponsive
+}
+
+// suspects reports whether a member has recently stopped responding.
+func (n *Node) suspects(m *ring.Member) bool {
+	if m.Storage == n.id {
+		return false
+	}
+	client, err := n.peers.To(m)
+	return err == nil && client.Suspect(time.Now())
+}
+
+// callBy is call with a choice of how to send.
+func (n *Node) callBy(ctx context.Context, send sendFunc, m *ring.Member, call *peer.Call) error {
 	if m.Storage == n.id {
 		if err := n.stall.Await(ctx, nil, func() { n.replica.Serve(ctx, call) }); err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
@@ -93,7 +120,7 @@ func (n *Node) call(ctx context.Context, m *ring.Member, call *peer.Call) error 
 	}
 	client, err := n.peers.To(m)
 	if err == nil {
-		err = client.Do(ctx, call)
+		err = send(client, ctx, call)
 	}
 	if err != nil {
 		return err

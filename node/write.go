@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -30,13 +31,14 @@ import (
 func (n *Node) writeAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
 	unlock, err := n.locks.all(ctx, ops)
 	if err != nil {
-		kv.FailAll(results, err)
+		kv.FailAll(results, unbegun(err))
 		return
 	}
 	defer unlock()
+	highest := n.replica.Log.Highest()
 	next, olds, err := n.stampAll(ctx, a.s, ops)
 	if err != nil {
-		kv.FailAll(results, err)
+		kv.FailAll(results, unbegun(err))
 		return
 	}
 	w := n.newBatchWrite(len(ops))
@@ -54,7 +56,26 @@ func (n *Node) writeAll(ctx context.Context, a *admission, ops []kv.Op, results 
 			w.at, w.ops = append(w.at, i), append(w.ops, kv.Op{Verb: kv.Apply, Entry: e, Need: ops[i].Need})
 		}
 	}
+	if a.s.Read.Copies() > 1 && n.levels.Enabled(feature.ExactlyOnce) {
+		w.trace(ops, results, highest)
+	}
 	w.apply(ctx, a, results)
+	for i := range ops {
+		redactFailure(&ops[i], &results[i])
+	}
+}
+
+// trace gives the entries their traces. No version that this node held was above highest.
+func (w *batchWrite) trace(ops []kv.Op, results []kv.Result, highest uint64) {
+	traces := make([]byte, 0, len(w.ops)*attempt.MaxPlainTrace)
+	for i, at := range w.at {
+		kind, start := attempt.Plain, len(traces)
+		if w.ops[i].Version.Time > highest {
+			kind = attempt.PlainLatest
+		}
+		traces = attempt.AppendPlain(traces, kind, &ops[at], results[at].Existed)
+		w.ops[i].Tag = traces[start:]
+	}
 }
 
 // stampAll returns the clock's reading for the first of the operations that writeAll has, whose
@@ -136,7 +157,7 @@ func (n *Node) newestOf(answers []quorum.Answer) kv.Result {
 // result that the operation has then; where do is false there is nothing to apply.
 func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int64) (e kv.Entry, result kv.Result, do bool) {
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
-		return kv.Entry{}, kv.Result{Err: err}, false
+		return kv.Entry{}, kv.Result{Err: unbegun(err)}, false
 	}
 	switch {
 	case n.restores(op, old, next):
@@ -144,7 +165,11 @@ func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int6
 	case creates(op) && old.Version.Time >= next: // right behind a recent deletion, and before what follows that
 		next = old.Version.Time + 1 + rand.Uint64N(1<<10)
 	}
-	return n.judge(op, old, n.stamp(next, old.Version), now)
+	v := n.stamp(next, old.Version)
+	if !attempt.Allows(op, v) {
+		return kv.Entry{}, kv.Result{Err: attempt.ErrExpired}, false
+	}
+	return n.judge(op, old, v, now)
 }
 
 // restores reports whether an operation brings a version of its own, from a backup, and may keep it.
@@ -318,9 +343,13 @@ func (w *batchWrite) replicate(ctx context.Context, s *topology.State, to []topo
 		if results[at].Receipt, results[at].Err = receipt, err; err == nil {
 			continue
 		}
-		results[at].Entry, results[at].Existed = kv.Entry{}, false
-		if errors.Is(err, peer.ErrStale) {
+		if errors.Is(err, peer.ErrStale) { // the result stands if the retry succeeds
 			left, stale = append(left, i), err
+			continue
+		}
+		results[at].Entry, results[at].Existed = kv.Entry{Version: w.ops[i].Version}, false
+		if said := r.said(i); said.contended() {
+			results[at].Err = contended(err)
 		}
 	}
 	if stale != nil {
@@ -350,94 +379,4 @@ func (w *batchWrite) applyAlone(ctx context.Context, s *topology.State, results 
 			results[at].Err = unclear(err)
 		}
 	}
-}
-
-// scratch is what a write needs for a moment, kept for reuse.
-type scratch struct {
-	value   []byte // receives the value that is replaced, which nobody wants
-	ops     [1]kv.Op
-	results [1]kv.Result
-}
-
-// maxScratch is the largest value buffer that is kept for reuse, in bytes.
-const maxScratch = 64 << 10
-
-var scratches = sync.Pool{New: func() any { return &scratch{value: make([]byte, 0, 4<<10)} }}
-
-func (sc *scratch) free() {
-	sc.ops[0], sc.results[0] = kv.Op{}, kv.Result{}
-	if cap(sc.value) > maxScratch {
-		sc.value = nil
-	}
-	scratches.Put(sc)
-}
-
-// writeAlone runs one operation that changes a key which nobody else holds.
-func (n *Node) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
-	if !n.stall.MayStall {
-		return n.writeHere(ctx, s, op)
-	}
-	if err := n.stall.Stalled(); err != nil {
-		return kv.Result{Err: peer.NotSent(fmt.Errorf("%s: %w", n.cfg.Name, err))}
-	}
-	mine, result := *op, new(kv.Result)
-	mine.Key, mine.Value = bytes.Clone(op.Key), bytes.Clone(op.Value)
-	if op.If != nil {
-		condition := *op.If
-		mine.If = &condition
-	}
-	if op.Change != nil {
-		mine.Change = cloneChange(op.Change)
-	}
-	if err := n.stall.Await(ctx, nil, func() { *result = n.writeHere(ctx, s, &mine) }); err != nil {
-		return kv.Result{Err: fmt.Errorf("%s: %w", n.cfg.Name, err)}
-	}
-	return *result
-}
-
-// writeHere is writeAlone, for as long as the store takes.
-func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
-	sc := scratches.Get().(*scratch)
-	defer sc.free()
-	lock, err := n.locks.one(ctx, op.Key)
-	if err != nil {
-		return kv.Result{Err: err}
-	}
-	defer func() { <-lock }()
-	value := sc.value
-	if op.Verb == kv.Update {
-		value = nil // what the function answers may refer to it
-	}
-	old, err := n.store.Get(ctx, op.Key, value)
-	if op.Verb != kv.Update && cap(old.Value) > cap(sc.value) {
-		sc.value = old.Value[:0] // the store made it larger
-	}
-	if err := ctx.Err(); err != nil {
-		return kv.Result{Err: err} // nobody waits, and others may have written since
-	}
-	next, late := n.clock.Stamp(ctx, 1)
-	if late != nil {
-		return kv.Result{Err: late}
-	}
-	e, result, do := n.decide(op, &old, err, next, n.clock.Now())
-	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
-	if !do {
-		return result
-	}
-	sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
-	n.replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
-	return concluded(result, &sc.results[0], e.Version)
-}
-
-// concluded completes the result of a write that was applied here alone.
-func concluded(result kv.Result, held *kv.Result, wanted kv.Version) kv.Result {
-	err := held.Err
-	if err == nil && held.Entry.Version != wanted {
-		err = fmt.Errorf("%q: %w", result.Entry.Key, kv.ErrConflict)
-	}
-	if err != nil {
-		return kv.Result{Receipt: result.Receipt, Err: err}
-	}
-	result.Receipt.Answered, result.Receipt.Durable = 1, held.Receipt.Durable
-	return result
 }

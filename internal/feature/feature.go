@@ -21,6 +21,10 @@ const Supported Level = 1
 const (
 	// TombstoneConditions lets a condition refer to the version of a deleted or expired key.
 	TombstoneConditions Level = 1
+	// ExactlyOnce adds tickets, traces and barriers to the peer protocol.
+	ExactlyOnce Level = 1
+	// PromisePages changes how replicas save their CASPaxos promises.
+	PromisePages Level = 1
 )
 
 var (

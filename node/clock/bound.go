@@ -21,6 +21,9 @@ const (
 	// boundAhead is how far ahead of the clock the bound is. So few saves are needed, and a
 	// node that was killed is not far ahead of the others when it is back.
 	boundAhead = 4 * time.Second
+	// boundMargin is how far the bound is above a clock that is already ahead. It is small, or quick
+	// restarts would add up to more than other nodes' clocks follow.
+	boundMargin = 100 * time.Millisecond
 	// boundEvery is how often it is raised.
 	boundEvery = time.Second
 )
@@ -72,7 +75,7 @@ func (b *upperBound) save(ctx context.Context, always bool) error {
 	}
 	defer b.place.Release(1)
 	last := kv.Version{Time: b.clock.Last()}.Wall().UnixMilli()
-	ms := max(b.clock.Now(), last) + boundAhead.Milliseconds()
+	ms := max(b.clock.Now()+boundAhead.Milliseconds(), last+boundMargin.Milliseconds())
 	if ms <= b.saved { // the wall clock was set back, or somebody else has just raised it
 		if !always {
 			return nil

@@ -111,7 +111,9 @@ func TestRefusedWritesStayRefused(t *testing.T) {
 					for i, key := range ownedBy(c, "n1", 2) {
 						must(t, c.Put("n2", key, "first", ""))
 						fault.begin(c)
-						if err := write(t.Context(), c, "n2", key); err == nil {
+						ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond) // too short for a failover
+						defer cancel()
+						if err := write(ctx, c, "n2", key); err == nil {
 							t.Fatal("it was acknowledged")
 						}
 						c.Pass(c.opts.Timeout)

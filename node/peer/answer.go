@@ -10,10 +10,10 @@ import (
 )
 
 // How many operations are served before their results are sent: the values in these are held in
-// memory meanwhile. There is no bound for those of changes, so they are fewer.
+// memory meanwhile. The handler leaves those for later that exceed Call.Room.
 const (
 	readsAtOnce   = 128
-	changesAtOnce = 16
+	changesAtOnce = 64
 )
 
 // answer serves the calls of a frame, and sends the results.
@@ -79,7 +79,7 @@ type kind int
 
 const (
 	reading  kind = iota // may be done twice; the result has a value
-	changing             // must be done once; the result has a value
+	changing             // must be done once; it depends on what the key holds
 	writing              // must be done once; the result has none
 )
 
@@ -87,7 +87,10 @@ func kindOf(op *kv.Op) kind {
 	switch op.Verb {
 	case kv.Get, kv.Promise:
 		return reading
-	case kv.Update:
+	case kv.Update, kv.Barrier:
+		return changing
+	}
+	if op.If != nil && !op.Blind {
 		return changing
 	}
 	return writing

@@ -75,7 +75,8 @@ type Call struct {
 	Results []kv.Result
 	// Room is how many bytes the values may take that are read for Results; 0 is no
 	// bound. The first read is done however large its value is. Those that find no
-	// room have ErrLater. It is for calls that do nothing but read and promise.
+	// room have ErrLater. Writes that return values stop likewise: all after the first ErrLater
+	// are left undone.
 	Room int
 }
 

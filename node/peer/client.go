@@ -33,6 +33,8 @@ type Client struct {
 	ahead   atomic.Bool // what Ahead returns
 	full    error       // of a call that there is no room for
 
+	suspected atomic.Int64 // the client's age when the peer was last found unresponsive; see Suspect
+
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc
 	group sync.WaitGroup // what the lanes run
@@ -93,7 +95,7 @@ func (c *Client) DoWithin(ctx context.Context, call *Call, patience time.Duratio
 	if p == nil {
 		return nil, err
 	}
-	if p.endsWithin(min(patience, time.Until(deadline))) {
+	if p.endsWithin(min(patience, time.Until(deadline)), nil) {
 		return nil, c.calls.put(p)
 	}
 	return func() error {

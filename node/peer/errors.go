@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
 
 // code is an error on the wire. The numbers are part of the protocol.
@@ -32,6 +33,8 @@ const (
 	codeBadNeed      code = 14
 	codeLater        code = 15
 	codeRefused      code = 16
+	codeExpired      code = 17
+	codeContended    code = 18
 	codeOther        code = 255
 )
 
@@ -73,6 +76,8 @@ var codes = [...]struct {
 	err  error
 }{
 	{codeNotSent, errUnsent},
+	{codeExpired, attempt.ErrExpired},
+	{codeContended, attempt.ErrContended},
 	{codeUnavailable, ErrUnavailable},
 	{codeUnavailable, kv.ErrClosed},      // the peer is shutting down,
 	{codeUnavailable, kv.ErrUnavailable}, // its store is away,

@@ -70,8 +70,8 @@ func (o *pool) put(p *pending) error {
 	return err
 }
 
-// endsWithin reports whether done has received within a time.
-func (p *pending) endsWithin(d time.Duration) bool {
+// endsWithin reports whether done has received within a time, and before cancel is closed.
+func (p *pending) endsWithin(d time.Duration, cancel <-chan struct{}) bool {
 	if p.timer == nil {
 		p.timer = time.NewTimer(d)
 	} else {
@@ -82,8 +82,9 @@ func (p *pending) endsWithin(d time.Duration) bool {
 	case <-p.done:
 		return true
 	case <-p.timer.C:
-		return false
+	case <-cancel:
 	}
+	return false
 }
 
 // leave gives the caller its buffers back, and returns whether a frame took

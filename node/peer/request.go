@@ -48,6 +48,9 @@ const (
 	ifTombstones   byte = 8 // see feature.TombstoneConditions
 )
 
+// verbTagged is set in the verb of an operation that ends with a tag; see feature.ExactlyOnce.
+const verbTagged byte = 128
+
 // minOp is the size of the shortest operation: verb, flags, empty key.
 const minOp = 3
 
@@ -74,6 +77,9 @@ type wireCall struct {
 // opSize returns at least the size of op on the wire.
 func opSize(op *kv.Op) int {
 	n := 32 + len(op.Key) + len(op.Value) + len(op.ContentType)
+	if len(op.Tag) > 0 {
+		n += binary.MaxVarintLen32 + len(op.Tag)
+	}
 	if op.If != nil {
 		n += 16 + 16*(len(op.If.Match)+len(op.If.NoneMatch))
 	}
@@ -115,7 +121,7 @@ func appendOp(dst []byte, op *kv.Op) []byte {
 		flag(op.ContentType != "", opContentType) | flag(op.Expires != 0, opExpires) |
 		flag(op.If != nil, opIf) | flag(op.Need != 0, opNeed) |
 		flag(!op.Version.IsZero(), opVersion) | flag(op.Deleted, opDeleted)
-	dst = append(dst, byte(op.Verb), flags)
+	dst = append(dst, byte(op.Verb)|flag(len(op.Tag) > 0, verbTagged), flags)
 	dst = appendBytes(dst, op.Key)
 	if op.Change != nil {
 		dst = appendChange(dst, op.Change)
@@ -136,6 +142,9 @@ func appendOp(dst []byte, op *kv.Op) []byte {
 	}
 	if flags&opVersion != 0 {
 		dst = appendVersion(dst, op.Version)
+	}
+	if len(op.Tag) > 0 {
+		dst = appendBytes(dst, op.Tag)
 	}
 	return dst
 }
@@ -224,8 +233,8 @@ func decodeRequest(body []byte, req *request) error {
 }
 
 func (d *decoder) op(op *kv.Op) {
-	op.Verb = kv.Verb(d.byte())
-	flags := d.byte()
+	verb, flags := d.byte(), d.byte()
+	op.Verb = kv.Verb(verb &^ verbTagged)
 	op.Blind, op.Deleted = flags&opBlind != 0, flags&opDeleted != 0
 	op.Key = d.bytes()
 	switch {
@@ -253,6 +262,9 @@ func (d *decoder) op(op *kv.Op) {
 	}
 	if flags&opVersion != 0 {
 		op.Version = d.version()
+	}
+	if verb&verbTagged != 0 {
+		op.Tag = d.bytes()
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -163,7 +164,7 @@ type digestAnswer struct {
 
 // Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
 func (r *Replica) Answers() map[string]peer.AnswerFunc {
-	return map[string]peer.AnswerFunc{digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold}
+	return map[string]peer.AnswerFunc{digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts}
 }
 
 func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, error) {

@@ -1,60 +1,90 @@
 package replica
 
 import (
+	"iter"
 	"math/bits"
 	"sync"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
 
-// latches is how many parts a latch has, by key.
-const latches = 16
+// latches is how many parts a latch has. An apply holds its parts during its fsync, so there must
+// be enough that a promise seldom waits for another key.
+const latches = 4096
 
 // latch lets entries of many keys be applied at once, and keeps them out where
 // one key, or all, must be left alone for a moment.
-type latch struct{ part [latches]sync.RWMutex }
+type latch struct {
+	whole sync.RWMutex // held shared with any parts, and taken before them
+	part  [latches]sync.RWMutex
+}
 
-// latchOf uses other bits of the hash than those that choose the partition.
-func latchOf(key []byte) int { return int(xxhash.Sum64(key) >> 32 % latches) }
+// latchSet is some of a latch's parts.
+type latchSet [latches / 64]uint64
 
-// shared admits whoever applies operations, until release is called with what
-// it returns.
-func (f *latch) shared(ops []kv.Op) (held uint32) {
-	for i := range ops {
-		held |= 1 << latchOf(ops[i].Key)
+// add uses other bits of a key's hash than those that choose the partition.
+func (s *latchSet) add(hash uint64) {
+	part := hash >> 32 % latches
+	s[part/64] |= 1 << (part % 64)
+}
+
+// all yields the parts in ascending order, in which locking cannot deadlock.
+func (s *latchSet) all() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i, word := range s {
+			for ; word != 0; word &= word - 1 {
+				if !yield(i*64 + bits.TrailingZeros64(word)) {
+					return
+				}
+			}
+		}
 	}
-	for left := held; left != 0; left &= left - 1 { // in order, so that nobody waits in a circle
-		f.part[bits.TrailingZeros32(left)].RLock()
+}
+
+// shared admits an apply of operations, until release is called with what it returns.
+func (f *latch) shared(ops []kv.Op) (held latchSet) {
+	for i := range ops {
+		held.add(attempt.KeyHash(ops[i].Key))
+	}
+	f.whole.RLock()
+	for part := range held.all() {
+		f.part[part].RLock()
 	}
 	return held
 }
 
 // enter admits whoever changes something that is of no key, until leave is called.
 func (f *latch) enter() (leave func()) {
-	f.part[0].RLock()
-	return f.part[0].RUnlock
+	f.whole.RLock()
+	return f.whole.RUnlock
 }
 
-func (f *latch) release(held uint32) {
-	for ; held != 0; held &= held - 1 {
-		f.part[bits.TrailingZeros32(held)].RUnlock()
+func (f *latch) release(held latchSet) {
+	for part := range held.all() {
+		f.part[part].RUnlock()
 	}
+	f.whole.RUnlock()
 }
 
-// exclusive waits for those who apply a key, and keeps others out until unlock is
-// called.
-func (f *latch) exclusive(key []byte) (unlock func()) {
-	part := &f.part[latchOf(key)]
-	part.Lock()
-	return part.Unlock
+// exclusive calls do while no entry of the keys with these hashes is being applied.
+func (f *latch) exclusive(hashes []uint64, do func()) {
+	var held latchSet
+	for _, hash := range hashes {
+		held.add(hash)
+	}
+	defer f.enter()()
+	for part := range held.all() {
+		f.part[part].Lock()
+	}
+	do()
+	for part := range held.all() {
+		f.part[part].Unlock()
+	}
 }
 
 // wait returns once everything that was being applied is.
 func (f *latch) wait() {
-	for i := range f.part {
-		f.part[i].Lock()
-		f.part[i].Unlock() //nolint:staticcheck // it was only waited for
-	}
+	f.whole.Lock()
+	f.whole.Unlock() //nolint:staticcheck // it was only waited for
 }

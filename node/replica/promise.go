@@ -9,11 +9,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
-
-// promisesName is what the promises are saved under in the node's store.
-const promisesName = "promises"
 
 // Promises are what this replica has promised to conditional writes: to take
 // no entry of a key that is older than a version. One is over when something
@@ -21,14 +18,18 @@ const promisesName = "promises"
 // that forgot one could take an older write after all, and have a condition
 // that was judged without it come true too late.
 type Promises struct {
-	meta kv.Metadata // nil: they last as long as the process
+	meta  kv.Metadata // nil: they last as long as the process
+	paged func() bool // reports whether feature.PromisePages is enabled; nil: it is not
 
 	mu     sync.RWMutex // guards what follows
 	byKey  map[string]promise
 	number uint64 // counts the changes that have to be saved
 
-	saving sync.Mutex // held while the store saves
-	saved  uint64     // number that was saved; guarded by saving
+	saving sync.Mutex // held while the store saves; guards what follows
+	saved  uint64     // number that was saved
+	page   int        // written last
+	dirty  bool       // that write has failed
+	listed bool       // the store's JSON list may hold promises
 }
 
 // promise is a version, and when it was promised. Under is what was promised
@@ -37,30 +38,7 @@ type Promises struct {
 type promise struct {
 	version, under kv.Version
 	given          time.Time
-}
-
-// savedPromise is a promise in the store.
-type savedPromise struct {
-	Key  []byte `json:"key"`
-	Time uint64 `json:"time,string"`
-	Node uint64 `json:"node,string"`
-}
-
-// loadPromises returns what an earlier process has promised.
-func loadPromises(ctx context.Context, meta kv.Metadata, now time.Time) (*Promises, error) {
-	p := &Promises{meta: meta, byKey: map[string]promise{}}
-	if meta == nil {
-		return p, nil
-	}
-	var saved []savedPromise
-	if _, err := kv.LoadJSON(ctx, meta, promisesName, "the promises", &saved); err != nil {
-		return nil, err
-	}
-	for _, s := range saved {
-		v := kv.Version{Time: s.Time, Node: s.Node}
-		p.byKey[string(s.Key)] = promise{version: v, under: v, given: now}
-	}
-	return p, nil
+	page           int // that holds this version or a higher one, or unpaged
 }
 
 // refuse reports whether an entry is older than what was promised.
@@ -89,7 +67,7 @@ func (p *Promises) give(key []byte, v kv.Version) {
 	if made.version != v {
 		made.version, made.under = v, made.version
 	}
-	made.given = time.Now()
+	made.given, made.page = time.Now(), unpaged
 	p.byKey[string(key)] = made
 	p.number++
 }
@@ -105,7 +83,7 @@ func (p *Promises) withdraw(key []byte, v kv.Version) {
 	case made.under.IsZero():
 		delete(p.byKey, string(key))
 	default:
-		p.byKey[string(key)] = promise{version: made.under, under: made.under, given: made.given}
+		p.byKey[string(key)] = promise{version: made.under, under: made.under, given: made.given, page: made.page}
 	}
 }
 
@@ -143,34 +121,6 @@ func (p *Promises) keep(entries []kv.Entry, applied []kv.Applied) {
 	}
 }
 
-// save returns once everything that was promised before is saved. Calls that
-// come together share a save.
-func (p *Promises) save(ctx context.Context) error {
-	if p.meta == nil {
-		return nil
-	}
-	p.mu.RLock()
-	wanted := p.number
-	p.mu.RUnlock()
-	p.saving.Lock()
-	defer p.saving.Unlock()
-	if p.saved >= wanted {
-		return nil
-	}
-	p.mu.RLock()
-	number := p.number
-	all := make([]savedPromise, 0, len(p.byKey))
-	for key, made := range p.byKey {
-		all = append(all, savedPromise{Key: []byte(key), Time: made.version.Time, Node: made.version.Node})
-	}
-	p.mu.RUnlock()
-	if err := kv.SaveJSON(ctx, p.meta, promisesName, "the promises", all); err != nil {
-		return err
-	}
-	p.saved = number
-	return nil
-}
-
 // Overdue returns the keys of promises that were given before a moment and not
 // kept: their writers failed half-way.
 func (p *Promises) Overdue(before time.Time) [][]byte {
@@ -198,59 +148,57 @@ func (r *Replica) withdraw(ops []kv.Op, results []kv.Result) {
 // newer is in its way; the version of the result's entry says what. It answers as far as
 // there is room: see peer.Call.
 func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result, room int) {
-	given := false
+	hashes, gets := make([]uint64, len(ops)), make([]kv.Op, 0, len(ops))
 	for i := range ops {
-		unlock := r.latch.exclusive(ops[i].Key)
-		s := r.keeper.State()
-		switch made := r.Promises.of(ops[i].Key); {
-		case s.RefusesWrite(ring):
-			results[i] = kv.Result{Err: Stale(r.name, s)}
-		case ops[i].Version.Time <= r.Threshold(ops[i].Key):
-			results[i] = r.late(ops[i].Key)
-		case ops[i].Version.Compare(made) < 0:
-			results[i] = kv.Result{Entry: kv.Entry{Key: ops[i].Key, Version: made}, Err: errPromised(r.name, ops[i].Key)}
-		default:
-			r.Promises.give(ops[i].Key, ops[i].Version)
-			results[i] = kv.Result{}
-			given = true
-		}
-		unlock()
+		hashes[i] = attempt.KeyHash(ops[i].Key)
 	}
-	if !given {
+	r.latch.exclusive(hashes, func() {
+		for i := range ops {
+			if results[i] = r.give(ring, &ops[i]); results[i].Err == nil {
+				gets = append(gets, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: ops[i].Key}})
+			}
+		}
+	})
+	if len(gets) == 0 {
 		return
 	}
-	err := r.Promises.save(ctx)
-	space := newSpace(room)
+	held := make([]kv.Result, len(gets))
+	if err := r.Promises.save(ctx); err != nil {
+		kv.FailAll(held, err)
+	} else {
+		r.Read(ctx, gets, held, room) // a promise that is left for later is given again
+	}
 	for i := range ops {
-		if space.full() { // a promise may be given twice
-			kv.FailAll(results[i:], peer.ErrLater)
-			return
+		if results[i].Err == nil {
+			results[i], held = r.promised(&ops[i], &held[0]), held[1:]
 		}
-		if results[i].Err != nil {
-			continue
-		}
-		if err != nil {
-			results[i] = kv.Result{Err: err}
-			continue
-		}
-		results[i] = r.promised(ctx, &ops[i])
-		space.take(len(results[i].Entry.Value))
 	}
 }
 
-// promised answers what this node holds of a key that was promised.
-func (r *Replica) promised(ctx context.Context, op *kv.Op) kv.Result {
-	e, err := r.store.Get(ctx, op.Key, nil)
-	switch {
-	case errors.Is(err, kv.ErrNotFound):
-		return kv.Result{}
-	case err != nil:
-		return kv.Result{Err: err}
-	case e.Version.Compare(op.Version) >= 0:
-		r.Promises.met(op.Key, e.Version)
-		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: e.Version}, Err: errPromised(r.name, op.Key)}
+// give gives one promise unless something is in its way. The key's latch is held.
+func (r *Replica) give(ring uint64, op *kv.Op) kv.Result {
+	switch s, made := r.keeper.State(), r.Promises.of(op.Key); {
+	case s.RefusesWrite(ring):
+		return kv.Result{Err: Stale(r.name, s)}
+	case op.Version.Time <= r.Threshold(op.Key):
+		return r.late(op.Key)
+	case op.Version.Compare(made) < 0:
+		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: made}, Err: errPromised(r.name, op.Key)}
 	}
-	return kv.Result{Entry: e}
+	r.Promises.give(op.Key, op.Version)
+	return kv.Result{}
+}
+
+// promised returns the answer to a promise, given what the store holds of its key.
+func (r *Replica) promised(op *kv.Op, held *kv.Result) kv.Result {
+	switch v := held.Entry.Version; {
+	case errors.Is(held.Err, kv.ErrNotFound):
+		return kv.Result{}
+	case held.Err == nil && v.Compare(op.Version) >= 0:
+		r.Promises.met(op.Key, v)
+		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: v}, Err: errPromised(r.name, op.Key)}
+	}
+	return *held
 }
 
 func errPromised(name string, key []byte) error {

@@ -107,15 +107,20 @@ func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, err
 
 // Recall is Read for a coordinator, which can do without.
 func (r *Replica) Recall(ctx context.Context, ops []kv.Op, results []kv.Result) {
+	r.RecallWithin(ctx, ops, results, 0)
+}
+
+// RecallWithin is Recall with a limit on the values, as in peer.Call.Room.
+func (r *Replica) RecallWithin(ctx context.Context, ops []kv.Op, results []kv.Result, room int) {
 	if !r.stall.MayStall {
-		r.Read(ctx, ops, results, 0)
+		r.Read(ctx, ops, results, room)
 		return
 	}
 	mine, found := slices.Clone(ops), make([]kv.Result, len(ops))
 	for i := range mine {
 		mine[i].Key = bytes.Clone(mine[i].Key)
 	}
-	if err := r.stall.Await(ctx, closed, func() { r.Read(ctx, mine, found, 0) }); err != nil {
+	if err := r.stall.Await(ctx, closed, func() { r.Read(ctx, mine, found, room) }); err != nil {
 		kv.FailAll(results, fmt.Errorf("%s: %w", r.name, err))
 		return
 	}

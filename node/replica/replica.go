@@ -11,9 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -47,7 +49,8 @@ type Replica struct {
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Lacks      Lacks
 	Promises   *Promises
-	thresholds *thresholds // nil: the store cannot drop tombstones, or drops entries by itself
+	Log        *attempt.Log // of recent applies, unless this is the only replica
+	thresholds *thresholds  // nil: the store cannot drop tombstones, or drops entries by itself
 }
 
 // Config is what a [Replica] is made of.
@@ -62,6 +65,8 @@ type Config struct {
 	// Partitions and TombstoneGrace are as in the node's Config.
 	Partitions     int
 	TombstoneGrace time.Duration
+	// Levels reports which feature levels the cluster has enabled; nil means none.
+	Levels interface{ Enabled(level uint32) bool }
 }
 
 // New returns what a node holds as a replica, with what an earlier process of it has
@@ -69,7 +74,7 @@ type Config struct {
 func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
 		name: cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
-		Lacks: Lacks{meta: cfg.Meta},
+		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()),
 	}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.lasts = durable != nil && durable.Durable()
@@ -94,6 +99,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	if r.Promises, err = loadPromises(ctx, cfg.Meta, time.Now()); err != nil {
 		return nil, err
 	}
+	r.Promises.paged = func() bool { return cfg.Levels != nil && cfg.Levels.Enabled(feature.PromisePages) }
 	for _, key := range r.Promises.Overdue(time.Now().Add(time.Hour)) {
 		if e, err := r.store.Get(ctx, key, nil); err == nil {
 			r.Promises.met(key, e.Version) // it was kept, and that was not saved
@@ -104,7 +110,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 
 // Reset has a store forget what its node has promised as a replica.
 func Reset(ctx context.Context, meta kv.Metadata) error {
-	return errors.Join(meta.SaveMeta(ctx, promisesName, []byte("[]")), meta.SaveMeta(ctx, thresholdsName, []byte("[]")))
+	return errors.Join(resetPromises(ctx, meta), meta.SaveMeta(ctx, thresholdsName, []byte("[]")))
 }
 
 // learnPatience is for how long the requests of other nodes wait at one that
@@ -128,6 +134,10 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 		defer s.Release()
 		if s.RefusesRead(call.Ring, call.Read) {
 			kv.FailAll(call.Results, Stale(r.name, s))
+			return
+		}
+		if len(call.Ops) > 0 && call.Ops[0].Verb == kv.Trace { // which a session serves apart from reads
+			r.traces(call.Ops, call.Results)
 			return
 		}
 		r.Read(ctx, call.Ops, call.Results, call.Room)
@@ -265,6 +275,9 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 		}
 	}
 	r.Promises.keep(a.entries, a.applied)
+	if s := r.keeper.State(); len(s.Live) > 1 || s.Ring.Copies() > 1 {
+		r.Log.Add(ops, results, a.at)
+	}
 }
 
 // change does what changes the store's entries, and has the digests follow.

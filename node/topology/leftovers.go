@@ -100,7 +100,7 @@ func (s *State) Checkpoint() (json.RawMessage, error) {
 	h := s.hardState.clone()
 	// The store may be from before a rebalance, and hold partitions that have moved since.
 	h.Merge, h.Clean = true, cleanAfter(h, s.Live, allPartitions(s.Ring.Partitions()))
-	return json.Marshal(h)
+	return h.encode()
 }
 
 // Resume saves a checkpoint as the store's ring state. A keeper with the same storage identity

@@ -290,15 +290,19 @@ func (h *hardState) checkSaved() error {
 	return check(h.Records)
 }
 
+func (h *hardState) encode() ([]byte, error) {
+	return json.Marshal(struct {
+		savedHead
+		*hardState
+	}{savedHead{savedFormat}, h})
+}
+
 // save keeps a hard state in the node's store, so that a later process keeps its promises.
 func (k *Keeper) save(ctx context.Context, h *hardState) error {
 	if k.meta == nil {
 		return nil
 	}
-	data, err := json.Marshal(struct {
-		savedHead
-		*hardState
-	}{savedHead{savedFormat}, h})
+	data, err := h.encode()
 	if err != nil {
 		return fmt.Errorf("save the ring: %w", err)
 	}

@@ -1,0 +1,230 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// dispatch sends a client's operations to their coordinators, and retries those that certainly
+// had no effect: at another replica, under a newer ring, or with a new ticket. An operation is
+// never retried after a later one on its key may have run.
+type dispatch struct {
+	n       *Node
+	s       *topology.State // of the last try
+	ops     []kv.Op
+	results []kv.Result
+	tickets tickets
+
+	failed   []uint64          // the storage identities of coordinators that were unavailable
+	own      map[int]kv.Result // this node's failures as coordinator, by operation
+	refusals int               // how often a newer ring had to be learned
+	retries  int
+}
+
+// run performs the operations at the given indexes, which ascend for each key.
+func (d *dispatch) run(ctx context.Context, todo []int) {
+	for len(todo) > 0 { // even if ctx has ended, because each operation needs a result
+		d.s = d.n.keeper.State()
+		parts := d.assign(todo)
+		d.tickets.issue(d.n, d.s, d.ops, todo)
+		d.sendAll(ctx, parts)
+		todo = d.review(ctx, parts)
+	}
+}
+
+// assign divides operations among coordinators, indexed like the members of the ring that is read.
+// An operation that has failed at all its replicas keeps its error.
+func (d *dispatch) assign(todo []int) [][]int {
+	members := d.s.Read.Members()
+	ranks, parts := make([]rank, len(members)), make([][]int, len(members))
+	for at := range members {
+		if ranks[at] = tried; !slices.Contains(d.failed, members[at].Storage) {
+			ranks[at] = d.n.rankOf(&members[at])
+		}
+	}
+	// A read that comes with writes goes the same way, so that each coordinator is called once.
+	here := !slices.ContainsFunc(todo, func(i int) bool { return d.ops[i].Verb != kv.Get })
+	for _, i := range todo {
+		at := d.n.coordinatorOf(d.s, d.s.Ring.Partition(d.ops[i].Key), here, func(at int) rank { return ranks[at] })
+		if at >= 0 {
+			if parts[at] == nil {
+				parts[at] = make([]int, 0, 2*len(todo)/len(members)+1)
+			}
+			parts[at] = append(parts[at], i)
+		} else if own, ok := d.own[i]; ok {
+			d.results[i] = own // it names the replicas that this node could not reach
+		} else {
+			d.results[i].Err = fmt.Errorf("no replica of %q can be reached: %w", d.ops[i].Key, d.results[i].Err)
+		}
+	}
+	return parts
+}
+
+// sendAll runs all parts concurrently. This node's own runs on the caller's goroutine, because its
+// calls are deep and a new stack would have to grow.
+func (d *dispatch) sendAll(ctx context.Context, parts [][]int) {
+	members, inline := d.s.Read.Members(), -1
+	var others sync.WaitGroup
+	for at, part := range parts {
+		switch {
+		case len(part) == 0:
+		case len(part) == len(d.ops), members[at].Storage == d.n.id:
+			inline = at
+		default:
+			others.Go(func() { d.send(ctx, &members[at], part) })
+		}
+	}
+	if inline >= 0 {
+		d.send(ctx, &members[inline], parts[inline])
+	}
+	others.Wait()
+}
+
+func (d *dispatch) send(ctx context.Context, m *ring.Member, part []int) {
+	call := peer.Call{Ring: d.s.Version(), Read: d.s.Read.Version(), Ops: d.ops, Results: d.results}
+	if len(part) < len(d.ops) {
+		call.Ops, call.Results = make([]kv.Op, len(part)), make([]kv.Result, len(part))
+		for i, at := range part {
+			call.Ops[i] = d.ops[at]
+		}
+	}
+	if m.Storage == d.n.id {
+		d.n.coordinateCall(ctx, d.s, &call)
+	} else {
+		d.n.forward(ctx, d.s, m, &call)
+	}
+	if len(part) < len(d.ops) {
+		for i, at := range part {
+			d.results[at] = call.Results[i]
+		}
+	}
+}
+
+// review resolves the unknown outcomes of the last try, and returns the operations to try again.
+func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
+	if !slices.ContainsFunc(d.results, func(r kv.Result) bool { return !final(r.Err) }) {
+		return nil
+	}
+	sent := slices.Concat(parts...)
+	slices.Sort(sent)
+	d.resolve(ctx, sent)
+	var refusal error
+	var expired, contention bool
+	for at, part := range parts {
+		for _, i := range part {
+			switch err := d.results[i].Err; {
+			case errors.Is(err, peer.ErrStale):
+				refusal, d.results[i].Err = err, peer.NotSent(unclear(err))
+			case errors.Is(err, attempt.ErrExpired):
+				expired, d.results[i].Err = true, peer.NotSent(unclear(err))
+			case !elsewhere(&d.ops[i], err):
+				continue
+			case errors.Is(err, attempt.ErrContended):
+				contention = true
+			default:
+				d.giveUp(&d.s.Read.Members()[at], i)
+			}
+			again = append(again, i)
+		}
+	}
+	if expired {
+		d.tickets.expiries++
+	}
+	if refusal != nil {
+		_ = d.n.learnFrom(ctx, refusal) // if that node has gone, the next try goes around it
+		d.refusals, d.failed = d.refusals+1, nil
+	}
+	if d.retries++; ctx.Err() != nil || d.refusals > maxRefused || contention && !backOff(ctx, d.retries) {
+		return nil
+	}
+	return d.keepOrder(sent, again)
+}
+
+// giveUp records that a member could not coordinate an operation.
+func (d *dispatch) giveUp(m *ring.Member, op int) {
+	if !slices.Contains(d.failed, m.Storage) {
+		d.failed = append(d.failed, m.Storage)
+	}
+	if m.Storage == d.n.id {
+		if d.own == nil {
+			d.own = map[int]kv.Result{}
+		}
+		d.own[op] = d.results[op]
+	}
+}
+
+// keepOrder returns the operations to retry, in order. A write is left out, and keeps its error, if
+// a later one on its key may have run. Later reads of a key are repeated with the earlier one.
+func (d *dispatch) keepOrder(sent, again []int) (todo []int) {
+	slices.Sort(again)
+	lastRun := map[string]int{} // by key
+	for _, i := range sent {
+		if _, retried := slices.BinarySearch(again, i); !retried && d.ops[i].Verb.IsWrite() {
+			lastRun[string(d.ops[i].Key)] = i
+		}
+	}
+	repeated := map[string]bool{}
+	for _, i := range sent {
+		key := string(d.ops[i].Key)
+		if _, retried := slices.BinarySearch(again, i); repeated[key] || retried && lastRun[key] <= i {
+			todo, repeated[key] = append(todo, i), true
+		}
+	}
+	return todo
+}
+
+// final reports whether an error is one of the usual answers, which need no review.
+func final(err error) bool {
+	return err == nil || errors.Is(err, kv.ErrNotFound) || errors.Is(err, kv.ErrPrecondition)
+}
+
+// elsewhere reports whether a failed operation may be tried at another coordinator: nothing of it
+// was sent, or it changes nothing.
+func elsewhere(op *kv.Op, err error) bool {
+	return errors.Is(err, peer.ErrNotSent) || !op.Verb.IsWrite() && errors.Is(err, peer.ErrUnavailable)
+}
+
+// waves divides operations into groups that are dispatched one after another. Within a group, those
+// on one key are all reads, all plain writes or all dependent writes. They take the same path then,
+// so one is rarely retried while the next succeeds.
+func waves(ops []kv.Op, todo []int) [][]int {
+	class := func(i int) kind {
+		switch {
+		case !ops[i].Verb.IsWrite():
+			return reading
+		case depends(&ops[i]):
+			return proposing
+		}
+		return writing
+	}
+	if !slices.ContainsFunc(todo, func(i int) bool { return class(i) != class(todo[0]) }) {
+		return [][]int{todo}
+	}
+	type place struct{ op, wave int }
+	last := make(map[string]place, len(todo))
+	var all [][]int
+	for _, i := range todo {
+		p, seen := last[string(ops[i].Key)]
+		if seen && class(i) != class(p.op) {
+			p.wave++
+		}
+		if p.wave == len(all) {
+			all = append(all, nil)
+		}
+		all[p.wave], last[string(ops[i].Key)] = append(all[p.wave], i), place{i, p.wave}
+	}
+	for _, wave := range all { // a coordinator shares rounds among neighbors of one kind
+		slices.SortStableFunc(wave, func(a, b int) int { return cmp.Compare(class(a), class(b)) })
+	}
+	return all
+}

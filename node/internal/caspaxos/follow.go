@@ -1,0 +1,68 @@
+package caspaxos
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+)
+
+// A key that this proposer has just written needs no prepare round (CASPaxos's one-round-trip
+// optimization). A majority holds version v, and so refuses anything older. No other node has a
+// version between v and its successor, which has the same time and a slightly higher node number.
+// So that majority has in effect promised the successor. Only v's proposer uses it, and only once.
+
+const (
+	// maxFollows is how many rounds in a row need no promises. Each has a Version.Node of its
+	// own, and the memory store abbreviates only 256 of them.
+	maxFollows = 7
+	// FollowWithin is for how long they may go on. Their versions have the time of the first,
+	// which clients see as the time of the write.
+	FollowWithin = time.Second
+)
+
+// recentWrites remembers the last accepted ballot of recently written keys, by hash.
+type recentWrites struct {
+	mu    sync.Mutex // guards slots
+	slots [4096]recentWrite
+}
+
+type recentWrite struct {
+	version kv.Version // also identifies the key
+	under   Replicas
+	follows int
+}
+
+func (w *recentWrites) slot(key []byte) *recentWrite {
+	return &w.slots[xxhash.Sum64(key)>>32%uint64(len(w.slots))]
+}
+
+// follow gives r the successor of its base as ballot, and reports whether that is allowed.
+func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	last := w.slot(r.key)
+	next := kv.Version{Time: last.version.Time, Node: last.version.Node + MaxBatch}
+	switch {
+	case last.version != r.base.Version, last.under != under, last.follows == maxFollows, next.Node < MaxBatch:
+	case time.UnixMilli(now).Sub(next.Wall()) > FollowWithin:
+	case r.base.Deleted && r.base.Expires != 0: // it has expired by one clock only
+	case slices.ContainsFunc(r.requests, func(q request) bool { return !attempt.Allows(q.Op, next) }):
+	default:
+		r.ballot, r.follows = next, last.follows+1
+		*last = recentWrite{}
+		return true
+	}
+	return false
+}
+
+// remember records that a majority has stored r's ballot.
+func (w *recentWrites) remember(r *register, under Replicas) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	*w.slot(r.key) = recentWrite{version: r.ballot, under: under, follows: r.follows}
+}

@@ -1,0 +1,211 @@
+// Package caspaxos runs writes that depend on what their key holds, and makes them linearizable
+// (CASPaxos: Rystsov, 2018). A version is its own ballot:
+//
+//  1. Prepare: a majority promises to store nothing of the key below a new version, and returns
+//     what it holds.
+//  2. The key's operations are evaluated in order, starting from the newest of these entries.
+//  3. Accept: a majority stores the final entry under the promised version.
+//
+// All keys of a batch share each round, and so its fsync. A key skips step 1 if this proposer has
+// just written it (follow.go). If the local copy suggests that a key will not change, a quorum
+// read replaces both rounds. All I/O is behind [Replicas].
+package caspaxos
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+)
+
+// Replicas is the acceptors of all keys under one ring state. Results are in the order of ops,
+// which the implementation may keep. Equal values must stand for the same ring state.
+type Replicas interface {
+	// Read performs linearizable reads.
+	Read(ctx context.Context, ops []kv.Op) []kv.Result
+	// Prepare sends kv.Promise operations.
+	Prepare(ctx context.Context, ops []kv.Op) Promises
+	// Accept sends kv.Apply operations. A result's error is kv.ErrConflict if a concurrent write
+	// won and no replica stored the entry, and attempt.ErrContended if some may have.
+	Accept(ctx context.Context, ops []kv.Op) []kv.Result
+}
+
+// Promises is the outcome of a prepare round, by index of the operation.
+type Promises interface {
+	// Result returns the newest entry of the replicas that promised. With kv.ErrConflict, the
+	// entry's version is the one to exceed.
+	Result(ctx context.Context, i int) kv.Result
+	// Stable reports whether a majority holds that entry, so that later reads will find it.
+	Stable(ctx context.Context, i int) bool
+	// Withdraw releases promises under which nothing was sent. It does not wait.
+	Withdraw(ctx context.Context, which []int)
+}
+
+// Config holds a Proposer's collaborators.
+type Config struct {
+	// Stamp returns a version that was never returned before, higher than above.
+	Stamp func(ctx context.Context, above kv.Version) (kv.Version, error)
+	// Now returns the time for expiry, in Unix milliseconds.
+	Now func() int64
+	// Evaluate returns the entry of version v that op makes of old, if it changes the key. It
+	// must be pure: it may run several times for one operation.
+	Evaluate func(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (next kv.Entry, result kv.Result, changed bool)
+	// BackOff waits before a retry, and reports whether to make it.
+	BackOff func(ctx context.Context, retries int) bool
+}
+
+// Proposer is safe for concurrent use, but concurrent batches with a key in common force each
+// other to retry.
+type Proposer struct {
+	cfg    Config
+	recent recentWrites
+}
+
+// New returns a Proposer.
+func New(cfg Config) *Proposer { return &Proposer{cfg: cfg} }
+
+// MaxBatch is the most operations that Run takes.
+const MaxBatch = 256
+
+// Run performs operations, in order for each key, and fills results. All have the same Need.
+// local returns this node's copy of a key, or the zero Entry; it may be stale.
+//
+// If a write fails after it was sent to replicas, its result holds the version that was sent.
+func (p *Proposer) Run(ctx context.Context, replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry) {
+	b := batch{Proposer: p, replicas: replicas, need: ops[0].Need, registers: registersOf(ops, results)}
+	for _, r := range b.registers {
+		r.base = local(r.key)
+		b.plan(r)
+	}
+	b.read(ctx)
+	for retries := 0; ; retries++ {
+		b.prepare(ctx)
+		b.accept(ctx)
+		if len(b.at(toPrepare)) == 0 || !p.cfg.BackOff(ctx, retries) {
+			return
+		}
+	}
+}
+
+// batch is the state of one Run.
+type batch struct {
+	*Proposer
+	replicas  Replicas
+	need      int
+	registers []*register
+}
+
+// at returns the registers that wait for a step.
+func (b *batch) at(s step) []*register {
+	return slices.DeleteFunc(slices.Clone(b.registers), func(r *register) bool { return r.step != s })
+}
+
+// plan chooses a register's first step by the local copy.
+func (b *batch) plan(r *register) {
+	r.above, r.step = r.base.Version, toPrepare
+	switch {
+	case r.hasBarrier():
+	case b.recent.follow(r, b.replicas, b.cfg.Now()):
+		if r.step = toAccept; !r.evaluate(&b.cfg) {
+			r.step = toRead // only an accept round would prove the local copy current
+		}
+	case !r.wouldChange(&b.cfg):
+		r.step = toRead
+	}
+}
+
+// read completes the registers whose operations change nothing.
+func (b *batch) read(ctx context.Context) {
+	registers := b.at(toRead)
+	if len(registers) == 0 {
+		return
+	}
+	ops, raw := make([]kv.Op, len(registers)), &kv.Condition{Tombstones: true}
+	for i, r := range registers {
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: r.key}, If: raw, Blind: !r.needsValue()}
+	}
+	for i, found := range b.replicas.Read(ctx, ops) {
+		r := registers[i]
+		r.base = found.Entry
+		switch {
+		case found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound):
+			r.fail(kv.Result{Err: found.Err})
+		case r.wouldChange(&b.cfg):
+			r.above, r.step = r.base.Version, toPrepare
+		default:
+			r.succeed(found.Receipt)
+		}
+	}
+}
+
+// prepare obtains promises, and evaluates the registers that get them.
+func (b *batch) prepare(ctx context.Context) {
+	var registers []*register
+	var ops []kv.Op
+	for _, r := range b.at(toPrepare) {
+		var err error
+		if r.ballot, err = b.cfg.Stamp(ctx, r.lowestBallot()); err != nil {
+			r.fail(kv.Result{Err: err})
+			continue
+		}
+		r.follows = 0
+		registers = append(registers, r)
+		ops = append(ops, kv.Op{Verb: kv.Promise, Entry: kv.Entry{Key: r.key, Version: r.ballot}})
+	}
+	if len(ops) == 0 {
+		return
+	}
+	promises := b.replicas.Prepare(ctx, ops)
+	var unused []int
+	for i, r := range registers {
+		found := promises.Result(ctx, i)
+		r.base = found.Entry
+		switch {
+		case found.Err != nil:
+			r.fail(kv.Result{Err: found.Err})
+			if errors.Is(found.Err, kv.ErrConflict) {
+				r.above, r.step = found.Entry.Version, toPrepare
+			}
+		case r.evaluate(&b.cfg):
+			r.step = toAccept
+		case !r.belowBarrier() && promises.Stable(ctx, i):
+			r.succeed(found.Receipt)
+		default:
+			r.restamp()
+			r.step = toAccept
+		}
+		if r.step != toAccept {
+			unused = append(unused, i)
+		}
+	}
+	if len(unused) > 0 {
+		promises.Withdraw(ctx, unused)
+	}
+}
+
+// accept has the evaluated entries stored.
+func (b *batch) accept(ctx context.Context) {
+	registers := b.at(toAccept)
+	if len(registers) == 0 {
+		return
+	}
+	ops := make([]kv.Op, len(registers))
+	for i, r := range registers {
+		ops[i] = r.proposal(b.need)
+	}
+	for i, stored := range b.replicas.Accept(ctx, ops) {
+		switch r := registers[i]; {
+		case stored.Err == nil:
+			r.succeed(stored.Receipt)
+			b.recent.remember(r, b.replicas)
+		case errors.Is(stored.Err, kv.ErrConflict), !r.changed && errors.Is(stored.Err, attempt.ErrContended):
+			r.fail(kv.Result{Receipt: stored.Receipt, Err: kv.ErrConflict})
+			r.above, r.step = r.ballot, toPrepare
+		default:
+			stored.Entry = kv.Entry{Version: r.ballot}
+			r.fail(stored)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package caspaxos
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+)
+
+// acceptor is a single replica that records the rounds it sees.
+type acceptor struct {
+	held     map[string]kv.Entry
+	promised []kv.Op
+	rounds   []string
+	refuse   error // the next accept
+}
+
+func (a *acceptor) Read(_ context.Context, ops []kv.Op) (results []kv.Result) {
+	a.rounds = append(a.rounds, "read")
+	for _, op := range ops {
+		results = append(results, kv.Result{Entry: a.local(op.Key)})
+	}
+	return results
+}
+
+func (a *acceptor) Prepare(_ context.Context, ops []kv.Op) Promises {
+	a.rounds, a.promised = append(a.rounds, "prepare"), ops
+	return a
+}
+
+func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
+	a.rounds = append(a.rounds, "accept")
+	results := make([]kv.Result, len(ops))
+	for i, op := range ops {
+		if results[i].Err = a.refuse; a.refuse == nil {
+			a.held[string(op.Key)] = op.Entry
+		}
+	}
+	a.refuse = nil
+	return results
+}
+
+func (a *acceptor) Result(_ context.Context, i int) kv.Result {
+	return kv.Result{Entry: a.local(a.promised[i].Key)}
+}
+func (a *acceptor) Stable(context.Context, int) bool { return true }
+func (a *acceptor) Withdraw(context.Context, []int)  { a.rounds = append(a.rounds, "withdraw") }
+func (a *acceptor) local(key []byte) kv.Entry        { return a.held[string(key)] }
+
+// setUp returns an acceptor, and a function that runs appends and checks which rounds they took.
+func setUp(t *testing.T) (*acceptor, func(rounds string, ops ...kv.Op) []kv.Result) {
+	a, clock := &acceptor{held: map[string]kv.Entry{}}, uint64(100)
+	p := New(Config{
+		Now:     func() int64 { return 0 },
+		BackOff: func(context.Context, int) bool { return true },
+		Stamp: func(_ context.Context, above kv.Version) (kv.Version, error) {
+			clock = max(clock, above.Time) + 1
+			return kv.Version{Time: clock, Node: 1 << 32}, nil
+		},
+		Evaluate: func(op *kv.Op, old *kv.Entry, v kv.Version, _ int64) (kv.Entry, kv.Result, bool) {
+			next := kv.Entry{Value: []byte(string(old.Value) + string(op.Value)), Version: v}
+			return next, kv.Result{Entry: next}, len(op.Value) > 0
+		},
+	})
+	return a, func(rounds string, ops ...kv.Op) []kv.Result {
+		t.Helper()
+		results := make([]kv.Result, len(ops))
+		a.rounds = nil
+		p.Run(t.Context(), a, ops, results, a.local)
+		if got := strings.Join(a.rounds, " "); got != rounds {
+			t.Errorf("rounds %q, want %q", got, rounds)
+		}
+		return results
+	}
+}
+
+func appending(key, value string) kv.Op {
+	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: []byte(key), Value: []byte(value)}}
+}
+
+func TestOperationsShareRoundsAndGetAscendingVersions(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	results := run("prepare accept", appending("j", "x"), appending("k", "a"), appending("k", "b"))[1:]
+	results = append(results, run("accept", appending("k", "c"), appending("k", "d"))...)
+	var last kv.Version
+	for i, r := range results {
+		if r.Err != nil || string(r.Entry.Value) != "abcd"[:i+1] || r.Entry.Version.Compare(last) <= 0 {
+			t.Errorf("operation %d: %+v after version %v", i, r, last)
+		}
+		last = r.Entry.Version
+	}
+	if a.held["k"].Version != last {
+		t.Errorf("%v is stored, and %v was returned", a.held["k"].Version, last)
+	}
+	run("read", appending("k", ""), appending("absent", ""))
+}
+
+func TestRetriesOnlyWhatNoReplicaStored(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	a.refuse = kv.ErrConflict
+	run("prepare accept prepare accept", appending("k", "a"))
+	a.refuse = attempt.ErrContended
+	if r := run("accept", appending("k", "b"))[0]; !errors.Is(r.Err, attempt.ErrContended) || r.Entry.Version.IsZero() {
+		t.Errorf("got %+v", r)
+	}
+	run("prepare accept", appending("k", "c")) // the successor is used up
+}
+
+func TestBarrierStopsALateAttempt(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	run("prepare accept", appending("k", "a"))
+	barrier := kv.Op{Verb: kv.Barrier, Entry: kv.Entry{Key: []byte("k"), Version: kv.Version{Time: 500}}}
+	run("prepare accept", barrier)
+	run("prepare withdraw", barrier)
+	late := appending("k", "b")
+	late.Tag = attempt.Ticket{Limit: 500}.Append(nil)
+	if r := run("prepare withdraw", late)[0]; !errors.Is(r.Err, attempt.ErrExpired) || string(a.held["k"].Value) != "a" {
+		t.Errorf("got %+v, and the key holds %q", r, a.held["k"].Value)
+	}
+}

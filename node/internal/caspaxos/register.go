@@ -1,0 +1,164 @@
+package caspaxos
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+)
+
+// step is what a register waits for.
+type step int
+
+const (
+	toRead step = iota
+	toPrepare
+	toAccept
+	finished
+)
+
+// register is one key of a batch.
+type register struct {
+	key      []byte // a copy: slow replicas are still sent it after Run has returned
+	requests []request
+	step     step
+
+	above   kv.Version // the highest version known of the key
+	ballot  kv.Version
+	follows int      // how many ballots in a row, up to this one, needed no prepare round
+	base    kv.Entry // what the key holds; zero for nothing
+	next    kv.Entry // what it is to hold
+	changed bool     // next is more than base restamped
+}
+
+// request is an operation and the place for its result.
+type request struct {
+	*kv.Op
+	result *kv.Result
+}
+
+// registersOf groups operations by key.
+func registersOf(ops []kv.Op, results []kv.Result) []*register {
+	var all []*register
+	byKey := make(map[string]*register, len(ops))
+	for i := range ops {
+		r := byKey[string(ops[i].Key)]
+		if r == nil {
+			r = &register{key: bytes.Clone(ops[i].Key)}
+			byKey[string(r.key)], all = r, append(all, r)
+		}
+		r.requests = append(r.requests, request{&ops[i], &results[i]})
+	}
+	return all
+}
+
+func (r *register) needsValue() bool {
+	return slices.ContainsFunc(r.requests, func(q request) bool { return q.Verb == kv.Update })
+}
+
+func (r *register) hasBarrier() bool {
+	return slices.ContainsFunc(r.requests, func(q request) bool { return q.Verb == kv.Barrier })
+}
+
+// belowBarrier reports whether a barrier needs a new version of the key.
+func (r *register) belowBarrier() bool {
+	return slices.ContainsFunc(r.requests, func(q request) bool {
+		return q.Verb == kv.Barrier && (q.Version.IsZero() || r.base.Version.Compare(q.Version) < 0)
+	})
+}
+
+// lowestBallot returns the version that the next ballot must exceed.
+func (r *register) lowestBallot() kv.Version {
+	lowest := r.above
+	for _, q := range r.requests {
+		if q.Verb == kv.Barrier && q.Version.Compare(lowest) > 0 {
+			lowest = q.Version
+		}
+	}
+	return lowest
+}
+
+// wouldChange reports whether any operation would change base. If none would, it fills the results.
+func (r *register) wouldChange(cfg *Config) (changed bool) {
+	now := cfg.Now()
+	for _, q := range r.requests {
+		if _, *q.result, changed = cfg.Evaluate(q.Op, &r.base, kv.Version{}, now); changed {
+			break
+		}
+	}
+	return changed
+}
+
+// evaluate runs the operations on base, fills next and the results, and reports whether the key
+// changes. Each change gets a version of its own, so that no ETag stands for two values. The last
+// gets the ballot; the others are just below it, and are never stored.
+func (r *register) evaluate(cfg *Config) bool {
+	r.next, r.changed = r.base, false
+	version, now := kv.Version{Time: r.ballot.Time, Node: r.ballot.Node - MaxBatch}, cfg.Now()
+	for _, q := range r.requests {
+		switch {
+		case q.Verb == kv.Barrier:
+			*q.result = kv.Result{}
+		case !attempt.Allows(q.Op, r.ballot):
+			*q.result = kv.Result{Err: attempt.ErrExpired}
+		default:
+			version.Node++
+			next, result, changed := cfg.Evaluate(q.Op, &r.next, version, now)
+			if *q.result = result; changed {
+				r.next, r.changed = next, true
+			}
+		}
+	}
+	if r.changed {
+		r.stampNext()
+	}
+	return r.changed
+}
+
+// restamp makes next the unchanged content of the key under the ballot.
+func (r *register) restamp() {
+	r.next.Deleted = r.next.Deleted || r.next.Version.IsZero()
+	r.stampNext()
+}
+
+// stampNext gives the ballot to next, and to the results that refer to it.
+func (r *register) stampNext() {
+	for _, q := range r.requests {
+		if v := &q.result.Entry.Version; *v == r.next.Version && !v.IsZero() {
+			*v = r.ballot
+		}
+	}
+	r.next.Version = r.ballot
+}
+
+// proposal returns the operation that stores next, with its trace.
+func (r *register) proposal(need int) kv.Op {
+	op := kv.Op{Verb: kv.Apply, Entry: r.next}
+	op.Key, op.Value = r.key, bytes.Clone(op.Value)
+	if !r.changed {
+		op.Tag = attempt.NewTrace(attempt.Restamp, r.base.Version)
+		return op
+	}
+	op.Need, op.Tag = need, attempt.NewTrace(attempt.Derived, r.base.Version)
+	for _, q := range r.requests {
+		op.Tag = attempt.AppendOutcome(op.Tag, q.Op, q.result)
+	}
+	return op
+}
+
+func (r *register) succeed(receipt kv.Receipt) {
+	r.step = finished
+	for _, q := range r.requests {
+		if q.result.Receipt = receipt; q.Verb == kv.Barrier {
+			q.result.Entry.Version = r.next.Version
+		}
+	}
+}
+
+func (r *register) fail(with kv.Result) {
+	r.step = finished
+	for _, q := range r.requests {
+		*q.result = with
+	}
+}

@@ -1,0 +1,81 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// A paused process keeps its connections open, and gossip takes seconds to notice it. A caller
+// that can use another replica gives up much sooner, but must tell a paused peer from a busy one.
+// So it probes the peer with a small read, on a lane that waits for no fsync and no third node.
+const (
+	probeEvery = 100 * time.Millisecond
+	// suspectAfter is how long a probed peer may send nothing on any lane.
+	suspectAfter = 500 * time.Millisecond
+	// suspectFor is how long it is avoided then, unless it is heard from.
+	suspectFor = 10 * time.Second
+)
+
+var errUnresponsive = errors.New("no response for " + suspectAfter.String())
+
+// DoWhileResponsive is [Client.Do], but fails with ErrUnavailable once the peer has sent nothing
+// at all for half a second. The peer may still perform the call.
+func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(c.cfg.Timeout)
+	}
+	p, err := c.begin(ctx, call, deadline)
+	if p == nil {
+		return err
+	}
+	l := c.lanes[call.Lane]
+	// Intervals are counted, not measured: this process may be the one that was paused.
+	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
+		if p.endsWithin(probeEvery, ctx.Done()) {
+			return c.calls.put(p)
+		}
+		if ctx.Err() != nil {
+			return c.abandon(ctx, l, p)
+		}
+		if silent += probeEvery; c.lastHeard() != heard {
+			heard, silent = c.lastHeard(), 0
+		} else {
+			c.probe()
+		}
+	}
+	c.suspected.Store(c.age(time.Now()))
+	switch why, left := l.leave(p); {
+	case !left:
+		<-p.done
+		return c.calls.put(p)
+	case why != nil:
+		return &unsent{c.failure(errUnresponsive)}
+	}
+	return c.failure(errUnresponsive)
+}
+
+// Suspect reports whether DoWhileResponsive gave up on the peer recently, and nothing has come since.
+func (c *Client) Suspect(now time.Time) bool {
+	since := c.suspected.Load()
+	return since != 0 && c.age(now)-since < int64(suspectFor) && c.lastHeard() < since
+}
+
+// lastHeard returns the client's age when anything last came from the peer.
+func (c *Client) lastHeard() (age int64) {
+	for _, l := range c.lanes {
+		age = max(age, l.heard.Load())
+	}
+	return age
+}
+
+// probe makes a running peer send something. Nobody waits for the reply, which may be a refusal.
+func (c *Client) probe() {
+	if c.lanes[ReplicaReads].asked.Load() == 0 {
+		call := &Call{Lane: ReplicaReads, Ops: []kv.Op{{Verb: kv.Get, Blind: true}}, Results: make([]kv.Result, 1)}
+		_, _ = c.begin(c.ctx, call, time.Now().Add(c.cfg.Stall))
+	}
+}

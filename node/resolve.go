@@ -1,0 +1,215 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	// resolveTimeout bounds how much later a client gets its error if no majority answers.
+	resolveTimeout  = 3 * time.Second
+	maxInquiryPause = time.Second
+	// glanceTimeout bounds the first queries, which must not wait for a replica that is paused.
+	glanceTimeout = 100 * time.Millisecond
+)
+
+// resolution determines the outcomes of a dispatch's failed writes, as package attempt describes.
+type resolution struct {
+	*dispatch
+	open     []int                 // the operations whose outcome is still unknown
+	barriers map[string]kv.Version // by key, once they are stored
+}
+
+// resolve gives each of the sent operations whose outcome is unknown its real result, or
+// peer.ErrNotSent. One that cannot be resolved keeps its error.
+func (d *dispatch) resolve(ctx context.Context, sent []int) {
+	r := resolution{dispatch: d, barriers: map[string]kv.Version{}}
+	above, unanswered := map[int]kv.Version{}, false // what each barrier must reach
+	for _, i := range sent {
+		result := &d.results[i]
+		ticket, ok := attempt.TicketOf(&d.ops[i])
+		if !ok || !unknownOutcome(result.Err) {
+			continue
+		}
+		if !errors.Is(result.Err, peer.ErrUnavailable) { // only attempt.ErrContended has travelled
+			result.Err = fmt.Errorf("%w: %w", peer.ErrUnavailable, result.Err)
+		}
+		// A coordinator that has answered will use no other version than the one it names.
+		if above[i] = result.Entry.Version; above[i].IsZero() {
+			above[i], unanswered = kv.Version{Time: ticket.Limit}, true
+		}
+		if result.Entry = (kv.Entry{}); r.majorityUp(d.ops[i].Key) {
+			r.open = append(r.open, i)
+		}
+	}
+	if len(r.open) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	if unanswered { // if a majority has the write, the key needs no new version
+		r.inquire(ctx, glanceTimeout)
+	}
+	r.storeBarriers(ctx, above)
+	// The barrier may still be on its way to a replica whose log is needed.
+	for pause := time.Duration(0); len(r.open) > 0 && pause < maxInquiryPause && ctx.Err() == nil; pause = 2*pause + 5*time.Millisecond {
+		time.Sleep(pause)
+		r.inquire(ctx, glanceTimeout+2*pause)
+	}
+}
+
+// majorityUp reports whether gossip shows enough of a key's replicas to store a barrier.
+func (r *resolution) majorityUp(key []byte) bool {
+	s := r.n.keeper.State()
+	to, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, r.n.id) // a majority can always be asked for
+	var up quorum.Mask
+	for at, m := range to.Members {
+		if at == to.Self || !r.n.peers.Away(m.Name) {
+			up = up.With(at)
+		}
+	}
+	return to.Write.Reached(up)
+}
+
+// storeBarriers stores a barrier for each open key, and gives up the operations whose barrier fails.
+func (r *resolution) storeBarriers(ctx context.Context, above map[int]kv.Version) {
+	d := dispatch{n: r.n}
+	index := map[string]int{}
+	for _, i := range r.open {
+		key := r.ops[i].Key
+		if at, seen := index[string(key)]; !seen {
+			index[string(key)] = len(d.ops)
+			d.ops = append(d.ops, kv.Op{Verb: kv.Barrier, Entry: kv.Entry{Key: key, Version: above[i]}})
+		} else if above[i].Compare(d.ops[at].Version) > 0 {
+			d.ops[at].Version = above[i]
+		}
+	}
+	d.results = make([]kv.Result, len(d.ops))
+	d.run(ctx, slices.Sorted(maps.Values(index)))
+	for key, at := range index {
+		if d.results[at].Err == nil {
+			r.barriers[key] = d.results[at].Entry.Version
+		}
+	}
+	r.open = slices.DeleteFunc(r.open, func(i int) bool { return r.barriers[string(r.ops[i].Key)].IsZero() })
+}
+
+// testimony is one replica's log.
+type testimony struct {
+	attempt.Report
+	storage uint64
+	elapsed time.Duration // see attempt.Witness
+}
+
+// inquire reads the replicas' logs until all open operations are decided, or all have answered.
+func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
+	now := r.n.keeper.State()
+	if len(r.open) == 0 || now.Oldest() > r.s.Version()+1 || now.Cluster() != r.s.Cluster() {
+		return // the write may have gone to the replicas of a ring that is not known any more
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	rings := slices.Concat(r.s.Live, now.Live)
+	query, asked := attempt.Query{Floor: math.MaxUint64}, map[uint64]*ring.Member{}
+	for _, i := range r.open {
+		ticket, _ := attempt.TicketOf(&r.ops[i])
+		query.Keys, query.IDs = append(query.Keys, attempt.KeyHash(r.ops[i].Key)), append(query.IDs, ticket.ID)
+		query.Floor = min(query.Floor, ticket.Floor)
+		members, _ := replicasUnder(rings, r.ops[i].Key)
+		for _, m := range members {
+			asked[m.Storage] = m
+		}
+	}
+	answers, heard := make(chan testimony, len(asked)), map[uint64]testimony{}
+	n, issued := r.n, r.tickets.issued
+	for _, m := range asked {
+		n.background.Go(func() {
+			report := readLog(ctx, n, m, query)
+			answers <- testimony{report, m.Storage, time.Since(issued)}
+		})
+	}
+	for len(r.open) > 0 && len(heard) < len(asked) {
+		select {
+		case answer := <-answers:
+			heard[answer.storage] = answer
+			r.decide(rings, heard)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// readLog returns a replica's answer to a query, or an empty report.
+func readLog(ctx context.Context, n *Node, m *ring.Member, query attempt.Query) (report attempt.Report) {
+	if m.Storage == n.id {
+		return n.replica.SearchLog(query)
+	}
+	client, err := n.peers.To(m)
+	if err != nil || client.Suspect(time.Now()) || client.Ask(ctx, attempt.Question, query, &report) != nil {
+		return attempt.Report{}
+	}
+	return report
+}
+
+// replicasUnder returns a key's replicas under any of the rings, and each ring's majority.
+func replicasUnder(rings []*ring.Ring, key []byte) (members []*ring.Member, quorums quorum.Joint) {
+	for _, r := range rings {
+		group := quorum.Group{Need: quorum.Majority(r.Copies())}
+		for _, at := range r.Replicas(r.Partition(key)) {
+			m := &r.Members()[at]
+			place := slices.IndexFunc(members, func(known *ring.Member) bool { return known.Storage == m.Storage })
+			if place < 0 {
+				place, members = len(members), append(members, m)
+			}
+			group.Of = group.Of.With(place)
+		}
+		quorums = append(quorums, group)
+	}
+	return members, quorums
+}
+
+// decide closes the operations for which the logs heard so far suffice.
+func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]testimony) {
+	byKey := map[string]*attempt.Evidence{}
+	r.open = slices.DeleteFunc(r.open, func(i int) bool {
+		op, key := &r.ops[i], string(r.ops[i].Key)
+		if byKey[key] == nil {
+			members, quorums := replicasUnder(rings, op.Key)
+			witnesses := make([]attempt.Witness, len(members))
+			for at, m := range members {
+				t := heard[m.Storage]
+				witnesses[at] = attempt.Witness{Storage: m.Storage, Records: t.Records[attempt.KeyHash(op.Key)], Span: t.Span, Elapsed: t.elapsed}
+			}
+			byKey[key] = attempt.NewEvidence(witnesses, quorums, r.barriers[key])
+		}
+		verdict, result := byKey[key].Decide(op)
+		switch verdict {
+		case attempt.Applied:
+			copies, versions := r.s.Ring.Copies(), byKey[key].Aliases(result.Entry.Version)
+			result.Receipt = kv.Receipt{N: copies, Need: quorum.Majority(copies), Answered: quorum.Majority(copies), Ring: r.s.Version()}
+			result.Entry.Version = versions[len(versions)-1]
+			r.results[i] = result
+		case attempt.NotApplied:
+			r.results[i] = kv.Result{Err: peer.NotSent(r.results[i].Err)}
+			if op.If != nil {
+				condition := *op.If
+				condition.Match, condition.NoneMatch = byKey[key].Aliases(condition.Match...), byKey[key].Aliases(condition.NoneMatch...)
+				op.If = &condition
+			}
+		case attempt.Unknown:
+		}
+		return verdict != attempt.Unknown
+	})
+}

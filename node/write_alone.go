@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// scratch is what a write needs for a moment, kept for reuse.
+type scratch struct {
+	value   []byte // receives the value that is replaced, which nobody wants
+	ops     [1]kv.Op
+	results [1]kv.Result
+}
+
+// maxScratch is the largest value buffer that is kept for reuse, in bytes.
+const maxScratch = 64 << 10
+
+var scratches = sync.Pool{New: func() any { return &scratch{value: make([]byte, 0, 4<<10)} }}
+
+func (sc *scratch) free() {
+	sc.ops[0], sc.results[0] = kv.Op{}, kv.Result{}
+	if cap(sc.value) > maxScratch {
+		sc.value = nil
+	}
+	scratches.Put(sc)
+}
+
+// writeAlone runs one operation that changes a key which nobody else holds.
+func (n *Node) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
+	if !n.stall.MayStall {
+		return n.writeHere(ctx, s, op)
+	}
+	if err := n.stall.Stalled(); err != nil {
+		return kv.Result{Err: peer.NotSent(fmt.Errorf("%s: %w", n.cfg.Name, err))}
+	}
+	mine, result := cloneOp(op), new(kv.Result)
+	if err := n.stall.Await(ctx, nil, func() { *result = n.writeHere(ctx, s, &mine) }); err != nil {
+		return kv.Result{Err: fmt.Errorf("%s: %w", n.cfg.Name, err)}
+	}
+	return *result
+}
+
+// writeHere is writeAlone, for as long as the store takes.
+func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
+	sc := scratches.Get().(*scratch)
+	defer sc.free()
+	lock, err := n.locks.one(ctx, op.Key)
+	if err != nil {
+		return kv.Result{Err: err}
+	}
+	defer func() { <-lock }()
+	value := sc.value
+	if op.Verb == kv.Update {
+		value = nil // what the function answers may refer to it
+	}
+	old, err := n.store.Get(ctx, op.Key, value)
+	if op.Verb != kv.Update && cap(old.Value) > cap(sc.value) {
+		sc.value = old.Value[:0] // the store made it larger
+	}
+	if err := ctx.Err(); err != nil {
+		return kv.Result{Err: err} // nobody waits, and others may have written since
+	}
+	next, late := n.clock.Stamp(ctx, 1)
+	if late != nil {
+		return kv.Result{Err: late}
+	}
+	e, result, do := n.decide(op, &old, err, next, n.clock.Now())
+	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
+	if !do {
+		return result
+	}
+	sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
+	n.replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
+	return concluded(result, &sc.results[0], e.Version)
+}
+
+// concluded completes the result of a write that was applied here alone.
+func concluded(result kv.Result, held *kv.Result, wanted kv.Version) kv.Result {
+	err := held.Err
+	if err == nil && held.Entry.Version != wanted {
+		err = fmt.Errorf("%q: %w", result.Entry.Key, kv.ErrConflict)
+	}
+	if err != nil {
+		return kv.Result{Receipt: result.Receipt, Err: err}
+	}
+	result.Receipt.Answered, result.Receipt.Durable = 1, held.Receipt.Durable
+	return result
+}
