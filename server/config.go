@@ -32,6 +32,9 @@ type Config struct {
 	Tokens string
 	// Insecure allows non-loopback listen addresses without a Token.
 	Insecure bool
+	// RedisStrictOrder makes each pipelined Redis command take effect before the next. By default,
+	// consecutive commands of one kind on different keys run concurrently, which is much faster.
+	RedisStrictOrder bool
 
 	TLS     TLS
 	Listen  Listen

@@ -157,3 +157,15 @@ func (p *memoryPlan) log(logger hclog.Logger) {
 	logger.Info("memory", "limit", size(p.Limit), "heap", size(p.Heap), "store", size(p.Store),
 		"requests", size(p.Requests), "peers", size(p.Peers), "connections", p.Connections)
 }
+
+// storeMemoryUsage returns a function that reports the size and limit of the memory store, or nil
+// for any other store.
+func (i *instance) storeMemoryUsage() func() (used, limit int64) {
+	if i.Store.kind() != storeMemory {
+		return nil
+	}
+	return func() (int64, int64) {
+		_, limit := i.node.Room()
+		return i.node.Stats().Resident, limit
+	}
+}

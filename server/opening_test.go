@@ -48,7 +48,7 @@ func TestWhileOpening(t *testing.T) {
 				t.Errorf("%s: %d %s", path, resp.StatusCode, body)
 			}
 		}
-		theirs := redis.NewClient(&redis.Options{Addr: listeners[1].Addr().String(), MaxRetries: -1})
+		theirs := redis.NewClient(&redis.Options{Addr: listeners[1].Addr().String()})
 		defer theirs.Close()
 		for _, got := range []error{theirs.Ping(t.Context()).Err(), theirs.Get(t.Context(), "k").Err(), theirs.Incr(t.Context(), "k").Err()} {
 			if got == nil || !strings.HasPrefix(got.Error(), "LOADING ") {

@@ -82,7 +82,7 @@ func TestRedisByTLS(t *testing.T) {
 	for want, by := range map[string]*tls.Config{
 		"": {RootCAs: ca, Certificates: []tls.Certificate{pair}}, "certificate required": {RootCAs: ca},
 	} {
-		c := redis.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token, TLSConfig: by, MaxRetries: -1, ReadTimeout: -1, WriteTimeout: -1})
+		c := redis.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token, TLSConfig: by})
 		_, err := c.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 			for range 200 { // of which kernels buffer a half
 				p.Echo(t.Context(), strings.Repeat("x", 100_000))

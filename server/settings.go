@@ -24,6 +24,7 @@ var flagOf = map[string]string{
 	"TLS.ClientAuth":       "--tls-client-auth",
 	"TLS.Optional":         "--tls-optional",
 	"Listen.HTTP":          "--http",
+	"RedisStrictOrder":     "--redis-strict-order",
 	"Listen.Redis":         "--redis",
 	"Listen.Gossip":        "--gossip",
 	"Listen.Peer":          "--peer",
