@@ -21,7 +21,11 @@ const (
 
 // Clients holds the client tokens and their permissions. The zero value is empty, and Set loads a
 // token file. It is safe for concurrent use.
-type Clients = auth.Clients
+type Clients auth.Clients
+
+// Set replaces all clients with those of a token file (see docs/security.md). If a line is invalid,
+// nothing changes.
+func (c *Clients) Set(text []byte) error { return (*auth.Clients)(c).Set(text) }
 
 // grantOf returns the grant of the client that w answers.
 func grantOf(w http.ResponseWriter) *auth.Grant { return w.(*response).grant }
@@ -52,7 +56,7 @@ type Grant struct{ grant *auth.Grant }
 // Authorize returns the grant for a token, and false if the token is unknown. accepts and clients
 // are as in Config.
 func Authorize(accepts func(token string) bool, clients *Clients, token string) (Grant, bool) {
-	g := auth.Authenticate(accepts, clients, token)
+	g := auth.Authenticate(accepts, (*auth.Clients)(clients), token)
 	return Grant{g}, g != nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/console"
+	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
 	"github.com/thunderdb/thunderdb/internal/connlimit"
@@ -37,7 +38,7 @@ type Server struct {
 
 	name     string
 	accepts  func(token string) bool // Config.Accepts
-	clients  *Clients
+	clients  *auth.Clients
 	known    func(host string) bool // Config.KnownHost
 	origins  http.CrossOriginProtection
 	head     []byte // the header lines of every response
@@ -63,7 +64,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 	}
 	s := &Server{
 		limits: cfg.Limits, timeouts: cfg.Timeouts, now: cfg.Now,
-		node: n, name: n.Name(), accepts: cfg.Accepts, clients: cfg.Clients, known: cfg.KnownHost, logger: logger,
+		node: n, name: n.Name(), accepts: cfg.Accepts, clients: (*auth.Clients)(cfg.Clients), known: cfg.KnownHost, logger: logger,
 		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request), reading: reading{memory: budget.New(max(1, cfg.Memory.Size()/2))},
 	}
 	s.reading.inFlight, s.reading.largest = &s.inFlight, &s.memory.Largest

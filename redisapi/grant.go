@@ -12,7 +12,7 @@ const grantAge = time.Second
 
 // authorize returns the grant for a token, or nil if the token is unknown.
 func (s *Server) authorize(token string) *auth.Grant {
-	return auth.Authenticate(s.cfg.Accepts, s.cfg.Clients, token)
+	return auth.Authenticate(s.cfg.Accepts, (*auth.Clients)(s.cfg.Clients), token)
 }
 
 // admit has the client be the one with a token; "" is for who has shown none.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
@@ -115,7 +115,7 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 func TestRightsToChannels(t *testing.T) {
 	t.Parallel()
 	const reader, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
-	var clients auth.Clients
+	var clients httpapi.Clients
 	if err := clients.Set(fmt.Appendf(nil, "app sha256:%x read prefix=app/\nlog sha256:%x write prefix=log/",
 		sha256.Sum256([]byte(reader)), sha256.Sum256([]byte(writer)))); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
 	"github.com/thunderdb/thunderdb/internal/connlimit"
@@ -49,9 +49,8 @@ type Config struct {
 	// Accepts reports whether a token is the cluster token, which has all permissions. If it is
 	// nil, clients need no token.
 	Accepts func(token string) bool
-	// Clients holds tokens with fewer permissions; its type is httpapi.Clients. It may be nil, and
-	// requires Accepts.
-	Clients *auth.Clients
+	// Clients holds tokens with fewer permissions. It may be nil, and requires Accepts.
+	Clients *httpapi.Clients
 	// Value is the maximum size of a value in bytes; 0 means 1 MiB.
 	Value int
 	// Connections limits open connections; 0 means 65,536. Above it, the longest idle are closed.

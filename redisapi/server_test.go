@@ -19,7 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/kv"
@@ -115,7 +115,7 @@ func TestPipelinesAreReadWhileNobodyReadsReplies(t *testing.T) {
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	const reader, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
-	var clients auth.Clients
+	var clients httpapi.Clients
 	if err := clients.Set(fmt.Appendf(nil, "app sha256:%x read prefix=app/\nlog sha256:%x write",
 		sha256.Sum256([]byte(reader)), sha256.Sum256([]byte(writer)))); err != nil {
 		t.Fatal(err)
@@ -178,7 +178,7 @@ func TestTokens(t *testing.T) {
 // Who has lost his token, or some of its rights, is cut off, though he asks for nothing. Others are not.
 func TestTokenIsTakenAway(t *testing.T) {
 	t.Parallel()
-	var clients auth.Clients
+	var clients httpapi.Clients
 	set := func(rights ...string) {
 		var text strings.Builder
 		for i, right := range rights {

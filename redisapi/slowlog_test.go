@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/auth"
 )
 
@@ -31,7 +32,7 @@ func TestSlowLogKeepsTheNewestCommands(t *testing.T) {
 func TestSlowLogRevealsNoSecrets(t *testing.T) {
 	t.Parallel()
 	admin, app := strings.Repeat("a", auth.MinToken), strings.Repeat("b", auth.MinToken)
-	var clients auth.Clients
+	var clients httpapi.Clients
 	if err := clients.Set(fmt.Appendf(nil, "ops sha256:%x admin read prefix=ops/\napp sha256:%x read write",
 		sha256.Sum256([]byte(admin)), sha256.Sum256([]byte(app)))); err != nil {
 		t.Fatal(err)

@@ -76,6 +76,7 @@ var mayImport = map[string][]string{
 	"internal/resp":    {},
 	"internal/command": {"client", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
+		"httpapi", // only for the type of the exported field Config.Clients
 		"internal/auth", "internal/budget", "internal/clientmem", "internal/command", "internal/connlimit",
 		"internal/feature", "internal/glob", "internal/httpconn", "internal/resp", "internal/socket", "kv", "node", "ring",
 	},
