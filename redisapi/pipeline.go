@@ -93,6 +93,9 @@ func (c *conn) enqueue(r *row, args [][]byte) {
 		c.enqueue(r, args) // plan again, because a time to live counts from now
 		return
 	}
+	if next.err == nil && before > 0 && b.key != nil && c.planner.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
+		b.ops, next.ops = b.ops[:before], 0
+	}
 	c.add(&next)
 }
 
@@ -158,6 +161,7 @@ func (c *conn) runBatch() {
 func (c *conn) performBatch() {
 	var replies []node.Reply // not yet answered
 	held := 0                // bytes of their values
+	var lastErr error        // of the last call with operations
 	unanswered, unsent := c.batch.ops, c.batch.ops
 	for i := range c.batch.calls {
 		call := &c.batch.calls[i]
@@ -175,7 +179,12 @@ func (c *conn) performBatch() {
 			}
 			held += size
 		}
-		c.answer(call, unanswered[:call.ops], replies[:call.ops])
+		if call.plan.Folded {
+			call.err = lastErr
+		}
+		if c.answer(call, unanswered[:call.ops], replies[:call.ops]); call.ops > 0 {
+			lastErr = call.err
+		}
 		clear(replies[:call.ops]) // frees the values early
 		if unanswered, replies = unanswered[call.ops:], replies[call.ops:]; len(replies) == 0 {
 			held = 0
@@ -192,6 +201,9 @@ func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {
 		})
 	}
 	if call.plan.Access == command.Read && call.err == nil {
+		if call.plan.Folded {
+			c.s.stats.hits.Add(1)
+		}
 		c.s.stats.countLookups(replies)
 	}
 	c.respond(reply, call.err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -42,7 +43,8 @@ func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
 		{"SET lock 1 NX;SET data 1", "[1 1]", "[1 1]"},
 		{"SET a 1;GET b;SET c 1", "[1 1 1]", "[1 1 1]"},
 		{"SET a 1;INCR a;GET a;GET b", "[3 1]", "[3 1]"},
-		{"SET a 1;GET a;SET b 1", "[2 1]", "[2 1]"},
+		{"SET a 1;STRLEN a;SET b 1", "[2 1]", "[2 1]"},
+		{"SET a 1;GET a;EXPIRE a 9;SET b 1", "[1 1]", "[1 1]"},
 		{"SET a 1;SET b 1;DEL a", "[2 1]", "[1 1 1]"},
 		{"MULTI;SET a 1;SET b 1;DEL lock;EXEC", "[2 1]", "[1 1 1]"},
 	} {
@@ -54,6 +56,24 @@ func TestOnlyCommandsOfOneKindRunConcurrently(t *testing.T) {
 				t.Errorf("%s, strict %v: batches %s, want %s", test.commands, strict, got, want)
 			}
 			f.mu.Unlock()
+		}
+	}
+}
+
+func TestPipelinedRepliesMatchRedis(t *testing.T) {
+	t.Parallel()
+	theirs, ours := dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+	commands := strings.Split("SET @ 1;SET @ 22 EXAT 5000000000;SET @ 1 PXAT 1;GET @;EXPIRETIME @;EXPIREAT @ 6000000000;"+
+		"EXPIREAT @ 7000000000 NX;EXPIRE @ 0;EXPIRE @ x;PERSIST @;INCR @;DEL @ @;EXISTS @ b @;nosuch", ";")
+	draw := rand.New(rand.NewPCG(*drawSeed, 0))
+	for range 500 {
+		drawn := make([]string, 8)
+		for i := range drawn {
+			drawn[i] = strings.ReplaceAll(commands[draw.IntN(len(commands))], "@", string("aaab"[draw.IntN(4)]))
+		}
+		line := strings.Join(drawn, ";")
+		if got, want := ours.pipeline(t, line), theirs.pipeline(t, line); got != want {
+			t.Fatalf("%s: %s, want %s", line, got, want)
 		}
 	}
 }

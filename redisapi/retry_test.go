@@ -24,18 +24,20 @@ func faulty(t *testing.T) *fake {
 func TestErrorsAreRetryableOnlyIfNothingChanged(t *testing.T) {
 	t.Parallel()
 	for commands, want := range map[string]string{
-		"INCR down":                    "-CLUSTERDOWN",
-		"GET down;GET a;INCR loading":  "-CLUSTERDOWN $-1 -LOADING",
-		"GET down;INCR a":              "-UNAVAILABLE :1",
-		"INCR a;GET loading":           ":1 -UNAVAILABLE",
-		"GET down;INCR lost":           "-UNAVAILABLE -UNCERTAIN",
-		"GET down;PUBLISH news 1":      "-UNAVAILABLE :0",
-		"GET down;MULTI;INCR a;EXEC":   "-UNAVAILABLE +OK +QUEUED *1",
-		"MULTI;INCR down;EXEC":         "+OK +QUEUED -CLUSTERDOWN",
-		"WATCH down;MULTI;INCR a;EXEC": "-CLUSTERDOWN +OK +QUEUED -EXECABORT",
-		"DEL down a":                   "-UNCERTAIN",
-		"MSET down 1 lost 1":           "-UNCERTAIN",
-		"MSET down 1 loading 1":        "-CLUSTERDOWN",
+		"INCR down":                       "-CLUSTERDOWN",
+		"GET down;GET a;INCR loading":     "-CLUSTERDOWN $-1 -LOADING",
+		"GET down;INCR a":                 "-UNAVAILABLE :1",
+		"INCR a;GET loading":              ":1 -UNAVAILABLE",
+		"GET down;INCR lost":              "-UNAVAILABLE -UNCERTAIN",
+		"GET down;PUBLISH news 1":         "-UNAVAILABLE :0",
+		"GET down;MULTI;INCR a;EXEC":      "-UNAVAILABLE +OK +QUEUED *1",
+		"MULTI;INCR down;EXEC":            "+OK +QUEUED -CLUSTERDOWN",
+		"WATCH down;MULTI;INCR a;EXEC":    "-CLUSTERDOWN +OK +QUEUED -EXECABORT",
+		"SET lost 1;nosuch;EXPIRE lost 9": "-UNCERTAIN -ERR -UNCERTAIN",
+		"SET down 1;GET down":             "-CLUSTERDOWN -CLUSTERDOWN",
+		"DEL down a":                      "-UNCERTAIN",
+		"MSET down 1 lost 1":              "-UNCERTAIN",
+		"MSET down 1 loading 1":           "-CLUSTERDOWN",
 	} {
 		if got := dialRaw(t, "tcp", start(t, faulty(t), Config{})).pipeline(t, commands); got != want {
 			t.Errorf("%s: %s, want %s", commands, got, want)

@@ -62,6 +62,7 @@ type Command struct {
 
 	function  string // its name in Functions
 	writeOnly bool   // a MultiKey command that reveals no values and needs no read permission
+	folds     bool   // see foldable
 }
 
 func define(name string, arity int, keys Keys, access Access, run Handler, summary string) Command {
@@ -73,6 +74,12 @@ func define(name string, arity int, keys Keys, access Access, run Handler, summa
 
 func (c Command) withoutReadPermission() Command {
 	c.writeOnly = true
+	return c
+}
+
+// foldable marks a command on one key for Planner.Fold. It must neither change nor copy the value.
+func (c Command) foldable() Command {
+	c.folds = true
 	return c
 }
 

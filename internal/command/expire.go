@@ -10,15 +10,15 @@ import (
 
 func expireCommands() []Command {
 	return []Command{
-		define("expire", -3, oneKey, Modify, expire("expire", "EX"), "Sets a key's time to live in seconds."),
-		define("pexpire", -3, oneKey, Modify, expire("pexpire", "PX"), "Sets a key's time to live in milliseconds."),
-		define("expireat", -3, oneKey, Modify, expire("expireat", "EXAT"), "Sets a key's expiry time in Unix seconds."),
-		define("pexpireat", -3, oneKey, Modify, expire("pexpireat", "PXAT"), "Sets a key's expiry time in Unix milliseconds."),
-		define("persist", 2, oneKey, Modify, persist, "Removes a key's expiry."),
-		define("ttl", 2, oneKey, Read, ttl(1000), "Returns a key's time to live in seconds."),
-		define("pttl", 2, oneKey, Read, ttl(1), "Returns a key's time to live in milliseconds."),
-		define("expiretime", 2, oneKey, Read, expireTime(1000), "Returns a key's expiry time in Unix seconds."),
-		define("pexpiretime", 2, oneKey, Read, expireTime(1), "Returns a key's expiry time in Unix milliseconds."),
+		define("expire", -3, oneKey, Modify, expire("expire", "EX"), "Sets a key's time to live in seconds.").foldable(),
+		define("pexpire", -3, oneKey, Modify, expire("pexpire", "PX"), "Sets a key's time to live in milliseconds.").foldable(),
+		define("expireat", -3, oneKey, Modify, expire("expireat", "EXAT"), "Sets a key's expiry time in Unix seconds.").foldable(),
+		define("pexpireat", -3, oneKey, Modify, expire("pexpireat", "PXAT"), "Sets a key's expiry time in Unix milliseconds.").foldable(),
+		define("persist", 2, oneKey, Modify, persist, "Removes a key's expiry.").foldable(),
+		define("ttl", 2, oneKey, Read, ttl(1000), "Returns a key's time to live in seconds.").foldable(),
+		define("pttl", 2, oneKey, Read, ttl(1), "Returns a key's time to live in milliseconds.").foldable(),
+		define("expiretime", 2, oneKey, Read, expireTime(1000), "Returns a key's expiry time in Unix seconds.").foldable(),
+		define("pexpiretime", 2, oneKey, Read, expireTime(1), "Returns a key's expiry time in Unix milliseconds.").foldable(),
 	}
 }
 

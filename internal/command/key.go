@@ -153,6 +153,9 @@ func objectIdleTime(ks Keyspace, args [][]byte) resp.Value {
 	if e == nil {
 		return resp.Null()
 	}
+	if e.Version.IsZero() { // written earlier in this transaction
+		return resp.Int(0)
+	}
 	return resp.Int(max(0, ks.Now()-e.Version.Wall().UnixMilli()) / 1000)
 }
 

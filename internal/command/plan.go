@@ -28,9 +28,11 @@ func NewPlanner(clock func() time.Time, reserve func(bytes int) error) *Planner 
 type Plan struct {
 	// Access is the command's, or Modify for an Overwrite that reads its key.
 	Access Access
+	// Folded is set by Fold.
+	Folded bool
 
 	run   Handler
-	reply resp.Value // of an Overwrite
+	reply resp.Value // of an Overwrite or a folded command
 }
 
 // Plan appends a command's operations to ops, unless it returns an error reply. MultiKey commands
@@ -71,15 +73,32 @@ func (p *Planner) Plan(g *auth.Grant, cmd *Command, args [][]byte, ops *[]kv.Op)
 	return plan, err
 }
 
+// Fold tries to merge a planned command into previous, the operation just before it on the same key.
+// That works after a plain write, which determines the key's contents: SET followed by EXPIRE becomes
+// one write. A folded command's own operation must be dropped, and it fails if previous does.
+func (p *Planner) Fold(plan *Plan, cmd *Command, args [][]byte, previous *kv.Op) bool {
+	if !cmd.folds || previous.Verb != kv.Put || previous.If != nil {
+		return false
+	}
+	ks := register{now: p.env.clock().UnixMilli()}
+	ks.Set(previous.Key, previous.Entry)
+	reply := cmd.Run(&ks, args)
+	if ks.entry == nil {
+		return false
+	}
+	previous.Expires, plan.reply, plan.Folded = ks.entry.Expires, reply, true
+	return true
+}
+
 // Reply returns a command's reply, given its operations and their results.
 func (p *Planner) Reply(plan *Plan, args [][]byte, ops []kv.Op, replies []node.Reply) resp.Value {
 	if err := Failure(ops, replies); err != nil {
 		return resp.Fail(err)
 	}
-	switch plan.Access {
-	case Overwrite:
+	switch {
+	case plan.Access == Overwrite, plan.Folded:
 		return plan.reply
-	case Modify:
+	case plan.Access == Modify:
 		return resp.Encoded(replies[0].Entry.Value)
 	}
 	p.snapshot = snapshot{environment: p.env, ops: ops, replies: replies}

@@ -10,7 +10,7 @@ import (
 
 func stringCommands() []Command {
 	return []Command{
-		define("get", 2, oneKey, Read, get, "Returns the value of a key."),
+		define("get", 2, oneKey, Read, get, "Returns the value of a key.").foldable(),
 		define("set", -3, oneKey, Overwrite, set, "Sets the value of a key."),
 		define("setnx", 3, oneKey, Modify, setNX, "Sets the value of a key that does not exist."),
 		define("setex", 4, oneKey, Overwrite, setEX("setex", "EX"), "Sets a value and its time to live in seconds."),
