@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/errclass"
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -126,6 +127,9 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 			p.Title = err.Error()
 			break
 		}
+	}
+	if errors.Is(f.err, feature.ErrDisabled) { // its code's title blames the store
+		p.Title = feature.ErrDisabled.Error()
 	}
 	p.Detail = withoutTitle(p.Detail, p.Title)
 	p.Key, p.KeyB64 = textOrBytes(f.key)

@@ -23,6 +23,7 @@ type fake struct {
 
 	mu      sync.Mutex // guards what follows
 	entries map[string]kv.Entry
+	deleted map[string]kv.Version // of tombstones
 	stamp   uint64
 	fail    func(op *kv.Op) error // where it is not nil, an error answers
 	until   time.Time             // when the last operation was to be over
@@ -39,7 +40,7 @@ func newFake(t testing.TB) *fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fake{functions: Functions(), ring: r, entries: map[string]kv.Entry{}}
+	return &fake{functions: Functions(), ring: r, entries: map[string]kv.Entry{}, deleted: map[string]kv.Version{}}
 }
 
 func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
@@ -71,6 +72,9 @@ func (f *fake) do(ctx context.Context, op *kv.Op, dst []byte) (reply node.Reply)
 	now := time.Now().UnixMilli()
 	old, found := f.entries[string(op.Key)]
 	reply.Existed = found && old.Live(now)
+	if !found {
+		old = kv.Entry{Deleted: true, Version: f.deleted[string(op.Key)]}
+	}
 	var held *kv.Entry
 	if reply.Existed {
 		held = &old
@@ -83,7 +87,7 @@ func (f *fake) do(ctx context.Context, op *kv.Op, dst []byte) (reply node.Reply)
 	switch op.Verb {
 	case kv.Get:
 		if held == nil {
-			reply.Err = kv.ErrNotFound
+			reply.Entry.Version, reply.Err = old.Version, kv.ErrNotFound
 			return reply
 		}
 		reply.Entry = old
@@ -101,12 +105,13 @@ func (f *fake) do(ctx context.Context, op *kv.Op, dst []byte) (reply node.Reply)
 			return reply
 		}
 	}
-	if next == nil {
-		delete(f.entries, string(op.Key))
-		return reply
-	}
 	f.stamp++
 	reply.Entry.Version = kv.Version{Time: uint64(now)<<16 + f.stamp, Node: 7}
+	if next == nil {
+		delete(f.entries, string(op.Key))
+		f.deleted[string(op.Key)] = reply.Entry.Version
+		return reply
+	}
 	f.entries[string(op.Key)] = kv.Entry{
 		Key: bytes.Clone(op.Key), Value: bytes.Clone(next.Value), ContentType: next.ContentType, Expires: next.Expires,
 		Version: reply.Entry.Version,

@@ -192,6 +192,9 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 			if i == 0 && args[0] == "BITFIELD" && done != "*1\r\n"+before {
 				done = "*-1\r\n" // Redis 7.0 overlooks that a value has grown for a field that then overflows
 			}
+			if i == 0 && (args[0] == "DEL" || args[0] == "UNLINK") && slices.Contains(args, key) {
+				done = "*-1\r\n" // a documented difference: deleting a missing key writes a tombstone
+			}
 			noticed[i] = fmt.Sprintf("%q from %q", done, before)
 		}
 		if noticed[0] != noticed[1] {

@@ -22,6 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -237,6 +238,7 @@ func TestFaults(t *testing.T) {
 		{peer.NotSent(errors.New("down")), "CLUSTERDOWN", "CLUSTERDOWN"},
 		{context.DeadlineExceeded, "CLUSTERDOWN", "UNCERTAIN"},
 		{kv.ErrConflict, "TRYAGAIN", "TRYAGAIN"},
+		{peer.NotSent(feature.ErrDisabled), "ERR", "ERR"},
 		{kv.ErrFull, "OOM", "OOM"},
 		{errors.New("odd"), "ERR", "UNCERTAIN"},
 		{fmt.Errorf("%w: %w", peer.ErrUnavailable, kv.ErrNotFound), "CLUSTERDOWN", "UNCERTAIN"},

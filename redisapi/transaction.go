@@ -162,6 +162,10 @@ func (c *conn) execOn(key []byte) error {
 		ops[0].If = w.condition()
 	}
 	replies := c.ask(ops, true)
+	if w.tombstone && needsUpgrade(replies[0]) {
+		ops[0].If = watched{}.condition()
+		replies = c.ask(ops, true)
+	}
 	if err := replies[0].Err; watching && !command.MayHaveWritten(&ops[0], &replies[0]) && errors.Is(err, kv.ErrPrecondition) {
 		c.out.NullArray()
 		return nil

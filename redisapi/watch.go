@@ -1,18 +1,36 @@
 package redisapi
 
 import (
+	"errors"
+	"slices"
+
 	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // watched is the state of a key when it was watched.
 type watched struct {
-	version kv.Version // zero for a missing key
+	// version is that of its last write, or zero if none is known.
+	version kv.Version
+	// tombstone says that the key was missing and version covers deletes and expired entries, so
+	// that a key that is created and removed again counts as changed.
+	tombstone bool
 }
 
 // condition returns the condition that the key has not changed.
-func (w watched) condition() *kv.Condition { return command.IfVersion(w.version) }
+func (w watched) condition() *kv.Condition {
+	if w.tombstone {
+		return &kv.Condition{Match: []kv.Version{w.version}, Matches: true, Tombstones: true}
+	}
+	return command.IfVersion(w.version) // which also fails once the key has expired
+}
+
+// needsUpgrade reports whether an operation was refused because some nodes run an older release.
+// WATCH then only checks that a missing key is still missing.
+func needsUpgrade(r node.Reply) bool { return errors.Is(r.Err, feature.ErrDisabled) }
 
 func watch(c *conn, args [][]byte) error {
 	if c.tx != nil {
@@ -60,19 +78,26 @@ func (c *conn) watchesUnchanged() (bool, error) {
 func (c *conn) observe(keys [][]byte) ([]watched, error) {
 	ops := make([]kv.Op, len(keys))
 	for i, key := range keys {
-		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, If: &kv.Condition{Tombstones: true}}
 		if err := command.Check(c.grant, &ops[i]); err != nil {
 			return nil, err
 		}
 	}
 	replies := c.performAll(ops)
+	tombstones := !slices.ContainsFunc(replies, needsUpgrade)
+	if !tombstones {
+		for i := range ops {
+			ops[i].If = nil
+		}
+		replies = c.performAll(ops)
+	}
 	if err := command.Failure(ops, replies); err != nil {
 		return nil, err
 	}
 	states := make([]watched, len(keys))
 	for i := range replies {
-		if replies[i].Err == nil {
-			states[i].version = replies[i].Entry.Version
+		if missing := replies[i].Err != nil; !missing || tombstones {
+			states[i] = watched{replies[i].Entry.Version, missing}
 		}
 	}
 	return states, nil

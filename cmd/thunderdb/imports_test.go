@@ -68,7 +68,7 @@ var mayImport = map[string][]string{
 	"internal/auth":     {"client", "internal/charset", "kv"},
 	"internal/errclass": {"client", "internal/feature", "kv", "node", "node/peer"},
 	"httpapi": {
-		"internal/auth", "internal/errclass",
+		"internal/auth", "internal/errclass", "internal/feature",
 		"client", "console", "internal/budget", "internal/charset", "internal/clientmem", "internal/connlimit",
 		"internal/httpconn", "internal/ingest", "kv", "node", "node/peer", "ring",
 	},

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -25,6 +26,7 @@ type rule struct {
 // refusals. That way an unreachable replica is never taken for a missing key, and one replica's
 // refusal never hides that others may have stored the write.
 var rules = []rule{
+	{err: feature.ErrDisabled, class: client.ErrUnsupported}, // retrying does not help before an upgrade
 	{err: node.ErrNotReady, class: client.ErrUnavailable},
 	{err: peer.ErrLate, class: client.ErrUnavailable},
 	{err: node.ErrBadNeed, class: client.ErrBadRequest},

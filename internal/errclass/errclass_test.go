@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // Each code that a server answers with is turned back by the client's table,
@@ -26,5 +28,12 @@ func TestProblemsBothWays(t *testing.T) {
 		if !answered[code.Err] {
 			t.Errorf("no error is answered with %s", code.Name)
 		}
+	}
+}
+
+func TestDisabledFeatureIsNotRetryable(t *testing.T) {
+	t.Parallel()
+	if code, unknown := Of(peer.NotSent(feature.ErrDisabled), false); code.Retryable || unknown {
+		t.Errorf("got %+v, unknown outcome %v", code, unknown)
 	}
 }
