@@ -18,6 +18,8 @@ var mayImport = map[string][]string{
 	"internal/connlimit":   {},
 	"internal/filewatch":   {},
 	"internal/gate":        {},
+	"internal/doccheck":    {},
+	"internal/ringmodel":   {},
 	"internal/socket":      {},
 	"internal/httpconn":    {"internal/connlimit", "internal/socket"},
 	"internal/clientmem":   {"internal/budget", "internal/connlimit", "internal/httpconn"},
