@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -23,8 +24,8 @@ import (
 	"github.com/thunderdb/thunderdb/redisapi"
 )
 
-// redisDoor serves a node to Redis's clients, through all lives of its process.
-type redisDoor struct {
+// redisPort serves a node to Redis clients, across restarts.
+type redisPort struct {
 	redisapi.Node // nil: nothing else is asked for
 	c             *Cluster
 	name          string
@@ -33,8 +34,20 @@ type redisDoor struct {
 	close         context.CancelFunc
 }
 
-func (d *redisDoor) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
-	reply := d.c.Do(ctx, d.name, op)
+func (d *redisPort) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
+	return asHeard(d.c.Do(ctx, d.name, op))
+}
+
+func (d *redisPort) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
+	replies := d.c.DoAll(ctx, d.name, ops)
+	for i := range replies {
+		replies[i] = asHeard(replies[i])
+	}
+	return replies
+}
+
+// asHeard replaces the errors of a killed node by what they mean to a client.
+func asHeard(reply node.Reply) node.Reply {
 	if errors.Is(reply.Err, ErrGone) { // a client would not have connected
 		reply.Err = peer.NotSent(reply.Err)
 	}
@@ -46,7 +59,7 @@ func (d *redisDoor) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
 
 // Accept, Close and Addr are those of a net.Listener.
 
-func (d *redisDoor) Accept() (net.Conn, error) {
+func (d *redisPort) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.clients:
 		return c, nil
@@ -55,176 +68,231 @@ func (d *redisDoor) Accept() (net.Conn, error) {
 	}
 }
 
-func (d *redisDoor) Close() error   { d.close(); return nil }
-func (d *redisDoor) Addr() net.Addr { return nil }
+func (d *redisPort) Close() error   { d.close(); return nil }
+func (d *redisPort) Addr() net.Addr { return nil }
 
-// ask sends a command by a connection of its own, and returns the line of the reply that says all.
-func (d *redisDoor) ask(args []string) (string, error) {
-	here, there := net.Pipe()
-	defer here.Close()
-	d.clients <- there
-	if _, err := fmt.Fprintf(here, "%s\r\n", strings.Join(args, " ")); err != nil {
-		return "", err
-	}
-	in := bufio.NewReader(here)
-	line, err := in.ReadString('\n')
-	if err == nil && line[0] == '$' && line != "$-1\r\n" {
-		line, err = in.ReadString('\n')
-	}
-	return strings.TrimSpace(line), err
-}
-
-// redisHistory is what clients asked of a few keys by Redis's protocol, and the replies.
-type redisHistory struct {
-	*clients
-	doors map[string]*redisDoor
-
-	mu    sync.Mutex // guards what follows
-	asked int
-	now   int64
-	ops   map[string][]porcupine.Operation // by key
-}
-
-const (
-	redisKeys   = 3  // at one time
-	redisPerKey = 40 // commands before another key takes its place
-	noReply     = "" // whether it was done is not known
-)
-
-// commands are a counter, and a lock that is given back, beside each other on each key: a counter
-// that is taken away begins anew, and who finds a lock has a number to add to.
-func redisCommand(dice *rand.Rand, key, unique string) []string {
-	return [][]string{{"INCR", key}, {"INCR", key}, {"SET", key, unique, "NX"}, {"GETDEL", key}, {"GET", key}}[dice.IntN(5)]
-}
-
-// redisKey is the model of a key: it does one command at a time, as Redis does.
-var redisKey = porcupine.Model{
-	Init: func() any { return register{} },
-	Step: func(state, in, out any) (bool, any) {
-		held, next, reply := state.(register), state.(register), "$-1"
-		if held.exists {
-			reply = held.value
-		}
-		switch in.([]string)[0] {
-		case "INCR":
-			n, _ := strconv.Atoi(held.value)
-			next = register{true, strconv.Itoa(n + 1)}
-			reply = ":" + next.value
-		case "SET":
-			if reply = "$-1"; !held.exists {
-				next, reply = register{true, in.([]string)[2]}, "+OK"
-			}
-		case "GETDEL":
-			next = register{}
-		}
-		return out == noReply || out == reply, next
-	},
-	DescribeOperation: func(in, out any) string { return fmt.Sprint(in, ": ", out) },
-}
-
-func (h *redisHistory) begin(dice *rand.Rand, client int) (op porcupine.Operation, args []string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.asked++
-	h.now++
-	key := fmt.Sprintf("redis%d-%d", dice.IntN(redisKeys), h.asked/(redisKeys*redisPerKey))
-	args = redisCommand(dice, key, strconv.Itoa(1_000_000*h.asked))
-	return porcupine.Operation{ClientId: client, Input: args, Call: h.now}, args
-}
-
-func (h *redisHistory) end(op porcupine.Operation, reply string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.now++
-	if op.Output, op.Return = reply, h.now; reply == noReply {
-		op.Return = 1 << 62 // it may yet be done
-	}
-	key := op.Input.([]string)[1]
-	h.ops[key] = append(h.ops[key], op)
-}
-
-// step is one command of a client.
-func (h *redisHistory) step(dice *rand.Rand, client int) {
-	name := h.node(dice, "")
-	if name == "" {
-		return
-	}
-	op, args := h.begin(dice, client)
-	reply, err := h.doors[name].ask(args)
-	word, _, _ := strings.Cut(reply, " ")
-	switch {
-	case err != nil:
-		h.c.t.Errorf("%v: %v", args, err)
-	case word == "-UNCERTAIN":
-		h.end(op, noReply)
-	case slices.Contains([]string{"-LOADING", "-CLUSTERDOWN", "-TRYAGAIN"}, word): // nothing was changed
-	default:
-		h.end(op, reply)
-	}
-}
-
-// startRedis starts clients, which go on until the returned function has been called.
-func startRedis(c *Cluster) (*redisHistory, func()) {
-	h := &redisHistory{clients: c.newClients(nil, 20*time.Millisecond), doors: map[string]*redisDoor{}, ops: map[string][]porcupine.Operation{}}
+// serveRedis serves all three nodes until stop is called.
+func serveRedis(c *Cluster) (ports map[string]*redisPort, stop func()) {
+	ports = map[string]*redisPort{}
 	var serving sync.WaitGroup
 	for _, name := range three {
-		d := &redisDoor{c: c, name: name, clients: make(chan net.Conn)}
+		d := &redisPort{c: c, name: name, clients: make(chan net.Conn)}
 		d.closed, d.close = context.WithCancel(context.Background())
-		h.doors[name] = d
+		ports[name] = d
 		serving.Go(func() {
 			if err := redisapi.New(redisapi.Config{}, d, hclog.NewNullLogger()).Serve(d.closed, d); err != nil {
 				c.t.Error(err)
 			}
 		})
 	}
-	for i := range 5 {
-		dice := h.dice(i)
-		h.start(dice, func(context.Context) { h.step(dice, i) })
-	}
-	return h, func() {
-		h.stop()
-		for _, d := range h.doors {
+	return ports, func() {
+		for _, d := range ports {
 			d.close()
 		}
 		serving.Wait()
 	}
 }
 
-// By Redis's protocol, too, no count is lost or done twice, and a lock has one holder, whatever
-// happens to the cluster. What is answered with LOADING, CLUSTERDOWN or TRYAGAIN was not done.
+// redisWorkloads lists what a client may do on one connection. Commands are those of redisInput. A
+// semicolon joins a pipeline, and at a comma the client reads the replies and pauses.
+var redisWorkloads = map[string][]string{
+	"counters and locks":    {"INCR a", "INCR a", "SETNX a", "GETDEL a", "GET a"},
+	"deletes":               {"SET a", "SET a", "DEL a", "DEL a", "UNLINK a"},
+	"watches":               {"WATCH a,EXEC a", "WATCH a,EXEC a;DEL a", "SET a;DEL a", "DEL a"},
+	"pipelines on one key":  {"INCR a;SET a", "INCR a;GET a", "SET a;GET a;INCR a;DEL a", "GET a"},
+	"pipelines on two keys": {"INCR a;INCR a;DEL b", "SET b;GET a", "SET a;GET b"},
+}
+
+// redisRecorder runs the clients of one workload, and records their history.
+type redisRecorder struct {
+	*clients
+	ports    map[string]*redisPort
+	workload string
+
+	mu       sync.Mutex // guards what follows
+	now      int64      // a logical clock
+	sessions int
+	answered int                              // commands with a known result
+	ops      map[string][]porcupine.Operation // by pair of keys
+}
+
+// sessionsPerPair keeps histories short, because each unknown outcome doubles the checker's work.
+const sessionsPerPair = 12
+
+func recordRedis(c *Cluster, ports map[string]*redisPort, workload string) *redisRecorder {
+	r := &redisRecorder{clients: c.newClients(nil, 60*time.Millisecond), ports: ports, workload: workload, ops: map[string][]porcupine.Operation{}}
+	for id := range redisClients {
+		dice := r.dice(id)
+		r.start(dice, func(context.Context) { r.session(dice, id) })
+	}
+	return r
+}
+
+// session connects to any node and runs one entry of the workload.
+func (r *redisRecorder) session(dice *rand.Rand, id int) {
+	const beat = 100 * time.Millisecond // clients start on it together, so that their commands race
+	time.Sleep(time.Until(time.Now().Truncate(beat).Add(beat)))
+	name := r.node(dice, "")
+	if name == "" {
+		return
+	}
+	r.mu.Lock()
+	r.sessions++
+	pair := fmt.Sprint(strings.ReplaceAll(r.workload, " ", "-"), r.sessions/sessionsPerPair)
+	r.mu.Unlock()
+	here, there := net.Pipe()
+	defer here.Close()
+	r.ports[name].clients <- there
+	entries := redisWorkloads[r.workload]
+	for pipeline := range strings.SplitSeq(entries[dice.IntN(len(entries))], ",") {
+		if !r.pipeline(here, id, pair, strings.Split(pipeline, ";")) {
+			return
+		}
+		time.Sleep(within(dice, beat/2))
+	}
+}
+
+// pipeline sends commands at once, records their replies, and reports whether all succeeded.
+func (r *redisRecorder) pipeline(conn net.Conn, id int, pair string, commands []string) (ok bool) {
+	var inputs []redisInput
+	var request []byte
+	for _, text := range commands {
+		verb, key, _ := strings.Cut(text, " ")
+		in := redisInput{client: id, id: r.tick(), verb: verb, key: int(key[0] - 'a')}
+		inputs, request = append(inputs, in), append(request, in.request(pair+key)...)
+	}
+	if _, err := conn.Write(request); err != nil {
+		r.c.t.Errorf("send %q: %v", request, err)
+		return false
+	}
+	replies, previous, resent := bufio.NewReader(conn), int64(0), false
+	ok = true
+	for i, in := range inputs {
+		in.after = previous
+		reply := r.read(replies, in.verb)
+		op := porcupine.Operation{ClientId: id, Call: inputs[0].id, Output: reply, Return: r.tick()}
+		switch code, _, _ := strings.Cut(reply, " "); code {
+		case "-LOADING", "-CLUSTERDOWN", "-TRYAGAIN", "-NOREPLICAS": // go-redis retries these
+			resent = resent || i == 0
+			fallthrough
+		case "-UNAVAILABLE":
+			ok = false
+			continue // not executed
+		case "-UNCERTAIN":
+			ok, op.Output, op.Return = false, noReply, math.MaxInt64
+		default:
+			previous = in.id
+		}
+		if resent && in.verb != "GET" {
+			r.c.t.Errorf("a client would resend %q, although %s got %q", commands, in.verb, reply)
+		}
+		op.Input = in
+		r.record(pair, op)
+	}
+	return ok
+}
+
+// read returns the last line of a command's reply.
+func (r *redisRecorder) read(in *bufio.Reader, verb string) (line string) {
+	lines := 1
+	if verb == "EXEC" {
+		lines = 3 // after OK and QUEUED
+	}
+	for ; lines > 0; lines-- {
+		text, err := in.ReadString('\n')
+		if err != nil {
+			r.c.t.Errorf("read the reply to %s: %v", verb, err)
+			return ""
+		}
+		if line = strings.TrimSpace(text); line == "*1" || line[0] == '$' && line != "$-1" {
+			lines++
+		}
+	}
+	return line
+}
+
+func (r *redisRecorder) tick() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.now++
+	return r.now
+}
+
+func (r *redisRecorder) record(pair string, op porcupine.Operation) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ops[pair] = append(r.ops[pair], op); op.Output != noReply {
+		r.answered++
+	}
+}
+
+func (r *redisRecorder) enough() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.answered < 200 {
+		return fmt.Errorf("%s: only %d", r.workload, r.answered)
+	}
+	return nil
+}
+
+// check reports the first history that is not linearizable.
+func (r *redisRecorder) check(t *testing.T) {
+	t.Helper()
+	for pair, ops := range r.ops {
+		if result := porcupine.CheckOperationsTimeout(redisModel, ops, 20*time.Second); result != porcupine.Ok {
+			t.Errorf("history of %s: %s", pair, result)
+			for _, op := range ops {
+				t.Logf("%d-%d %+v: %q", op.Call, op.Return, op.Input, op.Output)
+			}
+			return
+		}
+	}
+}
+
+// refuseOutgoing refuses one node's connections to one or both of its peers.
+func refuseOutgoing(c *Cluster, dice *rand.Rand) {
+	at := dice.IntN(3)
+	for i := range 1 + dice.IntN(2) {
+		c.Network().RefuseDials(three[at], three[(at+1+i)%3])
+	}
+	c.Pass(2*time.Second + within(dice, 2*time.Second))
+	c.Heal()
+}
+
+// Under faults, Redis commands are linearizable, pipelines keep their order, and an error that
+// clients retry means that nothing was changed.
 func TestRedisHistories(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"kill", "pause", "partition"} {
+	chosen := map[string]func(*Cluster, *rand.Rand){"one way refused": refuseOutgoing}
+	for _, name := range []string{"kill", "pause", "partition", "one way", "estranged"} {
+		chosen[name] = faults[name]
+	}
+	for name, fault := range chosen {
 		for round := range rounds(t, 1) {
 			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
 				t.Parallel()
-				var h *redisHistory
+				var recorders []*redisRecorder
 				scenario(t, Options{Timeout: 2 * time.Second, Functions: redisapi.Functions()}, func(t *testing.T, c *Cluster) {
+					t.Logf("seed %d", c.Seed())
+					ports, stop := serveRedis(c)
+					defer stop()
+					for _, workload := range slices.Sorted(maps.Keys(redisWorkloads)) {
+						r := recordRedis(c, ports, workload)
+						defer r.stop()
+						recorders = append(recorders, r)
+					}
 					dice := rand.New(rand.NewPCG(c.Seed(), 7))
-					var stop func()
-					h, stop = startRedis(c)
 					for range 2 {
 						c.Pass(within(dice, time.Second))
-						faults[name](c, dice)
+						fault(c, dice)
 						c.AwaitSettled()
 					}
-					c.Await("enough commands", func() error { // the faults may have been short
-						h.mu.Lock()
-						defer h.mu.Unlock()
-						if h.asked < 200 {
-							return fmt.Errorf("only %d", h.asked)
-						}
-						return nil
-					})
-					stop()
-				})
-				for key, ops := range h.ops {
-					if result := porcupine.CheckOperationsTimeout(redisKey, ops, 20*time.Second); result != porcupine.Ok {
-						t.Errorf("%s: %s", key, result)
-						for _, op := range ops {
-							t.Logf("%d-%d client %d: %s", op.Call, op.Return, op.ClientId, redisKey.DescribeOperation(op.Input, op.Output))
-						}
+					for _, r := range recorders {
+						c.Await("enough commands", r.enough) // the faults may have been short
 					}
+				})
+				for _, r := range recorders {
+					r.check(t)
 				}
 			})
 		}
