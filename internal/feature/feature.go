@@ -23,6 +23,12 @@ const (
 	TombstoneConditions Level = 1
 	// ExactlyOnce adds tickets, traces and barriers to the peer protocol.
 	ExactlyOnce Level = 1
+	// Namespaces stores keys outside database 0; see package namespace.
+	Namespaces Level = 1
+	// KeyRanges adds sorted scans and key counts to the peer protocol.
+	KeyRanges Level = 1
+	// Flush deletes a whole database with one timestamp.
+	Flush Level = 1
 	// PromisePages changes how replicas save their CASPaxos promises.
 	PromisePages Level = 1
 )
