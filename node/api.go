@@ -15,7 +15,7 @@ var (
 	ErrNotReady = errors.New("node not ready")
 	// ErrFilling is returned by Ready while the node does not hold yet what it is a
 	// replica of. It runs operations, with the help of the others.
-	ErrFilling = errors.New("this node is being filled")
+	ErrFilling = errors.New("this node is still receiving its data")
 	// ErrBadCursor is returned for a listing cursor that no node gave out.
 	ErrBadCursor = errors.New("bad cursor")
 	// ErrSince is returned for a listing of what has changed since a time from before which
@@ -26,7 +26,7 @@ var (
 	ErrBadNeed = kv.ErrBadNeed
 	// ErrForeignStore is returned by New for a store that another node uses, or
 	// has used.
-	ErrForeignStore = errors.New("the store is another node's")
+	ErrForeignStore = errors.New("the store belongs to another node")
 )
 
 // Reply is what a node answers to an operation.

@@ -135,7 +135,7 @@ func (n *Node) coordinate(ctx context.Context, a *admission, op *kv.Op, dst []by
 // unknown is the result of what newer versions of this software can do. Another replica may be
 // of such a one.
 func (n *Node) unknown(what string) kv.Result {
-	return kv.Result{Err: peer.NotSent(fmt.Errorf("%s does not know %s, it runs an older version: %w", n.cfg.Name, what, peer.ErrUnavailable))}
+	return kv.Result{Err: peer.NotSent(fmt.Errorf("%s does not support %s: upgrade it: %w", n.cfg.Name, what, peer.ErrUnavailable))}
 }
 
 // Operations that come together are run together where they are alike: a

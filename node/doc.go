@@ -17,7 +17,7 @@
 //	                                └─ others: peer.Client ⇒ Serve ── replica ── kv.Store
 //
 // To follow a write, read route.go, coordinate.go, write.go and replicate.go, in this order.
-// To follow a read, read get.go and collect.go after coordinate.go. If the ring changes
-// meanwhile, the operation is tried again: see retry.go. Writes that come together share a round:
-// see group.go.
+// To follow a read, read get.go and collect.go after coordinate.go. Writes that depend on their
+// key's value go through conditional.go to internal/caspaxos. Concurrent writes share a round
+// (group.go). Failed operations are retried by dispatch.go, once resolve.go has shown it safe.
 package node

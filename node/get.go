@@ -193,7 +193,7 @@ func (n *Node) confirm(
 	case to.Write.Reached(n.holders(ctx, s, to, &held, holders)):
 		return e, 0, nil
 	}
-	return kv.Entry{}, 0, fmt.Errorf("give to the others what was read: %w", err)
+	return kv.Entry{}, 0, fmt.Errorf("read repair: %w", err)
 }
 
 // holders asks all who are not known to hold an entry whether they do, and

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,12 +31,15 @@ const (
 	groupBytes    = 256 << 10             // of keys and values
 	groupPatience = 50 * time.Millisecond // with the one before
 	groupHurry    = 20 * groupPatience    // a write with less time left is in one
+	// batchPatience is for dependent writes. They take two fsyncs, and cost far more one by one.
+	batchPatience = 5 * groupPatience
 )
 
 // writeGroups gathers writes. It is safe for concurrent use.
 type writeGroups struct {
 	coordinate func(context.Context, *peer.Call)
 	background *sync.WaitGroup // has the groups
+	patience   time.Duration   // with the group before; 0 means groupPatience
 	room       int             // of a group's call, see peer.Call
 
 	mu      sync.Mutex  // guards what follows, and a group while it is open
@@ -126,7 +130,7 @@ func (gs *writeGroups) begin(ctx context.Context, like *peer.Call, deadline time
 		defer gs.end(g)
 		select {
 		case <-before.done:
-		case <-time.After(groupPatience):
+		case <-time.After(cmp.Or(gs.patience, groupPatience)):
 		}
 		gs.mu.Lock()
 		g.open = false

@@ -27,7 +27,7 @@ var (
 // ErrLostStore is returned by Run where the store has lost what it held, so that
 // this node is not any more who the ring takes it for. The process may go on as
 // another member, over a store that is opened anew.
-var ErrLostStore = errors.New("the node's store is lost")
+var ErrLostStore = errors.New("the node's store has lost data")
 
 // Leave makes this node leave the ring. It returns as soon as that is under
 // way: Left tells when what it held is handed over, and Status how far it is.
@@ -60,7 +60,7 @@ func (n *Node) leaves(ctx context.Context) error {
 		case <-n.leave:
 		}
 		if err := n.keeper.Leave(ctx); err != nil && ctx.Err() == nil {
-			n.logger.Warn("this node stays in the ring", "error", err)
+			n.logger.Warn("cannot leave the cluster; this node remains a member", "error", err)
 		}
 	}
 }

@@ -150,7 +150,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		memory: peer.NewMemory(cfg.Memory), windows: budget.New(cmp.Or(cfg.Memory.Size()/16, 2*diskLoad.windows)),
 	}
 	n.groups = writeGroups{coordinate: n.coordinateAllHere, background: &n.background}
-	n.batches = writeGroups{coordinate: n.coordinateAllHere, background: &n.background, room: batchValueBytes}
+	n.batches = writeGroups{coordinate: n.coordinateAllHere, background: &n.background, room: batchValueBytes, patience: batchPatience}
 	n.stall = replica.NewStallDetector(store, n.maybeStale.raise, &n.background)
 	meta := n.stall.Metadata(store)
 	var err error
@@ -322,7 +322,7 @@ func (n *Node) watchStore(ctx context.Context) error {
 
 // watchPulse logs when the store begins to hang, and frees the replica's expired log, until ctx ends.
 func (n *Node) watchPulse(ctx context.Context) error {
-	return logthrottle.Every(ctx, n.logger, time.Second, "the store hangs: others do without this node until it is back",
+	return logthrottle.Every(ctx, n.logger, time.Second, "the store is not responding; other replicas take over until it recovers",
 		func(context.Context) error {
 			n.replica.Log.Trim()
 			return n.stall.Stalled()

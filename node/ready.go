@@ -55,7 +55,7 @@ func (n *Node) idles() error {
 	case !n.pool.Joined():
 		return errors.New("not in the gossip pool yet: no member has answered")
 	case s.Overtaken != "":
-		return fmt.Errorf("cluster %s has gone on as %s without this node, which was given up by force: it must be started with an empty store", s.Cluster(), s.Overtaken)
+		return fmt.Errorf("this node was force-removed from cluster %s, which is now %s; restart it with an empty store to rejoin", s.Cluster(), s.Overtaken)
 	case !s.Confirmed:
 		return fmt.Errorf("ring %d is not confirmed yet by a majority of its members", s.Version())
 	case s.Self < 0 && (s.Read.IndexOf(n.id) < 0 || s.Forgotten(n.id)):
@@ -67,7 +67,7 @@ func (n *Node) idles() error {
 // notIn says why this node is no member of the ring.
 func (n *Node) notIn(s *topology.State) error {
 	if s.Forgotten(n.id) {
-		return fmt.Errorf("it has lost its place while it was down, and joins anew once ring %d has settled", s.Version())
+		return fmt.Errorf("it was removed while it was down, and rejoins when the rebalance to ring %d is complete", s.Version())
 	}
 	var down []string
 	members, isUp := s.Ring.Members(), health.UpIn(n.pool.View())
@@ -79,7 +79,7 @@ func (n *Node) notIn(s *topology.State) error {
 	if len(down) == 0 {
 		return fmt.Errorf("not a member of ring %d yet", s.Version())
 	}
-	return fmt.Errorf("not a member of ring %d yet: waiting for %s, down; thunderdb status of a member says more", s.Version(), strings.Join(down, ", "))
+	return fmt.Errorf("not a member of ring %d yet: waiting for %s, down; run thunderdb status against a member for details", s.Version(), strings.Join(down, ", "))
 }
 
 // Ready returns nil when the node serves, its store does its work, and it holds what it
@@ -122,7 +122,7 @@ func (n *Node) filling() error {
 	waiting := n.keeper.Waiting(n.pool.View())
 	switch {
 	case coming > 0:
-		return fmt.Errorf("%w: %d partitions are to come, %d bytes have", ErrFilling, coming, moved)
+		return fmt.Errorf("%w: %d partitions remaining, %d bytes received", ErrFilling, coming, moved)
 	case len(waiting) > 0:
 		return fmt.Errorf("%w: waiting for %s", ErrFilling, strings.Join(waiting, ", "))
 	}
@@ -166,7 +166,7 @@ func (n *Node) cutOff() error {
 	if up == len(s.Ring.Members()) || health.Cover(s, here).Unserved < s.Ring.Partitions() {
 		return nil
 	}
-	return fmt.Errorf("no key can be read or written here, but for reads with r=1: %s sees %d of %d members", n.cfg.Name, up, len(s.Ring.Members()))
+	return fmt.Errorf("no quorum is reachable, so only reads with r=1 work: %s sees %d of %d members", n.cfg.Name, up, len(s.Ring.Members()))
 }
 
 // lacking returns why this node does not hold all that it is a replica of, nil where it
@@ -193,7 +193,7 @@ func (n *Node) missesCopies() error {
 	}
 	for _, other := range n.pool.View().Nodes() {
 		if other.Member && other.Status != membership.Down && other.Boot < n.cfg.Boot {
-			return fmt.Errorf("it lacks entries that others hold, for it has no room: %w", why)
+			return fmt.Errorf("it is missing writes because its store is full: %w", why)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (n *Node) retry(ctx context.Context, a *admission, try func() error) error 
 			return err
 		}
 		if attempt == maxRefused {
-			return fmt.Errorf("the ring changes all the time: %w: %s", peer.ErrUnavailable, err.Error())
+			return fmt.Errorf("the ring changed too often during the request: %w: %s", peer.ErrUnavailable, err.Error())
 		}
 		if a != nil {
 			a.s.Release() // who learns a ring may have to wait for users of the older one

@@ -21,16 +21,16 @@ var (
 	// version that it was asked under: it knows a newer one than the sender, or is
 	// no replica of the key under the one that it knows. Nothing was applied. The
 	// sender fetches the ring from that node and tries again.
-	ErrStale = errors.New("another ring version is in force")
+	ErrStale = errors.New("the request used an outdated ring version")
 	// ErrOverloaded is returned when too much waits for a peer already.
 	// Nothing was sent.
-	ErrOverloaded = errors.New("too many requests wait for the node")
+	ErrOverloaded = errors.New("too many requests are queued for the node")
 	// ErrForeign is returned when the peer belongs to another cluster, or is
 	// not the node, or not the life of it, that it was taken for.
 	ErrForeign = errors.New("not a node of this cluster")
 	// ErrLater is the error of a read that was left undone because those before it have
 	// filled Call.Room.
-	ErrLater = errors.New("left for later: the values before take all the room there is")
+	ErrLater = errors.New("deferred: the reply has reached its size limit")
 	// ErrClock is returned by a replica to a coordinator whose clock is more than
 	// kv.MaxAhead ahead of its own. Nothing was applied.
 	ErrClock = errors.New("clock too far ahead")

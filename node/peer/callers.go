@@ -69,6 +69,6 @@ func (s *Server) tell(closed []net.Conn) {
 		return
 	}
 	if host := connlimit.Host(closed[0]).String(); s.callers.logged.Allow(host) {
-		s.cfg.Logger.Warn("closed a connection: too many are open, and most from there", "from", host)
+		s.cfg.Logger.Warn("peer connection limit reached; closed a connection of the busiest host", "from", host)
 	}
 }

@@ -115,7 +115,7 @@ func (d *Directory) link(name string) (*link, error) {
 	l := (*d.links.Load())[name]
 	switch {
 	case l == nil:
-		return nil, NotSent(fmt.Errorf("%s is not in the pool: %w", name, ErrUnavailable))
+		return nil, NotSent(fmt.Errorf("%s is not in the gossip pool: %w", name, ErrUnavailable))
 	case l.down:
 		return nil, NotSent(fmt.Errorf("%s is down: %w", name, ErrUnavailable))
 	}
@@ -136,7 +136,7 @@ func (d *Directory) To(m *ring.Member) (*Client, error) {
 	case err != nil:
 		return nil, err
 	case l.storage != m.Storage:
-		return nil, NotSent(fmt.Errorf("%s has another store than the ring knows: %w", m.Name, ErrUnavailable))
+		return nil, NotSent(fmt.Errorf("%s restarted with a different store: %w", m.Name, ErrUnavailable))
 	}
 	return l.Client, nil
 }

@@ -59,7 +59,7 @@ var errUnsent error = &unsent{why: ErrUnavailable}
 
 // ErrLate is returned for what was not begun by its deadline, as where the node was stopped
 // meanwhile. Nothing was applied.
-var ErrLate = errors.New("the deadline has passed before the write was begun")
+var ErrLate = errors.New("the deadline passed before the write started")
 
 // Late returns the error of a node that has not done what it was asked, for it is too late:
 // ErrLate, and ErrNotSent.

@@ -46,7 +46,7 @@ const (
 )
 
 // errSecret is what ends a connection where one side cannot prove itself to the other.
-var errSecret = fmt.Errorf("%w: the two nodes have no secret in common", ErrForeign)
+var errSecret = fmt.Errorf("%w: the two nodes have different cluster tokens", ErrForeign)
 
 // isNone reports whether a secret stands for none, see Identity.
 func isNone(secret []byte) bool { return len(secret) == 0 }

@@ -25,7 +25,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET "+pathProof, s.prove)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.cfg.KnownHost != nil && !s.cfg.KnownHost(r.Host) {
-			fail(w, http.StatusMisdirectedRequest, fmt.Errorf("%w: %q is no name of this node", ErrForeign, r.Host))
+			fail(w, http.StatusMisdirectedRequest, fmt.Errorf("%w: %q is not an allowed host name of this node", ErrForeign, r.Host))
 			return
 		}
 		sign(w.Header(), &s.cfg.Self, s.cfg.Clock)
@@ -79,7 +79,7 @@ func (s *Server) identify(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) ask(w http.ResponseWriter, r *http.Request) {
 	answer := s.answers[r.PathValue("question")]
 	if answer == nil {
-		fail(w, http.StatusNotFound, fmt.Errorf("no such question: %s", r.PathValue("question")))
+		fail(w, http.StatusNotFound, fmt.Errorf("unknown control call: %s", r.PathValue("question")))
 		return
 	}
 	ctx, done, body, err := s.open(w, r)
@@ -133,7 +133,7 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request) (ctx context.Conte
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), left)
 	if r.ContentLength < 0 {
-		return ctx, cancel, nil, errors.New("a request without its length")
+		return ctx, cancel, nil, errors.New("the request has no Content-Length")
 	}
 	size := 2 * r.ContentLength // as a text, and as what it says
 	if size <= unasked {

@@ -25,7 +25,7 @@ const recent = 500 * time.Millisecond
 const patience = 2 * maxIdle
 
 // errGivenUp ends a session whose peer has hung up while its frame waited.
-var errGivenUp = errors.New("the peer has given up what it asked")
+var errGivenUp = errors.New("the peer abandoned its request")
 
 // errLate is the error of a call that came after its deadline: nothing of it was
 // done, and nobody waits for it, as a rule.
@@ -237,7 +237,7 @@ func (t *session) objects() error {
 	case !isAhead(theirs, ours):
 		cfg.Clock.Observe(t.req.clock)
 	case t.lane.ofReplicas():
-		return fmt.Errorf("%w: that of %s is %d ms ahead of that of %s", ErrClock, t.peer, theirs-ours, cfg.Self.Name)
+		return fmt.Errorf("%w: %s is %d ms ahead of %s; synchronize their clocks", ErrClock, t.peer, theirs-ours, cfg.Self.Name)
 	}
 	return nil
 }

@@ -28,11 +28,11 @@ const maxAge = 10 * time.Minute
 var (
 	errClosed  = errors.New("this node is shutting down")
 	errStalled = errors.New("the peer does not answer")
-	errUnasked = errors.New("the peer answers what was not asked")
-	errMissing = errors.New("the peer answers less than was asked")
+	errUnasked = errors.New("unexpected reply from the peer")
+	errMissing = errors.New("incomplete reply from the peer")
 	errGoodbye = errors.New("the peer is shutting down")
-	errIdle    = errors.New("nothing was asked for a while")
-	errOld     = errors.New("the connection has been used for long enough")
+	errIdle    = errors.New("idle connection")
+	errOld     = errors.New("the connection reached its maximum age")
 )
 
 // stream is a connection of a lane, after the handshake.

@@ -85,13 +85,13 @@ func (l *Lacks) load(ctx context.Context) error {
 // until ctx ends. lacking says why it lacks something now; nil: it does not.
 func (l *Lacks) Watch(ctx context.Context, logger hclog.Logger, lacking func() error) error {
 	known, saved := false, lacking() != nil
-	return logthrottle.Every(ctx, logger, time.Second, "what this node lacks is not saved", func(ctx context.Context) error {
+	return logthrottle.Every(ctx, logger, time.Second, "cannot save the missing-writes flag", func(ctx context.Context) error {
 		why := lacking()
 		switch {
 		case why != nil && !known:
-			logger.Warn("this node lacks entries that others hold, for its store refuses them: give it more room", "error", why)
+			logger.Warn("this node is missing writes because its store rejects them; add disk space or memory", "error", why)
 		case why == nil && known:
-			logger.Info("this node holds all that it is a replica of again")
+			logger.Info("this node has caught up on its missing writes")
 		}
 		known = why != nil
 		full := errors.Is(why, kv.ErrFull)

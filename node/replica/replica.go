@@ -177,7 +177,7 @@ func (r *Replica) AwaitRing(ctx context.Context, ring, read uint64) error {
 		return nil
 	}
 	if s != nil && s.Overtaken != "" {
-		return fmt.Errorf("%s is left behind by its cluster: %w", r.name, peer.ErrUnavailable)
+		return fmt.Errorf("%s was force-removed from the cluster: %w", r.name, peer.ErrUnavailable)
 	}
 	ctx, cancel := context.WithTimeout(ctx, learnPatience)
 	defer cancel()

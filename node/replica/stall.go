@@ -117,7 +117,7 @@ func (d *StallDetector) Stalled() error {
 func (d *StallDetector) last() time.Duration { return max(time.Millisecond, Patience-d.Silent()) }
 
 // errSlow says that a store was not waited for.
-var errSlow = fmt.Errorf("%w: it takes its time", kv.ErrUnavailable)
+var errSlow = fmt.Errorf("%w: it is responding slowly", kv.ErrUnavailable)
 
 // closed is a channel that is closed, for Await.
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
