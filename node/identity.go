@@ -116,3 +116,15 @@ func Reset(ctx context.Context, store kv.Store, name string, partitions int) err
 	}
 	return saveIdentity(ctx, meta, identity{Node: name, Storage: rand.Uint64()})
 }
+
+// CheckFeature returns nil if the cluster has enabled a feature level. Otherwise it returns
+// ErrNotReady, or an error that names the operation (what) and the members to upgrade.
+func (n *Node) CheckFeature(level uint32, what string) error {
+	if n.levels.Enabled(level) {
+		return nil
+	}
+	if _, err := n.state(); err != nil {
+		return err
+	}
+	return n.levels.Check(level, what)
+}

@@ -78,9 +78,11 @@ var mayImport = map[string][]string{
 		"client", "console", "internal/budget", "internal/charset", "internal/clientmem", "internal/connlimit",
 		"internal/httpconn", "internal/ingest", "kv", "node", "node/peer", "ring",
 	},
-	"internal/glob":    {},
-	"internal/resp":    {},
-	"internal/command": {"client", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
+	"internal/glob":        {},
+	"internal/resp":        {},
+	"internal/collection":  {},
+	"internal/hyperloglog": {},
+	"internal/command":     {"client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
 		"internal/namespace",
 		"httpapi", // only for the type of the exported field Config.Clients

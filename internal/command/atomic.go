@@ -1,6 +1,8 @@
 package command
 
 import (
+	"hash/crc32"
+	"math/rand/v2"
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/internal/resp"
@@ -110,13 +112,26 @@ type register struct {
 	entry   *kv.Entry
 	now     int64
 	wasSet  bool
-	written int64 // bytes of all values set
+	written int64      // bytes of all values set
+	random  *rand.Rand // nil until first used
 }
 
 func (r *register) Now() int64           { return r.now }
 func (r *register) Get([]byte) *kv.Entry { return r.entry }
 func (r *register) Delete([]byte)        { r.entry = nil }
 func (r *register) Reserve(int) error    { return nil }
+
+// Random is seeded from the time and the entry, which keeps a kv.Func pure.
+func (r *register) Random(n int) int {
+	if r.random == nil {
+		var version, contents uint64
+		if r.entry != nil {
+			version, contents = r.entry.Version.Time, uint64(crc32.ChecksumIEEE(r.entry.Value))
+		}
+		r.random = rand.New(rand.NewPCG(uint64(r.now)^contents<<32, version))
+	}
+	return r.random.IntN(n)
+}
 
 func (r *register) Set(_ []byte, e kv.Entry) {
 	r.entry, r.wasSet = &e, true

@@ -13,6 +13,7 @@ package command
 import (
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -21,6 +22,9 @@ import (
 type Keyspace interface {
 	// Now returns the time in Unix milliseconds. It is constant during a command.
 	Now() int64
+	// Random returns a pseudo-random number in [0, n). A write that runs again on the same data at
+	// the same time gets the same numbers.
+	Random(n int) int
 	// Get returns a key's entry, or nil if the key is missing or expired. The caller must not
 	// modify the entry or its value.
 	Get(key []byte) *kv.Entry
@@ -59,6 +63,8 @@ type Command struct {
 	Spec
 	Access Access
 	Run    Handler
+	// Level is the feature level that the client's node must check before it accepts the command.
+	Level feature.Level
 
 	function  string // its name in Functions
 	writeOnly bool   // a MultiKey command that reveals no values and needs no read permission

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
@@ -115,6 +116,9 @@ type environment struct {
 }
 
 func (e *environment) Reserve(bytes int) error { return e.reserve(bytes) }
+
+// Random needs no seed, because no command that runs here writes a random result.
+func (*environment) Random(n int) int { return rand.IntN(n) }
 
 func (e *environment) Now() int64 {
 	if e.now == 0 {

@@ -31,6 +31,8 @@ const (
 	Flush Level = 1
 	// PromisePages changes how replicas save their CASPaxos promises.
 	PromisePages Level = 1
+	// Collections adds hashes, lists, sets and sorted sets, and the HyperLogLog commands.
+	Collections Level = 1
 )
 
 var (
@@ -46,6 +48,24 @@ var (
 func CheckFormat(format, newest int) error {
 	if format > newest {
 		return fmt.Errorf("%w: the record has format %d, and this build reads up to %d (see docs/upgrading.md)", ErrTooNew, format, newest)
+	}
+	return nil
+}
+
+// Checker is a node that knows its cluster's level.
+type Checker interface {
+	// CheckFeature returns nil if a level is enabled. what names the operation in the error.
+	CheckFeature(level Level, what string) error
+}
+
+// Check calls node's CheckFeature. A node that is not a [Checker] has every level enabled: the
+// exported Node interfaces of the protocol packages cannot require the method.
+func Check(node any, level Level, what string) error {
+	if level == 0 {
+		return nil
+	}
+	if c, ok := node.(Checker); ok {
+		return c.CheckFeature(level, what)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 package resp
 
 import (
+	"math"
 	"slices"
 	"strings"
 )
@@ -37,6 +38,10 @@ const (
 	kindBulk
 	kindArray
 	kindMap
+	kindSet
+	kindPairs
+	kindDouble
+	kindNullArray
 	kindEncoded
 )
 
@@ -77,6 +82,18 @@ func Array(items ...Value) Value { return Value{kind: kindArray, items: items} }
 // Map returns a map of alternating keys and values, which is an array in RESP2.
 func Map(pairs ...Value) Value { return Value{kind: kindMap, items: pairs} }
 
+// Set returns a set, which is an array in RESP2.
+func Set(members ...Value) Value { return Value{kind: kindSet, items: members} }
+
+// Pairs returns an even number of scalars as an array of pairs, which is a flat array in RESP2.
+func Pairs(items ...Value) Value { return Value{kind: kindPairs, items: items} }
+
+// Double returns a floating-point number, which is a bulk string in RESP2.
+func Double(f float64) Value { return Value{kind: kindDouble, n: int64(math.Float64bits(f))} }
+
+// NullArray returns the null that stands for a missing array.
+func NullArray() Value { return Value{kind: kindNullArray} }
+
 // Encoded returns a reply that Append has encoded, typically on another node.
 func Encoded(resp3 []byte) Value { return Value{kind: kindEncoded, data: resp3} }
 
@@ -88,9 +105,16 @@ func (v Value) Err() error {
 	return nil
 }
 
-// Append appends the RESP3 encoding of v to dst.
+// Append appends v to dst in the portable form, a superset of RESP3 that only Encoded reads.
 func (v Value) Append(dst []byte) []byte {
-	w := Writer{RESP3: true, buf: slices.Grow(dst, len(v.data)+16)}
+	w := Writer{RESP3: true, portable: true, buf: slices.Grow(dst, len(v.data)+16)}
+	w.Value(v)
+	return w.buf
+}
+
+// AppendAs appends v to dst as a client receives it, in RESP3 or RESP2.
+func (v Value) AppendAs(dst []byte, resp3 bool) []byte {
+	w := Writer{RESP3: resp3, buf: dst}
 	w.Value(v)
 	return w.buf
 }

@@ -1,7 +1,7 @@
 package resp
 
 import (
-	"bytes"
+	"math"
 	"strconv"
 )
 
@@ -18,8 +18,9 @@ type Writer struct {
 	RESP3 bool
 	Mute  bool // discard replies
 
-	buf []byte
-	err error
+	portable bool // write the form of portable.go
+	buf      []byte
+	err      error
 }
 
 // Buffered returns the number of bytes that wait for Flush.
@@ -63,15 +64,50 @@ func (w *Writer) Value(v Value) {
 		w.Array(len(v.items))
 	case kindMap:
 		w.Map(len(v.items) / 2)
+	case kindSet:
+		w.Set(len(v.items))
+	case kindNullArray:
+		w.NullArray()
+	case kindDouble:
+		w.double(math.Float64frombits(uint64(v.n)))
+	case kindPairs:
+		w.pairs(v.items)
+		return
 	case kindEncoded:
-		if w.RESP3 {
+		if w.portable {
 			w.Raw(v.data)
 		} else {
-			w.buf = appendRESP2(w.buf, v.data)
+			w.transcode(v.data)
 		}
 	}
 	for i := range v.items {
 		w.Value(v.items[i])
+	}
+}
+
+func (w *Writer) double(f float64) {
+	var space [32]byte
+	text := AppendDouble(space[:0], f)
+	if w.RESP3 {
+		w.text(",")
+	} else {
+		w.header('$', int64(len(text)))
+	}
+	w.Raw(text)
+	w.text("\r\n")
+}
+
+func (w *Writer) pairs(items []Value) {
+	marker := byte('*')
+	if w.portable {
+		marker = pairsMarker
+	}
+	w.aggregate(marker, len(items)/2, len(items))
+	for i := range items {
+		if w.RESP3 && i%2 == 0 {
+			w.Array(2)
+		}
+		w.Value(items[i])
 	}
 }
 
@@ -109,7 +145,7 @@ func (w *Writer) Null() {
 
 // NullArray writes a null in place of an array, which RESP2 encodes differently.
 func (w *Writer) NullArray() {
-	if w.RESP3 {
+	if w.RESP3 && !w.portable {
 		w.Null()
 	} else {
 		w.Array(-1)
@@ -166,31 +202,6 @@ func (w *Writer) Bulk(b []byte) {
 		w.buf = append(w.buf, b...)
 	}
 	w.text("\r\n")
-}
-
-// appendRESP2 converts the output of Value.Append to RESP2.
-func appendRESP2(dst, reply []byte) []byte {
-	for len(reply) > 0 {
-		end := bytes.IndexByte(reply, '\n') + 1
-		if end < len("_\r\n") {
-			return append(dst, reply...)
-		}
-		switch reply[0] {
-		case '_':
-			dst = append(dst, "$-1\r\n"...)
-		case '%':
-			n, _ := atoi(reply[1 : end-2])
-			dst = AppendHeader(dst, '*', 2*int64(n))
-		case '$':
-			n, _ := atoi(reply[1 : end-2])
-			end = min(len(reply), end+n+2)
-			fallthrough
-		default:
-			dst = append(dst, reply[:end]...)
-		}
-		reply = reply[end:]
-	}
-	return dst
 }
 
 // FlushIfFull sends the buffer if it is large.

@@ -1,0 +1,55 @@
+package resp
+
+import "bytes"
+
+// Replies travel between nodes in a portable form, because the node that computes one does not know
+// the client's protocol version. It is RESP3, plus two distinctions that only RESP2 makes:
+//
+//   - *-1 is a null array.
+//   - &n starts an array of n two-element arrays of scalars, which RESP2 flattens.
+
+const pairsMarker = '&'
+
+// transcode writes a reply that is in the portable form.
+func (w *Writer) transcode(reply []byte) {
+	flatten := 0 // array headers to drop
+	for len(reply) > 0 {
+		end := bytes.IndexByte(reply, '\n') + 1
+		if end < len("_\r\n") {
+			w.Raw(reply)
+			return
+		}
+		marker, line := reply[0], reply[1:end-2]
+		n, _ := atoi(line)
+		body := end
+		if marker == '$' || marker == '=' {
+			end = min(len(reply), end+max(n, 0)+2)
+		}
+		switch {
+		case marker == '*' && string(line) == "-1":
+			w.NullArray()
+		case marker == pairsMarker:
+			w.aggregate('*', n, 2*n)
+			flatten = n
+		case w.RESP3:
+			w.Raw(reply[:end])
+		case marker == '*' && flatten > 0:
+			flatten--
+		case marker == '_':
+			w.Null()
+		case marker == '%':
+			w.Map(n)
+		case marker == '~':
+			w.Set(n)
+		case marker == ',', marker == '(':
+			w.Bulk(line)
+		case marker == '#':
+			w.Value(Bool(string(line) == "t"))
+		case marker == '=' && end-body >= len("txt:\r\n"):
+			w.Bulk(reply[body+len("txt:") : end-2])
+		default:
+			w.Raw(reply[:end])
+		}
+		reply = reply[end:]
+	}
+}
