@@ -1,0 +1,84 @@
+package doccheck
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+var (
+	codeBlock   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	codeSpan    = regexp.MustCompile("`[^`]*`")
+	link        = regexp.MustCompile(`\]\(([^):\s]+)\)`) // a colon would make it external
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)`)
+	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+	citation    = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
+)
+
+func TestPagesCitedInSourceExist(t *testing.T) {
+	t.Parallel()
+	for name, text := range readFiles(t, repository, ".go", ".js", ".yaml", ".yml") {
+		for _, target := range citation.FindAllString(text, -1) {
+			if file, anchor, _ := strings.Cut(target, "#"); !exists(repository, file, anchor) {
+				t.Errorf("%s cites %s, which does not exist", name, target)
+			}
+		}
+	}
+}
+
+func TestFindsBrokenLinks(t *testing.T) {
+	t.Parallel()
+	got := brokenLinks(t, fstest.MapFS{
+		"a.md":     {Data: []byte("# Use `--join`, twice\n# B\n# B\n```\n# Code\n[x](code)\n```\n[x](#b-1) [x](sub) [x](#code)")},
+		"sub/b.md": {Data: []byte("[`x`](../a.md#use---join-twice) [x](https://example.com) `f[T](x)` [x](a.md)")},
+	})
+	if want := []string{"a.md: #code", "sub/b.md: a.md"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func brokenLinks(t *testing.T, tree fs.FS) (broken []string) {
+	t.Helper()
+	for name, text := range readFiles(t, tree, ".md") {
+		prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
+		for _, match := range link.FindAllStringSubmatch(prose, -1) {
+			file, anchor, _ := strings.Cut(match[1], "#")
+			if file == "" {
+				file = path.Base(name)
+			}
+			if !exists(tree, path.Join(path.Dir(name), file), anchor) {
+				broken = append(broken, name+": "+match[1])
+			}
+		}
+	}
+	slices.Sort(broken)
+	return broken
+}
+
+func exists(tree fs.FS, file, anchor string) bool {
+	if anchor == "" {
+		_, err := fs.Stat(tree, file)
+		return err == nil
+	}
+	text, err := fs.ReadFile(tree, file)
+	return err == nil && anchors(string(text))[anchor]
+}
+
+// anchors returns the fragment names that GitHub gives to a page's headings.
+func anchors(page string) map[string]bool {
+	found := map[string]bool{}
+	for _, match := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
+		slug := strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(match[1]), ""), " ", "-")
+		anchor := slug
+		for i := 1; found[anchor]; i++ {
+			anchor = fmt.Sprint(slug, "-", i)
+		}
+		found[anchor] = true
+	}
+	return found
+}
