@@ -152,9 +152,9 @@ func CheckName(name string) error {
 	case name == "":
 		return errors.New("a node needs a name")
 	case len(name) > maxName:
-		return fmt.Errorf("name of %d bytes, at most %d", len(name), maxName)
+		return fmt.Errorf("the name has %d bytes, the limit is %d", len(name), maxName)
 	case strings.ContainsFunc(name, bad):
-		return fmt.Errorf("name %q: only visible characters, no slash and no comma", name)
+		return fmt.Errorf("name %q: want printable characters without a slash or comma", name)
 	}
 	return nil
 }

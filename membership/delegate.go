@@ -89,7 +89,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 }
 
 // errCrowded is returned for a node that the pool has no room for.
-var errCrowded = fmt.Errorf("the pool has %d nodes already", maxNodes)
+var errCrowded = fmt.Errorf("the gossip pool has reached its limit of %d nodes", maxNodes)
 
 // NotifyAlive refuses nodes of other clusters that one speaks of which has just come
 // from there, or from none; and those that there is no room for.

@@ -14,10 +14,10 @@ import (
 )
 
 // ErrTooLong is returned for facts that do not fit into a gossip message.
-var ErrTooLong = fmt.Errorf("facts take more than %d bytes", memberlist.MetaMaxSize)
+var ErrTooLong = fmt.Errorf("node metadata exceeds %d bytes", memberlist.MetaMaxSize)
 
 // errBadFacts is returned for bytes that are not the facts of a node.
-var errBadFacts = errors.New("not the facts of a node")
+var errBadFacts = errors.New("invalid node metadata")
 
 // NodeMeta is what a node says of itself by gossip. All of it takes at most 512
 // bytes, of which the strings get about 430.
@@ -92,7 +92,7 @@ const (
 // The error is ErrTooLong.
 func (f *NodeMeta) encode() ([]byte, error) {
 	if len(f.Cluster) > MaxCluster {
-		return nil, fmt.Errorf("cluster identity of %d bytes, at most %d: %w", len(f.Cluster), MaxCluster, ErrTooLong)
+		return nil, fmt.Errorf("cluster ID of %d bytes, at most %d: %w", len(f.Cluster), MaxCluster, ErrTooLong)
 	}
 	var flags byte
 	if f.Founding {

@@ -120,7 +120,7 @@ func TestKeys(t *testing.T) {
 			if !errors.Is(c.err, ErrKey) || !strings.Contains(c.err.Error(), a.Addr()) || c.Joined() {
 				t.Errorf("joined: %v, %v", c.Joined(), c.err)
 			}
-			until(t, "a to complain", func() bool { return strings.Contains(log.String(), "refused a node with another key") })
+			until(t, "a to complain", func() bool { return strings.Contains(log.String(), "refused a node with a different gossip key") })
 			seeAll(t, a, b)
 			if _, ok := a.View().Find("c"); ok {
 				t.Errorf("a sees %s", a.View())
@@ -145,7 +145,7 @@ func TestWrongNeighbour(t *testing.T) {
 	fresh := lab.start(t, "fresh", edits(keyed(1), seeds(wrong.Addr(), addr), into(&log), func(c *Config) {
 		c.Timing.Silence = patience
 	}))
-	until(t, "the newcomer to meet the wrong one", func() bool { return strings.Contains(log.String(), "another key") })
+	until(t, "the newcomer to meet the wrong one", func() bool { return strings.Contains(log.String(), "a different gossip key") })
 	late = lab.start(t, "late", edits(keyed(1), at(addr)))
 	until(t, "the newcomer to join", fresh.Joined)
 	seeAll(t, fresh, late)

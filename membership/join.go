@@ -107,7 +107,7 @@ func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
 				return err
 			}
 		case !p.joined.Load() && !met && stranger != "" && p.isNew() && time.Since(quiet) >= p.cfg.Timing.Silence:
-			return fmt.Errorf("join by %s: %w", stranger, ErrKey)
+			return fmt.Errorf("join through %s: %w", stranger, ErrKey)
 		case !p.joined.Load() && (met || p.alone(time.Since(quiet))):
 			p.joined.Store(true)
 			p.publish()
@@ -155,13 +155,13 @@ func (p *Pool) settle(ctx context.Context, rival *Node) error {
 	yields := !p.joined.Load() || outranks(&rival.NodeMeta, &p.self.Load().facts)
 	switch {
 	case lives && yields:
-		return fmt.Errorf("%w: %q is this node at %s and another at %s (peer address %s)",
+		return fmt.Errorf("%w: %q is used by this node at %s and by another at %s (peer address %s)",
 			ErrDuplicateName, p.cfg.Name, p.Addr(), rival.Gossip, rival.Peer)
 	case lives && p.logged.Allow("duplicate"):
-		p.log.Error("another node has this node's name: stop one of them if neither ends by itself",
+		p.log.Error("duplicate node name: stop one of the two nodes if neither exits automatically",
 			"name", p.cfg.Name, "addr", p.Addr(), "other_addr", rival.Gossip, "other_peer", rival.Peer)
 	case !lives && yields && p.logged.Allow("ghost"):
-		p.log.Info("the pool holds this node's name for one that does not answer; waiting until it is declared down",
+		p.log.Info("an unresponsive node has this node's name; waiting until it is declared down",
 			"name", p.cfg.Name, "other_addr", rival.Gossip)
 	}
 	return nil

@@ -81,7 +81,7 @@ func (p *Pool) recall() {
 	}
 	loaded, err := loadKnown(p.cfg.Known)
 	if err != nil { // the seeds still do, so it is no reason not to start
-		p.log.Warn("peers of an earlier life not known", "error", err)
+		p.log.Warn("cannot load the saved peer addresses", "error", err)
 	}
 	delete(loaded, p.cfg.Name)
 	p.table.recall(loaded)
@@ -109,7 +109,7 @@ func (p *Pool) remember(ctx context.Context) {
 		if err := saveKnown(p.cfg.Known, peers); err == nil {
 			saved = peers
 		} else if p.logged.Allow("save") {
-			p.log.Warn("peers not remembered", "error", err)
+			p.log.Warn("cannot save the peer addresses", "error", err)
 		}
 	}
 }

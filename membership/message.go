@@ -54,7 +54,7 @@ const (
 )
 
 // errOdd is returned for messages that no node of this program sends.
-var errOdd = errors.New("not what a node sends")
+var errOdd = errors.New("malformed gossip message")
 
 // inspector looks at messages. It is safe for concurrent use.
 type inspector struct {
@@ -75,13 +75,13 @@ func (i *inspector) packet(body []byte) error {
 	}
 	// The number of parts, the length of each in two bytes, and the parts.
 	if len(body) < 2 || len(body) < 2+2*int(body[1]) {
-		return fmt.Errorf("cut short: %w", errOdd)
+		return fmt.Errorf("truncated: %w", errOdd)
 	}
 	lengths, parts := body[2:2+2*int(body[1])], body[2+2*int(body[1]):]
 	for ; len(lengths) > 0; lengths = lengths[2:] {
 		n := int(binary.BigEndian.Uint16(lengths))
 		if n > len(parts) {
-			return fmt.Errorf("cut short: %w", errOdd)
+			return fmt.Errorf("truncated: %w", errOdd)
 		}
 		if err := i.news(parts[:n]); err != nil {
 			return err
@@ -94,7 +94,7 @@ func (i *inspector) packet(body []byte) error {
 // news is packet for one that is not made of others.
 func (i *inspector) news(body []byte) error {
 	if len(body) == 0 {
-		return fmt.Errorf("nothing in it: %w", errOdd)
+		return fmt.Errorf("empty: %w", errOdd)
 	}
 	switch body[0] {
 	case pingMsg, ackMsg, nackMsg, suspectMsg, aliveMsg, deadMsg:
@@ -103,7 +103,7 @@ func (i *inspector) news(body []byte) error {
 		if i.errands.Allow() {
 			return nil
 		}
-		return fmt.Errorf("more than %d requests a second to probe others: %w", maxErrands, errOdd)
+		return fmt.Errorf("more than %d indirect probe requests per second: %w", maxErrands, errOdd)
 	}
 	return fmt.Errorf("message of type %d in a packet: %w", body[0], errOdd)
 }
@@ -112,7 +112,7 @@ func (i *inspector) news(body []byte) error {
 func (i *inspector) message(body []byte) error {
 	switch {
 	case len(body) == 0:
-		return fmt.Errorf("nothing in it: %w", errOdd)
+		return fmt.Errorf("empty: %w", errOdd)
 	case body[0] == pushPullMsg:
 		return checkPushPull(body[1:])
 	case body[0] != pingMsg && body[0] != ackMsg && body[0] != errorMsg:
@@ -136,7 +136,7 @@ func checkPushPull(body []byte) error {
 	}
 	rest := len(body) - d.NumBytesRead()
 	if claims.Nodes < 0 || claims.Nodes > min(maxNodes, rest/minState) || claims.UserStateLen != 0 {
-		return fmt.Errorf("%d nodes and %d bytes more are claimed, in %d bytes: %w",
+		return fmt.Errorf("header claims %d nodes and %d extra bytes in a message of %d bytes: %w",
 			claims.Nodes, claims.UserStateLen, rest, errOdd)
 	}
 	return nil

@@ -153,7 +153,7 @@ func (p *Pool) Update(change func(*NodeMeta)) error {
 	}
 	encoded, err := facts.encode()
 	if err != nil {
-		return fmt.Errorf("update facts: %w", err)
+		return fmt.Errorf("update node metadata: %w", err)
 	}
 	p.self.Store(&words{facts: facts, encoded: encoded})
 	p.publishLocked()
@@ -203,7 +203,7 @@ func (p *Pool) logChanges(old, next *View) {
 		case n.Name == p.cfg.Name:
 		case n.Status == Down && known && was.Status == Down:
 		case n.Status == Down && n.Member:
-			p.log.Warn("node down: its copies are missing until it is back: start it, or forget it if it is gone for good",
+			p.log.Warn("node down: its replicas are unavailable; restart it, or run thunderdb forget if it is permanently lost",
 				"node", n.Name, "addr", n.Gossip)
 		case n.Status == Down:
 			p.log.Info("node down", "node", n.Name, "addr", n.Gossip)
@@ -230,7 +230,7 @@ func (p *Pool) refuse(cluster, addr string, dialed bool) {
 	switch {
 	case !p.met.Allow("foreign " + cluster + at):
 	case p.seeks():
-		p.log.Info("not answering a cluster that no seed belongs to: it looks for a node of its own at this address",
+		p.log.Info("ignoring another cluster that expects one of its members at this address",
 			"addr", p.Addr(), "other_cluster", cluster, "other_addr", at)
 	default:
 		p.log.Warn("refused a node of another cluster: check the seeds of both",
@@ -245,7 +245,7 @@ func (p *Pool) bar(addr string, dialed bool) {
 		p.claims.bar(addr)
 	}
 	if at := caller(addr, dialed); p.met.Allow("barred " + at) {
-		p.log.Warn("refused a node with another key: all nodes of a cluster need the same token", "addr", p.Addr(), "other_addr", at)
+		p.log.Warn("refused a node with a different gossip key: all nodes of a cluster need the same token", "addr", p.Addr(), "other_addr", at)
 	}
 }
 
@@ -254,7 +254,7 @@ func (p *Pool) bar(addr string, dialed bool) {
 func (p *Pool) drop(addr string, dialed bool, why error) {
 	at := caller(addr, dialed)
 	if !errors.Is(why, errOdd) && !errors.Is(why, errBusy) {
-		p.log.Debug("gossip cut short", "other_addr", at, "error", why)
+		p.log.Debug("gossip stream interrupted", "other_addr", at, "error", why)
 	} else if p.met.Allow("dropped " + at) {
 		p.log.Warn("dropped gossip", "addr", p.Addr(), "other_addr", at, "error", why)
 	}

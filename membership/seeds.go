@@ -111,7 +111,7 @@ func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 		signal(p.changed)
 		return false, nil
 	}
-	p.log.Info("found the cluster of the seeds", "cluster", family(cluster), "addr", at)
+	p.log.Info("discovered the cluster through the seeds", "cluster", family(cluster), "addr", at)
 	p.joined.Store(false) // that its name is free was said by others
 	return true, p.Update(func(f *NodeMeta) {
 		if f.Cluster == "" { // else it has founded one at this very moment
@@ -155,7 +155,7 @@ func (p *Pool) resolveAll(ctx context.Context) [][]string {
 		resolving.Go(func() {
 			var err error
 			if out[i], err = p.resolve(ctx, seed); err != nil {
-				p.log.Debug("resolve seed", "seed", seed, "error", err)
+				p.log.Debug("cannot resolve seed", "seed", seed, "error", err)
 			}
 		})
 	}

@@ -13,12 +13,12 @@ var ErrForeign = errors.New("node of another cluster")
 
 // errBadStamp is returned for packets and streams that no node of this program
 // sent.
-var errBadStamp = errors.New("not gossip of this program")
+var errBadStamp = errors.New("not ThunderDB gossip")
 
 // ErrKey is what contact with a node ends with whose key is not in the Keyring, or that
 // has none where this one has. Run returns it where a node that is in no ring finds
 // nobody else to join: it must not take those for silent that it cannot understand.
-var ErrKey = errors.New("node with another key")
+var ErrKey = errors.New("node with a different gossip key")
 
 // stamp is what every packet, and each direction of a stream, begins with: two
 // constant bytes, flags in one, the length of the cluster in one, the mark of the key,
@@ -76,7 +76,7 @@ func cutStamp(packet []byte) (s stamp, rest []byte, err error) {
 	}
 	rest = packet[stampHead:]
 	if n > len(rest) {
-		return s, nil, fmt.Errorf("stamp cut short: %w", errBadStamp)
+		return s, nil, fmt.Errorf("truncated gossip header: %w", errBadStamp)
 	}
 	s.cluster = string(rest[:n])
 	return s, rest[n:], nil

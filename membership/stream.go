@@ -119,7 +119,7 @@ func (s *stream) refuse(why error) error {
 }
 
 // errBusy is what a stream ends with for whose message there is no room.
-var errBusy = errors.New("too much gossip at once")
+var errBusy = errors.New("too many concurrent gossip streams")
 
 // body reads the message. Its length is only a claim: room is made as it comes.
 func (s *stream) body() ([]byte, error) {

@@ -155,7 +155,7 @@ func advertised(host string, bound netip.Addr) (netip.Addr, error) {
 		return netip.Addr{}, fmt.Errorf("find a private IP to advertise: %w", err)
 	}
 	if text == "" {
-		return netip.Addr{}, errors.New("no private IP found: say which address to advertise")
+		return netip.Addr{}, errors.New("no private IP address found: set the advertise address")
 	}
 	ip, err := netip.ParseAddr(text)
 	if err != nil {
@@ -204,7 +204,7 @@ func (t *transport) accept() {
 			case <-time.After(pause):
 			}
 			if said.Allow("") {
-				t.log.Warn("gossip connections are not accepted for now", "error", err)
+				t.log.Warn("cannot accept gossip connections; retrying", "error", err)
 			}
 			continue
 		}

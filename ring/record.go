@@ -100,7 +100,7 @@ func (rec Record) validateMembers() error {
 		case m.Weight < 1:
 			return fmt.Errorf("%w: member %q has weight %d, want at least 1", ErrInvalid, m.Name, m.Weight)
 		case m.Storage != 0 && storages[m.Storage]:
-			return fmt.Errorf("%w: two members of storage %x", ErrInvalid, m.Storage)
+			return fmt.Errorf("%w: two members have storage ID %x", ErrInvalid, m.Storage)
 		}
 		seen[m.Name] = true
 		storages[m.Storage] = true
@@ -112,13 +112,13 @@ func (rec Record) validateRemoved() error {
 	seen := make(map[uint64]bool, len(rec.Removed))
 	for _, gone := range rec.Removed {
 		if gone.Storage == 0 || seen[gone.Storage] {
-			return fmt.Errorf("%w: storage %x is removed twice, or is none", ErrInvalid, gone.Storage)
+			return fmt.Errorf("%w: removed storage ID %x is zero or listed twice", ErrInvalid, gone.Storage)
 		}
 		seen[gone.Storage] = true
 	}
 	for _, m := range rec.Members {
 		if seen[m.Storage] {
-			return fmt.Errorf("%w: member %q has storage %x, which is removed", ErrInvalid, m.Name, m.Storage)
+			return fmt.Errorf("%w: member %q has the removed storage ID %x", ErrInvalid, m.Name, m.Storage)
 		}
 	}
 	return nil

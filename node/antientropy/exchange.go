@@ -124,7 +124,7 @@ func (x *exchange) compare(ctx context.Context, chunk []int) {
 func digests(ctx context.Context, r Replica, partitions []int) ([]Digest, error) {
 	found, err := r.Digests(ctx, partitions)
 	if err == nil && len(found) != len(partitions) {
-		err = fmt.Errorf("got %d digests of %d partitions", len(found), len(partitions))
+		err = fmt.Errorf("got %d digests for %d partitions", len(found), len(partitions))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("digests of partition %d and %d more of %s: %w",

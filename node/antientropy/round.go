@@ -233,7 +233,7 @@ func (r *Repairer) scrub(ctx context.Context) bool {
 	sound := true
 	rest, err := r.local.Trees.RebuildEmpty(ctx, r.local.Store, append(unknown, due...))
 	if err != nil {
-		r.complain(ctx, "partitions cannot be summed up for now", err)
+		r.complain(ctx, "anti-entropy cannot compute partition digests; will retry", err)
 		return false
 	}
 	for _, p := range rest {
@@ -256,7 +256,7 @@ func (r *Repairer) rebuild(ctx context.Context, partition int) bool {
 		return true
 	}
 	if err != nil {
-		r.complain(ctx, "partition cannot be summed up for now", err, "partition", partition)
+		r.complain(ctx, "anti-entropy cannot compute a partition's digest; will retry", err, "partition", partition)
 	}
 	return err == nil
 }
@@ -293,7 +293,7 @@ func (r *Repairer) repair(ctx context.Context, remote Replica, partitions []int)
 		})
 		if err != nil {
 			if !r.cfg.Down(remote.Name()) {
-				r.complain(ctx, "replicas are not repaired for now", err, "peer", remote.Name())
+				r.complain(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
 			}
 			return false, err
 		}

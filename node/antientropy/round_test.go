@@ -214,7 +214,7 @@ func TestErrorsAreLoggedOnceAMinute(t *testing.T) {
 		last := w.Stats().Alike
 		w.b.change(func() { w.b.fault = func(string, bool) error { return errLost } })
 		w.pass(110 * time.Second)
-		if n := strings.Count(w.log.String(), "not repaired"); n != 2 || !strings.Contains(w.log.String(), "more_since") {
+		if n := strings.Count(w.log.String(), "repair failed"); n != 2 || !strings.Contains(w.log.String(), "more_since") {
 			t.Errorf("%d lines in 110 s:\n%s", n, &w.log)
 		}
 		if s := w.Stats(); !w.Stats().Alike.Equal(last) || s.Failed != 110 {
@@ -287,7 +287,7 @@ func TestStoreThatCannotBeReadIsLogged(t *testing.T) {
 		last := w.Stats().Alike
 		w.a.change(func() { w.a.broken = kv.ErrUnavailable })
 		w.pass(time.Minute)
-		if !strings.Contains(w.log.String(), "summed up") || !w.Stats().Alike.Equal(last) || w.Stats().Failed != 1 {
+		if !strings.Contains(w.log.String(), "cannot compute") || !w.Stats().Alike.Equal(last) || w.Stats().Failed != 1 {
 			t.Errorf("log %q, %+v", &w.log, w.Stats())
 		}
 	})

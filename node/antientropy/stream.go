@@ -107,7 +107,7 @@ func (s *stream) get(ctx context.Context) {
 		}
 		found, errs := s.src.Get(ctx, keys)
 		if len(found) == 0 || len(found) > len(keys) || len(found) != len(errs) {
-			err := fmt.Errorf("got %d entries and %d errors of %d keys", len(found), len(errs), len(keys))
+			err := fmt.Errorf("got %d entries and %d errors for %d keys", len(found), len(errs), len(keys))
 			s.unread++
 			s.failKeys(asked, err)
 			s.keys = s.keys[len(asked):]
@@ -202,7 +202,7 @@ func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, of []int) {
 		s.full++
 		s.fail(of, err)
 	case err == nil:
-		s.failEntries(of, fmt.Errorf("got %d versions of %d entries", len(held), len(entries)))
+		s.failEntries(of, fmt.Errorf("got %d versions for %d entries", len(held), len(entries)))
 	default:
 		s.failEntries(of, err)
 	}

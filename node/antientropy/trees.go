@@ -137,7 +137,7 @@ func (t *Trees) Rebuild(
 			return err
 		}
 	}
-	return fmt.Errorf("sum up partition %d: %w", partition, ErrBusy)
+	return fmt.Errorf("compute the digest of partition %d: %w", partition, ErrBusy)
 }
 
 // RebuildEmpty sums up at once those of partitions that are empty, where the

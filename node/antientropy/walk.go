@@ -12,7 +12,7 @@ import (
 
 // errListing is what a replica did wrong that does not keep the promise of
 // List.
-var errListing = errors.New("the listing is not in the order of its keys")
+var errListing = errors.New("the listing is not sorted by key")
 
 // walk compares a partition entry by entry, and gives to the streams what one
 // replica lacks.

@@ -96,5 +96,5 @@ func (b *upperBound) save(ctx context.Context, always bool) error {
 
 // run raises the bound as time goes on, until ctx ends.
 func (b *upperBound) run(ctx context.Context, logger hclog.Logger) error {
-	return logthrottle.Every(ctx, logger, boundEvery, "the clock's ceiling cannot be saved: this node stamps no writes until it is", b.beat)
+	return logthrottle.Every(ctx, logger, boundEvery, "cannot save the clock's upper bound: this node cannot coordinate writes until its store recovers", b.beat)
 }

@@ -197,7 +197,7 @@ func (m *majority) run(ctx context.Context, ring *topology.Keeper, peers *peer.D
 	ask := func(ctx context.Context) error { return m.ask(ctx, ring.State(), peers) }
 	_ = ask(ctx) // the next one says what is wrong
 	close(m.asked)
-	return logthrottle.Every(ctx, logger, clockEvery, "a majority of the members contradicts this node's clock: it must be set", ask)
+	return logthrottle.Every(ctx, logger, clockEvery, "clock skew: this node's clock disagrees with a majority of the members; check NTP", ask)
 }
 
 // ask asks other members for the time. Its error is that they contradict this node's clock.
@@ -226,7 +226,7 @@ func (m *majority) ask(ctx context.Context, s *topology.State, peers *peer.Direc
 	}
 	asking.Wait()
 	if off := m.hear(maps.Values(m.said), len(members)); off != 0 {
-		return fmt.Errorf("it is off by %v", (time.Duration(off) * time.Millisecond).Round(100*time.Millisecond))
+		return fmt.Errorf("the clock is off by %v", (time.Duration(off) * time.Millisecond).Round(100*time.Millisecond))
 	}
 	return nil
 }

@@ -277,7 +277,7 @@ func TestSecretsAreReplaced(t *testing.T) {
 		await(t, time.Minute, served(opts, false))
 	}
 	for _, n := range nodes {
-		if strings.Contains(n.logText(), "another key") {
+		if strings.Contains(n.logText(), "a different gossip key") {
 			t.Errorf("%s has refused another node", n.name)
 		}
 	}

@@ -71,7 +71,7 @@ func TestOpenClusterGetsAToken(t *testing.T) {
 	for _, n := range nodes {
 		n.opts = shows
 		expect(t, 401, http.MethodGet, n.key("k"), "")
-		if strings.Contains(n.logText(), "another key") {
+		if strings.Contains(n.logText(), "a different gossip key") {
 			t.Errorf("%s has refused another node", n.name)
 		}
 	}
