@@ -83,20 +83,22 @@ func (b *batch) admit(next *call, strict bool) bool {
 
 // enqueue adds a command to the batch, and first runs the batch if the two must not overlap.
 func (c *conn) enqueue(r *row, args [][]byte) {
-	b, next := &c.batch, call{row: r, args: args}
-	before := len(b.ops)
-	next.err = c.guard(func() error { return c.plan(&next) })
+	b := &c.batch
+	b.calls = append(b.calls, call{})
+	next, before := &b.calls[len(b.calls)-1], len(b.ops)
+	next.row, next.args = r, args
+	next.err = c.guard(func() error { return c.plan(next) })
 	next.ops = len(b.ops) - before
-	if next.err == nil && !b.admit(&next, c.s.cfg.StrictOrder) {
-		b.ops = b.ops[:before]
+	if next.err == nil && !b.admit(next, c.s.cfg.StrictOrder) {
+		*next, b.calls, b.ops = call{}, b.calls[:len(b.calls)-1], slices.Delete(b.ops, before, len(b.ops))
 		c.barrier()
 		c.enqueue(r, args) // plan again, because a time to live counts from now
 		return
 	}
-	if next.err == nil && before > 0 && b.key != nil && c.planner.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
-		b.ops, next.ops = b.ops[:before], 0
+	if next.err != nil || before > 0 && b.key != nil && c.planner.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
+		b.ops, next.ops = slices.Delete(b.ops, before, len(b.ops)), 0
 	}
-	c.add(&next)
+	c.runIfFull()
 }
 
 // plan appends a call's operations to the batch.
@@ -105,17 +107,19 @@ func (c *conn) plan(next *call) (err error) {
 		return c.planPublish(next.row, next.args)
 	}
 	if err = c.weigh(next.args); err == nil {
-		next.plan, err = c.planner.Plan(c.grant, next.row.data, next.args, &c.batch.ops)
+		err = c.planner.Plan(&next.plan, c.grant, next.row.data, next.args, &c.batch.ops)
 	}
 	return err
 }
 
 // reject answers a request with an error, after the replies to earlier ones.
-func (c *conn) reject(err error) { c.add(&call{row: c.s.commands.unknown, err: err}) }
+func (c *conn) reject(err error) {
+	c.batch.calls = append(c.batch.calls, call{row: c.s.commands.unknown, err: err})
+	c.runIfFull()
+}
 
-func (c *conn) add(next *call) {
-	b := &c.batch
-	if b.calls = append(b.calls, *next); len(b.ops) >= maxOps || len(b.calls) >= maxOps {
+func (c *conn) runIfFull() {
+	if len(c.batch.ops) >= maxOps || len(c.batch.calls) >= maxOps {
 		c.barrier()
 	}
 }
@@ -193,12 +197,8 @@ func (c *conn) performBatch() {
 }
 
 func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {
-	var reply resp.Value
 	if call.err == nil {
-		call.err = c.guard(func() error {
-			reply = c.planner.Reply(&call.plan, call.args, ops, replies)
-			return reply.Err()
-		})
+		call.err = c.guard(func() error { return c.planner.Finish(&call.plan, call.args, ops, replies) })
 	}
 	if call.plan.Access == command.Read && call.err == nil {
 		if call.plan.Folded {
@@ -206,7 +206,8 @@ func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {
 		}
 		c.s.stats.countLookups(replies)
 	}
-	c.respond(reply, call.err)
+	c.respond(call.plan.Reply, call.err)
+	call.plan.Reply = resp.Value{} // frees its values
 }
 
 // respond writes a command's reply, or err if that is set.

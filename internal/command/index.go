@@ -84,7 +84,8 @@ func (x *Index[R]) Find(args [][]byte) (R, error) {
 	var space [64]byte // avoids an allocation
 	name := appendLower(space[:0], args[0])
 	row, found := x.ByName[string(name)]
-	if len(x.Subcommands[string(name)]) > 0 && (!found || len(args) > 1) {
+	// A command with keys is no container, which saves it the second lookup.
+	if (!found || len(args) > 1 && row.spec().Keys.First == 0) && len(x.Subcommands[string(name)]) > 0 {
 		if len(args) == 1 {
 			return none, ArityError(string(name))
 		}

@@ -105,7 +105,7 @@ func (s *slot) write(e *kv.Entry, condition *kv.Condition) kv.Op {
 	if e == nil {
 		return kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: s.key}, If: condition}
 	}
-	return kv.Op{Verb: kv.Put, Entry: stored(s.key, e), If: condition}
+	return kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: s.key, Value: e.Value, ContentType: e.ContentType, Expires: e.Expires}, If: condition}
 }
 
 func (w *workspace) Get(key []byte) *kv.Entry {

@@ -31,47 +31,53 @@ type Plan struct {
 	Access Access
 	// Folded is set by Fold.
 	Folded bool
+	// Reply is valid after Finish.
+	Reply resp.Value
 
-	run   Handler
-	reply resp.Value // of an Overwrite or a folded command
+	run Handler
 }
 
-// Plan appends a command's operations to ops, unless it returns an error reply. MultiKey commands
-// go to RunMultiKey instead.
-func (p *Planner) Plan(g *auth.Grant, cmd *Command, args [][]byte, ops *[]kv.Op) (Plan, error) {
-	plan, all := Plan{Access: cmd.Access, run: cmd.Run}, *ops
+// Plan fills the zero plan and appends the command's operations to ops. After an error reply, the
+// caller must drop them. MultiKey commands go to RunMultiKey instead.
+func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, ops *[]kv.Op) error {
+	before := len(*ops)
+	plan.Access, plan.run = cmd.Access, cmd.Run
 	switch cmd.Access {
 	case Read:
 		for key := range cmd.Keys.Of(args) {
-			all = append(all, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
+			addOp(ops, kv.Get, key)
 		}
 	case Remove:
 		// Even an empty condition sends a delete through consensus, so that only one of several
 		// concurrent deletes sees the value.
 		always := &kv.Condition{}
 		for key := range cmd.Keys.Of(args) {
-			all = append(all, kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}, If: always})
+			addOp(ops, kv.Delete, key).If = always
 		}
 	case Overwrite:
-		p.recorder = recorder{environment: p.env, ops: all}
-		plan.reply = cmd.Run(&p.recorder, args)
-		all, p.recorder.ops = p.recorder.ops, nil
-		if p.recorder.read {
-			plan, all = Plan{Access: Modify}, append(*ops, cmd.update(args))
+		r := &p.recorder
+		r.environment, r.ops, r.read = p.env, ops, false
+		if plan.Reply = cmd.Run(r, args); r.read {
+			*plan, *ops = Plan{Access: Modify}, append((*ops)[:before], cmd.update(args))
 		}
 	case Modify:
-		all = append(all, cmd.update(args))
+		*ops = append(*ops, cmd.update(args))
 	default:
 		panic("command " + cmd.Name + " cannot be planned")
 	}
-	err := plan.reply.Err()
-	for i := len(*ops); i < len(all) && err == nil; i++ {
-		err = Check(g, &all[i])
+	err := plan.Reply.Err()
+	for i := before; i < len(*ops) && err == nil; i++ {
+		err = Check(g, &(*ops)[i])
 	}
-	if err == nil {
-		*ops = all
-	}
-	return plan, err
+	return err
+}
+
+// addOp appends an operation and returns it. Filling it in place saves copies of a large struct.
+func addOp(ops *[]kv.Op, verb kv.Verb, key []byte) *kv.Op {
+	*ops = append(*ops, kv.Op{})
+	op := &(*ops)[len(*ops)-1]
+	op.Verb, op.Key = verb, key
+	return op
 }
 
 // Fold tries to merge a planned command into previous, the operation just before it on the same key.
@@ -87,25 +93,25 @@ func (p *Planner) Fold(plan *Plan, cmd *Command, args [][]byte, previous *kv.Op)
 	if ks.entry == nil {
 		return false
 	}
-	previous.Expires, plan.reply, plan.Folded = ks.entry.Expires, reply, true
+	previous.Expires, plan.Reply, plan.Folded = ks.entry.Expires, reply, true
 	return true
 }
 
-// Reply returns a command's reply, given its operations and their results.
-func (p *Planner) Reply(plan *Plan, args [][]byte, ops []kv.Op, replies []node.Reply) resp.Value {
+// Finish sets plan.Reply from the command's operations and their results, or returns an error reply.
+func (p *Planner) Finish(plan *Plan, args [][]byte, ops []kv.Op, replies []node.Reply) error {
 	if err := Failure(ops, replies); err != nil {
-		return resp.Fail(err)
+		return err
 	}
-	switch {
-	case plan.Access == Overwrite, plan.Folded:
-		return plan.reply
+	switch s := &p.snapshot; {
+	case plan.Access == Overwrite, plan.Folded: // the handler has already run
 	case plan.Access == Modify:
-		return resp.Encoded(replies[0].Entry.Value)
+		plan.Reply = resp.Encoded(replies[0].Entry.Value)
+	default:
+		s.environment, s.ops, s.replies, s.next = p.env, ops, replies, 0
+		plan.Reply = plan.run(s, args)
+		s.ops, s.replies = nil, nil
 	}
-	p.snapshot = snapshot{environment: p.env, ops: ops, replies: replies}
-	reply := plan.run(&p.snapshot, args)
-	p.snapshot.ops, p.snapshot.replies = nil, nil
-	return reply
+	return plan.Reply.Err()
 }
 
 // environment provides time and memory to one run of a handler.
@@ -131,7 +137,7 @@ func (e *environment) Now() int64 {
 // if the handler read nothing.
 type recorder struct {
 	environment
-	ops  []kv.Op
+	ops  *[]kv.Op
 	read bool
 }
 
@@ -141,17 +147,11 @@ func (r *recorder) Get([]byte) *kv.Entry {
 }
 
 func (r *recorder) Set(key []byte, e kv.Entry) {
-	r.ops = append(r.ops, kv.Op{Verb: kv.Put, Blind: true, Entry: stored(key, &e)})
+	op := addOp(r.ops, kv.Put, key)
+	op.Blind, op.Value, op.ContentType, op.Expires = true, e.Value, e.ContentType, e.Expires
 }
 
-func (r *recorder) Delete(key []byte) {
-	r.ops = append(r.ops, kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}})
-}
-
-// stored returns the part of e that Keyspace.Set stores under key.
-func stored(key []byte, e *kv.Entry) kv.Entry {
-	return kv.Entry{Key: key, Value: e.Value, ContentType: e.ContentType, Expires: e.Expires}
-}
+func (r *recorder) Delete(key []byte) { addOp(r.ops, kv.Delete, key) }
 
 // snapshot is the Keyspace of a Read or Remove: the keys as its finished operations found them.
 type snapshot struct {
