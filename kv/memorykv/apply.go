@@ -231,6 +231,7 @@ func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft)
 			return lacking
 		}
 	}
+	old.key = d.Key // the old record may be overwritten
 	m.uncount(s, table, old)
 	m.count(s, table, d.Entry)
 	return 0
@@ -295,6 +296,9 @@ func (m *Store) above(growth int, limit int64) bool {
 
 // count adds an entry to what its shard counts; uncount takes it back.
 func (m *Store) count(s *shard, table uint32, e *kv.Entry) {
+	if !e.Deleted {
+		m.notify(e.Key, e.Version, e.Expires, 1)
+	}
 	c := counts{1, int64(len(e.Key) + len(e.Value))}
 	switch {
 	case e.Deleted:
@@ -307,6 +311,9 @@ func (m *Store) count(s *shard, table uint32, e *kv.Entry) {
 }
 
 func (m *Store) uncount(s *shard, table uint32, r *record) {
+	if r.flags&flagDeleted == 0 {
+		m.notify(r.key, r.version, r.expires, -1)
+	}
 	switch c := r.live(); {
 	case c.keys == 0:
 	case r.expires == 0:

@@ -21,10 +21,15 @@ const (
 // which costs time and memory for all those from from on, and reads the
 // entries as it goes. It returns ctx's error where ctx ends meanwhile.
 func (m *Store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
+	return m.ScanRange(ctx, partition, from, nil, visit)
+}
+
+// ScanRange implements [kv.RangeScanner].
+func (m *Store) ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*kv.Entry) bool) error {
 	if partition < 0 || partition >= m.partitions {
 		return fmt.Errorf("scan: no partition %d among %d", partition, m.partitions)
 	}
-	keys, err := m.keys(partition, from)
+	keys, err := m.keys(partition, from, end)
 	if err != nil {
 		return err
 	}
@@ -51,8 +56,8 @@ func (m *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	return nil
 }
 
-// keys returns copies of the partition's keys that are >= from, sorted.
-func (m *Store) keys(partition int, from []byte) ([][]byte, error) {
+// keys returns copies of the partition's keys in a range, sorted.
+func (m *Store) keys(partition int, from, end []byte) ([][]byte, error) {
 	shard, table := m.locate(partition)
 	s := &m.shards[shard]
 	s.mu.RLock()
@@ -61,7 +66,10 @@ func (m *Store) keys(partition int, from []byte) ([][]byte, error) {
 		return nil, kv.ErrClosed
 	}
 	t := &s.tables[table]
-	keys := make([][]byte, 0, t.used)
+	var keys [][]byte
+	if len(end) == 0 {
+		keys = make([][]byte, 0, t.used)
+	}
 	var room []byte // what keys are copied to
 	buckets := t.buckets()
 	for i := range len(buckets) * len(bucket{}) {
@@ -70,11 +78,11 @@ func (m *Store) keys(partition int, from []byte) ([][]byte, error) {
 			continue
 		}
 		key, _ := takeBytes(s.arena.at(sl.loc())[1:])
-		if bytes.Compare(key, from) < 0 {
+		if bytes.Compare(key, from) < 0 || !kv.Before(key, end) {
 			continue
 		}
 		if cap(room)-len(room) < len(key) {
-			room = make([]byte, 0, max(16<<10, len(key)))
+			room = make([]byte, 0, max(min(2*cap(room)+256, 16<<10), len(key)))
 		}
 		start := len(room)
 		room = append(room, key...)

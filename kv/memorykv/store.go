@@ -62,6 +62,7 @@ type Store struct {
 	sweep      sweeper
 	reclaimed  atomic.Uint32 // counts the shards that reclaim looks at
 	meta       metadata
+	observer   atomic.Pointer[kv.Observer]
 }
 
 // New returns an empty store. It fails where an option is negative, or

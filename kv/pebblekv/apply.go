@@ -67,6 +67,8 @@ type work struct {
 	soonest []byte
 	full    error // the first refusal for want of room
 	unread  error // the first failure to read what is held
+
+	observed observation
 }
 
 // place is where an entry belongs.
@@ -266,6 +268,7 @@ func (w *work) stage(partition int, old, now *kv.Entry) error {
 		w.rows.remove(w.key)
 	}
 	w.delta.replace(old, now)
+	w.notify(partition, old, now)
 	added, err := stageExpiry(w.batch, partition, old, now)
 	if err != nil {
 		return w.mapError("write an expiry", err)

@@ -65,6 +65,7 @@ func (w *work) begin(keys int) {
 
 // closeBatch ends a batch, committed or not, before its keys are unlocked.
 func (w *work) closeBatch() {
+	w.notifyEnd()
 	if w.cached {
 		w.cached = false
 		w.rows.clear()
@@ -124,6 +125,7 @@ func (w *work) settle(sync bool) error {
 	// The counts are right also where the batch may not last: then this
 	// engine's are not used again.
 	w.ledger.add(w.delta)
+	w.observed.committed = true
 	if w.soonest != nil {
 		w.sweep.lower(w.soonest) // now that a sweep can see it
 	}

@@ -47,6 +47,7 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 			return nil, err
 		}
 	}
+	cfg.notifyReopened()
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly,
 		disk: newGuard(cfg.fs, room.noteShort, cfg.pace.shortPause), seed: maphash.MakeSeed(), users: newUsers(),

@@ -3,6 +3,7 @@ package pebblekv
 import (
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -63,6 +64,7 @@ type config struct {
 	stripes    int // a power of two
 	pace       pace
 	log        hclog.Logger
+	observer   *atomic.Pointer[kv.Observer]
 }
 
 // pace is how long a store waits for what.
@@ -83,6 +85,7 @@ func (o Options) config(dir string) (config, error) {
 	c := config{
 		dir: dir, fs: o.FS, partitions: o.Partitions, noSync: o.NoSync, cache: o.CacheBytes,
 		memTable: o.MemTableBytes, openTables: o.OpenTables, stripes: stripeCount, pace: usualPace, log: o.Logger,
+		observer: new(atomic.Pointer[kv.Observer]),
 	}
 	if dir == "" {
 		return c, fmt.Errorf("disk store: no directory is given")

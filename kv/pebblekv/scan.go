@@ -23,6 +23,11 @@ const (
 // which may be before they are sure to survive a crash. It returns ctx's error
 // where ctx ends meanwhile.
 func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
+	return s.ScanRange(ctx, partition, from, nil, visit)
+}
+
+// ScanRange implements [kv.RangeScanner].
+func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*kv.Entry) bool) error {
 	if partition < 0 || partition >= s.cfg.partitions {
 		return fmt.Errorf("scan: no partition %d among %d", partition, s.cfg.partitions)
 	}
@@ -32,8 +37,12 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	}
 	defer e.users.leave()
 	next := appendEntryKey(nil, partition, from)
-	for next != nil {
-		if next, err = e.scanSome(ctx, partition, next, visit); err != nil {
+	upper := appendPartitionEnd(nil, partition)
+	if len(end) > 0 {
+		upper = appendEntryKey(upper[:0], partition, end)
+	}
+	for next != nil && kv.Before(next, upper) {
+		if next, err = e.scanSome(ctx, next, upper, visit); err != nil {
 			return err
 		}
 	}
@@ -42,14 +51,15 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 
 // scanSome visits entries until the view that it takes is old, and returns the
 // key to go on with; nil at the end.
-func (e *engine) scanSome(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) (next []byte, err error) {
-	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: appendPartitionEnd(nil, partition)})
+func (e *engine) scanSome(ctx context.Context, from, upper []byte, visit func(*kv.Entry) bool) (next []byte, err error) {
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: upper})
 	if err != nil {
 		return nil, e.mapError("scan", err)
 	}
 	defer func() { _ = it.Close() }() // it.Error has been asked
 	taken := time.Now()
 	n := 0
+	var entry kv.Entry // escapes, so it is allocated once
 	for ok := it.First(); ok; ok = it.Next() {
 		if n++; n%scanCheck == 0 {
 			if err := ctx.Err(); err != nil {
@@ -59,8 +69,7 @@ func (e *engine) scanSome(ctx context.Context, partition int, from []byte, visit
 				return bytes.Clone(it.Key()), nil
 			}
 		}
-		entry, err := e.scanned(it)
-		if err != nil {
+		if entry, err = e.scanned(it); err != nil {
 			return nil, err
 		}
 		if !visit(&entry) {
