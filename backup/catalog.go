@@ -44,7 +44,7 @@ type Backup struct {
 	Fault string `json:"fault,omitempty"`
 
 	// Fallback is set by Save if it took a full backup because the previous chain failed
-	// verification, and gives the reason.
+	// verification or its tombstones were purged, and gives the reason.
 	Fallback string `json:"-"`
 
 	target     Target

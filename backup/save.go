@@ -49,20 +49,32 @@ func Save(ctx context.Context, db *client.Client, to Target, whole bool) (*Backu
 			return nil, err
 		}
 	}
-	var damage error
+	var fallback string
 	if base != nil && base.goesOn(ring) {
-		if damage = base.verifyChecksums(ctx); damage == nil {
-			if b, err := save(ctx, db, to, ring, base); !errors.Is(err, client.ErrSince) {
-				return b, err
-			}
+		if damage := base.verifyChecksums(ctx); damage != nil {
+			fallback = "the previous one failed verification: " + damage.Error()
+		} else if b, err := save(ctx, db, to, ring, base); err == nil || !deletionsPurged(ctx, db, base, err) {
+			return b, err
+		} else {
+			fallback = "tombstones since the previous one may have been purged (they are kept for up to 4 hours, space permitting)"
 		}
 	}
 	b, err := save(ctx, db, to, ring, nil)
-	if err == nil && damage != nil {
-		b.Fallback = damage.Error()
+	if err == nil {
+		b.Fallback = fallback
 	}
 	return b, err
 }
+
+// deletionsPurged reports whether an incremental backup failed because tombstones are gone. If they
+// were purged during the export, the node could only break the stream, so it is asked again.
+func deletionsPurged(ctx context.Context, db *client.Client, base *Backup, failure error) bool {
+	return errors.Is(failure, client.ErrSince) ||
+		errors.Is(db.Changes(ctx, base.Began, func(time.Time, io.Reader) error { return errProbed }), client.ErrSince)
+}
+
+// errProbed ends an export of which only the status was needed.
+var errProbed = errors.New("export not needed")
 
 // last returns the cluster's newest usable backup at a target, or nil. It fails if the target holds
 // only other clusters' backups: a cluster that lost all its data restarts with a new ID, and a

@@ -162,7 +162,7 @@ func (s *Schedule) attend(ctx context.Context) (time.Duration, error) {
 			return 0, err
 		}
 		if b.Fallback != "" {
-			s.Logger.Warn("took a full backup because the previous one failed verification", "error", b.Fallback)
+			s.Logger.Warn("took a full backup instead of an incremental one", "reason", b.Fallback)
 		}
 		s.Logger.Info("backed up", "backup", b.Name, "since", b.After, "records", b.Records(), "bytes", b.Size())
 	}

@@ -131,6 +131,7 @@ type Member struct {
 	Repaired      int64 `json:"repaired"`              // entries it has repaired on any replica
 	StoreBytes    int64 `json:"store_bytes"`           // memory or disk in use
 	StoreLimit    int64 `json:"store_limit,omitempty"` // current capacity in bytes; 0 if unknown
+	Tombstones    int64 `json:"tombstones,omitempty"`  // deleted and expired keys that still take space
 }
 
 // The states of a cluster.

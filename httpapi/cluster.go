@@ -210,6 +210,6 @@ func memberDocument(m *node.MemberState) client.Member {
 		Partitions: m.Partitions, Keys: m.Keys, Bytes: m.Bytes, Version: m.Version,
 		Trouble: m.Trouble, Lacks: m.Lacks, Silent: m.Silent,
 		Requests: m.Requests, RequestMicros: m.RequestMicros, Repaired: m.Repaired,
-		StoreBytes: m.StoreBytes, StoreLimit: m.StoreLimit,
+		StoreBytes: m.StoreBytes, StoreLimit: m.StoreLimit, Tombstones: m.Tombstones,
 	}
 }

@@ -130,9 +130,12 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	if err := grantOf(w).CheckListing(prefix); err != nil {
 		return err
 	}
-	req := node.ListRequest{Prefix: prefix, Limit: exportPage, Values: true}
+	req := node.ListRequest{Prefix: prefix, Limit: exportPage, Values: true, Retain: true}
 	if req.Since, err = parseSince(query); err != nil {
 		return err
+	}
+	if req.Since != 0 {
+		req.Previous = req.Since + sinceOverlap.Milliseconds()
 	}
 	versions, err := parseSwitch(query, "versions")
 	if err != nil {

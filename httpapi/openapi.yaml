@@ -656,6 +656,7 @@ components:
         repaired: {type: integer, description: Entries repaired since startup}
         store_bytes: {type: integer, description: Memory or disk in use}
         store_limit: {type: integer, description: Current store capacity in bytes}
+        tombstones: {type: integer, description: Deleted and expired keys that still take space}
     ReplicasPlan:
       type: object
       required: [members, from, to, copies, made, dropped, bytes_to_copy, bytes_to_free, spare, absent]

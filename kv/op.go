@@ -181,6 +181,11 @@ type Condition struct {
 	// expired. The zero Version then matches a key with no entry. On a Get, it requests the
 	// version of an expired entry, which is returned as a tombstone.
 	Tombstones bool
+	// Since, with Tombstones, is a Unix millisecond before Match was read. A key with no entry then
+	// matches any version, because its tombstone may have been purged. But if tombstones after
+	// Since may have been purged too, the coordinator fails the condition, and a Get returns a
+	// tombstone with a version that no write has.
+	Since int64
 }
 
 // Holds reports whether c is true of e, judged live or not at now in Unix
@@ -190,6 +195,8 @@ func (c *Condition) Holds(e *Entry, now int64) bool {
 	switch {
 	case c.MatchAny && !live:
 		return false
+	case c.Tombstones && c.Since != 0 && e.Version.IsZero():
+		return true
 	case c.Matches && !c.MatchAny && (!live && !c.Tombstones || !slices.Contains(c.Match, e.Version)):
 		return false
 	case c.NoneMatchAny && live:

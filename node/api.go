@@ -61,6 +61,11 @@ type ListRequest struct {
 	Limit  int  // entries a page
 	Bytes  int  // about how many bytes of keys and values a page has; 0 is 1 MiB, the most
 	Values bool // whether the values are wanted
+	// Retain asks the cluster to keep tombstones, so that a later listing can continue from this one.
+	Retain bool
+	// Previous is when that earlier listing began, if Since was set before it to catch delayed
+	// writes. Tombstones that were purged before then do not cause ErrSince.
+	Previous int64
 }
 
 // Page is a page of a listing, in the order of (partition, key). An empty page
@@ -113,6 +118,7 @@ type MemberState struct {
 	// These are as in health.Work.
 	Requests, RequestMicros, Repaired int64
 	StoreBytes, StoreLimit            int64
+	Tombstones                        int64 // deleted and expired keys that still take space
 	// Deprecated: Use Version, which has the same value.
 	Software string
 }

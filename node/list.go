@@ -76,10 +76,16 @@ func parseCursor(text string, partitions int) (place, error) {
 // kv.ErrNoScan, ErrNotReady, and peer.ErrUnavailable where a member that may
 // hold keys does not answer: a listing never leaves keys out silently.
 func (n *Node) List(ctx context.Context, req ListRequest) (page Page, err error) {
+	if req.Retain && req.Cursor == "" {
+		n.retention.HoldForExport(ctx)
+	}
 	err = n.retry(ctx, nil, func() error {
 		page, err = n.page(ctx, req)
 		return err
 	})
+	if err == nil {
+		err = n.checkDeletions(ctx, &req, &page)
+	}
 	return page, err
 }
 
@@ -138,7 +144,7 @@ func (n *Node) page(ctx context.Context, req ListRequest) (Page, error) {
 	return page, nil
 }
 
-// knowsSince reports whether no tombstone that is as young as since has been dropped. A part of
+// knowsSince reports whether since is within the longest time that tombstones are kept. A part of
 // the grace is left for clocks that differ, and for what is dropped while a page is made.
 func (n *Node) knowsSince(since, now int64) bool {
 	return since >= now-n.cfg.TombstoneGrace.Milliseconds()*15/16 && since <= now

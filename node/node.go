@@ -19,6 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -48,8 +49,8 @@ type Config struct {
 	// RepairEvery is how long a comparison of all partitions with their other
 	// replicas takes about: 1 min.
 	RepairEvery time.Duration
-	// TombstoneGrace is for how long at least a deleted key is known to have been
-	// deleted: 4 h.
+	// TombstoneGrace is a fixed minimum time to keep tombstones. By default they are kept for
+	// 30 s, for 4 h after an export, and for a few seconds if a store is short of space.
 	TombstoneGrace time.Duration
 	// HintDir is where earlier versions kept hints, each target's in a file: "" for
 	// nowhere. It is removed.
@@ -110,6 +111,7 @@ type Node struct {
 	memory     peer.Memory
 	windows    *budget.Budget // of bulk loads
 	upkeep     *maintenance.Maintenance
+	retention  *retention.Policy
 	quarantine *quarantine // nil unless the node started on a quarantined store
 	seeds      seedLog
 	stats      statsCache
@@ -141,7 +143,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if cfg.Ring.Partitions == 0 {
 		cfg.Ring.Partitions = kv.DefaultPartitions
 	}
-	if cfg.TombstoneGrace == 0 {
+	fixedGrace := cfg.TombstoneGrace != 0
+	if !fixedGrace {
 		cfg.TombstoneGrace = maintenance.DefaultGrace
 	}
 	n := &Node{
@@ -175,23 +178,39 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if err := n.loadState(ctx, meta); err != nil {
 		return nil, err
 	}
-	if n.replica, err = replica.New(ctx, replica.Config{
-		Name: cfg.Name, Store: store, Meta: meta, Stall: n.stall, Ring: n.keeper, HLC: n.hlc, Clock: n.clock,
-		Partitions: cfg.Ring.Partitions, TombstoneGrace: cfg.TombstoneGrace, Levels: n.levels,
-	}); err != nil {
+	if err := n.openReplica(ctx, meta, fixedGrace); err != nil {
 		return nil, err
+	}
+	return n, nil
+}
+
+// openReplica creates the local replica and its maintenance.
+func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace bool) (err error) {
+	cfg := &n.cfg
+	if n.replica, err = replica.New(ctx, replica.Config{
+		Name: cfg.Name, Store: n.store, Meta: meta, Stall: n.stall, Ring: n.keeper, HLC: n.hlc, Clock: n.clock,
+		Partitions: cfg.Ring.Partitions, TombstoneGrace: cfg.TombstoneGrace, Levels: n.levels, EarlyCollection: !fixedGrace,
+	}); err != nil {
+		return err
+	}
+	if n.retention, err = n.newRetention(ctx, meta); err != nil {
+		return err
+	}
+	policy := n.retention
+	if fixedGrace {
+		policy = nil
 	}
 	if n.upkeep, err = maintenance.New(ctx, maintenance.Config{
 		Storage: n.id, Partitions: cfg.Ring.Partitions, TransferRate: cfg.TransferRate,
 		RepairEvery: cfg.RepairEvery, TombstoneGrace: cfg.TombstoneGrace, OldHints: cfg.HintDir,
 	}, maintenance.Parts{
-		Coordinator: coordinator{n}, Ring: n.keeper, Replica: n.replica, Store: store, Meta: meta,
-		Clock: n.clock, Peers: n.peers, Logger: logger,
+		Coordinator: coordinator{n}, Ring: n.keeper, Replica: n.replica, Store: n.store, Meta: meta,
+		Clock: n.clock, Peers: n.peers, Logger: n.logger, Retention: policy,
 	}); err != nil {
-		return nil, err
+		return err
 	}
 	n.keeper.Manage(n.upkeep)
-	return n, nil
+	return nil
 }
 
 // loadState reads what the store has saved about the cluster.
@@ -254,6 +273,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 		server.Answer(question, answer)
 	}
 	server.Answer(recoverQuestion, n.answerRecover)
+	server.Answer(retention.Question, n.retention.Answer)
 	server.Answer(seedQuestion, n.answerSeeds)
 	server.Answer(clock.Question, n.clock.Answer)
 	server.Answer(statsQuestion, func(context.Context, json.RawMessage) (any, error) {

@@ -22,6 +22,9 @@ import (
 // op, its bytes or dst once Do has returned.
 func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 	defer n.work.done(1, time.Now())
+	if takesSpace(op) {
+		n.retention.Throttle(ctx)
+	}
 	if op.Verb.IsWrite() && kv.Late(ctx) {
 		return Reply{Result: kv.Result{Err: peer.Late(n.cfg.Name)}}
 	}
@@ -185,6 +188,12 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 // returns ErrNotReady, and touches nothing, where there is none to begin under, and
 // peer.ErrLate where it is too late.
 func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t tickets) (*topology.State, error) {
+	for i := range ops {
+		if takesSpace(&ops[i]) {
+			n.retention.Throttle(ctx)
+			break
+		}
+	}
 	if kv.Late(ctx) {
 		return nil, peer.Late(n.cfg.Name)
 	}

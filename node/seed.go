@@ -70,7 +70,7 @@ func (n *Node) LoadOnce(ctx context.Context, seed Seed) (SeedResult, error) {
 	}
 	var result SeedResult
 	if started || unrecorded {
-		result, err = n.resumeSeed(ctx, seed, mark.Cutoff)
+		result, err = n.resumeSeed(ctx, seed, mark)
 	} else {
 		load := n.Load(ctx, seed.Report)
 		err = errors.Join(seed.Read(load.Add), load.Close())

@@ -72,6 +72,16 @@ func (l *seedLog) open(ctx context.Context, meta kv.Metadata, inUse bool) error 
 // snapshot returns the current marks, which must not be modified.
 func (l *seedLog) snapshot() seedMarks { return *l.marks.Load() }
 
+// unfinished returns when the latest load that is not complete started, or 0.
+func (l *seedLog) unfinished() (started int64) {
+	for _, mark := range l.snapshot() {
+		if !mark.Done {
+			started = max(started, mark.Started)
+		}
+	}
+	return started
+}
+
 // merge adds marks and saves the result. The order of merges does not matter.
 func (l *seedLog) merge(ctx context.Context, in seedMarks) error {
 	l.saving.Lock()

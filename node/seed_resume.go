@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -10,17 +11,21 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
+var errSeedPurged = errors.New("tombstones were purged since a load of this file was interrupted, and finishing it could restore deleted keys: " +
+	"run `thunderdb import` to load it anyway")
+
 // seedResume finishes an interrupted load. It reads each key, and writes it by compare-and-swap
 // only if its entry or tombstone is older than the cutoff.
 type seedResume struct {
 	node   *Node
 	report func(Failure)
-	cutoff uint64
+	mark   seedMark
 	salt   maphash.Seed
 
 	batch  []seedRecord
 	bytes  int
 	result SeedResult
+	stop   context.CancelCauseFunc
 }
 
 // seedRecord is the last record of a key in the file.
@@ -31,8 +36,10 @@ type seedRecord struct {
 	earlier []uint64
 }
 
-func (n *Node) resumeSeed(ctx context.Context, seed Seed, cutoff uint64) (SeedResult, error) {
-	r := seedResume{node: n, report: seed.Report, cutoff: cutoff, salt: maphash.MakeSeed()}
+func (n *Node) resumeSeed(ctx context.Context, seed Seed, mark seedMark) (SeedResult, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	r := seedResume{node: n, report: seed.Report, mark: mark, stop: stop, salt: maphash.MakeSeed()}
 	repeated, err := r.repeatedKeys(ctx, seed)
 	if err != nil {
 		return r.result, err
@@ -42,7 +49,7 @@ func (n *Node) resumeSeed(ctx context.Context, seed Seed, cutoff uint64) (SeedRe
 		rec.Key, rec.Value = bytes.Clone(rec.Key), bytes.Clone(rec.Value)
 		if !repeated[r.hash(rec.Key)] {
 			r.add(ctx, seedRecord{Record: rec})
-			return ctx.Err()
+			return context.Cause(ctx)
 		}
 		next, seen := last[string(rec.Key)]
 		if seen {
@@ -50,7 +57,7 @@ func (n *Node) resumeSeed(ctx context.Context, seed Seed, cutoff uint64) (SeedRe
 		}
 		next.Record = rec
 		last[string(rec.Key)] = next
-		return ctx.Err()
+		return context.Cause(ctx)
 	})
 	if err != nil {
 		return r.result, err
@@ -59,7 +66,7 @@ func (n *Node) resumeSeed(ctx context.Context, seed Seed, cutoff uint64) (SeedRe
 		r.add(ctx, rec)
 	}
 	r.flush(ctx)
-	return r.result, ctx.Err()
+	return r.result, context.Cause(ctx)
 }
 
 func (r *seedResume) hash(b []byte) uint64 { return maphash.Bytes(r.salt, b) }
@@ -105,7 +112,7 @@ func (r *seedResume) flush(ctx context.Context) {
 		switch {
 		case !live && !errors.Is(found.Err, kv.ErrNotFound):
 			r.fail(rec.Line, found.Err)
-		case found.Entry.Version.IsZero(), found.Entry.Version.Time < r.cutoff, live && slices.Contains(rec.earlier, r.hash(found.Entry.Value)):
+		case found.Entry.Version.IsZero(), found.Entry.Version.Time < r.mark.Cutoff, live && slices.Contains(rec.earlier, r.hash(found.Entry.Value)):
 			unchanged := &kv.Condition{NoneMatchAny: true}
 			if live {
 				unchanged = &kv.Condition{Matches: true, Match: []kv.Version{found.Entry.Version}}
@@ -113,6 +120,13 @@ func (r *seedResume) flush(ctx context.Context) {
 			entry := kv.Entry{Key: rec.Key, Value: rec.Value, ContentType: rec.ContentType, Expires: rec.Expires}
 			writes, lines = append(writes, kv.Op{Verb: kv.Put, Entry: entry, If: unchanged}), append(lines, rec.Line)
 		}
+	}
+	if len(writes) == 0 {
+		return
+	}
+	if purged, err := r.node.purgedSince(ctx, r.mark.Started); purged || err != nil {
+		r.stop(cmp.Or(err, errSeedPurged))
+		return
 	}
 	for i, written := range r.node.DoAll(ctx, writes) {
 		if written.Err == nil {

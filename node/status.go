@@ -65,6 +65,8 @@ func (n *Node) ownStats() health.Stats {
 	held := n.Stats()
 	out := health.Stats{Keys: held.Keys, Bytes: held.Bytes, Hints: n.upkeep.Hints(), Work: n.work.sum()}
 	out.Repaired, out.StoreBytes = n.Upkeep().Repaired, held.Resident
+	out.Tombstones = max(0, held.Entries-held.Keys)
+	out.TombstoneBytes = n.retention.Bytes(out.Tombstones)
 	if free, total := n.Room(); total > 0 {
 		out.StoreLimit = held.Resident + free
 		out.StoreFree, out.StoreSize = free, total
@@ -175,7 +177,7 @@ func memberState(seen membership.Node, held map[string]health.Stats) MemberState
 		Status: string(seen.Status), Weight: max(1, seen.Weight), Zone: seen.Zone,
 		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Software: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
 		Silent: !answered, Requests: has.Requests, RequestMicros: has.Micros, Repaired: has.Repaired,
-		StoreBytes: has.StoreBytes, StoreLimit: has.StoreLimit,
+		StoreBytes: has.StoreBytes, StoreLimit: has.StoreLimit, Tombstones: has.Tombstones,
 	}
 }
 
@@ -286,6 +288,7 @@ type Upkeep struct {
 	Changing bool  // a change of the ring is under way
 	Hints    int64 // what this node keeps in mind for members that have missed it
 	Repaired int64 // entries that this node has mended since it began, here or elsewhere
+	Purged   int64 // tombstones removed from its store since it started
 	// Compares says that this node compares its copies with those of others, and Compared when
 	// it last began to do so with all of them and without an error; zero: never yet.
 	Compares bool
@@ -306,6 +309,7 @@ func (n *Node) Upkeep() Upkeep {
 		Changing: !s.Settled(), Hints: n.upkeep.Hints(), Repaired: n.repaired.Load(),
 		UnderReplicated: underReplicated(s.Ring, n.pool.View()),
 	}
+	_, up.Purged = n.replica.Collected()
 	if repairs, ok := n.upkeep.Repairs(); ok {
 		up.Repaired += int64(repairs.Entries)
 		up.Compares, up.Compared = s.Ring.Copies() > 1, repairs.Sound

@@ -161,6 +161,7 @@ func (n *Node) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int6
 	}
 	switch {
 	case n.restores(op, old, next):
+		n.retention.HoldForRestore()
 		return n.judge(op, old, op.Version, now)
 	case creates(op) && old.Version.Time >= next: // right behind a recent deletion, and before what follows that
 		next = old.Version.Time + 1 + rand.Uint64N(1<<10)
@@ -181,7 +182,7 @@ func (n *Node) restores(op *kv.Op, old *kv.Entry, next uint64) bool {
 
 // judge is decide where it is known what the key holds, and the stamp is there.
 func (n *Node) judge(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (e kv.Entry, result kv.Result, do bool) {
-	if op.If != nil && !op.If.Holds(old, now) {
+	if op.If != nil && (!op.If.Holds(old, now) || n.mayBePurged(op, old)) {
 		return kv.Entry{}, kv.Result{Entry: judged(*old, now), Err: kv.ErrPrecondition}, false
 	}
 	result.Existed = !old.Version.IsZero() && old.Live(now)

@@ -33,6 +33,7 @@ type conn struct {
 
 	tx      *transaction // nil outside of MULTI
 	watches map[string]watched
+	pin     pin
 	sub     *subscriber // nil before the first subscription
 
 	repliesOff, skipReply bool        // set by CLIENT REPLY
@@ -92,6 +93,7 @@ func (c *conn) serve() {
 }
 
 func (c *conn) cleanUp() {
+	c.clearWatches()
 	if p := recover(); p != nil {
 		c.logPanic(p)
 	}

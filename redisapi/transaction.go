@@ -56,7 +56,8 @@ func discard(c *conn, _ [][]byte) error {
 
 // endTransaction drops the queued commands and the watched keys.
 func (c *conn) endTransaction() {
-	c.tx, c.watches, c.queued, c.exchange.watchFailed = nil, nil, 0, false
+	c.tx, c.queued = nil, 0
+	c.clearWatches()
 	c.rest()
 }
 
@@ -159,11 +160,11 @@ func (c *conn) execOn(key []byte) error {
 	}
 	w, watching := c.watches[string(key)]
 	if watching {
-		ops[0].If = w.condition()
+		ops[0].If = w.condition(c.pin.since)
 	}
 	replies := c.ask(ops, true)
 	if w.tombstone && needsUpgrade(replies[0]) {
-		ops[0].If = watched{}.condition()
+		ops[0].If = watched{}.condition(0)
 		replies = c.ask(ops, true)
 	}
 	if err := replies[0].Err; watching && !command.MayHaveWritten(&ops[0], &replies[0]) && errors.Is(err, kv.ErrPrecondition) {

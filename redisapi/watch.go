@@ -20,10 +20,23 @@ type watched struct {
 	tombstone bool
 }
 
-// condition returns the condition that the key has not changed.
-func (w watched) condition() *kv.Condition {
+// pinner is a Node that purges tombstones, and can postpone that.
+type pinner interface {
+	PinTombstones() (since int64, release func())
+}
+
+var _ pinner = (*node.Node)(nil)
+
+// pin keeps the tombstones that were written since a connection's first WATCH.
+type pin struct {
+	since   int64
+	release func()
+}
+
+// condition returns the condition that the key has not changed. since is as in kv.Condition.
+func (w watched) condition(since int64) *kv.Condition {
 	if w.tombstone {
-		return &kv.Condition{Match: []kv.Version{w.version}, Matches: true, Tombstones: true}
+		return &kv.Condition{Match: []kv.Version{w.version}, Matches: true, Tombstones: true, Since: since}
 	}
 	return command.IfVersion(w.version) // which also fails once the key has expired
 }
@@ -36,7 +49,10 @@ func watch(c *conn, args [][]byte) error {
 	if c.tx != nil {
 		return resp.Error("ERR WATCH inside MULTI is not allowed")
 	}
-	states, err := c.observe(args[1:])
+	if n, ok := c.s.node.(pinner); ok && c.pin.release == nil {
+		c.pin.since, c.pin.release = n.PinTombstones()
+	}
+	states, err := c.observe(args[1:], 0)
 	if err != nil {
 		c.exchange.watchFailed = true // an EXEC that was already sent must not run unguarded
 		return err
@@ -54,9 +70,16 @@ func watch(c *conn, args [][]byte) error {
 }
 
 func unwatch(c *conn, _ [][]byte) error {
-	c.watches, c.exchange.watchFailed = nil, false
+	c.clearWatches()
 	c.out.OK()
 	return nil
+}
+
+func (c *conn) clearWatches() {
+	if c.pin.release != nil {
+		c.pin.release()
+	}
+	c.watches, c.pin, c.exchange.watchFailed = nil, pin{}, false
 }
 
 // watchesUnchanged reports whether all watched keys are as they were.
@@ -65,20 +88,22 @@ func (c *conn) watchesUnchanged() (bool, error) {
 	for key := range c.watches {
 		keys = append(keys, []byte(key))
 	}
-	states, err := c.observe(keys)
+	states, err := c.observe(keys, c.pin.since)
 	for i, now := range states {
-		if now != c.watches[string(keys[i])] {
+		was := c.watches[string(keys[i])]
+		purged := c.pin.since != 0 && was.tombstone && now == watched{tombstone: true}
+		if now != was && !purged {
 			return false, nil
 		}
 	}
 	return err == nil, err
 }
 
-// observe reads the current state of keys.
-func (c *conn) observe(keys [][]byte) ([]watched, error) {
+// observe reads the current state of keys. since is as in kv.Condition.
+func (c *conn) observe(keys [][]byte, since int64) ([]watched, error) {
 	ops := make([]kv.Op, len(keys))
 	for i, key := range keys {
-		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, If: &kv.Condition{Tombstones: true}}
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, If: &kv.Condition{Tombstones: true, Since: since}}
 		if err := command.Check(c.grant, &ops[i]); err != nil {
 			return nil, err
 		}

@@ -74,6 +74,7 @@ func oneIf(is bool) float64 {
 func holdings(n *node.Node) *metrics {
 	return &metrics{[]metric{
 		gauge("thunderdb_keys", "Live keys that this node holds."),
+		gauge("thunderdb_tombstones", "Deleted and expired keys that still take space on this node."),
 		gauge("thunderdb_live_bytes", "Bytes of the live keys and their values that this node holds."),
 		gauge("thunderdb_store_bytes", "Bytes of memory or disk used by the store."),
 		gauge("thunderdb_store_free_bytes", "Free capacity of the store in bytes; writes fail at 0."),
@@ -84,7 +85,7 @@ func holdings(n *node.Node) *metrics {
 		if f, total := n.Room(); total > 0 {
 			free, size = float64(f), float64(total)
 		}
-		return []float64{float64(held.Keys), float64(held.Bytes), float64(held.Resident), free, size}, nil
+		return []float64{float64(held.Keys), float64(max(0, held.Entries-held.Keys)), float64(held.Bytes), float64(held.Resident), free, size}, nil
 	}}
 }
 
@@ -109,10 +110,13 @@ func readiness(n *node.Node) *metrics {
 func upkeep(told func() node.Upkeep) *metrics {
 	repaired := gauge("thunderdb_repaired_entries_total", "Entries that this node has repaired, locally or on other replicas.")
 	repaired.kind = prometheus.CounterValue
+	purged := gauge("thunderdb_purged_tombstones_total", "Tombstones removed from this node's store.")
+	purged.kind = prometheus.CounterValue
 	return &metrics{[]metric{
 		gauge("thunderdb_ring_changing", "1 while a rebalance is in progress, else 0."),
 		gauge("thunderdb_hints", "Writes queued on this node for hinted handoff."),
 		repaired,
+		purged,
 		gauge("thunderdb_last_comparison_timestamp_seconds",
 			"Unix start time of this node's last successful anti-entropy round; 0 if there was none."),
 	}, func() ([]float64, error) {
@@ -124,7 +128,7 @@ func upkeep(told func() node.Upkeep) *metrics {
 		case now.Compares:
 			compared = float64(now.Compared.UnixMilli()) / 1000
 		}
-		return []float64{oneIf(now.Changing), float64(now.Hints), float64(now.Repaired), compared}, nil
+		return []float64{oneIf(now.Changing), float64(now.Hints), float64(now.Repaired), float64(now.Purged), compared}, nil
 	}}
 }
 

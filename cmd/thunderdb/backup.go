@@ -48,7 +48,7 @@ before it started. See also thunderdb backups and thunderdb restore.
 				return err
 			}
 			if b.Fallback != "" {
-				cmd.PrintErrln("warning: took a full backup because the previous one failed verification:", b.Fallback)
+				cmd.PrintErrln("warning: took a full backup because", b.Fallback)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s: %s, %s in %s, %.2f s\n",
 				b.Name, backupType(b), recordsOf(b.Records()), bytesOf(b.Size()), time.Since(began).Seconds())

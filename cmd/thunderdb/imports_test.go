@@ -54,18 +54,23 @@ var mayImport = map[string][]string{
 	"node/antientropy":       {"internal/logthrottle", "kv"},
 	"node/handoff":           {"kv"},
 	"node/hints":             {"kv"},
+	"node/internal/retention": {
+		"kv",
+	},
 	"node/replica": {
+		"node/internal/retention",
 		"internal/namespace",
 		"internal/feature", "node/internal/attempt",
 		"internal/logthrottle", "kv", "node/antientropy", "node/clock", "node/peer", "node/topology", "ring",
 	},
 	"node/maintenance": {
+		"node/internal/retention",
 		"internal/logthrottle", "kv", "node/antientropy", "node/clock", "node/hints", "node/peer", "node/replica",
 		"node/topology", "ring",
 	},
 	"node": {
 		"internal/namespace",
-		"node/internal/attempt", "node/internal/caspaxos",
+		"node/internal/attempt", "node/internal/caspaxos", "node/internal/retention",
 		"internal/feature", "node/internal/upgrade",
 		"internal/budget", "internal/logthrottle", "kv", "membership", "node/clock", "node/health",
 		"node/maintenance", "node/peer", "node/quorum", "node/replica", "node/topology", "ring",

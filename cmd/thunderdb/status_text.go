@@ -119,6 +119,15 @@ func details(s *client.Cluster, now time.Time) string {
 		}
 		lines = append(lines, line)
 	}
+	var tombstones []string
+	for _, m := range s.Members {
+		if m.Tombstones > 0 {
+			tombstones = append(tombstones, humanize.Comma(m.Tombstones)+" on "+m.Name)
+		}
+	}
+	if len(tombstones) > 0 {
+		lines = append(lines, "tombstones: "+strings.Join(tombstones, ", "))
+	}
 	if s.Change != nil {
 		lines = append(lines, changing(s.Change))
 	}

@@ -21,6 +21,8 @@ const Supported Level = 1
 const (
 	// TombstoneConditions lets a condition refer to the version of a deleted or expired key.
 	TombstoneConditions Level = 1
+	// EarlyCollection purges tombstones before they are four hours old.
+	EarlyCollection Level = 1
 	// ExactlyOnce adds tickets, traces and barriers to the peer protocol.
 	ExactlyOnce Level = 1
 	// Namespaces stores keys outside database 0; see package namespace.

@@ -138,7 +138,7 @@ func (v *View) lacks() []Problem {
 		if why := v.Stats[m.Name].Lacks; why != "" {
 			out = append(out, Problem{
 				State: Degraded, Node: m.Name, What: fmt.Sprintf("%s is missing some of its data: %s", m.Name, why),
-				Do: fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", m.Name),
+				Do: v.Stats[m.Name].spaceAdvice(fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", m.Name)),
 			})
 		}
 	}

@@ -25,6 +25,9 @@ type Stats struct {
 	// StoreFree and StoreSize are the store's free and total capacity in bytes, or 0 if unknown.
 	StoreFree int64 `json:"store_free,omitempty"`
 	StoreSize int64 `json:"store_size,omitempty"`
+	// Tombstones counts the deleted and expired keys in the store; TombstoneBytes estimates their size.
+	Tombstones     int64 `json:"tombstones,omitempty"`
+	TombstoneBytes int64 `json:"tombstone_bytes,omitempty"`
 	Work
 	Process
 }

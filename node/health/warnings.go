@@ -51,10 +51,19 @@ func (v *View) nearlyFull(nodes []string) []Problem {
 			State: OK, Warning: "store", Node: name,
 			What: fmt.Sprintf("the store of %s is nearly full: %s of %s free",
 				name, humanize.IBytes(uint64(st.StoreFree)), humanize.IBytes(uint64(st.StoreSize))),
-			Do: "Writes fail when it is full. Give it more disk space or memory, add a node, or delete unneeded keys.",
+			Do: "Writes fail when it is full. " + st.spaceAdvice("Give it more disk space or memory, add a node, or delete unneeded keys."),
 		})
 	}
 	return out
+}
+
+// spaceAdvice returns the usual advice for a full store, unless tombstones take much of it.
+func (st Stats) spaceAdvice(usual string) string {
+	if st.TombstoneBytes <= max(st.StoreSize, st.StoreBytes)/4 {
+		return usual
+	}
+	return fmt.Sprintf("It holds %s tombstones, which are purged only while all replicas are up and no rebalance or upgrade is in progress. "+
+		"Start or remove members that are down, or give the store more space.", humanize.Comma(st.Tombstones))
 }
 
 // expiring reports each expiry time once, because nodes often share a certificate.

@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/hints"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -33,6 +34,8 @@ const (
 	// Each sweepEvery, sweepBudget entries are examined for whether they have expired.
 	sweepEvery  = time.Second
 	sweepBudget = 20_000
+	// graceParts is how many collections run within a fixed grace period.
+	graceParts = 8
 )
 
 // Coordinator is what maintenance has the node coordinate like a write.
@@ -67,6 +70,7 @@ type Parts struct {
 	Clock       *clock.Clock
 	Peers       *peer.Directory
 	Logger      hclog.Logger
+	Retention   *retention.Policy // nil: tombstones are kept for Config.TombstoneGrace
 }
 
 // Maintenance is the maintenance of one node. Its methods are safe for concurrent use.
@@ -120,9 +124,20 @@ func (m *Maintenance) Run(ctx context.Context) error {
 		group.Go(func() error { return m.repair(ctx) })
 	}
 	every(hintsEvery, "cannot resolve interrupted conditional writes; will retry", m.settlePromises)
-	if m.Replica.DropsTombstones() {
-		every(m.cfg.TombstoneGrace/graceParts, "tombstone collection failed; will retry", func(ctx context.Context) error {
-			return m.DropTombstones(ctx, m.Clock.Passed())
+	const collectionFailed = "tombstone collection failed; will retry"
+	switch policy := m.Retention; {
+	case !m.Replica.DropsTombstones():
+	case policy == nil:
+		every(m.cfg.TombstoneGrace/graceParts, collectionFailed, func(ctx context.Context) error { return m.DropTombstones(ctx, m.Clock.Passed()) })
+	default:
+		every(retention.Interval, collectionFailed, func(ctx context.Context) error { return policy.Step(ctx, m.collect) })
+		measureEvery := time.Second
+		if store, ok := m.Store.(kv.NonBlocker); ok && store.NonBlocking() {
+			measureEvery = retention.Interval // it fills fastest, and is cheap to count
+		}
+		every(measureEvery, "cannot save the time of the last export; will retry", func(ctx context.Context) error {
+			policy.Measure()
+			return policy.Save(ctx)
 		})
 	}
 	if expirer, ok := m.Store.(kv.Expirer); ok { // whether an entry is live does not depend on it

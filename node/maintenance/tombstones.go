@@ -13,232 +13,258 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
-// How tombstones are dropped, so that nothing deleted comes back:
+// The owner of a partition purges its tombstones and expired entries while the ring is settled and
+// all replicas are up. Package retention chooses the cutoff; safety does not depend on it.
 //
-//  1. The owner of a partition has it done, while one ring version is live, with
-//     what was deleted, or has expired, longer ago than the grace.
-//  2. All replicas have to be there, and to hold the same of the partition. A
-//     replica that is away keeps the tombstones, of whose keys it may hold more.
-//  3. All raise the GC threshold of the partition: from then on they refuse what is
-//     older and unknown to them, or known as dead before, however long it was on
-//     its way. They save that before anything is dropped. It is part of what is
-//     handed over with a partition.
-//  4. Each drops exactly the versions that the owner has found. What fails is
-//     found to differ, and comes back to all, as a tombstone.
+//  1. Find the entries that were dead before the cutoff.
+//  2. Repair entries older than the cutoff, which the GC threshold would block later. Newer ones
+//     may differ, so concurrent writes do not prevent collection.
+//  3. Confirm that every replica holds each tombstone, and hence no older value.
+//  4. Have every replica save the cutoff as its GC threshold. It then rejects older values of keys
+//     that it does not hold, however long they were delayed.
+//  5. Purge exactly the confirmed versions. After a partial failure, repair spreads the tombstones
+//     again, and a later pass purges them.
 
 const (
-	// DefaultGrace is Config.TombstoneGrace where nobody has set it. It is longer than hints are kept.
+	// DefaultGrace is the default of Config.TombstoneGrace.
 	DefaultGrace = 4 * time.Hour
-	// graceParts is how often tombstones are looked for in a grace.
-	graceParts = 8
-	// droppedAtOnce is how many partitions are looked at together.
-	droppedAtOnce = 64
-	// MaxDropped is how many tombstones of each partition are looked at together.
+	// MaxDropped is the average number of tombstones per partition that fills a batch.
 	MaxDropped = 128
+
+	// Each batch costs every replica one save of its GC thresholds.
+	batchPartitions = 256
+	batchTombstones = batchPartitions * MaxDropped
+	batchKeyBytes   = 2 << 20
+	// tombstonesPerCall keeps client writes from waiting long behind a purge.
+	tombstonesPerCall = 512
 	// askedAtOnce is how many members are asked at once.
 	askedAtOnce = 64
-	// dropPatience is how long other replicas have to answer.
-	dropPatience = 5 * time.Second
+	// stepTimeout bounds each step that waits for other replicas.
+	stepTimeout = 5 * time.Second
 )
 
-// DropTombstones drops those that nobody needs any more in the partitions that this node owns, as
-// of now in Unix milliseconds. Its error is that of its own store.
+// DropTombstones purges the tombstones of this node's partitions that are older than the grace
+// period at now, in Unix milliseconds. It returns only errors of the local store.
 func (m *Maintenance) DropTombstones(ctx context.Context, now int64) error {
-	before := now - m.cfg.TombstoneGrace.Milliseconds()
-	if c, ok := m.Store.(kv.Counter); ok {
-		if st := c.Stats(before); st.Entries == st.Keys {
-			return nil // there are none
-		}
-	}
-	all := make([]int, m.cfg.Partitions)
-	for p := range all {
-		all[p] = p
+	_, err := m.collect(ctx, retention.Plan{Cutoff: now - m.cfg.TombstoneGrace.Milliseconds()})
+	return err
+}
+
+// collection is one pass over the partitions that this node owns.
+type collection struct {
+	*Maintenance
+	s      *topology.State
+	plan   retention.Plan
+	report retention.Report
+
+	batch           map[int][]kv.Ref // by partition
+	count, keyBytes int              // of batch
+}
+
+func (m *Maintenance) collect(ctx context.Context, plan retention.Plan) (retention.Report, error) {
+	c := collection{Maintenance: m, s: m.Ring.State(), plan: plan, batch: map[int][]kv.Ref{}}
+	if c.s == nil || m.Coordinator.TakesPart() != nil || !c.s.Settled() {
+		return c.report, nil
 	}
 	var errs []error
-	for chunk := range slices.Chunk(all, droppedAtOnce) {
-		for len(chunk) > 0 && ctx.Err() == nil {
-			var err error
-			if chunk, err = m.dropIn(ctx, chunk, before); err != nil {
-				errs = append(errs, err)
-			}
+	for p := range m.cfg.Partitions {
+		if ctx.Err() != nil || m.Ring.State().Version() != c.s.Version() || plan.Revoked() {
+			return c.report, errors.Join(errs...)
+		}
+		if m.Replica.Due.Before(p, plan.Cutoff) && c.collectable(p) {
+			errs = append(errs, c.partition(ctx, p))
 		}
 	}
-	return errors.Join(errs...)
+	errs = append(errs, c.flush(ctx))
+	return c.report, errors.Join(errs...)
 }
 
-// dropIn drops some tombstones of partitions that are from before a Unix
-// millisecond, and returns the partitions that have more.
-func (m *Maintenance) dropIn(ctx context.Context, partitions []int, before int64) (more []int, err error) {
-	s := m.Ring.State()
-	if s == nil || m.Coordinator.TakesPart() != nil || !s.Settled() {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*dropPatience)
-	defer cancel()
-	same, held, err := m.sameEverywhere(ctx, s, m.droppable(s, partitions))
-	if err != nil {
-		return nil, err
-	}
-	found, more, err := m.tombstones(ctx, same, before)
-	if err != nil || len(found) == 0 {
-		return nil, err
-	}
-	same = slices.Sorted(maps.Keys(found))
-	now, err := m.Replica.Local(false).Digests(ctx, same)
-	if err != nil {
-		return nil, err
-	}
-	for i, p := range same {
-		if was := held[p]; !was.Alike(&now[i]) {
-			delete(found, p) // some of it may be here only
+// collectable reports whether this node owns a partition and can reach all its replicas.
+func (c *collection) collectable(p int) bool {
+	replicas, members := c.s.Ring.Replicas(p), c.s.Ring.Members()
+	return replicas[0] == c.s.Self && !slices.ContainsFunc(replicas[1:], func(at int) bool {
+		client, err := c.Peers.To(&members[at])
+		return err != nil || client.Suspect(time.Now())
+	})
+}
+
+func (c *collection) full() bool {
+	return len(c.batch) > batchPartitions || c.count >= batchTombstones || c.keyBytes >= batchKeyBytes
+}
+
+// partition adds a partition's tombstones to the batch, which it flushes whenever it is full.
+func (c *collection) partition(ctx context.Context, p int) (err error) {
+	c.Replica.Due.Clear(p)
+	for from := []byte{}; from != nil && err == nil; {
+		if from, err = c.scan(ctx, p, from); err == nil && c.full() {
+			err = c.flush(ctx)
 		}
 	}
-	pinned := m.Ring.Acquire() // reads stay with this ring meanwhile
+	if err != nil {
+		c.Replica.Due.Lower(p, 0)
+	}
+	return err
+}
+
+// scan fills the batch, and returns the key to continue with, or nil at the end of the partition.
+func (c *collection) scan(ctx context.Context, p int, from []byte) (next []byte, err error) {
+	began, now := time.Now(), max(c.plan.Cutoff, c.Clock.Now())
+	err = c.Store.(kv.Scanner).Scan(ctx, p, from, func(e *kv.Entry) bool {
+		if c.full() {
+			next = bytes.Clone(e.Key)
+			return false
+		}
+		dead := retention.DeadSince(e)
+		c.Replica.Due.Lower(p, dead) // also for the batch, whose purge may fail
+		if e.Live(now) {
+			c.report.Live++
+			return true
+		}
+		c.report.Dead++
+		c.report.DeadBytes += int64(len(e.Key) + len(e.Value))
+		if dead < c.plan.Cutoff {
+			c.batch[p] = append(c.batch[p], kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
+			c.count, c.keyBytes = c.count+1, c.keyBytes+len(e.Key)
+		}
+		return true
+	})
+	c.report.Scanning += time.Since(began)
+	if err != nil {
+		return nil, fmt.Errorf("scan partition %d for tombstones: %w", p, err)
+	}
+	return next, nil
+}
+
+// flush runs steps 2 to 5 on the batch, and empties it.
+func (c *collection) flush(ctx context.Context) error {
+	defer func() { c.batch, c.count, c.keyBytes = map[int][]kv.Ref{}, 0, 0 }()
+	c.filter(ctx, c.catchUp)
+	c.filter(ctx, c.confirm)
+	pinned := c.Ring.Acquire() // no rebalance can complete meanwhile
 	defer pinned.Release()
-	if pinned.Version() != s.Version() || !pinned.Settled() {
-		return nil, nil
+	if pinned.Version() != c.s.Version() || !pinned.Settled() || c.plan.Revoked() {
+		return nil
 	}
-	raised, err := m.raiseEverywhere(ctx, s, slices.Sorted(maps.Keys(found)), kv.Reading(before))
-	if err != nil {
-		return nil, err
+	threshold := kv.Reading(c.plan.Cutoff)
+	c.filter(ctx, func(ctx context.Context, to *replica.Remote, partitions []int) veto {
+		if to.RaiseThresholds(ctx, threshold, partitions) != nil {
+			return veto{partitions: partitions}
+		}
+		return veto{}
+	})
+	if len(c.batch) == 0 {
+		return nil
 	}
-	var refs []kv.Ref
-	for _, p := range raised {
-		refs = append(refs, found[p]...)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	partitions := slices.Sorted(maps.Keys(c.batch))
+	if err := c.Replica.RaiseThresholds(ctx, c.s.Version(), threshold, partitions); err != nil {
+		return err
 	}
-	if len(refs) == 0 {
-		return nil, nil
-	}
-	dropped := m.Coordinator.Purge(ctx, s, refs)
-	m.Logger.Debug("tombstones were dropped", "dropped", dropped, "tried", len(refs))
-	if dropped == 0 {
-		return nil, nil // or it would never end
-	}
-	return more, nil
-}
-
-// droppable returns those of the partitions that this node owns, and all of whose
-// replicas can be reached.
-func (m *Maintenance) droppable(s *topology.State, partitions []int) (out []int) {
-	members := s.Ring.Members()
-	for _, p := range partitions {
-		replicas := s.Ring.Replicas(p)
-		if replicas[0] == s.Self && !slices.ContainsFunc(replicas[1:], func(at int) bool {
-			_, err := m.Peers.To(&members[at])
-			return err != nil
-		}) {
-			out = append(out, p)
+	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
+		if c.Coordinator.Purge(ctx, c.s, refs) == 0 {
+			break
 		}
 	}
-	return out
+	return nil
 }
 
-// others returns the partitions to which all of their other replicas say yes. Each
-// is asked about those that it holds.
-func (m *Maintenance) others(s *topology.State, partitions []int, ask func(m *ring.Member, partitions []int) (yes []int)) []int {
-	members := s.Ring.Members()
-	of := make([][]int, len(members))
+func (c *collection) refs(partitions []int) (all []kv.Ref) {
 	for _, p := range partitions {
-		for _, at := range s.Ring.Replicas(p) {
-			of[at] = append(of[at], p)
+		all = append(all, c.batch[p]...)
+	}
+	return all
+}
+
+// veto is the part of a batch that has to wait for a later pass.
+type veto struct {
+	partitions []int
+	keys       map[string]bool
+}
+
+// filter runs a step with each other replica of the batch's partitions, and applies their vetoes.
+func (c *collection) filter(ctx context.Context, step func(context.Context, *replica.Remote, []int) veto) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	members := c.s.Ring.Members()
+	shared, vetoes := make([][]int, len(members)), make([]veto, len(members))
+	for p := range c.batch {
+		for _, at := range c.s.Ring.Replicas(p)[1:] {
+			shared[at] = append(shared[at], p)
 		}
 	}
-	said := make([][]int, len(members))
 	var asking errgroup.Group
 	asking.SetLimit(askedAtOnce)
-	for at := range members {
-		if at != s.Self && len(of[at]) > 0 {
+	for at, partitions := range shared {
+		if len(partitions) > 0 {
 			asking.Go(func() error {
-				said[at] = ask(&members[at], of[at])
+				vetoes[at] = step(ctx, replica.NewRemote(c.Peers, c.s, &members[at]), partitions)
 				return nil
 			})
 		}
 	}
 	_ = asking.Wait()
-	count := map[int]int{}
-	for _, p := range slices.Concat(said...) {
-		count[p]++
-	}
-	return slices.DeleteFunc(partitions, func(p int) bool { return count[p] < len(s.Ring.Replicas(p))-1 })
-}
-
-// sameEverywhere returns the partitions of which all replicas hold the same, and
-// what this node holds.
-func (m *Maintenance) sameEverywhere(
-	ctx context.Context, s *topology.State, partitions []int,
-) (same []int, held map[int]antientropy.Digest, err error) {
-	own, err := m.Replica.Local(false).Digests(ctx, partitions)
-	if err != nil {
-		return nil, nil, err
-	}
-	held = make(map[int]antientropy.Digest, len(own))
-	for i, p := range partitions {
-		held[p] = own[i]
-	}
-	ctx, cancel := context.WithTimeout(ctx, dropPatience)
-	defer cancel()
-	same = m.others(s, partitions, func(to *ring.Member, partitions []int) (yes []int) {
-		digests, err := replica.NewRemote(m.Peers, s, to).Digests(ctx, partitions)
-		if err != nil || len(digests) != len(partitions) {
-			return nil
-		}
-		for i, p := range partitions {
-			if mine := held[p]; mine.Alike(&digests[i]) {
-				yes = append(yes, p)
+	for at, v := range vetoes {
+		for _, p := range shared[at] {
+			c.batch[p] = slices.DeleteFunc(c.batch[p], func(ref kv.Ref) bool { return v.keys[string(ref.Key)] })
+			if len(c.batch[p]) == 0 || slices.Contains(v.partitions, p) {
+				delete(c.batch, p)
 			}
 		}
-		return yes
-	})
-	return same, held, nil
+	}
 }
 
-// tombstones returns by partition this node's tombstones that are from before a Unix
-// millisecond, and which partitions have more.
-func (m *Maintenance) tombstones(ctx context.Context, partitions []int, before int64) (found map[int][]kv.Ref, more []int, err error) {
-	found = map[int][]kv.Ref{}
-	threshold := kv.Reading(before)
-	scanner := m.Store.(kv.Scanner)
-	occupied, err := kv.Occupied(ctx, scanner, partitions)
-	if err != nil {
-		return nil, nil, fmt.Errorf("look for tombstones: %w", err)
-	}
-	for _, p := range occupied {
-		err := scanner.Scan(ctx, p, nil, func(e *kv.Entry) bool {
-			if e.Version.Time >= threshold || e.Live(before) || e.Expires >= before {
-				return true
-			}
-			if len(found[p]) == MaxDropped {
-				more = append(more, p)
-				return false
-			}
-			found[p] = append(found[p], kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
-			return true
-		})
-		if err != nil {
-			return nil, nil, fmt.Errorf("look for tombstones: %w", err)
-		}
-	}
-	return found, more, nil
+// catchUp is step 2. A partition that needed repair waits, because a third replica may need the same
+// entries. If a store is too full to be repaired, collection goes ahead to make room.
+func (c *collection) catchUp(ctx context.Context, with *replica.Remote, partitions []int) veto {
+	repaired := map[int]bool{}
+	local := oldEntries{c.Replica.Local(false), kv.Reading(c.plan.Cutoff), func(key []byte) { repaired[c.s.Ring.Partition(key)] = true }}
+	remote := local
+	remote.Replica = with
+	moved, err := antientropy.Exchange(ctx, local, remote, partitions, c.options)
+	return veto{partitions: slices.DeleteFunc(slices.Clone(partitions), func(p int) bool {
+		return !repaired[p] && (err == nil || errors.Is(err, kv.ErrFull) || slices.Contains(moved.Done, p))
+	})}
 }
 
-// raiseEverywhere has all replicas raise the GC thresholds of partitions to the time of a
-// version, this node last, and returns the partitions of which all have.
-func (m *Maintenance) raiseEverywhere(ctx context.Context, s *topology.State, partitions []int, time uint64) ([]int, error) {
-	ctx, cancel := context.WithTimeout(ctx, dropPatience)
-	defer cancel()
-	raised := m.others(s, partitions, func(to *ring.Member, partitions []int) []int {
-		if replica.NewRemote(m.Peers, s, to).RaiseThresholds(ctx, time, partitions) != nil {
-			return nil
+// confirm is step 3.
+func (c *collection) confirm(ctx context.Context, with *replica.Remote, partitions []int) veto {
+	v := veto{keys: map[string]bool{}}
+	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
+		for i, held := range with.Versions(ctx, refs) {
+			if held.Err != nil || held.Entry.Version != refs[i].Version {
+				v.keys[string(refs[i].Key)] = true
+			}
 		}
-		return partitions
-	})
-	if len(raised) == 0 {
-		return nil, nil
 	}
-	return raised, m.Replica.RaiseThresholds(ctx, s.Version(), time, raised)
+	return v
+}
+
+// oldEntries limits an exchange to the entries below a Version.Time.
+type oldEntries struct {
+	antientropy.Replica
+	below    uint64
+	repaired func(key []byte)
+}
+
+// List implements [antientropy.Replica].
+func (o oldEntries) List(ctx context.Context, partition int, from []byte, values bool) ([]kv.Entry, []byte, error) {
+	entries, next, err := o.Replica.List(ctx, partition, from, values)
+	return slices.DeleteFunc(entries, func(e kv.Entry) bool { return e.Version.Time >= o.below }), next, err
+}
+
+// Apply implements [antientropy.Replica].
+func (o oldEntries) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	held, err := o.Replica.Apply(ctx, entries)
+	for i, v := range held {
+		if v == entries[i].Version && v.Time < o.below {
+			o.repaired(entries[i].Key)
+		}
+	}
+	return held, err
 }

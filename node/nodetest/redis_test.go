@@ -46,6 +46,8 @@ func (d *redisPort) DoAll(ctx context.Context, ops []kv.Op) []node.Reply {
 	return replies
 }
 
+func (d *redisPort) PinTombstones() (int64, func()) { return d.c.Node(d.name).PinTombstones() }
+
 // asHeard replaces the errors of a killed node by what they mean to a client.
 func asHeard(reply node.Reply) node.Reply {
 	if errors.Is(reply.Err, ErrGone) { // a client would not have connected

@@ -45,7 +45,8 @@ const (
 	ifMatches      byte = 1
 	ifMatchAny     byte = 2
 	ifNoneMatchAny byte = 4
-	ifTombstones   byte = 8 // see feature.TombstoneConditions
+	ifTombstones   byte = 8  // see feature.TombstoneConditions
+	ifSince        byte = 16 // likewise
 )
 
 // verbTagged is set in the verb of an operation that ends with a tag; see feature.ExactlyOnce.
@@ -81,7 +82,7 @@ func opSize(op *kv.Op) int {
 		n += binary.MaxVarintLen32 + len(op.Tag)
 	}
 	if op.If != nil {
-		n += 16 + 16*(len(op.If.Match)+len(op.If.NoneMatch))
+		n += 26 + 16*(len(op.If.Match)+len(op.If.NoneMatch))
 	}
 	if !op.Version.IsZero() {
 		n += 16
@@ -197,7 +198,10 @@ func (d *decoder) change() *kv.Change {
 
 func appendCondition(dst []byte, c *kv.Condition) []byte {
 	dst = append(dst, flag(c.Matches, ifMatches)|flag(c.MatchAny, ifMatchAny)|
-		flag(c.NoneMatchAny, ifNoneMatchAny)|flag(c.Tombstones, ifTombstones))
+		flag(c.NoneMatchAny, ifNoneMatchAny)|flag(c.Tombstones, ifTombstones)|flag(c.Since != 0, ifSince))
+	if c.Since != 0 {
+		dst = binary.AppendUvarint(dst, uint64(c.Since))
+	}
 	for _, list := range [2][]kv.Version{c.Match, c.NoneMatch} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for _, v := range list {
@@ -270,8 +274,13 @@ func (d *decoder) op(op *kv.Op) {
 
 func (d *decoder) condition() *kv.Condition {
 	flags := d.byte()
-	d.known(flags, ifMatches|ifMatchAny|ifNoneMatchAny|ifTombstones)
+	d.known(flags, ifMatches|ifMatchAny|ifNoneMatchAny|ifTombstones|ifSince)
+	var since int64
+	if flags&ifSince != 0 {
+		since = int64(d.uvarint())
+	}
 	return &kv.Condition{
+		Since:        since,
 		Matches:      flags&ifMatches != 0,
 		MatchAny:     flags&ifMatchAny != 0,
 		NoneMatchAny: flags&ifNoneMatchAny != 0,

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -27,7 +27,9 @@ const thresholdsName = "horizons"
 type thresholds struct {
 	meta  kv.Metadata
 	clock *kv.Clock
-	grace int64 // of tombstones, in milliseconds
+	grace int64 // the minimum age of a threshold, in milliseconds
+
+	purged atomic.Int64 // entries, since this process started
 
 	highest atomic.Uint64   // of times
 	times   []atomic.Uint64 // by partition; 0: nothing was dropped
@@ -41,14 +43,18 @@ type thresholds struct {
 }
 
 // newThresholds returns the thresholds that an earlier process has left.
-func newThresholds(ctx context.Context, meta kv.Metadata, clock *kv.Clock, partitions int, grace time.Duration) (*thresholds, error) {
-	h := &thresholds{meta: meta, clock: clock, grace: grace.Milliseconds(), times: make([]atomic.Uint64, partitions)}
+func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
+	meta, partitions, grace := cfg.Meta, cfg.Partitions, cfg.TombstoneGrace
+	if cfg.EarlyCollection {
+		grace = retention.MinGrace
+	}
+	h := &thresholds{meta: meta, clock: cfg.HLC, grace: grace.Milliseconds(), times: make([]atomic.Uint64, partitions)}
 	var saved []uint64
-	if known, err := kv.LoadJSON(ctx, meta, thresholdsName, "the horizons", &saved); err != nil || !known {
+	if known, err := kv.LoadJSON(ctx, meta, thresholdsName, "the GC thresholds", &saved); err != nil || !known {
 		return h, err
 	}
 	if len(saved) > 0 && len(saved) != partitions { // none where the store was reset
-		return nil, fmt.Errorf("load the horizons: %w: of %d partitions, there are %d", kv.ErrCorrupt, len(saved), partitions)
+		return nil, fmt.Errorf("load the GC thresholds: %w: saved for %d partitions, but the ring has %d", kv.ErrCorrupt, len(saved), partitions)
 	}
 	for p, time := range saved {
 		h.set(p, time)
@@ -112,7 +118,7 @@ func (h *thresholds) saveChanges(ctx context.Context) error {
 	for p := range all {
 		all[p] = h.of(p)
 	}
-	err := kv.SaveJSON(ctx, h.meta, thresholdsName, "the horizons", all)
+	err := kv.SaveJSON(ctx, h.meta, thresholdsName, "the GC thresholds", all)
 	h.unsaved = err != nil
 	return err
 }
@@ -127,6 +133,15 @@ func (r *Replica) Threshold(key []byte) uint64 {
 		return 0
 	}
 	return r.thresholds.of(r.keeper.State().Ring.Partition(key))
+}
+
+// Collected returns the highest GC threshold in Unix milliseconds, and how many entries this process
+// has purged.
+func (r *Replica) Collected() (threshold, purged int64) {
+	if r.thresholds == nil {
+		return 0, 0
+	}
+	return kv.Version{Time: r.thresholds.highest.Load()}.Wall().UnixMilli(), r.thresholds.purged.Load()
 }
 
 // maybeLate reports whether any of the operations may be older than a threshold.
@@ -145,16 +160,19 @@ func (r *Replica) maybeLate(ops []kv.Op) bool {
 
 // refuseLate completes the results of those entries that must not be applied, for
 // they may have been deleted before they came: they are older than the threshold,
-// and there is nothing here that they would replace but what is dead. Tombstones are
-// taken, and what has expired as long ago as what was dropped: neither brings
-// anything back. Its caller has thresholds.dropping, shared.
+// and there is nothing here that they would replace but what is dead.
+// Repairs of tombstones, and of entries that expired before the threshold, are accepted, because
+// they resurrect nothing. A client's delete is not: it may have lost to a write that is purged by now.
+// The caller holds thresholds.dropping, shared.
 func (r *Replica) refuseLate(ctx context.Context, ops []kv.Op, results []kv.Result) {
 	var at []int
 	var asked []kv.Op
 	now := r.clock.Now()
 	for i := range ops {
 		op := &ops[i]
-		if op.Version.Time < r.Threshold(op.Key) && !op.Deleted && (op.Expires == 0 || op.Expires > now-r.thresholds.grace) {
+		threshold := r.Threshold(op.Key)
+		dead, fromClient := !op.Live(kv.Version{Time: threshold}.Wall().UnixMilli()), !op.Blind && len(op.Tag) > 0
+		if op.Version.Time < threshold && (!dead || fromClient) {
 			at, asked = append(at, i), append(asked, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}, Blind: true})
 		}
 	}
@@ -177,7 +195,7 @@ func (r *Replica) refuseLate(ctx context.Context, ops []kv.Op, results []kv.Resu
 func (r *Replica) late(key []byte) kv.Result {
 	return kv.Result{
 		Entry: kv.Entry{Key: key, Version: kv.Version{Time: r.Threshold(key)}},
-		Err:   fmt.Errorf("%s takes nothing as old of %q any more, which may have been deleted since: %w", r.name, key, kv.ErrConflict),
+		Err:   fmt.Errorf("%s rejected a delayed write of %q that is older than the GC threshold: %w", r.name, key, kv.ErrConflict),
 	}
 }
 
@@ -212,7 +230,7 @@ func (r *Replica) RaiseThresholds(ctx context.Context, ring, time uint64, partit
 	}
 	latest := r.thresholds.clock.Now() - r.thresholds.grace + kv.MaxAhead.Milliseconds()
 	if time > kv.Reading(latest) {
-		return fmt.Errorf("%s: a horizon that is not as old as the grace: %w", r.name, peer.ErrClock)
+		return fmt.Errorf("%s: the requested GC threshold is within the grace period: %w", r.name, peer.ErrClock)
 	}
 	to := make(map[int]uint64, len(partitions))
 	for _, p := range partitions {
@@ -240,7 +258,7 @@ func (r *Replica) TakeThresholds(ctx context.Context, to map[int]uint64) error {
 	latest := kv.Reading(r.thresholds.clock.Now() + kv.MaxAhead.Milliseconds())
 	for p, time := range to {
 		if time > latest {
-			return fmt.Errorf("a horizon of partition %d that is ahead of the clock: %w", p, peer.ErrClock)
+			return fmt.Errorf("the GC threshold of partition %d is ahead of the clock: %w", p, peer.ErrClock)
 		}
 	}
 	r.thresholds.raise(to)
@@ -265,7 +283,7 @@ func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []
 	for i := range ops {
 		refs[i], of[i] = kv.Ref{Key: ops[i].Key, Version: ops[i].Version}, s.Ring.Partition(ops[i].Key)
 		if ops[i].Version.Time >= r.thresholds.of(of[i]) {
-			kv.FailAll(results, fmt.Errorf("%s: the tombstone of %q is not behind the horizon", r.name, ops[i].Key))
+			kv.FailAll(results, fmt.Errorf("%s: the tombstone of %q is not older than the GC threshold", r.name, ops[i].Key))
 			return
 		}
 	}
@@ -279,6 +297,7 @@ func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []
 	for i, p := range of {
 		switch {
 		case purged[i]:
+			r.thresholds.purged.Add(1)
 			r.trees.Update(p, refs[i].Key, refs[i].Version, kv.Version{})
 		case err != nil || r.repeats: // it may have been
 			r.trees.Forget(p)

@@ -82,6 +82,15 @@ func (r *Remote) RaiseThresholds(ctx context.Context, time uint64, partitions []
 	return client.Ask(ctx, thresholdQuestion, thresholdRequest{Ring: r.state.Version(), Time: time, Partitions: partitions}, nil)
 }
 
+// Versions returns the replica's entries for the keys of refs, without values.
+func (r *Remote) Versions(ctx context.Context, refs []kv.Ref) []kv.Result {
+	ops := make([]kv.Op, len(refs))
+	for i := range refs {
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: refs[i].Key}, Blind: true}
+	}
+	return r.do(ctx, peer.ReplicaReads, ops)
+}
+
 func (r *Remote) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
 	client, err := r.peers.To(r.member)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -49,8 +50,9 @@ type Replica struct {
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Lacks      Lacks
 	Promises   *Promises
-	Log        *attempt.Log // of recent applies, unless this is the only replica
-	thresholds *thresholds  // nil: the store cannot drop tombstones, or drops entries by itself
+	Log        *attempt.Log  // of recent applies, unless this is the only replica
+	Due        retention.Due // which partitions have tombstones to collect
+	thresholds *thresholds   // nil: the store cannot drop tombstones, or drops entries by itself
 }
 
 // Config is what a [Replica] is made of.
@@ -65,6 +67,8 @@ type Config struct {
 	// Partitions and TombstoneGrace are as in the node's Config.
 	Partitions     int
 	TombstoneGrace time.Duration
+	// EarlyCollection permits GC thresholds within TombstoneGrace.
+	EarlyCollection bool
 	// Levels reports which feature levels the cluster has enabled; nil means none.
 	Levels interface{ Enabled(level uint32) bool }
 }
@@ -74,7 +78,7 @@ type Config struct {
 func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
 		name: cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
-		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()),
+		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: make(retention.Due, cfg.Partitions),
 	}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.lasts = durable != nil && durable.Durable()
@@ -88,7 +92,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r.repeats = evictor != nil || loses // both are in servers
 	_, purges := cfg.Store.(kv.Purger)
 	if purges && cfg.Meta != nil && r.trees != nil && (evictor == nil || !evictor.Evicts()) {
-		if r.thresholds, err = newThresholds(ctx, cfg.Meta, cfg.HLC, cfg.Partitions, cfg.TombstoneGrace); err != nil {
+		if r.thresholds, err = newThresholds(ctx, &cfg); err != nil {
 			return nil, err
 		}
 	}
@@ -292,6 +296,7 @@ func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Appli
 	err := do()
 	for i := range entries {
 		p := s.Ring.Partition(entries[i].Key)
+		r.Due.Lower(p, retention.DeadSince(&entries[i]))
 		switch a := &applied[i]; {
 		case r.repeats && a.Was == a.Held && a.Held == entries[i].Version:
 			// It was there before, or was taken by a first attempt whose answer was

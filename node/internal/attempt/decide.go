@@ -87,6 +87,9 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 	ceiling := barrier // what is above it was skipped, or came after the barrier
 	for _, v := range e.versions {
 		v.certain = v.certain || quorums.Reached(v.stored)
+		if ceiling.IsZero() && v.Version.Compare(barrier) <= 0 && (v.certain || e.closed && sealed&^v.stored == 0) {
+			ceiling = v.Version // the next write found no entry because this one had been purged
+		}
 		v.possible = v.Version.Compare(ceiling) <= 0 && (v.certain || v.possible || e.anyMajority(v.offered|^sealed))
 		if v.Kind.hasBase() {
 			base := all[v.Base]

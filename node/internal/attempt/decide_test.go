@@ -79,6 +79,19 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+func TestPurgedHistoryIsNotTakenForSkipped(t *testing.T) {
+	t.Parallel()
+	deleted, barrier := other(Plain, 30, 0), Record{Version: at(50), Stored: true, Kind: Restamp}
+	witnesses := []Witness{
+		{Storage: 1, Span: time.Hour, Records: []Record{own(Derived, 20, 5), deleted, barrier}},
+		{Storage: 2, Span: time.Hour, Records: []Record{deleted, barrier}},
+		{Storage: 3}, // may have stored the update too
+	}
+	if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(&ticketed); got != Unknown {
+		t.Errorf("verdict %d, want Unknown", got)
+	}
+}
+
 // logged passes a trace through a log, and decides as if two replicas had reported it.
 func logged(trace []byte) (Verdict, kv.Result) {
 	l, e := NewLog(0), kv.Entry{Key: ticketed.Key, Version: at(20)}

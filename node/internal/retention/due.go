@@ -1,0 +1,38 @@
+package retention
+
+import (
+	"math"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const never = math.MaxInt64
+
+// DeadSince returns when an entry was deleted or expires, in Unix milliseconds, but no time before
+// that of its version. For a value without a TTL it returns math.MaxInt64.
+func DeadSince(e *kv.Entry) int64 {
+	if !e.Deleted && e.Expires == 0 {
+		return never
+	}
+	return max(e.Version.Wall().UnixMilli(), e.Expires)
+}
+
+// Due holds a lower bound of [DeadSince] for each partition, so that a collection scans only those
+// with something to purge. It is safe for concurrent use.
+type Due []atomic.Int64
+
+// Before reports whether a partition may hold an entry that was dead before cutoff.
+func (d Due) Before(partition int, cutoff int64) bool { return d[partition].Load() < cutoff }
+
+// Clear resets a partition before a scan, which must call Lower for every entry.
+func (d Due) Clear(partition int) { d[partition].Store(never) }
+
+// Lower records an entry's DeadSince. Call it after the entry is in the store.
+func (d Due) Lower(partition int, to int64) {
+	for {
+		if was := d[partition].Load(); was <= to || d[partition].CompareAndSwap(was, to) {
+			return
+		}
+	}
+}

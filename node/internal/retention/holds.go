@@ -1,0 +1,170 @@
+package retention
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const (
+	// Question is the name of the control call that takes and returns a State.
+	Question = "retention"
+
+	exportName = "lastexport" // in the store's metadata
+	exportWhat = "the time of the last export"
+
+	// maxPin keeps an abandoned WATCH from holding tombstones for long.
+	maxPin = 5 * time.Minute
+	// restoreHold is how long after its last record a restore counts as running.
+	restoreHold = 30 * time.Second
+)
+
+// State is what members tell each other. Times are in Unix milliseconds; zero means none.
+type State struct {
+	Export    int64         `json:"export,omitempty"`    // start of the cluster's latest export
+	Pin       int64         `json:"pin,omitempty"`       // the sender's oldest pin
+	Threshold int64         `json:"threshold,omitempty"` // the sender's highest GC threshold
+	Grace     time.Duration `json:"grace,omitempty"`     // set if the sender is short of space
+}
+
+// holds is the reasons to keep tombstones that this node knows of.
+type holds struct {
+	export, restore atomic.Int64 // the latest of each
+	saved           atomic.Int64 // export, as last saved
+
+	mu   sync.Mutex    // guards pins, and writes of export
+	pins map[int64]int // how many there are for each time
+}
+
+func (p *Policy) loadHolds(ctx context.Context) error {
+	p.holds.pins = map[int64]int{}
+	if p.cfg.Meta == nil {
+		return nil
+	}
+	var export int64
+	_, err := kv.LoadJSON(ctx, p.cfg.Meta, exportName, exportWhat, &export)
+	p.holds.export.Store(min(export, p.cfg.Now()))
+	p.holds.saved.Store(export)
+	return err
+}
+
+// HoldForExport asks all members to keep tombstones for MaxGrace, so that an incremental export can
+// follow the one that starts now.
+func (p *Policy) HoldForExport(ctx context.Context) {
+	p.noteExport(p.cfg.Now())
+	p.share(ctx)
+}
+
+func (p *Policy) noteExport(at int64) {
+	p.holds.mu.Lock()
+	defer p.holds.mu.Unlock()
+	p.holds.export.Store(max(p.holds.export.Load(), min(at, p.cfg.Now()+kv.MaxAhead.Milliseconds())))
+}
+
+// Save persists the hold of the latest export if it has changed. Exports do not wait for it, because
+// they must work while a store is full or stalled.
+func (p *Policy) Save(ctx context.Context) error {
+	export := p.holds.export.Load()
+	if p.cfg.Meta == nil || export == p.holds.saved.Load() {
+		return nil
+	}
+	err := kv.SaveJSON(ctx, p.cfg.Meta, exportName, exportWhat, export)
+	if err == nil {
+		p.holds.saved.Store(export)
+	}
+	return err
+}
+
+// HoldForRestore briefly suspends this node's collections. A restored record cannot keep a version
+// that is below the GC threshold.
+func (p *Policy) HoldForRestore() { p.holds.restore.Store(p.cfg.Now()) }
+
+// Pin keeps the tombstones of all writes from now on, until release is called, which must happen
+// once. None of these writes has a version before since.
+func (p *Policy) Pin() (since int64, release func()) {
+	since = p.cfg.Now() - Backdating.Milliseconds()
+	p.holds.addPin(since, 1)
+	return since, func() { p.holds.addPin(since, -1) }
+}
+
+func (h *holds) addPin(since int64, n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.pins[since] += n; h.pins[since] == 0 {
+		delete(h.pins, since)
+	}
+}
+
+// Threshold returns the cluster's highest GC threshold: no later tombstone has been purged. Unless
+// complete is true, some partitions are not covered.
+func (p *Policy) Threshold(ctx context.Context) (threshold int64, complete bool) {
+	cluster, complete := p.share(ctx)
+	return cluster.Threshold, complete
+}
+
+// heldFrom returns the time from which the holds need tombstones. One that the GC threshold has
+// already passed is of no use, and is ignored.
+func (p *Policy) heldFrom(cluster State) int64 {
+	now, longest := p.cfg.Passed(), p.cfg.MaxGrace.Milliseconds()
+	if now-p.holds.restore.Load() < restoreHold.Milliseconds() {
+		return 0
+	}
+	if max(cluster.Export-ExportMargin.Milliseconds(), p.cfg.Loading()) >= max(cluster.Threshold, now-longest) {
+		return now - longest
+	}
+	return earliest(cluster.Pin, now)
+}
+
+// earliest returns the lower of two times, ignoring a zero.
+func earliest(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return a + b
+	}
+	return min(a, b)
+}
+
+func (p *Policy) state() State {
+	own := State{Export: p.holds.export.Load(), Grace: time.Duration(p.pressure.own.Load())}
+	own.Threshold, _ = p.cfg.Progress()
+	abandoned := p.cfg.Now() - maxPin.Milliseconds()
+	p.holds.mu.Lock()
+	defer p.holds.mu.Unlock()
+	for since := range p.holds.pins {
+		if since > abandoned {
+			own.Pin = earliest(own.Pin, since)
+		}
+	}
+	return own
+}
+
+// share exchanges states with the other members, and merges them.
+func (p *Policy) share(ctx context.Context) (cluster State, complete bool) {
+	cluster = p.state()
+	answers, complete := p.cfg.Share(ctx, cluster)
+	for _, other := range answers {
+		p.hear(other)
+		cluster.Pin, cluster.Threshold = earliest(cluster.Pin, other.Pin), max(cluster.Threshold, other.Threshold)
+	}
+	cluster.Export = p.holds.export.Load()
+	return cluster, complete
+}
+
+func (p *Policy) hear(other State) {
+	p.noteExport(other.Export)
+	p.pressure.request(other.Grace)
+}
+
+// Answer answers a [Question].
+func (p *Policy) Answer(_ context.Context, raw json.RawMessage) (any, error) {
+	var other State
+	if err := json.Unmarshal(raw, &other); err != nil {
+		return nil, fmt.Errorf("decode %s: %w", Question, err)
+	}
+	p.hear(other)
+	return p.state(), nil
+}

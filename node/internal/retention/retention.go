@@ -1,0 +1,132 @@
+// Package retention decides how long a cluster keeps tombstones:
+//
+//  1. Normally for 30 seconds.
+//  2. Longer while an export, a load, a restore or a WATCH depends on them (holds.go).
+//  3. For a few seconds, despite any hold, while they crowd a member's store (pressure.go).
+//
+// Holds are best effort. Code that must not miss a deletion checks the GC threshold afterwards.
+package retention
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const (
+	normalGrace = 30 * time.Second
+	// shortGrace still covers a write that takes the whole default timeout.
+	shortGrace = 12 * time.Second
+	// MinGrace is the lowest age at which a tombstone is purged. It exceeds Backdating, so that
+	// the GC threshold rejects only delayed writes.
+	MinGrace = 2 * time.Second
+	// Backdating is how old a new write's version can be: one second for one-round updates and
+	// create-only loads, plus clock skew.
+	Backdating = time.Second + kv.MaxAhead
+	// ExportMargin is how far the GC threshold must be behind the start of an export for a later
+	// one to build on it. It lies between shortGrace and normalGrace: a normal pass before the
+	// export stays behind it, and a pass under pressure after the export does not.
+	ExportMargin = 20 * time.Second
+
+	// Interval is how often to call Step.
+	Interval = 200 * time.Millisecond
+
+	passesPerGrace = 4
+	// restPerScan limits scanning past live entries to a twentieth of the time at normalGrace.
+	restPerScan = 20
+)
+
+// Config holds a Policy's collaborators. Times are in Unix milliseconds.
+type Config struct {
+	// MaxGrace is how long tombstones are kept during a hold, or while Adaptive returns false.
+	MaxGrace time.Duration
+	Adaptive func() bool
+	Meta     kv.Metadata // may be nil
+	// Now is the current time, and Passed a time that a majority of the clocks has reached.
+	Now, Passed func() int64
+	// Room and Counter describe the local store. Room is as in kv.Bounded; Counter may be nil.
+	Room    func() (free, total int64)
+	Counter kv.Counter
+	// Progress returns the local replica's highest GC threshold and its count of purged entries.
+	Progress func() (threshold, purged int64)
+	// Blocked reports whether a member that is down, or a rebalance, prevents collection.
+	Blocked func() bool
+	// Loading returns when the latest unfinished load of a seed file started, or 0.
+	Loading func() int64
+	// Share sends a Question to the other members. complete reports whether every partition has
+	// a replica among this node and those that answered.
+	Share func(ctx context.Context, own State) (answers []State, complete bool)
+}
+
+// Policy is one node's part in the decision. It is safe for concurrent use.
+type Policy struct {
+	cfg      Config
+	holds    holds
+	pressure pressure
+
+	mu       sync.Mutex // guards what follows; held during a pass
+	lastPass time.Time
+	wasted   time.Duration // the part of that pass spent scanning live entries
+	failure  error         // of that pass
+}
+
+// New returns a Policy with the hold that an earlier process saved.
+func New(ctx context.Context, cfg Config) (*Policy, error) {
+	p := &Policy{cfg: cfg, lastPass: time.Now()}
+	return p, p.loadHolds(ctx)
+}
+
+// Plan tells a collection what to purge.
+type Plan struct {
+	// Cutoff selects the entries whose DeadSince is lower.
+	Cutoff  int64
+	revoked func() bool
+}
+
+// Revoked reports whether a new hold requires the collection to stop.
+func (p Plan) Revoked() bool { return p.revoked != nil && p.revoked() }
+
+// Report describes the entries that a collection scanned.
+type Report struct {
+	Live, Dead int64
+	DeadBytes  int64 // keys and values
+	Scanning   time.Duration
+}
+
+// Step calls collect if a pass is due, and returns the error of the latest pass.
+func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (Report, error)) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	grace, adaptive := p.cfg.MaxGrace, p.cfg.Adaptive()
+	if adaptive {
+		grace = p.pressure.grace()
+	}
+	rest := time.Duration(float64(restPerScan*p.wasted) * min(1, grace.Seconds()/normalGrace.Seconds()))
+	if time.Since(p.lastPass) < max(grace/passesPerGrace, rest) {
+		return p.failure
+	}
+	defer func() { p.lastPass = time.Now() }()
+	if p.failure = nil; p.cfg.Counter != nil && p.deadAt(p.cfg.Now()) == 0 {
+		return nil
+	}
+	plan := Plan{Cutoff: p.cfg.Passed() - grace.Milliseconds()}
+	if adaptive {
+		cluster, _ := p.share(ctx)
+		if grace == normalGrace {
+			plan.Cutoff = min(plan.Cutoff, p.heldFrom(cluster))
+			plan.revoked = func() bool {
+				cluster.Export = p.holds.export.Load()
+				return p.heldFrom(cluster) < plan.Cutoff
+			}
+		}
+	}
+	var report Report
+	report, p.failure = collect(ctx, plan)
+	p.wasted = time.Duration(float64(report.Scanning) * float64(report.Live) / float64(report.Live+report.Dead+1))
+	if report.Dead > 0 {
+		p.pressure.deadSize.Store(report.DeadBytes / report.Dead)
+	}
+	return p.failure
+}
