@@ -20,6 +20,13 @@ var (
 	citation    = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
 )
 
+func TestMarkdownLinksResolve(t *testing.T) {
+	t.Parallel()
+	for _, broken := range brokenLinks(t, repository) {
+		t.Errorf("broken link in %s", broken)
+	}
+}
+
 func TestPagesCitedInSourceExist(t *testing.T) {
 	t.Parallel()
 	for name, text := range readFiles(t, repository, ".go", ".js", ".yaml", ".yml") {
