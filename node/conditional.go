@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -134,6 +135,11 @@ func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
 
 // Accept implements [caspaxos.Replicas].
 func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
+	if !a.n.levels.Enabled(feature.ExactlyOnce) {
+		for i := range ops {
+			ops[i].Tag = nil // older replicas cannot decode a trace
+		}
+	}
 	r, results := a.run(ctx, ops), make([]kv.Result, len(ops))
 	for i := range results {
 		results[i].Receipt, results[i].Err = r.outcome(ctx, i)
