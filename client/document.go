@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"encoding/json"
+	"time"
+)
 
 // KeyInfo describes a listed key. A key that is not UTF-8 is in KeyB64 instead of Key;
 // [KeyInfo.RawKey] returns either.
@@ -10,6 +13,7 @@ type KeyInfo struct {
 	ETag    string     `json:"etag"`
 	Size    int        `json:"size"` // bytes of the value
 	Expires *time.Time `json:"expires,omitempty"`
+	Type    string     `json:"type,omitempty"` // as in Item
 }
 
 // KeyPage is a page of a key listing. Only Complete marks the last page; earlier pages may be
@@ -32,6 +36,10 @@ type Record struct {
 	TTL         string     `json:"ttl,omitempty"`     // import only; an alternative to Expires
 	Version     string     `json:"version,omitempty"` // set by Changes; see KeepVersions
 	Deleted     bool       `json:"deleted,omitempty"` // set by Changes; Import rejects it
+
+	// A collection has Type and Elements, the JSON described at [Item], instead of a value and content type.
+	Type     string          `json:"type,omitempty"`
+	Elements json.RawMessage `json:"elements,omitempty"`
 }
 
 // BulkLine is an event of [Client.Import]: progress (the counts so far), a rejected record
@@ -72,6 +80,7 @@ type BatchResult struct {
 	ValueB64 []byte    `json:"value_b64,omitempty"`
 	Error    string    `json:"error,omitempty"`
 	Until    time.Time `json:"until,omitzero"` // as in Problem
+	Type     string    `json:"type,omitempty"` // as in Item
 }
 
 // Replica is the state of a key on one node.

@@ -16,8 +16,13 @@ import (
 // RawKey returns the key, which may hold any bytes.
 func (r *Record) RawKey() string { return decode(r.Key, r.KeyB64) }
 
-// RawValue returns the value.
-func (r *Record) RawValue() []byte { return []byte(decode(r.Value, r.ValueB64)) }
+// RawValue returns the value, or the JSON of a collection.
+func (r *Record) RawValue() []byte {
+	if r.Elements != nil {
+		return r.Elements
+	}
+	return []byte(decode(r.Value, r.ValueB64))
+}
 
 var errStopped = errors.New("stopped")
 

@@ -19,6 +19,10 @@ type Item struct {
 	Expires     time.Time // zero if the key has no TTL
 	Owner       string    // the node that owns the key
 	Receipt     string    // replica counts: n=3; r=2; answered=2; ...
+
+	// Type is empty for a string. For a "hash", "list", "set" or "zset", Value is JSON that decodes
+	// into a [Hash], a slice of [String] or a slice of [ScoredMember].
+	Type string
 }
 
 // Get returns the value of key. It returns [ErrNotFound] if the key is missing or expired, and
@@ -76,6 +80,7 @@ func itemOf(resp *http.Response) Item {
 		Size:        max(0, resp.ContentLength),
 		ContentType: h.Get("Content-Type"),
 		ETag:        strings.TrimPrefix(h.Get("ETag"), "W/"), // added by a compressing proxy
+		Type:        h.Get("ThunderDB-Type"),
 		Modified:    modified,
 		Expires:     expires,
 		Owner:       h.Get("ThunderDB-Owner"),

@@ -148,11 +148,11 @@ func (p *importParts) putRecord(ctx context.Context, line []byte, err error) {
 	}
 }
 
-// exportedRecord parses a line, and reports whether it is a record as an export writes them.
+// exportedRecord parses a line, and reports whether it is a string's record as an export writes them.
 func exportedRecord(line []byte) (rec Record, ok bool) {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
-	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() {
+	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil {
 		return rec, false
 	}
 	if rec.Value != nil {

@@ -1,6 +1,7 @@
 // One key: its value, to be seen and changed, and where it lives.
 
 import { ahead, ask } from "./api.js";
+import { CollectionEditor, types } from "./collection.js";
 import { byId, bytes as inBytes, duration, el, list, put } from "./dom.js";
 import { fromText, locate, show } from "./key.js";
 import { refresh } from "./keys.js";
@@ -10,7 +11,8 @@ import * as value from "./value.js";
 import { where } from "./where.js";
 
 // entry is the key that is open, as it was read: key, etag ("" where there is no value), type,
-// expires, bytes and shown; and file, the bytes of a file that is to take its place.
+// expires, bytes and shown; and file, the bytes of a file that is to take its place. A collection
+// also has collection, its type, and editor; its bytes are JSON.
 let entry = null;
 
 const panel = () => byId("entry");
@@ -19,7 +21,7 @@ const field = (name) => panel().querySelector(`[name=${name}]`);
 
 export function isChanged() {
   const fields = [...panel().querySelectorAll("textarea, input:not([type=file])")];
-  return Boolean(entry?.file) || fields.some((field) => field.value !== field.defaultValue);
+  return Boolean(entry?.file || entry?.editor?.changed) || fields.some((field) => field.value !== field.defaultValue);
 }
 
 // address returns what stands behind the # for what is open.
@@ -54,6 +56,22 @@ export function create() {
   field("key").focus();
 }
 
+/**
+ * Changes the type of a new key, and keeps its name and TTL.
+ * @param {Event & {target: HTMLSelectElement}} event
+ */
+function chooseType({ target }) {
+  const kept = ["key", "ttl"].map((name) => [name, field(name).value]);
+  entry = { ...opened("", new Uint8Array(), entry.type, target.value), etag: "" };
+  showEntry("");
+  for (const [name, text] of kept) field(name).value = text;
+  field("collection").focus();
+}
+
+const typeChoice = () => el("select", { name: "collection", change: chooseType },
+  el("option", { value: "" }, "String"),
+  Object.entries(types).map(([type, { name }]) => el("option", { value: type, selected: type === entry.collection }, name)));
+
 export async function open(key) {
   if (!may("read")) return fail("Your token may not read keys.");
   try {
@@ -78,10 +96,11 @@ async function read(key) {
   const answer = await ask(`v1/kv/${locate(key)}`);
   const bytes = new Uint8Array(await answer.arrayBuffer());
   const type = answer.headers.get("Content-Type") ?? "";
-  return { ...opened(key, bytes, type), ...facts(answer), said: receipt.read(answer) };
+  const collection = answer.headers.get("ThunderDB-Type") ?? "";
+  return { ...opened(key, bytes, type, collection), ...facts(answer), said: receipt.read(answer) };
 }
 
-const opened = (key, bytes, type) => ({ key, bytes, type, shown: value.open(bytes, type) });
+const opened = (key, bytes, type, collection = "") => ({ key, bytes, type, collection, shown: value.open(bytes, type) });
 
 // facts returns what the header of an answer says of a value, its times by the clock of this machine.
 function facts({ headers }) {
@@ -93,21 +112,25 @@ function facts({ headers }) {
 function showEntry(said) {
   const isNew = !entry.key;
   const readonly = !may("write");
+  if (entry.collection) entry.editor = new CollectionEditor(entry.collection, entry.bytes, readonly);
   const asTyped = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
   panel().replaceChildren(...list(
     el("header", {},
       el("h3", { tabindex: "-1" }, isNew ? "New key" : el("bdi", {}, show(entry.key))),
       el("a", { href: "#", class: "button quiet" }, "Close")),
-    isNew ? labelled("Key", el("input", { name: "key", value: prefix(), ...asTyped })) : el("p", { id: "facts" }, describe()),
+    isNew && el("div", { class: "fields" },
+      labelled("Key", el("input", { name: "key", value: prefix(), ...asTyped })),
+      labelled("Type", typeChoice())),
+    !isNew && el("p", { id: "facts" }, describe()),
     el("p", { id: "newer", role: "status", hidden: true }),
-    el("div", { id: "value" }, showValue(readonly)),
+    el("div", { id: "value" }, entry.editor?.element ?? showValue(readonly)),
     el("div", { class: "fields" },
-      labelled("Content type", el("input", { name: "type", value: entry.type, readonly })),
+      !entry.collection && labelled("Content type", el("input", { name: "type", value: entry.type, readonly })),
       labelled("Expires in", el("input", { name: "ttl", value: ttlOf(entry), placeholder: "never, or 90s, 12h", readonly }))),
     el("div", { id: "conflict" }),
     el("div", { class: "actions" },
       !readonly && el("button", { class: "main", id: "save", click: save }, isNew ? "Create" : "Save"),
-      !readonly && el("label", { class: "button" }, "Upload", el("input", { type: "file", change: takeFile })),
+      !readonly && !entry.collection && el("label", { class: "button" }, "Upload", el("input", { type: "file", change: takeFile })),
       !isNew && el("button", { click: download }, "Download"),
       !readonly && !isNew && el("button", { class: "danger", click: remove }, "Delete")),
     el("p", { id: "said", role: "status" }, said),
@@ -121,7 +144,7 @@ function describe() {
   const { bytes, written, expires, etag } = entry;
   const left = expires - Date.now();
   const age = written && ` · written ${duration(Date.now() - written)} ago`;
-  return [inBytes(bytes.length), age, expires > 0 && (left > 0 ? ` · expires in ${duration(left)}` : " · has expired"),
+  return [inBytes(bytes.length), entry.collection && " as JSON", age, expires > 0 && (left > 0 ? ` · expires in ${duration(left)}` : " · has expired"),
     " · ETag ", el("code", {}, etag.replaceAll('"', ""))];
 }
 
@@ -164,6 +187,7 @@ async function takeFile(event) {
 
 // edited returns the bytes that are to be stored. What was not touched stays as it is.
 function edited() {
+  if (entry.editor) return entry.editor.json();
   const area = panel().querySelector("#value textarea");
   if (entry.file) return entry.file;
   return !area || area.value === area.defaultValue ? entry.bytes : value.close(entry.shown, area.value, field("type").value);
@@ -172,7 +196,7 @@ function edited() {
 async function save() {
   const key = entry.key || fromText(field("key").value);
   const ttl = field("ttl");
-  const headers = { ...condition(), "Content-Type": field("type").value };
+  const headers = { ...condition(), "Content-Type": entry.collection ? "application/json" : field("type").value };
   if (ttl.value !== ttl.defaultValue && ttl.value) headers["ThunderDB-TTL"] = ttl.value;
   else if (ttl.value) headers["ThunderDB-TTL"] = `${Math.max(1, entry.expires - Date.now()) / 1000}s`;
   try {
@@ -193,12 +217,16 @@ const condition = () => (entry.etag ? { "If-Match": entry.etag } : { "If-None-Ma
 
 // change writes, and shows what is there now and what the receipt says.
 async function change(key, request, done) {
+  const { collection } = entry;
+  let path = `v1/kv/${locate(key)}`;
+  if (collection && request.method === "PUT") path += `${path.includes("?") ? "&" : "?"}type=${collection}`;
   try {
-    const answer = await ask(`v1/kv/${locate(key)}`, request);
+    const answer = await ask(path, request);
     refresh();
     if (request.method === "DELETE") return leave(receipt.written(answer, done));
     history.replaceState(null, "", `#key/${key}`);
-    entry = { ...opened(key, request.body, request.headers["Content-Type"]), ...facts(answer) };
+    const sent = { ...opened(key, request.body, request.headers["Content-Type"], collection), ...facts(answer) };
+    entry = collection ? await read(key).catch(() => sent) : sent; // the node sorts and normalizes elements
     showEntry(receipt.written(answer, done));
     byId("save").focus();
   } catch (problem) {
@@ -221,7 +249,7 @@ async function conflict(key, request, done) {
   });
   const erases = request.method === "DELETE";
   if (!theirs && erases) return leave("Another client already deleted this key.");
-  const holds = ({ type, bytes }) => theirs?.type === type && value.same(theirs.bytes, bytes);
+  const holds = ({ type, collection, bytes }) => theirs?.type === type && theirs.collection === collection && value.same(theirs.bytes, bytes);
   if (entry.etag && holds(entry)) { // only the version is new: see If-Match in docs/api.md
     entry.etag = theirs.etag;
     return change(key, { ...request, headers: { ...request.headers, ...condition() } }, done);

@@ -68,7 +68,7 @@ function showPage(to, of, looking) {
 function showKey(entry) {
   const left = entry.expires && Date.parse(entry.expires) - Date.now();
   return el("li", {}, el("a", { href: `#key/${fromListed(entry)}` }, el("bdi", {}, entry.text)),
-    el("small", {}, bytes(entry.size), left && ` · ${duration(left)} left`));
+    el("small", {}, entry.type && `${entry.type} · `, bytes(entry.size), left && ` · ${duration(left)} left`));
 }
 
 function describe() {

@@ -42,7 +42,7 @@ export function formatJSON(text, indent) {
   return out;
 }
 
-const hexOf = (bytes) =>
+export const hexOf = (bytes) =>
   Array.from(bytes, (b, i) => b.toString(16).padStart(2, "0") + (i % 16 === 15 ? "\n" : " ")).join("").trimEnd();
 
 // open returns how a value is shown first: its kind, and its text where it has one.

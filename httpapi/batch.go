@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/clientmem"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -198,6 +199,9 @@ func (s *Server) batchResult(ctx context.Context, op *kv.Op, reply *node.Reply) 
 	result := client.BatchResult{Op: op.Verb.String()}
 	result.Key, result.KeyB64 = textOrBytesPtr(op.Key)
 	e := &reply.Entry
+	if reply.Err == nil && op.Verb == kv.Get {
+		result.Type, reply.Err = jsonvalue.Render(e)
+	}
 	switch {
 	case reply.Err != nil:
 		failed := failureOf(op, reply, until(ctx))
@@ -297,6 +301,9 @@ func (s *Server) doPart(ctx context.Context, r *room, body int, part []kv.Op, re
 // batchSize returns how much memory answers take: all values, and one as JSON.
 func batchSize(replies []node.Reply) int {
 	all, largest := valuesOf(replies)
+	for i := range replies {
+		largest = max(largest, servedSize(&replies[i].Entry))
+	}
 	return all + 3*largest
 }
 

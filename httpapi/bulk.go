@@ -33,13 +33,7 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := loading(r)
 	defer cancel()
 	answer := s.newBulkAnswer(w, cancel)
-	records, err := s.newParser(r.Header.Get("Content-Type"), in, func(n int) error {
-		if n < 0 {
-			s.memory.Give(&kept, -n)
-			return nil
-		}
-		return s.take(httpconn.Context(r), &kept, n)
-	}, answer.warn)
+	records, err := s.newParser(r.Header.Get("Content-Type"), in, s.reserver(r, &kept), answer.warn)
 	if err != nil {
 		return err
 	}

@@ -355,7 +355,11 @@ func TestExportOfChanges(t *testing.T) {
 			t.Errorf("since %s: %d %s", target, w.Code, w.Body)
 		}
 	}
-	if line := string(appendRecord(nil, &node.Listed{Entry: kv.Entry{Key: []byte("k"), Deleted: true}}, true)); line != `{"key":"k","deleted":true}`+"\n" {
+	exported, exportErr := appendRecord(nil, &node.Listed{Entry: kv.Entry{Key: []byte("k"), Deleted: true}}, true)
+	if exportErr != nil {
+		t.Fatal(exportErr)
+	}
+	if line := string(exported); line != `{"key":"k","deleted":true}`+"\n" {
 		t.Error(line)
 	}
 }

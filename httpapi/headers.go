@@ -17,6 +17,7 @@ const (
 	headerReceipt  = "ThunderDB-Receipt"
 	headerExpires  = "ThunderDB-Expires"
 	headerDeleted  = "ThunderDB-Deleted"
+	headerType     = "ThunderDB-Type"
 	headerBegan    = "ThunderDB-Began"
 	headerSkipped  = "ThunderDB-Skipped"
 	headerQueryKey = "ThunderDB-Query-Key"

@@ -114,31 +114,3 @@ func cutHex(doc []byte) (rune, bool) {
 	n, err := strconv.ParseUint(string(doc[1:5]), 16, 16)
 	return rune(n), err == nil
 }
-
-// appendJSON appends text, which is UTF-8, as a JSON string.
-func appendJSON(dst, text []byte) []byte {
-	const hex = "0123456789abcdef"
-	dst = append(dst, '"')
-	plain := 0
-	for i, c := range text {
-		if c >= ' ' && c != '"' && c != '\\' {
-			continue
-		}
-		dst = append(dst, text[plain:i]...)
-		plain = i + 1
-		switch c {
-		case '"', '\\':
-			dst = append(dst, '\\', c)
-		case '\n':
-			dst = append(dst, '\\', 'n')
-		case '\r':
-			dst = append(dst, '\\', 'r')
-		case '\t':
-			dst = append(dst, '\\', 't')
-		default:
-			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
-		}
-	}
-	dst = append(dst, text[plain:]...)
-	return append(dst, '"')
-}

@@ -6,8 +6,10 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -24,6 +26,8 @@ type exchange struct {
 	value     []byte // the body of a PUT or PATCH; where a GET's value may go
 	header    []byte // lines that a reply gives
 	selects   bool   // a GET is not simply for the value
+
+	typ collection.Type // what a PUT stores
 }
 
 var exchanges = sync.Pool{New: func() any { return &exchange{value: make([]byte, 0, 4<<10)} }}
@@ -89,6 +93,11 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	if err := s.checkDemands(r, true); err != nil {
 		return err
 	}
+	if query.Has("type") && x.op.Verb == kv.Put {
+		if x.typ, err = parseType(query.Get("type")); err != nil {
+			return err
+		}
+	}
 	x.op.Expires, err = s.requestExpiry(r.Header, query)
 	if x.op.Expires != 0 && x.op.Verb == kv.Delete {
 		return invalid("DELETE does not accept ThunderDB-TTL or ttl")
@@ -109,8 +118,7 @@ func plain(h http.Header) bool {
 	return true
 }
 
-// putKey serves PUT of a key. The body is stored as it is, whatever its media
-// type says.
+// putKey serves PUT of a key. Without ?type=, the body is stored as it is, whatever its media type says.
 func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
 	x.op.ContentType = r.Header.Get("Content-Type")
 	if err := checkContentType(x.op.ContentType); err != nil {
@@ -118,12 +126,17 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	}
 	b := body{bytes: x.value}
 	defer s.release(&b)
-	err := s.readBody(r, &b, "value", s.limits.Value)
+	var err error
+	if x.typ == collection.String {
+		err = s.readBody(r, &b, "value", s.limits.Value)
+		x.op.Value = b.bytes
+	} else {
+		err = s.readCollection(r, &b, x)
+	}
 	x.value = b.bytes
 	if err != nil {
 		return err
 	}
-	x.op.Value = x.value
 	reply := s.do(r, &x.op, nil)
 	if err := s.tell(w, r, x, &reply); err != nil {
 		return err
@@ -161,6 +174,13 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	if err := s.tell(w, r, x, &reply); err != nil {
 		return err
 	}
+	typeName, err := jsonvalue.Render(&reply.Entry)
+	if err != nil {
+		return err
+	}
+	if typeName != "" {
+		w.Header()[headerType] = []string{typeName}
+	}
 	kept.Conn.AddHeader(w, sandbox)
 	if x.selects {
 		return s.writeSelected(w, r, &reply.Entry)
@@ -175,9 +195,9 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 // answerSize returns how much memory the answer to a GET takes.
 func (x *exchange) answerSize(reply *node.Reply) int {
 	if x.selects { // it is copied
-		return 2 * len(reply.Entry.Value)
+		return 2 * servedSize(&reply.Entry)
 	}
-	return len(reply.Entry.Value)
+	return servedSize(&reply.Entry)
 }
 
 // do has the node perform an operation, one that reads a value once that may be. The reply's error

@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -39,8 +40,11 @@ func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
 	}
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
-	if !s.fits(&kept, bodyCopies*len(reply.Entry.Value)) {
+	if !s.fits(&kept, bodyCopies*servedSize(&reply.Entry)) {
 		return errMemory
+	}
+	if _, err := jsonvalue.Render(&reply.Entry); err != nil {
+		return err
 	}
 	pair, ok := appendPair([]byte("{"), key, &reply.Entry)
 	if !ok {
@@ -72,12 +76,12 @@ func appendPair(dst, key []byte, e *kv.Entry) ([]byte, bool) {
 	if !utf8.Valid(key) || !utf8.Valid(e.Value) {
 		return dst, false
 	}
-	dst = appendJSON(dst, key)
+	dst = jsonvalue.AppendText(dst, key)
 	dst = append(dst, ':', ' ')
 	if isJSON(e.ContentType) && json.Valid(e.Value) && nesting(e.Value) <= maxNesting {
 		return append(dst, e.Value...), true
 	}
-	return appendJSON(dst, e.Value), true
+	return jsonvalue.AppendText(dst, e.Value), true
 }
 
 // maxNesting is how deep JSON may be that is given out as such. Clients have limits: Python's
@@ -329,8 +333,12 @@ type snapshot struct {
 	err       error // of the last add
 }
 
-func (shot *snapshot) add(e *kv.Entry) error {
-	line, ok := appendPair(append(shot.stream.line, shot.separator...), e.Key, e)
+func (shot *snapshot) add(stored *kv.Entry) error {
+	e := *stored
+	if _, err := jsonvalue.Render(&e); err != nil {
+		return err
+	}
+	line, ok := appendPair(append(shot.stream.line, shot.separator...), e.Key, &e)
 	if !ok {
 		shot.skipped++
 		return nil

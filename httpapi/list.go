@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"net/http"
@@ -10,7 +11,10 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -48,6 +52,9 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	for i := range page.Entries {
 		e := &page.Entries[i]
 		info := client.KeyInfo{ETag: etag(e.Version), Size: e.Size}
+		if t := collection.TypeOf(e.ContentType); t != collection.String {
+			info.Type = t.String()
+		}
 		if e.Expires != 0 {
 			expires := expiryTime(e.Expires)
 			info.Expires = &expires
@@ -150,7 +157,12 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		heartbeat = s.heartbeat(w, st)
 	}
 	err = s.visitAll(r, req, heartbeat, func(e *node.Listed) error {
-		return st.writeLine(appendRecord(st.line, e, versions))
+		line, err := appendRecord(st.line, e, versions)
+		if err != nil {
+			s.logger.Error("export stopped at a value that cannot be decoded; delete or overwrite it", "key", string(e.Key), "error", err)
+			return err
+		}
+		return st.writeLine(line)
 	})
 	if err == nil && marked {
 		_, err = st.out.WriteString(`{"done":true}` + "\n")
@@ -180,22 +192,17 @@ func parseSince(query url.Values) (int64, error) {
 }
 
 // appendRecord appends the line of an export for an entry: a client.Record,
-// from which a bulk load makes the same entry again. A value stored without a
-// media type gets the one that it is served with.
-func appendRecord(dst []byte, e *node.Listed, withVersion bool) []byte {
+// from which a bulk load makes the same entry again.
+func appendRecord(dst []byte, e *node.Listed, withVersion bool) ([]byte, error) {
 	dst = append(dst, '{')
 	dst = appendMember(dst, "key", e.Key)
 	if e.Deleted {
-		return append(dst, `,"deleted":true}`+"\n"...)
+		return append(dst, `,"deleted":true}`+"\n"...), nil
 	}
-	dst = append(dst, ',')
-	dst = appendMember(dst, "value", e.Value)
-	contentType := e.ContentType
-	if contentType == "" {
-		contentType = typeBinary
+	dst, err := appendValue(append(dst, ','), &e.Entry)
+	if err != nil {
+		return nil, err
 	}
-	dst = append(dst, `,"content_type":`...)
-	dst = appendJSON(dst, []byte(contentType))
 	if e.Expires != 0 {
 		dst = append(dst, `,"expires":"`...)
 		dst = expiryTime(e.Expires).AppendFormat(dst, time.RFC3339Nano)
@@ -204,7 +211,17 @@ func appendRecord(dst []byte, e *node.Listed, withVersion bool) []byte {
 	if withVersion {
 		dst = append(e.Version.AppendText(append(dst, `,"version":"`...)), '"')
 	}
-	return append(dst, "}\n"...)
+	return append(dst, "}\n"...), nil
+}
+
+// appendValue appends the members of a record that hold its value. A collection has none of a string's,
+// so releases without collections reject its record.
+func appendValue(dst []byte, e *kv.Entry) ([]byte, error) {
+	if t := collection.TypeOf(e.ContentType); t != collection.String {
+		return jsonvalue.AppendCollection(append(dst, `"type":"`+t.String()+`","elements":`...), t, e.Value)
+	}
+	dst = append(appendMember(dst, "value", e.Value), `,"content_type":`...)
+	return jsonvalue.AppendText(dst, []byte(cmp.Or(e.ContentType, typeBinary))), nil
 }
 
 // appendMember appends a member called name where b is UTF-8, else one called
@@ -214,7 +231,7 @@ func appendMember(dst []byte, name string, b []byte) []byte {
 	dst = append(dst, name...)
 	if utf8.Valid(b) {
 		dst = append(dst, `":`...)
-		return appendJSON(dst, b)
+		return jsonvalue.AppendText(dst, b)
 	}
 	dst = append(dst, `_b64":"`...)
 	dst = base64.StdEncoding.AppendEncode(dst, b)

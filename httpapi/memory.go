@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"net/http"
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -37,6 +38,17 @@ func (s *Server) take(ctx context.Context, r *room, n int) error {
 		return errMemory
 	}
 	return nil
+}
+
+// reserver returns a function that takes n bytes for a request, or releases them if n is negative.
+func (s *Server) reserver(r *http.Request, kept *room) func(n int) error {
+	return func(n int) error {
+		if n < 0 {
+			s.memory.Give(kept, -n)
+			return nil
+		}
+		return s.take(httpconn.Context(r), kept, n)
+	}
 }
 
 // fits reports whether a request may hold n bytes in all, and takes what that needs. If

@@ -3,29 +3,37 @@ package httpapi
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// jsonParser reads a client.Record a line. All members of those are strings,
+// jsonParser reads a client.Record a line. All members but elements are strings,
 // which makes for a parser several times as fast as encoding/json; and unlike
 // that, it takes no text that it would have to change.
 type jsonParser struct {
 	lines   *ingest.Lines
 	server  *Server
+	reserve func(bytes int) error
 	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
 	space   []byte                     // for strings that do not stand in the line as they are
 	typ     string                     // the last content type, for most records have the same
 }
 
 // recordMembers are the members of a record.
-var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version"}
+var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberType: "type", memberElements: "elements"}
+
+const (
+	memberType     = 8
+	memberElements = 9 // kept as JSON
+)
 
 var (
 	errNotObject = ingest.BadLine(errors.New("expected one complete JSON object per line; for indented JSON or an array, use thunderdb import or jq -c"))
@@ -64,21 +72,8 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 	if rec.Key, err = p.choose("key", m[0], m[1]); err != nil {
 		return err
 	}
-	if rec.Value, err = p.choose("value", m[2], m[3]); err != nil {
+	if err := p.value(rec); err != nil {
 		return err
-	}
-	switch {
-	case len(m[4]) == 0:
-		rec.ContentType = typeOf(m[3])
-	case string(m[4]) == p.typ:
-		rec.ContentType = p.typ
-	default:
-		p.typ = string(m[4])
-		rec.ContentType = p.typ
-		if err := checkContentType(p.typ); err != nil {
-			p.typ = ""
-			return err
-		}
 	}
 	rec.Expires, rec.Version = 0, kv.Version{}
 	if m[7] != nil {
@@ -101,6 +96,44 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 		rec.Expires, err = p.server.expiryOf(string(m[6]))
 	}
 	return err
+}
+
+// value sets the value and content type of rec.
+func (p *jsonParser) value(rec *node.Record) (err error) {
+	m, t := &p.members, collection.String
+	if m[memberType] != nil {
+		if t, err = parseType(string(m[memberType])); err != nil {
+			return err
+		}
+	}
+	if t != collection.String {
+		if m[memberElements] == nil || m[2] != nil || m[3] != nil || m[4] != nil {
+			return fmt.Errorf("a %s needs elements, and no value, value_b64 or content_type", t)
+		}
+		rec.ContentType = t.ContentType()
+		rec.Value, err = p.server.parseCollection(t, m[memberElements], p.reserve)
+		return err
+	}
+	if m[memberElements] != nil {
+		return errors.New("elements needs the type hash, list, set or zset")
+	}
+	if rec.Value, err = p.choose("value", m[2], m[3]); err != nil {
+		return err
+	}
+	switch {
+	case len(m[4]) == 0:
+		rec.ContentType = typeOf(m[3])
+	case string(m[4]) == p.typ:
+		rec.ContentType = p.typ
+	default:
+		p.typ = string(m[4])
+		rec.ContentType = p.typ
+		if err := checkContentType(p.typ); err != nil {
+			p.typ = ""
+			return err
+		}
+	}
+	return nil
 }
 
 // choose returns what stands in one of the two members for text and bytes.
@@ -175,9 +208,22 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	if p.members[at] != nil {
 		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
+	if at == memberElements {
+		d := json.NewDecoder(bytes.NewReader(rest))
+		if err := d.Decode(new(skippedJSON)); err != nil {
+			return nil, ingest.BadLine(errors.New("elements: invalid JSON: " + err.Error())) // io.EOF would end the import
+		}
+		p.members[at] = rest[:d.InputOffset()]
+		return skipSpace(rest[d.InputOffset():]), nil
+	}
 	p.members[at], rest, err = p.text(rest)
 	return rest, err
 }
+
+// skippedJSON discards the value that is decoded into it.
+type skippedJSON struct{}
+
+func (*skippedJSON) UnmarshalJSON([]byte) error { return nil }
 
 func memberIndex(name []byte) int {
 	for i, known := range recordMembers {

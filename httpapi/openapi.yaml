@@ -27,7 +27,7 @@ paths:
     get:
       operationId: getValue
       tags: [keys]
-      summary: Get a value, as it was stored
+      summary: Get a string as it was stored, or a collection as JSON
       parameters:
         - $ref: "#/components/parameters/r"
         - $ref: "#/components/parameters/ifMatch"
@@ -43,6 +43,10 @@ paths:
       tags: [keys]
       summary: Store a value
       parameters:
+        - name: type
+          in: query
+          description: With a collection type, the body is its JSON (see the Collection schema)
+          schema: {$ref: "#/components/schemas/Type"}
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/ttl"
         - $ref: "#/components/parameters/ttlHeader"
@@ -468,6 +472,7 @@ components:
     value:
       description: The value, with the media type that it was stored with
       headers:
+        ThunderDB-Type: {description: Present if the body is a Collection, schema: {$ref: "#/components/schemas/Type"}}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/Last-Modified"}
         ThunderDB-Expires: {$ref: "#/components/headers/ThunderDB-Expires"}
@@ -494,6 +499,21 @@ components:
       pattern: "^([0-9.]+(ns|us|µs|ms|s|m|h))+$|^[0-9]+$"
     ETag: {type: string, pattern: '^"[0-9a-f]{16}-[0-9a-f]{16}"$'}
     Base64: {type: string, contentEncoding: base64}
+    Type: {description: Responses omit it for strings, enum: [string, hash, list, set, zset]}
+    Scalar:
+      description: Text, a number, or bytes that are not UTF-8
+      oneOf:
+        - {type: string}
+        - {type: number}
+        - {type: object, required: [b64], additionalProperties: false, properties: {b64: {$ref: "#/components/schemas/Base64"}}}
+    Collection:
+      description: |
+        A list or set is an array. A sorted set is an array of [member, score] pairs; infinite scores are "inf"
+        and "-inf". A hash is an object, or an array of pairs if a field is not UTF-8 or its only field is b64 or error.
+      anyOf:
+        - {type: object, additionalProperties: {$ref: "#/components/schemas/Scalar"}}
+        - {type: array, items: {$ref: "#/components/schemas/Scalar"}}
+        - {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {$ref: "#/components/schemas/Scalar"}}}
 
     # Keys and values that are not UTF-8 stand in key_b64 and value_b64, in place of key and value.
     KeyInfo:
@@ -504,6 +524,7 @@ components:
         key_b64: {$ref: "#/components/schemas/Base64"}
         etag: {$ref: "#/components/schemas/ETag"}
         size: {type: integer, description: Bytes of the value}
+        type: {$ref: "#/components/schemas/Type"}
         expires: {type: string, format: date-time}
     KeyPage:
       type: object
@@ -524,6 +545,8 @@ components:
         ttl: {$ref: "#/components/schemas/Duration", description: "In place of expires; never in an export"}
         version: {type: string, description: "The ETag without its quotes; only with versions=true"}
         deleted: {type: boolean, description: The key has no value; only in an export of changes}
+        type: {$ref: "#/components/schemas/Type"}
+        elements: {$ref: "#/components/schemas/Collection", description: In place of value and content_type}
     BulkLine:
       type: object
       properties:
@@ -556,6 +579,7 @@ components:
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
         status: {type: integer, description: HTTP status of this operation}
+        type: {$ref: "#/components/schemas/Type"}
         etag: {$ref: "#/components/schemas/ETag"}
         value: {type: string}
         value_b64: {$ref: "#/components/schemas/Base64"}

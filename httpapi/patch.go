@@ -18,7 +18,7 @@ const (
 
 // Functions returns what the node of a [Server] has to know: see node.Config.
 func Functions() map[string]kv.Func {
-	return map[string]kv.Func{funcAdd: kv.Add, funcAppend: kv.Append}
+	return map[string]kv.Func{funcAdd: onStrings(kv.Add), funcAppend: onStrings(kv.Append)}
 }
 
 // patchKey serves PATCH of a key. The body is a [client.Patch], whatever its media type says.

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -35,6 +36,8 @@ func (s *Server) ReadRecords(
 			err = add(rec)
 		case errors.Is(err, io.EOF):
 			return nil
+		case errors.Is(err, feature.ErrDisabled), errors.Is(err, node.ErrNotReady):
+			return err // the record is valid, so the input must not count as loaded
 		case ingest.IsBadLine(err):
 			reject(node.Failure{Line: rec.Line, Err: err})
 			err = nil

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/charset"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -38,8 +39,9 @@ func (s *Server) newParser(contentType string, from io.Reader, room func(bytes i
 		lines := ingest.NewLines(from, room, 2*longest+len("\"\",\"\"\r\n"))
 		return &csvParser{table: ingest.NewTable(lines, ingest.Layout{}, warn), limits: &s.limits}, nil
 	case client.NDJSON:
-		// Every byte may be an escape such as \u0000; 1,024 is for the rest.
-		return &jsonParser{lines: ingest.NewLines(from, room, 6*(longest+maxContentType)+1024), server: s}, nil
+		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
+		lines := ingest.NewLines(from, room, jsonvalue.Expansion*(longest+maxContentType)+1024)
+		return &jsonParser{lines: lines, server: s, reserve: room}, nil
 	}
 	return nil, &requestError{client.ErrMediaType,
 		"want the Content-Type text/plain, text/csv or application/x-ndjson"}

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -69,6 +70,9 @@ func (c *Client) askBatched(op *kv.Op, b *client.BatchOp, s client.Settings, n *
 func batchResult(ctx context.Context, op *kv.Op, reply *node.Reply) client.BatchResult {
 	r := client.BatchResult{Op: op.Verb.String(), Status: http.StatusNoContent}
 	r.Key, r.KeyB64 = document(op.Key)
+	if reply.Err == nil && op.Verb == kv.Get {
+		r.Type, reply.Err = jsonvalue.Render(&reply.Entry)
+	}
 	switch {
 	case reply.Err != nil:
 		err := told(ctx, reply.Err, op.Verb.IsWrite(), reply.Receipt.Answered > 0)

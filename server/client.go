@@ -13,6 +13,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -80,9 +82,13 @@ func (c *Client) Get(ctx context.Context, key string, opts ...client.Option) (*c
 		return nil, err
 	}
 	e := &reply.Entry
+	typeName, err := jsonvalue.Render(e)
+	if err != nil {
+		return nil, fmt.Errorf("get %q: %w", key, told(ctx, err, false, false))
+	}
 	item := &client.Item{
 		Value: slices.Clip(e.Value), Size: int64(len(e.Value)), ContentType: cmp.Or(e.ContentType, typeBinary),
-		ETag: etag(e.Version), Modified: e.Version.Wall().Truncate(time.Second), Owner: reply.Owner,
+		ETag: etag(e.Version), Modified: e.Version.Wall().Truncate(time.Second), Owner: reply.Owner, Type: typeName,
 	}
 	if e.Expires != 0 {
 		item.Expires = time.UnixMilli(e.Expires)
@@ -159,6 +165,9 @@ func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyIn
 
 func keyInfo(e *node.Listed) client.KeyInfo {
 	info := client.KeyInfo{ETag: etag(e.Version), Size: e.Size}
+	if t := collection.TypeOf(e.ContentType); t != collection.String {
+		info.Type = t.String()
+	}
 	if utf8.Valid(e.Key) {
 		info.Key = string(e.Key)
 	} else {

@@ -78,11 +78,13 @@ var mayImport = map[string][]string{
 	"internal/auth":     {"client", "internal/namespace", "internal/charset", "kv"},
 	"internal/errclass": {"client", "internal/feature", "kv", "node", "node/peer"},
 	"httpapi": {
+		"internal/collection", "internal/command", "internal/jsonvalue",
 		"internal/namespace",
 		"internal/auth", "internal/errclass", "internal/feature",
 		"client", "console", "internal/budget", "internal/charset", "internal/clientmem", "internal/connlimit",
 		"internal/httpconn", "internal/ingest", "kv", "node", "node/peer", "ring",
 	},
+	"internal/jsonvalue":   {"internal/collection", "internal/resp", "kv"},
 	"internal/glob":        {},
 	"internal/resp":        {},
 	"internal/collection":  {},
@@ -95,6 +97,7 @@ var mayImport = map[string][]string{
 		"internal/feature", "internal/glob", "internal/httpconn", "internal/resp", "internal/socket", "kv", "node", "ring",
 	},
 	"server": {
+		"internal/auth", "internal/collection", "internal/command", "internal/jsonvalue",
 		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/socket", "internal/tlsconn", "kv",
 		"kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv", "membership", "node", "node/health",
 		"internal/charset", "node/peer", "node/topology", "redisapi", "ring",

@@ -168,6 +168,8 @@ func BadLine(err error) error {
 	return badLine{err}
 }
 
+func (b badLine) Unwrap() error { return b.error }
+
 // IsBadLine reports whether err affects only one line.
 func IsBadLine(err error) bool {
 	var bad badLine

@@ -111,6 +111,8 @@ func TestConsole(t *testing.T) {
 		t.Errorf("what was saved is %+v", r)
 	}
 
+	editCollections(s, nodes[1], token, evil)
+
 	nodes[2].kill()
 	s.see("#word", "DEGRADED")
 	s.see("#why", "n3 has been down for")

@@ -1,0 +1,125 @@
+package jsonvalue
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Expansion bounds the size of a large collection's JSON, as a multiple of its stored size. The worst
+// case is a sorted set of two-byte binary members with one-byte scores.
+const Expansion = 9
+
+// Render replaces the value and content type of a collection with what clients see, and returns the
+// name of its type. For a string it changes nothing and returns "".
+func Render(e *kv.Entry) (typeName string, err error) {
+	t := collection.TypeOf(e.ContentType)
+	if t == collection.String {
+		return "", nil
+	}
+	doc, err := AppendCollection(make([]byte, 0, 2*len(e.Value)), t, e.Value)
+	if err != nil {
+		return "", err
+	}
+	e.Value, e.ContentType = doc, "application/json"
+	return t.String(), nil
+}
+
+// AppendCollection appends the JSON of a stored collection.
+func AppendCollection(dst []byte, t collection.Type, value []byte) ([]byte, error) {
+	c, err := collection.Open(t, value)
+	if err != nil {
+		return dst, err
+	}
+	object := t == collection.Hash && c.Len() == c.Search(func(e collection.Element) bool { return !fitsObject(e.Name, c.Len()) })
+	separator, end := byte('['), byte(']')
+	if object {
+		separator, end = '{', '}'
+	}
+	for _, e := range c.All() {
+		switch dst = append(dst, separator); {
+		case object:
+			dst = appendString(append(AppendText(dst, e.Name), ':'), e.Value)
+		case t == collection.Hash:
+			dst = append(appendString(startPair(dst, e.Name), e.Value), ']')
+		case t == collection.SortedSet:
+			dst = append(appendFloat(startPair(dst, e.Name), e.Score), ']')
+		default:
+			dst = appendString(dst, e.Name)
+		}
+		separator = ','
+	}
+	return append(dst, end), nil
+}
+
+func startPair(dst, name []byte) []byte { return append(appendString(append(dst, '['), name), ',') }
+
+// listChunk is the least number of a list's items that are encoded together. Lists need no check for
+// duplicates, so their items, which can be as small as a byte, are never all held as Elements.
+const listChunk = 4096
+
+// ParseCollection validates a collection's JSON and returns its stored form. Hashes and sorted sets
+// may be objects or arrays of pairs. It returns kv.ErrTooLarge if the result exceeds limit bytes.
+func ParseCollection(t collection.Type, doc []byte, limit int) ([]byte, error) {
+	d := newDecoder(doc)
+	paired := t == collection.Hash || t == collection.SortedSet
+	start, _ := d.Token() // nil after an error
+	object := paired && start == json.Delim('{')
+	if !object && start != json.Delim('[') {
+		if paired {
+			return nil, fmt.Errorf("a %s must be a JSON object or an array of pairs", t)
+		}
+		return nil, fmt.Errorf("a %s must be a JSON array", t)
+	}
+	var pending []collection.Element
+	list := collection.New(t)
+	for i, size := 0, 0; d.More(); i++ {
+		e, err := d.element(t, paired && !object)
+		if err != nil {
+			return nil, fmt.Errorf("%s element %d: %w", t, i, err)
+		}
+		if size += 1 + len(e.Name) + len(e.Value); size > limit {
+			return nil, tooLarge(t, limit)
+		}
+		if pending = append(pending, e); t == collection.List && (len(pending) > max(listChunk, i/32) || !d.More()) {
+			list.Splice(list.Len(), list.Len(), pending...)
+			pending = pending[:0]
+		}
+	}
+	value, err := list.Bytes(), d.finish()
+	if err == nil && list.Len() == 0 {
+		value, err = collection.Encode(t, pending)
+	}
+	if err == nil && len(value) > limit {
+		err = tooLarge(t, limit)
+	}
+	return value, err
+}
+
+func tooLarge(t collection.Type, limit int) error {
+	return fmt.Errorf("%w: the %s is above the value limit of %d bytes", kv.ErrTooLarge, t, limit)
+}
+
+var errNotPair = errors.New("want an array of two values")
+
+func (d decoder) element(t collection.Type, bracketed bool) (e collection.Element, err error) {
+	if bracketed && !d.consume(json.Delim('[')) {
+		return e, errNotPair
+	}
+	switch e.Name, err = d.string(); {
+	case err != nil:
+	case !d.More() && bracketed:
+		err = errNotPair
+	case t == collection.Hash:
+		e.Value, err = d.string()
+	case t == collection.SortedSet:
+		e.Score, err = d.score()
+	}
+	if err == nil && bracketed && !d.consume(json.Delim(']')) {
+		err = errNotPair
+	}
+	return e, err
+}
