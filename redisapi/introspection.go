@@ -65,8 +65,11 @@ func (c *conn) describeCommand(name string) {
 	switch {
 	case r.flags&write != 0:
 		flags = append(flags, "write")
-	case r.Keys.First > 0:
+	case r.Keys.Any():
 		flags = append(flags, "readonly")
+	}
+	if r.Keys.CountAt > 0 {
+		flags = append(flags, "movablekeys")
 	}
 	if r.flags&noAuth != 0 {
 		flags = append(flags, "no_auth")
@@ -169,7 +172,7 @@ func commandGetKeys(c *conn, args [][]byte) error {
 		return resp.Error("ERR Invalid number of arguments specified for command")
 	case err != nil:
 		return resp.Error("ERR Invalid command specified")
-	case r.Keys.First == 0:
+	case !r.Keys.Any():
 		return resp.Error("ERR The command has no key arguments")
 	}
 	found := slices.Collect(r.Keys.Of(args[2:]))

@@ -30,7 +30,7 @@ const (
 	secret                            // its arguments may contain a password
 )
 
-func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.First > 0 }
+func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.Any() }
 
 func define(name string, arity int, run func(*conn, [][]byte) error, f flags, summary string) *row {
 	return &row{Spec: command.Spec{Name: name, Arity: arity, Summary: summary}, run: run, flags: f}

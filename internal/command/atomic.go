@@ -12,10 +12,10 @@ import (
 // Commands that modify one key travel to its coordinator as a kv.Update and run there under
 // consensus. The format is part of the peer protocol, shared with other releases:
 //
-//   - "redis NAME" takes the arguments after the key. It answers in RESP3, or fails with a
-//     kv.Refusal that holds the error reply.
+//   - "redis NAME" takes the arguments after the key, or all arguments if its syntax has several
+//     keys. It answers with resp.Value.Append, or fails with a kv.Refusal that holds the error reply.
 //   - "redis exec" takes whole commands, each preceded by its argument count in decimal. It answers
-//     with a RESP3 array of their replies, errors included.
+//     with an array of their replies, errors included.
 
 const (
 	execFunction = "redis exec"
@@ -43,13 +43,21 @@ func Functions() map[string]kv.Func {
 
 // update returns the operation that runs a command at its key's coordinator.
 func (c *Command) update(args [][]byte) kv.Op {
-	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: args[1]}, Change: &kv.Change{Func: c.function, Args: args[2:]}}
+	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: c.Keys.first(args)}, Change: &kv.Change{Func: c.function, Args: args[c.omitted():]}}
 }
 
-// apply is the kv.Func of a command. Its name and key do not travel, so the handler gets them empty.
+// omitted returns how many leading arguments do not travel: the name, and usually the key.
+func (c *Command) omitted() int {
+	if c.sameKey {
+		return 1
+	}
+	return 2
+}
+
+// apply is the kv.Func of a command. The handler gets the omitted arguments empty.
 func (c *Command) apply(old *kv.Entry, rest [][]byte, now int64) (*kv.Entry, []byte, error) {
 	ks := register{entry: old, now: now}
-	reply := c.Run(&ks, append(make([][]byte, 2, 2+len(rest)), rest...))
+	reply := c.Run(&ks, append(make([][]byte, c.omitted(), 2+len(rest)), rest...))
 	if err := reply.Err(); err != nil {
 		return nil, nil, kv.Refusal(err.Error())
 	}
@@ -58,6 +66,9 @@ func (c *Command) apply(old *kv.Entry, rest [][]byte, now int64) (*kv.Entry, []b
 
 // OnlyKey returns the key of a call that can be part of an Exec, and false for any other call.
 func (c *Command) OnlyKey(args [][]byte) (key []byte, ok bool) {
+	if c.sameKey {
+		return c.Keys.first(args), c.checkSameKey(args) == nil
+	}
 	count := 0
 	for key = range c.Keys.Of(args) {
 		count++

@@ -125,6 +125,9 @@ func bitField(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	end := int64(0)
 	for _, f := range fields {
 		if f.verb != "GET" {
@@ -169,6 +172,9 @@ func bitFieldRO(ks Keyspace, args [][]byte) resp.Value {
 		if f.verb != "GET" {
 			return resp.Fail(resp.Error("ERR BITFIELD_RO only supports the GET subcommand"))
 		}
+	}
+	if notString(e) {
+		return resp.Fail(errWrongType)
 	}
 	replies := make([]resp.Value, len(fields))
 	for i := range fields {

@@ -15,7 +15,7 @@ func bitmapCommands() []Command {
 		define("getbit", 3, oneKey, Read, getBit, "Returns a bit of a value."),
 		define("bitcount", -2, oneKey, Read, bitCount, "Counts the set bits in a value."),
 		define("bitpos", -3, oneKey, Read, bitPos, "Finds the first set or clear bit in a value."),
-		define("bitop", -4, Keys{2, -1, 1}, MultiKey, bitOp, "Stores the result of a bitwise operation on several values."),
+		define("bitop", -4, Keys{2, -1, 1, 0}, MultiKey, bitOp, "Stores the result of a bitwise operation on several values."),
 		define("bitfield", -2, oneKey, Modify, bitField, "Reads and modifies integer fields in a value."),
 		define("bitfield_ro", -2, oneKey, Read, bitFieldRO, "Reads integer fields in a value."),
 	}
@@ -63,6 +63,9 @@ func setBit(ks Keyspace, args [][]byte) resp.Value {
 	if to != "0" && to != "1" {
 		return resp.Fail(resp.Error("ERR bit is not an integer or out of range"))
 	}
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	value := grown(valueOf(old), at+1)
 	was := bitAt(value, at)
 	mask := byte(1) << (7 - at%8)
@@ -78,6 +81,9 @@ func getBit(ks Keyspace, args [][]byte) resp.Value {
 	at, err := parseBit(args[2], 0)
 	if err != nil {
 		return resp.Fail(err)
+	}
+	if notString(e) {
+		return resp.Fail(errWrongType)
 	}
 	return resp.Int(bitAt(valueOf(e), at))
 }
@@ -127,6 +133,9 @@ func bitCount(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
+	if notString(e) {
+		return resp.Fail(errWrongType)
+	}
 	count := int64(0)
 	for ; from < to && from%8 != 0; from++ {
 		count += bitAt(value, from)
@@ -155,6 +164,9 @@ func bitPos(ks Keyspace, args [][]byte) resp.Value {
 	from, to, err := bitRange(value, args[3:], false)
 	if err != nil {
 		return resp.Fail(err)
+	}
+	if notString(e) {
+		return resp.Fail(errWrongType)
 	}
 	if e == nil {
 		return resp.Int(-wanted)
@@ -189,7 +201,11 @@ func bitOp(ks Keyspace, args [][]byte) resp.Value {
 	}
 	values := make([][]byte, len(sources))
 	for i, key := range sources {
-		values[i] = valueOf(ks.Get(key))
+		e := ks.Get(key)
+		if notString(e) {
+			return resp.Fail(errWrongType)
+		}
+		values[i] = valueOf(e)
 	}
 	result := combine(op, values)
 	if len(result) == 0 {

@@ -1,8 +1,8 @@
 // Package command implements the Redis commands that read and write keys. Each command is one
 // [Handler]: a function of a [Keyspace] and its arguments that never sees a connection or a node.
 //
-// To add a command, write its handler and add a row to the table at the top of its family's file:
-// string.go, number.go, bitmap.go, key.go or expire.go. The row's [Access] selects how it runs:
+// To add a command, write its handler and add a row to the table at the top of its family's file,
+// such as string.go, hash.go, list.go or expire.go. The row's [Access] selects how it runs:
 //
 //   - plan.go turns a command into node operations, and their results into its reply.
 //   - atomic.go runs commands on one key at the key's coordinator. That makes INCR atomic, and EXEC
@@ -52,7 +52,7 @@ const (
 	Overwrite
 	// Remove commands delete all their keys, and learn only whether each existed.
 	Remove
-	// Modify commands atomically read and write one key, their first argument.
+	// Modify commands atomically read and write one key.
 	Modify
 	// MultiKey commands read and write several keys.
 	MultiKey
@@ -69,6 +69,8 @@ type Command struct {
 	function  string // its name in Functions
 	writeOnly bool   // a MultiKey command that reveals no values and needs no read permission
 	folds     bool   // see foldable
+	typed     bool   // one of collectionCommands
+	sameKey   bool   // its syntax has several keys, but a Planner requires them to be equal
 }
 
 func define(name string, arity int, keys Keys, access Access, run Handler, summary string) Command {
@@ -91,5 +93,5 @@ func (c Command) foldable() Command {
 
 // All returns all commands.
 func All() []Command {
-	return slices.Concat(stringCommands(), numberCommands(), bitmapCommands(), keyCommands(), expireCommands())
+	return slices.Concat(stringCommands(), numberCommands(), bitmapCommands(), keyCommands(), expireCommands(), collectionCommands())
 }

@@ -35,6 +35,9 @@ func dumpSum(b []byte) uint64 {
 
 func dump(ks Keyspace, args [][]byte) resp.Value {
 	e := ks.Get(args[1])
+	if notString(e) {
+		return resp.Fail(resp.Error("ERR DUMP supports only strings; use thunderdb export to copy collections"))
+	}
 	if e == nil {
 		return resp.Null()
 	}

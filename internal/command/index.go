@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"strings"
@@ -19,15 +20,40 @@ type Spec struct {
 
 // Keys says which arguments are keys, as COMMAND INFO does. A negative Last counts from the end.
 // The zero value means none.
-type Keys struct{ First, Last, Step int }
+type Keys struct {
+	First, Last, Step int
+	// CountAt is the position of a numkeys argument that further keys follow, or 0.
+	CountAt int
+}
 
 var (
-	oneKey   = Keys{1, 1, 1}
-	twoKeys  = Keys{1, 2, 1}
-	allKeys  = Keys{1, -1, 1}
-	keyPairs = Keys{1, -1, 2} // keys alternate with values
-	subKey   = Keys{2, 2, 1}  // one key after a subcommand
+	oneKey   = Keys{1, 1, 1, 0}
+	twoKeys  = Keys{1, 2, 1, 0}
+	allKeys  = Keys{1, -1, 1, 0}
+	keyPairs = Keys{1, -1, 2, 0} // keys alternate with values
+	subKey   = Keys{2, 2, 1, 0}  // one key after a subcommand
+
+	countedKeys      = Keys{CountAt: 1}
+	targetAndCounted = Keys{1, 1, 1, 2}
 )
+
+// Any reports whether the command takes keys.
+func (k Keys) Any() bool { return k != Keys{} }
+
+// first returns the argument in the position of the first key, even if numkeys is invalid.
+func (k Keys) first(args [][]byte) []byte { return args[cmp.Or(k.First, k.CountAt+1)] }
+
+// counted returns the keys after numkeys, or none if that is invalid.
+func (k Keys) counted(args [][]byte) [][]byte {
+	if k.CountAt == 0 {
+		return nil
+	}
+	rest := args[k.CountAt+1:]
+	if n, _ := ParseInt(args[k.CountAt]); n > 0 && n <= int64(len(rest)) {
+		return rest[:n]
+	}
+	return nil
+}
 
 // Of yields the keys among a command's arguments.
 func (k Keys) Of(args [][]byte) iter.Seq[[]byte] {
@@ -38,6 +64,11 @@ func (k Keys) Of(args [][]byte) iter.Seq[[]byte] {
 		}
 		for i := k.First; i > 0 && i <= last; i += k.Step {
 			if !yield(args[i]) {
+				return
+			}
+		}
+		for _, key := range k.counted(args) {
+			if !yield(key) {
 				return
 			}
 		}
@@ -113,6 +144,9 @@ func appendLower(dst, text []byte) []byte {
 }
 
 func unknown(args [][]byte) error {
+	if isBlocking(args[0]) {
+		return resp.Error(fmt.Sprintf("ERR unknown command '%s': blocking commands are not supported; poll with %s", args[0], args[0][1:]))
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "ERR unknown command '%.128s', with args beginning with: ", args[0])
 	for _, arg := range args[1:] {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
@@ -41,6 +42,9 @@ func del(ks Keyspace, args [][]byte) resp.Value {
 
 func delIfEq(ks Keyspace, args [][]byte) resp.Value {
 	old := ks.Get(args[1])
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	if old == nil || !bytes.Equal(old.Value, args[2]) {
 		return resp.Int(0)
 	}
@@ -113,13 +117,20 @@ func typeOf(ks Keyspace, args [][]byte) resp.Value {
 	if e == nil {
 		return resp.Status("none")
 	}
-	return resp.Status("string")
+	return resp.Status(collection.TypeOf(e.ContentType).String())
 }
 
 func objectEncoding(ks Keyspace, args [][]byte) resp.Value {
 	e := ks.Get(args[2])
 	if e == nil {
 		return resp.Null()
+	}
+	if notString(e) {
+		o, err := open(ks, args[2], collection.TypeOf(e.ContentType))
+		if err != nil {
+			return resp.Fail(err)
+		}
+		return resp.String(encodingOf(&o.Collection))
 	}
 	switch _, err := ParseInt(e.Value); {
 	case err == nil:

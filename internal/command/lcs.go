@@ -40,11 +40,15 @@ func parseLCS(args [][]byte) (o lcsOptions, err error) {
 }
 
 func lcs(ks Keyspace, args [][]byte) resp.Value {
+	first, second := ks.Get(args[1]), ks.Get(args[2])
+	if notString(first) || notString(second) {
+		return resp.Fail(resp.Error("ERR The specified keys must contain string values"))
+	}
 	o, err := parseLCS(args[3:])
 	if err != nil {
 		return resp.Fail(err)
 	}
-	a, b := valueOf(ks.Get(args[1])), valueOf(ks.Get(args[2]))
+	a, b := valueOf(first), valueOf(second)
 	size := 4 * (len(a) + 1) * (len(b) + 1)
 	if size > maxString {
 		return resp.Fail(resp.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"))

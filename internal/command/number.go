@@ -54,6 +54,9 @@ func decrBy(ks Keyspace, args [][]byte) resp.Value {
 
 func add(ks Keyspace, key []byte, n int64) resp.Value {
 	old := ks.Get(key)
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	sum := int64(0)
 	if old != nil {
 		var err error
@@ -61,13 +64,16 @@ func add(ks Keyspace, key []byte, n int64) resp.Value {
 			return resp.Fail(err)
 		}
 	}
-	if n > 0 && sum > math.MaxInt64-n || n < 0 && sum < math.MinInt64-n {
+	if overflows(sum, n) {
 		return resp.Fail(errOverflow)
 	}
 	sum += n
 	ks.Set(key, withValue(old, strconv.AppendInt(nil, sum, 10)))
 	return resp.Int(sum)
 }
+
+// overflows reports whether a+b does not fit into an int64.
+func overflows(a, b int64) bool { return b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b }
 
 // floatBits is the precision of Redis's sums: that of a long double on x86.
 const floatBits = 64
@@ -93,6 +99,9 @@ func parseFloat(text []byte) *big.Float {
 
 func incrByFloat(ks Keyspace, args [][]byte) resp.Value {
 	old := ks.Get(args[1])
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	sum := new(big.Float).SetPrec(floatBits)
 	if old != nil {
 		if sum = parseFloat(old.Value); sum == nil {
@@ -103,14 +112,23 @@ func incrByFloat(ks Keyspace, args [][]byte) resp.Value {
 	if n == nil {
 		return resp.Fail(errNotFloat)
 	}
+	text, err := addFloats(sum, n)
+	if err != nil {
+		return resp.Fail(err)
+	}
+	ks.Set(args[1], withValue(old, text))
+	return resp.Bulk(text)
+}
+
+// addFloats adds n to sum, and returns the result as Redis stores it.
+func addFloats(sum, n *big.Float) ([]byte, error) {
 	if n.IsInf() || sum.IsInf() || sum.Add(sum, n).MantExp(nil) > maxExponent {
-		return resp.Fail(resp.Error("ERR increment would produce NaN or Infinity"))
+		return nil, resp.Error("ERR increment would produce NaN or Infinity")
 	}
 	text := sum.Text('f', 17)
 	text = strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
 	if text == "-0" {
 		text = "0"
 	}
-	ks.Set(args[1], withValue(old, []byte(text)))
-	return resp.Bulk([]byte(text))
+	return []byte(text), nil
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -34,16 +35,24 @@ type Plan struct {
 	// Reply is valid after Finish.
 	Reply resp.Value
 
-	run Handler
+	run   Handler
+	typed bool // a command on a collection
 }
 
 // Plan fills the zero plan and appends the command's operations to ops. After an error reply, the
 // caller must drop them. MultiKey commands go to RunMultiKey instead.
 func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, ops *[]kv.Op) error {
+	if err := cmd.checkSameKey(args); err != nil {
+		return err
+	}
 	before := len(*ops)
-	plan.Access, plan.run = cmd.Access, cmd.Run
+	plan.Access, plan.run, plan.typed = cmd.Access, cmd.Run, cmd.typed
 	switch cmd.Access {
 	case Read:
+		if cmd.sameKey { // one read, however often the key is named
+			addOp(ops, kv.Get, cmd.Keys.first(args))
+			break
+		}
 		for key := range cmd.Keys.Of(args) {
 			addOp(ops, kv.Get, key)
 		}
@@ -100,6 +109,9 @@ func (p *Planner) Fold(plan *Plan, cmd *Command, args [][]byte, previous *kv.Op)
 // Finish sets plan.Reply from the command's operations and their results, or returns an error reply.
 func (p *Planner) Finish(plan *Plan, args [][]byte, ops []kv.Op, replies []node.Reply) error {
 	if err := Failure(ops, replies); err != nil {
+		if plan.typed && errors.Is(err, resp.ErrTooLarge) { // Redis's text is about strings
+			return resp.Error("ERR the collection is unchanged because it would exceed --max-value: " + replies[0].Err.Error())
+		}
 		return err
 	}
 	switch s := &p.snapshot; {

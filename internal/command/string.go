@@ -56,7 +56,13 @@ func bulkOrNull(e *kv.Entry) resp.Value {
 	return resp.Bulk(e.Value)
 }
 
-func get(ks Keyspace, args [][]byte) resp.Value { return bulkOrNull(ks.Get(args[1])) }
+func get(ks Keyspace, args [][]byte) resp.Value {
+	e := ks.Get(args[1])
+	if notString(e) {
+		return resp.Fail(errWrongType)
+	}
+	return bulkOrNull(e)
+}
 
 // setOptions are those of SET and GETEX.
 type setOptions struct {
@@ -129,6 +135,9 @@ func set(ks Keyspace, args [][]byte) resp.Value {
 	if o.when != "" || o.get || o.expiry == "KEEPTTL" {
 		old = ks.Get(key)
 	}
+	if (o.get || o.when == "IFEQ") && notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	applied, skipped := resp.OK(), resp.Null()
 	if o.get {
 		applied, skipped = bulkOrNull(old), bulkOrNull(old)
@@ -165,12 +174,18 @@ func setNX(ks Keyspace, args [][]byte) resp.Value {
 
 func getSet(ks Keyspace, args [][]byte) resp.Value {
 	old := ks.Get(args[1])
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	ks.Set(args[1], kv.Entry{Value: args[2]})
 	return bulkOrNull(old)
 }
 
 func getDel(ks Keyspace, args [][]byte) resp.Value {
 	old := ks.Get(args[1])
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	ks.Delete(args[1])
 	return bulkOrNull(old)
 }
@@ -180,6 +195,9 @@ func getEX(ks Keyspace, args [][]byte) resp.Value {
 	o, err := parseSet("getex", args[2:], ks.Now())
 	if err != nil {
 		return resp.Fail(err)
+	}
+	if notString(old) {
+		return resp.Fail(errWrongType)
 	}
 	if old == nil || o.expiry == "" || o.expiry == "PERSIST" && old.Expires == 0 {
 		return bulkOrNull(old)
@@ -191,7 +209,9 @@ func getEX(ks Keyspace, args [][]byte) resp.Value {
 func mGet(ks Keyspace, args [][]byte) resp.Value {
 	values := make([]resp.Value, len(args)-1)
 	for i, key := range args[1:] {
-		values[i] = bulkOrNull(ks.Get(key))
+		if e := ks.Get(key); !notString(e) {
+			values[i] = bulkOrNull(e)
+		}
 	}
 	return resp.Array(values...)
 }
@@ -221,6 +241,9 @@ func mSetNX(ks Keyspace, args [][]byte) resp.Value {
 
 func appendTo(ks Keyspace, args [][]byte) resp.Value {
 	old := ks.Get(args[1])
+	if notString(old) {
+		return resp.Fail(errWrongType)
+	}
 	was := valueOf(old)
 	value := append(append(make([]byte, 0, len(was)+len(args[2])), was...), args[2]...)
 	ks.Set(args[1], withValue(old, value))
@@ -229,6 +252,9 @@ func appendTo(ks Keyspace, args [][]byte) resp.Value {
 
 func strLen(ks Keyspace, args [][]byte) resp.Value {
 	e := ks.Get(args[1])
+	if notString(e) {
+		return resp.Fail(errWrongType)
+	}
 	return resp.Int(len(valueOf(e)))
 }
 
@@ -241,6 +267,9 @@ func getRange(ks Keyspace, args [][]byte) resp.Value {
 	last, err := ParseInt(args[3])
 	if err != nil {
 		return resp.Fail(err)
+	}
+	if notString(e) {
+		return resp.Fail(errWrongType)
 	}
 	value := valueOf(e)
 	from, to := within(first, last, int64(len(value)), true)
@@ -277,6 +306,8 @@ func setRange(ks Keyspace, args [][]byte) resp.Value {
 	switch {
 	case at < 0:
 		return resp.Fail(resp.Error("ERR offset is out of range"))
+	case notString(old):
+		return resp.Fail(errWrongType)
 	case len(part) == 0:
 		return resp.Int(len(was))
 	case at > maxString-int64(len(part)):
