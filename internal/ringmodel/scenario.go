@@ -21,6 +21,7 @@ type Scenario struct {
 
 	Restart bool // one node can crash and restart with its store
 	MayFail Set  // one of these can fail permanently, at any time
+	Full    Set  // these have no space for copies, and skip every sync that is optional
 
 	Weaken Weakness
 }

@@ -22,6 +22,10 @@ func TestRebalanceIsSafeAndCompletes(t *testing.T) {
 	for name, scenario := range map[string]Scenario{
 		"join while any node fails":  {Rings: join, MayFail: A | B | C | D},
 		"join with a restart":        {Rings: join, Restart: true},
+		"join a full cluster":        {Rings: join, Full: A | B | C},
+		"replace in a full cluster":  {Rings: replace, Full: B | C, MayFail: A},
+		"grow a full cluster":        {Rings: grow, Overlap: true, Full: A | B},
+		"fewer replicas, full":       {Rings: fewerReplicas, Full: A | B | C},
 		"two nodes join":             {Rings: twoJoin},
 		"leave":                      {Rings: leave},
 		"forget":                     {Rings: forget, MayFail: A},

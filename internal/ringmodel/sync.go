@@ -23,6 +23,10 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	case !m.ring(v).Replicas.has(n), m.weakened(OnlyNewReplicas) && m.ring(v-1).Replicas.has(n):
 		out.add(n, "has nothing to copy for ring #", uint8(v), 0).nodes[n].sync = v
 		out.markEager()
+	case m.Full.has(n) && m.optional(n, older, v):
+		next := out.add(n, "is full and skips the sync of ring #", uint8(v), 0)
+		m.copyFrom(next, n, n, v)
+		next.nodes[n].sync, next.nodes[n].sources = v, 0
 	case m.enoughSources(self.sources, older):
 		next := &out.add(n, "has synced ring #", uint8(v), 0).nodes[n]
 		next.sync, next.sources = v, 0
@@ -36,6 +40,16 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 			m.copyFrom(out.add(n, "copies value # from @", uint8(s.nodes[source].value), source.set()), n, source, v)
 		}
 	}
+}
+
+// optional reports whether n is a replica in all older rings, none of which has more replicas than v.
+func (m *model) optional(n nodeID, older span, v version) bool {
+	for old := older.oldest; old <= older.newest; old++ {
+		if replicas := m.ring(old).Replicas; !replicas.has(n) || replicas.size() > m.ring(v).Replicas.size() {
+			return false
+		}
+	}
+	return true
 }
 
 // copyFrom raises the source's fence for ring v and copies its value to n. A node is its own first
