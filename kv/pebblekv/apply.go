@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -39,7 +40,7 @@ func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	defer e.users.leave()
 	b := works.Get().(*work)
 	defer b.release()
-	b.engine, b.entries, b.done = e, entries, done
+	b.engine, b.entries, b.done, b.headroom = e, entries, done, headroom.Allowed(ctx)
 	return b.apply(ctx)
 }
 
@@ -50,6 +51,8 @@ type work struct {
 	entries []kv.Entry
 	done    []kv.Applied // of an Apply; may be nil
 	purged  []bool       // of a Purge; may be nil
+
+	headroom bool // values may use the headroom for joins
 
 	places []place
 	locks  []uint32         // the stripes of a piece, sorted
@@ -223,7 +226,7 @@ func (w *work) applyKey(places []place) error {
 			p.of.report(p.index, kv.Applied{Held: now.Version, Was: now.Version})
 			continue
 		}
-		if err := w.room.admit(purposeOf(e), sizeOf(e), w.began); err != nil {
+		if err := w.room.admit(p.of.purposeOf(e), sizeOf(e), w.began); err != nil {
 			p.of.full = cmp.Or(p.of.full, err)
 			continue
 		}
@@ -278,6 +281,9 @@ func (w *work) stage(partition int, old, now *kv.Entry) error {
 	}
 	if old != nil {
 		w.garbage.bytes.Add(int64(len(old.Value) + overhead))
+	}
+	if now == nil {
+		w.garbage.bytes.Add(int64(len(old.Key)))
 	}
 	return nil
 }

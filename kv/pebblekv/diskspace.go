@@ -27,11 +27,14 @@ import (
 //     reserve was written, and after a second, for others fill the disk too.
 //  4. What takes the last byte all the same breaks the guard, see guard.go; the
 //     store is then opened for reading only until there is room, see reopen.go.
+//  5. A join may use half of the reserve; see package headroom. A large store refuses
+//     values earlier, so that this headroom is at least a sixteenth of its data.
 const (
-	maxReserve   = 512 << 20
-	reserveShare = 5 // one of so many parts of the file system
-	pollAge      = time.Second
-	shortAge     = 2 * time.Second
+	maxReserve    = 512 << 20
+	reserveShare  = 5 // one of so many parts of the file system
+	headroomShare = 16
+	pollAge       = time.Second
+	shortAge      = 2 * time.Second
 	// written is how much an entry is written before its first compaction: into
 	// the log and into a table.
 	written = 2
@@ -43,14 +46,18 @@ type purpose int64
 
 const (
 	forValue    purpose = 1
+	forJoin     purpose = 2
 	forDeletion purpose = 4
 	forUpkeep   purpose = 8
 	forPurge    purpose = 16
 )
 
-func purposeOf(e *kv.Entry) purpose {
+func (w *work) purposeOf(e *kv.Entry) purpose {
 	if e.Deleted {
 		return forDeletion
+	}
+	if w.headroom {
+		return forJoin
 	}
 	return forValue
 }
@@ -65,7 +72,9 @@ type room struct {
 	asked  atomic.Int64 // when it was, in Unix nanoseconds
 	short  atomic.Int64 // until when a compaction's failure is remembered, too
 
-	wanted chan struct{} // receives after a refusal
+	ledger atomic.Pointer[ledger] // of the open database
+
+	wanted chan struct{} // receives when a write reaches the reserve
 
 	mu    sync.Mutex // guards what was answered last
 	usage vfs.DiskUsage
@@ -87,7 +96,7 @@ func (r *room) ask() (usage vfs.DiskUsage, known bool) {
 	r.asked.Store(time.Now().UnixNano())
 	spare := int64(1) << 30
 	if r.known {
-		spare = int64(usage.AvailBytes) - reserve(usage)
+		spare = int64(usage.AvailBytes) - r.kept(forValue, usage)
 	}
 	r.credit.Store(max(0, spare/4))
 	return r.usage, r.known
@@ -96,6 +105,16 @@ func (r *room) ask() (usage vfs.DiskUsage, known bool) {
 // reserve returns how many bytes are kept free of values.
 func reserve(usage vfs.DiskUsage) int64 {
 	return int64(min(usage.TotalBytes/reserveShare, maxReserve))
+}
+
+// kept returns how many bytes a write must leave free.
+func (r *room) kept(what purpose, usage vfs.DiskUsage) int64 {
+	kept := reserve(usage) / int64(what)
+	if l := r.ledger.Load(); l != nil && what == forValue {
+		stored := min(l.load().bytes, int64(usage.UsedBytes)) // the data may be compressed
+		kept = max(kept, reserve(usage)/int64(forJoin)+stored/headroomShare)
+	}
+	return kept
 }
 
 // total returns how large the file system is; a very large number where that is
@@ -108,6 +127,9 @@ func (r *room) total() int64 {
 	}
 	return int64(r.usage.TotalBytes)
 }
+
+// reserved returns the size of the reserve.
+func (r *room) reserved() int64 { return reserve(vfs.DiskUsage{TotalBytes: uint64(r.total())}) }
 
 // noteShort notes that a compaction had no room.
 func (r *room) noteShort() { r.short.Store(time.Now().Add(shortAge).UnixNano()) }
@@ -123,13 +145,15 @@ func (r *room) admit(what purpose, size int64, at time.Time) error {
 	if !known {
 		return nil
 	}
-	kept := reserve(usage) / int64(what)
-	if int64(usage.AvailBytes)-written*size >= kept && (what != forValue || !short) {
-		return nil
+	left := int64(usage.AvailBytes) - written*size
+	if left < r.kept(forValue, usage) || short {
+		select {
+		case r.wanted <- struct{}{}:
+		default:
+		}
 	}
-	select {
-	case r.wanted <- struct{}{}:
-	default:
+	if left >= r.kept(what, usage) && (what != forValue || !short) {
+		return nil
 	}
 	return fmt.Errorf("%w: %s", kv.ErrFull, r.describe())
 }
@@ -147,7 +171,7 @@ func (s *Store) Room() (free, total int64) {
 	if err != nil {
 		return 0, 0
 	}
-	kept := reserve(usage)
+	kept := s.room.kept(forValue, usage)
 	return max(0, int64(usage.AvailBytes)-kept), int64(usage.TotalBytes) - kept
 }
 
@@ -187,5 +211,5 @@ func (r *room) refusal() error {
 func (r *room) describe() string {
 	usage, _ := r.ask()
 	return fmt.Sprintf("the file system of %s has %s of %s left, and %s are reserved for deletes and compaction",
-		r.dir, humanize.IBytes(usage.AvailBytes), humanize.IBytes(usage.TotalBytes), humanize.IBytes(uint64(reserve(usage))))
+		r.dir, humanize.IBytes(usage.AvailBytes), humanize.IBytes(usage.TotalBytes), humanize.IBytes(uint64(r.kept(forValue, usage))))
 }

@@ -67,6 +67,7 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 		_ = e.db.Close() // it was not used, and the error says why
 		return nil, err
 	}
+	room.ledger.Store(&e.ledger)
 	e.stripes, e.rows = newStripes(cfg.stripes), newRowCache(cfg.cache/rowShare)
 	return e, nil
 }
