@@ -205,7 +205,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		RepairEvery: cfg.RepairEvery, TombstoneGrace: cfg.TombstoneGrace, OldHints: cfg.HintDir,
 	}, maintenance.Parts{
 		Coordinator: coordinator{n}, Ring: n.keeper, Replica: n.replica, Store: n.store, Meta: meta,
-		Clock: n.clock, Peers: n.peers, Logger: n.logger, Retention: policy,
+		Clock: n.clock, Peers: n.peers, Logger: n.logger, Retention: policy, Activity: &n.work.requests,
 	}); err != nil {
 		return err
 	}
@@ -274,6 +274,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	}
 	server.Answer(recoverQuestion, n.answerRecover)
 	server.Answer(retention.Question, n.retention.Answer)
+	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
 	server.Answer(seedQuestion, n.answerSeeds)
 	server.Answer(clock.Question, n.clock.Answer)
 	server.Answer(statsQuestion, func(context.Context, json.RawMessage) (any, error) {

@@ -7,6 +7,7 @@ package maintenance
 import (
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -71,6 +72,7 @@ type Parts struct {
 	Peers       *peer.Directory
 	Logger      hclog.Logger
 	Retention   *retention.Policy // nil: tombstones are kept for Config.TombstoneGrace
+	Activity    *atomic.Int64     // counts requests, to which rebalancing yields; may be nil
 }
 
 // Maintenance is the maintenance of one node. Its methods are safe for concurrent use.

@@ -88,8 +88,3 @@ func (m *Maintenance) Refused(ctx context.Context, keys [][]byte) {
 		}
 	}
 }
-
-// Empty implements [topology.Data].
-func (m *Maintenance) Empty(ctx context.Context, partitions []int) error {
-	return m.Replica.Empty(ctx, partitions)
-}

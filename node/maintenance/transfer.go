@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/headroom"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -17,7 +19,9 @@ import (
 
 // transfer is how far this node is with comparing its partitions for a change of the ring.
 type transfer struct {
-	moved atomic.Int64 // bytes that came here
+	moved   atomic.Int64 // bytes that came here
+	pacer   pacer
+	emptied sync.Map // the set of partitions that were emptied to be received, and not requested since
 
 	mu         sync.Mutex              // guards what follows
 	version    uint64                  // of the ring that the rest is about
@@ -43,7 +47,7 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 	}
 	m.begin(version, tasks)
 	failed := map[uint64]error{}
-	for {
+	for full := false; ; {
 		work, lacking := m.sources(tasks, failed)
 		if len(work) == 0 {
 			if err := lacking.error(failed); err != nil {
@@ -53,6 +57,16 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 		}
 		if !m.pull(ctx, version, work, failed) {
 			return errors.Join(ctx.Err(), errors.Join(slices.Collect(maps.Values(failed))...))
+		}
+		// A full node frees space only after the rebalance, so it leaves to repair what it can.
+		// If other nodes are joining, it takes the rest into its headroom.
+		if !full && errors.Is(errors.Join(slices.Collect(maps.Values(failed))...), kv.ErrFull) {
+			full = true
+			tasks = slices.DeleteFunc(slices.Clone(tasks), func(task topology.Task) bool { return task.Optional })
+			if s := m.Ring.State(); s.Read.IndexOf(m.cfg.Storage) >= 0 && len(s.Ring.Members()) > len(s.Read.Members()) {
+				ctx = headroom.Allow(ctx)
+			}
+			clear(failed)
 		}
 	}
 }
@@ -131,8 +145,8 @@ func (m *Maintenance) sources(tasks []topology.Task, failed map[uint64]error) (m
 	for i := range tasks {
 		p := tasks[i].Partition
 		chosen, stuck := choose(&tasks[i], m.transfer.compared[p], failed)
-		for _, member := range chosen {
-			add(work, member, p)
+		if len(chosen) > 0 { // one per round: the second source then has little left to send
+			add(work, chosen[0], p)
 		}
 		if stuck != nil {
 			m.transfer.expect(p, true) // one of its sources is not enough
@@ -184,10 +198,15 @@ func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]
 	for id, from := range work {
 		pulling.Go(func() {
 			other := replica.NewSource(m.Peers, s, from.member, version)
-			moved, err := antientropy.Pull(ctx, m.Replica.Local(true), other, from.partitions, options)
+			local := receiver{m.Replica.Local(true), m.transfer.takeEmptied(from.partitions)}
+			moved, err := m.copyPaced(ctx, local, other, from, options)
 			m.keep(moved.Done, id, other.Thresholds)
 			mu.Lock()
 			defer mu.Unlock()
+			if err == nil && len(local.emptied) > 0 {
+				progress = true // the next round compares what was refused key by key
+				return
+			}
 			progress = progress || len(moved.Done) > 0
 			if err != nil || len(moved.Done) < len(from.partitions) {
 				failed[id] = errors.Join(err, fmt.Errorf("%d of %d partitions were compared with %s",
@@ -224,30 +243,39 @@ func (m *Maintenance) takeThresholds(ctx context.Context) error {
 	return m.Replica.TakeThresholds(ctx, to)
 }
 
-// Clean implements [topology.Data].
-func (m *Maintenance) Clean(ctx context.Context, s *topology.State, partitions []int) error {
-	if m.repairer == nil {
-		return m.Replica.LeaveOutdated(ctx, partitions)
-	}
-	if s.Merging() {
-		if err := m.merge(ctx, s); err != nil {
-			return err
-		}
-	}
-	heirs := map[uint64]*source{}
+// Empty implements [topology.Data].
+func (m *Maintenance) Empty(ctx context.Context, partitions []int) error {
 	for _, p := range partitions {
-		for _, at := range s.Ring.Replicas(p) {
-			add(heirs, &s.Ring.Members()[at], p)
+		m.transfer.emptied.Store(p, nil)
+	}
+	return m.Replica.Empty(ctx, partitions)
+}
+
+// takeEmptied returns the partitions that are requested for the first time since they were emptied.
+func (t *transfer) takeEmptied(partitions []int) map[int]bool {
+	emptied := map[int]bool{}
+	for _, p := range partitions {
+		if _, ok := t.emptied.LoadAndDelete(p); ok {
+			emptied[p] = true
 		}
 	}
-	for _, to := range heirs {
-		moved, err := antientropy.Pull(ctx, replica.NewHeir(m.Peers, s, to.member), m.Replica.Local(false), to.partitions, m.options)
-		if err != nil {
-			return err
-		}
-		if len(moved.Done) < len(to.partitions) {
-			return fmt.Errorf("%s has not accepted all %d partitions", to.member.Name, len(to.partitions))
+	return emptied
+}
+
+// receiver reports emptied partitions as empty even if clients have written to them since. The
+// source then sends them in one scan, instead of reading each key in the queue that clients use.
+type receiver struct {
+	antientropy.Replica
+	emptied map[int]bool
+}
+
+// Digests implements [antientropy.Replica].
+func (r receiver) Digests(ctx context.Context, partitions []int) ([]antientropy.Digest, error) {
+	digests, err := r.Replica.Digests(ctx, partitions)
+	for i := range digests {
+		if r.emptied[partitions[i]] {
+			digests[i] = antientropy.Digest{}
 		}
 	}
-	return m.Empty(ctx, partitions)
+	return digests, err
 }

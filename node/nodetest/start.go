@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -155,7 +156,7 @@ func (s *store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	return s.write(func() error {
-		if err := s.fail(); err != nil {
+		if err := s.fail(); err != nil && (!errors.Is(err, errOnlyHeadroom) || !headroom.Allowed(ctx)) {
 			return err
 		}
 		return s.Store.Apply(ctx, entries, done)
@@ -212,3 +213,6 @@ func (s *store) Close() error {
 	s.kill()
 	return nil
 }
+
+// errOnlyHeadroom makes [Cluster.FailStore] simulate a full store that still has its headroom.
+var errOnlyHeadroom = fmt.Errorf("%w: only the headroom is left", kv.ErrFull)

@@ -48,6 +48,7 @@ type Replica struct {
 	// is to hold for all that come after: a fence, a promise.
 	latch      latch
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
+	Served     atomic.Int64  // calls of Serve
 	Lacks      Lacks
 	Promises   *Promises
 	Log        *attempt.Log  // of recent applies, unless this is the only replica
@@ -125,6 +126,7 @@ const learnPatience = time.Second
 // the replica lanes. What is refused or fails says so in its result. A store that hangs is
 // given nothing to write.
 func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
+	r.Served.Add(1)
 	if err := r.stall.Stalled(); err != nil && call.Lane == peer.ReplicaWrites {
 		kv.FailAll(call.Results, fmt.Errorf("%s: %w", r.name, err))
 		return

@@ -83,6 +83,9 @@ type Data interface {
 type Task struct {
 	Partition int
 	Groups    []Group // in order of versions
+	// Optional means that every acknowledged write reaches a majority of the new replicas even
+	// without this task. A node whose store is full may skip it.
+	Optional bool
 }
 
 // Group is the other replicas of a partition under one version.

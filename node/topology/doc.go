@@ -55,7 +55,8 @@
 //  5. Intersecting quorums (sync.go). To synchronize v, a replica compares each of its
 //     partitions with N-W+1 replicas under every version since the one that is read. So it
 //     meets every acknowledged write. Versions are synchronized in order. All members of v
-//     have to, and none of them may be forgotten, before v is read.
+//     have to, and none of them may be forgotten, before v is read. A full node may skip
+//     partitions that it already holds ([Task.Optional]).
 //
 //  6. The fence ([State.RefusesWrite], [State.RefusesRead]). A replica that has compared a
 //     partition for v, or was compared with, refuses requests of nodes that do not know v.

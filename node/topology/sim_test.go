@@ -354,7 +354,7 @@ func (n *simNode) tasks(v uint64) []Task {
 				}
 			}
 			if g.Need > 0 {
-				left = append(left, Task{task.Partition, []Group{g}})
+				left = append(left, Task{Partition: task.Partition, Groups: []Group{g}})
 			}
 		}
 	}

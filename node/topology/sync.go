@@ -115,7 +115,7 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 		if !to.Holds(p, at) {
 			continue
 		}
-		task := Task{Partition: p}
+		task := Task{Partition: p, Optional: optional(self, p, live, newest)}
 		for _, from := range live[:len(live)-1] {
 			g := group(self, p, from, gone, up)
 			if from.Cluster() != newest.Cluster {
@@ -132,6 +132,21 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 		}
 	}
 	return tasks
+}
+
+// optional reports whether a node may skip the sync of a partition: it is a replica in every live
+// ring, and the number of replicas does not shrink. Only a minority of an old ring lacks any
+// acknowledged write, and new replicas always sync, so only a minority of the new ring lacks it.
+// A forced removal voids the premise.
+func optional(self uint64, p int, live []*ring.Ring, newest *ring.Record) bool {
+	replicas := len(live[len(live)-1].Replicas(p))
+	for _, r := range live {
+		at := r.IndexOf(self)
+		if at < 0 || !r.Holds(p, at) || len(r.Replicas(p)) > replicas || r.Cluster() != newest.Cluster {
+			return false
+		}
+	}
+	return true
 }
 
 // group returns the other replicas of a partition under a version.

@@ -59,3 +59,23 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyStayingReplicasMaySkipASync(t *testing.T) {
+	t.Parallel()
+	old, joined := record(1, "c", "a", "b", "c"), record(2, "c", "a", "b", "c", "d")
+	for name, c := range map[string]struct {
+		self uint64
+		next ring.Record
+		want bool
+	}{
+		"staying replica": {1, joined, true},
+		"joining node":    {4, joined, false},
+		"fewer replicas":  {1, record(2, "c", "a", "b"), false},
+		"forced removal":  {1, record(2, "forced", "a", "b", "d"), false},
+	} {
+		tasks := plan(c.self, made(t, old, c.next), &c.next, func(ring.Member) bool { return true })
+		if len(tasks) == 0 || slices.ContainsFunc(tasks, func(task Task) bool { return task.Optional != c.want }) {
+			t.Errorf("%s: got %+v, want tasks with Optional=%v", name, tasks, c.want)
+		}
+	}
+}

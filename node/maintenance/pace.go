@@ -1,0 +1,160 @@
+package maintenance
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Rebalancing yields to clients. While either end of a transfer is busy, each page is followed by
+// a pause proportional to the time it took, so a loaded node slows the transfer down further. The
+// pause is capped by the size of the page, which guarantees progress and keeps network latency
+// from being multiplied.
+const (
+	busyRate      = 100 // requests per second
+	sampleEvery   = 100 * time.Millisecond
+	busyFor       = time.Second // after a busy sample
+	pauseFactor   = 9
+	pausePerEntry = 10 * time.Microsecond
+	pausePerByte  = 10 * time.Nanosecond
+)
+
+// ActivityQuestion asks a node how many requests it has served; see [Maintenance.AnswerActivity].
+const ActivityQuestion = "activity"
+
+// AnswerActivity answers [ActivityQuestion].
+func (m *Maintenance) AnswerActivity(context.Context, json.RawMessage) (any, error) {
+	return m.activity(), nil
+}
+
+func (m *Maintenance) activity() int64 {
+	if m.Activity == nil {
+		return 0
+	}
+	return m.Activity.Load() + m.Replica.Served.Load()
+}
+
+// copyPaced copies partitions between this node and another member, yielding to clients.
+func (m *Maintenance) copyPaced(ctx context.Context, to, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
+	if urgent(m.Ring.State()) {
+		return antientropy.Pull(ctx, to, from, with.partitions, opts)
+	}
+	p := &m.transfer.pacer
+	yield := func(began time.Time, page []kv.Entry) {
+		took := time.Since(began)
+		if len(page) == 0 {
+			return
+		}
+		p.sample(m.cfg.Storage, m.activity)
+		p.sample(with.member.Storage, func() int64 { return m.activityOf(ctx, with.member) })
+		p.pause(ctx, took, page)
+	}
+	return antientropy.Pull(ctx, paced{to, yield}, paced{from, yield}, with.partitions, opts)
+}
+
+// urgent reports whether a rebalance removes a member. It then runs at full speed: either replicas
+// are missing, or a node may be draining against a shutdown deadline.
+func urgent(s *topology.State) bool {
+	return slices.ContainsFunc(s.Live[0].Members(), func(m ring.Member) bool { return s.Ring.IndexOf(m.Storage) < 0 })
+}
+
+// activityOf returns a member's request count, or 0 if it does not answer, as older releases do not.
+func (m *Maintenance) activityOf(ctx context.Context, member *ring.Member) (count int64) {
+	ctx, cancel := context.WithTimeout(ctx, busyFor)
+	defer cancel()
+	client, err := m.Peers.To(member)
+	if err != nil || client.Ask(ctx, ActivityQuestion, nil, &count) != nil {
+		return 0
+	}
+	return count
+}
+
+// pacer schedules the pauses of all transfers of a node. The zero value is ready for concurrent use.
+type pacer struct {
+	mu        sync.Mutex                // guards what follows
+	samples   map[uint64]activitySample // by storage ID
+	busyUntil time.Time
+	resume    time.Time // the end of the last pause
+}
+
+type activitySample struct {
+	at    time.Time
+	count int64
+}
+
+// sample reads a node's request count, unless it did so recently, and notes if the node is busy.
+func (p *pacer) sample(node uint64, count func() int64) {
+	p.mu.Lock()
+	last := p.samples[node]
+	p.mu.Unlock()
+	if time.Since(last.at) < sampleEvery {
+		return
+	}
+	now := activitySample{count: count(), at: time.Now()}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.samples == nil {
+		p.samples = map[uint64]activitySample{}
+	}
+	p.samples[node] = now
+	if float64(now.count-last.count) >= busyRate*now.at.Sub(last.at).Seconds() {
+		p.busyUntil = now.at.Add(busyFor)
+	}
+}
+
+// pause waits after a page if a node is busy. The pauses of concurrent transfers add up.
+func (p *pacer) pause(ctx context.Context, took time.Duration, page []kv.Entry) {
+	var limit time.Duration
+	for i := range page {
+		limit += pausePerEntry + pausePerByte*time.Duration(len(page[i].Value))
+	}
+	p.mu.Lock()
+	now, wait := time.Now(), time.Duration(0)
+	if now.Before(p.busyUntil) {
+		wait = max(0, p.resume.Sub(now)) + min(pauseFactor*took, limit)
+		p.resume = now.Add(wait)
+	}
+	p.mu.Unlock()
+	if wait < time.Millisecond { // too short for a timer
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+}
+
+// paced is a replica that calls yield after each page of entries.
+type paced struct {
+	antientropy.Replica
+	yield func(began time.Time, page []kv.Entry)
+}
+
+// List implements [antientropy.Replica].
+func (p paced) List(ctx context.Context, partition int, from []byte, values bool) ([]kv.Entry, []byte, error) {
+	began := time.Now()
+	entries, next, err := p.Replica.List(ctx, partition, from, values)
+	p.yield(began, entries)
+	return entries, next, err
+}
+
+// Get implements [antientropy.Replica].
+func (p paced) Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error) {
+	began := time.Now()
+	entries, errs := p.Replica.Get(ctx, keys)
+	p.yield(began, entries)
+	return entries, errs
+}
+
+// Apply implements [antientropy.Replica].
+func (p paced) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	defer p.yield(time.Now(), entries)
+	return p.Replica.Apply(ctx, entries)
+}
