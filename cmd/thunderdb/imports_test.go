@@ -18,6 +18,7 @@ var mayImport = map[string][]string{
 	"internal/connlimit":   {},
 	"internal/filewatch":   {},
 	"internal/namespace":   {},
+	"internal/headroom":    {},
 	"internal/gate":        {},
 	"internal/doccheck":    {},
 	"internal/ringmodel":   {},
@@ -30,7 +31,7 @@ var mayImport = map[string][]string{
 	"kv/kvtest":            {"kv"},
 	"kv/memcachekv":        {"internal/gate", "kv"},
 	"kv/memorykv":          {"kv"},
-	"kv/pebblekv":          {"internal/logthrottle", "kv"},
+	"kv/pebblekv":          {"internal/headroom", "internal/logthrottle", "kv"},
 	"kv/rediskv":           {"internal/gate", "kv"},
 	"internal/ingest":      {"internal/charset"},
 	"client":               {"internal/charset", "internal/ingest"},
@@ -67,6 +68,7 @@ var mayImport = map[string][]string{
 		"node/internal/retention",
 		"internal/logthrottle", "kv", "node/antientropy", "node/clock", "node/hints", "node/peer", "node/replica",
 		"node/topology", "ring",
+		"internal/headroom",
 	},
 	"node": {
 		"internal/namespace",
@@ -112,7 +114,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/thunderdb/e2e": {},
 	"deploy":            {},
-	"node/nodetest":     {"kv", "kv/memorykv", "membership", "node", "node/peer", "node/topology", "ring"},
+	"node/nodetest":     {"internal/headroom", "kv", "kv/memorykv", "membership", "node", "node/peer", "node/topology", "ring"},
 	"ring/ringtest":     {"ring"},
 }
 
