@@ -103,7 +103,7 @@ func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 			nodes, old := startReleased(t, rollingRelease, store), released(t, rollingRelease)
 			bulk(t, nodes[0], 2000)
 			load := startTraffic(t, seeded(t), true, nodes...)
-			counted := 0
+			counted, counters := 0, []string{ownedBy(t, nodes[0], "n1"), ownedBy(t, nodes[0], "n2"), ownedBy(t, nodes[0], "n3")}
 			roll := func(n *node, program string) {
 				n.restartAs(program)
 				awaitReady(t, n)
@@ -111,9 +111,9 @@ func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 				load.more(100)
 				for _, through := range nodes { // read-modify-write between any two versions
 					counted++
-					for key := range 4 {
-						if out, errs, _ := through.try("add", fmt.Sprint("counter", key), "1"); out != fmt.Sprintln(counted) {
-							t.Fatalf("add through %s: %q %s, want %d", through.name, out, errs, counted)
+					for _, key := range counters {
+						if r := send(http.MethodPatch, through.key(key), `{"add":1}`); strings.TrimSpace(r.body) != fmt.Sprint(counted) {
+							t.Fatalf("add to %s through %s: %d %s, want %d", key, through.name, r.status, r.body, counted)
 						}
 					}
 				}
