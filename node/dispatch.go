@@ -112,7 +112,8 @@ func (d *dispatch) send(ctx context.Context, m *ring.Member, part []int) {
 
 // review resolves the unknown outcomes of the last try, and returns the operations to try again.
 func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
-	if !slices.ContainsFunc(d.results, func(r kv.Result) bool { return !final(r.Err) }) {
+	failed := func(i int) bool { return !final(d.results[i].Err) }
+	if !slices.ContainsFunc(parts, func(part []int) bool { return slices.ContainsFunc(part, failed) }) {
 		return nil
 	}
 	sent := slices.Concat(parts...)

@@ -131,3 +131,15 @@ func TestOperationsOnAKeyKeepTheirOrderAfterARetry(t *testing.T) {
 		}
 	})
 }
+
+func TestAPanickingFunctionFailsOnlyItsOperation(t *testing.T) {
+	t.Parallel()
+	panics := func(*kv.Entry, [][]byte, int64) (*kv.Entry, []byte, error) { panic("bug") }
+	scenario(t, Options{Functions: map[string]kv.Func{"add": kv.Add, "panic": panics}}, func(t *testing.T, c *Cluster) {
+		ops := []kv.Op{increment("k"), increment("k"), increment("k")}
+		ops[1].Change.Func = "panic"
+		if r := c.DoAll(t.Context(), "n1", ops); r[1].Err == nil || string(r[2].Entry.Value) != "2" {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
