@@ -229,6 +229,9 @@ func (r *round) took(c *replicaCall, err error) {
 
 // awaitStragglers waits a moment for the replicas that have not answered.
 func (r *round) awaitStragglers(ctx context.Context) {
+	if r.silent(0, time.Now()) != 0 { // it would be in vain
+		return
+	}
 	moment := time.NewTimer(replica.Patience)
 	defer moment.Stop()
 	select {

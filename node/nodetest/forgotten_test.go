@@ -134,7 +134,7 @@ func TestGivenUpByForce(t *testing.T) {
 		c.Heal()
 		for _, name := range given {
 			c.Await(name+" to serve no more", func() error {
-				if err := c.Node(name).Ready(); !errors.Is(err, node.ErrNotReady) || !strings.Contains(err.Error(), "by force") {
+				if err := c.Node(name).Ready(); !errors.Is(err, node.ErrNotReady) || !strings.Contains(err.Error(), "force-removed") {
 					return fmt.Errorf("ready: %w", err)
 				}
 				return nil

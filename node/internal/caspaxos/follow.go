@@ -66,3 +66,10 @@ func (w *recentWrites) remember(r *register, under Replicas) {
 	defer w.mu.Unlock()
 	*w.slot(r.key) = recentWrite{version: r.ballot, under: under, follows: r.follows}
 }
+
+// forget ends a key's sequence of rounds without promises.
+func (w *recentWrites) forget(r *register) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	*w.slot(r.key), r.follows = recentWrite{}, 0
+}

@@ -150,7 +150,7 @@ func (b *batch) prepare(ctx context.Context) {
 			r.fail(kv.Result{Err: err})
 			continue
 		}
-		r.follows = 0
+		b.recent.forget(r) // this ballot's promises would block the successor
 		registers = append(registers, r)
 		ops = append(ops, kv.Op{Verb: kv.Promise, Entry: kv.Entry{Key: r.key, Version: r.ballot}})
 	}

@@ -123,4 +123,5 @@ func TestBarrierStopsALateAttempt(t *testing.T) {
 	if r := run("prepare withdraw", late)[0]; !errors.Is(r.Err, attempt.ErrExpired) || string(a.held["k"].Value) != "a" {
 		t.Errorf("got %+v, and the key holds %q", r, a.held["k"].Value)
 	}
+	run("prepare accept", appending("k", "c")) // the withdrawal may not have arrived yet
 }
