@@ -141,6 +141,9 @@ type Member struct {
 	StoreBytes    int64 `json:"store_bytes"`           // memory or disk in use
 	StoreLimit    int64 `json:"store_limit,omitempty"` // current capacity in bytes; 0 if unknown
 	Tombstones    int64 `json:"tombstones,omitempty"`  // deleted and expired keys that still take space
+
+	Eviction string `json:"eviction,omitempty"` // policy, such as noeviction
+	Evicted  int64  `json:"evicted,omitempty"`  // keys since the node started
 }
 
 // The states of a cluster.

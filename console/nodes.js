@@ -49,10 +49,10 @@ function nameOf({ name, status, zone, http, trouble, lacks, silent }, asked) {
   ];
 }
 
-function storeOf({ store_bytes: used, store_limit: limit }) {
+function storeOf({ store_bytes: used, store_limit: limit, eviction = "noeviction" }) {
   if (!limit) return bytes(used);
   const part = Math.min(1, used / limit);
   return [bytes(used), el("small", {}, `of ${bytes(limit)}`),
-    svg("svg", { class: part > 0.8 ? "full high" : "full", viewBox: "0 0 1 1", preserveAspectRatio: "none" },
+    svg("svg", { class: part > 0.8 && eviction === "noeviction" ? "full high" : "full", viewBox: "0 0 1 1", preserveAspectRatio: "none" },
       svg("rect", { width: part, height: 1 }))];
 }

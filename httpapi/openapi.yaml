@@ -679,6 +679,8 @@ components:
         request_micros: {type: integer, description: Sum of their latencies in microseconds}
         repaired: {type: integer, description: Entries repaired since startup}
         store_bytes: {type: integer, description: Memory or disk in use}
+        eviction: {type: string, description: Eviction policy}
+        evicted: {type: integer, description: Keys evicted since the node started}
         store_limit: {type: integer, description: Current store capacity in bytes}
         tombstones: {type: integer, description: Deleted and expired keys that still take space}
     ReplicasPlan:

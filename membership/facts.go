@@ -52,6 +52,8 @@ type NodeMeta struct {
 	// Deprecated: Use topology.State.Progress.
 	Ack, Sync, Done uint64
 	Levels          Levels
+	// Eviction is the number of the node's eviction policy, or 0 if it never evicts.
+	Eviction uint8
 }
 
 // Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
@@ -123,6 +125,7 @@ func (f *NodeMeta) encode() ([]byte, error) {
 	for _, level := range []uint32{f.Levels.Supported, f.Levels.Required, f.Levels.Enabled} {
 		buf = binary.AppendUvarint(buf, uint64(level))
 	}
+	buf = binary.AppendUvarint(buf, uint64(f.Eviction))
 	if len(buf) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("%d bytes: %w", len(buf), ErrTooLong)
 	}
@@ -183,6 +186,7 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 	}
 	if len(r.buf) > 0 { // release 5c5d0bd ends here
 		f.Levels = Levels{Supported: uint32(r.uvarint()), Required: uint32(r.uvarint()), Enabled: uint32(r.uvarint())}
+		f.Eviction = uint8(r.uvarint())
 	}
 	if !r.ok || len(f.Cluster) > MaxCluster {
 		return NodeMeta{}, fmt.Errorf("%d bytes: %w", len(buf), errBadFacts)

@@ -115,6 +115,9 @@ type MemberState struct {
 	Trouble                  string // why it does without its store, "" where it does not
 	Lacks                    string // why it does not hold all its copies, "" where it does
 	Silent                   bool   // it has not answered: what it holds is not known
+	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
+	Eviction string
+	Evicted  int64
 	// These are as in health.Work.
 	Requests, RequestMicros, Repaired int64
 	StoreBytes, StoreLimit            int64

@@ -76,7 +76,7 @@ type question struct {
 // replies wait so long.
 func (p *poll) askNext(ctx context.Context, dst []byte) {
 	n := p.n
-	q := question{newCallOfOne(p.s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: p.key}, Blind: p.blind || p.asked > 0}), p.order[p.asked]}
+	q := question{newCallOfOne(p.s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: p.key, Version: n.replica.Floor(p.key)}, Blind: p.blind || p.asked > 0}), p.order[p.asked]}
 	q.Lane = peer.ReplicaReads
 	p.asked++
 	switch m := p.to.Members[q.at]; {

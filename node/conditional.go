@@ -167,13 +167,15 @@ func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
 // promises is a finished prepare round.
 type promises struct {
 	*round
-	found []promised // filled by Result
+	found  []promised // filled by Result
+	waited bool       // for the replicas beyond a majority
 }
 
 // promised is the newest entry that a prepare round has found, and its holders.
 type promised struct {
 	entry   kv.Entry
 	holders quorum.Mask
+	evicted bool // the key counts as absent, but a replica may still hold it
 }
 
 // Result implements [caspaxos.Promises].
@@ -181,7 +183,9 @@ func (p *promises) Result(ctx context.Context, i int) kv.Result {
 	_, err := p.outcome(ctx, i)
 	switch said := p.said(i); {
 	case err == nil:
-		p.found[i] = newestPromised(said.answers, p.node)
+		if p.found[i], err = p.newestUnevicted(ctx, i, said.answers); err != nil {
+			break
+		}
 		p.found[i].entry.Key = p.ops[i].Key
 		return kv.Result{Entry: p.found[i].entry, Receipt: kv.Receipt{N: p.to[i].N, Need: p.to[i].Read.Need, Ring: p.s.Version()}}
 	case said.barred && !errors.Is(err, peer.ErrStale):
@@ -194,7 +198,7 @@ func (p *promises) Result(ctx context.Context, i int) kv.Result {
 // so it keeps its value until it has expired by the clocks of a majority.
 func newestPromised(answers []quorum.Answer, n *Node) promised {
 	if at, holders := quorum.Newest(answers, n.clock.Passed()); at >= 0 {
-		return promised{answers[at].Entry, holders}
+		return promised{entry: answers[at].Entry, holders: holders}
 	}
 	return promised{}
 }
@@ -202,6 +206,9 @@ func newestPromised(answers []quorum.Answer, n *Node) promised {
 // Stable implements [caspaxos.Promises].
 func (p *promises) Stable(ctx context.Context, i int) bool {
 	found, to := &p.found[i], &p.to[i]
+	if found.evicted {
+		return false
+	}
 	return found.entry.Version.IsZero() || to.Write.Reached(found.holders) ||
 		to.Write.Reached(p.node.holders(ctx, p.s, to, &found.entry, found.holders))
 }

@@ -31,6 +31,8 @@ func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte
 	for attempt := 0; ; attempt++ {
 		e, receipt, err := n.find(ctx, s, op, dst)
 		switch {
+		case errors.Is(err, errEvicted):
+			err = cmp.Or(acceptors{n, s}.restamp(ctx, op.Key), err)
 		case !errors.Is(err, errPromised):
 		case e.Version != blocked:
 			blocked, since = e.Version, time.Now()
@@ -83,6 +85,7 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 	p := s.Ring.Partition(op.Key)
 	if n.alone(s, p) && op.Need <= 1 {
 		e, err := n.replica.Get(ctx, op, dst)
+		n.touch(op.Key)
 		return foundAlone(s, e, err)
 	}
 	receipt := kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
@@ -93,6 +96,9 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 	receipt.N, receipt.Need = to.N, to.Read.Need
 	answers, err := n.collect(ctx, s, &to, op, dst)
 	receipt.Answered = len(answers)
+	if err == nil {
+		answers, err = n.dropEvicted(ctx, s, &to, op.Key, answers)
+	}
 	if err != nil {
 		return kv.Entry{}, receipt, err
 	}
@@ -189,6 +195,8 @@ func (n *Node) confirm(
 		return e, repaired, nil
 	case errors.Is(err, peer.ErrStale):
 		return kv.Entry{}, 0, err
+	case r.said(0).evicted:
+		return kv.Entry{}, 0, errEvicted
 	case r.said(0).newer:
 		return kv.Entry{}, 0, overtaken(err)
 	case r.said(0).barred:

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -24,6 +26,7 @@ func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []
 	if n.allAlone(a.s, ops) {
 		n.replica.Read(ctx, ops, results, a.room)
 		for i := range results {
+			n.touch(ops[i].Key)
 			e, receipt, err := foundAlone(a.s, results[i].Entry, results[i].Err)
 			results[i] = n.shown(&ops[i], e, receipt, err)
 		}
@@ -138,7 +141,7 @@ func (m *many) callsByReplica() (calls []*replicaCall) {
 		m.to[i], m.answers[i] = to, make([]quorum.Answer, 0, to.Read.Need)
 		key := bytes.Clone(op.Key) // who answers late may do so when the caller's bytes are gone
 		for rank, at := range order[:to.Read.Need] {
-			callOf(&calls, to.Members[at]).add(i, at, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, Blind: op.Blind || rank > 0})
+			callOf(&calls, to.Members[at]).add(i, at, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key, Version: m.n.replica.Floor(key)}, Blind: op.Blind || rank > 0})
 		}
 	}
 	return calls
@@ -152,6 +155,10 @@ func (m *many) agreed(i int, now int64) (kv.Entry, kv.Receipt, bool) {
 		return kv.Entry{}, kv.Receipt{}, false
 	}
 	receipt := kv.Receipt{N: to.N, Need: to.Read.Need, Answered: len(m.answers[i]), Ring: m.s.Version()}
+	if slices.ContainsFunc(m.answers[i], isFloor) {
+		return kv.Entry{}, receipt, m.n.verdictOn(m.ops[i].Key, to, m.answers[i]) == evict.Gone
+	}
+	m.n.shareAccess(m.ops[i].Key, to, m.answers[i])
 	at, holders := quorum.Newest(m.answers[i], now)
 	if at < 0 {
 		return kv.Entry{}, receipt, true

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -95,6 +96,8 @@ type Node struct {
 	id         uint64 // storage identity, in the stamps of writes that it coordinates
 	logger     hclog.Logger
 	store      kv.Store
+	cache      evict.Cache // of store; nil without an eviction policy
+	accesses   accessQueues
 	stall      *replica.StallDetector // of store
 	replica    *replica.Replica
 	hlc        *kv.Clock // the hybrid logical clock that stamps
@@ -148,7 +151,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		cfg.TombstoneGrace = maintenance.DefaultGrace
 	}
 	n := &Node{
-		cfg: cfg, store: store, pool: pool, logger: logger,
+		cfg: cfg, store: store, cache: evict.CacheOf(store), pool: pool, logger: logger,
 		hlc: kv.NewClock(cfg.Wall), locks: newKeyLocks(), leave: make(chan struct{}, 1), began: time.Now(), hangUp: func() {},
 		memory: peer.NewMemory(cfg.Memory), windows: budget.New(cmp.Or(cfg.Memory.Size()/16, 2*diskLoad.windows)),
 	}
@@ -210,7 +213,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		return err
 	}
 	n.keeper.Manage(n.upkeep)
-	return nil
+	return n.announceEviction()
 }
 
 // loadState reads what the store has saved about the cluster.
@@ -288,7 +291,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchPulse, n.watchLacks, n.keepTime, n.upkeep.Run, n.leaves,
-		n.watchQuarantine, n.gossipSeeds, n.levels.Run,
+		n.watchQuarantine, n.gossipSeeds, n.levels.Run, n.watchEviction,
 	} {
 		group.Go(func() error { return run(ctx) })
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -68,7 +69,7 @@ func (n *Node) ownStats() health.Stats {
 	out.Tombstones = max(0, held.Entries-held.Keys)
 	out.TombstoneBytes = n.retention.Bytes(out.Tombstones)
 	if free, total := n.Room(); total > 0 {
-		out.StoreLimit = held.Resident + free
+		out.StoreLimit = min(held.Resident+free, total)
 		out.StoreFree, out.StoreSize = free, total
 	}
 	if n.cfg.Process != nil {
@@ -84,6 +85,7 @@ func (n *Node) ownStats() health.Stats {
 	if err := n.idles(); err != nil {
 		out.Waits = err.Error()
 	}
+	_, out.Evicted = n.Eviction()
 	out.Quarantine = n.quarantineState()
 	out.Unchecked = n.upkeep.Unchecked()
 	if err := cmp.Or(n.clock.Full(), n.lacking()); err != nil {
@@ -121,6 +123,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 		Change: v.Change, Settled: v.Settled(), UnderReplicated: c.Lacking, Unserved: c.Unserved,
 	}
 	out.Problems = health.WithDataLoss(out.Problems, s, view, held, nil)
+	out.Problems = append(out.Problems, n.evictionWarnings(view)...)
 	out.State = health.Worst(out.Problems)
 	if repairs, ok := n.upkeep.Repairs(); ok {
 		out.LastRepair = repairs.Alike
@@ -176,6 +179,7 @@ func memberState(seen membership.Node, held map[string]health.Stats) MemberState
 		Name: seen.Name, HTTP: seen.HTTP, Peer: seen.Peer, Gossip: seen.Gossip,
 		Status: string(seen.Status), Weight: max(1, seen.Weight), Zone: seen.Zone,
 		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Software: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
+		Eviction: evict.Policy(seen.Eviction).String(), Evicted: has.Evicted,
 		Silent: !answered, Requests: has.Requests, RequestMicros: has.Micros, Repaired: has.Repaired,
 		StoreBytes: has.StoreBytes, StoreLimit: has.StoreLimit, Tombstones: has.Tombstones,
 	}
@@ -270,6 +274,7 @@ func (n *Node) replicaState(ctx context.Context, s *topology.State, m *ring.Memb
 	switch {
 	case errors.Is(held.Err, kv.ErrNotFound):
 		r.State = stateAbsent
+		return r
 	case held.Err != nil:
 		return r
 	case held.Entry.Expired(n.clock.Now()):

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -20,6 +21,7 @@ type vote struct {
 	durable int
 	hinted  int
 	newer   bool       // somebody holds a newer version
+	evicted bool       // that version is an eviction floor
 	barred  bool       // somebody has promised to take nothing so old
 	met     kv.Version // the newest that was promised or held where a promise was refused
 	over    bool
@@ -52,7 +54,7 @@ func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
 		if result.Existed {
 			v.never = v.never.With(bit)
 		}
-		v.newer = true
+		v.newer, v.evicted = true, v.evicted || evict.IsFloor(result.Entry.Version)
 		v.faults = append(v.faults, fmt.Errorf("%s holds a newer version", m.Name))
 	default:
 		v.no = v.no.With(bit)

@@ -145,11 +145,14 @@ func (n *Node) newest(ctx context.Context, s *topology.State, p int, op *kv.Op) 
 }
 
 func (n *Node) newestOf(answers []quorum.Answer) kv.Result {
-	at, _ := quorum.Newest(answers, n.clock.Now())
-	if at < 0 {
-		return kv.Result{Err: kv.ErrNotFound}
+	held := withoutFloors(answers)
+	if at, _ := quorum.Newest(held, n.clock.Now()); at >= 0 {
+		return kv.Result{Entry: held[at].Entry}
 	}
-	return kv.Result{Entry: answers[at].Entry}
+	if at, _ := quorum.Newest(answers, n.clock.Now()); at >= 0 { // a write must exceed the eviction floors
+		return kv.Result{Entry: kv.Entry{Version: answers[at].Entry.Version, Deleted: true}}
+	}
+	return kv.Result{Err: kv.ErrNotFound}
 }
 
 // decide judges an operation by what its key holds now, and err by which that is not known. It

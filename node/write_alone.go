@@ -59,6 +59,9 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 		value = nil // what the function answers may refer to it
 	}
 	old, err := n.store.Get(ctx, op.Key, value)
+	if depends(op) {
+		n.touch(op.Key)
+	}
 	if op.Verb != kv.Update && cap(old.Value) > cap(sc.value) {
 		sc.value = old.Value[:0] // the store made it larger
 	}

@@ -15,21 +15,26 @@ import (
 	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
-// memoryPolicy says that a full node refuses writes, and drops no key for them. Programs that keep
-// queues here ask.
-const memoryPolicy = "noeviction"
+// eviction returns maxmemory_policy and evicted_keys.
+func (s *Server) eviction() (policy string, evicted int64) {
+	if s.cfg.Eviction == nil {
+		return "noeviction", 0
+	}
+	return s.cfg.Eviction()
+}
 
 // setting is a row of CONFIG GET.
 type setting struct{ name, value string }
 
 func (s *Server) settings() []setting {
 	_, maxMemory := s.memoryUsage()
+	policy, _ := s.eviction()
 	return []setting{
 		{"appendonly", "no"},
 		{"databases", "1"},
 		{"maxclients", strconv.Itoa(s.cfg.Connections)},
 		{"maxmemory", fmt.Sprint(maxMemory)},
-		{"maxmemory-policy", memoryPolicy},
+		{"maxmemory-policy", policy},
 		{"notify-keyspace-events", ""},
 		{"proto-max-bulk-len", strconv.Itoa(s.cfg.Value)},
 		{"save", ""},

@@ -67,6 +67,8 @@ type Config struct {
 	// MemoryUsage returns used_memory and maxmemory for INFO, in bytes. If it is nil, INFO reports
 	// the Go heap and its limit.
 	MemoryUsage func() (used, limit int64)
+	// Eviction returns maxmemory_policy and evicted_keys. If it is nil, the policy is noeviction.
+	Eviction func() (policy string, evicted int64)
 }
 
 const (

@@ -87,9 +87,10 @@ func (s *Server) memoryUsage() (used, limit int64) {
 
 func infoMemory(c *conn) []string {
 	used, limit := c.s.memoryUsage()
+	policy, _ := c.s.eviction()
 	return []string{
 		fmt.Sprint("used_memory:", used), "used_memory_human:" + humanBytes(used),
-		fmt.Sprint("maxmemory:", limit), "maxmemory_human:" + humanBytes(limit), "maxmemory_policy:" + memoryPolicy,
+		fmt.Sprint("maxmemory:", limit), "maxmemory_human:" + humanBytes(limit), "maxmemory_policy:" + policy,
 	}
 }
 
@@ -107,12 +108,14 @@ func infoStats(c *conn) []string {
 	for _, n := range s.errorCounts() {
 		failed += n
 	}
+	_, evicted := c.s.eviction()
 	return []string{
 		fmt.Sprint("total_connections_received:", c.s.lastID.Load()),
 		fmt.Sprint("total_commands_processed:", c.s.processed()),
 		fmt.Sprint("instantaneous_ops_per_sec:", s.perSecond.Load()),
 		fmt.Sprint("total_net_input_bytes:", s.received.Load()),
 		fmt.Sprint("total_net_output_bytes:", s.sent.Load()),
+		fmt.Sprint("evicted_keys:", evicted),
 		fmt.Sprint("keyspace_hits:", s.hits.Load()),
 		fmt.Sprint("keyspace_misses:", s.misses.Load()),
 		fmt.Sprint("pubsub_channels:", subscribed[channels]),

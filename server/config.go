@@ -108,6 +108,9 @@ type Store struct {
 	// MaxMemory is the capacity of the memory store in bytes. When it is full, writes fail with
 	// client.ErrFull. The default is half of Limits.Memory.
 	MaxMemory int64
+	// Eviction makes a full memory store evict keys instead: allkeys-lru, allkeys-lfu, volatile-lru
+	// or volatile-ttl. The default is noeviction. Use the same policy on all members.
+	Eviction string
 	// Discard makes a node with the memory store shut down without draining. See [Server.Run].
 	Discard bool
 }

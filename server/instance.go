@@ -175,7 +175,7 @@ func (i *instance) open(ctx context.Context) error {
 	i.resp = redisapi.New(redisapi.Config{
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
-		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(),
+		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
 	}, i.node, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls))

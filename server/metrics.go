@@ -18,7 +18,7 @@ func newRegistry(n *node.Node, further prometheus.Collector) *prometheus.Registr
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		holdings(n), readiness(n), upkeep(n.Upkeep), condition(n.Status),
+		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status),
 	)
 	if further != nil {
 		registry.MustRegister(further)
@@ -87,6 +87,17 @@ func holdings(n *node.Node) *metrics {
 		}
 		return []float64{float64(held.Keys), float64(max(0, held.Entries-held.Keys)), float64(held.Bytes), float64(held.Resident), free, size}, nil
 	}}
+}
+
+func evictions(n *node.Node) prometheus.Collector {
+	policy, _ := n.Eviction()
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "thunderdb_evicted_keys_total", Help: "Live keys that this node has evicted to free memory.",
+		ConstLabels: prometheus.Labels{"policy": policy},
+	}, func() float64 {
+		_, evicted := n.Eviction()
+		return float64(evicted)
+	})
 }
 
 func readiness(n *node.Node) *metrics {

@@ -41,6 +41,7 @@ var flagOf = map[string]string{
 	"Store.URL":            "--store",
 	"Store.NoSync":         "--sync=false",
 	"Store.MaxMemory":      "--max-memory",
+	"Store.Eviction":       "--eviction",
 	"Limits.Value":         "--max-value",
 	"Limits.Transfer":      "--transfer-rate",
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memcachekv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -63,7 +64,21 @@ func (s *Store) check(setting settingNames) error {
 	if s.NoSync && s.kind() != storeDisk {
 		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.shown())
 	}
+	if err := s.checkEviction(setting); err != nil {
+		return err
+	}
 	return s.checkMaxMemory(setting)
+}
+
+func (s *Store) checkEviction(setting settingNames) error {
+	policy, err := evict.ParsePolicy(s.Eviction)
+	if err != nil {
+		return fmt.Errorf("%s: %w", setting("Store.Eviction"), err)
+	}
+	if policy != evict.None && s.kind() != storeMemory {
+		return fmt.Errorf("%s %s is for %s memory, not for %s", setting("Store.Eviction"), policy, setting("Store.URL"), s.shown())
+	}
+	return nil
 }
 
 // checkMaxMemory returns an error where no store could have that limit.
@@ -74,15 +89,15 @@ func (s *Store) checkMaxMemory(setting settingNames) error {
 	if s.kind() != storeMemory {
 		return fmt.Errorf("%s is for %s memory, not for %s", setting("Store.MaxMemory"), setting("Store.URL"), s.shown())
 	}
-	store, err := openMemory(s.MaxMemory)
+	store, err := s.openMemory(s.MaxMemory)
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", setting("Store.MaxMemory"), humanize.IBytes(uint64(s.MaxMemory)), err)
 	}
 	return store.Close()
 }
 
-func openMemory(bytes int64) (*memorykv.Store, error) {
-	return memorykv.New(memorykv.Options{MaxBytes: bytes})
+func (s *Store) openMemory(bytes int64) (*memorykv.Store, error) {
+	return memorykv.New(memorykv.Options{MaxBytes: bytes, Eviction: s.Eviction})
 }
 
 // nodeStore is what a node needs of its store, whichever it is.
@@ -103,7 +118,7 @@ func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logge
 	defer stop()
 	switch s.kind() {
 	case storeMemory:
-		store, err = openMemory(max(memory.Store, s.MaxMemory))
+		store, err = s.openMemory(max(memory.Store, s.MaxMemory))
 	case storeDisk:
 		store, err = pebblekv.Open(s.dir(), pebblekv.Options{
 			NoSync: s.NoSync, CacheBytes: memory.Store, MemTableBytes: memory.MemTable, OpenTables: memory.OpenTables, Logger: logger,

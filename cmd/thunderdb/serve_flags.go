@@ -63,7 +63,8 @@ func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
 func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.cfg.Store.URL, "store", "memory", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...]")
 	f.BoolVar(&o.sync, "sync", true, "on the disk store, fsync before acknowledging a write; with --sync=false a process or machine crash loses the latest acknowledged writes")
-	f.Var((*byteSize)(&o.cfg.Store.MaxMemory), "max-memory", "capacity of the memory store; when it is full, writes get 507 while reads and deletes continue (default: half of the container's or machine's memory)")
+	f.Var((*byteSize)(&o.cfg.Store.MaxMemory), "max-memory", "capacity of the memory store; when it is full and --eviction frees nothing, writes get 507 while reads and deletes continue (default: half of the container's or machine's memory)")
+	f.StringVar(&o.cfg.Store.Eviction, "eviction", "noeviction", "`POLICY` by which a full memory store evicts keys: noeviction, allkeys-lru, allkeys-lfu, volatile-lru or volatile-ttl; use the same on all members")
 	o.cfg.Limits.Value = 1 << 20
 	f.Var((*byteSize)(&o.cfg.Limits.Value), "max-value", "maximum size of a value")
 	f.StringVar(&o.data, "data", "", "load `FILE` in the background, as thunderdb import does")

@@ -128,6 +128,7 @@ func details(s *client.Cluster, now time.Time) string {
 	if len(tombstones) > 0 {
 		lines = append(lines, "tombstones: "+strings.Join(tombstones, ", "))
 	}
+	lines = append(lines, evictionLines(s.Members)...)
 	if s.Change != nil {
 		lines = append(lines, changing(s.Change))
 	}
@@ -138,6 +139,20 @@ func details(s *client.Cluster, now time.Time) string {
 		return ""
 	}
 	return strings.Join(lines, "\n") + "\n"
+}
+
+// evictionLines returns a line for each eviction policy in use.
+func evictionLines(members []client.Member) (lines []string) {
+	counts := map[string][]string{}
+	for _, m := range members {
+		if m.Eviction != "" && m.Eviction != "noeviction" && !m.Silent {
+			counts[m.Eviction] = append(counts[m.Eviction], fmt.Sprintf("%d on %s", m.Evicted, m.Name))
+		}
+	}
+	for _, policy := range slices.Sorted(maps.Keys(counts)) {
+		lines = append(lines, fmt.Sprintf("keys evicted (%s): %s", policy, strings.Join(counts[policy], ", ")))
+	}
+	return lines
 }
 
 // changing says in words how far a change of the ring is.

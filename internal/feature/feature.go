@@ -31,6 +31,8 @@ const (
 	KeyRanges Level = 1
 	// Flush deletes a whole database with one timestamp.
 	Flush Level = 1
+	// Eviction lets replicas evict keys, and answer with eviction floors.
+	Eviction Level = 1
 	// PromisePages changes how replicas save their CASPaxos promises.
 	PromisePages Level = 1
 	// Collections adds hashes, lists, sets and sorted sets, and the HyperLogLog commands.

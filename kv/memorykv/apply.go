@@ -22,20 +22,24 @@ const (
 // Apply implements [kv.Store]. It ignores ctx, for it never waits long. A value
 // that there is no room for does not keep it from the entries behind.
 func (m *Store) Apply(_ context.Context, entries []kv.Entry, done []kv.Applied) error {
+	return m.applyAll(entries, done, false)
+}
+
+func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, ignoreFloors bool) error {
 	if len(entries) == 1 { // as most often
 		places := [1]place{m.place(entries[0].Key)}
-		return m.apply(&batch{entries: entries, done: done, places: places[:]})
+		return m.apply(&batch{entries: entries, done: done, places: places[:], ignoreFloors: ignoreFloors})
 	}
 	if len(entries) <= smallBatch {
 		var places [smallBatch]place
 		for i := range entries {
 			places[i] = m.place(entries[i].Key)
 		}
-		return m.apply(&batch{entries: entries, done: done, places: places[:len(entries)]})
+		return m.apply(&batch{entries: entries, done: done, places: places[:len(entries)], ignoreFloors: ignoreFloors})
 	}
 	b := batches.Get().(*batch)
 	defer b.release()
-	b.entries, b.done = entries, done
+	b.entries, b.done, b.ignoreFloors = entries, done, ignoreFloors
 	b.sort(m)
 	return m.apply(b)
 }
@@ -48,6 +52,8 @@ type batch struct {
 	order   []int32      // the entries' indices by shard; nil is their own order
 	starts  []int32      // by shard, where its next entry goes in order
 	warmed  slot         // means nothing, but that warm must read
+
+	ignoreFloors bool // see cache.Admit
 }
 
 // batches keeps the room that sorting takes.
@@ -123,12 +129,15 @@ func (m *Store) apply(b *batch) error {
 	var full error
 	work := maxReclaim
 	for n := 0; n < len(b.entries); {
+		if m.cache != nil {
+			m.cache.keepHeadroom()
+		}
 		next, lacking, err := m.applyRun(b, n)
 		if err != nil {
 			return err
 		}
 		n = next
-		if lacking == 0 || m.reclaim(lacking, &work) {
+		if lacking == 0 || m.evictFor(lacking) || m.reclaim(lacking, &work) {
 			continue // with the entry that there was no room for
 		}
 		full = m.full
@@ -157,7 +166,12 @@ func (m *Store) applyRun(b *batch, n int) (next, lacking int, err error) {
 			break
 		}
 		e := &b.entries[i]
-		was, held, lacking := m.offer(s, b.places[i], e)
+		var was, held kv.Version
+		if m.cache == nil {
+			was, held, lacking = m.offer(s, b.places[i], e)
+		} else {
+			was, held, lacking = m.cache.offer(s, b.places[i], e, b.ignoreFloors)
+		}
 		if lacking > 0 {
 			return n, lacking, nil
 		}
@@ -213,6 +227,7 @@ func (m *Store) insert(s *shard, at place, d *draft) (lacking int) {
 	t.insert(newSlot(at.tag, l))
 	t.used++
 	s.entries++
+	m.cache.account(footprint(d.flags, d.size))
 	m.count(s, at.table, d.Entry)
 	return 0
 }
@@ -232,6 +247,7 @@ func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft)
 		}
 	}
 	old.key = d.Key // the old record may be overwritten
+	m.cache.account(footprint(d.flags, d.size) - footprint(old.flags, old.size))
 	m.uncount(s, table, old)
 	m.count(s, table, d.Entry)
 	return 0

@@ -43,8 +43,9 @@ type slab [slabSize]byte
 
 // fill is how far a slab is filled.
 type fill struct {
-	used uint16 // bytes that records and filler take, from the beginning
-	live uint16 // bytes of records that are not dead
+	used   uint16 // bytes that records and filler take, from the beginning
+	live   uint16 // bytes of records that are not dead
+	pinned bool   // eviction has found no evictable record here
 }
 
 // dead returns the bytes that evacuating the slab would win.

@@ -19,11 +19,12 @@ const (
 // evacuate moves the live records of the shard's worst slab to its head, and
 // reports whether there was one to evacuate.
 func (m *Store) evacuate(s *shard) bool {
+	id := s.arena.victim()
+	return id != 0 && m.evacuateSlab(s, id)
+}
+
+func (m *Store) evacuateSlab(s *shard, id int) bool {
 	a := &s.arena
-	id := a.victim()
-	if id == 0 {
-		return false
-	}
 	data := a.slabs[id][:a.fills[id].used]
 	if id == a.head && !a.newHead() {
 		return false

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
 )
 
 const (
@@ -21,6 +23,8 @@ const (
 type dictionary struct {
 	types interner[string]
 	nodes interner[uint64] // of versions
+
+	evictable evict.Scope // the entries whose records get a usage
 }
 
 // typeID returns the number of a content type; ok is false where it has to be

@@ -47,6 +47,15 @@ func (m *Store) purgeRun(refs []kv.Ref, purged []bool, n int) (next int, err err
 // purge removes what a shard, which is locked, holds of a key in this version,
 // and reports whether it did.
 func (m *Store) purge(s *shard, at place, ref *kv.Ref) bool {
+	removed := m.remove(s, at, ref)
+	if removed && s.arena.wasteful() {
+		m.evacuate(s)
+	}
+	return removed
+}
+
+// remove is purge without compaction, so no other record moves.
+func (m *Store) remove(s *shard, at place, ref *kv.Ref) bool {
 	t := &s.tables[at.table]
 	sl := t.find(&s.arena, at.tag, ref.Key)
 	if sl == nil {
@@ -58,14 +67,12 @@ func (m *Store) purge(s *shard, at place, ref *kv.Ref) bool {
 	}
 	m.uncount(s, at.table, &old)
 	s.entries--
+	m.cache.account(-footprint(old.flags, old.size))
 	s.arena.kill(sl.loc(), old.size)
 	t.remove(t.bucketOf(*sl), *sl)
 	if t.used--; t.used == 0 {
 		m.resident.Add(-int64(int(t.n) * bucketBytes))
 		t.setBuckets(nil)
-	}
-	if s.arena.wasteful() {
-		m.evacuate(s)
 	}
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -17,6 +18,7 @@ import (
 //	expires  with flagExpires 8 bytes
 //	type     1 byte, its number; with flagInlineType uvarint length, bytes
 //	value    uvarint length, bytes
+//	usage    with flagUsage 4 bytes
 //
 // Between records there may be filler: flagFiller, then the uvarint of its
 // size, which counts both; or one byte flagPad.
@@ -28,6 +30,7 @@ const (
 	flagDead // replaced by another record
 	flagFiller
 	flagPad
+	flagUsage // the record may be evicted
 )
 
 // record is a record taken apart, but for its content type. Its slices are
@@ -92,6 +95,9 @@ func (d *dictionary) parse(b []byte) record {
 	}
 	r.value, rest = takeBytes(rest)
 	r.size = len(b) - len(rest)
+	if r.flags&flagUsage != 0 {
+		r.size += len(usage{})
+	}
 	return r
 }
 
@@ -167,6 +173,10 @@ func (d *dictionary) draft(e *kv.Entry) draft {
 	if e.Expires != 0 {
 		r.flags |= flagExpires
 		r.size += 8
+	}
+	if d.evictable != evict.NoKeys && d.evictable.Includes(e) {
+		r.flags |= flagUsage
+		r.size += len(usage{})
 	}
 	var ok bool
 	if r.nodeID, ok = d.nodeID(e.Version.Node); ok {

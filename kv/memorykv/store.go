@@ -37,6 +37,9 @@ type Options struct {
 	// the place of the one it replaces is always taken, and so are tombstones,
 	// each of its key and about 25 bytes, which may take the store above it.
 	MaxBytes int64
+	// Eviction names the eviction policy: noeviction (the default), allkeys-lru, allkeys-lfu,
+	// volatile-lru or volatile-ttl. It needs MaxBytes, and takes effect when a node enables it.
+	Eviction string
 }
 
 // Store is a [kv.Store] in the memory of the process. Its entries are lost when it is
@@ -63,6 +66,7 @@ type Store struct {
 	reclaimed  atomic.Uint32 // counts the shards that reclaim looks at
 	meta       metadata
 	observer   atomic.Pointer[kv.Observer]
+	cache      *cache // nil without an eviction policy
 }
 
 // New returns an empty store. It fails where an option is negative, or
@@ -85,9 +89,12 @@ func New(opts Options) (*Store, error) {
 	if opts.MaxBytes > 0 {
 		m.full = fmt.Errorf("%w: the memory limit of %d bytes is reached", kv.ErrFull, opts.MaxBytes)
 	}
+	if err := m.setEviction(opts.Eviction); err != nil {
+		return nil, fmt.Errorf("memory store: %w", err)
+	}
 	perShard := (opts.Partitions + len(m.shards) - 1) / len(m.shards)
 	empty := len(m.shards) * (shardBytes + perShard*tableBytes)
-	least := int64(empty + len(m.shards)*slabBytes + opts.Partitions*bucketBytes)
+	least := m.resident.Load() + int64(empty+len(m.shards)*slabBytes+opts.Partitions*bucketBytes)
 	least += least / (tableReserve - 1)
 	if opts.MaxBytes > 0 && opts.MaxBytes < least {
 		return nil, fmt.Errorf("memory store: max bytes %d: with %d partitions it must be at least %d bytes",
@@ -157,9 +164,9 @@ func (m *Store) Stats(now int64) kv.Stats {
 	return st
 }
 
-// Room implements [kv.Bounded].
+// Room implements [kv.Bounded]. Memory that eviction can reclaim counts as free.
 func (m *Store) Room() (free, total int64) {
-	return max(0, m.maxBytes-m.resident.Load()), m.maxBytes
+	return max(0, m.maxBytes-m.resident.Load()+m.cache.reclaimable()), m.maxBytes
 }
 
 // Close implements [kv.Store]. Calls that come to a shard afterwards return

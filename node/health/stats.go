@@ -28,6 +28,8 @@ type Stats struct {
 	// Tombstones counts the deleted and expired keys in the store; TombstoneBytes estimates their size.
 	Tombstones     int64 `json:"tombstones,omitempty"`
 	TombstoneBytes int64 `json:"tombstone_bytes,omitempty"`
+	// Evicted counts the keys evicted since the node started.
+	Evicted int64 `json:"evicted,omitempty"`
 	Work
 	Process
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/hints"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -178,7 +179,11 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 		return err
 	}
 	var fault error
+	var rejected []rejection
 	for i, r := range call.Results {
+		if r.Err == nil && evict.IsFloor(r.Entry.Version) {
+			rejected = append(rejected, rejection{ops[i].Entry, r.Entry.Version})
+		}
 		// What is too large for it is so for ever. It knows now that it lacks that.
 		if r.Err == nil || errors.Is(r.Err, kv.ErrTooLarge) {
 			m.hints.Done(to.Storage, given[i])
@@ -186,5 +191,5 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 			fault = fmt.Errorf("send %q to %s: %w", ops[i].Key, to.Name, r.Err)
 		}
 	}
-	return fault
+	return errors.Join(fault, m.followEvictions(ctx, rejected))
 }

@@ -71,7 +71,7 @@ func (m *Maintenance) Pairs() []antientropy.Pair {
 	for at, partitions := range shared {
 		if len(partitions) > 0 {
 			pairs = append(pairs, antientropy.Pair{
-				Remote:     replica.NewRemote(m.Peers, s, &members[at]),
+				Remote:     repairTarget{replica.NewRemote(m.Peers, s, &members[at]), m},
 				Partitions: partitions,
 			})
 		}

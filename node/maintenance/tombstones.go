@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
@@ -237,7 +238,8 @@ func (c *collection) confirm(ctx context.Context, with *replica.Remote, partitio
 	v := veto{keys: map[string]bool{}}
 	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
 		for i, held := range with.Versions(ctx, refs) {
-			if held.Err != nil || held.Entry.Version != refs[i].Version {
+			evicted := evict.IsFloor(held.Entry.Version) && held.Entry.Version.Time >= refs[i].Version.Time
+			if !evicted && (held.Err != nil || held.Entry.Version != refs[i].Version) {
 				v.keys[string(refs[i].Key)] = true
 			}
 		}

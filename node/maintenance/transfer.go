@@ -53,6 +53,9 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 			if err := lacking.error(failed); err != nil {
 				return err
 			}
+			if err := m.inheritFloors(ctx, version); err != nil {
+				return err
+			}
 			return m.takeThresholds(ctx)
 		}
 		if !m.pull(ctx, version, work, failed) {
@@ -198,7 +201,7 @@ func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]
 	for id, from := range work {
 		pulling.Go(func() {
 			other := replica.NewSource(m.Peers, s, from.member, version)
-			local := receiver{m.Replica.Local(true), m.transfer.takeEmptied(from.partitions)}
+			local := receiver{transferTarget{m.Replica.Local(true), m}, m.transfer.takeEmptied(from.partitions)}
 			moved, err := m.copyPaced(ctx, local, other, from, options)
 			m.keep(moved.Done, id, other.Thresholds)
 			mu.Lock()

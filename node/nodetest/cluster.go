@@ -52,6 +52,10 @@ type Options struct {
 	// Forgetful makes the stores not durable: what a node holds ends with its
 	// process.
 	Forgetful bool
+	// MaxMemory is the capacity of each store in bytes: no limit.
+	MaxMemory int64
+	// Eviction holds eviction policies by node name, and under "" for all other nodes: none.
+	Eviction map[string]string
 	// Functions are what nodes can do to keys, beside those of this package.
 	Functions map[string]kv.Func
 	// Log shows what nodes log at Info and above where the test fails or is

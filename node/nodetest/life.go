@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,7 +131,8 @@ func (c *Cluster) prepare(name string) (memory *memorykv.Store, boot uint64, err
 		return nil, 0, fmt.Errorf("%s runs", name)
 	}
 	if c.stores[name] == nil || c.opts.Forgetful {
-		if c.stores[name], err = memorykv.New(memorykv.Options{Partitions: c.opts.Partitions}); err != nil {
+		opts := memorykv.Options{Partitions: c.opts.Partitions, MaxBytes: c.opts.MaxMemory, Eviction: cmp.Or(c.opts.Eviction[name], c.opts.Eviction[""])}
+		if c.stores[name], err = memorykv.New(opts); err != nil {
 			return nil, 0, err
 		}
 	}

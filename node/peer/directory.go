@@ -149,3 +149,9 @@ func (d *Directory) Ask(ctx context.Context, node, question string, in, out any)
 	}
 	return c.Ask(ctx, question, in, out)
 }
+
+// Evicts reports whether a node has announced an eviction policy.
+func (d *Directory) Evicts(name string) bool {
+	node, _ := d.pool.View().Find(name)
+	return node.Eviction != 0
+}

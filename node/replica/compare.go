@@ -164,7 +164,10 @@ type digestAnswer struct {
 
 // Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
 func (r *Replica) Answers() map[string]peer.AnswerFunc {
-	return map[string]peer.AnswerFunc{digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts}
+	return map[string]peer.AnswerFunc{
+		floorsQuestion: r.answerFloors,
+		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
+	}
 }
 
 func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, error) {

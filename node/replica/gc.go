@@ -135,13 +135,13 @@ func (r *Replica) Threshold(key []byte) uint64 {
 	return r.thresholds.of(r.keeper.State().Ring.Partition(key))
 }
 
-// Collected returns the highest GC threshold in Unix milliseconds, and how many entries this process
-// has purged.
+// Collected returns the highest GC threshold or eviction floor in Unix milliseconds, and how many
+// entries this process has purged.
 func (r *Replica) Collected() (threshold, purged int64) {
 	if r.thresholds == nil {
 		return 0, 0
 	}
-	return kv.Version{Time: r.thresholds.highest.Load()}.Wall().UnixMilli(), r.thresholds.purged.Load()
+	return kv.Version{Time: max(r.thresholds.highest.Load(), r.highestFloor())}.Wall().UnixMilli(), r.thresholds.purged.Load()
 }
 
 // maybeLate reports whether any of the operations may be older than a threshold.
@@ -184,6 +184,7 @@ func (r *Replica) refuseLate(ctx context.Context, ops []kv.Op, results []kv.Resu
 		case found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound):
 			results[at[i]] = kv.Result{Err: found.Err}
 		case found.Err == nil && (found.Entry.Live(now) || found.Entry.Version.Compare(op.Version) >= 0):
+		case found.Err != nil && r.Floor(op.Key).Compare(op.Version) > 0: // the store rejects it as evicted
 		default:
 			results[at[i]] = r.late(op.Key)
 		}

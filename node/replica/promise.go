@@ -167,6 +167,7 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 		kv.FailAll(held, err)
 	} else {
 		r.Read(ctx, gets, held, room) // a promise that is left for later is given again
+		r.finishCacheReads(gets, held)
 	}
 	for i := range ops {
 		if results[i].Err == nil {
@@ -191,10 +192,10 @@ func (r *Replica) give(ring uint64, op *kv.Op) kv.Result {
 
 // promised returns the answer to a promise, given what the store holds of its key.
 func (r *Replica) promised(op *kv.Op, held *kv.Result) kv.Result {
-	switch v := held.Entry.Version; {
-	case errors.Is(held.Err, kv.ErrNotFound):
-		return kv.Result{}
-	case held.Err == nil && v.Compare(op.Version) >= 0:
+	if errors.Is(held.Err, kv.ErrNotFound) {
+		held = &kv.Result{Entry: kv.Entry{Version: held.Entry.Version}} // the eviction floor, if any
+	}
+	if v := held.Entry.Version; held.Err == nil && v.Compare(op.Version) >= 0 {
 		r.Promises.met(op.Key, v)
 		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: v}, Err: errPromised(r.name, op.Key)}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
@@ -40,6 +41,7 @@ type Replica struct {
 	lasts      bool           // the store is kv.Durable
 	batches    kv.BatchGetter // the store where it is one, else nil
 	repeats    bool           // the store asks a server again where an answer was lost
+	cache      evict.Cache    // nil without an eviction policy
 	keeper     *topology.Keeper
 	clock      *clock.Clock
 	trees      *antientropy.Trees // nil where the store cannot be scanned
@@ -83,6 +85,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.lasts = durable != nil && durable.Durable()
+	r.cache = evict.CacheOf(cfg.Store)
 	r.batches, _ = cfg.Store.(kv.BatchGetter)
 	if _, ok := cfg.Store.(kv.Scanner); ok {
 		r.trees = antientropy.NewTrees(cfg.Partitions, cfg.Clock.Now)
@@ -147,6 +150,7 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 			return
 		}
 		r.Read(ctx, call.Ops, call.Results, call.Room)
+		r.finishCacheReads(call.Ops, call.Results)
 		return
 	}
 	for i := 0; i < len(call.Ops); {
@@ -263,7 +267,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	}
 	a.applied = slices.Grow(a.applied[:0], len(a.entries))[:len(a.entries)]
 	clear(a.applied)
-	err := r.change(a.entries, func() error { return r.store.Apply(ctx, a.entries, a.applied) }, a.applied)
+	err := r.change(a.entries, func() error { return r.applyToStore(ctx, a, !ops[0].Blind) }, a.applied)
 	for i, at := range a.at {
 		held := a.applied[i].Held
 		if held.IsZero() { // it was not considered

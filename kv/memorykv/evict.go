@@ -1,0 +1,185 @@
+package memorykv
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Eviction works on blocks: slabs, and large records with their own allocation. A hand visits the
+// blocks in turn, evicts the records that are at least as cold as a cutoff, and compacts the rest.
+// Evicting single records anywhere would leave holes in every slab, and free none. The cutoff is a
+// quantile of a random sample of the whole store.
+const (
+	samples = 128
+	// coldShare is the part of the evictable bytes, one by this, that the cutoff selects.
+	coldShare = 8
+	// stepsPerCutoff is how many blocks are visited before the store is sampled again.
+	stepsPerCutoff = 64
+	// wasteShare is the part of a slab or shard, one by this, that is worth compacting.
+	wasteShare = 16
+	// cacheShardBytes is the least capacity per shard, because each has a partly filled slab.
+	cacheShardBytes = 2 << 20
+	// maxCacheBytes keeps shards from running out of slab numbers before the store is full.
+	maxCacheBytes int64 = maxShards * maxSlabs * slabSize * 7 / 8
+)
+
+// hand is the progress of eviction.
+type hand struct {
+	mu     sync.Mutex // serializes eviction, guards all below; taken before a shard's lock
+	shard  int
+	next   [maxShards]int // block, by shard
+	cutoff float64
+	steps  int      // left until the next sample
+	cold   []kv.Ref // reused buffer
+}
+
+// keepHeadroom evicts ahead of demand, so that writes do not compact a full store for a few bytes.
+func (c *cache) keepHeadroom() { c.makeRoom(int(c.m.maxBytes/tableReserve) + 2*slabBytes) }
+
+// evictFor reports whether eviction has made room for a write that lacked this many bytes.
+func (m *Store) evictFor(lacking int) bool { return m.cache != nil && m.cache.makeRoom(lacking) }
+
+// makeRoom evicts until the store can grow by this many bytes, and reports whether it can. It
+// evicts nothing if that is hopeless.
+func (c *cache) makeRoom(growth int) bool {
+	m, h, owner := c.m, &c.hand, c.owner.Load()
+	if !m.above(growth, m.maxBytes) {
+		return true
+	}
+	if owner == nil {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := owner.Now()
+	for idle := 0; m.above(growth, m.maxBytes); h.steps-- {
+		if idle == len(m.shards) || m.above(growth, m.maxBytes+c.bytes.Load()) {
+			return false
+		}
+		if h.steps <= 0 {
+			h.cutoff, h.steps = c.sampleCutoff(now), stepsPerCutoff
+		}
+		if idle++; c.step(owner, now) {
+			idle = 0
+		}
+	}
+	return true
+}
+
+// step visits one block of the next shard, and reports whether it had any.
+func (c *cache) step(owner *evict.Owner, now int64) bool {
+	m, h := c.m, &c.hand
+	h.shard = (h.shard + 1) % len(m.shards)
+	s := &m.shards[h.shard]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := &s.arena
+	if a.dead > a.live/wasteShare+slabSize && m.evacuate(s) {
+		return true
+	}
+	block, data := a.nextBlock(h.next[h.shard])
+	if data == nil {
+		return false
+	}
+	h.next[h.shard] = block + 1
+	isSlab, warm, live := block < len(a.slabs), false, int64(0)
+	c.eachEvictable(data, func(r record, u *usage) {
+		coldness := c.coldness(&r, u, now)
+		if coldness < h.cutoff {
+			warm = true
+			return
+		}
+		h.cold = append(h.cold, kv.Ref{Key: r.key, Version: r.version})
+		if !math.IsInf(coldness, 1) {
+			live += r.live().keys
+		}
+	})
+	for i := range h.cold {
+		ref := &h.cold[i]
+		c.RaiseFloor(ref.Key, ref.Version.Time)
+		owner.Removed(kv.Partition(ref.Key, m.partitions), ref.Key, ref.Version)
+		m.remove(s, m.place(ref.Key), ref)
+	}
+	c.evicted.Add(live)
+	h.cold = slices.Delete(h.cold, 0, len(h.cold))
+	if isSlab && a.fills[block].used > 0 {
+		a.fills[block].pinned = !warm && block != a.head
+		if dead := a.fills[block].dead(); dead >= slabSize/wasteShare || dead > 0 && !warm {
+			m.evacuateSlab(s, block)
+		}
+	}
+	return true
+}
+
+// nextBlock returns the first block that may hold evictable records, starting at from and wrapping
+// around, or nil. Slabs are numbered before large records.
+func (a *arena) nextBlock(from int) (block int, data []byte) {
+	blocks := len(a.slabs) + len(a.owns)
+	for i := range blocks {
+		block = (from + i) % blocks
+		if block >= len(a.slabs) {
+			if own := a.owns[block-len(a.slabs)]; own != nil && own[0]&flagUsage != 0 {
+				return block, own
+			}
+		} else if f := a.fills[block]; f.used > 0 && !f.pinned {
+			return block, a.slabs[block][:f.used]
+		}
+	}
+	return 0, nil
+}
+
+// eachEvictable visits the evictable records of a block.
+func (c *cache) eachEvictable(data []byte, visit func(record, *usage)) {
+	for len(data) > 0 {
+		size := fillerSize(data)
+		if size == 0 {
+			r := c.m.dict.parse(data)
+			if size = r.size; r.flags&(flagUsage|flagDead) == flagUsage {
+				visit(r, usageOf(data, &r))
+			}
+		}
+		data = data[size:]
+	}
+}
+
+// sample is a random record, which stands for all evictable bytes of its block.
+type sample struct {
+	coldness float64
+	bytes    int
+}
+
+// sampleCutoff estimates the coldness that one in coldShare evictable bytes reaches.
+func (c *cache) sampleCutoff(now int64) float64 {
+	var taken [samples]sample
+	total := 0
+	for i := range taken {
+		taken[i] = c.sample(&c.m.shards[i%len(c.m.shards)], now)
+		total += taken[i].bytes
+	}
+	slices.SortFunc(taken[:], func(a, b sample) int { return cmp.Compare(b.coldness, a.coldness) })
+	wanted := total / coldShare
+	for _, s := range taken {
+		if wanted -= s.bytes; wanted < 0 {
+			return s.coldness
+		}
+	}
+	return math.Inf(1) // the hand marks the slabs without evictable records, so later samples find some
+}
+
+func (c *cache) sample(s *shard, now int64) (out sample) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	_, data := s.arena.nextBlock(rand.IntN(1 << 30))
+	c.eachEvictable(data, func(r record, u *usage) {
+		if out.bytes += r.size; rand.IntN(out.bytes) < r.size {
+			out.coldness = c.coldness(&r, u, now)
+		}
+	})
+	return out
+}

@@ -1,0 +1,200 @@
+package maintenance
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/replica"
+)
+
+// Hints, anti-entropy and rebalancing follow eviction instead of undoing it. If another replica
+// lacks an entry that is below its eviction floor, this node evicts the entry too. An entry that
+// must not be evicted is restamped: a quorum either rewrites it above the floor, or finds it stale.
+
+const restampsAtOnce = 32
+
+// rejection is an entry and the floor that keeps it out of another replica.
+type rejection struct {
+	entry kv.Entry
+	floor kv.Version
+}
+
+// rejections returns the entries for which an Apply has reported a floor.
+func rejections(entries []kv.Entry, held []kv.Version) (out []rejection) {
+	for i, v := range held {
+		if evict.IsFloor(v) {
+			out = append(out, rejection{entries[i], v})
+		}
+	}
+	return out
+}
+
+// followEvictions evicts or restamps rejected entries. The next repair retries failed restamps.
+func (m *Maintenance) followEvictions(ctx context.Context, rejected []rejection) error {
+	var kept []kv.Entry
+	for i := range rejected {
+		if e := &rejected[i].entry; !m.expendable(&rejected[i]) {
+			kept = append(kept, *e)
+		} else if err := m.Replica.Evict(ctx, kv.Ref{Key: e.Key, Version: e.Version}); err != nil {
+			return err
+		}
+	}
+	m.restampAll(ctx, kept)
+	return nil
+}
+
+// expendable reports whether the policies of both replicas allow evicting the entry.
+func (m *Maintenance) expendable(r *rejection) bool {
+	cache := evict.CacheOf(m.Store)
+	return cache != nil && min(cache.Policy().Scope(), evict.ScopeOf(r.floor)).Includes(&r.entry)
+}
+
+func (m *Maintenance) restampAll(ctx context.Context, entries []kv.Entry) {
+	var restamps errgroup.Group
+	restamps.SetLimit(restampsAtOnce)
+	for i := range entries {
+		restamps.Go(func() error { return m.Coordinator.Settle(ctx, entries[i].Key) })
+	}
+	if err := restamps.Wait(); err != nil {
+		m.Logger.Debug("cannot verify a key that another replica may have evicted", "error", err)
+	}
+}
+
+// repairTarget is a remote replica whose evictions this node follows.
+type repairTarget struct {
+	antientropy.Replica
+	m *Maintenance
+}
+
+func (t repairTarget) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	held, err := t.Replica.Apply(ctx, entries)
+	if failed := t.m.followEvictions(ctx, rejections(entries, held)); failed != nil {
+		return held, failed
+	}
+	return held, err
+}
+
+// transferTarget is the local replica during a rebalance. It stores the entries that must not be
+// evicted even below its floors, because their other replicas may be leaving.
+type transferTarget struct {
+	antientropy.Replica
+	m *Maintenance
+}
+
+func (t transferTarget) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	held, err := t.Replica.Apply(ctx, entries)
+	s := t.m.Ring.State()
+	var needed []kv.Entry
+	var checks errgroup.Group
+	checks.SetLimit(restampsAtOnce)
+	for _, r := range rejections(entries, held) {
+		switch {
+		case t.m.expendable(&r):
+		case !s.Reads(t.m.cfg.Storage, s.Ring.Partition(r.entry.Key)):
+			needed = append(needed, r.entry) // inheritFloors verifies it
+		default:
+			checks.Go(func() error { return t.restampOrReadmit(ctx, r.entry) })
+		}
+	}
+	if len(needed) > 0 {
+		checks.Go(func() error { return t.m.Replica.Readmit(needed) })
+	}
+	if failed := checks.Wait(); failed != nil {
+		return held, failed
+	}
+	return held, err
+}
+
+// restampOrReadmit keeps an entry if too few replicas are left to tell whether it is stale.
+func (t transferTarget) restampOrReadmit(ctx context.Context, e kv.Entry) error {
+	if t.m.Coordinator.Settle(ctx, e.Key) == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return t.m.Replica.Readmit([]kv.Entry{e})
+}
+
+// inheritFloors completes a transfer: one source may have sent an entry whose successor another
+// has evicted. A source that fails here counts as not compared.
+func (m *Maintenance) inheritFloors(ctx context.Context, version uint64) error {
+	s, sources := m.Ring.State(), map[uint64]*source{}
+	m.transfer.mu.Lock()
+	for p, compared := range m.transfer.compared {
+		for id := range compared {
+			if member := s.Member(id); member != nil && m.Peers.Evicts(member.Name) {
+				add(sources, member, p)
+			}
+		}
+	}
+	m.transfer.mu.Unlock()
+	for id, from := range sources {
+		remote := replica.NewSource(m.Peers, s, from.member, version)
+		for chunk := range slices.Chunk(from.partitions, floorsAtOnce) {
+			if err := m.inheritFrom(ctx, remote, chunk); err != nil {
+				m.forgetSource(id)
+				return fmt.Errorf("copy the eviction floors of %s: %w", from.member.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Maintenance) forgetSource(id uint64) {
+	m.transfer.mu.Lock()
+	defer m.transfer.mu.Unlock()
+	for _, compared := range m.transfer.compared {
+		delete(compared, id)
+	}
+}
+
+const floorsAtOnce = 16
+
+// inheritFrom adopts a source's floors, and follows its evictions. The floors are read after the
+// source's entries were pulled, so they cover every write that the pull has not brought.
+func (m *Maintenance) inheritFrom(ctx context.Context, remote *replica.Remote, partitions []int) error {
+	report, err := remote.Floors(ctx, partitions)
+	if err != nil {
+		return err
+	}
+	for p, floors := range report.Floors {
+		if cache := evict.CacheOf(m.Store); cache != nil {
+			cache.RaiseFloors(p, &floors)
+		}
+		theirs := map[string]kv.Version{}
+		if err := listAll(ctx, remote, p, func(e *kv.Entry) { theirs[string(e.Key)] = e.Version }); err != nil {
+			return err
+		}
+		var rejected []rejection
+		err := listAll(ctx, m.Replica.Local(false), p, func(e *kv.Entry) {
+			floor := floors[evict.Slice(e.Key)]
+			if v, held := theirs[string(e.Key)]; e.Version.Time <= floor && (!held || v.Compare(e.Version) > 0) {
+				rejected = append(rejected, rejection{*e, evict.Floor(floor, report.Scope)})
+			}
+		})
+		if err != nil {
+			return err
+		}
+		if err := m.followEvictions(ctx, rejected); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listAll visits a partition's entries, without their values.
+func listAll(ctx context.Context, r antientropy.Replica, partition int, visit func(*kv.Entry)) error {
+	for from := []byte(nil); ; {
+		page, next, err := r.List(ctx, partition, from, false)
+		for i := range page {
+			visit(&page[i])
+		}
+		if from = next; err != nil || len(next) == 0 {
+			return err
+		}
+	}
+}

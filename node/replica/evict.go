@@ -1,0 +1,125 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// This file is a replica's part in eviction; package evict has the rules.
+
+// AllowEviction lets the store evict, or stops it. The store must have an eviction policy.
+func (r *Replica) AllowEviction(allow bool) {
+	if !allow {
+		r.cache.Enable(nil)
+		return
+	}
+	r.cache.Enable(&evict.Owner{Now: r.clock.Now, Removed: func(p int, key []byte, v kv.Version) {
+		r.trees.Begin(p)
+		r.trees.Update(p, key, v, kv.Version{})
+		r.trees.End(p)
+	}})
+}
+
+// Floor returns the eviction floor of a key, or the zero Version.
+func (r *Replica) Floor(key []byte) kv.Version {
+	if r.cache == nil {
+		return kv.Version{}
+	}
+	return r.cache.Floor(key)
+}
+
+// highestFloor returns the first millisecond from which no write was evicted, as Version.Time, or 0.
+func (r *Replica) highestFloor() uint64 {
+	if r.cache == nil || r.cache.HighestFloor() == 0 {
+		return 0
+	}
+	return r.cache.HighestFloor() + kv.Reading(1)
+}
+
+// finishCacheReads records the hits of a coordinator's reads, and adds the floor to each miss.
+// A read carries the coordinator's own floor. Adopting it keeps a key that both have reported as
+// absent from coming back through a third replica.
+func (r *Replica) finishCacheReads(ops []kv.Op, results []kv.Result) {
+	if r.cache == nil {
+		return
+	}
+	for i := range ops {
+		switch op, result := &ops[i], &results[i]; {
+		case result.Err == nil:
+			r.cache.Touch(op.Key)
+		case errors.Is(result.Err, kv.ErrNotFound):
+			if evict.IsFloor(op.Version) {
+				r.cache.RaiseFloor(op.Key, op.Version.Time)
+			}
+			result.Entry = kv.Entry{Version: r.cache.Floor(op.Key)}
+		}
+	}
+}
+
+// applyToStore applies entries. A key's only replica ignores floors for client writes, which its
+// key locks have ordered already.
+func (r *Replica) applyToStore(ctx context.Context, a *applying, fromClient bool) error {
+	if r.cache != nil && fromClient {
+		if s := r.keeper.State(); len(s.Live) == 1 && s.Ring.Copies() == 1 {
+			return r.cache.Admit(a.entries, a.applied)
+		}
+	}
+	return r.store.Apply(ctx, a.entries, a.applied)
+}
+
+// Readmit stores entries that the store's eviction floors have rejected.
+func (r *Replica) Readmit(entries []kv.Entry) error {
+	applied := make([]kv.Applied, len(entries))
+	return r.change(entries, func() error { return r.cache.Admit(entries, applied) }, applied)
+}
+
+// Evict removes exactly this version of a key, because another replica has evicted the key. The
+// store must have an eviction policy.
+func (r *Replica) Evict(ctx context.Context, ref kv.Ref) error {
+	r.cache.RaiseFloor(ref.Key, ref.Version.Time)
+	p := kv.Partition(ref.Key, r.partitions)
+	r.trees.Begin(p)
+	defer r.trees.End(p)
+	var purged [1]bool
+	err := r.store.(kv.Purger).Purge(ctx, []kv.Ref{ref}, purged[:])
+	if purged[0] {
+		r.trees.Update(p, ref.Key, ref.Version, kv.Version{})
+	}
+	return err
+}
+
+// floorsQuestion takes a list of partitions and returns a FloorReport.
+const floorsQuestion = "floors"
+
+// FloorReport is a replica's eviction floors, for the partitions that have any.
+type FloorReport struct {
+	Scope  evict.Scope          `json:"scope"`
+	Floors map[int]evict.Floors `json:"floors"`
+}
+
+func (r *Replica) answerFloors(_ context.Context, raw json.RawMessage) (any, error) {
+	var partitions []int
+	if err := r.decode(floorsQuestion, raw, &partitions, &partitions); err != nil || r.cache == nil {
+		return FloorReport{}, err
+	}
+	report := FloorReport{Scope: r.cache.Scope(), Floors: map[int]evict.Floors{}}
+	for _, p := range partitions {
+		if floors := r.cache.Floors(p); floors != (evict.Floors{}) {
+			report.Floors[p] = floors
+		}
+	}
+	return report, nil
+}
+
+// Floors returns the replica's eviction floors. Its node must have an eviction policy.
+func (r *Remote) Floors(ctx context.Context, partitions []int) (report FloorReport, err error) {
+	client, err := r.peers.To(r.member)
+	if err == nil {
+		err = client.Ask(ctx, floorsQuestion, partitions, &report)
+	}
+	return report, err
+}
