@@ -57,6 +57,7 @@ fmt:
 lint:
 	$(GO) vet -tags long ./...
 	$(GO) run $(LINT) run --build-tags long ./...
+	cd bench && $(GO) run $(LINT) run ./... # a separate module; this also compiles and vets it
 
 apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
 	.ci/apidiff

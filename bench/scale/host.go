@@ -54,7 +54,7 @@ func (h *Host) Start(o Order, started *Node) error {
 }
 
 // Cut cuts a node off, if it is here. For the others it is dead.
-func (h *Host) Cut(name string, _ *struct{}) error {
+func (h *Host) Cut(name string, _ *struct{}) error { //nolint:unparam // net/rpc requires this signature
 	h.cut.Store(name)
 	return nil
 }
