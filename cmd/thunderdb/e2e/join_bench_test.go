@@ -12,20 +12,23 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// BenchmarkJoin compares the write latency of three nodes with a million records, at 80% of their
-// throughput, with that while a fourth node joins and the others delete what has moved.
+// BenchmarkJoin compares the write latency of three nodes with a million records, at a percentage of
+// their throughput, with that while a fourth node joins and the others delete what has moved.
+// Most writes have four replicas during the join, so 80% can saturate nodes that share their CPUs.
 func BenchmarkJoin(b *testing.B) {
 	path := records(b, million)
 	for _, store := range []string{"memory", "disk"} {
-		b.Run(store, func(b *testing.B) {
-			for b.Loop() {
-				measureJoin(b, store, path)
-			}
-		})
+		for _, percent := range []float64{50, 80} {
+			b.Run(fmt.Sprint(store, "/", percent), func(b *testing.B) {
+				for b.Loop() {
+					measureJoin(b, store, path, percent/100)
+				}
+			})
+		}
 	}
 }
 
-func measureJoin(b *testing.B, store, path string) {
+func measureJoin(b *testing.B, store, path string, utilization float64) {
 	nodes := newNodes(b, 4)
 	for i, n := range nodes {
 		if store == "disk" {
@@ -48,7 +51,7 @@ func measureJoin(b *testing.B, store, path string) {
 	const period = 5 * time.Second
 	wait := func() { time.Sleep(period) }
 	writeDuring(b, c, 16, 0, wait) // warm-up
-	rate := 0.8 * float64(len(writeDuring(b, c, 16, 0, wait))) / period.Seconds()
+	rate := utilization * float64(len(writeDuring(b, c, 16, 0, wait))) / period.Seconds()
 	steady := writeDuring(b, c, 256, rate, func() { time.Sleep(3 * period) })
 	began := time.Now()
 	joining := writeDuring(b, c, 256, rate, func() {
