@@ -31,7 +31,7 @@ var mayImport = map[string][]string{
 	"internal/evict":       {"internal/namespace", "kv"},
 	"kv/kvtest":            {"kv"},
 	"kv/memcachekv":        {"internal/gate", "kv"},
-	"kv/memorykv":          {"internal/evict", "kv"},
+	"kv/memorykv":          {"internal/evict", "internal/headroom", "kv"},
 	"kv/pebblekv":          {"internal/headroom", "internal/logthrottle", "kv"},
 	"kv/rediskv":           {"internal/gate", "kv"},
 	"internal/ingest":      {"internal/charset"},

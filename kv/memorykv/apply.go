@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -17,29 +18,37 @@ const (
 	holdEntry = 1 << 10
 	// warmEntries is how many entries are looked for at a time.
 	warmEntries = 64
+	// joinShare is the fraction of the limit by which a join may exceed it.
+	joinShare = 8
 )
 
-// Apply implements [kv.Store]. It ignores ctx, for it never waits long. A value
+// Apply implements [kv.Store]. It ignores cancellation, for it never waits long. A value
 // that there is no room for does not keep it from the entries behind.
-func (m *Store) Apply(_ context.Context, entries []kv.Entry, done []kv.Applied) error {
-	return m.applyAll(entries, done, false)
+func (m *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
+	return m.applyAll(entries, done, applyMode{joining: m.cache == nil && headroom.Allowed(ctx)})
 }
 
-func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, ignoreFloors bool) error {
+// applyMode lifts restrictions for entries that a rebalance moves.
+type applyMode struct {
+	ignoreFloors bool // see cache.Admit
+	joining      bool // see package headroom
+}
+
+func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, mode applyMode) error {
 	if len(entries) == 1 { // as most often
 		places := [1]place{m.place(entries[0].Key)}
-		return m.apply(&batch{entries: entries, done: done, places: places[:], ignoreFloors: ignoreFloors})
+		return m.apply(&batch{entries: entries, done: done, places: places[:], applyMode: mode})
 	}
 	if len(entries) <= smallBatch {
 		var places [smallBatch]place
 		for i := range entries {
 			places[i] = m.place(entries[i].Key)
 		}
-		return m.apply(&batch{entries: entries, done: done, places: places[:len(entries)], ignoreFloors: ignoreFloors})
+		return m.apply(&batch{entries: entries, done: done, places: places[:len(entries)], applyMode: mode})
 	}
 	b := batches.Get().(*batch)
 	defer b.release()
-	b.entries, b.done, b.ignoreFloors = entries, done, ignoreFloors
+	b.entries, b.done, b.applyMode = entries, done, mode
 	b.sort(m)
 	return m.apply(b)
 }
@@ -53,7 +62,7 @@ type batch struct {
 	starts  []int32      // by shard, where its next entry goes in order
 	warmed  slot         // means nothing, but that warm must read
 
-	ignoreFloors bool // see cache.Admit
+	applyMode
 }
 
 // batches keeps the room that sorting takes.
@@ -156,6 +165,10 @@ func (m *Store) applyRun(b *batch, n int) (next, lacking int, err error) {
 	defer s.mu.Unlock()
 	if s.closed {
 		return n, 0, kv.ErrClosed
+	}
+	if b.joining {
+		s.joining = true
+		defer func() { s.joining = false }()
 	}
 	if b.order != nil {
 		b.warm(s, n)
@@ -287,7 +300,9 @@ const graveShare = 16
 // of the shard for it.
 func (m *Store) lack(s *shard, d *draft, extra int) int {
 	a, limit := &s.arena, m.maxBytes
-	if d.Deleted {
+	if s.joining {
+		limit += limit / joinShare
+	} else if d.Deleted {
 		limit += limit / graveShare
 	}
 	for tries := maxMakeRoom; ; tries-- {

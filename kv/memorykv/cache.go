@@ -92,7 +92,7 @@ func raise(floor *atomic.Uint64, to uint64) {
 }
 
 func (c *cache) Admit(entries []kv.Entry, done []kv.Applied) error {
-	return c.m.applyAll(entries, done, true)
+	return c.m.applyAll(entries, done, applyMode{ignoreFloors: true})
 }
 
 func (c *cache) Touch(key []byte) {

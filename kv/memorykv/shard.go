@@ -25,5 +25,6 @@ type shard struct {
 	expiring []uint32
 	lasting  counts // live entries that have no expiry
 	entries  int64  // live, expired and tombstones
+	joining  bool   // the batch that holds the lock may use the headroom for joins
 	_        [64]byte
 }
