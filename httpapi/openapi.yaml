@@ -95,6 +95,34 @@ paths:
         "204": {description: The key has no value}
         default: {$ref: "#/components/responses/problem"}
 
+  /v1/command:
+    post:
+      operationId: runCommand
+      tags: [keys]
+      summary: Run a Redis data command
+      parameters:
+        - $ref: "#/components/parameters/r"
+        - $ref: "#/components/parameters/w"
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: array, minItems: 1, items: {$ref: "#/components/schemas/Scalar"}}
+            example: [HSET, "user:1", name, Ada]
+      responses:
+        "200":
+          description: The command succeeded. An error reply is a problem with Redis's text in `detail`
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [result]
+                properties:
+                  result: {description: "The RESP3 reply, with strings, floats and maps encoded as in a Collection"}
+        default: {$ref: "#/components/responses/problem"}
+
   /v1/explain/{key}:
     get:
       operationId: explainKey

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
@@ -130,6 +131,9 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 	}
 	if errors.Is(f.err, feature.ErrDisabled) { // its code's title blames the store
 		p.Title = feature.ErrDisabled.Error()
+	}
+	if errors.Is(f.err, command.ErrFailed) {
+		p.Title = command.ErrFailed.Error()
 	}
 	p.Detail = withoutTitle(p.Detail, p.Title)
 	p.Key, p.KeyB64 = textOrBytes(f.key)

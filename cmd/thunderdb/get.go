@@ -12,6 +12,7 @@ func newGetCommand() *cobra.Command {
 		Use:        "get KEY",
 		SuggestFor: []string{"read", "cat", "fetch"},
 		Short:      "Write a key's value to standard output, byte for byte",
+		Long:       "Get writes a string to standard output byte for byte, and a collection as JSON.",
 		Example: `  thunderdb get greeting
   thunderdb get images/logo.png > logo.png`,
 		Args: cobra.ExactArgs(1),

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 var (
@@ -15,13 +17,17 @@ var (
 	errNotCommand = errors.New(`want a JSON array of a command and its arguments, such as ["HSET","user:1","name","Ada"]`)
 )
 
-// ParseCommand returns the strings of a JSON array that is not empty.
-func ParseCommand(doc []byte) (args [][]byte, err error) {
+// ParseCommand returns the strings of a JSON array that is not empty, or kv.ErrTooLarge if there are
+// more than limit.
+func ParseCommand(doc []byte, limit int) (args [][]byte, err error) {
 	d := newDecoder(doc)
 	if !d.consume(json.Delim('[')) || !d.More() {
 		return nil, errNotCommand
 	}
 	for d.More() {
+		if len(args) == limit {
+			return nil, kv.ErrTooLarge
+		}
 		arg, err := d.string()
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", len(args), err)

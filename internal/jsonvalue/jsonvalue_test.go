@@ -114,7 +114,7 @@ func FuzzCommandAndReply(f *testing.F) {
 		if doc, err := AppendReply(nil, data); err == nil && !json.Valid(doc) {
 			t.Errorf("%q became %s", data, doc)
 		}
-		args, err := ParseCommand(data)
+		args, err := ParseCommand(data, 100)
 		if err != nil {
 			return
 		}
@@ -123,7 +123,7 @@ func FuzzCommandAndReply(f *testing.F) {
 			items = append(items, resp.Bulk(arg))
 		}
 		doc, _ := AppendReply(nil, resp.Array(items...).AppendAs(nil, true))
-		if back, err := ParseCommand(doc); err != nil || !json.Valid(data) || !slices.EqualFunc(back, args, bytes.Equal) {
+		if back, err := ParseCommand(doc, 100); err != nil || !json.Valid(data) || !slices.EqualFunc(back, args, bytes.Equal) {
 			t.Errorf("%s became %s: %v", data, doc, err)
 		}
 	})
