@@ -39,8 +39,9 @@ type Config struct {
 
 // Negotiator holds one node's levels. It is safe for concurrent use.
 type Negotiator struct {
-	cfg    Config
-	levels atomic.Pointer[membership.Levels]
+	cfg     Config
+	levels  atomic.Pointer[membership.Levels]
+	waitEnd atomic.Pointer[time.Time] // set by the first call of await
 }
 
 // New returns a Negotiator that starts from the saved levels, and announces them to the pool.
@@ -64,8 +65,22 @@ func (n *Negotiator) Check(level feature.Level, what string) error {
 	advice := "it is enabled as soon as all members are up and have agreed; try again"
 	if names := behind(level, n.members(), n.cfg.Pool.View()); len(names) > 0 {
 		advice = "upgrade " + strings.Join(names, ", ")
+	} else if n.await(level) {
+		return nil
 	}
 	return fmt.Errorf("%w: %s needs feature level %d on every member: %s", feature.ErrDisabled, what, level, advice)
+}
+
+// await waits for a level that every member supports, and reports whether it was enabled. A new node
+// serves requests just before it has saved its level. All calls share one deadline, so a negotiation
+// that is stuck delays requests only once.
+func (n *Negotiator) await(level feature.Level) bool {
+	const limit, step = 2 * time.Second, 2 * time.Millisecond
+	n.waitEnd.CompareAndSwap(nil, new(time.Now().Add(limit)))
+	for !n.Enabled(level) && time.Now().Before(*n.waitEnd.Load()) {
+		time.Sleep(step)
+	}
+	return n.Enabled(level)
 }
 
 // Run negotiates until ctx is cancelled. It returns feature.ErrTooNew if the cluster requires a
