@@ -195,7 +195,7 @@ func (c *Condition) Holds(e *Entry, now int64) bool {
 	switch {
 	case c.MatchAny && !live:
 		return false
-	case c.Tombstones && c.Since != 0 && e.Version.IsZero():
+	case c.Tombstones && !e.Version.Written() && e.Version.Time < Reading(c.Since):
 		return true
 	case c.Matches && !c.MatchAny && (!live && !c.Tombstones || !slices.Contains(c.Match, e.Version)):
 		return false

@@ -34,6 +34,10 @@ func (v Version) Compare(w Version) int {
 // IsZero reports whether v is the version of nothing: older than every write.
 func (v Version) IsZero() bool { return v == Version{} }
 
+// Written reports whether v belongs to a write of one key. A key without an entry has the zero
+// Version, or the time of its database's last flush and no Node.
+func (v Version) Written() bool { return v.Node != 0 }
+
 // Wall returns the wall-clock part of v, to the millisecond.
 func (v Version) Wall() time.Time { return time.UnixMilli(int64(v.Time >> counterBits)) }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // Errors of a node, beside those of packages kv and peer.
@@ -66,22 +67,45 @@ type ListRequest struct {
 	// Previous is when that earlier listing began, if Since was set before it to catch delayed
 	// writes. Tombstones that were purged before then do not cause ErrSince.
 	Previous int64
+
+	// DB is a database number or AllDatabases.
+	DB int
+	// Start and End limit the keys to a range, End excluded. Empty means no limit.
+	Start, End []byte
+	Order      Order
+	// Position is where a listing ByPosition starts if Cursor is empty.
+	Position uint64
 }
 
-// Page is a page of a listing, in the order of (partition, key). An empty page
-// need not be the last.
+// Order is the order of a listing.
+type Order = peer.ScanOrder
+
+const (
+	// ByPartition is the cheapest order.
+	ByPartition = peer.ByPartition
+	// ByKey sorts the keys of a database bytewise. Each page costs a seek in every partition.
+	ByKey = peer.ByKey
+	// ByPosition gives every key a position below 2^48, from which any node can continue. Keys that
+	// share a position are adjacent. Each page costs a scan of the partitions that it touches.
+	ByPosition = peer.ByHash
+)
+
+// Page is a page of a listing. An empty page need not be the last.
 type Page struct {
 	Entries  []Listed
 	Cursor   string // asks for the next page
 	Next     int    // the partition that the next page begins in
 	Complete bool   // whether this page is the last
+	Position uint64 // of the next page; see ByPosition
 }
 
 // Listed is one key of a listing. Value is nil where values were not asked
 // for; Size is its length in bytes all the same.
 type Listed struct {
 	kv.Entry
-	Size int
+	Size     int
+	DB       int
+	Position uint64 // see ByPosition
 }
 
 // ReplicaState is what one replica of a key holds.

@@ -10,16 +10,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // A listing asks a majority of each partition's replicas for all that they hold of
 // the next partitions, and keeps of each key the newest entry, if it is live.
 //
-// A page costs a bounded effort however few keys it returns: a listing with a
-// rare prefix gives short pages.
+// A page costs a bounded effort however few keys it returns: a listing that
+// meets many tombstones gives short pages.
 const (
 	scanMin    = 128              // entries asked of a member at least
 	scanBytes  = 2 * peer.MaxPage // bytes asked of all members together
@@ -39,16 +43,51 @@ func (a place) compare(b place) int {
 	return cmp.Or(cmp.Compare(a.partition, b.partition), bytes.Compare(a.key, b.key))
 }
 
-// seek returns the first place from a on at which a key may have a prefix. A cursor is
-// made of it, and so tells whoever lists a prefix nothing of other keys.
-func (a place) seek(prefix []byte) place {
-	switch {
-	case bytes.HasPrefix(a.key, prefix):
-		return a
-	case bytes.Compare(a.key, prefix) < 0:
-		return place{a.partition, prefix}
+// seek returns the first place from a on that is in the ranges. A cursor is made of it, and so
+// reveals nothing about other keys.
+func (a place) seek(ranges kv.Ranges) place {
+	if key, ok := ranges.Seek(a.key); ok {
+		return place{a.partition, key}
 	}
 	return place{partition: a.partition + 1}
+}
+
+// position returns a place as an integer, rounded down. The start of a partition is its number,
+// which is also how release 5c5d0bd reads a SCAN cursor.
+func (a place) position(order Order) uint64 {
+	if order != ByPosition || len(a.key) < peer.ScanHashSize {
+		return uint64(a.partition)
+	}
+	return uint64(binary.BigEndian.Uint32(a.key))*ring.MaxPartitions + uint64(a.partition)
+}
+
+// listing is a ListRequest as the members are asked for it.
+type listing struct {
+	ListRequest
+	ranges kv.Ranges // of stored keys
+	ranged bool      // all members understand ranges and orders
+	order  Order     // of the members' pages
+}
+
+// start returns where an unsorted page starts.
+func (l *listing) start(partitions int) (place, error) {
+	if l.Cursor != "" {
+		return parseCursor(l.Cursor, partitions)
+	}
+	at := place{partition: min(max(l.From, int(l.Position%ring.MaxPartitions)), partitions)}
+	if l.order == ByPosition {
+		at.key = binary.BigEndian.AppendUint32(nil, uint32(l.Position/ring.MaxPartitions))
+	}
+	return at, nil
+}
+
+// shows reports whether an entry is listed. It turns one that is not live into a tombstone.
+func (l *listing) shows(e *peer.ScanEntry, now int64) bool {
+	if e.Live(now) {
+		return true
+	}
+	e.Entry, e.Size = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}, 0
+	return l.Since != 0
 }
 
 // cursor returns the text of a place, good on any node.
@@ -95,51 +134,62 @@ func (n *Node) page(ctx context.Context, req ListRequest) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
-	at, err := parseCursor(req.Cursor, s.Ring.Partitions())
-	if err != nil {
-		return Page{}, err
-	}
-	end := place{partition: s.Ring.Partitions()}
-	if req.Cursor == "" {
-		at.partition = min(max(0, req.From), end.partition)
-	}
 	now := n.clock.Now()
 	if req.Since != 0 && !n.knowsSince(req.Since, now) {
 		return Page{}, fmt.Errorf("%s: %w", time.UnixMilli(req.Since).UTC().Format(time.RFC3339), ErrSince)
 	}
-	var page Page
-	size := 0
 	if req.Bytes <= 0 || req.Bytes > listBytes {
 		req.Bytes = listBytes
 	}
-	for range listRounds {
-		if len(page.Entries) >= req.Limit || size >= req.Bytes || at.compare(end) >= 0 {
+	l := listing{ListRequest: req, ranged: n.levels.Enabled(feature.KeyRanges)}
+	if l.ranges, err = storedRanges(&req); err != nil || len(l.ranges) == 0 {
+		return Page{Complete: err == nil}, err
+	}
+	if l.ranged {
+		l.order = req.Order
+	}
+	if req.Order == ByKey {
+		return n.sortedPage(ctx, s, l)
+	}
+	return n.unsortedPage(ctx, s, &l)
+}
+
+func (n *Node) unsortedPage(ctx context.Context, s *topology.State, l *listing) (Page, error) {
+	end := place{partition: s.Ring.Partitions()}
+	at, err := l.start(end.partition)
+	if err != nil {
+		return Page{}, err
+	}
+	var page Page
+	now, size := n.clock.Now(), 0
+	for round := range listRounds {
+		if len(page.Entries) >= l.Limit || size >= l.Bytes || at.compare(end) >= 0 {
 			break
 		}
-		found, next, done, err := n.scanMembers(ctx, s, at, req, req.Limit-len(page.Entries))
+		// Further rounds have met tombstones, and ask for more.
+		got, err := n.scanMembers(ctx, s, at, l, min(l.Limit-len(page.Entries), replica.ScanMax)<<(2*round))
 		if err != nil {
 			return Page{}, err
 		}
-		at = next.seek(req.Prefix)
-		for _, e := range newestOf(found, next) {
-			if !e.Live(now) {
-				if req.Since == 0 {
-					continue
-				}
-				e.Entry, e.Size = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}, 0
+		if at = got.next; l.order != ByPosition {
+			at = at.seek(l.ranges)
+		}
+		for _, e := range got.entries {
+			if !l.shows(&e, now) {
+				continue
 			}
-			if len(page.Entries) == req.Limit || size >= req.Bytes {
+			if len(page.Entries) == l.Limit || size >= l.Bytes {
 				at = place{e.Partition, e.Key}
 				break
 			}
-			page.Entries = append(page.Entries, Listed{Entry: e.Entry, Size: e.Size})
+			page.Entries = append(page.Entries, listed(&e, l.order))
 			size += len(e.Key) + len(e.Value) + replica.EntryOverhead
 		}
-		done()
+		got.release()
 	}
 	page.Complete = at.compare(end) >= 0
 	if !page.Complete {
-		page.Cursor, page.Next = at.cursor(), at.partition
+		page.Cursor, page.Next, page.Position = at.cursor(), at.partition, at.position(l.order)
 	}
 	return page, nil
 }
@@ -172,7 +222,7 @@ func newestOf(entries []peer.ScanEntry, limit place) []peer.ScanEntry {
 	return kept
 }
 
-// Snapshot calls visit for each live entry that this node's store holds of the
+// Snapshot calls visit for each live entry of database 0 that this node's store holds of the
 // partitions it is a replica of, until it returns false. The entry is valid
 // during visit only. What the store still holds of partitions that moved away is
 // left out: their replicas may have replaced or deleted it.
@@ -195,11 +245,14 @@ func (n *Node) Snapshot(ctx context.Context, visit func(*kv.Entry) bool) error {
 	if err != nil {
 		return err
 	}
-	more := true
+	var shown kv.Entry
+	more, flushed := true, n.replica.FlushTimes()
 	for _, p := range occupied {
 		err := scanner.Scan(ctx, p, nil, func(e *kv.Entry) bool {
-			if e.Live(n.clock.Now()) {
-				more = visit(e)
+			if db, key := namespace.Split(e.Key); db == 0 && e.Live(n.clock.Now()) && !flushed.Covers(e.Key, e.Version) {
+				shown = *e
+				shown.Key = key
+				more = visit(&shown)
 			}
 			return more
 		})

@@ -9,6 +9,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -16,42 +17,69 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// scanMembers asks members for about want entries from a place on. It returns what
-// they hold, and the place up to which all who answered have told. Whoever is done with
-// that calls done.
-func (n *Node) scanMembers(
-	ctx context.Context, s *topology.State, from place, req ListRequest, want int,
-) (found []peer.ScanEntry, told place, done func(), err error) {
+// scanned is the merged answer of the members to one scan.
+type scanned struct {
+	entries []peer.ScanEntry // the newest of each key before next and bound, by partition and key
+	next    place
+	bound   []byte // the lowest peer.ScanPage.Bound
+	release func() // returns the entries' memory to the budget
+}
+
+// scanMembers asks members for about want entries from a place on.
+func (n *Node) scanMembers(ctx context.Context, s *topology.State, from place, l *listing, want int) (scanned, error) {
 	ask := peer.ScanRequest{
 		Ring: s.Version(), Read: s.Read.Version(),
 		Partition: from.partition, From: from.key, Until: s.Ring.Partitions(),
-		Prefix: req.Prefix, Since: kv.Reading(req.Since), Values: req.Values,
+		Since: kv.Reading(l.Since), Values: l.Values,
 		Limit: min(replica.ScanMax, max(scanMin, 5*want/4)),
 	}
-	if len(req.Prefix) > 0 || req.Since > 0 {
+	switch {
+	case l.ranged:
+		ask.Ranges, ask.Order = l.ranges, l.order
+	case l.DB <= 0:
+		ask.Prefix = namespace.ID(0).Key(l.Prefix)
+	}
+	if len(ask.Prefix) > 0 || l.Since > 0 || l.Order == ByKey && !l.ranged {
 		ask.Limit = replica.ScanMax // most entries will be others
 	}
 	members := len(s.Read.Members())
-	ask.Bytes = min(req.Bytes, max(scanLeast, scanBytes/members))
+	ask.Bytes = min(l.Bytes, max(scanLeast, scanBytes/members))
 	size := int64(min(members*ask.Bytes, 2*scanBytes))
 	if err := n.memory.Coordinator.Acquire(ctx, size); err != nil {
-		return nil, place{}, nil, fmt.Errorf("list keys: %w: %w", peer.ErrOverloaded, err)
+		return scanned{}, fmt.Errorf("list keys: %w: %w", peer.ErrOverloaded, err)
 	}
-	done = func() { n.memory.Coordinator.Release(size) }
+	var out scanned
 	got, err := n.canvass(ctx, s, ask)
-	if err != nil {
-		done()
-		return nil, place{}, nil, err
+	if err == nil {
+		out, err = got.merge(l)
 	}
-	told = got.told()
-	for i, page := range got.pages {
-		for _, e := range page.Entries { // what it holds of others' partitions is out of date
-			if slices.Contains(s.Read.Replicas(e.Partition), i) {
-				found = append(found, e)
+	if out.release = func() { n.memory.Coordinator.Release(size) }; err != nil {
+		out.release()
+	}
+	return out, err
+}
+
+// merge combines the members' pages.
+func (h *canvassed) merge(l *listing) (scanned, error) {
+	out := scanned{next: h.told()}
+	var flushed replica.FlushTimes
+	for _, page := range h.pages {
+		flushed.Merge(page.Flushed)
+		if len(page.Bound) > 0 && kv.Before(page.Bound, out.bound) {
+			out.bound = page.Bound
+		}
+	}
+	for i, page := range h.pages {
+		for _, e := range page.Entries {
+			key := l.order.Key(e.Key)
+			current := slices.Contains(h.s.Read.Replicas(e.Partition), i) // not left over from a rebalance
+			if current && l.ranges.Contains(key) && kv.Before(key, out.bound) && !flushed.Covers(key, e.Version) {
+				out.entries = append(out.entries, e)
 			}
 		}
 	}
-	return found, told, done, nil
+	out.entries = newestOf(out.entries, out.next)
+	return out, checkFlushes(&l.ListRequest, &flushed)
 }
 
 // listPatience is how long a listing waits for the members that it has asked, before

@@ -82,7 +82,7 @@ func TestListHasEachKeyOnce(t *testing.T) {
 func TestCursorsKeepToThePrefix(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	ops := make([]kv.Op, (listRounds+1)*replica.ScanMax) // so that pages end among the others
+	ops := make([]kv.Op, (listRounds+1)*replica.ScanMax)
 	for i := range ops {
 		ops[i] = kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: fmt.Appendf(nil, "%c/%d", 'a'+i%2*2, i)}}
 	}
@@ -91,7 +91,10 @@ func TestCursorsKeepToThePrefix(t *testing.T) {
 	}
 	n := c.node("n1")
 	n.DoAll(t.Context(), ops)
-	req := ListRequest{Prefix: []byte("b/"), Limit: 100}
+	if page, err := n.List(t.Context(), ListRequest{Prefix: []byte("b/"), Limit: 100}); !page.Complete {
+		t.Errorf("the listing did not seek past the other keys: %v", err)
+	}
+	req := ListRequest{Prefix: []byte("b/"), Limit: 3}
 	for listed := 0; ; {
 		page, err := n.List(t.Context(), req)
 		if err != nil {

@@ -275,6 +275,9 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	for question, answer := range n.replica.Answers() {
 		server.Answer(question, answer)
 	}
+	n.countCall().register(server)
+	n.prepareFlushCall().register(server)
+	n.commitFlushCall().register(server)
 	server.Answer(recoverQuestion, n.answerRecover)
 	server.Answer(retention.Question, n.retention.Answer)
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
@@ -291,7 +294,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchPulse, n.watchLacks, n.keepTime, n.upkeep.Run, n.leaves,
-		n.watchQuarantine, n.gossipSeeds, n.levels.Run, n.watchEviction,
+		n.watchQuarantine, n.gossipSeeds, n.levels.Run, n.watchEviction, n.gossipFlushes, n.purgeFlushed,
 	} {
 		group.Go(func() error { return run(ctx) })
 	}

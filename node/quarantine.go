@@ -75,7 +75,7 @@ func (n *Node) Handoff(cause error) func(context.Context, kv.Store) error {
 		if err := replica.Reset(ctx, meta); err != nil {
 			return fmt.Errorf("quarantine the store: %w", err)
 		}
-		if err := n.carrySeeds(ctx, store, meta); err != nil {
+		if err := errors.Join(n.carrySeeds(ctx, store, meta), n.replica.CarryFlushes(ctx, meta)); err != nil {
 			return err
 		}
 		// A single node has no other replica to wait for.

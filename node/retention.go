@@ -92,7 +92,7 @@ func (n *Node) PinTombstones() (since int64, release func()) { return n.retentio
 // mayBePurged reports whether e is missing, and a write since op's kv.Condition.Since may have been
 // purged. Call it after reading e.
 func (n *Node) mayBePurged(op *kv.Op, e *kv.Entry) bool {
-	return e.Version.IsZero() && seesTombstones(op) && op.If.Since != 0 && n.replica.Threshold(op.Key) > kv.Reading(op.If.Since)
+	return !e.Version.Written() && seesTombstones(op) && op.If.Since != 0 && n.replica.Threshold(op.Key) > kv.Reading(op.If.Since)
 }
 
 // takesSpace reports whether an operation may store a value.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -58,6 +59,9 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 
 // checkLevel returns feature.ErrDisabled if some member cannot run an operation yet.
 func (n *Node) checkLevel(op *kv.Op) error {
+	if !n.levels.Enabled(feature.Namespaces) && namespace.Of(op.Key) != 0 {
+		return n.levels.Check(feature.Namespaces, "a database other than 0")
+	}
 	if seesTombstones(op) {
 		return n.levels.Check(feature.TombstoneConditions, "a condition on a deleted key")
 	}

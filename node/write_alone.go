@@ -72,6 +72,8 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 	if late != nil {
 		return kv.Result{Err: late}
 	}
+	n.replica.AwaitFlush()
+	n.replica.MaskFlushed(op.Key, &old, &err)
 	e, result, do := n.decide(op, &old, err, next, n.clock.Now())
 	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
 	if !do {

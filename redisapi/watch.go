@@ -91,7 +91,7 @@ func (c *conn) watchesUnchanged() (bool, error) {
 	states, err := c.observe(keys, c.pin.since)
 	for i, now := range states {
 		was := c.watches[string(keys[i])]
-		purged := c.pin.since != 0 && was.tombstone && now == watched{tombstone: true}
+		purged := was.tombstone && now.tombstone && !now.version.Written() && now.version.Time < kv.Reading(c.pin.since)
 		if now != was && !purged {
 			return false, nil
 		}

@@ -49,6 +49,7 @@ var mayImport = map[string][]string{
 	"node/internal/upgrade":  {"internal/feature", "internal/logthrottle", "membership", "node/topology", "ring"},
 	"node/internal/attempt":  {"kv", "node/quorum"},
 	"node/internal/caspaxos": {"kv", "node/internal/attempt"},
+	"node/internal/census":   {"internal/namespace", "kv"},
 	"node/quorum":            {"kv"},
 	"node/topology":          {"internal/feature", "internal/logthrottle", "kv", "membership", "node/quorum", "ring"},
 	"node/clock":             {"internal/logthrottle", "kv", "node/peer", "node/quorum", "node/topology", "ring"},
@@ -60,6 +61,7 @@ var mayImport = map[string][]string{
 		"kv",
 	},
 	"node/replica": {
+		"node/internal/census",
 		"internal/evict", "node/internal/retention",
 		"internal/namespace",
 		"internal/feature", "node/internal/attempt",
@@ -72,6 +74,7 @@ var mayImport = map[string][]string{
 		"internal/headroom",
 	},
 	"node": {
+		"node/internal/census",
 		"internal/evict", "internal/namespace",
 		"node/internal/attempt", "node/internal/caspaxos", "node/internal/retention",
 		"internal/feature", "node/internal/upgrade",

@@ -203,6 +203,9 @@ func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]
 			other := replica.NewSource(m.Peers, s, from.member, version)
 			local := receiver{transferTarget{m.Replica.Local(true), m}, m.transfer.takeEmptied(from.partitions)}
 			moved, err := m.copyPaced(ctx, local, other, from, options)
+			if failed := m.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
+				moved.Done, err = nil, failed
+			}
 			m.keep(moved.Done, id, other.Thresholds)
 			mu.Lock()
 			defer mu.Unlock()

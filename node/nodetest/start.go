@@ -168,6 +168,11 @@ func (s *store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	return s.write(func() error { return s.Store.Purge(ctx, refs, purged) })
 }
 
+// ScanRange implements kv.RangeScanner.
+func (s *store) ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*kv.Entry) bool) error {
+	return s.Scan(ctx, partition, from, func(e *kv.Entry) bool { return kv.Before(e.Key, end) && visit(e) })
+}
+
 // Scan implements kv.Scanner.
 func (s *store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
 	err := s.alive()

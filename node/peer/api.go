@@ -110,6 +110,11 @@ type ScanRequest struct {
 	Ring, Read uint64 // as in a Call
 	// Compare is the ring version that the scan is a comparison for; 0 is none.
 	Compare uint64
+
+	// Ranges, if not empty, replaces Prefix, enables Order, and asks for ScanPage.Flushed. Release
+	// 5c5d0bd rejects it.
+	Ranges kv.Ranges
+	Order  ScanOrder
 }
 
 // ScanPage is the answer to a ScanRequest.
@@ -119,6 +124,10 @@ type ScanPage struct {
 	// is complete where NextPartition is not below Until.
 	NextPartition int
 	NextFrom      []byte
+	// Bound, if not empty, is the key from which a scan ByKey has left entries out.
+	Bound []byte
+	// Flushed has the replica's flush time of each database. It is empty if there was no flush.
+	Flushed []uint64
 }
 
 // ScanEntry is an entry of a ScanPage.

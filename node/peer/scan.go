@@ -1,20 +1,30 @@
 package peer
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
 
 // A scan travels as an HTTP request and its answer, each with a binary body:
 //
 //	request: partition, until, limit, bytes, ring version, version read under,
-//	    version compared for, flags, since where flagged, from, prefix
+//	    version compared for, flags, since where flagged, from, prefix,
+//	    and if flagged: order, number of ranges, start and end of each
 //	page: next partition, next key, number of entries
 //	    entries: flags, partition, size, key, then what the flags announce of
 //	    the rest of the entry, as in a reply
+//	    unless both are empty: bound, number of flush times, each of them
 
-// The flags of a scan: it wants the values; it wants what was written since a time.
+// The flags of a scan: it wants the values; it wants what was written since a time; it has ranges.
 const (
 	scanValues byte = 1
 	scanSince  byte = 2
+	scanRanges byte = 4
 )
+
+// maxScanList limits the ranges of a request and the flush times of a page.
+const maxScanList = 256
 
 // minScanEntry is the size of the shortest entry of a page.
 const minScanEntry = 4
@@ -27,12 +37,19 @@ func encodeScanRequest(req *ScanRequest) []byte {
 	for _, v := range [...]uint64{req.Ring, req.Read, req.Compare} {
 		dst = binary.AppendUvarint(dst, v)
 	}
-	dst = append(dst, flag(req.Values, scanValues)|flag(req.Since > 0, scanSince))
+	dst = append(dst, flag(req.Values, scanValues)|flag(req.Since > 0, scanSince)|flag(len(req.Ranges) > 0, scanRanges))
 	if req.Since > 0 {
 		dst = binary.AppendUvarint(dst, req.Since)
 	}
 	dst = appendBytes(dst, req.From)
-	return appendBytes(dst, req.Prefix)
+	dst = appendBytes(dst, req.Prefix)
+	if len(req.Ranges) > 0 {
+		dst = appendInt(append(dst, byte(req.Order)), len(req.Ranges))
+		for _, r := range req.Ranges {
+			dst = appendBytes(appendBytes(dst, r.Start), r.End)
+		}
+	}
+	return dst
 }
 
 func decodeScanRequest(body []byte) (ScanRequest, error) {
@@ -42,12 +59,21 @@ func decodeScanRequest(body []byte) (ScanRequest, error) {
 		Ring: d.uvarint(), Read: d.uvarint(), Compare: d.uvarint(),
 	}
 	flags := d.byte()
-	d.known(flags, scanValues|scanSince)
+	d.known(flags, scanValues|scanSince|scanRanges)
 	req.Values = flags&scanValues != 0
 	if flags&scanSince != 0 {
 		req.Since = d.uvarint()
 	}
 	req.From, req.Prefix = d.bytes(), d.bytes()
+	if flags&scanRanges != 0 {
+		req.Order = ScanOrder(d.byte())
+		for range min(d.count(2), maxScanList) {
+			req.Ranges = append(req.Ranges, kv.Range{Start: d.bytes(), End: d.bytes()})
+		}
+		if req.Order > ByHash || len(req.Ranges) == 0 {
+			d.fail()
+		}
+	}
 	if len(d.b) > 0 {
 		d.fail()
 	}
@@ -66,6 +92,12 @@ func encodeScanPage(page *ScanPage) []byte {
 		dst = binary.AppendUvarint(dst, uint64(e.Size))
 		dst = appendBytes(dst, e.Key)
 		dst = appendEntry(dst, &e.Entry, flags)
+	}
+	if len(page.Bound)+len(page.Flushed) > 0 {
+		dst = appendInt(appendBytes(dst, page.Bound), len(page.Flushed))
+		for _, at := range page.Flushed {
+			dst = binary.AppendUvarint(dst, at)
+		}
 	}
 	return dst
 }
@@ -87,6 +119,15 @@ func decodeScanPage(body []byte) (ScanPage, error) {
 		e.Partition, e.Size, e.Key = d.int(), d.int(), d.bytes()
 		d.entry(&e.Entry, flags)
 		page.Entries = append(page.Entries, e)
+	}
+	if len(d.b) > 0 {
+		page.Bound = d.bytes()
+		for range min(d.count(1), maxScanList) {
+			page.Flushed = append(page.Flushed, d.uvarint())
+		}
+		if len(page.Bound)+len(page.Flushed) == 0 {
+			d.fail()
+		}
 	}
 	if len(d.b) > 0 {
 		d.fail()

@@ -160,6 +160,7 @@ type digestRequest struct {
 type digestAnswer struct {
 	Digests    []antientropy.Digest `json:"digests"`
 	Thresholds []uint64             `json:"horizons,omitempty"`
+	Flushed    FlushTimes           `json:"flushed,omitzero"`
 }
 
 // Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
@@ -180,7 +181,7 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 		return nil, err
 	}
 	defer s.Release()
-	var out digestAnswer
+	out := digestAnswer{Flushed: r.FlushTimes()}
 	if out.Digests, err = r.Local(false).Digests(ctx, in.Partitions); in.Thresholds && r.thresholds != nil {
 		for _, p := range in.Partitions {
 			out.Thresholds = append(out.Thresholds, r.thresholds.of(p))

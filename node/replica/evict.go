@@ -49,6 +49,13 @@ func (r *Replica) finishCacheReads(ops []kv.Op, results []kv.Result) {
 	}
 	for i := range ops {
 		switch op, result := &ops[i], &results[i]; {
+		case result.Err == nil && r.flushed(op.Key, result.Entry.Version): // also a miss
+			if evict.IsFloor(op.Version) {
+				r.cache.RaiseFloor(op.Key, op.Version.Time)
+			}
+			if floor := r.cache.Floor(op.Key); floor.Time >= result.Entry.Version.Time {
+				*result = kv.Result{Entry: kv.Entry{Version: floor}, Err: kv.ErrNotFound}
+			}
 		case result.Err == nil:
 			r.cache.Touch(op.Key)
 		case errors.Is(result.Err, kv.ErrNotFound):

@@ -280,30 +280,17 @@ func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []
 		kv.FailAll(results, Stale(r.name, s))
 		return
 	}
-	refs, of := make([]kv.Ref, len(ops)), make([]int, len(ops))
+	refs := make([]kv.Ref, len(ops))
 	for i := range ops {
-		refs[i], of[i] = kv.Ref{Key: ops[i].Key, Version: ops[i].Version}, s.Ring.Partition(ops[i].Key)
-		if ops[i].Version.Time >= r.thresholds.of(of[i]) {
+		refs[i] = kv.Ref{Key: ops[i].Key, Version: ops[i].Version}
+		if ops[i].Version.Time >= r.thresholds.of(s.Ring.Partition(ops[i].Key)) {
 			kv.FailAll(results, fmt.Errorf("%s: the tombstone of %q is not older than the GC threshold", r.name, ops[i].Key))
 			return
 		}
 	}
 	r.thresholds.dropping.Lock()
 	defer r.thresholds.dropping.Unlock()
-	for _, p := range of {
-		r.trees.Begin(p)
-	}
-	purged := make([]bool, len(refs))
-	err := purger.Purge(ctx, refs, purged)
-	for i, p := range of {
-		switch {
-		case purged[i]:
-			r.thresholds.purged.Add(1)
-			r.trees.Update(p, refs[i].Key, refs[i].Version, kv.Version{})
-		case err != nil || r.repeats: // it may have been
-			r.trees.Forget(p)
-		}
-		r.trees.End(p)
-		results[i] = kv.Result{Err: err}
-	}
+	count, err := r.purgeRefs(ctx, purger, refs)
+	r.thresholds.purged.Add(count)
+	kv.FailAll(results, err)
 }

@@ -43,6 +43,7 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 		r.trees.Begin(p)
 		r.trees.Forget(p)
 		defer r.trees.End(p)
+		defer r.census.Written(p)
 	}
 	if err := kv.Empty(ctx, r.store, partitions); err != nil || r.thresholds == nil {
 		return err

@@ -43,6 +43,7 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 		}
 		if !ops[i].Blind {
 			results[i].Entry, results[i].Err = r.store.Get(ctx, ops[i].Key, results[i].Entry.Value)
+			r.MaskFlushed(ops[i].Key, &results[i].Entry, &results[i].Err)
 			left.take(len(results[i].Entry.Value))
 			continue
 		}
@@ -51,6 +52,7 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 			unwanted = e.Value[:0]
 		}
 		e.Value = nil
+		r.MaskFlushed(ops[i].Key, &e, &err)
 		results[i].Entry, results[i].Err = e, err
 	}
 }
@@ -80,6 +82,7 @@ func (r *Replica) readBatches(ctx context.Context, ops []kv.Op, results []kv.Res
 		size := 0
 		for i := range found {
 			size += len(found[i].Value)
+			r.MaskFlushed(keys[i], &found[i], &errs[i])
 			if ops[i].Blind {
 				found[i].Value = nil
 			}
@@ -99,6 +102,7 @@ func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, err
 		return results[0].Entry, results[0].Err
 	}
 	e, err := r.store.Get(ctx, op.Key, dst)
+	r.MaskFlushed(op.Key, &e, &err)
 	if op.Blind {
 		e.Value = nil
 	}

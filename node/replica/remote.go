@@ -25,6 +25,8 @@ type Remote struct {
 	// Thresholds are those of the partitions whose digests were asked for; nil where nobody
 	// wants to know.
 	Thresholds map[int]uint64
+	// Flushed is the replica's flush times as of the last call of Digests, if Thresholds is not nil.
+	Flushed FlushTimes
 }
 
 // NewRemote returns a member's replica under a state of the ring.
@@ -66,6 +68,7 @@ func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.D
 		Thresholds: r.Thresholds != nil,
 	}, &out)
 	if r.Thresholds != nil {
+		r.Flushed.Merge(out.Flushed[:])
 		for i := range min(len(out.Thresholds), len(partitions)) {
 			r.Thresholds[partitions[i]] = out.Thresholds[i]
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -51,6 +52,8 @@ type Replica struct {
 	latch      latch
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Served     atomic.Int64  // calls of Serve
+	flushes    flushes
+	census     *census.Census // nil if the store cannot be scanned
 	Lacks      Lacks
 	Promises   *Promises
 	Log        *attempt.Log  // of recent applies, unless this is the only replica
@@ -99,6 +102,9 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 		if r.thresholds, err = newThresholds(ctx, &cfg); err != nil {
 			return nil, err
 		}
+	}
+	if err := r.loadFlushes(ctx, &cfg); err != nil {
+		return nil, err
 	}
 	if err := r.Lacks.load(ctx); err != nil {
 		return nil, err
@@ -162,6 +168,8 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 		case kv.Apply:
 			r.Apply(ctx, call.Ring, ops, results)
 		case kv.Promise:
+			r.flushes.pause.observe(ops)
+			r.AwaitFlush()
 			r.promise(ctx, call.Ring, ops, results, call.Room)
 		case kv.Withdraw:
 			r.withdraw(ops, results)
@@ -242,6 +250,7 @@ func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results [
 func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Result, withPartition bool) {
 	a := applyings.Get().(*applying)
 	defer a.free()
+	r.flushes.pause.observe(ops)
 	late := !withPartition && r.maybeLate(ops)
 	if late {
 		r.thresholds.dropping.RLock()
@@ -254,6 +263,10 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 		op := &ops[i]
 		if r.Promises.refuse(op.Key, op.Version) {
 			results[i] = kv.Result{Err: errPromised(r.name, op.Key)}
+			continue
+		}
+		if r.flushed(op.Key, op.Version) {
+			results[i] = r.ignoreFlushed(op)
 			continue
 		}
 		if late && results[i].Err != nil {
@@ -314,6 +327,7 @@ func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Appli
 			r.trees.Forget(p) // who knows what became of it
 		}
 		r.trees.End(p)
+		r.census.Written(p)
 	}
 	return err
 }

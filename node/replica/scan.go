@@ -3,8 +3,10 @@ package replica
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -32,7 +34,10 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if !ok {
 		return peer.ScanPage{}, kv.ErrNoScan
 	}
-	c := collector{req: req}
+	c := collector{req: req, flushed: r.flushes.times.Load(), began: time.Now()}
+	if len(req.Ranges) == 0 {
+		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
+	}
 	for first := req.Partition; first < req.Until && !c.full; first += surveyed {
 		if err := c.collect(ctx, scanner, first, min(first+surveyed, req.Until)); err != nil {
 			return peer.ScanPage{}, err
@@ -40,6 +45,13 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	}
 	if !c.full {
 		c.page.NextPartition, c.page.NextFrom = req.Until, nil
+	}
+	if c.req.Order == peer.ByKey {
+		c.keepSmallest()
+		slices.SortStableFunc(c.page.Entries, func(a, b peer.ScanEntry) int { return a.Partition - b.Partition })
+	}
+	if times := r.flushes.times.Load(); times != nil && len(req.Ranges) > 0 { // also those purged meanwhile
+		c.page.Flushed = slices.Clone(times[:])
 	}
 	return c.page, nil
 }
@@ -51,6 +63,9 @@ const ScanMax = 10_000
 // anything in them.
 const surveyed = 256
 
+// scanPatience is the time after which a scan starts no further partition.
+const scanPatience = 500 * time.Millisecond
+
 // collector fills the answer to a scan request.
 type collector struct {
 	req      peer.ScanRequest
@@ -58,6 +73,11 @@ type collector struct {
 	examined int
 	bytes    int
 	full     bool
+	flushed  *FlushTimes
+	began    time.Time
+	// unsorted is the first entry that keepSmallest may drop. sortKey is a buffer for ByHash.
+	unsorted int
+	sortKey  []byte
 }
 
 // collect visits the partitions from first to before until, as far as there is room.
@@ -78,7 +98,62 @@ func (c *collector) collect(ctx context.Context, scanner kv.Scanner, first, unti
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := scanner.Scan(ctx, p, from, func(e *kv.Entry) bool { return c.visit(p, e) }); err != nil || c.full {
+		if p > c.req.Partition && time.Since(c.began) > scanPatience {
+			c.stop(p, nil)
+			return nil
+		}
+		if err := c.partition(ctx, scanner, p, from); err != nil || c.full {
+			return err
+		}
+	}
+	return nil
+}
+
+// stop ends the page before a key.
+func (c *collector) stop(partition int, key []byte) {
+	c.full, c.page.NextPartition, c.page.NextFrom = true, partition, slices.Clone(key)
+}
+
+// partition adds a partition's entries to the page.
+func (c *collector) partition(ctx context.Context, scanner kv.Scanner, p int, from []byte) error {
+	switch c.req.Order {
+	case peer.ByKey:
+		err := c.walk(ctx, scanner, p, from, func(e *kv.Entry) bool { return c.offer(p, e.Key, e) })
+		c.req.Ranges = c.req.Ranges.Intersect(kv.Range{End: c.page.Bound})
+		return err
+	case peer.ByHash:
+		c.unsorted = len(c.page.Entries)
+		err := c.walk(ctx, scanner, p, nil, func(e *kv.Entry) bool {
+			c.sortKey = append(binary.BigEndian.AppendUint32(c.sortKey[:0], peer.ScanHash(e.Key)), e.Key...)
+			if bytes.Compare(c.sortKey, from) >= 0 {
+				c.offer(p, c.sortKey, e)
+			}
+			return true
+		})
+		if c.keepSmallest(); c.page.Bound != nil {
+			c.stop(p, c.page.Bound)
+			c.page.Bound = nil
+		}
+		return err
+	default:
+		return c.walk(ctx, scanner, p, from, func(e *kv.Entry) bool { return c.visit(p, e) })
+	}
+}
+
+// walk visits a partition's entries in the requested ranges, and seeks over the gaps between them.
+func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []byte, visit func(*kv.Entry) bool) error {
+	ranges := c.req.Ranges
+	from, more := ranges.Seek(from)
+	for more {
+		more = false
+		err := kv.ScanRange(ctx, scanner, p, from, ranges[len(ranges)-1].End, func(e *kv.Entry) bool {
+			if !ranges.Contains(e.Key) {
+				from, more = ranges.Seek(e.Key)
+				return false
+			}
+			return c.flushed.Covers(e.Key, e.Version) || visit(e)
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -87,28 +162,55 @@ func (c *collector) collect(ctx context.Context, scanner kv.Scanner, first, unti
 
 // visit takes an entry into the page, or ends it before that entry.
 func (c *collector) visit(partition int, e *kv.Entry) bool {
-	size := len(e.Key) + EntryOverhead
-	if c.req.Values {
-		size += len(e.Value)
-	}
-	if c.examined >= c.req.Limit || c.bytes > 0 && c.bytes+size > c.req.Bytes {
-		c.full = true
-		c.page.NextPartition, c.page.NextFrom = partition, slices.Clone(e.Key)
+	if c.examined >= c.req.Limit || c.bytes > 0 && c.bytes+c.size(e) > c.req.Bytes {
+		c.stop(partition, e.Key)
 		return false
 	}
 	c.examined++
-	if !bytes.HasPrefix(e.Key, c.req.Prefix) || e.Version.Time < c.req.Since {
-		return true
+	c.add(partition, e.Key, e)
+	return true
+}
+
+// offer adds an entry that smaller keys may displace. It returns false if key is already too large.
+func (c *collector) offer(partition int, key []byte, e *kv.Entry) bool {
+	if !kv.Before(key, c.page.Bound) {
+		return false
 	}
-	c.bytes += size
+	if c.add(partition, key, e); len(c.page.Entries) > 2*c.req.Limit || c.bytes > 2*c.req.Bytes {
+		c.keepSmallest()
+	}
+	return true
+}
+
+// keepSmallest sorts the offered entries, and lowers the page's bound until they fit.
+func (c *collector) keepSmallest() {
+	all := c.page.Entries
+	slices.SortFunc(all[c.unsorted:], func(a, b peer.ScanEntry) int { return bytes.Compare(a.Key, b.Key) })
+	for len(all) > max(1, c.unsorted) && (len(all) > c.req.Limit || c.bytes > c.req.Bytes) {
+		last := &all[len(all)-1]
+		c.page.Bound, c.bytes, all = last.Key, c.bytes-c.size(&last.Entry), all[:len(all)-1]
+	}
+	c.page.Entries = all
+}
+
+func (c *collector) add(partition int, key []byte, e *kv.Entry) {
+	if e.Version.Time < c.req.Since {
+		return
+	}
 	taken := peer.ScanEntry{Entry: *e, Partition: partition, Size: len(e.Value)}
-	taken.Key = slices.Clone(e.Key)
-	taken.Value = nil
+	taken.Key, taken.Value = slices.Clone(key), nil
 	if c.req.Values {
 		taken.Value = append([]byte{}, e.Value...)
 	}
+	c.bytes += c.size(&taken.Entry)
 	c.page.Entries = append(c.page.Entries, taken)
-	return true
+}
+
+func (c *collector) size(e *kv.Entry) int {
+	if c.req.Values {
+		return len(e.Key) + len(e.Value) + EntryOverhead
+	}
+	return len(e.Key) + EntryOverhead
 }
 
 // EntryOverhead is about what an entry takes on the wire beside its key and

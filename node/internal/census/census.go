@@ -1,0 +1,213 @@
+// Package census counts a store's keys by partition and database.
+//
+// A partition is scanned once, and its counts then follow the store's changes as a [kv.Observer]. A
+// scan that overlaps a write gives only an estimate, and is repeated later. If the store is not
+// [kv.Observable], a partition is scanned again after every change.
+package census
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Tally describes the keys of one database in one partition.
+type Tally struct {
+	Keys, Expiring int32
+	// Hash is the sum of the keys' hashes. It shows whether two replicas counted the same keys.
+	Hash uint32
+}
+
+// Tallies is indexed by database. Those beyond its length are empty.
+type Tallies []Tally
+
+func (t *Tallies) add(db namespace.ID, hash uint64, expires int64, delta int32) {
+	for len(*t) <= int(db) {
+		*t = append(*t, Tally{})
+	}
+	one := &(*t)[db]
+	one.Keys += delta
+	one.Hash += uint32(delta) * uint32(hash>>32)
+	if expires != 0 {
+		one.Expiring += delta
+	}
+}
+
+type accuracy uint8
+
+const (
+	unknown accuracy = iota
+	estimated
+	exact
+)
+
+type partition struct {
+	mu       sync.Mutex // guards all below
+	tallies  Tallies    // including expired keys that are not tombstones yet
+	soonest  int64      // none of them expires earlier
+	changes  uint32     // grows with every change
+	writing  int32      // calls of Begin without an End
+	accuracy accuracy
+}
+
+// Census is safe for concurrent use.
+type Census struct {
+	store      kv.Scanner
+	flushed    func(key []byte, v kv.Version) bool
+	observes   bool
+	partitions []partition
+}
+
+// New starts counting a store, which must not be written meanwhile. flushed reports which entries
+// do not count.
+func New(store kv.Scanner, partitions int, flushed func(key []byte, v kv.Version) bool) *Census {
+	c := &Census{store: store, flushed: flushed, partitions: make([]partition, partitions)}
+	if observable, ok := store.(kv.Observable); ok {
+		c.observes = true
+		observable.Observe(c)
+	}
+	return c
+}
+
+func (c *Census) update(index int, change func(*partition)) {
+	p := &c.partitions[index]
+	p.mu.Lock()
+	p.changes++
+	change(p)
+	p.mu.Unlock()
+}
+
+// Changed implements [kv.Observer].
+func (c *Census) Changed(key []byte, v kv.Version, expires int64, delta int) {
+	db, hash := namespace.Of(key), xxhash.Sum64(key)
+	c.update(kv.Partition(key, len(c.partitions)), func(p *partition) {
+		if db == namespace.Internal || c.flushed(key, v) {
+			return
+		}
+		p.tallies.add(db, hash, expires, int32(delta))
+		if expires != 0 {
+			p.soonest = min(p.soonest, expires)
+		}
+	})
+}
+
+// Begin implements [kv.Observer].
+func (c *Census) Begin(index int) { c.update(index, func(p *partition) { p.writing++ }) }
+
+// End implements [kv.Observer].
+func (c *Census) End(index int, committed bool) {
+	c.update(index, func(p *partition) {
+		if p.writing--; !committed {
+			p.accuracy = unknown
+		}
+	})
+}
+
+// Written must follow each write to a partition, for the sake of stores that are not observable.
+func (c *Census) Written(index int) {
+	if !c.observes {
+		c.update(index, func(p *partition) { p.accuracy = unknown })
+	}
+}
+
+// Flushed resets the counts of a database. Keys that survived are found by the next scan.
+func (c *Census) Flushed(db namespace.ID) {
+	for i := range c.partitions {
+		c.update(i, func(p *partition) {
+			if int(db) < len(p.tallies) && p.tallies[db] != (Tally{}) {
+				p.tallies[db], p.accuracy = Tally{}, c.inexact(p.accuracy)
+			}
+		})
+	}
+}
+
+// inexact limits an accuracy. Estimates are only useful if they follow changes.
+func (c *Census) inexact(a accuracy) accuracy {
+	if !c.observes {
+		return unknown
+	}
+	return min(a, estimated)
+}
+
+// scanBudget is about how many entries Count examines to improve estimates.
+const scanBudget = 100_000
+
+// Count returns the tallies of each partition at now, in Unix milliseconds. Beyond scanBudget, they
+// include expired keys that the store has not removed yet. Scans completed before an error are kept.
+func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
+	all, budget := make([]Tallies, len(c.partitions)), scanBudget
+	for i := range all {
+		p := &c.partitions[i]
+		p.mu.Lock()
+		all[i] = slices.Clone(p.tallies)
+		again := p.accuracy == unknown || (p.accuracy == estimated || p.soonest <= now) && (budget > 0 || !c.observes)
+		p.mu.Unlock()
+		if again {
+			live, examined, err := c.scan(ctx, i, now)
+			if err != nil {
+				return nil, err
+			}
+			all[i], budget = live, budget-examined
+		}
+	}
+	return all, nil
+}
+
+// Refresh scans the partitions whose counts are not exact, so that Count does not have to.
+func (c *Census) Refresh(ctx context.Context) error {
+	for i := 0; i < len(c.partitions) && c.observes; i++ {
+		p := &c.partitions[i]
+		p.mu.Lock()
+		done := p.accuracy == exact
+		p.mu.Unlock()
+		if !done {
+			if _, _, err := c.scan(ctx, i, 0); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scan counts a partition again, and returns the keys that are live at now.
+func (c *Census) scan(ctx context.Context, index int, now int64) (live Tallies, examined int, err error) {
+	p := &c.partitions[index]
+	p.mu.Lock()
+	changes := p.changes
+	p.mu.Unlock()
+	var stored Tallies
+	soonest := int64(math.MaxInt64)
+	err = c.store.Scan(ctx, index, nil, func(e *kv.Entry) bool {
+		examined++
+		db, hash := namespace.Of(e.Key), xxhash.Sum64(e.Key)
+		if e.Deleted || db == namespace.Internal || c.flushed(e.Key, e.Version) {
+			return true
+		}
+		stored.add(db, hash, e.Expires, 1)
+		soonest = min(soonest, cmp.Or(e.Expires, soonest))
+		if e.Live(now) {
+			live.add(db, hash, e.Expires, 1)
+		}
+		return true
+	})
+	if err != nil {
+		return nil, 0, fmt.Errorf("count the keys of partition %d: %w", index, err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.changes == changes && p.writing == 0:
+		p.tallies, p.soonest, p.accuracy = stored, soonest, exact
+	case p.accuracy != exact:
+		p.tallies, p.accuracy = stored, c.inexact(estimated)
+	}
+	return live, examined, nil
+}

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/census"
+)
+
+// CountQuestion takes a CountRequest and returns a CountAnswer.
+const CountQuestion = "count"
+
+// CountRequest has the ring versions of a peer.Call.
+type CountRequest struct {
+	Ring uint64 `json:"ring"`
+	Read uint64 `json:"read"`
+}
+
+// CountAnswer has a replica's key counts.
+type CountAnswer struct {
+	// Encoded holds a countRecord for each partition and database that has keys.
+	Encoded []byte     `json:"tallies"`
+	Flushed FlushTimes `json:"flushed"`
+	// Pending means that the replica is still scanning its store, and has no counts yet.
+	Pending bool `json:"pending,omitempty"`
+}
+
+// A countRecord is the partition, the database and the fields of a census.Tally, little-endian.
+type countRecord [5]uint32
+
+// countPatience is how long a replica scans for one request.
+const countPatience = 3 * time.Second
+
+// Count counts the keys in this node's store.
+func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, error) {
+	if r.census == nil {
+		return CountAnswer{}, kv.ErrNoScan
+	}
+	s, err := r.admit(ctx, req.Ring, req.Read, 0)
+	if err != nil {
+		return CountAnswer{}, err
+	}
+	defer s.Release()
+	ctx, cancel := context.WithTimeout(ctx, countPatience)
+	defer cancel()
+	out := CountAnswer{Flushed: r.FlushTimes()}
+	all, err := r.census.Count(ctx, r.clock.Now())
+	if err != nil && ctx.Err() != nil {
+		out.Pending, err = true, nil
+	}
+	for p, tallies := range all {
+		for db, t := range tallies {
+			if t.Keys <= 0 {
+				continue
+			}
+			for _, field := range (countRecord{uint32(p), uint32(db), uint32(t.Keys), uint32(max(0, t.Expiring)), t.Hash}) {
+				out.Encoded = binary.LittleEndian.AppendUint32(out.Encoded, field)
+			}
+		}
+	}
+	return out, err
+}
+
+// Each calls visit for the answer's tallies.
+func (a *CountAnswer) Each(visit func(partition, db int, t census.Tally)) {
+	var r countRecord
+	for rest := a.Encoded; len(rest) >= 4*len(r); {
+		for i := range r {
+			r[i], rest = binary.LittleEndian.Uint32(rest), rest[4:]
+		}
+		visit(int(r[0]), int(r[1]), census.Tally{Keys: int32(r[2]), Expiring: int32(r[3]), Hash: r[4]})
+	}
+}

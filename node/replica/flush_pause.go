@@ -1,0 +1,95 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// A write that reads its key before a flush must not get a version above the flush time, or an INCR
+// would carry its counter across. So replicas pause such reads from when they report their clocks
+// until they know the flush time. Plain reads and writes continue.
+
+// maxPause ends the pause of a flush whose coordinator has failed.
+const maxPause = 2 * time.Second
+
+type pause struct {
+	highest atomic.Uint64 // the time of the newest version stored or promised
+	active  atomic.Bool   // pending is not empty
+
+	mu      sync.Mutex               // guards all below
+	pending map[uint64]chan struct{} // by attempt; closed when it ends
+	ended   uint64                   // the last attempt to end, whose start may arrive late
+}
+
+func (p *pause) begin(id uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if id == p.ended || p.pending[id] != nil {
+		return
+	}
+	if p.pending == nil {
+		p.pending = map[uint64]chan struct{}{}
+	}
+	p.pending[id] = make(chan struct{})
+	p.active.Store(true)
+	time.AfterFunc(maxPause, func() { p.end(id) })
+}
+
+func (p *pause) end(id uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if done := p.pending[id]; done != nil {
+		close(done)
+		delete(p.pending, id)
+	}
+	p.ended = id
+	p.active.Store(len(p.pending) > 0)
+}
+
+// observe records the versions of ops, which can be ahead of every node's clock.
+func (p *pause) observe(ops []kv.Op) {
+	var newest uint64
+	for i := range ops {
+		newest = max(newest, ops[i].Version.Time)
+	}
+	for old := p.highest.Load(); old < newest && !p.highest.CompareAndSwap(old, newest); {
+		old = p.highest.Load()
+	}
+}
+
+// AwaitFlush waits for the flushes in progress. A write that depends on its key's value calls it
+// after it has its timestamp, and before MaskFlushed.
+func (r *Replica) AwaitFlush() {
+	p := &r.flushes.pause
+	if !p.active.Load() {
+		return
+	}
+	p.mu.Lock()
+	pending := slices.Collect(maps.Values(p.pending))
+	p.mu.Unlock()
+	for _, done := range pending {
+		<-done
+	}
+}
+
+// PrepareFlush starts a pause and reports this replica's clock.
+func (r *Replica) PrepareFlush(ctx context.Context, req FlushRequest) (FlushAnswer, error) {
+	if r.census == nil {
+		return FlushAnswer{}, kv.ErrNoScan
+	}
+	if err := r.AwaitRing(ctx, req.Ring, 0); err != nil {
+		return FlushAnswer{}, err
+	}
+	if s := r.keeper.State(); s.RefusesWrite(req.Ring) {
+		return FlushAnswer{}, Stale(r.name, s)
+	}
+	f := &r.flushes
+	f.pause.begin(req.ID)
+	return FlushAnswer{Clock: max(f.hlc.Last(), f.pause.highest.Load())}, nil
+}

@@ -1,0 +1,117 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const (
+	// purgeBatch is about how many flushed entries are purged at once.
+	purgeBatch = 2048
+	// purgeRetry is the pause before a failed purge or an inexact count is repeated.
+	purgeRetry = 5 * time.Second
+)
+
+// PurgeFlushed frees the space of flushed entries and then recounts the store, until ctx ends.
+func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
+	var warned logthrottle.Throttle
+	for r.census != nil && ctx.Err() == nil {
+		if err := r.completeFlush(ctx); err != nil && ctx.Err() == nil && warned.Allow("") {
+			logger.Warn("cannot free the space of flushed keys; retrying", "error", err)
+		}
+		_ = r.census.Refresh(ctx) // Count scans what is left, and reports the error
+		select {
+		case <-ctx.Done():
+		case <-r.flushes.wake:
+		case <-time.After(purgeRetry):
+		}
+	}
+	return nil
+}
+
+func (r *Replica) completeFlush(ctx context.Context) error {
+	f := &r.flushes
+	unlock := f.lock()
+	times, purged := f.times.Load(), f.purged
+	unlock()
+	if purged == nil {
+		return nil
+	}
+	r.latch.wait() // for writes that were admitted before the flush
+	if err := r.purgeFlushed(ctx, times); err != nil {
+		return err
+	}
+	defer f.lock()()
+	if f.times.Load() != times {
+		return nil // another flush needs another pass
+	}
+	close(purged)
+	if f.purged = nil; f.meta == nil {
+		return nil
+	}
+	return kv.SaveJSON(ctx, f.meta, flushesName, flushesWhat, flushRecord{Times: *times, Purged: true})
+}
+
+// purgeFlushed removes the entries that times covers.
+func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
+	store, ok := r.store.(interface {
+		kv.Scanner
+		kv.Purger
+	})
+	if !ok {
+		return nil
+	}
+	var keys kv.Range
+	if times[0] == 0 {
+		keys.Start, keys.End = namespace.Gap()
+	}
+	var refs []kv.Ref
+	for p := range r.partitions {
+		var failed error
+		err := kv.ScanRange(ctx, store, p, keys.Start, keys.End, func(e *kv.Entry) bool {
+			if times.Covers(e.Key, e.Version) {
+				refs = append(refs, kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
+			}
+			if len(refs) == purgeBatch {
+				_, failed = r.purgeRefs(ctx, store, refs)
+				refs = refs[:0]
+			}
+			return failed == nil
+		})
+		if err = cmp.Or(err, failed); err != nil {
+			return fmt.Errorf("purge flushed keys: %w", err)
+		}
+	}
+	_, err := r.purgeRefs(ctx, store, refs)
+	return err
+}
+
+// purgeRefs purges entries, updates the digests, and returns how many were there.
+func (r *Replica) purgeRefs(ctx context.Context, store kv.Purger, refs []kv.Ref) (count int64, err error) {
+	of, purged := make([]int, len(refs)), make([]bool, len(refs))
+	for i := range refs {
+		of[i] = kv.Partition(refs[i].Key, r.partitions)
+		r.trees.Begin(of[i])
+	}
+	err = store.Purge(ctx, refs, purged)
+	for i, p := range of {
+		switch {
+		case purged[i]:
+			count++
+			r.trees.Update(p, refs[i].Key, refs[i].Version, kv.Version{})
+		case err != nil || r.repeats: // it may have been purged anyway
+			r.trees.Forget(p)
+		}
+		r.trees.End(p)
+	}
+	return count, err
+}
