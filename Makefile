@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-peers scale ringmodel fuzz tools
+.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-cache bench-peers scale ringmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -75,6 +75,9 @@ bench: tools # speed, as ratios taken in one run
 bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 20 minutes, on Linux
 	cd bench && $(GO) run ./peers
 
+bench-cache: tools build # the cache hit rate beside Redis: about a minute, on Linux
+	cd bench && $(GO) run ./hitrate $(ARGS)
+
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run ./scale --docs ../docs
 
@@ -93,6 +96,7 @@ CLIENTS = php:php-cli php:php-redis php:python3-redis # those without a command 
 TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium nginx:nginx $(CLIENTS) $(SERVERS)
 test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
 release: TOOLS = zip:zip
+bench-cache: TOOLS = $(SERVERS)
 bench-peers: TOOLS = etcd:etcd-server $(SERVERS)
 bench: TOOLS = wrk:wrk ab:apache2-utils $(SERVERS)
 
