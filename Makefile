@@ -41,7 +41,7 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 	$(TEST) -count 1 $(E2E)
 	$(TEST) -count 1 -tags long -run 'Partition|Compose' -v $(E2E)
 
-FAULTS = Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost
+FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost
 soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; many seeds; larger full disks
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults' -timeout 60m ./node/nodetest
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv

@@ -67,7 +67,6 @@ func (n *Node) ownStats() health.Stats {
 	out := health.Stats{Keys: held.Keys, Bytes: held.Bytes, Hints: n.upkeep.Hints(), Work: n.work.sum()}
 	out.Repaired, out.StoreBytes = n.Upkeep().Repaired, held.Resident
 	out.Tombstones = max(0, held.Entries-held.Keys)
-	out.TombstoneBytes = n.retention.Bytes(out.Tombstones)
 	if free, total := n.Room(); total > 0 {
 		out.StoreLimit = min(held.Resident+free, total)
 		out.StoreFree, out.StoreSize = free, total

@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -95,6 +96,20 @@ func TestLateEntryIsRefused(t *testing.T) {
 	}
 	c.put(c.node("n2"), "gone", "new")
 	c.want("gone", "new")
+}
+
+// Otherwise two conditional deletes of one value could both succeed.
+func TestDelayedDeleteIsRejectedAfterPurge(t *testing.T) {
+	t.Parallel()
+	c := newReplicated(t, 3, 3)
+	late, n := c.forget("gone"), c.node("n1")
+	op := kv.Op{Verb: kv.Apply, Entry: kv.Entry{Key: late.Key, Version: late.Version, Deleted: true}, Tag: attempt.NewTrace(attempt.Derived, late.Version)}
+	op.Version.Node++
+	results := make([]kv.Result, 1)
+	n.replica.Apply(t.Context(), n.keeper.State().Version(), []kv.Op{op}, results)
+	if !errors.Is(results[0].Err, kv.ErrConflict) {
+		t.Errorf("got %v, want a conflict", results[0].Err)
+	}
 }
 
 // A store that was behind a horizon is behind it in its next life, and who joins

@@ -22,7 +22,7 @@ func TestUpkeepMetrics(t *testing.T) {
 			Members: []node.MemberState{{Status: "alive"}, {Status: "down"}, {Status: "alive"}},
 		}, nil
 	}), upkeep(func() node.Upkeep {
-		return node.Upkeep{Changing: true, Hints: 8, Repaired: 21, Compares: true, Compared: time.UnixMilli(12_500)}
+		return node.Upkeep{Changing: true, Hints: 8, Repaired: 21, Purged: 34, Compares: true, Compared: time.UnixMilli(12_500)}
 	}))
 	want := `# HELP thunderdb_cluster_state Cluster state as this node sees it: 0 ok, 1 degraded, 2 down.
 # TYPE thunderdb_cluster_state gauge
@@ -40,6 +40,9 @@ thunderdb_members{status="down"} 1
 thunderdb_members{status="joining"} 0
 thunderdb_members{status="leaving"} 0
 thunderdb_members{status="suspect"} 0
+# HELP thunderdb_purged_tombstones_total Tombstones removed from this node's store.
+# TYPE thunderdb_purged_tombstones_total counter
+thunderdb_purged_tombstones_total 34
 # HELP thunderdb_repaired_entries_total Entries that this node has repaired, locally or on other replicas.
 # TYPE thunderdb_repaired_entries_total counter
 thunderdb_repaired_entries_total 21

@@ -25,9 +25,8 @@ type Stats struct {
 	// StoreFree and StoreSize are the store's free and total capacity in bytes, or 0 if unknown.
 	StoreFree int64 `json:"store_free,omitempty"`
 	StoreSize int64 `json:"store_size,omitempty"`
-	// Tombstones counts the deleted and expired keys in the store; TombstoneBytes estimates their size.
-	Tombstones     int64 `json:"tombstones,omitempty"`
-	TombstoneBytes int64 `json:"tombstone_bytes,omitempty"`
+	// Tombstones counts the deleted and expired keys in the store.
+	Tombstones int64 `json:"tombstones,omitempty"`
 	// Evicted counts the keys evicted since the node started.
 	Evicted int64 `json:"evicted,omitempty"`
 	Work

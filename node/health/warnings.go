@@ -59,7 +59,7 @@ func (v *View) nearlyFull(nodes []string) []Problem {
 
 // spaceAdvice returns the usual advice for a full store, unless tombstones take much of it.
 func (st Stats) spaceAdvice(usual string) string {
-	if st.TombstoneBytes <= max(st.StoreSize, st.StoreBytes)/4 {
+	if st.Tombstones <= st.Keys || st.Bytes > st.StoreBytes/2 || st.StoreBytes < st.StoreSize/4 {
 		return usual
 	}
 	return fmt.Sprintf("It holds %s tombstones, which are purged only while all replicas are up and no rebalance or upgrade is in progress. "+

@@ -69,11 +69,6 @@ func (p *pressure) stalled(urgent bool, purged int64) bool {
 	return time.Since(p.progressed) > maxStall
 }
 
-// Bytes estimates the space that a number of tombstones take.
-func (p *Policy) Bytes(tombstones int64) int64 {
-	return tombstones * (p.pressure.deadSize.Load() + entryOverhead)
-}
-
 // deadAt counts the local entries that are deleted or expired at a Unix millisecond.
 func (p *Policy) deadAt(now int64) int64 {
 	st := p.cfg.Counter.Stats(now)
@@ -86,7 +81,7 @@ func (p *Policy) Measure() {
 	free, total := p.cfg.Room()
 	if free < total-total/4 && p.cfg.Counter != nil && p.cfg.Adaptive() {
 		// A burst can fill a small store before its first keys expire, so those count already.
-		dead = p.Bytes(p.deadAt(p.cfg.Now() + MinGrace.Milliseconds()))
+		dead = p.deadAt(p.cfg.Now()+MinGrace.Milliseconds()) * (p.pressure.deadSize.Load() + entryOverhead)
 	}
 	var grace time.Duration
 	significant := dead > total/throttleDead

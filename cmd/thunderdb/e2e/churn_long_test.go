@@ -1,0 +1,104 @@
+//go:build long
+
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	churnRate  = 2000 // new keys per second
+	churnBatch = 200  // keys per pipeline
+)
+
+// Short-lived keys are never refused, the space they take levels off, and their tombstones go.
+func TestChurn(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"memory-ttl", "memory-del", "disk-ttl"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := newNodes(t, 3)
+			for i, n := range nodes {
+				store := "--max-memory=32MiB"
+				if strings.HasPrefix(name, "disk") {
+					store = "--store=disk:" + t.TempDir()
+				}
+				if n.args = append(n.args, store, "--redis", n.ip+":6379"); i > 0 {
+					n.args = append(n.args, "--join", nodes[0].ip+":7946")
+				}
+				n.start()
+			}
+			awaitMembers(t, nodes, 3)
+			sizes := churn(t, nodes[0], strings.HasSuffix(name, "del"))
+			half := len(sizes) / 2
+			early, late := slices.Max(sizes[:half]), slices.Max(sizes[half:])
+			allowed := early * 3 / 2
+			if strings.HasPrefix(name, "disk") {
+				allowed += 128 << 20 // the write-ahead logs take minutes to reach their final size
+			}
+			if late > allowed {
+				t.Errorf("the store grew from %d to %d bytes", early, late)
+			}
+			await(t, 3*time.Minute, func() error {
+				if tombstones, _ := fullestStore(t, nodes[0]); tombstones > 0 {
+					return fmt.Errorf("%d tombstones are left", tombstones)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+// churn writes new keys at churnRate, and returns the largest store's size for every ten seconds.
+func churn(t *testing.T, n *node, deletes bool) (sizes []int64) {
+	t.Helper()
+	db := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", MaxRetries: -1, ReadTimeout: 15 * time.Second})
+	defer db.Close()
+	began, value := time.Now(), strings.Repeat("v", 100)
+	for sent := 0; sent < churnRate*int(max(soakTime(t), 2*time.Minute).Seconds()); {
+		time.Sleep(time.Until(began.Add(time.Duration(sent) * time.Second / churnRate)))
+		sets, dels := db.Pipeline(), db.Pipeline()
+		for range churnBatch {
+			sent++
+			if key := fmt.Sprintf("session:%025d", sent); deletes {
+				sets.Set(t.Context(), key, value, 0)
+				dels.Del(t.Context(), key)
+			} else {
+				sets.Set(t.Context(), key, value, 500*time.Millisecond)
+			}
+		}
+		for _, pipeline := range []redis.Pipeliner{sets, dels} {
+			if _, err := pipeline.Exec(t.Context()); err != nil {
+				t.Fatalf("after %d keys: %v", sent, err)
+			}
+		}
+		if sent%(10*churnRate) == 0 {
+			tombstones, size := fullestStore(t, n)
+			sizes = append(sizes, size)
+			t.Logf("%.0f s: %d keys written, %d tombstones, store %.1f MiB, RSS %d MiB",
+				time.Since(began).Seconds(), sent, tombstones, float64(size)/(1<<20), residentMemory(n.cmd.Process.Pid)>>20)
+			if tombstones > 90*churnRate {
+				t.Errorf("%d tombstones are more than those of 90 seconds", tombstones)
+			}
+		}
+	}
+	return sizes
+}
+
+func fullestStore(t *testing.T, n *node) (tombstones, size int64) {
+	t.Helper()
+	cluster, err := n.status()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range cluster.Members {
+		tombstones, size = max(tombstones, m.Tombstones), max(size, m.StoreBytes)
+	}
+	return tombstones, size
+}

@@ -1,0 +1,225 @@
+package nodetest
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/redisapi"
+)
+
+// smallStores have room for about 2,000 keys of writeSessions.
+func smallStores() Options { return Options{Partitions: 4, MaxMemory: 512 << 10} }
+
+// writeSessions writes new keys that expire at once, at up to 1,000 a second.
+func writeSessions(c *Cluster, count int) error {
+	for range count / 20 {
+		ops := make([]kv.Op, 20)
+		for i := range ops {
+			ops[i] = kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: fmt.Appendf(nil, "%0200d", rand.Int64()), Expires: time.Now().UnixMilli() + 100}}
+		}
+		for _, reply := range c.DoAll(c.t.Context(), "n1", ops) {
+			if reply.Err != nil {
+				return reply.Err
+			}
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	return nil
+}
+
+func setAndDelete(t *testing.T, c *Cluster, key string) {
+	t.Helper()
+	must(t, errors.Join(c.Put("n2", key, "v", ""), c.Delete("n2", key, "")))
+}
+
+func wantStored(t *testing.T, c *Cluster, key string, want bool) {
+	t.Helper()
+	for _, name := range c.Live() {
+		if _, err := c.Store(name).Get(t.Context(), []byte(key), nil); (err == nil) != want {
+			t.Errorf("%s holds an entry of %q: %t, want %t", name, key, err == nil, want)
+		}
+	}
+}
+
+func TestChurnDoesNotFillTheStore(t *testing.T) {
+	t.Parallel()
+	for _, shape := range []struct{ nodes, replicas int }{{1, 1}, {3, 1}, {3, 3}} {
+		t.Run(fmt.Sprint(shape), func(t *testing.T) {
+			t.Parallel()
+			Bubble(t, func(t *testing.T) {
+				opts := smallStores()
+				opts.Nodes, opts.Replicas = three[:shape.nodes], shape.replicas
+				must(t, writeSessions(New(t, opts), 12_000))
+			})
+		})
+	}
+}
+
+func TestBusyPartitionIsCollected(t *testing.T) {
+	t.Parallel()
+	opts := Options{Partitions: 1, Grace: time.Second, Transit: &Transit{Delay: 20 * time.Millisecond}}
+	scenario(t, opts, func(t *testing.T, c *Cluster) {
+		load := c.Load(LoadOptions{Writers: 16})
+		setAndDelete(t, c, "k")
+		c.Pass(5 * time.Second)
+		wantStored(t, c, "k", false)
+		stopLoad(t, load)
+	})
+}
+
+func TestTombstonesWaitForAMemberThatIsDown(t *testing.T) {
+	t.Parallel()
+	scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
+		must(t, c.Put("n1", "gone", "v", "all"))
+		c.Kill("n3")
+		c.Pass(5 * time.Second)
+		must(t, c.Delete("n1", "gone", ""))
+		missed := c.Do(t.Context(), "n1", &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("missed")}})
+		if writeSessions(c, 12_000) == nil {
+			t.Error("the stores never filled")
+		}
+		c.Pass(15 * time.Second)
+		wantStored(t, c, "gone", true)
+		status, err := c.Node("n1").Status(t.Context())
+		if err != nil || status.Members[0].Tombstones < 1000 || !strings.Contains(fmt.Sprint(status.Problems), "tombstones") {
+			t.Errorf("the status does not blame tombstones: %+v, %v", status, err)
+		}
+		c.Restart("n3")
+		c.Pass(time.Minute)
+		wantStored(t, c, "gone", false)
+		if e, err := c.Store("n3").Get(t.Context(), []byte("missed"), nil); err != nil || e.Version != missed.Entry.Version {
+			t.Errorf("the missed write has version %v, want %v: %v", e.Version, missed.Entry.Version, err)
+		}
+		must(t, writeSessions(c, 3000))
+	})
+}
+
+func TestExportHoldsTombstonesWhileThereIsRoom(t *testing.T) {
+	t.Parallel()
+	scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
+		changes := func(since time.Time) (node.Page, error) {
+			return c.Node("n3").List(t.Context(), node.ListRequest{Limit: 10, Since: since.Add(-10 * time.Minute).UnixMilli(), Previous: since.UnixMilli()})
+		}
+		began := time.Now()
+		setAndDelete(t, c, "before")
+		c.Pass(45 * time.Second)
+		wantStored(t, c, "before", false)
+		if _, err := changes(began); !errors.Is(err, node.ErrSince) {
+			t.Errorf("changes that include a purged tombstone: %v", err)
+		}
+		began = time.Now()
+		_, err := c.Node("n1").List(t.Context(), node.ListRequest{Limit: 10, Retain: true})
+		must(t, err)
+		setAndDelete(t, c, "after")
+		c.Pass(2 * time.Second)
+		faults["kill all"](c, rand.New(rand.NewPCG(c.Seed(), 0)))
+		c.Pass(2 * time.Minute)
+		if page, err := changes(began); err != nil || len(page.Entries) != 1 || !page.Entries[0].Deleted {
+			t.Errorf("changes since the export: %+v, %v", page, err)
+		}
+		must(t, writeSessions(c, 6000))
+		if _, err := changes(began); !errors.Is(err, node.ErrSince) {
+			t.Errorf("changes after the stores ran short of space: %v", err)
+		}
+	})
+}
+
+func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
+	t.Parallel()
+	for _, queued := range []string{"SET k mine", "ECHO x"} { // checked by a condition, and by a read
+		opts := smallStores()
+		opts.Functions = redisapi.Functions()
+		scenario(t, opts, func(t *testing.T, c *Cluster) {
+			ports, stop := serveRedis(c)
+			defer stop()
+			commits := func(meanwhile func()) bool {
+				here, there := net.Pipe()
+				defer here.Close()
+				ports["n3"].clients <- there
+				fmt.Fprint(here, "WATCH k\r\n")
+				_, err := bufio.NewReader(here).ReadString('\n')
+				must(t, err)
+				meanwhile()
+				wantStored(t, c, "k", false)
+				fmt.Fprintf(here, "MULTI\r\n%s\r\nEXEC\r\nQUIT\r\n", queued)
+				replies, err := io.ReadAll(here)
+				if err != nil || strings.Contains(string(replies), "\n-") {
+					t.Errorf("%q, %v", replies, err)
+				}
+				return !strings.Contains(string(replies), "*-1")
+			}
+			if commits(func() { setAndDelete(t, c, "k"); must(t, writeSessions(c, 6000)) }) {
+				t.Errorf("%s: a purge hid a SET and a DEL", queued)
+			}
+			c.Pass(30 * time.Second)
+			setAndDelete(t, c, "k")
+			c.Pass(3 * time.Second)
+			if !commits(func() { must(t, writeSessions(c, 40)); c.Pass(time.Minute) }) {
+				t.Errorf("%s: a purge alone aborted the transaction", queued)
+			}
+		})
+	}
+}
+
+func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
+	t.Parallel()
+	for _, pressure := range []bool{false, true} {
+		scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
+			load := func(interruption error) error {
+				_, err := c.Node("n1").LoadOnce(t.Context(), node.Seed{ID: "file", Read: func(add func(node.Record) error) error {
+					return errors.Join(add(node.Record{Key: []byte("k")}), interruption)
+				}})
+				return err
+			}
+			if err := load(io.ErrUnexpectedEOF); !errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Fatal(err)
+			}
+			setAndDelete(t, c, "k")
+			c.Pass(time.Minute)
+			if pressure {
+				must(t, writeSessions(c, 6000))
+			}
+			if err := load(nil); (err != nil) != pressure {
+				t.Errorf("resuming, pressure %t: %v", pressure, err)
+			}
+			if _, err := c.Get("n1", "k", ""); !errors.Is(err, kv.ErrNotFound) {
+				t.Errorf("the deleted key, pressure %t: %v", pressure, err)
+			}
+		})
+	}
+}
+
+func TestDeletedStaysDeletedHistories(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"pause", "partition", "one way", "kill", "join and leave", "join without one"} {
+		for round := range rounds(t, 1) {
+			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
+				t.Parallel()
+				opts := Options{Partitions: 8, Timeout: 2 * time.Second, RepairEvery: 5 * time.Second, Grace: 300 * time.Millisecond}
+				scenario(t, opts, func(t *testing.T, c *Cluster) {
+					dice, load := rand.New(rand.NewPCG(c.Seed(), 7)), c.Load(LoadOptions{Deletes: 0.45, Every: 50 * time.Millisecond})
+					for range 2 {
+						c.Pass(2 * time.Second)
+						faults[name](c, dice)
+						c.AwaitSettled()
+					}
+					c.Pass(5 * time.Second)
+					if c.Node("n1").Upkeep().Purged == 0 {
+						t.Error("nothing was purged under load")
+					}
+					stopLoad(t, load)
+					verify(t, c)
+				})
+			})
+		}
+	}
+}
