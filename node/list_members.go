@@ -53,6 +53,9 @@ func (n *Node) scanMembers(ctx context.Context, s *topology.State, from place, l
 	if err == nil {
 		out, err = got.merge(l)
 	}
+	if err == nil {
+		err = n.verifyListed(ctx, got, l, out.entries)
+	}
 	if out.release = func() { n.memory.Coordinator.Release(size) }; err != nil {
 		out.release()
 	}

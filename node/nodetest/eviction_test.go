@@ -12,6 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -138,6 +139,35 @@ func expectAbsent(t *testing.T, c *Cluster, keys []string) {
 			t.Errorf("batched read = %q, %v", r.Entry.Value, r.Err)
 		}
 	}
+	listed, err := c.List("n3")
+	must(t, err)
+	for key, value := range listed {
+		if value == "old" {
+			t.Errorf("the listing has the old value of %s", key)
+		}
+	}
+}
+
+func TestFlushDoesNotHideEvictions(t *testing.T) {
+	t.Parallel()
+	scenario(t, cacheOptions("allkeys-lru"), func(t *testing.T, c *Cluster) {
+		flood(t, c, "n1", 2)
+		must(t, c.Node("n1").Flush(t.Context(), 0))
+		expectAbsent(t, c, leaveStaleCopies(t, c, false))
+	})
+}
+
+func TestListingOfChangesFailsAfterEviction(t *testing.T) {
+	t.Parallel()
+	scenario(t, cacheOptions("allkeys-lru"), func(t *testing.T, c *Cluster) {
+		req := node.ListRequest{Limit: 1000, Since: time.Now().UnixMilli()}
+		_, err := c.Node("n1").List(t.Context(), req)
+		must(t, err)
+		flood(t, c, "n1", 2)
+		if _, err := c.Node("n1").List(t.Context(), req); !errors.Is(err, node.ErrSince) {
+			t.Errorf("List = %v, want ErrSince", err)
+		}
+	})
 }
 
 func TestVolatileEvictionKeepsKeysWithoutTTL(t *testing.T) {

@@ -48,21 +48,17 @@ func (r *Replica) finishCacheReads(ops []kv.Op, results []kv.Result) {
 		return
 	}
 	for i := range ops {
-		switch op, result := &ops[i], &results[i]; {
-		case result.Err == nil && r.flushed(op.Key, result.Entry.Version): // also a miss
-			if evict.IsFloor(op.Version) {
-				r.cache.RaiseFloor(op.Key, op.Version.Time)
-			}
-			if floor := r.cache.Floor(op.Key); floor.Time >= result.Entry.Version.Time {
-				*result = kv.Result{Entry: kv.Entry{Version: floor}, Err: kv.ErrNotFound}
-			}
-		case result.Err == nil:
+		op, result := &ops[i], &results[i]
+		flushed := result.Err == nil && result.Entry.Deleted && result.Entry.Version == r.flushes.times.Load().tombstone(op.Key)
+		if !flushed && !errors.Is(result.Err, kv.ErrNotFound) {
 			r.cache.Touch(op.Key)
-		case errors.Is(result.Err, kv.ErrNotFound):
-			if evict.IsFloor(op.Version) {
-				r.cache.RaiseFloor(op.Key, op.Version.Time)
-			}
-			result.Entry = kv.Entry{Version: r.cache.Floor(op.Key)}
+			continue
+		}
+		if evict.IsFloor(op.Version) {
+			r.cache.RaiseFloor(op.Key, op.Version.Time)
+		}
+		if floor := r.cache.Floor(op.Key); floor.Compare(result.Entry.Version) > 0 {
+			result.Entry, result.Err = kv.Entry{Version: floor}, kv.ErrNotFound
 		}
 	}
 }
