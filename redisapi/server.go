@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/connlimit"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/resp"
@@ -88,6 +89,7 @@ type Server struct {
 	started  time.Time
 	timeout  time.Duration
 
+	scripts     *command.Scripts
 	subscribers subscribers
 	stats       stats
 	slowLog     slowLog
@@ -119,6 +121,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value)}, memory: clientmem.New(cfg.Memory, requestTimeout),
 		stats: stats{errors: map[string]int64{}},
 	}
+	s.scripts = command.NewScripts(n, cfg.Now)
 	s.slowLog.micros.Store(defaultSlowMicros)
 	s.slowLog.maxLen.Store(defaultSlowLen)
 	return s

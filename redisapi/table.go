@@ -28,6 +28,7 @@ const (
 	notQueued                         // runs immediately inside MULTI
 	whileSubscribed                   // allowed for a RESP2 subscriber
 	secret                            // its arguments may contain a password
+	evaluates                         // runs a script
 )
 
 func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.Any() }
@@ -124,7 +125,7 @@ func newTable() table {
 	for _, cmd := range command.All() {
 		rows = append(rows, dataRow(&cmd))
 	}
-	rows = append(rows, serverCommands()...)
+	rows = slices.Concat(rows, scriptRows(), serverCommands())
 	for _, container := range slices.Sorted(maps.Keys(command.NewIndex(rows).Subcommands)) {
 		rows = append(rows, define(container+"|help", 2, help, 0, "Returns this text."))
 	}

@@ -113,7 +113,11 @@ func execTransaction(c *conn, _ [][]byte) error {
 		return errExecAbort
 	case one:
 		return c.execOn(key)
-	case len(c.watches) > 0 && slices.ContainsFunc(tx.rows, (*row).usesKeys):
+	}
+	if done, err := c.execScripts(); done {
+		return err
+	}
+	if len(c.watches) > 0 && slices.ContainsFunc(tx.rows, (*row).usesKeys) {
 		return errCrossSlot
 	}
 	if same, err := c.watchesUnchanged(); err != nil {

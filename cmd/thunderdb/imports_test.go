@@ -50,6 +50,7 @@ var mayImport = map[string][]string{
 	"node/internal/attempt":  {"kv", "node/quorum"},
 	"node/internal/caspaxos": {"kv", "node/internal/attempt"},
 	"node/internal/census":   {"internal/namespace", "kv"},
+	"internal/script":        {"internal/resp"},
 	"node/quorum":            {"kv"},
 	"node/topology":          {"internal/feature", "internal/logthrottle", "kv", "membership", "node/quorum", "ring"},
 	"node/clock":             {"internal/logthrottle", "kv", "node/peer", "node/quorum", "node/topology", "ring"},
@@ -95,7 +96,7 @@ var mayImport = map[string][]string{
 	"internal/resp":        {},
 	"internal/collection":  {},
 	"internal/hyperloglog": {},
-	"internal/command":     {"client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
+	"internal/command":     {"internal/script", "client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
 		"internal/namespace",
 		"httpapi", // only for the type of the exported field Config.Clients

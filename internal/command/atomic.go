@@ -27,7 +27,7 @@ const (
 
 // Functions returns the functions that every node must have, by name.
 func Functions() map[string]kv.Func {
-	functions := map[string]kv.Func{}
+	functions := scriptFunctions()
 	var inExec []*Command
 	for _, cmd := range All() {
 		if cmd.Access == MultiKey {

@@ -37,6 +37,8 @@ const (
 	PromisePages Level = 1
 	// Collections adds hashes, lists, sets and sorted sets, and the HyperLogLog commands.
 	Collections Level = 1
+	// Scripts runs Lua scripts at coordinators and stores them in internal keys.
+	Scripts Level = 1
 )
 
 var (
