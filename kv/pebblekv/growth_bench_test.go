@@ -22,9 +22,6 @@ func BenchmarkNextMillion(b *testing.B) {
 		for first := 0; first < len(cost)*million; first += window {
 			loadWindow(b, s, first, window, &cost[first/million])
 		}
-		for _, c := range cost {
-			print(c.cpu.Milliseconds(), " ")
-		}
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(cost[1].took.Seconds(), "s-at-1M")
 		b.ReportMetric(float64(cost[8].took+cost[9].took+cost[10].took)/3/float64(cost[1].took), "time-ratio")
