@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-cache bench-peers scale ringmodel fuzz tools
+.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-keyspace scale ringmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -77,6 +77,9 @@ bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/be
 
 bench-cache: tools build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run ./hitrate $(ARGS)
+
+bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
+	cd bench && $(GO) run ./keyspace --docs ../docs/keyspace.md
 
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run ./scale --docs ../docs

@@ -22,7 +22,13 @@ import (
 // startNode starts a cluster of one, and returns a client of it.
 func startNode(t *testing.T) *client.Client {
 	t.Helper()
-	s, err := server.New(server.Config{Name: "n1", Store: server.Store{Discard: true}, Limits: server.Limits{Memory: 256 << 20}})
+	db, _ := startNodeWithRedis(t)
+	return db
+}
+
+func startNodeWithRedis(t *testing.T) (db *client.Client, redisAddr string) {
+	t.Helper()
+	s, err := server.New(server.Config{Name: "n1", Listen: server.Listen{Redis: "127.0.0.1:0"}, Store: server.Store{Discard: true}, Limits: server.Limits{Memory: 256 << 20}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,12 +44,12 @@ func startNode(t *testing.T) *client.Client {
 	if err := s.AwaitReady(ctx); err != nil {
 		t.Fatal(err)
 	}
-	db, err := client.New(s.HTTPAddr())
+	db, err = client.New(s.HTTPAddr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(db.Close)
-	return db
+	return db, s.RedisAddr()
 }
 
 func put(t *testing.T, db *client.Client, key, value string) {

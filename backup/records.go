@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -20,7 +21,7 @@ import (
 type record struct {
 	line      []byte // without its line break; valid until the next one is read
 	partition int    // of the key
-	key       string
+	key       string // in stored form, by which backups are sorted
 	deleted   bool
 	expires   time.Time // zero is never
 }
@@ -32,10 +33,11 @@ func (r *record) compare(with *record) int {
 // parseRecord reads a line of a backup that has so many partitions.
 func parseRecord(line []byte, partitions int) (record, error) {
 	var doc struct { // what client.Record has, without the value: that is passed on as it stands
-		Key     *string   `json:"key"`
-		KeyB64  []byte    `json:"key_b64"`
-		Deleted bool      `json:"deleted"`
-		Expires time.Time `json:"expires"`
+		Key     *string      `json:"key"`
+		KeyB64  []byte       `json:"key_b64"`
+		DB      namespace.ID `json:"db"`
+		Deleted bool         `json:"deleted"`
+		Expires time.Time    `json:"expires"`
 	}
 	if err := json.Unmarshal(line, &doc); err != nil {
 		return record{}, err
@@ -44,6 +46,7 @@ func parseRecord(line []byte, partitions int) (record, error) {
 	if doc.Key != nil {
 		key = *doc.Key
 	}
+	key = string(doc.DB.Key([]byte(key)))
 	return record{line, kv.Partition([]byte(key), partitions), key, doc.Deleted, doc.Expires}, nil
 }
 

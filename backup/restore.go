@@ -2,14 +2,15 @@ package backup
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 )
 
 // Content is what a backup has of the keys with a prefix.
@@ -38,7 +39,7 @@ func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 func (b *Backup) values(ctx context.Context, prefix string, visit func(r *record, expired bool) error) error {
 	now := time.Now()
 	return b.read(ctx, func(r *record) error {
-		if r.deleted || r.key == LeaseKey || !strings.HasPrefix(r.key, prefix) {
+		if r.deleted || r.key == LeaseKey || !bytes.HasPrefix(namespace.ClientKey([]byte(r.key)), []byte(prefix)) {
 			return nil
 		}
 		return visit(r, !r.expires.IsZero() && !r.expires.After(now))

@@ -22,6 +22,7 @@ type KeyPage struct {
 	Keys     []KeyInfo `json:"keys"`
 	Cursor   string    `json:"cursor"`
 	Complete bool      `json:"complete"`
+	Sorted   bool      `json:"sorted,omitempty"`
 }
 
 // Record is one line of an NDJSON export or import. Keys and values that are not UTF-8 use
@@ -36,6 +37,7 @@ type Record struct {
 	TTL         string     `json:"ttl,omitempty"`     // import only; an alternative to Expires
 	Version     string     `json:"version,omitempty"` // set by Changes; see KeepVersions
 	Deleted     bool       `json:"deleted,omitempty"` // set by Changes; Import rejects it
+	DB          int        `json:"db,omitempty"`      // the Redis database
 
 	// A collection has Type and Elements, the JSON described at [Item], instead of a value and content type.
 	Type     string          `json:"type,omitempty"`

@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"iter"
+	"math"
 	"net/url"
 	"strconv"
 )
@@ -21,16 +23,21 @@ func (k *KeyInfo) RawKey() string {
 // appears once, unsorted. Keys written during the iteration may or may not appear. Iteration
 // stops after the first error.
 func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[KeyInfo, error] {
+	return pages(0, func(cursor string, _ int) (*KeyPage, error) { return c.KeyPage(ctx, prefix, cursor, 0) })
+}
+
+// pages iterates over the first limit keys of a listing, or over all if limit is 0.
+func pages(limit int, fetch func(cursor string, left int) (*KeyPage, error)) iter.Seq2[KeyInfo, error] {
 	return func(yield func(KeyInfo, error) bool) {
-		cursor := ""
+		cursor, left := "", cmp.Or(limit, math.MaxInt)
 		for {
-			page, err := c.KeyPage(ctx, prefix, cursor, 0)
+			page, err := fetch(cursor, left)
 			if err != nil {
 				yield(KeyInfo{}, err)
 				return
 			}
 			for _, k := range page.Keys {
-				if !yield(k, nil) {
+				if left--; !yield(k, nil) || left == 0 {
 					return
 				}
 			}
@@ -45,13 +52,11 @@ func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[KeyInfo, err
 // KeyPage returns one page of up to limit keys (1,000 if limit is 0). Pass an empty cursor for
 // the first page, then the previous page's Cursor.
 func (c *Client) KeyPage(ctx context.Context, prefix, cursor string, limit int) (*KeyPage, error) {
-	q := make(url.Values, 3)
-	if prefix != "" {
-		q.Set("prefix", prefix)
-	}
-	if cursor != "" {
-		q.Set("cursor", cursor)
-	}
+	return c.keyPage(ctx, KeyRange{Prefix: prefix}.query(cursor), limit)
+}
+
+func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage, error) {
+	prefix, cursor := q.Get("prefix"), q.Get("cursor")
 	if limit != 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}

@@ -1,9 +1,9 @@
-// The keys of the cluster, a page at a time. Nodes list them in the order of their hashes. People
-// get them sorted, the thousand of each answer for itself.
+// The keys of the cluster in sorted order, a page at a time.
 
 import { askJSON } from "./api.js";
 import { byId, bytes, count, duration, el, list } from "./dom.js";
-import { fromListed, fromText, show } from "./key.js";
+import { fromListed, show } from "./key.js";
+import { deleteSelection, onSelect, selection } from "./range.js";
 import { order } from "./ring.js";
 import { limits, may, prefix } from "./session.js";
 
@@ -18,9 +18,10 @@ export function begin() {
   byId("limits").textContent = limits();
   byId("limits").hidden = !limits();
   byId("new").hidden = !may("write");
-  byId("prefix").hidden = !may("read");
+  byId("prefix").hidden = byId("range").hidden = !may("read");
   byId("prefix").value = prefix();
-  byId("prefix").oninput = () => search();
+  onSelect(search);
+  byId("delete-range").onclick = () => deleteSelection().then(refresh);
   byId("find").onsubmit = (event) => event.preventDefault();
   byId("more").onclick = () => turn(page + 1);
   byId("back").onclick = () => turn(page - 1);
@@ -29,7 +30,7 @@ export function begin() {
 
 // search lists the keys that begin with what is asked for.
 function search(at = 0) {
-  if (may("read")) turn(at, { begin: byId("prefix").value, keys: [], cursor: "", complete: false });
+  if (may("read")) turn(at, { begin: byId("prefix").value, query: selection(), keys: [], cursor: "", complete: false });
 }
 
 // refresh lists the same page again.
@@ -41,11 +42,15 @@ async function turn(to, of = found) {
   const lacks = () => !of.complete && of.keys.length < (to + 1) * pageSize;
   try {
     while (lacks()) {
-      const answer = await askJSON(`v1/keys?prefix=${fromText(of.begin)}&cursor=${encodeURIComponent(of.cursor)}`);
+      const answer = await askJSON(`v1/keys?${of.query}&sort=true&cursor=${encodeURIComponent(of.cursor)}`);
       if (number !== asked) return;
       const keys = answer.keys.map((entry) => ({ ...entry, text: show(fromListed(entry)) }));
-      of = { ...of, ...answer, keys: [...of.keys, ...keys.sort((a, b) => order(a.text, b.text))] };
+      of = { ...of, ...answer, keys: [...of.keys, ...keys] };
       showPage(to, of, lacks());
+    }
+    if (!of.complete && !of.sample) {
+      of = { ...of, sample: (await askJSON(`v1/keys?${of.query}&sort=false`)).keys };
+      if (number !== asked) return;
     }
     showPage(to, of, false);
   } catch (problem) {
@@ -60,6 +65,7 @@ function showPage(to, of, looking) {
   byId("list").replaceChildren(...shown.map(showKey));
   byId("page").replaceChildren(...list(looking ? "Loading …" : describe()));
   byId("more").hidden = looking || (of.complete && (page + 1) * pageSize >= of.keys.length);
+  byId("delete-range").hidden = !may("write") || !of.query || of.keys.length === 0;
   byId("back").hidden = page === 0;
   byId("ways").replaceChildren(...ways());
   mark();
@@ -75,16 +81,17 @@ function describe() {
   const { keys, complete, begin } = found;
   if (keys.length > pageSize) return `Page ${count(page + 1)}${complete ? ` of ${count(Math.ceil(keys.length / pageSize))}` : ""}`;
   if (keys.length > 0) return "";
+  if (byId("range-start").value || byId("range-end").value) return "No keys are in this range.";
   if (begin) return "No keys have this prefix.";
   return ["There are no keys yet. Create one here, or run ",
     el("code", {}, `curl -X PUT -d 'good morning' ${new URL("v1/kv/greeting", location.href)}`)];
 }
 
 // ways returns buttons that lead to what many of the keys begin with, up to the next slash or
-// colon, and back. The keys that were found first are a fair sample, for they come by their hashes.
+// colon, and back. An unsorted page serves as a sample of a long listing.
 function ways() {
-  const { keys, begin } = found;
-  const steps = keys.map(({ key }) => key?.slice(begin.length).match(/^[^\p{C}]*?[/:]/u)?.[0]).filter(Boolean);
+  const { keys, sample = keys, begin } = found;
+  const steps = sample.map(({ key }) => key?.slice(begin.length).match(/^[^\p{C}]*?[/:]/u)?.[0]).filter(Boolean);
   const groups = [...Map.groupBy(steps, (step) => step)].filter(([, same]) => same.length > 1);
   const most = groups.sort(([, a], [, b]) => b.length - a.length).slice(0, mostWays).map(([step]) => step);
   const back = begin.replace(/[^/:]*[/:]?$/, "");

@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -276,7 +277,7 @@ func batchPart(ops []kv.Op, most int) int {
 // reads, read again later; else what was read fails.
 func (s *Server) doPart(ctx context.Context, r *room, body int, part []kv.Op, reads bool) []node.Reply {
 	s.memory.Give(r, r.Taken()-body)
-	replies := s.doAll(ctx, part)
+	replies := s.doAll(ctx, namespace.ID(0).Ops(part))
 	size := batchSize(replies)
 	if size <= clientmem.Small || s.memory.TryTake(r, size) {
 		return replies
@@ -284,7 +285,7 @@ func (s *Server) doPart(ctx context.Context, r *room, body int, part []kv.Op, re
 	if reads {
 		clear(replies)
 		if s.await(ctx, r, size) == nil {
-			replies = s.doAll(ctx, part)
+			replies = s.doAll(ctx, namespace.ID(0).Ops(part))
 			if more := batchSize(replies) - size; more <= 0 || s.memory.TryTake(r, more) {
 				return replies
 			}

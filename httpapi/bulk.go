@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -129,7 +130,7 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 	for {
 		err := records.next(&rec)
 		if err == nil {
-			err = ingest.BadLine(terms.by.CheckKey(rec.Key))
+			err = ingest.BadLine(terms.by.CheckKey(namespace.ClientKey(rec.Key)))
 		}
 		if !terms.versions {
 			rec.Version = kv.Version{}

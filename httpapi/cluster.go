@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -177,7 +178,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	told, err := s.node.Explain(ctx, key)
+	told, err := s.node.Explain(ctx, namespace.ID(0).Key(key))
 	if err != nil {
 		return failure{err: err, key: key}
 	}

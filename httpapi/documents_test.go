@@ -297,7 +297,7 @@ func TestRoutes(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	for request, want := range map[string]string{
-		"POST /v1/keys":              "405 GET, HEAD",
+		"POST /v1/keys":              "405 DELETE, GET, HEAD",
 		"GET /v1/bulk":               "405 POST",
 		"HEAD /v1/export":            "405 GET",
 		"POST /v1/kv/a":              "405 DELETE, GET, HEAD, PATCH, PUT",

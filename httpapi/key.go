@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -208,7 +209,7 @@ func (s *Server) do(r *http.Request, op *kv.Op, dst []byte) (reply node.Reply) {
 	if op.Verb == kv.Get || op.Verb == kv.Update {
 		reply = s.read(ctx, op, dst)
 	} else {
-		reply = s.node.Do(ctx, op, dst)
+		reply = s.node.Do(ctx, namespace.ID(0).Op(op), dst)
 	}
 	if reply.Err != nil {
 		reply.Err = failureOf(op, &reply, until(ctx))
@@ -221,7 +222,7 @@ func (s *Server) read(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	if err != nil {
 		return node.Reply{Result: kv.Result{Err: err}}
 	}
-	reply := s.node.Do(ctx, op, dst)
+	reply := s.node.Do(ctx, namespace.ID(0).Op(op), dst)
 	s.reading.end(taken)
 	s.memory.Largest.Saw(len(reply.Entry.Value))
 	return reply

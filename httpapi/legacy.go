@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -166,7 +167,7 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 	doc := unstored{}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	for i, reply := range s.node.DoAll(ctx, ops) {
+	for i, reply := range s.node.DoAll(ctx, namespace.ID(0).Ops(ops)) {
 		if reply.Err == nil {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -30,24 +31,29 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	prefix := []byte(query.Get("prefix"))
-	if err := grantOf(w).CheckListing(prefix); err != nil {
-		return err
-	}
-	limit, err := parseCount(query, "limit", pageDefault, pageMax)
+	req, err := parseRange(query, grantOf(w))
 	if err != nil {
 		return err
 	}
+	if req.Limit, err = parseCount(query, "limit", pageDefault, pageMax); err != nil {
+		return err
+	}
+	sorted, err := parseSwitch(query, "sort")
+	if err != nil {
+		return err
+	}
+	if sorted || !query.Has("sort") && (query.Has("start") || query.Has("end")) {
+		req.Order = node.ByKey
+	}
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
-	page, err := s.list(httpconn.Context(r), &kept, node.ListRequest{
-		Prefix: prefix, Cursor: query.Get("cursor"), Limit: limit,
-	})
+	page, err := s.list(httpconn.Context(r), &kept, req)
 	if err != nil {
 		return err
 	}
 	doc := client.KeyPage{
 		Keys: make([]client.KeyInfo, len(page.Entries)), Cursor: page.Cursor, Complete: page.Complete,
+		Sorted: req.Order == node.ByKey,
 	}
 	for i := range page.Entries {
 		e := &page.Entries[i]
@@ -137,7 +143,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	if err := grantOf(w).CheckListing(prefix); err != nil {
 		return err
 	}
-	req := node.ListRequest{Prefix: prefix, Limit: exportPage, Values: true, Retain: true}
+	req := node.ListRequest{DB: node.AllDatabases, Prefix: prefix, Limit: exportPage, Values: true, Retain: true}
 	if req.Since, err = parseSince(query); err != nil {
 		return err
 	}
@@ -196,6 +202,9 @@ func parseSince(query url.Values) (int64, error) {
 func appendRecord(dst []byte, e *node.Listed, withVersion bool) ([]byte, error) {
 	dst = append(dst, '{')
 	dst = appendMember(dst, "key", e.Key)
+	if e.DB != 0 {
+		dst = strconv.AppendInt(append(dst, `,"db":`...), int64(e.DB), 10)
+	}
 	if e.Deleted {
 		return append(dst, `,"deleted":true}`+"\n"...), nil
 	}

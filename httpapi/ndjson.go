@@ -11,11 +11,12 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// jsonParser reads a client.Record a line. All members but elements are strings,
+// jsonParser reads a client.Record a line. All members but elements and db are strings,
 // which makes for a parser several times as fast as encoding/json; and unlike
 // that, it takes no text that it would have to change.
 type jsonParser struct {
@@ -28,11 +29,12 @@ type jsonParser struct {
 }
 
 // recordMembers are the members of a record.
-var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberType: "type", memberElements: "elements"}
+var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberType: "type", memberElements: "elements", memberDB: "db"}
 
 const (
 	memberType     = 8
-	memberElements = 9 // kept as JSON
+	memberElements = 9  // kept as JSON
+	memberDB       = 10 // likewise
 )
 
 var (
@@ -62,7 +64,13 @@ func (p *jsonParser) next(rec *node.Record) error {
 		if err := p.record(rec); err != nil {
 			return ingest.BadLine(err)
 		}
-		return p.server.limits.checkRecord(rec)
+		var db namespace.ID
+		if text := p.members[memberDB]; text != nil {
+			if db, err = parseDB(string(text)); err != nil {
+				return ingest.BadLine(err)
+			}
+		}
+		return p.server.limits.acceptRecord(rec, db)
 	}
 }
 
@@ -208,10 +216,10 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	if p.members[at] != nil {
 		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
-	if at == memberElements {
+	if at == memberElements || at == memberDB {
 		d := json.NewDecoder(bytes.NewReader(rest))
 		if err := d.Decode(new(skippedJSON)); err != nil {
-			return nil, ingest.BadLine(errors.New("elements: invalid JSON: " + err.Error())) // io.EOF would end the import
+			return nil, ingest.BadLine(errors.New(recordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import
 		}
 		p.members[at] = rest[:d.InputOffset()]
 		return skipSpace(rest[d.InputOffset():]), nil

@@ -143,12 +143,31 @@ paths:
       summary: List the keys of the whole cluster, page by page
       parameters:
         - $ref: "#/components/parameters/prefix"
+        - {name: start, in: query, description: The first key of a range, schema: {type: string}}
+        - {name: end, in: query, description: The first key after the range, schema: {type: string}}
+        - {name: sort, in: query, description: Sort the keys bytewise; the default with start or end, schema: {type: boolean}}
         - {name: limit, in: query, description: Maximum keys per page, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {name: cursor, in: query, description: The cursor of the previous page, schema: {type: string}}
       responses:
         "200":
           description: A page. The last one has `complete`; others may be short or empty, too
           content: {application/json: {schema: {$ref: "#/components/schemas/KeyPage"}}}
+        default: {$ref: "#/components/responses/problem"}
+    delete:
+      operationId: deleteKeys
+      tags: [many keys]
+      summary: Delete the keys of a prefix or range
+      description: Needs prefix, start or end, and the read and write permissions. Not atomic.
+      parameters:
+        - $ref: "#/components/parameters/prefix"
+        - {name: start, in: query, description: The first key of a range, schema: {type: string}}
+        - {name: end, in: query, description: The first key after the range, schema: {type: string}}
+        - {name: dry_run, in: query, description: Only count the keys, schema: {type: boolean, default: false}}
+        - {name: cursor, in: query, description: The cursor of the previous response, schema: {type: string}}
+      responses:
+        "200":
+          description: Repeat the request with `cursor` until it is `complete`
+          content: {application/json: {schema: {$ref: "#/components/schemas/Deletion"}}}
         default: {$ref: "#/components/responses/problem"}
   /v1/batch:
     post:
@@ -561,6 +580,15 @@ components:
         keys: {type: array, items: {$ref: "#/components/schemas/KeyInfo"}}
         cursor: {type: string, description: Cursor for the next page; valid on any node}
         complete: {type: boolean, description: This is the last page}
+        sorted: {type: boolean, description: The listing is sorted by key}
+    Deletion:
+      type: object
+      required: [count, dry_run, cursor, complete]
+      properties:
+        count: {type: integer, description: "Keys deleted by this request, or found by a dry run"}
+        dry_run: {type: boolean}
+        cursor: {type: string}
+        complete: {type: boolean}
     Record:
       type: object
       properties:
@@ -572,6 +600,7 @@ components:
         expires: {type: string, format: date-time}
         ttl: {$ref: "#/components/schemas/Duration", description: "In place of expires; never in an export"}
         version: {type: string, description: "The ETag without its quotes; only with versions=true"}
+        db: {type: integer, minimum: 0, maximum: 15, description: The Redis database; omitted for 0}
         deleted: {type: boolean, description: The key has no value; only in an export of changes}
         type: {$ref: "#/components/schemas/Type"}
         elements: {$ref: "#/components/schemas/Collection", description: In place of value and content_type}

@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/charset"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -47,15 +48,16 @@ func (s *Server) newParser(contentType string, from io.Reader, room func(bytes i
 		"want the Content-Type text/plain, text/csv or application/x-ndjson"}
 }
 
-// checkRecord returns a bad line where a record's key or value is not within
-// the limits.
-func (l *Limits) checkRecord(rec *node.Record) error {
+// acceptRecord returns a bad line where a record's key or value is not within
+// the limits. Otherwise it converts the key to its stored form.
+func (l *Limits) acceptRecord(rec *node.Record, db namespace.ID) error {
 	if err := l.checkKey(rec.Key); err != nil {
 		return ingest.BadLine(err)
 	}
 	if len(rec.Value) > l.Value {
 		return ingest.BadLine(tooLarge("value", int64(len(rec.Value)), l.Value))
 	}
+	rec.Key = db.Key(rec.Key)
 	return nil
 }
 
@@ -71,7 +73,7 @@ func (p *csvParser) next(rec *node.Record) error {
 	if err != nil {
 		return err
 	}
-	return p.limits.checkRecord(rec)
+	return p.limits.acceptRecord(rec, 0)
 }
 
 // textParser reads plain text: a line each, the key, a space, the
@@ -107,6 +109,6 @@ func (p *textParser) next(rec *node.Record) error {
 			return errNoSpace
 		}
 		rec.Key, rec.Value, rec.ContentType = key, line[len(key)+1:], typeText
-		return p.limits.checkRecord(rec)
+		return p.limits.acceptRecord(rec, 0)
 	}
 }

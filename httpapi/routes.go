@@ -62,7 +62,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 			http.MethodPut: {rightWrite, s.onKey(kv.Put, s.putKey)}, http.MethodPatch: {rightWrite, s.onKey(kv.Update, s.patchKey)},
 			http.MethodDelete: {rightWrite, s.onKey(kv.Delete, s.deleteKey)},
 		}},
-		{path: "/v1/keys", methods: get(rightRead, s.listKeys), judges: true},
+		{path: "/v1/keys", judges: true, methods: methods{
+			http.MethodGet: {rightRead, s.listKeys}, http.MethodHead: {rightRead, s.listKeys}, http.MethodDelete: {rightWrite, s.deleteKeys},
+		}},
 		{path: "/v1/batch", methods: post(rightRead|rightWrite, s.batch), judges: true},
 		{path: "/v1/command", methods: post(rightRead|rightWrite, s.runCommand), judges: true},
 		{path: bulkPath, methods: post(rightWrite, s.bulk), judges: true},

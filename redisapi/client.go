@@ -123,8 +123,8 @@ func (c *conn) info() string {
 	if a.resp3 {
 		resp = 3
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d db=0 sub=%d psub=%d ssub=%d cmd=%s user=default lib-name=%s lib-ver=%s resp=%d\n",
-		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()),
+	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d db=%d sub=%d psub=%d ssub=%d cmd=%s user=default lib-name=%s lib-ver=%s resp=%d\n",
+		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()), a.db,
 		a.subscriptions[channels], a.subscriptions[patterns], a.subscriptions[shards], a.last, a.lib, a.version, resp)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
@@ -31,7 +32,7 @@ func (s *Server) settings() []setting {
 	policy, _ := s.eviction()
 	return []setting{
 		{"appendonly", "no"},
-		{"databases", "1"},
+		{"databases", strconv.Itoa(namespace.Databases)},
 		{"maxclients", strconv.Itoa(s.cfg.Connections)},
 		{"maxmemory", fmt.Sprint(maxMemory)},
 		{"maxmemory-policy", policy},

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
@@ -51,6 +52,7 @@ type about struct {
 	name, lib, version string
 	last               string // command
 	since, active      time.Time
+	db                 namespace.ID
 	resp3              bool
 	subscriptions      [kinds]int
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -126,7 +127,8 @@ func (f *fake) List(_ context.Context, req node.ListRequest) (node.Page, error) 
 	defer f.mu.Unlock()
 	var all []kv.Entry
 	for _, e := range f.entries {
-		if e.Live(time.Now().UnixMilli()) && bytes.HasPrefix(e.Key, req.Prefix) {
+		db, key := namespace.Split(e.Key)
+		if e.Live(time.Now().UnixMilli()) && bytes.HasPrefix(key, req.Prefix) && (req.DB == int(db) || req.DB == node.AllDatabases) {
 			all = append(all, e)
 		}
 	}
@@ -144,8 +146,9 @@ func (f *fake) List(_ context.Context, req node.ListRequest) (node.Page, error) 
 			break
 		}
 		size := len(e.Value)
-		e.Value = nil
-		page.Entries = append(page.Entries, node.Listed{Entry: e, Size: size})
+		db, key := namespace.Split(e.Key)
+		e.Key, e.Value = key, nil
+		page.Entries = append(page.Entries, node.Listed{Entry: e, Size: size, DB: int(db)})
 	}
 	return page, nil
 }

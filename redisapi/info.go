@@ -25,15 +25,6 @@ func timeNow(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// selectDB takes the only database that there is.
-func selectDB(c *conn, args [][]byte) error {
-	if err := command.CheckDB(args[1]); err != nil {
-		return err
-	}
-	c.out.OK()
-	return nil
-}
-
 // wait answers how many replicas have each acknowledged write at least, beside the first: they
 // have it before a client is told that it was done.
 func wait(c *conn, args [][]byte) error {
@@ -90,12 +81,7 @@ func sections() []section {
 		{"Commandstats", infoCommandStats},
 		{"Errorstats", infoErrorStats},
 		{"Cluster", func(*conn) []string { return []string{"cluster_enabled:0"} }},
-		{"Keyspace", func(c *conn) []string {
-			if n := c.keysAbout(); n > 0 {
-				return []string{fmt.Sprintf("db0:keys=%d,expires=0,avg_ttl=0", n)} // clients parse all three
-			}
-			return nil
-		}},
+		{"Keyspace", infoKeyspace},
 	}
 }
 

@@ -175,8 +175,12 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 	draw := rand.New(rand.NewPCG(seed, 0))
 	watchers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
 	changers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
+	sameDB := true
 	for range 5_000 {
 		args := drawCommand(draw)
+		if args[0] == "SELECT" && len(args) == 2 && (args[1] == "0" || args[1] == "1") {
+			sameDB = args[1] == "0"
+		}
 		if slices.Contains([]string{"MULTI", "EXEC", "WATCH", "HELLO", "FLUSHALL"}, args[0]) {
 			continue
 		}
@@ -192,7 +196,7 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 			if i == 0 && args[0] == "BITFIELD" && done != "*1\r\n"+before {
 				done = "*-1\r\n" // Redis 7.0 overlooks that a value has grown for a field that then overflows
 			}
-			if i == 0 && (args[0] == "DEL" || args[0] == "UNLINK") && slices.Contains(args, key) {
+			if i == 0 && sameDB && (args[0] == "DEL" || args[0] == "UNLINK") && slices.Contains(args, key) {
 				done = "*-1\r\n" // a documented difference: deleting a missing key writes a tombstone
 			}
 			noticed[i] = fmt.Sprintf("%q from %q", done, before)
@@ -290,7 +294,10 @@ func drawCommand(draw *rand.Rand) []string {
 		func() []string { return []string{pick("DEL", "UNLINK", "EXISTS", "TOUCH"), key(), key()} },
 		func() []string { return []string{"TYPE", key()} },
 		func() []string { return []string{pick("RENAME", "RENAMENX"), key(), key()} },
-		func() []string { return append([]string{"COPY", key(), key()}, some("REPLACE", "DB", "0", "x")...) },
+		func() []string {
+			return append([]string{"COPY", key(), key()}, some("REPLACE", "DB", "0", "1", "x")...)
+		},
+		func() []string { return []string{"MOVE", key(), pick("0", "1", "16", "x")} },
 		func() []string { return []string{"MSETNX", key(), value(), key(), value()} },
 		func() []string {
 			return []string{"BITOP", pick("AND", "or", "XOR", "NOT", "no"), key(), key(), key(), key()}
@@ -314,7 +321,7 @@ func drawCommand(draw *rand.Rand) []string {
 		func() []string { return []string{"EXPIRETIME", key()} },
 		func() []string { return []string{"OBJECT", pick("nothing", "freq"), key()} },
 		func() []string { return []string{pick("MULTI", "EXEC", "EXEC", "EXEC", "DISCARD", "UNWATCH", "WATCH")} },
-		func() []string { return []string{"SELECT", pick("0", "-1", "x", "99")} },
+		func() []string { return []string{"SELECT", pick("0", "1", "-1", "x", "99")} },
 		func() []string { return []string{"CLIENT", "SETNAME", pick("me", "", "a b")} },
 		func() []string { return []string{"CLIENT", "GETNAME"} },
 		func() []string { return []string{"CLIENT", "NO-EVICT", pick("on", "OFF", "x")} },

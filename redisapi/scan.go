@@ -1,44 +1,50 @@
 package redisapi
 
 import (
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/glob"
 	"github.com/thunderdb/thunderdb/internal/resp"
-	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
-// What is about all keys lists them. The cursor of SCAN is a number, and so the partition that
-// the next call begins with: each call returns whole partitions. It is good on any node.
+// The cursor of SCAN is a position of node.ByPosition, so it is valid on any node.
 
 const (
-	pageKeys = 1000 // of a listing, but for that of a SCAN
-	scanKeys = 128  // of a SCAN at least: a page costs the same for fewer
+	pageKeys  = 1000 // of a listing, but for that of a SCAN
+	scanKeys  = 32   // of a SCAN at least: a page costs the same for fewer
+	maxCursor = 1 << 48
 
 	errCursor = resp.Error("ERR invalid cursor")
 )
 
 // list returns a page of keys.
 func (c *conn) list(req node.ListRequest) (node.Page, error) {
+	if err := c.grant.CheckListing(req.Prefix); err != nil {
+		return node.Page{}, command.Rejection(err)
+	}
 	ctx := c.deadline(false)
 	defer c.release(ctx)
 	page, err := c.s.node.List(ctx, req)
 	if err != nil {
 		return page, command.Rejection(err)
 	}
+	if req.DB > 0 { // another implementation of Node may only know database 0
+		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return e.DB != req.DB })
+	}
 	return page, nil
 }
 
 // each calls visit for all keys that begin with a prefix, a page at a time.
-func (c *conn) each(prefix []byte, visit func([]node.Listed) error) error {
-	if err := c.grant.CheckListing(prefix); err != nil {
-		return command.Rejection(err)
-	}
-	for req := (node.ListRequest{Prefix: prefix, Limit: pageKeys}); ; {
+func (c *conn) each(db int, prefix []byte, visit func([]node.Listed) error) error {
+	for req := (node.ListRequest{DB: db, Prefix: prefix, Limit: pageKeys}); ; {
 		page, err := c.list(req)
 		if err != nil {
 			return err
@@ -50,29 +56,25 @@ func (c *conn) each(prefix []byte, visit func([]node.Listed) error) error {
 	}
 }
 
-// partitions returns the keys of one or more whole partitions, and the one to go on with; 0
-// where there is none.
-func (c *conn) partitions(first, limit int, prefix []byte) (found []node.Listed, next int, err error) {
-	if err := c.grant.CheckListing(prefix); err != nil {
-		return nil, 0, command.Rejection(err)
+// positions returns all keys of one or more positions, and the position to continue from, or 0 at
+// the end. For a Node without positions, each partition is one.
+func (c *conn) positions(first uint64, limit int, prefix []byte) (found []node.Listed, next uint64, err error) {
+	req := node.ListRequest{
+		DB: c.db(), Prefix: prefix, Limit: max(scanKeys, limit),
+		Order: node.ByPosition, Position: first, From: int(first % ring.MaxPartitions),
 	}
-	for req := (node.ListRequest{From: first, Prefix: prefix, Limit: max(scanKeys, limit)}); ; {
+	for {
 		page, err := c.list(req)
-		if err != nil {
-			return nil, 0, err
+		if found = append(found, page.Entries...); err != nil || page.Complete {
+			return found, 0, err
 		}
-		found = append(found, page.Entries...)
-		switch {
-		case page.Complete:
-			return found, 0, nil
-		case page.Next > first:
+		if next = cmp.Or(page.Position, uint64(page.Next)); page.Next > req.From || next > first {
 			r := c.s.node.Ring() // there is one, or there was no page
-			for len(found) > 0 && r.Partition(found[len(found)-1].Key) == page.Next {
-				found = found[:len(found)-1]
-			}
-			return found, page.Next, nil
+			return slices.DeleteFunc(found, func(e node.Listed) bool {
+				return next == cmp.Or(e.Position, uint64(r.Partition(c.planner.DB.Key(e.Key))))
+			}), next, nil
 		}
-		req.Cursor = page.Cursor
+		req.Cursor, req.Limit = page.Cursor, max(req.Limit, min(2*req.Limit, pageKeys))
 	}
 }
 
@@ -82,7 +84,7 @@ func scan(c *conn, args [][]byte) error {
 	if err != nil {
 		return errCursor
 	}
-	pattern, count, ofType := []byte("*"), int64(10), "string"
+	pattern, count, ofType := []byte("*"), int64(10), ""
 	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
 		if len(rest) == 1 {
 			return command.ErrSyntax
@@ -103,22 +105,18 @@ func scan(c *conn, args [][]byte) error {
 			return command.ErrSyntax
 		}
 	}
-	var found []node.Listed
-	next := 0
-	if ofType == "string" { // there are no others
-		found, next, err = c.partitions(int(min(first, 1<<31-1)), int(min(count, pageKeys)), glob.Prefix(pattern))
-	}
+	found, next, err := c.positions(first%maxCursor, int(min(count, pageKeys)), glob.Prefix(pattern))
 	if err != nil {
 		return err
 	}
 	var keys [][]byte
 	for i := range found {
-		if glob.Match(pattern, found[i].Key) {
+		if glob.Match(pattern, found[i].Key) && (ofType == "" || ofType == collection.TypeOf(found[i].ContentType).String()) {
 			keys = append(keys, found[i].Key)
 		}
 	}
 	c.out.Array(2)
-	c.out.String(strconv.Itoa(next))
+	c.out.String(strconv.FormatUint(next, 10))
 	c.bulks(keys)
 	return nil
 }
@@ -134,7 +132,7 @@ func (c *conn) bulks(all [][]byte) {
 func keysLike(c *conn, args [][]byte) error {
 	var keys [][]byte
 	bytes := 0
-	err := c.each(glob.Prefix(args[1]), func(page []node.Listed) error {
+	err := c.each(c.db(), glob.Prefix(args[1]), func(page []node.Listed) error {
 		for i := range page {
 			if key := page[i].Key; glob.Match(args[1], key) {
 				keys = append(keys, key)
@@ -152,26 +150,14 @@ func keysLike(c *conn, args [][]byte) error {
 	return err
 }
 
-func dbSize(c *conn, _ [][]byte) error {
-	count := 0
-	err := c.each(nil, func(page []node.Listed) error {
-		count += len(page)
-		return nil
-	})
-	if err == nil {
-		c.out.Int(int64(count))
-	}
-	return err
-}
-
-// randomKey returns a key of a partition by chance, or of the next that has any.
+// randomKey returns one of the keys that follow a random position.
 func randomKey(c *conn, _ [][]byte) error {
-	begin := 0
+	var begin uint64
 	if r := c.s.node.Ring(); r != nil {
-		begin = rand.IntN(r.Partitions())
+		begin = uint64(rand.Uint32())*ring.MaxPartitions + uint64(rand.IntN(r.Partitions()))
 	}
 	for first, around := begin, false; ; {
-		found, next, err := c.partitions(first, 1, nil)
+		found, next, err := c.positions(first, 1, nil)
 		switch {
 		case err != nil:
 			return err
@@ -185,33 +171,4 @@ func randomKey(c *conn, _ [][]byte) error {
 		around = around || next == 0
 		first = next
 	}
-}
-
-// flush is FLUSHDB or FLUSHALL: it deletes every key that is there when it begins, one by one.
-func flush(c *conn, args [][]byte) error {
-	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "SYNC") && !strings.EqualFold(string(args[1]), "ASYNC") {
-		return command.ErrSyntax
-	}
-	deleted := false
-	err := c.each(nil, func(page []node.Listed) error {
-		ops := make([]kv.Op, len(page))
-		for i := range page {
-			ops[i] = kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: page[i].Key}}
-			if err := c.grant.CheckOp(&ops[i]); err != nil {
-				return command.Rejection(err)
-			}
-		}
-		if len(ops) == 0 {
-			return nil
-		}
-		err := command.Failure(ops, c.ask(ops, true))
-		deleted = deleted || err == nil
-		return err
-	})
-	if err == nil {
-		c.out.OK()
-	} else if deleted {
-		err = command.Partial(err)
-	}
-	return err
 }

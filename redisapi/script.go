@@ -31,7 +31,7 @@ func scriptRows() (rows []*row) {
 }
 
 func (c *conn) scriptClient() *command.ScriptClient {
-	return &command.ScriptClient{Grant: c.grant, Do: c.performAll, Publish: func(messages []kv.Op) {
+	return &command.ScriptClient{Grant: c.grant, DB: c.planner.DB, Do: c.performAll, Publish: func(messages []kv.Op) {
 		c.exchange.unrepeatable = true
 		for part := range slices.Chunk(messages, maxOps) {
 			c.s.node.Publish(c.ctx, part)

@@ -166,6 +166,7 @@ func printableName(name []byte) bool {
 func reset(c *conn, _ [][]byte) error {
 	c.admit("")
 	c.endTransaction()
+	c.use(0)
 	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
 	if c.sub != nil {
 		c.sub.removeAll()

@@ -47,13 +47,13 @@ func (r *row) onKeys() *row {
 // in package command.
 func serverCommands() []*row {
 	return []*row{
-		// The whole database: scan.go.
+		// The whole database: scan.go, database.go.
 		define("scan", -2, scan, 0, "Iterates over the keys."),
 		define("keys", 2, keysLike, 0, "Returns all keys that match a pattern."),
 		define("randomkey", 1, randomKey, 0, "Returns a random key."),
 		define("dbsize", 1, dbSize, 0, "Counts the keys."),
-		define("flushdb", -1, flush, write, "Deletes all keys, not atomically."),
-		define("flushall", -1, flush, write, "Deletes all keys, not atomically."),
+		define("flushdb", -1, flushDB, write, "Deletes all keys of the selected database."),
+		define("flushall", -1, flushAll, write, "Deletes all keys of all databases."),
 
 		// Transactions: transaction.go, watch.go.
 		define("multi", 1, multi, notQueued, "Starts a transaction."),
@@ -84,7 +84,7 @@ func serverCommands() []*row {
 		define("hello", -1, hello, noAuth|secret, "Selects the protocol version."),
 		define("quit", -1, quit, noAuth|notQueued|whileSubscribed, "Closes the connection."),
 		define("reset", 1, reset, noAuth|notQueued|whileSubscribed, "Resets the connection's state."),
-		define("select", 2, selectDB, 0, "Selects database 0, the only one."),
+		define("select", 2, selectDB, 0, "Selects a database from 0 to 15."),
 		define("client|id", 2, clientID, 0, "Returns the connection's ID."),
 		define("client|getname", 2, clientGetName, 0, "Returns the connection's name."),
 		define("client|setname", 3, clientSetName, 0, "Sets the connection's name."),

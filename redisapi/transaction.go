@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -106,7 +107,7 @@ func execTransaction(c *conn, _ [][]byte) error {
 	if len(c.watches) > 0 {
 		c.exchange.unrepeatable = true // a resent transaction would run without its WATCH
 	}
-	switch key, one := tx.onlyKey(c.watches); {
+	switch key, one := tx.onlyKey(c.planner.DB, c.watches); {
 	case tx.aborted != nil:
 		return tx.aborted
 	case c.exchange.watchFailed:
@@ -135,8 +136,8 @@ func execTransaction(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// onlyKey returns the key that all commands and watches share, if the transaction can run there.
-func (tx *transaction) onlyKey(watches map[string]watched) (key []byte, one bool) {
+// onlyKey returns the stored key that all commands and watches share, if the transaction can run there.
+func (tx *transaction) onlyKey(db namespace.ID, watches map[string]watched) (key []byte, one bool) {
 	for i, r := range tx.rows {
 		if r.data == nil {
 			return nil, false
@@ -147,6 +148,7 @@ func (tx *transaction) onlyKey(watches map[string]watched) (key []byte, one bool
 		}
 		key, one = its, true
 	}
+	key = db.Key(key)
 	for other := range watches {
 		one = one && other == string(key)
 	}

@@ -52,7 +52,11 @@ func watch(c *conn, args [][]byte) error {
 	if n, ok := c.s.node.(pinner); ok && c.pin.release == nil {
 		c.pin.since, c.pin.release = n.PinTombstones()
 	}
-	states, err := c.observe(args[1:], 0)
+	keys := make([][]byte, len(args)-1)
+	for i := range keys {
+		keys[i] = c.planner.DB.Key(args[i+1])
+	}
+	states, err := c.observe(keys, 0)
 	if err != nil {
 		c.exchange.watchFailed = true // an EXEC that was already sent must not run unguarded
 		return err
@@ -60,7 +64,7 @@ func watch(c *conn, args [][]byte) error {
 	if c.watches == nil {
 		c.watches = map[string]watched{}
 	}
-	for i, key := range args[1:] {
+	for i, key := range keys {
 		if _, again := c.watches[string(key)]; !again {
 			c.watches[string(key)] = states[i]
 		}
@@ -99,7 +103,7 @@ func (c *conn) watchesUnchanged() (bool, error) {
 	return err == nil, err
 }
 
-// observe reads the current state of keys. since is as in kv.Condition.
+// observe reads the current state of stored keys. since is as in kv.Condition.
 func (c *conn) observe(keys [][]byte, since int64) ([]watched, error) {
 	ops := make([]kv.Op, len(keys))
 	for i, key := range keys {

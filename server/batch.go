@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -26,7 +27,7 @@ func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client
 				return nil
 			}
 		}
-		replies = n.DoAll(ctx, each)
+		replies = n.DoAll(ctx, namespace.ID(0).Ops(each))
 		return nil
 	})
 	if failed != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -187,7 +188,7 @@ func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply
 		if err = c.ask(op, &asked, n); err != nil {
 			return nil
 		}
-		reply = n.Do(ctx, op, nil)
+		reply = n.Do(ctx, namespace.ID(0).Op(op), nil)
 		if reply.Err == nil && op.Verb == kv.Get && op.If != nil {
 			err = selects(op.If, &reply.Entry)
 		}

@@ -1,29 +1,71 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
 )
 
 func newDeleteCommand() *cobra.Command {
-	var consistency func() []client.Option
 	cmd := &cobra.Command{
 		Use:        "delete KEY",
 		Aliases:    []string{"del"},
 		SuggestFor: []string{"rm", "remove"},
 		Short:      "Delete a key; a missing key is not an error",
-		Example:    "  thunderdb delete greeting",
-		Args:       cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			return c.Delete(cmd.Context(), args[0], consistency()...)
-		},
+		Long: `Delete deletes KEY. With --prefix, --start or --end in place of KEY, it deletes
+all matching keys, one by one, and prints their number.`,
+		Example: `  thunderdb delete greeting
+  thunderdb delete --prefix session/ --dry-run
+  thunderdb delete --start log/2024 --end log/2025`,
 	}
-	consistency = addConsistency(cmd)
+	consistency, selected := addConsistency(cmd), addKeyRange(cmd)
+	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`")
+	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
+	var many bool
+	var given client.KeyRange
+	// Args runs before the environment is read, so a variable alone never starts a mass deletion.
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if many = cmd.Flags().Changed("prefix") || cmd.Flags().Changed("start") || cmd.Flags().Changed("end"); many {
+			given = *selected
+			return nil
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case many && len(args) > 0:
+			return usageError{errors.New("KEY cannot be combined with --prefix, --start or --end")}
+		case (many || *dryRun) && given == (client.KeyRange{}):
+			return usageError{errors.New("a range deletion or dry run needs a non-empty --prefix, --start or --end")}
+		case many && len(consistency()) > 0:
+			return usageError{errors.New("ranges are always deleted at quorum; remove the consistency flags")}
+		}
+		c, err := newClient(cmd, client.Options{})
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		if len(args) == 1 {
+			return c.Delete(cmd.Context(), args[0], consistency()...)
+		}
+		return deleteRange(cmd, c, *selected, *dryRun)
+	}
 	return cmd
+}
+
+func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun bool) error {
+	count, err := c.DeleteRange(cmd.Context(), r, dryRun)
+	if err != nil && (dryRun || count == 0) {
+		return err
+	}
+	outcome := "deleted"
+	if dryRun {
+		outcome = "would be deleted"
+	}
+	_, printErr := fmt.Fprintln(cmd.OutOrStdout(), english.Plural(int(count), "key", ""), outcome)
+	return errors.Join(err, printErr)
 }

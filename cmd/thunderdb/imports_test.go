@@ -17,7 +17,7 @@ var mayImport = map[string][]string{
 	"internal/charset":     {},
 	"internal/connlimit":   {},
 	"internal/filewatch":   {},
-	"internal/namespace":   {},
+	"internal/namespace":   {"kv"},
 	"internal/headroom":    {},
 	"internal/gate":        {},
 	"internal/doccheck":    {},
@@ -98,12 +98,14 @@ var mayImport = map[string][]string{
 	"internal/hyperloglog": {},
 	"internal/command":     {"internal/script", "client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
+		"internal/collection",
 		"internal/namespace",
 		"httpapi", // only for the type of the exported field Config.Clients
 		"internal/auth", "internal/budget", "internal/clientmem", "internal/command", "internal/connlimit",
 		"internal/feature", "internal/glob", "internal/httpconn", "internal/resp", "internal/socket", "kv", "node", "ring",
 	},
 	"server": {
+		"internal/namespace",
 		"internal/evict", "internal/auth", "internal/collection", "internal/command", "internal/jsonvalue",
 		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/socket", "internal/tlsconn", "kv",
 		"kv/memcachekv", "kv/memorykv", "kv/pebblekv", "kv/rediskv", "membership", "node", "node/health",

@@ -16,21 +16,29 @@ import (
 
 func newKeysCommand() *cobra.Command {
 	var sorted bool
+	var limit int
 	cmd := &cobra.Command{
 		Use:        "keys [PREFIX]",
 		Aliases:    []string{"ls"},
 		SuggestFor: []string{"list", "scan"},
 		Short:      "List keys, one per line",
 		Long: `Keys lists the keys that start with PREFIX, one per line and unsorted by default.
+--start, --end and --limit imply --sort.
 Keys are written byte for byte; use -o json if they may contain line breaks.`,
 		Example: `  thunderdb keys
   thunderdb keys session/ --sort
+  thunderdb keys --start log/2025 --end log/2026 --limit 100
   thunderdb keys images/ -o json | jq -s 'map(.size) | add'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	asJSON := addOutput(cmd)
-	cmd.Flags().BoolVar(&sorted, "sort", false, "sort the keys bytewise, in memory")
+	cmd.Flags().BoolVar(&sorted, "sort", false, "sort the keys bytewise; in memory unless a range or limit is given")
+	cmd.Flags().IntVar(&limit, "limit", 0, "list at most `N` keys; 0 lists all")
+	selected := addKeyRange(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if limit < 0 {
+			return usageError{errors.New("--limit must not be negative")}
+		}
 		c, err := newClient(cmd, client.Options{})
 		if err != nil {
 			return err
@@ -38,13 +46,25 @@ Keys are written byte for byte; use -o json if they may contain line breaks.`,
 		defer c.Close()
 		// The other commands' outputs are small: only this one needs a buffer.
 		out := bufio.NewWriter(cmd.OutOrStdout())
-		keys := c.Keys(cmd.Context(), prefixOf(args))
-		if sorted {
+		selected.Prefix = prefixOf(args)
+		keys := c.Keys(cmd.Context(), selected.Prefix)
+		switch {
+		case limit > 0 || selected.Start != "" || selected.End != "":
+			keys = c.SortedKeys(cmd.Context(), *selected, limit)
+		case sorted: // faster than sorted pages if all keys are wanted, and works with older nodes
 			keys = sortKeys(keys)
 		}
 		return errors.Join(printKeys(keys, keyPrinter(out, asJSON())), out.Flush())
 	}
 	return cmd
+}
+
+// addKeyRange adds the flags --start and --end.
+func addKeyRange(cmd *cobra.Command) *client.KeyRange {
+	r := new(client.KeyRange)
+	cmd.Flags().StringVar(&r.Start, "start", "", "first `KEY` of a range")
+	cmd.Flags().StringVar(&r.End, "end", "", "first `KEY` after the range")
+	return r
 }
 
 // printKeys prints keys until the first error.

@@ -104,6 +104,7 @@ type singleCall struct {
 
 func (c *singleCall) run(cmd *Command, args [][]byte) resp.Value {
 	p := NewPlanner(c.Now, c.reserve)
+	p.DB = c.DB
 	if cmd.Access == MultiKey {
 		return p.RunMultiKey(c.Grant, cmd, args, c.do)
 	}

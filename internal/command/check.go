@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -9,9 +10,12 @@ import (
 // MaxKey is the maximum length of a key in bytes, as over HTTP.
 const MaxKey = 1024
 
-// Check returns an error reply if an operation's key is invalid or the client may not perform it.
+// Check returns an error reply if an operation's stored key is invalid or the client may not perform it.
 // An Update also needs the read permission, because its reply can reveal the value.
 func Check(g *auth.Grant, op *kv.Op) error {
+	if key := namespace.ClientKey(op.Key); len(key) != len(op.Key) {
+		op = &kv.Op{Verb: op.Verb, Entry: kv.Entry{Key: key}}
+	}
 	switch {
 	case len(op.Key) == 0:
 		return resp.Error("ERR an empty key is not supported")
@@ -26,13 +30,4 @@ func Check(g *auth.Grant, op *kv.Op) error {
 		return Rejection(err)
 	}
 	return nil
-}
-
-// CheckDB returns an error reply for any database index but 0.
-func CheckDB(index []byte) error {
-	n, err := ParseInt(index)
-	if err == nil && n != 0 {
-		err = resp.Error("ERR DB index is out of range")
-	}
-	return err
 }

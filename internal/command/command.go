@@ -66,6 +66,8 @@ type Command struct {
 	// Level is the feature level that the client's node must check before it accepts the command.
 	Level feature.Level
 
+	destination destinationParser // see writingTo
+
 	function  string // its name in Functions
 	writeOnly bool   // a MultiKey command that reveals no values and needs no read permission
 	folds     bool   // see foldable

@@ -16,7 +16,8 @@ func keyCommands() []Command {
 		define("exists", -2, allKeys, Read, exists, "Counts the keys that exist."),
 		define("touch", -2, allKeys, Read, exists, "Counts the keys that exist."),
 		define("type", 2, oneKey, Read, typeOf, "Returns the type of a key."),
-		define("copy", -3, twoKeys, MultiKey, copyKey, "Copies a value to another key."),
+		define("copy", -3, twoKeys, MultiKey, copyKey, "Copies a value to another key.").writingTo(copyDestination),
+		define("move", 3, oneKey, MultiKey, moveKey, "Moves a key to another database.").writingTo(moveDestination),
 		define("rename", 3, twoKeys, MultiKey, rename, "Renames a key."),
 		define("renamenx", 3, twoKeys, MultiKey, renameNX, "Renames a key if the new key does not exist."),
 		define("dump", 2, oneKey, Read, dump, "Serializes a value for RESTORE."),
@@ -60,33 +61,6 @@ func exists(ks Keyspace, args [][]byte) resp.Value {
 		}
 	}
 	return resp.Int(count)
-}
-
-// copyKey is COPY source destination [DB 0] [REPLACE].
-func copyKey(ks Keyspace, args [][]byte) resp.Value {
-	replace := false
-	for rest := args[3:]; len(rest) > 0; rest = rest[1:] {
-		switch word := strings.ToUpper(string(rest[0])); {
-		case word == "REPLACE":
-			replace = true
-		case word == "DB" && len(rest) > 1:
-			if err := CheckDB(rest[1]); err != nil {
-				return resp.Fail(err)
-			}
-			rest = rest[1:]
-		default:
-			return resp.Fail(ErrSyntax)
-		}
-	}
-	if bytes.Equal(args[1], args[2]) {
-		return resp.Fail(errSameObject)
-	}
-	source := ks.Get(args[1])
-	if source == nil || !replace && ks.Get(args[2]) != nil {
-		return resp.Int(0)
-	}
-	ks.Set(args[2], *source)
-	return resp.Int(1)
 }
 
 func rename(ks Keyspace, args [][]byte) resp.Value {

@@ -42,7 +42,7 @@ func (p *Planner) RunMultiKey(g *auth.Grant, cmd *Command, args [][]byte, do fun
 	if cmd.writeOnly {
 		needs.Verb = kv.Put
 	}
-	for key := range cmd.Keys.Of(args) {
+	for _, key := range cmd.storedKeys(p.DB, args) {
 		needs.Key = key
 		if err := Check(g, &needs); err != nil {
 			return resp.Fail(err)
@@ -57,7 +57,7 @@ func (p *Planner) RunMultiKey(g *auth.Grant, cmd *Command, args [][]byte, do fun
 			return w.abort(err)
 		}
 		w.environment = p.env
-		reply := cmd.Run(&w, args)
+		reply := cmd.Run(database{&w, p.DB}, args)
 		done, err := w.commit(kv.Put)
 		if err != nil {
 			return w.abort(err)
@@ -79,7 +79,7 @@ func (p *Planner) RunMultiKey(g *auth.Grant, cmd *Command, args [][]byte, do fun
 	return w.abort(resp.Error("TRYAGAIN other clients kept changing the keys"))
 }
 
-// workspace is the Keyspace of a MultiKey command.
+// workspace is the Keyspace of a MultiKey command, by stored key.
 type workspace struct {
 	environment
 	do    func([]kv.Op) []node.Reply

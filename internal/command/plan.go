@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -15,6 +16,9 @@ import (
 // Planner turns commands into node operations and their results into replies. It does no I/O, so
 // its caller can send the operations of many commands together. It is not safe for concurrent use.
 type Planner struct {
+	// DB is the selected database. The operations of a plan have stored keys.
+	DB namespace.ID
+
 	env      environment
 	recorder recorder // reused, so that GET and SET allocate nothing
 	snapshot snapshot
@@ -76,7 +80,9 @@ func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, o
 	}
 	err := plan.Reply.Err()
 	for i := before; i < len(*ops) && err == nil; i++ {
-		err = Check(g, &(*ops)[i])
+		op := &(*ops)[i]
+		op.Key = p.DB.Key(op.Key)
+		err = Check(g, op)
 	}
 	return err
 }
@@ -182,7 +188,7 @@ func (s *snapshot) Get(key []byte) *kv.Entry {
 			s.next = 0
 		}
 		switch {
-		case !bytes.Equal(op.Key, key):
+		case !bytes.Equal(namespace.ClientKey(op.Key), key):
 		case r.Err != nil, op.Verb == kv.Delete && !r.Existed:
 			return nil
 		default:

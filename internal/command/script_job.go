@@ -206,7 +206,7 @@ func (h *scriptHost) authorize(cmd *scriptCallable, args [][]byte) error {
 		op.Verb = kv.Update
 	}
 	for op.Key = range cmd.Keys.Of(args) {
-		if err := Check(h.job.grant, &op); err != nil {
+		if err := Check(h.job.grant, h.db.Op(&op)); err != nil {
 			return err
 		}
 	}
@@ -258,14 +258,11 @@ func (h *scriptHost) time([][]byte) resp.Value {
 }
 
 func (h *scriptHost) selectDB(args [][]byte) resp.Value {
-	n, err := ParseInt(args[1])
-	if err == nil && (n < 0 || n >= namespace.Databases) {
-		err = resp.Error("ERR DB index is out of range")
-	}
+	n, err := ParseDB(args[1])
 	if err != nil {
 		return resp.Fail(err)
 	}
-	h.db = namespace.ID(n)
+	h.db = n
 	return resp.OK()
 }
 

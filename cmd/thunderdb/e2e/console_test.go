@@ -111,6 +111,18 @@ func TestConsole(t *testing.T) {
 		t.Errorf("what was saved is %+v", r)
 	}
 
+	for _, key := range []string{"log/3", "log/1", "log/2"} {
+		put(key, "text/plain", "")
+	}
+	s.fill("#range-end", "log/3")
+	s.fill("#range-start", "log/1")
+	s.see("#list li:first-child", "log/1")
+	s.click("#delete-range")
+	s.see("#question-text", "Delete 2 keys")
+	s.click("#question-yes")
+	s.see("#range-status", "Deleted 2 keys")
+	s.see("#page", "No keys are in this range")
+
 	editCollections(s, nodes[1], token, evil)
 
 	nodes[2].kill()

@@ -1,0 +1,56 @@
+// The keys that the browser's filter selects, and their deletion.
+
+import { ask } from "./api.js";
+import { byId, count } from "./dom.js";
+import { question } from "./entry.js";
+import { fromText } from "./key.js";
+
+const fields = { prefix: "prefix", start: "range-start", end: "range-end" };
+
+/** @returns {string} the filter as a query for v1/keys; empty if it selects all keys */
+export const selection = () =>
+  Object.entries(fields).filter(([, id]) => byId(id).value).map(([name, id]) => `${name}=${fromText(byId(id).value)}`).join("&");
+
+/** @param {() => void} changed called when the filter changes */
+export function onSelect(changed) {
+  for (const id of Object.values(fields)) byId(id).oninput = () => changed();
+}
+
+/** @param {number} n */
+const keys = (n) => `${count(n)} ${n === 1 ? "key" : "keys"}`;
+
+/** @param {string} text */
+const say = (text) => (byId("range-status").textContent = text);
+
+/**
+ * @param {string} query
+ * @param {boolean} dryRun
+ * @returns {Promise<number>} how many keys were deleted, or would be
+ */
+async function run(query, dryRun) {
+  let total = 0;
+  for (let step = { cursor: "", complete: false }; !step.complete; total += step.count) {
+    say(`${dryRun ? "Counting" : "Deleting"} … ${count(total)}`);
+    step = await (await ask(`v1/keys?${query}&dry_run=${dryRun}&cursor=${encodeURIComponent(step.cursor)}`, { method: "DELETE" })).json();
+  }
+  return total;
+}
+
+/**
+ * Counts the selected keys, and deletes them after a confirmation.
+ * @returns {Promise<void>}
+ */
+export async function deleteSelection() {
+  const query = selection();
+  byId("delete-range").disabled = true;
+  try {
+    const total = await run(query, true);
+    say("");
+    if (query === selection() && (await question(`Delete ${keys(total)} matching the filter?`, "Delete"))) {
+      say(`Deleted ${keys(await run(query, false))}.`);
+    }
+  } catch (problem) {
+    say(problem.unclear ? `${problem.message}. Some keys may have been deleted.` : problem.message);
+  }
+  byId("delete-range").disabled = false;
+}

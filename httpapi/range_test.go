@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/auth"
+)
+
+func TestRangeDeletionChecksParametersAndPermissions(t *testing.T) {
+	t.Parallel()
+	limited := &auth.Grant{Permissions: auth.Read | auth.Write, Prefix: []byte("a/")}
+	for query, want := range map[string]error{
+		"prefix=a/b": nil, "start=a/1&end=a0": nil, "prefix=a/&start=0": nil,
+		"prefix=a": client.ErrForbidden, "start=a/1": client.ErrForbidden, "end=a/1": client.ErrForbidden,
+		"prefix=a/&dryrun=true": client.ErrBadRequest,
+		"prefix=a/&dry_run":     client.ErrBadRequest, "prefix=a/&prefix=a/b": client.ErrBadRequest, "start=a/2&end=a/1": client.ErrBadRequest,
+	} {
+		if _, _, err := parseDeletion(&url.URL{RawQuery: query}, limited); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v", query, err, want)
+		}
+	}
+	if _, _, err := parseDeletion(&url.URL{RawQuery: "prefix=a"}, &auth.Grant{Permissions: auth.Write}); !errors.Is(err, client.ErrForbidden) {
+		t.Errorf("without the read permission: %v", err)
+	}
+	s := newFake(t).serve(t, Config{})
+	ask(s, "PUT", "/v1/kv/a", "v")
+	if w := ask(s, "DELETE", "/v1/keys?prefix=", ""); w.Code != http.StatusBadRequest {
+		t.Errorf("an empty prefix: %d", w.Code)
+	}
+	for _, step := range [][2]string{{"true", `"count":1`}, {"false", `"count":1`}, {"true", `"count":0`}} {
+		if w := ask(s, "DELETE", "/v1/keys?prefix=a&dry_run="+step[0], ""); !strings.Contains(w.Body.String(), step[1]) {
+			t.Errorf("dry_run=%s: got %s, want %s", step[0], w.Body, step[1])
+		}
+	}
+}
