@@ -18,8 +18,10 @@ import (
 // ErrSecondKey is the reply to a script that uses more than one key.
 const ErrSecondKey = resp.Error("ERR script aborted, nothing was changed: a script can use only one key")
 
-// maxScriptBytes limits a script's messages together, and the temporary memory of each command.
-const maxScriptBytes = 16 << 20
+const (
+	maxScriptMessages = 16 << 20 // bytes of all messages of a job
+	maxScriptReserve  = 64 << 20 // temporary memory of one command
+)
 
 // scriptJob is one script, or a transaction with scripts, and all that it depends on but the key's
 // entry and the time.
@@ -149,8 +151,8 @@ func (h *scriptHost) runStep(step scriptStep, seed uint32, budget *script.Budget
 }
 
 func (h *scriptHost) Reserve(bytes int) error {
-	if bytes > maxScriptBytes {
-		return resp.Error("ERR the command needs more than 16 MiB of memory; run it outside the script")
+	if bytes > maxScriptReserve {
+		return resp.Error("ERR the command needs more than 64 MiB of memory; run it outside the script")
 	}
 	return nil
 }
@@ -176,7 +178,7 @@ func (h *scriptHost) Call(args [][]byte) (resp.Value, error) {
 	} else if err = h.claim(cmd.data, args); err == nil {
 		reply = cmd.data.Run(h, args)
 	}
-	if h.published > maxScriptBytes {
+	if h.published > maxScriptMessages {
 		err = script.LimitError("its messages exceed the limit of 16 MiB")
 	}
 	return reply, err

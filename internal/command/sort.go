@@ -64,6 +64,9 @@ func sortElements(errStore error) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
+		if _, inScript := ks.(*scriptHost); inScript && options.unsorted && o.Type() == collection.Set {
+			options.unsorted, options.alpha = false, true // as in Redis, scripts get a defined order
+		}
 		elements, err := o.loadAll(ks)
 		if err == nil && !options.unsorted {
 			err = sortByName(elements, options.alpha)
