@@ -95,7 +95,7 @@ fuzz: # each fuzz target for FUZZ_TIME
 
 # What tests and benchmarks run, and the Debian packages that it is in.
 SERVERS = redis-server:redis-server memcached:memcached
-CLIENTS = php:php-cli php:php-redis php:python3-redis # those without a command go with PHP
+CLIENTS = django-admin:python3-django-redis php:php-cli php:php-redis php:python3-redis # those without a command go with PHP
 TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium nginx:nginx $(CLIENTS) $(SERVERS)
 test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
 release: TOOLS = zip:zip
