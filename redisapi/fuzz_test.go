@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -25,6 +26,35 @@ func FuzzCommands(f *testing.F) {
 		execute(nil, args, 1)
 		if execute(old, args, 1); string(old.Value) != value {
 			t.Errorf("%q has made the old value %q", line, old.Value)
+		}
+	})
+}
+
+// No command panics on a collection, modifies its stored bytes or leaves it invalid.
+func FuzzCollectionCommands(f *testing.F) {
+	draw := rand.New(rand.NewPCG(1, 1))
+	for range 200 {
+		f.Add(strings.Join(drawCollectionCommand(draw, true), " "))
+	}
+	execute := Functions()["redis exec"]
+	run := func(old *kv.Entry, line string) *kv.Entry {
+		args := strconv.Itoa(strings.Count(line, " ")+1) + " " + line
+		next, _, _ := execute(old, bytes.Split([]byte(args), []byte(" ")), 1)
+		return next
+	}
+	f.Fuzz(func(t *testing.T, line string) {
+		for _, setup := range []string{"HSET k a 1 b x", "RPUSH k a 1 a", "SADD k 1 2", "ZADD k 1 a 1 b inf c", "PFADD k a"} {
+			old := run(nil, setup)
+			before := string(old.Value)
+			next := run(old, line)
+			if string(old.Value) != before {
+				t.Errorf("%q after %s modified the old value", line, setup)
+			}
+			if next != nil && next.ContentType != "" {
+				if err := collection.Validate(collection.TypeOf(next.ContentType), next.Value); err != nil {
+					t.Errorf("%q after %s: %v", line, setup, err)
+				}
+			}
 		}
 	})
 }

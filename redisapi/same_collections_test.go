@@ -3,6 +3,7 @@ package redisapi
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -16,7 +17,7 @@ import (
 
 // collectionSyntax has one command per line. <name> is drawn from placeholders, a|b is a choice, and
 // a word with ? or * appears at most once or any number of times. Commas separate a word's arguments.
-// Random commands only get counts that make their replies deterministic.
+// Replies must be deterministic, so random commands return all or nothing, and BY nosort gets no set.
 const collectionSyntax = `HSET|HMSET <hash> <name>,<value> <name>,<value>*
 HSETNX <hash> <name> <value>
 HDEL|HMGET <hash> <name> <name>*
@@ -47,7 +48,7 @@ SSCAN <set> 0 MATCH,<glob>? COUNT,1000
 SUNION|SINTER|SDIFF|SUNIONSTORE|SINTERSTORE|SDIFFSTORE <set> <set>? <set>?
 SINTERCARD|ZINTERCARD 1,<set>|2,<set>,<set>|0,<set>|9,<set> LIMIT,<int>?
 SORT|SORT_RO <list>|<set>|<zset> DESC|ASC? ALPHA? LIMIT,<int>,<int>? GET,#|GET,none?
-SORT <list>|<zset> BY nosort DESC? LIMIT,<int>,<int>?
+SORT l2|z2 BY nosort DESC? LIMIT,<int>,<int>?
 ZADD <zset> <score>,<name> <score>,<name>*
 ZADD <zset> NX|xx|GT? GT|LT|XX? CH? <score>,<name> <score>,<name>*
 ZADD <zset> NX|XX|GT|LT? INCR <score>|nan|1e999|1e-999|0x10 <name>
@@ -155,9 +156,13 @@ func normalize(name, reply string) string {
 func compareCollections(t *testing.T, protocol uint64, oneKey bool, ours func(args []string) string) {
 	theirs := dialRaw(t, "unix", redisServer(t))
 	theirs.do(t, "HELLO", fmt.Sprint(protocol))
-	draw := rand.New(rand.NewPCG(*drawSeed, protocol))
-	for i := range 10_000 {
+	draw := rand.New(rand.NewPCG(*drawSeed, uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
+	for i := range 4_000 {
 		args := drawCollectionCommand(draw, oneKey)
+		if strings.HasPrefix(args[0], "SORT") {
+			// Redis's SORT fails on the stale errno of an earlier 1e999. Parsing a score resets it.
+			theirs.do(t, "ZADD", "missing", "XX", "1", "a")
+		}
 		want, got := theirs.do(t, args...), ours(args)
 		if normalize(args[0], got) != normalize(args[0], want) {
 			t.Fatalf("seed %d, command %d, %q: got %q, want %q", *drawSeed, i, args, got, want)

@@ -1,0 +1,94 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// startForCollections starts a node with a Redis port, and waits until it accepts collections.
+func startForCollections(t testing.TB, n *node, args ...string) *redis.Client {
+	t.Helper()
+	n.args = append(append(n.args, "--redis", n.ip+":6379"), args...)
+	n.start()
+	c := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", ReadTimeout: time.Minute})
+	t.Cleanup(func() { c.Close() })
+	await(t, time.Minute, func() error { return c.HLen(t.Context(), "missing").Err() })
+	return c
+}
+
+// Each store serves every type, rejects an oversized collection, and keeps types across a restart.
+func TestCollectionsOnEveryStore(t *testing.T) {
+	t.Parallel()
+	for _, store := range backings() {
+		t.Run(store.name, func(t *testing.T) {
+			t.Parallel()
+			n := newNodes(t, 1)[0]
+			c := startForCollections(t, n, store.flags(t)...)
+			expect := func(want string, args ...any) {
+				t.Helper()
+				if got := fmt.Sprint(c.Do(t.Context(), args...).Result()); !strings.Contains(got, want) {
+					t.Errorf("%v: got %s, want %s", args[:2], got, want)
+				}
+			}
+			expect("2 <nil>", "HSET", "hash", "a", 1, "b", 2)
+			expect("2 <nil>", "LPUSH", "list", "a", "b")
+			expect("2 <nil>", "SADD", "set", 2, 1)
+			expect("2 <nil>", "ZADD", "old", 2.5, "a", 1, "b")
+			expect("1 <nil>", "EXPIRE", "old", 3600)
+			expect("OK", "RENAME", "old", "zset")
+			expect("1 <nil>", "PFADD", "sketch", "a", "b")
+			half := strings.Repeat("x", 1<<19)
+			expect("would exceed --max-value", "RPUSH", "list", half, half)
+			if store.name != "memory" {
+				n.restartAs(binary)
+				await(t, time.Minute, func() error { return c.Ping(t.Context()).Err() })
+			}
+			expect("map[a:1 b:2]", "HGETALL", "hash")
+			expect("[b a]", "LRANGE", "list", 0, -1)
+			expect("[1 2]", "SMEMBERS", "set")
+			expect("[[b 1] [a 2.5]]", "ZRANGE", "zset", 0, -1, "WITHSCORES")
+			expect("2 <nil>", "PFCOUNT", "sketch")
+			expect("WRONGTYPE", "GET", "hash")
+		})
+	}
+}
+
+// BenchmarkHashMemory compares the resident memory of a memory node and of Redis: empty, right after
+// loading 100,000 hashes of ten fields, and once idle.
+func BenchmarkHashMemory(b *testing.B) {
+	const idle = 25 * time.Second // by then a node has returned its garbage to the system
+	load := func(c *redis.Client) {
+		pipe := c.Pipeline()
+		for i := range 100_000 {
+			var fields []string
+			for f := range 10 {
+				fields = append(fields, fmt.Sprint("field", f), fmt.Sprintf("value-%08d-%d", i, f))
+			}
+			if pipe.HSet(b.Context(), fmt.Sprint("user:", i), fields); pipe.Len() == 100 {
+				if _, err := pipe.Exec(b.Context()); err != nil {
+					b.Fatal(err)
+				}
+			}
+		}
+	}
+	for b.Loop() {
+		n, server := newNodes(b, 1)[0], startServer(b, redisServer())
+		ours, theirs := startForCollections(b, n), redis.NewClient(&redis.Options{Addr: server.addr})
+		measure := func(when string) {
+			b.ReportMetric(float64(residentMemory(n.cmd.Process.Pid))/(1<<20), when+"-MiB")
+			b.ReportMetric(float64(residentMemory(server.pid))/(1<<20), when+"-redis-MiB")
+		}
+		time.Sleep(idle)
+		measure("empty")
+		load(theirs)
+		load(ours)
+		measure("loaded")
+		time.Sleep(idle)
+		measure("idle")
+		theirs.Close()
+	}
+}
