@@ -21,12 +21,13 @@ import (
 
 // settings are those of a run.
 type settings struct {
-	program string // thunderdb
-	before  string // an earlier thunderdb; "" for none
-	only    string // a regular expression for the names of systems
-	docs    string
-	rounds  int
-	each    time.Duration // of one measurement
+	program      string // thunderdb
+	before       string // an earlier thunderdb; "" for none
+	only         string // a regular expression for the names of systems
+	docs         string
+	commandsOnly bool
+	rounds       int
+	each         time.Duration // of one measurement
 }
 
 func main() {
@@ -34,6 +35,7 @@ func main() {
 	flag.StringVar(&s.program, "thunderdb", "../bin/thunderdb", "the program to measure")
 	flag.StringVar(&s.before, "before", "", "an earlier build to compare with; prints results without updating the docs")
 	flag.StringVar(&s.only, "only", "", "measure only the rows that match this regular expression; prints results without updating the docs")
+	flag.BoolVar(&s.commandsOnly, "commands", false, "measure only the table of Redis commands; prints results without updating the docs")
 	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
 	flag.IntVar(&s.rounds, "rounds", 3, "number of runs per figure")
 	flag.DurationVar(&s.each, "time", 2*time.Second, "how long one measurement takes")
@@ -55,6 +57,11 @@ func run(ctx context.Context, s settings) error {
 		return err
 	}
 	r := report{settings: s}
+	if s.commandsOnly {
+		err := r.commands(ctx)
+		fmt.Print(r.text.String())
+		return err
+	}
 	for _, sys := range chosen {
 		version, err := sys.version()
 		if err != nil {
@@ -77,6 +84,9 @@ func run(ctx context.Context, s settings) error {
 	if s.only != "" || s.before != "" {
 		fmt.Print(r.text.String())
 		return nil
+	}
+	if err := r.commands(ctx); err != nil {
+		return err
 	}
 	if err := measureMemory(ctx, r.rows); err != nil {
 		return err

@@ -44,11 +44,15 @@ func (r *row) measure(ctx context.Context, length time.Duration) error {
 		return err
 	}
 	defer c.close()
-	all := keys(keyCount + million)
-	if err := c.fill(ctx, all[:keyCount]); err != nil {
+	count := keyCount
+	if r.cold {
+		count = coldKeyCount
+	}
+	all := keys(count + million)
+	if err := c.fill(ctx, all[:count]); err != nil {
 		return err
 	}
-	shares, err := c.share(ctx, all[:keyCount])
+	shares, err := c.share(ctx, all[:count])
 	if err != nil {
 		return err
 	}
@@ -65,10 +69,10 @@ func (r *row) measure(ctx context.Context, length time.Duration) error {
 		}
 		r.rates[i], r.micros[i] = append(r.rates[i], rate), append(r.micros[i], micros)
 	}
-	if r.load == nil {
+	if r.load == nil || r.cold {
 		return nil
 	}
-	took, err := r.load(ctx, c, all[keyCount:])
+	took, err := r.load(ctx, c, all[count:])
 	r.loads = append(r.loads, took.Seconds())
 	return err
 }

@@ -29,6 +29,7 @@ type system struct {
 	name       string
 	program    string
 	nodes      int
+	cold       bool // it holds coldKeyCount keys, and caches are not warmed
 	pipelines  bool // its clients send several requests before they read an answer
 	fewClients bool // it is not measured with more than connections
 
@@ -52,13 +53,15 @@ func systems(program string) []*system {
 	disk.join = func(_ context.Context, c *cluster) error { return c.add() }
 	byHTTP := thunderdb(program, "RF=3, disk, HTTP", 3, 3, true)
 	byHTTP.dial, byHTTP.pipelines, byHTTP.load = dialHTTP, false, nil
+	cold := thunderdb(program, "RF=3, disk, 3M keys", 3, 3, true)
+	cold.cold = true
 	atOwner := thunderdb(program, "RF=1, owner-routed", 3, 1, false)
 	atOwner.dial, atOwner.load = dialOwner, pipe
 	return []*system{
 		single, redisServer(), memcached(),
 		thunderdb(program, "RF=1", 3, 1, false), atOwner, redisCluster(), olric("RF=1", 1),
 		thunderdb(program, "RF=3", 3, 3, false), olric("RF=3", 3),
-		disk, byHTTP, etcd(),
+		disk, cold, byHTTP, etcd(),
 	}
 }
 

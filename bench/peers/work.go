@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	connections = 100
-	keyCount    = 100_000
-	million     = 1_000_000
+	connections  = 100
+	keyCount     = 100_000
+	coldKeyCount = 3 * million // more than a disk store's 192 MiB of caches hold
+	million      = 1_000_000
 )
 
 // keys returns so many keys of 36 bytes that look like random UUIDs, always the same.
@@ -100,7 +101,7 @@ func (c *cluster) fill(ctx context.Context, keys []string) error {
 // warm reads each key at each node that may be asked for it. A load may have left caches empty, and a
 // measurement is too short to fill them.
 func (c *cluster) warm(ctx context.Context, shares [][]string) error {
-	if c.load == nil { // the keys were written one by one
+	if c.cold || c.load == nil { // without load, the keys were written one by one
 		return nil
 	}
 	return c.withClients(ctx, c.nodes, c.nodes, func(i int, to client) error {
