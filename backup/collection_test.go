@@ -21,6 +21,7 @@ func TestCollectionsSurviveFullAndIncrementalBackups(t *testing.T) {
 		`{"key":"b","type":"zset","elements":[["low","-inf"],[{"b64":"/w=="},0.1],["high","inf"]]}`,
 		`{"key":"d","value":"text","content_type":"text/plain"}`,
 		`{"key_b64":"/w==","type":"set","elements":["",{"b64":"/w=="}]}`,
+		`{"key":"a","db":3,"type":"list","elements":["x"]}`,
 		largest,
 	}} {
 		_, err := from.Import(t.Context(), client.NDJSON, strings.NewReader(strings.Join(lines, "\n")), nil)

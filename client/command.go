@@ -5,17 +5,18 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strconv"
 )
 
 // Command runs a Redis data command, such as HSET, ZRANGE or EVAL, and returns its reply as JSON. args
 // starts with the command's name and may hold any bytes. Decode the reply with [json.Unmarshal], into
 // [String], [Hash] or [ScoredMember] values if it may contain binary data or infinite scores. A missing
-// value is null, not an error.
+// value is null, not an error. db is the database, 0 to 15; the other methods on keys use database 0.
 //
 // An error reply matches [ErrBadRequest] or [ErrRefused] and includes Redis's text; other errors are as
 // for [Client.Put]. Every command is treated as a write, and never retried if it may have been applied.
-// The database and consistency options apply.
-func (c *Client) Command(ctx context.Context, args []string, opts ...Option) (json.RawMessage, error) {
+// The consistency options apply.
+func (c *Client) Command(ctx context.Context, db int, args []string, opts ...Option) (json.RawMessage, error) {
 	elements := make([]String, len(args))
 	for i, arg := range args {
 		elements[i] = String(arg)
@@ -26,6 +27,7 @@ func (c *Client) Command(ctx context.Context, args []string, opts ...Option) (js
 	}
 	r := &request{method: http.MethodPost, path: "/v1/command", body: body}
 	r.ask(append(opts[:len(opts):len(opts)], ContentType("application/json")))
+	r.addQuery("db=" + strconv.Itoa(db))
 	r.write, r.conditional = true, true
 	var reply struct {
 		Result json.RawMessage `json:"result"`

@@ -1,20 +1,25 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/clientmem"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 const (
+	commandPath = "/v1/command"
 	// maxCommandArgs is the same limit as on a Redis connection.
 	maxCommandArgs = 1 << 20
 	// replyCopies is how often a value that a command reads is in memory: stored, in RESP and in JSON.
@@ -24,6 +29,10 @@ const (
 // runCommand serves POST /v1/command.
 func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	need, err := requestNeeds(r)
+	if err != nil {
+		return err
+	}
+	db, err := parseDatabase(r.URL.Query())
 	if err != nil {
 		return err
 	}
@@ -37,8 +46,9 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	defer ctx.End()
 	run := commandRun{s: s, room: &b.room, need: need}
 	caller := command.Caller{
-		Node: s.node, Grant: grantOf(w), Now: s.now,
+		Node: s.node, Grant: grantOf(w), DB: db, Now: s.now, Scripts: s.scripts,
 		MaxArgBytes: s.limits.Value, MaxKeys: s.limits.BatchOps, MaxReplyBytes: s.maxCommandRead(),
+		Publish: func(messages []kv.Op) { run.publish(ctx, messages) },
 		Reserve: func(n int) error { return run.reserve(ctx, n) },
 		Do:      func(ops []kv.Op) []node.Reply { return run.do(ctx, ops) },
 	}
@@ -55,6 +65,26 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	w.Header()["Content-Type"] = valueJSON
 	s.write(w, append(reply, "}\n"...))
 	return nil
+}
+
+// checkNoDatabase rejects ?db= on other routes, which would silently use database 0.
+func checkNoDatabase(to *route, u *url.URL) error {
+	if to.path != commandPath && strings.Contains(u.RawQuery, "db=") && cmp.Or(u.Query().Get("db"), "0") != "0" {
+		return invalid("db applies only to POST %s", commandPath)
+	}
+	return nil
+}
+
+// parseDatabase returns the database that ?db= selects, 0 by default.
+func parseDatabase(query url.Values) (namespace.ID, error) {
+	if !query.Has("db") {
+		return 0, nil
+	}
+	text, err := alike("db is given twice", query["db"])
+	if err != nil {
+		return 0, err
+	}
+	return parseDB(text)
 }
 
 func (s *Server) readCommand(r *http.Request, b *body) ([][]byte, error) {
@@ -92,6 +122,16 @@ func (c *commandRun) reserve(ctx context.Context, n int) error {
 		return nil
 	}
 	return c.s.await(ctx, c.room, n)
+}
+
+// publish sends a script's messages, even if its client has left. A Node without Pub/Sub has no subscribers.
+func (c *commandRun) publish(ctx context.Context, messages []kv.Op) {
+	type publisher interface {
+		Publish(context.Context, []kv.Op) []int
+	}
+	if p, ok := c.s.node.(publisher); ok {
+		p.Publish(context.WithoutCancel(ctx), messages)
+	}
 }
 
 // do reads a few values at a time, so that it can stop before they use too much memory.

@@ -10,8 +10,6 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-const commandPath = "/v1/command"
-
 func TestCommandRequests(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Limits: Limits{Value: 30, BatchOps: 3}})
@@ -42,8 +40,10 @@ func TestCommandRequests(t *testing.T) {
 	wantResponse(t, ask(s, "POST", commandPath, del, "Sec-Fetch-Site: cross-site"), 403, "cross_origin")
 	wantResponse(t, ask(s, "POST", commandPath, del, "If-Match: *"), 400, "preconditions")
 	wantResponse(t, ask(s, "POST", commandPath+"?w=4", del), 400, "which is 3")
+	wantResponse(t, ask(s, "DELETE", "/v1/kv/m?db=1", ""), 400, "db applies only")
 	s.node = notUpgraded{s.node}
 	wantResponse(t, ask(s, "POST", commandPath, `["SADD","s","a"]`), 501, "feature not enabled")
+	wantResponse(t, ask(s, "POST", commandPath+"?db=1", del), 501, "feature not enabled")
 	wantResponse(t, ask(s, "POST", commandPath, del), 200, `{"result":1}`)
 }
 
@@ -53,7 +53,7 @@ func TestCommandPermissions(t *testing.T) {
 	for name, denied := range map[string][]string{
 		"reader": {`["SET","a",1]`, `["DEL","a"]`, `["HSET","a","f",1]`},
 		"writer": {`["GET","a"]`, `["LPOP","a"]`, `["SET","a",1,"GET"]`},
-		"shop":   {`["MSET","a",1,"b",1]`, `["COPY","b","a"]`, `["HGETALL","b"]`},
+		"shop":   {`["MSET","a",1,"b",1]`, `["COPY","b","a"]`, `["HGETALL","b"]`, `["EVAL","return 1",1,"b"]`, `["SCRIPT","FLUSH"]`},
 	} {
 		for _, body := range denied {
 			wantResponse(t, ask(s, "POST", commandPath, body, as(name)), 403, "forbidden")

@@ -64,7 +64,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		w.Header()["Allow"] = w.route.methods.allow()
 		return client.ErrMethod
 	}
-	err = checkRequest(w.grant, w.route, do.needs, r)
+	err = cmp.Or(checkRequest(w.grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
 	if err == nil && w.route.prefix != keyPrefix && r.Method != http.MethodGet && r.Method != http.MethodHead {
 		err = s.checkDemands(r, false)
 	}

@@ -101,6 +101,7 @@ paths:
       tags: [keys]
       summary: Run a Redis data command
       parameters:
+        - {name: db, in: query, description: The database, schema: {type: integer, minimum: 0, maximum: 15, default: 0}}
         - $ref: "#/components/parameters/r"
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"

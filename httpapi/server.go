@@ -24,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/clientmem"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/connlimit"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 )
@@ -35,6 +36,7 @@ type Server struct {
 	timeouts Timeouts
 	now      func() time.Time
 	node     Node
+	scripts  *command.Scripts
 
 	name     string
 	accepts  func(token string) bool // Config.Accepts
@@ -67,6 +69,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 		node: n, name: n.Name(), accepts: cfg.Accepts, clients: (*auth.Clients)(cfg.Clients), known: cfg.KnownHost, logger: logger,
 		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request), reading: reading{memory: budget.New(max(1, cfg.Memory.Size()/2))},
 	}
+	s.scripts = command.ScriptsOf(n, cfg.Now)
 	s.reading.inFlight, s.reading.largest = &s.inFlight, &s.memory.Largest
 	s.head = appendLine(s.head, "Cache-Control", "no-cache")
 	s.head = appendLine(s.head, headerNosniff, "nosniff")

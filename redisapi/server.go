@@ -121,7 +121,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value)}, memory: clientmem.New(cfg.Memory, requestTimeout),
 		stats: stats{errors: map[string]int64{}},
 	}
-	s.scripts = command.NewScripts(n, cfg.Now)
+	s.scripts = command.ScriptsOf(n, cfg.Now)
 	s.slowLog.micros.Store(defaultSlowMicros)
 	s.slowLog.maxLen.Store(defaultSlowLen)
 	return s

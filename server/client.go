@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -28,6 +29,7 @@ import (
 type Client struct {
 	mu       sync.RWMutex // held for reading by each call, so that the node's end waits for it
 	node     *node.Node   // nil while it does not run
+	scripts  *command.Scripts
 	maxValue int
 }
 
@@ -40,17 +42,17 @@ const (
 )
 
 // serve has calls go to a node until ctx ends, and returns when all have.
-func (c *Client) serve(ctx context.Context, n *node.Node, maxValue int) error {
+func (c *Client) serve(ctx context.Context, n served, maxValue int) error {
 	c.set(n, maxValue)
 	<-ctx.Done()
-	c.set(nil, 0)
+	c.set(served{}, 0)
 	return nil
 }
 
-func (c *Client) set(n *node.Node, maxValue int) {
+func (c *Client) set(n served, maxValue int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.node, c.maxValue = n, maxValue
+	c.node, c.scripts, c.maxValue = n.Node, n.scripts, maxValue
 }
 
 // ready returns nil where the node serves and holds its part of the data, else what it waits for.

@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -20,7 +21,10 @@ const (
 )
 
 // Command runs a Redis data command and returns its reply as JSON. See [client.Client.Command].
-func (c *Client) Command(ctx context.Context, args []string, opts ...client.Option) (json.RawMessage, error) {
+func (c *Client) Command(ctx context.Context, db int, args []string, opts ...client.Option) (json.RawMessage, error) {
+	if db < 0 || db >= namespace.Databases {
+		return nil, fmt.Errorf("run command: %w: database %d, want 0 to %d", client.ErrBadRequest, db, namespace.Databases-1)
+	}
 	raw := make([][]byte, len(args))
 	for i, arg := range args {
 		raw[i] = []byte(arg)
@@ -30,6 +34,7 @@ func (c *Client) Command(ctx context.Context, args []string, opts ...client.Opti
 	err := c.with(ctx, func(ctx context.Context, n *node.Node) error {
 		caller, err := c.caller(ctx, n, new(settings(opts)))
 		if err == nil {
+			caller.DB = namespace.ID(db)
 			reply, wrote, err = caller.Call(raw)
 		}
 		return err
@@ -51,6 +56,7 @@ func (c *Client) caller(ctx context.Context, n *node.Node, s *client.Settings) (
 	write, writeErr := need(kv.Put, s)
 	return &command.Caller{
 		Node: n, Grant: auth.Cluster, MaxArgBytes: c.maxValue, MaxKeys: maxCommandKeys, MaxReplyBytes: maxCommandReply, Now: n.Now,
+		Scripts: c.scripts, Publish: func(messages []kv.Op) { n.Publish(context.WithoutCancel(ctx), messages) },
 		Reserve: func(int) error { return nil }, // the memory is the application's
 		Do: func(ops []kv.Op) []node.Reply {
 			for i := range ops {

@@ -2,8 +2,10 @@ package server
 
 import (
 	"context"
+	"crypto/sha1"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"reflect"
 	"strings"
@@ -14,7 +16,7 @@ import (
 
 type commander interface {
 	store
-	Command(ctx context.Context, args []string, opts ...client.Option) (json.RawMessage, error)
+	Command(ctx context.Context, db int, args []string, opts ...client.Option) (json.RawMessage, error)
 }
 
 // withBothClients runs a test with the embedded client and with the HTTP client, each on a new node.
@@ -32,10 +34,10 @@ func withBothClients(t *testing.T, test func(*testing.T, commander)) {
 	})
 }
 
-func wantReply[T any](t *testing.T, db commander, want T, args []string, opts ...client.Option) {
+func wantReply[T any](t *testing.T, db commander, want T, args []string) {
 	t.Helper()
 	var got T
-	reply, err := db.Command(t.Context(), args, opts...)
+	reply, err := db.Command(t.Context(), 0, args)
 	if err != nil || json.Unmarshal(reply, &got) != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%q: %s, %v, want %v", args, reply, err, want)
 	}
@@ -78,15 +80,49 @@ func TestClientsRejectInvalidCollectionWrites(t *testing.T) {
 			{errorOf(db.Put(ctx, "list", []byte(*forged.Value), client.ContentType(forged.ContentType))), client.ErrBadRequest},
 			{errorOf(db.Batch(ctx, []client.BatchOp{forged})), client.ErrBadRequest},
 			{db.Append(ctx, "list", []byte("x")), client.ErrRefused},
-			{errorOf(db.Command(ctx, []string{"SADD", "list", "x"})), client.ErrRefused},
-			{errorOf(db.Command(ctx, []string{"RPUSH", "list", strings.Repeat("x", 1000)})), client.ErrTooLarge},
-			{errorOf(db.Command(ctx, []string{"DEL", "list"}, client.IfMatch("*"))), client.ErrBadRequest},
-			{errorOf(db.Command(ctx, nil)), client.ErrBadRequest},
+			{errorOf(db.Command(ctx, 0, []string{"SADD", "list", "x"})), client.ErrRefused},
+			{errorOf(db.Command(ctx, 0, []string{"RPUSH", "list", strings.Repeat("x", 1000)})), client.ErrTooLarge},
+			{errorOf(db.Command(ctx, 0, []string{"DEL", "list"}, client.IfMatch("*"))), client.ErrBadRequest},
+			{errorOf(db.Command(ctx, 0, nil)), client.ErrBadRequest},
 		} {
 			if !errors.Is(c.got, c.want) || errors.Is(c.got, client.ErrUnclear) {
 				t.Errorf("case %d: %v, want %v", i, c.got, c.want)
 			}
 		}
 		wantReply(t, db, []string{"a"}, []string{"LRANGE", "list", "0", "-1"})
+	})
+}
+
+func TestClientsSelectDatabases(t *testing.T) {
+	withBothClients(t, func(t *testing.T, db commander) {
+		for _, args := range [][]string{{"SADD", "a", "x"}, {"RENAMENX", "a", "b"}, {"SCARD", "b"}} {
+			if reply, err := db.Command(t.Context(), 15, args); err != nil || string(reply) != "1" {
+				t.Errorf("%q: %s, %v", args, reply, err)
+			}
+		}
+		wantReply(t, db, 0, []string{"EXISTS", "a", "b"})
+		for _, number := range []int{-1, 16, 256} {
+			if _, err := db.Command(t.Context(), number, []string{"GET", "a"}); !errors.Is(err, client.ErrBadRequest) {
+				t.Errorf("database %d: %v", number, err)
+			}
+		}
+	})
+}
+
+func TestClientsRunScripts(t *testing.T) {
+	withBothClients(t, func(t *testing.T, db commander) {
+		const push = "redis.call('PUBLISH', 'pushed', ''); return redis.call('RPUSH', KEYS[1], ARGV[1])"
+		sha := fmt.Sprintf("%x", sha1.Sum([]byte(push)))
+		wantReply(t, db, sha, []string{"SCRIPT", "LOAD", push})
+		wantReply(t, db, 1, []string{"EVALSHA", sha, "1", "list", "\xff"})
+		if reply, err := db.Command(t.Context(), 1, []string{"EVAL", push, "1", "list", "x"}); err != nil || string(reply) != "1" {
+			t.Errorf("in database 1: %s, %v", reply, err)
+		}
+		// An error text that looks retryable must not make the client run the script again.
+		_, err := db.Command(t.Context(), 0, []string{"EVAL", "redis.call('RPUSH', KEYS[1], 'once'); return {err='CLUSTERDOWN x'}", "1", "list"})
+		if !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), "CLUSTERDOWN x") {
+			t.Errorf("a script's error: %v", err)
+		}
+		wantReply(t, db, []client.String{"\xff", "once"}, []string{"EVAL_RO", "return redis.call('LRANGE', KEYS[1], 0, -1)", "1", "list"})
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/tlsconn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -48,10 +49,11 @@ type instance struct {
 	known      keepsake
 
 	// Those are there once it is open.
-	store nodeStore
-	node  *node.Node
-	api   *httpapi.Server
-	resp  *redisapi.Server
+	store  nodeStore
+	node   *node.Node
+	served served
+	api    *httpapi.Server
+	resp   *redisapi.Server
 }
 
 // newInstance opens the listeners. The caller closes the instance.
@@ -172,11 +174,12 @@ func (i *instance) open(ctx context.Context) error {
 		return i.Store.fault(err, i.setting)
 	}
 	clients := i.memory.ofClients(i.redis != nil)
+	i.served = served{i.node, command.NewScripts(i.node, i.node.Now)}
 	i.resp = redisapi.New(redisapi.Config{
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
-	}, i.node, i.Logger.Named("redis"))
+	}, i.served, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls))
 	if i.redis != nil {
@@ -188,7 +191,7 @@ func (i *instance) open(ctx context.Context) error {
 			Limits: clients.limits(i.largestValue()),
 			Memory: budgetOf(clients.Requests),
 		},
-		served{i.node},
+		i.served,
 		i.Logger.Named("http"), registry)
 	return err
 }
@@ -200,8 +203,14 @@ func functions() map[string]kv.Func {
 	return all
 }
 
-// served is a node as package httpapi needs it.
-type served struct{ *node.Node }
+// served is a node as the client protocols need it.
+type served struct {
+	*node.Node
+	scripts *command.Scripts
+}
+
+// Scripts is for command.ScriptsOf.
+func (n served) Scripts() *command.Scripts { return n.scripts }
 
 // Load implements httpapi.Node.
 func (n served) Load(ctx context.Context, report func(node.Failure)) httpapi.Load {
@@ -259,7 +268,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 		{"node", func(ctx context.Context) error { return i.node.Run(ctx, i.peers()) }},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
 		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
-		{"client", func(ctx context.Context) error { return local.serve(ctx, i.node, i.largestValue()) }},
+		{"client", func(ctx context.Context) error { return local.serve(ctx, i.served, i.largestValue()) }},
 	}
 	if i.redis != nil {
 		parts = append(parts, part{"redis", func(ctx context.Context) error { return i.resp.Serve(ctx, i.tls.Clients(i.redis)) }})

@@ -28,6 +28,9 @@ type Caller struct {
 	Now     func() time.Time
 	Reserve func(bytes int) error          // implements Keyspace.Reserve
 	Do      func(ops []kv.Op) []node.Reply // its results must stay valid
+
+	Scripts *Scripts
+	Publish func(messages []kv.Op) // as in ScriptClient
 }
 
 // ErrFailed is matched by the errors that a command itself returns, as opposed to those of the node.
@@ -41,10 +44,21 @@ type replyError struct {
 
 func (e replyError) Unwrap() []error { return []error{e.class, ErrFailed} }
 
-var callable = sync.OnceValue(func() *Index[*Command] {
-	var rows []*Command
+// callRow is either a command on keys or a scripting command.
+type callRow struct {
+	Spec
+	data   *Command
+	script *ScriptCommand
+	level  feature.Level
+}
+
+var callable = sync.OnceValue(func() *Index[*callRow] {
+	var rows []*callRow
 	for _, cmd := range All() {
-		rows = append(rows, &cmd)
+		rows = append(rows, &callRow{Spec: cmd.Spec, data: &cmd, level: cmd.Level})
+	}
+	for _, cmd := range ScriptCommands() {
+		rows = append(rows, &callRow{Spec: cmd.Spec, script: cmd, level: feature.Scripts})
 	}
 	return new(NewIndex(rows))
 })
@@ -57,9 +71,14 @@ func (c *Caller) Call(args [][]byte) (resp3 []byte, wrote bool, err error) {
 		return nil, false, err
 	}
 	call := singleCall{Caller: c}
-	reply := call.run(cmd, args)
-	if err := reply.Err(); err != nil {
-		return nil, call.wrote, call.classify(cmd, err)
+	var reply resp.Value
+	if cmd.script != nil {
+		reply, err = call.runScript(cmd.script, args)
+	} else if reply = call.run(cmd.data, args); reply.Err() != nil {
+		err = call.classify(cmd.data, reply.Err())
+	}
+	if err != nil {
+		return nil, call.wrote, err
 	}
 	// A read such as HMGET can repeat one large value many times. Coordinators bound the replies of writes.
 	if size := reply.DataSize(); size > c.MaxReplyBytes && !call.wrote {
@@ -69,7 +88,7 @@ func (c *Caller) Call(args [][]byte) (resp3 []byte, wrote bool, err error) {
 }
 
 // find returns the command that args invokes, if it is enabled and within the limits.
-func (c *Caller) find(args [][]byte) (*Command, error) {
+func (c *Caller) find(args [][]byte) (*callRow, error) {
 	if len(args) == 0 {
 		return nil, fmt.Errorf("%w: the command is empty", client.ErrBadRequest)
 	}
@@ -91,7 +110,7 @@ func (c *Caller) find(args [][]byte) (*Command, error) {
 			return nil, err
 		}
 	}
-	return cmd, feature.Check(c.Node, cmd.Level, cmd.Name)
+	return cmd, feature.Check(c.Node, cmd.level, cmd.Name)
 }
 
 // singleCall remembers what happened to a command's operations, because an error reply keeps only the
