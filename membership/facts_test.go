@@ -32,7 +32,7 @@ func TestFactsRoundTrip(t *testing.T) {
 			t.Errorf("decoded %+v, %v, want %+v", got, err, f)
 		}
 		levels := len(buf) - 4 // three levels and the eviction policy
-		for n := range len(buf) {
+		for n := range buf {
 			if n == levels-3-8 || n >= levels-3 && n <= levels { // where older programs end
 				continue
 			}

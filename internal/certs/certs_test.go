@@ -40,10 +40,10 @@ func TestReadNode(t *testing.T) {
 	mixed.Key = d.Files("client").Key
 	for wrong, f := range map[string]Files{
 		"client.crt is not a valid node certificate": d.Files("client"),
-		"signed by unknown authority":            stranger,
-		"private key does not match":             mixed,
-		"no such file":                           d.Files("nobody"),
-		"token holds no certificate":             {CA: d.Token()},
+		"signed by unknown authority":                stranger,
+		"private key does not match":                 mixed,
+		"no such file":                               d.Files("nobody"),
+		"token holds no certificate":                 {CA: d.Token()},
 	} {
 		if _, _, err := f.ReadNode(); err == nil || !strings.Contains(err.Error(), wrong) {
 			t.Errorf("%+v: %v, want %q", f, err, wrong)

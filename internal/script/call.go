@@ -110,9 +110,9 @@ func (c call) value(arg int) lua.LValue {
 	return c.Get(arg)
 }
 
-func (c call) table(arg int) *lua.LTable {
-	t, ok := c.Get(arg).(*lua.LTable)
-	c.requireType(ok, arg, "table")
+func (c call) firstTable() *lua.LTable {
+	t, ok := c.Get(1).(*lua.LTable)
+	c.requireType(ok, 1, "table")
 	return t
 }
 

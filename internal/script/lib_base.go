@@ -22,11 +22,11 @@ func baseLibrary() library {
 		"tonumber": baseToNumber, "tostring": baseToString, "collectgarbage": baseCollectGarbage,
 
 		"gcinfo":     func(c call) int { return c.result(lua.LNumber(0)) },
-		"ipairs":     func(c call) int { return c.results(nextItem, c.table(1), lua.LNumber(0)) },
-		"pairs":      func(c call) int { return c.results(next, c.table(1), lua.LNil) },
+		"ipairs":     func(c call) int { return c.results(nextItem, c.firstTable(), lua.LNumber(0)) },
+		"pairs":      func(c call) int { return c.results(next, c.firstTable(), lua.LNil) },
 		"loadstring": func(c call) int { return c.load(c.text(1), c.textOr(2, c.text(1))) },
 		"rawequal":   func(c call) int { return c.result(lua.LBool(c.value(1) == c.value(2))) },
-		"rawget":     func(c call) int { return c.result(rawGet(c.table(1), c.value(2))) },
+		"rawget":     func(c call) int { return c.result(rawGet(c.firstTable(), c.value(2))) },
 		"type":       func(c call) int { return c.result(lua.LString(c.value(1).Type().String())) },
 	}}
 }
@@ -80,7 +80,7 @@ func baseGetMetatable(c call) int {
 }
 
 func baseSetMetatable(c call) int {
-	t, meta := c.table(1), c.Get(2)
+	t, meta := c.firstTable(), c.Get(2)
 	c.require(c.GetTop() > 1 && meta == lua.LNil || meta.Type() == lua.LTTable, 2, "nil or table expected")
 	if metamethod(t, "__metatable") != lua.LNil {
 		c.fail("cannot change a protected metatable")
@@ -117,7 +117,7 @@ func (c call) load(source, name string) int {
 }
 
 func baseNext(c call) int {
-	key, v := c.m.next(c.table(1), c.Get(2))
+	key, v := c.m.next(c.firstTable(), c.Get(2))
 	if key == lua.LNil {
 		return c.result(key)
 	}
@@ -126,14 +126,14 @@ func baseNext(c call) int {
 
 func baseNextItem(c call) int {
 	i := c.integer(2) + 1
-	if v := item(c.table(1), i); v != lua.LNil {
+	if v := item(c.firstTable(), i); v != lua.LNil {
 		return c.results(lua.LNumber(i), v)
 	}
 	return 0
 }
 
 func baseRawSet(c call) int {
-	c.rawSet(c.writable(c.table(1)), c.value(2), c.value(3))
+	c.rawSet(c.writable(c.firstTable()), c.value(2), c.value(3))
 	return c.result(c.Get(1))
 }
 
@@ -150,7 +150,7 @@ func baseSelect(c call) int {
 }
 
 func baseUnpack(c call) int {
-	t := c.table(1)
+	t := c.firstTable()
 	first, last := c.integerOr(2, 1), c.integerOr(3, t.Len())
 	if last-first+c.GetTop() >= maxResults {
 		c.fail("too many results to unpack")

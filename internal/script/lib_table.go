@@ -11,12 +11,12 @@ func tableLibrary() library {
 		"concat": tableConcat, "insert": tableInsert, "remove": tableRemove, "sort": tableSort,
 		"maxn": tableMaxN, "foreach": tableForEach, "foreachi": tableForEachItem,
 
-		"getn": func(c call) int { return c.result(lua.LNumber(c.table(1).Len())) },
+		"getn": func(c call) int { return c.result(lua.LNumber(c.firstTable().Len())) },
 	}}
 }
 
 func tableConcat(c call) int {
-	t, separator, out := c.table(1), c.textOr(2, ""), buffer{m: c.m}
+	t, separator, out := c.firstTable(), c.textOr(2, ""), buffer{m: c.m}
 	for i, last := c.integerOr(3, 1), c.integerOr(4, t.Len()); i <= last; i++ {
 		s, ok := toString(item(t, i))
 		if !ok {
@@ -30,7 +30,7 @@ func tableConcat(c call) int {
 }
 
 func tableInsert(c call) int {
-	t := c.writable(c.table(1))
+	t := c.writable(c.firstTable())
 	switch c.GetTop() {
 	case 2:
 		c.m.extend(t, c.Get(2))
@@ -51,7 +51,7 @@ func tableInsert(c call) int {
 }
 
 func tableRemove(c call) int {
-	t := c.writable(c.table(1))
+	t := c.writable(c.firstTable())
 	length := t.Len()
 	switch place := c.integerOr(2, length); {
 	case place < 1 || place > length:
@@ -66,7 +66,7 @@ func tableRemove(c call) int {
 }
 
 func tableSort(c call) int {
-	t, less := c.writable(c.table(1)), c.Get(2)
+	t, less := c.writable(c.firstTable()), c.Get(2)
 	c.requireType(less == lua.LNil || less.Type() == lua.LTFunction, 2, "function")
 	c.m.alloc(t.Len() * slotBytes)
 	items := make([]lua.LValue, t.Len())
@@ -88,7 +88,7 @@ func tableSort(c call) int {
 
 func tableMaxN(c call) int {
 	var highest lua.LNumber
-	for key := range c.m.entries(c.table(1)) {
+	for key := range c.m.entries(c.firstTable()) {
 		n, _ := key.(lua.LNumber)
 		highest = max(highest, n)
 	}
@@ -96,7 +96,7 @@ func tableMaxN(c call) int {
 }
 
 func tableForEach(c call) int {
-	for key, v := range c.m.entries(c.table(1)) {
+	for key, v := range c.m.entries(c.firstTable()) {
 		if result := c.invoke(c.Get(2), key, v); result != lua.LNil {
 			return c.result(result)
 		}
@@ -105,7 +105,7 @@ func tableForEach(c call) int {
 }
 
 func tableForEachItem(c call) int {
-	t := c.table(1)
+	t := c.firstTable()
 	for i := range t.Len() {
 		if result := c.invoke(c.Get(2), lua.LNumber(i+1), item(t, i+1)); result != lua.LNil {
 			return c.result(result)

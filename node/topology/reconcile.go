@@ -141,7 +141,7 @@ func (k *Keeper) fits(ctx context.Context, s *State, m ring.Member) error {
 	case said.Held:
 		return errors.New("its store is quarantined: see thunderdb status")
 	case said.Cache != s.hardState.newest().Cache:
-		return fmt.Errorf("Memcached cannot be mixed with other stores (its store evicts entries: %v; the members' stores do: %v)", said.Cache, !said.Cache)
+		return fmt.Errorf("a cluster cannot mix Memcached with other stores (its store evicts entries: %v; the members' stores do: %v)", said.Cache, !said.Cache)
 	}
 	return nil
 }
