@@ -175,7 +175,7 @@ type promises struct {
 type promised struct {
 	entry   kv.Entry
 	holders quorum.Mask
-	evicted bool // the key counts as absent, but a replica may still hold it
+	floor   kv.Version // if not zero, the key counts as evicted, but a replica may still hold it
 }
 
 // Result implements [caspaxos.Promises].
@@ -203,10 +203,13 @@ func newestPromised(answers []quorum.Answer, n *Node) promised {
 	return promised{}
 }
 
+// Floor implements [caspaxos.Promises].
+func (p *promises) Floor(i int) kv.Version { return p.found[i].floor }
+
 // Stable implements [caspaxos.Promises].
 func (p *promises) Stable(ctx context.Context, i int) bool {
 	found, to := &p.found[i], &p.to[i]
-	if found.evicted {
+	if !found.floor.IsZero() {
 		return false
 	}
 	return found.entry.Version.IsZero() || to.Write.Reached(found.holders) ||

@@ -37,7 +37,7 @@ func withoutFloors(answers []quorum.Answer) []quorum.Answer {
 	return slices.DeleteFunc(slices.Clone(answers), isFloor)
 }
 
-// verdictOn evaluates the newest entry among the answers. If there is none, it makes the miss
+// verdictOn evaluates the newest entry among the answers. If the key is gone, it makes the miss
 // permanent by adopting the others' floors, as they have adopted this node's.
 func (n *Node) verdictOn(key []byte, to *topology.ReplicaPlan, answers []quorum.Answer) evict.Verdict {
 	if !slices.ContainsFunc(answers, isFloor) {
@@ -53,15 +53,27 @@ func (n *Node) verdictOn(key []byte, to *topology.ReplicaPlan, answers []quorum.
 			reported = append(reported, a.Entry.Version)
 		}
 	}
+	verdict := evict.Gone
 	if newest.Key = key; !newest.Version.IsZero() {
-		return evict.Evaluate(&newest, reported, to.Read.Of.Count())
+		verdict = evict.Evaluate(&newest, reported, to.Read.Of.Count())
 	}
-	if n.cache != nil {
-		for _, floor := range reported {
-			n.cache.RaiseFloor(key, floor.Time)
+	if verdict == evict.Gone {
+		n.adoptFloor(key, answers)
+	}
+	return verdict
+}
+
+// adoptFloor raises this node's floor to the highest one among the answers, and returns that.
+func (n *Node) adoptFloor(key []byte, answers []quorum.Answer) (highest kv.Version) {
+	for _, a := range answers {
+		if isFloor(a) && a.Entry.Version.Compare(highest) > 0 {
+			highest = a.Entry.Version
 		}
 	}
-	return evict.Gone
+	if n.cache != nil {
+		n.cache.RaiseFloor(key, highest.Time)
+	}
+	return highest
 }
 
 // dropEvicted returns the answers that a read may use: none if the key was evicted. It asks the
@@ -129,6 +141,6 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 	case evict.Unknown:
 		return promised{}, errUnverified
 	default:
-		return promised{evicted: true}, nil
+		return promised{floor: n.adoptFloor(key, answers)}, nil
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -36,14 +38,30 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 	if err = cmp.Or(err, n.levels.Check(feature.Flush, "a flush")); err != nil {
 		return err
 	}
+	err = n.flushOnce(ctx, first, end)
+	for tries := 1; errors.Is(err, errSlowFlush) && tries < maxFlushTries; tries++ {
+		if err = n.flushOnce(ctx, first, end); errors.Is(err, peer.ErrNotSent) {
+			return unclear(err) // the first try has deleted keys
+		}
+	}
+	return err
+}
+
+const maxFlushTries = 4
+
+// errSlowFlush means that a write may have carried an old value above the flush time.
+var errSlowFlush = fmt.Errorf("flush: %w: replicas responded too slowly, so keys updated meanwhile may remain; flush again", peer.ErrUnavailable)
+
+// flushOnce flushes the databases from first up to, but excluding, end.
+func (n *Node) flushOnce(ctx context.Context, first, end namespace.ID) error {
 	req := replica.FlushRequest{ID: rand.Uint64() | 1}
 	var at uint64
-	err = n.retry(ctx, nil, func() (err error) {
-		at, err = n.prepareFlush(ctx, req)
-		return err
-	})
+	prepared, _, err := n.flushStep(ctx, n.prepareFlushCall(), req)
+	if err == nil {
+		at, err = n.flushTime(ctx, prepared)
+	}
 	if err != nil {
-		_, _ = n.flushStep(ctx, n.commitFlushCall(), req) // only ends the pause, which also expires
+		_, _, _ = n.flushStep(ctx, n.commitFlushCall(), req) // only ends the pause, which also expires
 		if errors.Is(err, kv.ErrNoScan) {
 			return err
 		}
@@ -52,24 +70,25 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 	for db := first; db < end; db++ {
 		req.Times[db] = at
 	}
-	err = n.retry(ctx, nil, func() error {
-		_, err := n.flushStep(ctx, n.commitFlushCall(), req)
-		return err
-	})
+	committed, s, err := n.flushStep(ctx, n.commitFlushCall(), req)
 	if err != nil {
 		return fmt.Errorf("flush: %w", unclear(err))
+	}
+	// A replica counts if its clock went into the flush time and it stayed paused from then on.
+	maps.DeleteFunc(prepared, func(id uint64, _ replica.FlushAnswer) bool { return !committed[id].Paused })
+	if !everyQuorum(s, prepared, true) {
+		return errSlowFlush
 	}
 	return nil
 }
 
-// prepareFlush returns a time above every version that a quorum has stored or promised.
-func (n *Node) prepareFlush(ctx context.Context, req replica.FlushRequest) (uint64, error) {
-	answers, err := n.flushStep(ctx, n.prepareFlushCall(), req)
-	if err != nil {
-		return 0, err
-	}
+// flushAnswers holds the members' answers by storage ID.
+type flushAnswers = map[uint64]replica.FlushAnswer
+
+// flushTime returns a time above every version that the members have stored or promised.
+func (n *Node) flushTime(ctx context.Context, prepared flushAnswers) (uint64, error) {
 	latest := kv.Reading(n.clock.Now())
-	for _, a := range answers {
+	for _, a := range prepared {
 		latest = max(latest, a.Clock)
 	}
 	if kv.Late(ctx) {
@@ -78,14 +97,19 @@ func (n *Node) prepareFlush(ctx context.Context, req replica.FlushRequest) (uint
 	return latest + 1, n.replica.CheckFlushTime(latest)
 }
 
-func (n *Node) flushStep(ctx context.Context, call flushCall, req replica.FlushRequest) (map[uint64]replica.FlushAnswer, error) {
-	if _, err := n.state(); err != nil {
-		return nil, err
-	}
-	s := n.keeper.Acquire()
-	defer s.Release()
-	req.Ring = s.Version()
-	return call.broadcast(ctx, n, s, req, func(answers map[uint64]replica.FlushAnswer) bool { return everyQuorum(s, answers, true) })
+// flushStep returns the answers of a quorum of every partition, and the ring state that it used.
+func (n *Node) flushStep(ctx context.Context, call flushCall, req replica.FlushRequest) (answers flushAnswers, s *topology.State, err error) {
+	err = n.retry(ctx, nil, func() (err error) {
+		if _, err = n.state(); err != nil {
+			return err
+		}
+		s = n.keeper.Acquire()
+		defer s.Release()
+		req.Ring = s.Version()
+		answers, err = call.broadcast(ctx, n, s, req, func(got flushAnswers) bool { return everyQuorum(s, got, true) })
+		return err
+	})
+	return answers, s, err
 }
 
 // flushGossip is how often a node asks another member for flushes that it has missed.

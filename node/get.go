@@ -66,7 +66,7 @@ func (n *Node) shown(op *kv.Op, e kv.Entry, receipt kv.Receipt, err error) kv.Re
 	case err != nil:
 		return kv.Result{Receipt: receipt, Err: err}
 	case n.mayBePurged(op, &e):
-		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: n.replica.Threshold(op.Key)}, Deleted: true}
+		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: n.purgedBelow(op.Key)}, Deleted: true}
 		return kv.Result{Entry: e, Receipt: receipt, Err: kv.ErrNotFound}
 	case seesTombstones(op) && e.Expired(n.clock.Now()):
 		e.Deleted, e.Value = true, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -113,6 +114,14 @@ type testimony struct {
 	elapsed time.Duration // see attempt.Witness
 }
 
+func (t testimony) witness(m *ring.Member, key []byte, barrier kv.Version) attempt.Witness {
+	var flushes replica.FlushTimes
+	flushes.Merge(t.Flushes)
+	return attempt.Witness{
+		Storage: m.Storage, Records: t.Records[attempt.KeyHash(key)], Span: t.Span, Elapsed: t.elapsed, Flushed: flushes.Covers(key, barrier),
+	}
+}
+
 // inquire reads the replicas' logs until all open operations are decided, or all have answered.
 func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
 	now := r.n.keeper.State()
@@ -189,8 +198,7 @@ func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]testimony) {
 			members, quorums := replicasUnder(rings, op.Key)
 			witnesses := make([]attempt.Witness, len(members))
 			for at, m := range members {
-				t := heard[m.Storage]
-				witnesses[at] = attempt.Witness{Storage: m.Storage, Records: t.Records[attempt.KeyHash(op.Key)], Span: t.Span, Elapsed: t.elapsed}
+				witnesses[at] = heard[m.Storage].witness(m, op.Key, r.barriers[key])
 			}
 			byKey[key] = attempt.NewEvidence(witnesses, quorums, r.barriers[key])
 		}

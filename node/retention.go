@@ -90,9 +90,14 @@ func (n *Node) checkDeletions(ctx context.Context, req *ListRequest, page *Page)
 func (n *Node) PinTombstones() (since int64, release func()) { return n.retention.Pin() }
 
 // mayBePurged reports whether e is missing, and a write since op's kv.Condition.Since may have been
-// purged. Call it after reading e.
+// purged or evicted. Call it after reading e.
 func (n *Node) mayBePurged(op *kv.Op, e *kv.Entry) bool {
-	return !e.Version.Written() && seesTombstones(op) && op.If.Since != 0 && n.replica.Threshold(op.Key) > kv.Reading(op.If.Since)
+	return !e.Version.Written() && seesTombstones(op) && op.If.Since != 0 && n.purgedBelow(op.Key) > kv.Reading(op.If.Since)
+}
+
+// purgedBelow returns the Version.Time below which a key's writes may have left no entry.
+func (n *Node) purgedBelow(key []byte) uint64 {
+	return max(n.replica.Threshold(key), n.replica.Floor(key).Time+1)
 }
 
 // takesSpace reports whether an operation may store a value.

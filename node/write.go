@@ -88,6 +88,9 @@ func (n *Node) stampAll(ctx context.Context, s *topology.State, ops []kv.Op) (ne
 	if !ops[0].Blind {
 		olds = n.olds(ctx, s, ops)
 	}
+	for i := range olds {
+		n.hlc.Observe(olds[i].Entry.Version.Time)
+	}
 	next, err = n.clock.Stamp(ctx, len(ops))
 	return next, olds, err
 }
@@ -199,6 +202,7 @@ func (n *Node) judge(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (e kv.En
 }
 
 // stamp returns the version of the clock's reading next, or one above old where that is not.
+// Callers let the clock observe old first, so that only a wrong clock's versions need the jump.
 func (n *Node) stamp(next uint64, old kv.Version) kv.Version {
 	if old.Time >= next {
 		// The clock is behind what the stamp has to be above. A number drawn by lot keeps
@@ -378,7 +382,7 @@ func (w *batchWrite) applyAlone(ctx context.Context, s *topology.State, results 
 	}
 	for i, at := range w.at {
 		results[at].Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
-		results[at] = concluded(results[at], &held[i], w.ops[i].Version)
+		results[at] = concluded(results[at], &held[i], w.ops[i].Version, !given)
 		if err := results[at].Err; err != nil && given {
 			results[at].Err = unclear(err)
 		}

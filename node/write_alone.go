@@ -68,12 +68,10 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 	if err := ctx.Err(); err != nil {
 		return kv.Result{Err: err} // nobody waits, and others may have written since
 	}
-	next, late := n.clock.Stamp(ctx, 1)
+	next, late := n.readingAbove(ctx, op.Key, &old, &err)
 	if late != nil {
 		return kv.Result{Err: late}
 	}
-	n.replica.AwaitFlush()
-	n.replica.MaskFlushed(op.Key, &old, &err)
 	e, result, do := n.decide(op, &old, err, next, n.clock.Now())
 	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
 	if !do {
@@ -81,13 +79,34 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 	}
 	sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
 	n.replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
-	return concluded(result, &sc.results[0], e.Version)
+	return concluded(result, &sc.results[0], e.Version, true)
 }
 
-// concluded completes the result of a write that was applied here alone.
-func concluded(result kv.Result, held *kv.Result, wanted kv.Version) kv.Result {
+// readingAbove applies flushes to the result of a store's Get, and returns a clock reading above its
+// version, unless that is too far ahead for the clock to follow.
+func (n *Node) readingAbove(ctx context.Context, key []byte, old *kv.Entry, getErr *error) (uint64, error) {
+	for {
+		next, err := n.clock.Stamp(ctx, 1)
+		if err != nil {
+			return 0, err
+		}
+		n.replica.AwaitFlush()
+		n.replica.MaskFlushed(key, old, getErr)
+		if old.Version.Time < next {
+			return next, nil
+		}
+		if n.hlc.Observe(old.Version.Time); n.hlc.Last() < old.Version.Time {
+			return next, nil
+		}
+	}
+}
+
+// concluded completes the result of a write that was applied here alone. If this was also the only
+// replica when the write got its version, a newer flush was concurrent: the write counts as applied
+// just before it.
+func concluded(result kv.Result, held *kv.Result, wanted kv.Version, stampedAlone bool) kv.Result {
 	err := held.Err
-	if err == nil && held.Entry.Version != wanted {
+	if err == nil && held.Entry.Version != wanted && (held.Entry.Version.Written() || !stampedAlone) {
 		err = fmt.Errorf("%q: %w", result.Entry.Key, kv.ErrConflict)
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
 
@@ -37,16 +39,23 @@ func rejections(entries []kv.Entry, held []kv.Version) (out []rejection) {
 
 // followEvictions evicts or restamps rejected entries. The next repair retries failed restamps.
 func (m *Maintenance) followEvictions(ctx context.Context, rejected []rejection) error {
-	var kept []kv.Entry
+	kept, err := m.evictExpendable(ctx, rejected)
+	if failed := m.restampAll(ctx, kept); failed != nil {
+		m.Logger.Debug("repair skipped a key", "error", failed)
+	}
+	return err
+}
+
+// evictExpendable evicts the entries that may be evicted, and returns the others.
+func (m *Maintenance) evictExpendable(ctx context.Context, rejected []rejection) (kept []kv.Entry, err error) {
 	for i := range rejected {
 		if e := &rejected[i].entry; !m.expendable(&rejected[i]) {
 			kept = append(kept, *e)
 		} else if err := m.Replica.Evict(ctx, kv.Ref{Key: e.Key, Version: e.Version}); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	m.restampAll(ctx, kept)
-	return nil
+	return kept, nil
 }
 
 // expendable reports whether the policies of both replicas allow evicting the entry.
@@ -55,15 +64,30 @@ func (m *Maintenance) expendable(r *rejection) bool {
 	return cache != nil && min(cache.Policy().Scope(), evict.ScopeOf(r.floor)).Includes(&r.entry)
 }
 
-func (m *Maintenance) restampAll(ctx context.Context, entries []kv.Entry) {
+func (m *Maintenance) restampAll(ctx context.Context, entries []kv.Entry) error {
 	var restamps errgroup.Group
 	restamps.SetLimit(restampsAtOnce)
 	for i := range entries {
-		restamps.Go(func() error { return m.Coordinator.Settle(ctx, entries[i].Key) })
+		restamps.Go(func() error {
+			_, err := m.restamp(ctx, entries[i].Key)
+			return err
+		})
 	}
-	if err := restamps.Wait(); err != nil {
-		m.Logger.Debug("cannot verify a key that another replica may have evicted", "error", err)
+	return restamps.Wait()
+}
+
+// restamp has a quorum verify a key. If that fails and one of its replicas is forgotten, a retry may
+// never succeed, so it reports the key as unverifiable instead of returning an error.
+func (m *Maintenance) restamp(ctx context.Context, key []byte) (unverifiable bool, err error) {
+	if err = m.Coordinator.Settle(ctx, key); err == nil || ctx.Err() != nil {
+		return false, ctx.Err()
 	}
+	s := m.Ring.State()
+	forgotten := func(at int) bool { return s.Forgotten(s.Read.Members()[at].Storage) }
+	if !errors.Is(err, peer.ErrStale) && slices.ContainsFunc(s.Read.Replicas(s.Read.Partition(key)), forgotten) {
+		return true, nil
+	}
+	return false, fmt.Errorf("verify a key that another replica may have evicted: %w", err)
 }
 
 // repairTarget is a remote replica whose evictions this node follows.
@@ -113,8 +137,8 @@ func (t transferTarget) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Ver
 
 // restampOrReadmit keeps an entry if too few replicas are left to tell whether it is stale.
 func (t transferTarget) restampOrReadmit(ctx context.Context, e kv.Entry) error {
-	if t.m.Coordinator.Settle(ctx, e.Key) == nil || ctx.Err() != nil {
-		return ctx.Err()
+	if unverifiable, err := t.m.restamp(ctx, e.Key); !unverifiable {
+		return err
 	}
 	return t.m.Replica.Readmit([]kv.Entry{e})
 }
@@ -179,7 +203,11 @@ func (m *Maintenance) inheritFrom(ctx context.Context, remote *replica.Remote, p
 		if err != nil {
 			return err
 		}
-		if err := m.followEvictions(ctx, rejected); err != nil {
+		kept, err := m.evictExpendable(ctx, rejected)
+		if err != nil {
+			return err
+		}
+		if err := m.restampAll(ctx, kept); err != nil {
 			return err
 		}
 	}

@@ -111,6 +111,40 @@ func TestEvictionNeverExposesAnOlderValue(t *testing.T) {
 	}
 }
 
+func TestRebalanceWaitsToVerifyAStaleCopy(t *testing.T) {
+	t.Parallel()
+	scenario(t, cacheOptions("volatile-lru"), func(t *testing.T, c *Cluster) {
+		keys := leaveStaleCopies(t, c, false)
+		c.Kill("n1")
+		c.Start("n4")
+		c.Pass(40 * time.Second)
+		c.Restart("n1")
+		c.AwaitSettled()
+		expectAbsent(t, c, keys)
+	})
+}
+
+func TestWatchNoticesAnEvictedWrite(t *testing.T) {
+	t.Parallel()
+	scenario(t, cacheOptions("allkeys-lru"), func(t *testing.T, c *Cluster) {
+		flood(t, c, "n1", 2)
+		c.Pass(10 * time.Second)
+		since, release := c.Node("n1").PinTombstones()
+		defer release()
+		create, read := setTo("k", "v"), readOf("k")
+		create.If = &kv.Condition{Matches: true, Match: []kv.Version{{}}, Tombstones: true, Since: since}
+		read.If = &kv.Condition{Tombstones: true, Since: since}
+		must(t, c.Do(t.Context(), "n1", &create).Err) // earlier evictions do not matter
+		flood(t, c, "n1", 10)
+		if r := c.Do(t.Context(), "n1", &read); !errors.Is(r.Err, kv.ErrNotFound) || r.Entry.Version.Time < kv.Reading(since) {
+			t.Errorf("read version %v, %v, want a miss that is newer than the watch", r.Entry.Version, r.Err)
+		}
+		if err := c.Do(t.Context(), "n1", &create).Err; !errors.Is(err, kv.ErrPrecondition) {
+			t.Errorf("got %v, want ErrPrecondition", err)
+		}
+	})
+}
+
 // expectAbsent uses each way of observing a key on keys that nothing else has read yet.
 func expectAbsent(t *testing.T, c *Cluster, keys []string) {
 	t.Helper()

@@ -13,7 +13,9 @@ import (
 // store may have taken before one that is logged already.
 func (r *Replica) SearchLog(q attempt.Query) (report attempt.Report) {
 	if r.stall.Stalled() == nil {
+		flushes := r.FlushTimes()
 		r.latch.exclusive(q.Keys, func() { report = r.Log.Search(q) })
+		report.Flushes = flushes[:]
 	}
 	return report
 }

@@ -204,6 +204,8 @@ type FlushAnswer struct {
 	Times FlushTimes `json:"times"`
 	// Clock is at least the time of every version that the replica has stored or promised.
 	Clock uint64 `json:"clock"`
+	// Paused says that the attempt's pause lasted until the replica had applied the flush times.
+	Paused bool `json:"paused,omitempty"`
 }
 
 // Flush applies flush times and ends the pause of PrepareFlush.
@@ -212,7 +214,7 @@ func (r *Replica) Flush(ctx context.Context, req FlushRequest) (FlushAnswer, err
 		return FlushAnswer{Times: r.FlushTimes()}, nil
 	}
 	purged, err := r.adoptFlushes(ctx, req.Times)
-	r.flushes.pause.end(req.ID)
+	paused := r.flushes.pause.end(req.ID)
 	if err != nil {
 		return FlushAnswer{}, err
 	}
@@ -227,7 +229,7 @@ func (r *Replica) Flush(ctx context.Context, req FlushRequest) (FlushAnswer, err
 		case <-ctx.Done():
 		}
 	}
-	return FlushAnswer{Times: r.FlushTimes()}, nil
+	return FlushAnswer{Times: r.FlushTimes(), Paused: paused}, nil
 }
 
 // FetchFlushes applies the flushes that another member knows of.

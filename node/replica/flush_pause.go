@@ -41,15 +41,18 @@ func (p *pause) begin(id uint64) {
 	time.AfterFunc(maxPause, func() { p.end(id) })
 }
 
-func (p *pause) end(id uint64) {
+// end reports whether the pause was still active.
+func (p *pause) end(id uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if done := p.pending[id]; done != nil {
+	done := p.pending[id]
+	if done != nil {
 		close(done)
 		delete(p.pending, id)
 	}
 	p.ended = id
 	p.active.Store(len(p.pending) > 0)
+	return done != nil
 }
 
 // observe records the versions of ops, which can be ahead of every node's clock.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
@@ -12,6 +13,10 @@ import (
 // A version of a key has taken effect if a majority stored it, or if it is the base of one that
 // has taken effect. Only such versions are acknowledged or read. A version never takes effect if
 // it lies between one that has and that one's base: a majority has promised to refuse it.
+
+// synthetic reports whether no write has a version: it is zero, a flush's tombstone or an eviction
+// floor. As a base, it says nothing about whether the versions below it had taken effect.
+func synthetic(v kv.Version) bool { return !v.Written() || evict.IsFloor(v) }
 
 // Verdict is what became of an attempt.
 type Verdict int
@@ -31,6 +36,8 @@ type Witness struct {
 	Records []Record
 	// Span is as in Report. Elapsed is the time from sending the attempt to receiving the report.
 	Span, Elapsed time.Duration
+	// Flushed says that a flush makes the replica ignore the barrier and all versions below it.
+	Flushed bool
 }
 
 // Evidence is the recent history of one key, as far as its replicas know it.
@@ -67,6 +74,7 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 	}
 	var sealed quorum.Mask // their logs show all that they will ever store below the barrier
 	for i, w := range witnesses {
+		passed := w.Flushed
 		for _, r := range w.Records {
 			v := find(r.Version)
 			v.add(i, r)
@@ -76,9 +84,10 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 			for id := range r.Outcomes {
 				e.byTicket[id] = v
 			}
-			if w.Span > w.Elapsed && r.Stored && !barrier.IsZero() && r.Version.Compare(barrier) >= 0 {
-				sealed = sealed.With(i)
-			}
+			passed = passed || r.Stored && r.Version.Compare(barrier) >= 0
+		}
+		if passed && w.Span > w.Elapsed && !barrier.IsZero() {
+			sealed = sealed.With(i)
 		}
 	}
 	find(barrier).certain = true
@@ -87,7 +96,8 @@ func NewEvidence(witnesses []Witness, quorums quorum.Joint, barrier kv.Version) 
 	ceiling := barrier // what is above it was skipped, or came after the barrier
 	for _, v := range e.versions {
 		v.certain = v.certain || quorums.Reached(v.stored)
-		if ceiling.IsZero() && v.Version.Compare(barrier) <= 0 && (v.certain || e.closed && sealed&^v.stored == 0) {
+		missed := synthetic(ceiling) && v.Version.Compare(ceiling) > 0 && v.Version.Compare(barrier) <= 0
+		if missed && (v.certain || e.closed && sealed&^v.stored == 0) {
 			ceiling = v.Version // the next write found no entry because this one had been purged
 		}
 		v.possible = v.Version.Compare(ceiling) <= 0 && (v.certain || v.possible || e.anyMajority(v.offered|^sealed))
@@ -132,7 +142,7 @@ func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 	}
 	// A version without a trace may be this write, or be derived from it.
 	if !e.closed || slices.ContainsFunc(e.versions, func(v *version) bool {
-		return v.possible && (v == own || v.Kind == Copy && !v.prior && v.Version.Compare(lowest) >= 0)
+		return v.possible && (v == own || v.Kind == Copy && !v.prior && !synthetic(v.Version) && v.Version.Compare(lowest) >= 0)
 	}) {
 		return Unknown, kv.Result{}
 	}
@@ -140,15 +150,15 @@ func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 }
 
 // overwritten reports whether a plain write can count as applied whether or not a majority stored
-// it, because another plain write replaced it. That one must not have completed before this one
-// began, which is certain if a majority held nothing newer at some time since.
+// it, because another plain write or a flush replaced it. That must not have completed before this
+// write began, which is certain if a majority held nothing newer at some time since.
 func (e *Evidence) overwritten(own *version) bool {
 	heldNothingNewer := own.stored
 	if at := slices.IndexFunc(e.witnesses, func(w Witness) bool { return w.Storage == own.Version.Node }); at >= 0 {
 		heldNothingNewer = heldNothingNewer.With(at)
 	}
 	return own.Kind == PlainLatest && e.quorums.Reached(heldNothingNewer) && slices.ContainsFunc(e.versions, func(v *version) bool {
-		return v.certain && (v.Kind == Plain || v.Kind == PlainLatest) && v.Version.Compare(own.Version) > 0
+		return v.certain && (v.Kind == Plain || v.Kind == PlainLatest || !v.Version.Written()) && v.Version.Compare(own.Version) > 0
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
@@ -89,6 +90,37 @@ func TestPurgedHistoryIsNotTakenForSkipped(t *testing.T) {
 	}
 	if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(&ticketed); got != Unknown {
 		t.Errorf("verdict %d, want Unknown", got)
+	}
+}
+
+func TestDecideAfterAFlushOrEviction(t *testing.T) {
+	t.Parallel()
+	type log = []Record
+	flush, floor := kv.Version{Time: 30}, evict.Floor(30, 0)
+	update, set, deleted := own(Derived, 20, 5), own(PlainLatest, 20, 0), other(Plain, 40, 0)
+	for name, c := range map[string]struct {
+		logs    [2]log
+		base    kv.Version // of the barrier
+		flushed bool       // the third replica answers, and has ignored the barrier
+		want    Verdict
+	}{
+		"set perhaps read, evicted":     {logs: [2]log{{set}}, base: floor, want: Unknown},
+		"set perhaps read, flushed":     {logs: [2]log{{set}}, base: flush, want: Applied},
+		"update perhaps read, flushed":  {logs: [2]log{{update}}, base: flush, want: Unknown},
+		"on a minority, flushed twice":  {logs: [2]log{{update}}, base: flush, flushed: true, want: NotApplied},
+		"never arrived, evicted":        {base: floor, want: NotApplied},
+		"never arrived, flushed":        {base: flush, want: NotApplied},
+		"skipped above the floor":       {logs: [2]log{{own(Derived, 35, 5)}}, base: floor, want: NotApplied},
+		"purged after an earlier flush": {logs: [2]log{{own(Derived, 35, 32), deleted}, {deleted}}, base: flush, want: Unknown},
+	} {
+		witnesses := []Witness{{Storage: 1}, {Storage: 2}, {Storage: 3, Span: time.Hour, Flushed: c.flushed}}
+		for i, records := range c.logs {
+			witnesses[i].Records = append(records, Record{Version: at(50), Stored: true, Kind: Restamp, Base: c.base})
+			witnesses[i].Span = time.Hour
+		}
+		if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(&ticketed); got != c.want {
+			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
+		}
 	}
 }
 

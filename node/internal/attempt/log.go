@@ -113,6 +113,8 @@ type Report struct {
 	Records map[uint64][]Record `json:"records"` // by KeyHash
 	// Span is how far back the log is complete.
 	Span time.Duration `json:"span"`
+	// Flushes has the replica's flush time of each database, from before the log was read.
+	Flushes []uint64 `json:"flushes,omitempty"`
 }
 
 // Record is one entry that a replica was given.

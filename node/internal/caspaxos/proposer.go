@@ -37,6 +37,8 @@ type Promises interface {
 	// Result returns the newest entry of the replicas that promised. With kv.ErrConflict, the
 	// entry's version is the one to exceed.
 	Result(ctx context.Context, i int) kv.Result
+	// Floor returns the highest eviction floor if Result has treated the key as evicted, or zero.
+	Floor(i int) kv.Version
 	// Stable reports whether a majority holds that entry, so that later reads will find it.
 	Stable(ctx context.Context, i int) bool
 	// Withdraw releases promises under which nothing was sent. It does not wait.
@@ -161,7 +163,7 @@ func (b *batch) prepare(ctx context.Context) {
 	var unused []int
 	for i, r := range registers {
 		found := promises.Result(ctx, i)
-		r.base = found.Entry
+		r.base, r.floor = found.Entry, promises.Floor(i)
 		switch {
 		case found.Err != nil:
 			r.fail(kv.Result{Err: found.Err})

@@ -1,6 +1,7 @@
 package caspaxos
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -15,7 +16,9 @@ type acceptor struct {
 	held     map[string]kv.Entry
 	promised []kv.Op
 	rounds   []string
-	refuse   error // the next accept
+	floor    kv.Version
+	trace    []byte // accepted last
+	refuse   error  // the next accept
 }
 
 func (a *acceptor) Read(_ context.Context, ops []kv.Op) (results []kv.Result) {
@@ -36,7 +39,7 @@ func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
 	results := make([]kv.Result, len(ops))
 	for i, op := range ops {
 		if results[i].Err = a.refuse; a.refuse == nil {
-			a.held[string(op.Key)] = op.Entry
+			a.held[string(op.Key)], a.trace = op.Entry, op.Tag
 		}
 	}
 	a.refuse = nil
@@ -46,6 +49,7 @@ func (a *acceptor) Accept(_ context.Context, ops []kv.Op) []kv.Result {
 func (a *acceptor) Result(_ context.Context, i int) kv.Result {
 	return kv.Result{Entry: a.local(a.promised[i].Key)}
 }
+func (a *acceptor) Floor(int) kv.Version             { return a.floor }
 func (a *acceptor) Stable(context.Context, int) bool { return true }
 func (a *acceptor) Withdraw(context.Context, []int)  { a.rounds = append(a.rounds, "withdraw") }
 func (a *acceptor) local(key []byte) kv.Entry        { return a.held[string(key)] }
@@ -124,4 +128,14 @@ func TestBarrierStopsALateAttempt(t *testing.T) {
 		t.Errorf("got %+v, and the key holds %q", r, a.held["k"].Value)
 	}
 	run("prepare accept", appending("k", "c")) // the withdrawal may not have arrived yet
+}
+
+func TestTraceOfAnEvictedKeyStartsFromTheFloor(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	a.floor = kv.Version{Time: 30, Node: 1}
+	run("prepare accept", kv.Op{Verb: kv.Barrier, Entry: kv.Entry{Key: []byte("k")}})
+	if want := attempt.NewTrace(attempt.Restamp, a.floor); !bytes.Equal(a.trace, want) {
+		t.Errorf("trace %x, want %x", a.trace, want)
+	}
 }

@@ -2,6 +2,7 @@ package caspaxos
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -25,6 +26,7 @@ type register struct {
 	step     step
 
 	above   kv.Version // the highest version known of the key
+	floor   kv.Version // see Promises.Floor
 	ballot  kv.Version
 	follows int      // how many ballots in a row, up to this one, needed no prepare round
 	base    kv.Entry // what the key holds; zero for nothing
@@ -61,10 +63,11 @@ func (r *register) hasBarrier() bool {
 	return slices.ContainsFunc(r.requests, func(q request) bool { return q.Verb == kv.Barrier })
 }
 
-// belowBarrier reports whether a barrier needs a new version of the key.
+// belowBarrier reports whether a barrier needs a new version of the key. A flush's tombstone cannot
+// serve as one, because it is in no replica's log.
 func (r *register) belowBarrier() bool {
 	return slices.ContainsFunc(r.requests, func(q request) bool {
-		return q.Verb == kv.Barrier && (q.Version.IsZero() || r.base.Version.Compare(q.Version) < 0)
+		return q.Verb == kv.Barrier && (q.Version.IsZero() || !r.base.Version.Written() || r.base.Version.Compare(q.Version) < 0)
 	})
 }
 
@@ -136,11 +139,12 @@ func (r *register) stampNext() {
 func (r *register) proposal(need int) kv.Op {
 	op := kv.Op{Verb: kv.Apply, Entry: r.next}
 	op.Key, op.Value = r.key, bytes.Clone(op.Value)
+	base := cmp.Or(r.base.Version, r.floor)
 	if !r.changed {
-		op.Tag = attempt.NewTrace(attempt.Restamp, r.base.Version)
+		op.Tag = attempt.NewTrace(attempt.Restamp, base)
 		return op
 	}
-	op.Need, op.Tag = need, attempt.NewTrace(attempt.Derived, r.base.Version)
+	op.Need, op.Tag = need, attempt.NewTrace(attempt.Derived, base)
 	for _, q := range r.requests {
 		op.Tag = attempt.AppendOutcome(op.Tag, q.Op, q.result)
 	}
