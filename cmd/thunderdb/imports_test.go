@@ -47,7 +47,7 @@ var mayImport = map[string][]string{
 	},
 	"internal/feature":       {},
 	"node/internal/upgrade":  {"internal/feature", "internal/logthrottle", "membership", "node/topology", "ring"},
-	"node/internal/attempt":  {"kv", "node/quorum"},
+	"node/internal/attempt":  {"internal/evict", "kv", "node/quorum"},
 	"node/internal/caspaxos": {"kv", "node/internal/attempt"},
 	"node/internal/census":   {"internal/namespace", "kv"},
 	"internal/script":        {"internal/resp"},
