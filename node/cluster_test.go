@@ -37,6 +37,7 @@ type cluster struct {
 	skew     time.Duration // how far the wall clock of all nodes is ahead
 	wake     map[chan struct{}]bool
 
+	exits     chan error         // if set, nodes use Config.Quarantine and send the errors of Run here
 	functions map[string]kv.Func // of nodes that start
 	heard     map[string]string  // by node, the messages that it was to deliver
 }
@@ -101,7 +102,7 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 	}
 	s.Node, err = New(c.t.Context(), Config{
 		Name: name, Boot: boot, Ring: topology.Config{Founder: name == "n1", Replicas: c.replicas, Partitions: testPartitions},
-		Timeout: 5 * time.Second, Wall: c.now, Memory: memory, Functions: c.functions, MaxValue: 1 << 20,
+		Timeout: 5 * time.Second, Wall: c.now, Memory: memory, Functions: c.functions, MaxValue: 1 << 20, Quarantine: c.exits != nil,
 		Deliver: func(message *kv.Op) int { return c.hear(name, message) },
 	}, store, s, hclog.NewNullLogger())
 	if err != nil {
@@ -123,7 +124,9 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 	go func() {
 		defer close(done)
 		defer s.Close()
-		if err := s.Run(ctx, l); err != nil {
+		if err := s.Run(ctx, l); err != nil && s.cfg.Quarantine {
+			c.exits <- err
+		} else if err != nil {
 			c.t.Errorf("%s: %v", name, err)
 		}
 	}()

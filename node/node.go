@@ -213,6 +213,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		return err
 	}
 	n.keeper.Manage(n.upkeep)
+	n.detectRollback()
 	return n.announceEviction()
 }
 

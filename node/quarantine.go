@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -29,17 +31,21 @@ import (
 // A store that has entries but no ring state is treated the same way.
 
 const (
-	quarantineName  = "quarantine" // in the store's metadata
-	quarantineCheck = 250 * time.Millisecond
+	quarantineName   = "quarantine" // in the store's metadata
+	quarantineFormat = 1
+	quarantineCheck  = 250 * time.Millisecond
 	// quarantineDelay gives the other members time to notice that their stores have failed too.
 	quarantineDelay = 4 * time.Second
 )
 
 // quarantineRecord is the durable part of a quarantine.
 type quarantineRecord struct {
+	Format  int           `json:"format"`
 	Storage uint64        `json:"storage,string"`    // the identity that the record applies to
 	Cluster string        `json:"cluster,omitempty"` // that the entries came from; "" if unknown
 	Former  *formerMember `json:"former,omitempty"`  // nil if the node's last ring state is unknown
+	// Flushes take effect again only in Cluster. In another cluster they would delete the wrong keys.
+	Flushes replica.FlushTimes `json:"flushes,omitzero"`
 }
 
 // formerMember is what a node was in the ring when its store failed.
@@ -75,7 +81,7 @@ func (n *Node) Handoff(cause error) func(context.Context, kv.Store) error {
 		if err := replica.Reset(ctx, meta); err != nil {
 			return fmt.Errorf("quarantine the store: %w", err)
 		}
-		if err := errors.Join(n.carrySeeds(ctx, store, meta), n.replica.CarryFlushes(ctx, meta)); err != nil {
+		if err := errors.Join(n.carrySeeds(ctx, store, meta), replica.CarryFlushes(ctx, meta, record.Flushes)); err != nil {
 			return err
 		}
 		// A single node has no other replica to wait for.
@@ -103,13 +109,13 @@ func (n *Node) nextQuarantine(cause error) (record quarantineRecord, err error) 
 	case n.keeper.Leftovers() != topology.NoLeftovers:
 		record = n.quarantine.quarantineRecord
 	case s != nil:
-		record.Cluster = s.Cluster()
+		record.Cluster, record.Flushes = s.Cluster(), n.replica.FlushTimes()
 		if errors.Is(cause, ErrLostStore) && s.Member(n.id) != nil && !s.Forgotten(n.id) {
 			record.Former = &formerMember{Storage: n.id, Members: memberNames(s)}
 			record.Former.Ring, err = s.Checkpoint()
 		}
 	}
-	record.Storage = rand.Uint64()
+	record.Format, record.Storage = quarantineFormat, rand.Uint64()
 	return record, err
 }
 
@@ -145,7 +151,7 @@ func (n *Node) loadQuarantine(ctx context.Context, meta kv.Metadata) error {
 	}
 	q := new(quarantine)
 	_, err := kv.LoadJSON(ctx, meta, quarantineName, "the quarantine record", &q.quarantineRecord)
-	if err != nil {
+	if err = cmp.Or(feature.CheckFormat(q.Format, quarantineFormat), err); err != nil {
 		return err
 	}
 	if q.Storage != n.id {
@@ -210,6 +216,11 @@ func (n *Node) watchQuarantine(ctx context.Context) error {
 			warned = time.Now()
 			n.logger.Error("the store has lost data and no healthy majority can rebuild it; its remaining keys are kept: " +
 				"run `thunderdb recover` to continue from them")
+		}
+	}
+	if q := n.quarantine; q != nil && n.cluster() == q.Cluster {
+		if err := n.replica.TakeFlushes(ctx, q.Flushes); err != nil {
+			n.logger.Warn("cannot restore the flush times from before the quarantine", "error", err)
 		}
 	}
 	return nil

@@ -25,6 +25,7 @@ func (n *Node) newRetention(ctx context.Context, meta kv.Metadata) (*retention.P
 		MaxGrace: n.cfg.TombstoneGrace, Meta: meta, Now: n.clock.Now, Passed: n.clock.Passed, Room: n.Room, Counter: counter,
 		Adaptive: func() bool { return n.levels.Enabled(feature.EarlyCollection) },
 		Progress: n.replica.Collected, Blocked: n.collectionBlocked, Loading: n.seeds.unfinished, Share: n.shareRetention,
+		Recovered: n.replica.Recovered,
 	})
 }
 
@@ -64,11 +65,16 @@ func (n *Node) shareRetention(ctx context.Context, own retention.State) (answers
 // purgedSince reports whether the cluster may have purged a tombstone from a Unix millisecond or
 // later. One replica of each partition suffices, because all raise their GC threshold before a purge.
 func (n *Node) purgedSince(ctx context.Context, since int64) (bool, error) {
-	threshold, complete := n.retention.Threshold(ctx)
+	cluster, err := n.clusterRetention(ctx)
+	return cluster.Threshold > since, err
+}
+
+func (n *Node) clusterRetention(ctx context.Context) (retention.State, error) {
+	cluster, complete := n.retention.Cluster(ctx)
 	if !complete && n.levels.Enabled(feature.EarlyCollection) {
-		return false, fmt.Errorf("read the GC thresholds: no replica of some partitions answered: %w", peer.ErrUnavailable)
+		return retention.State{}, fmt.Errorf("read the GC thresholds: no replica of some partitions answered: %w", peer.ErrUnavailable)
 	}
-	return threshold > since, nil
+	return cluster, nil
 }
 
 // checkDeletions returns ErrSince if a listing of changes may have missed a deletion. Thresholds only
@@ -77,8 +83,11 @@ func (n *Node) checkDeletions(ctx context.Context, req *ListRequest, page *Page)
 	if req.Since == 0 || req.Cursor != "" && !page.Complete {
 		return nil
 	}
-	purged, err := n.purgedSince(ctx, max(req.Since, req.Previous-retention.ExportMargin.Milliseconds()))
-	if purged {
+	cluster, err := n.clusterRetention(ctx)
+	if cluster.Recovered > max(req.Since, req.Previous) {
+		return fmt.Errorf("%w: a store has lost data since then; take a full export", ErrSince)
+	}
+	if cluster.Threshold > max(req.Since, req.Previous-retention.ExportMargin.Milliseconds()) {
 		return fmt.Errorf("%w: tombstones from that period have been purged; take a full export", ErrSince)
 	}
 	return err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,12 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 const (
 	seedsName    = "seeds" // in the store's metadata
+	seedsFormat  = 1
 	seedsWhat    = "the list of loaded files"
 	seedQuestion = "seeds" // takes seedMarks and returns a seedAnswer
 	// seedGossip is how often a node compares its records with those of one other member.
@@ -31,6 +34,15 @@ type seedMark struct {
 
 // seedMarks is keyed by Seed.ID.
 type seedMarks map[string]seedMark
+
+type savedSeeds struct {
+	Format int       `json:"format"`
+	Marks  seedMarks `json:"marks"`
+}
+
+func saveSeeds(ctx context.Context, meta kv.Metadata, marks seedMarks) error {
+	return kv.SaveJSON(ctx, meta, seedsName, seedsWhat, savedSeeds{seedsFormat, marks})
+}
 
 type seedAnswer struct {
 	Marks   seedMarks `json:"marks"`
@@ -58,12 +70,14 @@ func (l *seedLog) open(ctx context.Context, meta kv.Metadata, inUse bool) error 
 		return nil
 	}
 	if inUse {
-		if found, err := kv.LoadJSON(ctx, meta, seedsName, seedsWhat, l.marks.Load()); found || err != nil {
-			return err
+		var saved savedSeeds
+		if found, err := kv.LoadJSON(ctx, meta, seedsName, seedsWhat, &saved); found || err != nil {
+			l.marks.Store(&saved.Marks)
+			return cmp.Or(feature.CheckFormat(saved.Format, seedsFormat), err)
 		}
 	}
 	l.unrecorded = inUse
-	if err := kv.SaveJSON(ctx, meta, seedsName, seedsWhat, seedMarks{}); !inUse {
+	if err := saveSeeds(ctx, meta, seedMarks{}); !inUse {
 		return err
 	}
 	return nil // a node on a full disk must still start
@@ -95,7 +109,7 @@ func (l *seedLog) merge(ctx context.Context, in seedMarks) error {
 		next[id] = mark
 	}
 	if l.meta != nil && !maps.Equal(next, l.snapshot()) {
-		if err := kv.SaveJSON(ctx, l.meta, seedsName, seedsWhat, next); err != nil {
+		if err := saveSeeds(ctx, l.meta, next); err != nil {
 			return err
 		}
 	}
@@ -112,7 +126,7 @@ func (n *Node) carrySeeds(ctx context.Context, store kv.Store, meta kv.Metadata)
 	} else if empty {
 		marks = seedMarks{}
 	}
-	return kv.SaveJSON(ctx, meta, seedsName, seedsWhat, marks)
+	return saveSeeds(ctx, meta, marks)
 }
 
 func (n *Node) answerSeeds(ctx context.Context, raw json.RawMessage) (any, error) {

@@ -23,6 +23,8 @@ const (
 	TombstoneConditions Level = 1
 	// EarlyCollection purges tombstones before they are four hours old.
 	EarlyCollection Level = 1
+	// RecoveredEntries exempts the entries of a recovered store from GC thresholds.
+	RecoveredEntries Level = 1
 	// ExactlyOnce adds tickets, traces and barriers to the peer protocol.
 	ExactlyOnce Level = 1
 	// Namespaces stores keys outside database 0; see package namespace.

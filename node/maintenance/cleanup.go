@@ -38,6 +38,9 @@ func (m *Maintenance) Clean(ctx context.Context, s *topology.State, partitions [
 	if m.Replica.Lacks.Since(time.Time{}) != nil && full == nil {
 		m.Wake() // there is now space for the entries that this node refused
 	}
+	if s.Merging() && full == nil {
+		return m.Replica.MarkRecovered(ctx)
+	}
 	return full
 }
 
@@ -53,10 +56,14 @@ func (m *Maintenance) cleanBatch(ctx context.Context, s *topology.State, partiti
 			add(replicas, &s.Ring.Members()[at], p)
 		}
 	}
+	target := replica.NewHeir
+	if s.Merging() {
+		target = m.Replica.RecoveryTarget
+	}
 	var taken []int
 	var full error
 	for _, to := range replicas {
-		moved, err := m.copyPaced(ctx, replica.NewHeir(m.Peers, s, to.member), m.Replica.Local(false), to, m.options)
+		moved, err := m.copyPaced(ctx, target(m.Peers, s, to.member), m.Replica.Local(false), to, m.options)
 		switch {
 		case errors.Is(err, kv.ErrFull) && !s.Merging():
 			full = err

@@ -166,7 +166,7 @@ type digestAnswer struct {
 // Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
 func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
-		floorsQuestion: r.answerFloors,
+		floorsQuestion: r.answerFloors, PurgesQuestion: r.purges.answer,
 		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
 	}
 }

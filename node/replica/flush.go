@@ -110,10 +110,10 @@ func (f *flushes) publish(record *flushRecord) {
 	}
 }
 
-// CarryFlushes saves the flush times in a store that may have lost its metadata.
-func (r *Replica) CarryFlushes(ctx context.Context, meta kv.Metadata) error {
-	if times := r.flushes.times.Load(); times != nil {
-		return kv.SaveJSON(ctx, meta, flushesName, flushesWhat, flushRecord{Times: *times})
+// CarryFlushes saves flush times in a store that may have lost its metadata.
+func CarryFlushes(ctx context.Context, meta kv.Metadata, times FlushTimes) error {
+	if times != (FlushTimes{}) {
+		return kv.SaveJSON(ctx, meta, flushesName, flushesWhat, flushRecord{Times: times})
 	}
 	return nil
 }

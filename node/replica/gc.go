@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -172,7 +173,7 @@ func (r *Replica) refuseLate(ctx context.Context, ops []kv.Op, results []kv.Resu
 		op := &ops[i]
 		threshold := r.Threshold(op.Key)
 		dead, fromClient := !op.Live(kv.Version{Time: threshold}.Wall().UnixMilli()), !op.Blind && len(op.Tag) > 0
-		if op.Version.Time < threshold && (!dead || fromClient) {
+		if op.Version.Time < threshold && (!dead || fromClient) && string(op.Tag) != attempt.Recovered {
 			at, asked = append(at, i), append(asked, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}, Blind: true})
 		}
 	}
@@ -288,6 +289,7 @@ func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []
 			return
 		}
 	}
+	r.purges.note(ring, r.partitions, refs)
 	r.thresholds.dropping.Lock()
 	defer r.thresholds.dropping.Unlock()
 	count, err := r.purgeRefs(ctx, purger, refs)

@@ -22,6 +22,7 @@ type Remote struct {
 	peers   *peer.Directory
 	compare uint64 // the ring version that this is a comparison for; 0: it is in force
 	leaving bool
+	tag     []byte // of every write
 	// Thresholds are those of the partitions whose digests were asked for; nil where nobody
 	// wants to know.
 	Thresholds map[int]uint64
@@ -110,6 +111,11 @@ func (r *Remote) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Resul
 	}
 	if lane == peer.ReplicaReads {
 		call.Room = pageBytes
+	}
+	if lane == peer.ReplicaWrites && r.tag != nil {
+		for i := range ops {
+			ops[i].Tag = r.tag
+		}
 	}
 	client, err := r.peers.To(r.member)
 	if err == nil {

@@ -53,6 +53,8 @@ type Replica struct {
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Served     atomic.Int64  // calls of Serve
 	flushes    flushes
+	purges     purgeLog
+	recovery   recovery
 	census     *census.Census // nil if the store cannot be scanned
 	Lacks      Lacks
 	Promises   *Promises
@@ -106,7 +108,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	if err := r.loadFlushes(ctx, &cfg); err != nil {
 		return nil, err
 	}
-	if err := r.Lacks.load(ctx); err != nil {
+	if err := errors.Join(r.Lacks.load(ctx), r.recovery.load(ctx, &cfg)); err != nil {
 		return nil, err
 	}
 	r.Lacks.Note(cfg.Clock.Full())

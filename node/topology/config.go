@@ -23,7 +23,7 @@ var (
 	// remember, for example after a backup was restored. Writes that it has acknowledged may
 	// be missing, so the node must not take part. People have to decide whether its entries
 	// are still needed.
-	ErrSetBack = errors.New("this node's store was rolled back to an older ring state")
+	ErrSetBack = errors.New("this node's store was rolled back to an older state")
 	// ErrMemberUp is returned by [Keeper.Forget] of a member that is up.
 	ErrMemberUp = errors.New("the member is up")
 	// ErrNoMember is returned by [Keeper.Forget] of a name that no member has.

@@ -51,7 +51,7 @@ func (k *Keeper) learn(ctx context.Context, in *Knowledge) error {
 // Questions and answers are JSON.
 func (k *Keeper) Answers() map[string]func(context.Context, json.RawMessage) (any, error) {
 	return map[string]func(context.Context, json.RawMessage) (any, error){
-		askExchange: answer(k.answerExchange),
+		askExchange: answer(k.answerUnlessHeld),
 		askPrepare:  answer(k.answerPrepare),
 		askAccept:   answer(k.answerAccept),
 		askChange:   answer(k.answerChange),

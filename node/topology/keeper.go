@@ -32,7 +32,8 @@ type Keeper struct {
 	heard     sync.Map              // by storage identity, the newest ring version that it has told of
 	syncing   atomic.Pointer[error] // how the last attempt to sync ended; see Hindrance
 	absent    atomic.Pointer[map[uint64]Absence]
-	leftovers atomic.Int32 // a Leftovers
+	verify    func(context.Context) error // see BeforeServing; may be nil
+	leftovers atomic.Int32                // a Leftovers
 	queue     atomic.Pointer[Queue]
 
 	poke       chan struct{}        // capacity 1: look again now

@@ -3,10 +3,12 @@ package topology
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -20,7 +22,7 @@ const (
 	// NoLeftovers is the policy of a node that started with an empty store.
 	NoLeftovers Leftovers = iota
 	// HoldLeftovers keeps the node from joining or bootstrapping. If a member admits it anyway,
-	// as older releases do, the entries are merged.
+	// the entries are merged.
 	HoldLeftovers
 	// DiscardLeftovers empties the store once the node has been admitted.
 	DiscardLeftovers
@@ -42,6 +44,25 @@ func (k *Keeper) Leftovers() Leftovers {
 // AwaitCluster makes the keeper wait for its cluster however long no member answers, instead of
 // returning ErrForsaken or bootstrapping. It is called before Run.
 func (k *Keeper) AwaitCluster() { k.cfg.Founder, k.cfg.FoundingWait = false, 0 }
+
+var errHeld = errors.New("its store is quarantined: see thunderdb status")
+
+// answerUnlessHeld keeps members of release 5c5d0bd from admitting a held node. They ignore
+// Knowledge.Held, but admit only nodes that answer. A held node still learns the ring by asking.
+func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge, error) {
+	out, err := k.answerExchange(ctx, in)
+	if !out.Held {
+		return out, err
+	}
+	// Without a majority nobody is admitted, and a forced removal needs every node's answer.
+	s, view := k.State(), k.pool.View()
+	if (s == nil || k.majorityUp(view, s.hardState.newest())) && !slices.ContainsFunc(view.Nodes(), func(n membership.Node) bool {
+		return n.Storage == in.Storage && n.Levels.Supported > 0
+	}) {
+		return Knowledge{}, errHeld
+	}
+	return out, err
+}
 
 // toEmpty returns the partitions to empty before next takes effect, given those that this node
 // gains. It schedules a merge in next if the node is admitted with entries that it must keep.

@@ -1,6 +1,9 @@
 package topology
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -21,6 +24,13 @@ func TestHeldNodeNeitherBootstrapsNorJoins(t *testing.T) {
 		w.pass(time.Minute)
 		if w.state("n1").Ring.Index("n0") >= 0 {
 			t.Fatal("it was admitted")
+		}
+		// Members at level 0 admit any node that answers.
+		if _, err := held.Answers()[askExchange](context.Background(), json.RawMessage(`{}`)); !errors.Is(err, errHeld) {
+			t.Errorf("answer to an older member: %v, want errHeld", err)
+		}
+		if s := held.State(); s == nil || !s.Confirmed {
+			t.Error("it has not learned the ring")
 		}
 		held.SetLeftovers(DiscardLeftovers)
 		w.await(4, "n0", "n1", "n2", "n3")

@@ -139,7 +139,7 @@ func (k *Keeper) fits(ctx context.Context, s *State, m ring.Member) error {
 	case said.wasMember() && said.version() == s.Version(): // a newer version may have taken it in
 		return errors.New("its store was removed from the ring, and has to be emptied")
 	case said.Held:
-		return errors.New("its store is quarantined: see thunderdb status")
+		return errHeld
 	case said.Cache != s.hardState.newest().Cache:
 		return fmt.Errorf("a cluster cannot mix Memcached with other stores (its store evicts entries: %v; the members' stores do: %v)", said.Cache, !said.Cache)
 	}

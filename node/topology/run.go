@@ -79,7 +79,9 @@ func (d *driver) step(ctx context.Context) error {
 		return nil // the name may be another's, and with it the place in the ring
 	}
 	d.ack(ctx)
-	d.review(ctx)
+	if err := d.review(ctx); err != nil {
+		return err
+	}
 	d.bypass(ctx, view)
 	d.talk(ctx, view)
 	if err := d.out(view); err != nil {
@@ -149,20 +151,30 @@ func (k *Keeper) majorityUp(view *membership.View, r *ring.Record) bool {
 // majority of the newest version's members has said that it knows no newer one. Or a later
 // generation of the cluster was met: then this node serves nothing any more, because writes
 // that it acknowledged would be missing there.
-func (d *driver) review(ctx context.Context) {
+func (d *driver) review(ctx context.Context) error {
 	s := d.State()
 	if s == nil {
-		return
+		return nil
 	}
 	confirmed := d.confirmed || majority(s.hardState.newest(), func(m ring.Member) bool {
 		knows, _ := d.heard.Load(m.Storage)
 		return m.Storage == d.cfg.Storage || knows == s.Version()
 	})
+	if confirmed && !d.confirmed && d.verify != nil {
+		if err := d.verify(ctx); err != nil {
+			return err
+		}
+	}
 	if confirmed == d.confirmed && d.successor(s) == s.Overtaken || d.changing.Acquire(ctx, 1) != nil {
-		return
+		return nil
 	}
 	defer d.changing.Release(1)
 	d.confirmed = confirmed
 	now := d.State()
 	d.publish(now.hardState, now.Live)
+	return nil
 }
+
+// BeforeServing sets a check that runs once a majority has answered, before the state becomes
+// Confirmed. Run returns its error. It is called before Run.
+func (k *Keeper) BeforeServing(verify func(context.Context) error) { k.verify = verify }

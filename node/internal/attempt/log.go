@@ -154,7 +154,7 @@ func (l *Log) Trace(key []byte, v kv.Version) (found []byte) {
 	wanted, now := KeyHash(key), time.Now()
 	for i := len(segments) - 1; i >= 0 && found == nil; i-- {
 		segments[i].scan(v.Time, now, func(key uint64, record Record, trace []byte) {
-			if key == wanted && record.Version == v && len(trace) > 0 {
+			if key == wanted && record.Version == v && len(trace) > 0 && string(trace) != Recovered {
 				found = trace
 			}
 		})

@@ -31,6 +31,10 @@ const (
 	Restamp
 )
 
+// Recovered is the Tag of an entry from a recovered store, which GC thresholds do not reject.
+// It is not a trace: the entry counts as a Copy.
+const Recovered = "\xff"
+
 func (k Kind) hasBase() bool { return k == Derived || k == Restamp }
 
 const (

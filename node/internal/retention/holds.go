@@ -29,6 +29,7 @@ type State struct {
 	Export    int64         `json:"export,omitempty"`    // start of the cluster's latest export
 	Pin       int64         `json:"pin,omitempty"`       // the sender's oldest pin
 	Threshold int64         `json:"threshold,omitempty"` // the sender's highest GC threshold
+	Recovered int64         `json:"recovered,omitempty"` // when the sender last recovered from data loss
 	Grace     time.Duration `json:"grace,omitempty"`     // set if the sender is short of space
 }
 
@@ -100,12 +101,9 @@ func (h *holds) addPin(since int64, n int) {
 	}
 }
 
-// Threshold returns the cluster's highest GC threshold: no later tombstone has been purged. Unless
-// complete is true, some partitions are not covered.
-func (p *Policy) Threshold(ctx context.Context) (threshold int64, complete bool) {
-	cluster, complete := p.share(ctx)
-	return cluster.Threshold, complete
-}
+// Cluster returns the merged state of the members: no tombstone after its Threshold has been purged.
+// Unless complete is true, some partitions are not covered.
+func (p *Policy) Cluster(ctx context.Context) (cluster State, complete bool) { return p.share(ctx) }
 
 // heldFrom returns the time from which the holds need tombstones. One that the GC threshold has
 // already passed is of no use, and is ignored.
@@ -131,6 +129,9 @@ func earliest(a, b int64) int64 {
 func (p *Policy) state() State {
 	own := State{Export: p.holds.export.Load(), Grace: time.Duration(p.pressure.own.Load())}
 	own.Threshold, _ = p.cfg.Progress()
+	if p.cfg.Recovered != nil {
+		own.Recovered = p.cfg.Recovered()
+	}
 	abandoned := p.cfg.Now() - maxPin.Milliseconds()
 	p.holds.mu.Lock()
 	defer p.holds.mu.Unlock()
@@ -148,6 +149,7 @@ func (p *Policy) share(ctx context.Context) (cluster State, complete bool) {
 	answers, complete := p.cfg.Share(ctx, cluster)
 	for _, other := range answers {
 		p.hear(other)
+		cluster.Recovered = max(cluster.Recovered, other.Recovered)
 		cluster.Pin, cluster.Threshold = earliest(cluster.Pin, other.Pin), max(cluster.Threshold, other.Threshold)
 	}
 	cluster.Export = p.holds.export.Load()

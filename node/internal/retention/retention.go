@@ -51,6 +51,8 @@ type Config struct {
 	Counter kv.Counter
 	// Progress returns the local replica's highest GC threshold and its count of purged entries.
 	Progress func() (threshold, purged int64)
+	// Recovered returns State.Recovered. It may be nil.
+	Recovered func() int64
 	// Blocked reports whether a member that is down, or a rebalance, prevents collection.
 	Blocked func() bool
 	// Loading returns when the latest unfinished load of a seed file started, or 0.

@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	recoveryName   = "recovered" // in the store's metadata
+	recoveryWhat   = "the time of the last recovery"
+	recoveryFormat = 1
+)
+
+type recoveryRecord struct {
+	Format int   `json:"format"`
+	Time   int64 `json:"time"`
+}
+
+// recovery is a replica's state for continuing from a store that has lost data.
+type recovery struct {
+	meta   kv.Metadata  // nil if the store has none
+	tagged func() bool  // whether all members understand attempt.Recovered
+	last   atomic.Int64 // Unix milliseconds
+}
+
+func (r *recovery) load(ctx context.Context, cfg *Config) error {
+	r.tagged = func() bool { return cfg.Levels != nil && cfg.Levels.Enabled(feature.RecoveredEntries) }
+	if r.meta = cfg.Meta; r.meta == nil {
+		return nil
+	}
+	var saved recoveryRecord
+	_, err := kv.LoadJSON(ctx, r.meta, recoveryName, recoveryWhat, &saved)
+	r.last.Store(saved.Time)
+	return cmp.Or(feature.CheckFormat(saved.Format, recoveryFormat), err)
+}
+
+// Recovered returns when the last recovery ended in Unix milliseconds, the current time during
+// one, or 0. The store may lack tombstones and GC thresholds from before then.
+func (r *Replica) Recovered() int64 {
+	if s := r.keeper.State(); s != nil && s.Merging() {
+		return r.clock.Now()
+	}
+	return r.recovery.last.Load()
+}
+
+// MarkRecovered records the end of a recovery.
+func (r *Replica) MarkRecovered(ctx context.Context) error {
+	now := r.clock.Now()
+	r.recovery.last.Store(now)
+	if r.recovery.meta == nil {
+		return nil
+	}
+	return kv.SaveJSON(ctx, r.recovery.meta, recoveryName, recoveryWhat, recoveryRecord{recoveryFormat, now})
+}
+
+// RecoveryTarget is NewHeir for recovered entries, which may be the last copy. They are exempt
+// from the member's GC thresholds, and a rejected entry never counts as delivered.
+func (r *Replica) RecoveryTarget(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
+	target := NewRemote(peers, s, m)
+	if r.recovery.tagged() {
+		target.tag = []byte(attempt.Recovered)
+	}
+	return target
+}
