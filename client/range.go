@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-
 )
 
 // KeyRange selects the keys that start with Prefix and sort from Start up to, but not including,

@@ -20,6 +20,8 @@ func TestVerbs(t *testing.T) {
 		{"drop", false},
 		{"update", true},
 		{"publish", false},
+		{"barrier", false},
+		{"trace", false},
 		{"invalid verb", false},
 	} {
 		if v := Verb(number); v.String() != want.name || v.IsWrite() != want.write {

@@ -162,7 +162,7 @@ func TestFunctionThatTheOwnerDoesNotKnow(t *testing.T) {
 	}
 	c.want(key, "6")
 	r := c.node("n1").Do(t.Context(), &kv.Op{Verb: 99, Entry: kv.Entry{Key: []byte(key)}}, nil)
-	if !errors.Is(r.Err, peer.ErrNotSent) || !strings.Contains(r.Err.Error(), "does not know operation 99") {
+	if !errors.Is(r.Err, peer.ErrNotSent) || !strings.Contains(r.Err.Error(), "does not support operation 99") {
 		t.Errorf("an operation that nobody knows: %v", r.Err)
 	}
 }

@@ -98,10 +98,11 @@ func (s lossScenario) start(t *testing.T, redis *redisServer) (nodes []*servedNo
 	return nodes
 }
 
+// putAll waits for every replica, so that no write is in flight when the store fails.
 func (n *servedNode) putAll(value string) {
 	n.t.Helper()
 	for i := range lossKeys {
-		if _, err := n.db.Put(n.t.Context(), fmt.Sprint(i), []byte(value)); err != nil {
+		if _, err := n.db.Put(n.t.Context(), fmt.Sprint(i), []byte(value), client.WithConsistency(client.All)); err != nil {
 			n.t.Fatal(err)
 		}
 	}

@@ -244,11 +244,11 @@ func (*scriptHost) ping(args [][]byte) resp.Value {
 }
 
 // time is constant during a script. Rate limiters use it as a unique ID, but a batch of scripts
-// shares one millisecond, so a counter supplies the microseconds.
+// shares one millisecond, so the local clock supplies the microseconds, and never the same twice.
 func (h *scriptHost) time([][]byte) resp.Value {
 	const second = 1_000_000
 	for h.micros == 0 {
-		last, next := h.engine.lastMicros.Load(), h.now*1000
+		last, next := h.engine.lastMicros.Load(), h.now*1000+time.Now().UnixMicro()%1000
 		if last >= next && last < next+second { // otherwise the clock has advanced, or was set back
 			next = last + 1
 		}

@@ -41,14 +41,14 @@ func stopLoad(t *testing.T, l *Load) {
 // moving waits until a change of the ring is under way.
 func moving(t *testing.T, c *Cluster) {
 	t.Helper()
-	c.Await("a change of the ring", func() error {
+	must(t, c.await(5*time.Millisecond, func() error { // a small rebalance can be shorter than pollEvery
 		for _, name := range c.Live() {
 			if c.Node(name).Upkeep().Changing {
 				return nil
 			}
 		}
-		return errors.New("none is under way")
-	})
+		return errors.New("no rebalance is in progress")
+	}))
 }
 
 // A node dies half-way through a change of the ring, and comes back: the one that
