@@ -42,7 +42,7 @@ func (c *Client) SortedKeyPage(ctx context.Context, r KeyRange, cursor string, l
 	q.Set("sort", "true")
 	page, err := c.keyPage(ctx, q, limit)
 	if err == nil && !page.Sorted {
-		return nil, fmt.Errorf("%w: the node is too old to list key ranges; upgrade it", ErrUnsupported)
+		return nil, noRangesError{}
 	}
 	return page, err
 }
@@ -67,7 +67,7 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 		err := c.send(ctx, req, func(resp *http.Response) error { return json.NewDecoder(resp.Body).Decode(&step) })
 		switch {
 		case errors.Is(err, ErrMethod):
-			err = fmt.Errorf("%w: the node is too old to delete key ranges; upgrade it", ErrUnsupported)
+			err = noRangesError{}
 		case err == nil && !step.Complete && (step.Cursor == "" || step.Cursor == q.Get("cursor")):
 			err = errors.New("the node returned an incomplete result without a new cursor")
 		}
@@ -77,3 +77,9 @@ func (c *Client) DeleteRange(ctx context.Context, r KeyRange, dryRun bool) (coun
 	}
 	return count, nil
 }
+
+// noRangesError is ErrUnsupported without its text, which would blame the store.
+type noRangesError struct{}
+
+func (noRangesError) Error() string { return "the node is too old for key ranges; upgrade it" }
+func (noRangesError) Unwrap() error { return ErrUnsupported }

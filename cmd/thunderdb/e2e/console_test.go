@@ -116,7 +116,7 @@ func TestConsole(t *testing.T) {
 	}
 	s.fill("#range-end", "log/3")
 	s.fill("#range-start", "log/1")
-	s.see("#list li:first-child", "log/1")
+	s.see("#list li:first-child a", "log/1")
 	s.click("#delete-range")
 	s.see("#question-text", "Delete 2 keys")
 	s.click("#question-yes")
