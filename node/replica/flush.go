@@ -79,7 +79,7 @@ func (f *flushes) lock() (unlock func()) {
 // loadFlushes restores the flush times. A store without a ring may join another cluster, where they
 // would delete the wrong keys, so it completes its purge and forgets them.
 func (r *Replica) loadFlushes(ctx context.Context, cfg *Config) error {
-	f := &r.flushes
+	f := r.flushes
 	f.meta, f.hlc, f.wake, f.saving = cfg.Meta, cfg.HLC, make(chan struct{}, 1), make(chan struct{}, 1)
 	scanner, ok := r.store.(kv.Scanner)
 	if ok {
@@ -157,7 +157,7 @@ func (r *Replica) CheckFlushTime(at uint64) error {
 // adoptFlushes saves and applies flushes. If any is new, it returns a channel that is closed after
 // their purge.
 func (r *Replica) adoptFlushes(ctx context.Context, times FlushTimes) (purged <-chan struct{}, err error) {
-	f := &r.flushes
+	f := r.flushes
 	if times == (FlushTimes{}) {
 		return nil, nil
 	}

@@ -92,7 +92,7 @@ func (r *Replica) PrepareFlush(ctx context.Context, req FlushRequest) (FlushAnsw
 	if s := r.keeper.State(); s.RefusesWrite(req.Ring) {
 		return FlushAnswer{}, Stale(r.name, s)
 	}
-	f := &r.flushes
+	f := r.flushes
 	f.pause.begin(req.ID)
 	return FlushAnswer{Clock: max(f.hlc.Last(), f.pause.highest.Load())}, nil
 }

@@ -39,7 +39,7 @@ func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
 }
 
 func (r *Replica) completeFlush(ctx context.Context) error {
-	f := &r.flushes
+	f := r.flushes
 	unlock := f.lock()
 	times, purged := f.times.Load(), f.purged
 	unlock()

@@ -52,15 +52,15 @@ type Replica struct {
 	latch      latch
 	fenced     atomic.Uint64 // the newest ring version that Fence was called for
 	Served     atomic.Int64  // calls of Serve
-	flushes    flushes
-	purges     purgeLog
-	recovery   recovery
+	flushes    *flushes
+	purges     *purgeLog
+	recovery   *recovery
 	census     *census.Census // nil if the store cannot be scanned
 	Lacks      Lacks
 	Promises   *Promises
-	Log        *attempt.Log  // of recent applies, unless this is the only replica
-	Due        retention.Due // which partitions have tombstones to collect
-	thresholds *thresholds   // nil: the store cannot drop tombstones, or drops entries by itself
+	Log        *attempt.Log   // of recent applies, unless this is the only replica
+	Due        *retention.Due // which partitions have tombstones to collect
+	thresholds *thresholds    // nil: the store cannot drop tombstones, or drops entries by itself
 }
 
 // Config is what a [Replica] is made of.
@@ -86,7 +86,8 @@ type Config struct {
 func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
 		name: cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
-		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: make(retention.Due, cfg.Partitions),
+		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: retention.NewDue(cfg.Partitions),
+		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery),
 	}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.lasts = durable != nil && durable.Durable()

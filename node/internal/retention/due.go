@@ -20,18 +20,21 @@ func DeadSince(e *kv.Entry) int64 {
 
 // Due holds a lower bound of [DeadSince] for each partition, so that a collection scans only those
 // with something to purge. It is safe for concurrent use.
-type Due []atomic.Int64
+type Due struct{ since []atomic.Int64 }
+
+// NewDue returns bounds by which every partition is due.
+func NewDue(partitions int) *Due { return &Due{make([]atomic.Int64, partitions)} }
 
 // Before reports whether a partition may hold an entry that was dead before cutoff.
-func (d Due) Before(partition int, cutoff int64) bool { return d[partition].Load() < cutoff }
+func (d *Due) Before(partition int, cutoff int64) bool { return d.since[partition].Load() < cutoff }
 
 // Clear resets a partition before a scan, which must call Lower for every entry.
-func (d Due) Clear(partition int) { d[partition].Store(never) }
+func (d *Due) Clear(partition int) { d.since[partition].Store(never) }
 
 // Lower records an entry's DeadSince. Call it after the entry is in the store.
-func (d Due) Lower(partition int, to int64) {
+func (d *Due) Lower(partition int, to int64) {
 	for {
-		if was := d[partition].Load(); was <= to || d[partition].CompareAndSwap(was, to) {
+		if was := d.since[partition].Load(); was <= to || d.since[partition].CompareAndSwap(was, to) {
 			return
 		}
 	}
