@@ -148,11 +148,12 @@ func (p *importParts) putRecord(ctx context.Context, line []byte, err error) {
 	}
 }
 
-// exportedRecord parses a line, and reports whether it is a string's record as an export writes them.
+// exportedRecord parses a line, and reports whether it is an exported record that Put can store:
+// a string in database 0.
 func exportedRecord(line []byte) (rec Record, ok bool) {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
-	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil {
+	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil || rec.DB != 0 {
 		return rec, false
 	}
 	if rec.Value != nil {

@@ -82,3 +82,19 @@ func TestProxiedImportSendsSlowInputAndDropsAPartialLine(t *testing.T) {
 		t.Errorf("totals %+v, %v", totals, err)
 	}
 }
+
+func TestProxiedImportKeepsOtherDatabasesOutOfDatabaseZero(t *testing.T) {
+	t.Parallel()
+	addr := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			t.Errorf("the record was written to %s", r.URL)
+		} else if body, _ := io.ReadAll(r.Body); len(body) > 0 {
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+		}
+	})
+	input := strings.NewReader(`{"key":"k","value":"v","db":1}`)
+	totals, err := newClient(t, client.Options{}, addr+"/db").Import(t.Context(), client.NDJSON, input, nil)
+	if totals.Stored != 0 || totals.Failed != 1 {
+		t.Errorf("totals %+v, %v", totals, err)
+	}
+}
