@@ -74,6 +74,29 @@ func TestScriptPermissions(t *testing.T) {
 	})
 }
 
+func TestReadersStoreOnlySmallScripts(t *testing.T) {
+	t.Parallel()
+	const reader, admin = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
+	var clients httpapi.Clients
+	if err := clients.Set(fmt.Appendf(nil, "r sha256:%x read", sha256.Sum256([]byte(reader)))); err != nil {
+		t.Fatal(err)
+	}
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{Accepts: func(token string) bool { return token == admin }, Clients: &clients}))
+	small := fmt.Sprintf("%-16384s", "return 7")
+	large := small + " "
+	sha := redis.NewScript(large).Hash()
+	c.do(t, "AUTH", reader)
+	c.wantReply(t, ":7", "EVAL_RO", small, "0")
+	c.wantReply(t, ":7", "EVAL_RO", large, "0")
+	c.wantReply(t, "-NOPERM", "SCRIPT", "LOAD", large)
+	c.wantReply(t, "*2 :1 :0", "SCRIPT", "EXISTS", redis.NewScript(small).Hash(), sha)
+	for _, token := range []string{admin, reader} {
+		c.do(t, "AUTH", token)
+		c.wantReply(t, sha, "SCRIPT", "LOAD", large)
+		c.wantReply(t, ":7", "EVALSHA_RO", sha, "0")
+	}
+}
+
 func TestScriptPublishesOnceAfterCommit(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
 		addr := start(t, newFake(t), Config{})

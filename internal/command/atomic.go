@@ -91,6 +91,7 @@ type executor struct{ commands Index[*Command] }
 // exec is the kv.Func of Exec. As in Redis, a command that fails does not stop the others.
 func (x *executor) exec(old *kv.Entry, encoded [][]byte, now int64) (*kv.Entry, []byte, error) {
 	const unsupported = kv.Refusal("ERR the key's coordinator does not support a command in this transaction; upgrade all nodes")
+	const tooLarge = kv.Refusal("ERR the replies of a transaction on one key exceed the limit of 16 MiB; split it")
 	ks := register{entry: old, now: now}
 	var replies []byte
 	count := int64(0)
@@ -108,9 +109,13 @@ func (x *executor) exec(old *kv.Entry, encoded [][]byte, now int64) (*kv.Entry, 
 		if _, ok := cmd.OnlyKey(args); !ok {
 			return nil, nil, unsupported
 		}
-		switch replies = cmd.Run(&ks, args).Append(replies); {
+		reply := cmd.Run(&ks, args)
+		if reply.DataSize() > maxExecReply { // before encoding, because a reply can repeat one value many times
+			return nil, nil, tooLarge
+		}
+		switch replies = reply.Append(replies); {
 		case len(replies) > maxExecReply:
-			return nil, nil, kv.Refusal("ERR the replies of a transaction on one key exceed the limit of 16 MiB; split it")
+			return nil, nil, tooLarge
 		case ks.written > maxExecWork:
 			return nil, nil, kv.Refusal("ERR the intermediate values of a transaction on one key exceed the limit of 32 GiB; split it")
 		}

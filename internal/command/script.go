@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/script"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -156,7 +157,7 @@ func (r *scriptRequest) addScript(cmd *ScriptCommand, args [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if !cmd.bySHA {
+	if !cmd.bySHA && r.client.mayStore(program) {
 		r.store.offer(r.client, program)
 	}
 	step := scriptStep{kind: stepReadOnlyScript, args: append([][]byte{program.Source}, args[2:]...)}
@@ -189,6 +190,12 @@ func (s *Scripts) load(c *ScriptClient, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Value{}, err
 	}
+	if !c.mayStore(program) {
+		if _, err = s.store.fetch(c, program.SHA); errors.Is(err, errNoScript) {
+			err = resp.Error("NOPERM loading a script larger than 16 KiB requires the write permission; run it with EVAL_RO instead")
+		}
+		return resp.String(program.SHA), err
+	}
 	class := loadedScript
 	if c.Grant.Check(auth.Write) != nil { // a reader must not displace the scripts of writers
 		class = evaluatedScript
@@ -214,6 +221,12 @@ func (s *Scripts) show(c *ScriptClient, args [][]byte) (resp.Value, error) {
 	}
 	source, err := s.store.fetch(c, strings.ToLower(string(args[2])))
 	return resp.Bulk(source), err
+}
+
+// mayStore reports whether the client may add a script to the replicated store.
+func (c *ScriptClient) mayStore(p *script.Program) bool {
+	const maxReaderSource = 16 << 10
+	return len(p.Source) <= maxReaderSource || c.Grant.Check(auth.Write) == nil
 }
 
 // checkManages returns an error reply unless the client may affect the scripts of other clients.

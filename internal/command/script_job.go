@@ -137,6 +137,9 @@ func (h *scriptHost) runStep(step scriptStep, seed uint32, budget *script.Budget
 		return resp.Fail(resp.Error(step.args[0])).Append(nil), nil
 	case stepCommand:
 		reply, err := h.Call(step.args)
+		if reply.DataSize() > maxExecReply {
+			return nil, script.ErrReply
+		}
 		return reply.Append(nil), err
 	}
 	program, err := h.engine.programs.Compile(step.args[0])
@@ -177,6 +180,9 @@ func (h *scriptHost) Call(args [][]byte) (resp.Value, error) {
 		reply = cmd.run(h, args)
 	} else if err = h.claim(cmd.data, args); err == nil {
 		reply = cmd.data.Run(h, args)
+	}
+	if len(valueOf(h.entry)) > script.MaxMemory {
+		return resp.Value{}, script.ErrMemory
 	}
 	if h.published > maxScriptMessages {
 		err = script.LimitError("its messages exceed the limit of 16 MiB")

@@ -2,10 +2,12 @@ package script
 
 import (
 	"sync"
+
+	lua "github.com/yuin/gopher-lua"
 )
 
-// cacheBytes bounds the source code in each of a Cache's two generations.
-const cacheBytes = 2 << 20
+// cacheBytes bounds the estimated memory of each of a Cache's two generations.
+const cacheBytes = 8 << 20
 
 // Cache keeps recently used programs. The zero value is ready and safe for concurrent use.
 type Cache struct {
@@ -35,8 +37,23 @@ func (c *Cache) Compile(source []byte) (p *Program, err error) {
 	if c.current == nil || c.size > cacheBytes {
 		c.current, c.previous, c.size = map[string]*Program{}, c.current, 0
 	}
-	const overhead = 2 << 10
 	c.current[string(source)] = p
-	c.size += len(source) + overhead
+	c.size += 2*len(source) + compiledBytes(p.proto) // the map key is a second copy of the source
 	return p, nil
+}
+
+// compiledBytes estimates the memory of a function and those nested in it.
+func compiledBytes(proto *lua.FunctionProto) int {
+	const functionBytes, instructionBytes = 1 << 10, 12
+	names := len(proto.Constants) + len(proto.DbgLocals) + len(proto.DbgCalls) + len(proto.DbgUpvalues)
+	size := functionBytes + len(proto.Code)*instructionBytes + names*objectBytes
+	for _, constant := range proto.Constants {
+		if s, ok := constant.(lua.LString); ok {
+			size += len(s)
+		}
+	}
+	for _, inner := range proto.FunctionPrototypes {
+		size += compiledBytes(inner)
+	}
+	return size
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -116,6 +117,7 @@ func compileChunk(source, name string, maxCost int) (proto *lua.FunctionProto, c
 	}
 	if err == nil {
 		link(proto)
+		shrink(proto)
 	}
 	return proto, r.cost, err
 }
@@ -134,5 +136,19 @@ func link(proto *lua.FunctionProto) {
 	}
 	for _, inner := range proto.FunctionPrototypes {
 		link(inner)
+	}
+}
+
+// shrink releases the spare capacity that the compiler leaves in each function, about 16 KiB.
+func shrink(proto *lua.FunctionProto) {
+	proto.Code = slices.Clone(proto.Code)
+	proto.Constants = slices.Clone(proto.Constants)
+	proto.FunctionPrototypes = slices.Clone(proto.FunctionPrototypes)
+	proto.DbgSourcePositions = slices.Clone(proto.DbgSourcePositions)
+	proto.DbgLocals = slices.Clone(proto.DbgLocals)
+	proto.DbgCalls = slices.Clone(proto.DbgCalls)
+	proto.DbgUpvalues = slices.Clone(proto.DbgUpvalues)
+	for _, inner := range proto.FunctionPrototypes {
+		shrink(inner)
 	}
 }

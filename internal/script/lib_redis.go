@@ -60,6 +60,7 @@ func (c call) command() lua.LValue {
 		panic(abort{err})
 	}
 	c.m.check() // a command on a large value takes long
+	c.m.checkFits(reply.DataSize())
 	c.m.scratch = reply.AppendAs(c.m.scratch[:0], c.m.resp3)
 	return (&replyReader{c, c.m.scratch}).value()
 }

@@ -20,6 +20,9 @@ const (
 	bytesPerStep = 64 // allocating this much counts as one instruction
 )
 
+// MaxMemory is the memory limit of a run in bytes.
+const MaxMemory = 64 << 20
+
 // maxNesting limits recursion through Go, as in pcall, coroutines and callbacks.
 const maxNesting = 190
 
@@ -33,7 +36,7 @@ type stackSize struct{ frames, values int }
 var (
 	quickStack  = stackSize{48, 1 << 10}
 	quickLimits = limits{50_000, math.MaxInt, quickStack, quickStack, quickStack} // steps limit the memory
-	fullLimits  = limits{math.MaxInt, 64 << 20, stackSize{16_000, 1 << 18}, stackSize{1000, 1 << 15}, stackSize{200, 1 << 13}}
+	fullLimits  = limits{math.MaxInt, MaxMemory, stackSize{16_000, 1 << 18}, stackSize{1000, 1 << 15}, stackSize{200, 1 << 13}}
 )
 
 // abort is the panic that ends a run. Scripts cannot catch it.
@@ -95,6 +98,16 @@ func (m *machine) alloc(size int) {
 		panic(abort{ErrMemory})
 	}
 	m.nextCensus = max(m.limits.memory, m.allocated+m.limits.memory/2)
+}
+
+// checkFits aborts the run if size bytes alone would exceed its limits. It charges nothing.
+func (m *machine) checkFits(size int) {
+	switch {
+	case size > m.limits.memory:
+		panic(abort{ErrMemory})
+	case size/bytesPerStep > m.limits.steps:
+		panic(abort{ErrTime})
+	}
 }
 
 // copyOf returns a Lua string that does not keep a larger one alive.
