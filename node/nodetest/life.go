@@ -111,6 +111,7 @@ func (c *Cluster) start(name string) (*life, error) {
 	c.running.Go(func() {
 		defer close(l.done)
 		l.err = l.node.Run(ctx, listener)
+		l.close() // Close requires that all calls have returned
 		l.node.Close()
 		if ctx.Err() != nil || l.clients.Err() != nil {
 			return // it was made to

@@ -263,7 +263,7 @@ func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 			run(nodes[0], "backup", target)
 			// A restore keeps versions that are over a second old, and this takes two.
 			run(nodes[1], "status", "--wait")
-			run(nodes[1], "restore", "--yes", target)
+			run(nodes[1], "restore", "--yes", "--keep-versions", target)
 			check(nodes[1])
 			expect(t, 404, http.MethodGet, nodes[1].key("old"), "")
 		})
