@@ -56,6 +56,7 @@ type partition struct {
 	changes  uint32     // grows with every change
 	writing  int32      // calls of Begin without an End
 	accuracy accuracy
+	inline   [1]Tally // backs tallies while only database 0 is used, which saves writes a cache miss
 }
 
 // Census is safe for concurrent use.
@@ -205,9 +206,9 @@ func (c *Census) scan(ctx context.Context, index int, now int64) (live Tallies, 
 	defer p.mu.Unlock()
 	switch {
 	case p.changes == changes && p.writing == 0:
-		p.tallies, p.soonest, p.accuracy = stored, soonest, exact
+		p.tallies, p.soonest, p.accuracy = append(p.inline[:0], stored...), soonest, exact
 	case p.accuracy != exact:
-		p.tallies, p.accuracy = stored, c.inexact(estimated)
+		p.tallies, p.accuracy = append(p.inline[:0], stored...), c.inexact(estimated)
 	}
 	return live, examined, nil
 }
