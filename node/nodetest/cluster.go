@@ -178,7 +178,7 @@ func (c *Cluster) Live() []string {
 	defer c.mu.Unlock()
 	var out []string
 	for name, l := range c.lives {
-		if l.clients.Err() == nil && !c.net.Paused(name) {
+		if l.accepts() && !c.net.Paused(name) {
 			out = append(out, name)
 		}
 	}

@@ -43,6 +43,13 @@ func (l *life) enter() bool {
 	return true
 }
 
+// accepts reports whether the process still takes new clients.
+func (l *life) accepts() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.closed && l.clients.Err() == nil
+}
+
 // close makes clients find nobody, and waits for those who were there.
 func (l *life) close() {
 	l.mu.Lock()
@@ -111,9 +118,13 @@ func (c *Cluster) start(name string) (*life, error) {
 	c.running.Go(func() {
 		defer close(l.done)
 		l.err = l.node.Run(ctx, listener)
-		l.close() // Close requires that all calls have returned
+		stopped := ctx.Err() != nil || l.clients.Err() != nil
+		// Close requires that all calls have returned. They get a second, as its own work does.
+		late := time.AfterFunc(time.Second, l.hangUp)
+		l.close()
+		late.Stop()
 		l.node.Close()
-		if ctx.Err() != nil || l.clients.Err() != nil {
+		if stopped || ctx.Err() != nil {
 			return // it was made to
 		}
 		if c.isMember(name) && !errors.Is(l.err, node.ErrRemoved) { // see Reset
