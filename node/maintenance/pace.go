@@ -46,9 +46,11 @@ func (m *Maintenance) copyPaced(ctx context.Context, to, from antientropy.Replic
 	if urgent(m.Ring.State()) {
 		return antientropy.Pull(ctx, to, from, with.partitions, opts)
 	}
-	p := &m.transfer.pacer
+	p, start := &m.transfer.pacer, kv.Reading(m.Clock.Now())
 	yield := func(began time.Time, page []kv.Entry) {
 		took := time.Since(began)
+		// Entries written during the copy cause no pause, or a bulk load could outrun it.
+		page = slices.DeleteFunc(slices.Clone(page), func(e kv.Entry) bool { return e.Version.Time > start })
 		if len(page) == 0 {
 			return
 		}
