@@ -94,7 +94,7 @@ var mayImport = map[string][]string{
 	"internal/jsonvalue":   {"internal/collection", "internal/resp", "kv"},
 	"internal/glob":        {},
 	"internal/resp":        {},
-	"internal/collection":  {},
+	"internal/collection":  {"kv"},
 	"internal/hyperloglog": {},
 	"internal/command":     {"internal/script", "client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {

@@ -85,7 +85,7 @@ func Encode(t Type, elements []Element) ([]byte, error) {
 			seen[string(e.Name)] = true
 		}
 	}
-	if t == SortedSet {
+	if t.sorted() {
 		elements = slices.SortedFunc(slices.Values(elements), Compare)
 	}
 	c := New(t)

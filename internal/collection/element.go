@@ -11,7 +11,7 @@ import (
 // Element is one element of a collection.
 type Element struct {
 	Name  []byte  // a hash's field, a list's item, or a member of a set or sorted set
-	Value []byte  // only in a hash
+	Value []byte  // only in a hash or stream
 	Score float64 // only in a sorted set; may be infinite, but not NaN
 }
 
@@ -40,7 +40,7 @@ func appendPart(dst, part []byte) []byte {
 func (t Type) appendElement(dst []byte, e *Element) []byte {
 	dst = appendPart(dst, e.Name)
 	switch {
-	case t == Hash:
+	case t.valued():
 		return appendPart(dst, e.Value)
 	case t != SortedSet:
 		return dst
@@ -73,7 +73,7 @@ func (t Type) read(data []byte, at int, e *Element) int {
 	if !t.paired() {
 		return to
 	}
-	if from, to = partAt(data, to); t == Hash {
+	if from, to = partAt(data, to); t.valued() {
 		e.Value = data[from:to:to]
 		return to
 	}

@@ -79,7 +79,7 @@ func (c *Collection) Put(filter Filter, elements ...Element) (added, replaced in
 func (c *Collection) putOne(e Element, index int) {
 	to := index
 	switch {
-	case c.typ == SortedSet:
+	case c.typ.sorted():
 		to = c.Search(func(other Element) bool { return other.Score >= e.Score && Compare(other, e) >= 0 })
 	case index < 0:
 		to = c.count
@@ -133,7 +133,7 @@ func (c *Collection) putMany(filter Filter, elements []Element) (stored int) {
 		stored++
 	}
 	if stored > 0 {
-		if c.typ == SortedSet {
+		if c.typ.sorted() {
 			slices.SortFunc(all, Compare)
 		}
 		c.Splice(0, c.count, all...)

@@ -26,14 +26,16 @@ const (
 	List
 	Set
 	SortedSet
+	// Stream maps names to values in the order of the names. Package stream defines both.
+	Stream
 	// Unknown is a reserved content type that this build does not define.
 	Unknown
 )
 
 // Clients cannot supply these content types, because NUL is invalid in an HTTP header.
 var (
-	contentTypes = [...]string{Hash: "\x00h", List: "\x00l", Set: "\x00s", SortedSet: "\x00z", Unknown: "\x00"}
-	typeNames    = [...]string{String: "string", Hash: "hash", List: "list", Set: "set", SortedSet: "zset", Unknown: "unknown"}
+	contentTypes = [...]string{Hash: "\x00h", List: "\x00l", Set: "\x00s", SortedSet: "\x00z", Stream: "\x00x", Unknown: "\x00"}
+	typeNames    = [...]string{String: "string", Hash: "hash", List: "list", Set: "set", SortedSet: "zset", Stream: "stream", Unknown: "unknown"}
 )
 
 // TypeOf returns the type of an entry with the given content type.
@@ -67,4 +69,10 @@ func (t Type) ContentType() string { return contentTypes[t] }
 func (t Type) isCollection() bool { return String < t && t < Unknown }
 
 // paired reports whether elements have a second part after the name.
-func (t Type) paired() bool { return t == Hash || t == SortedSet }
+func (t Type) paired() bool { return t.valued() || t == SortedSet }
+
+// valued reports whether elements have a Value.
+func (t Type) valued() bool { return t == Hash || t == Stream }
+
+// sorted reports whether elements are in the order of Compare.
+func (t Type) sorted() bool { return t == SortedSet || t == Stream }

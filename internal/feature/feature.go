@@ -41,6 +41,8 @@ const (
 	Collections Level = 1
 	// Scripts runs Lua scripts at coordinators and stores them in internal keys.
 	Scripts Level = 1
+	// Transactions adds claims, the journal, large collections and the executor's lane.
+	Transactions Level = 1
 )
 
 var (
