@@ -26,7 +26,6 @@ func TestInadmissibleCommandsChangeNothing(t *testing.T) {
 		{upgraded, "RPOPLPUSH a b", "RPOPLPUSH with different keys is not supported"},
 		{upgraded, "ZUNIONSTORE a 2 a b", "different keys"},
 		{upgraded, "SINTER a b", "different keys"},
-		{upgraded, "BLPOP a 0", "blocking commands are not supported; poll with LPOP"},
 	} {
 		c := dialRaw(t, "tcp", test.addr)
 		for _, step := range [][2]string{

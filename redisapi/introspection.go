@@ -68,7 +68,10 @@ func (c *conn) describeCommand(name string) {
 	case r.Keys.Any():
 		flags = append(flags, "readonly")
 	}
-	if r.Keys.CountAt > 0 {
+	if r.data != nil && r.data.Timeout != nil {
+		flags = append(flags, "blocking")
+	}
+	if r.Keys.Movable() {
 		flags = append(flags, "movablekeys")
 	}
 	if r.flags&noAuth != 0 {

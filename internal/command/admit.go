@@ -29,12 +29,3 @@ func (c *Command) checkSameKey(args [][]byte) error {
 	}
 	return nil
 }
-
-// isBlocking reports whether name is one of Redis's blocking pops. Without its B, each is a command here.
-func isBlocking(name []byte) bool {
-	switch strings.ToLower(string(name)) {
-	case "blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop":
-		return true
-	}
-	return false
-}

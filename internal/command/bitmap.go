@@ -15,7 +15,7 @@ func bitmapCommands() []Command {
 		define("getbit", 3, oneKey, Read, getBit, "Returns a bit of a value."),
 		define("bitcount", -2, oneKey, Read, bitCount, "Counts the set bits in a value."),
 		define("bitpos", -3, oneKey, Read, bitPos, "Finds the first set or clear bit in a value."),
-		define("bitop", -4, Keys{2, -1, 1, 0}, MultiKey, bitOp, "Stores the result of a bitwise operation on several values."),
+		define("bitop", -4, Keys{First: 2, Last: -1, Step: 1}, MultiKey, bitOp, "Stores the result of a bitwise operation on several values."),
 		define("bitfield", -2, oneKey, Modify, bitField, "Reads and modifies integer fields in a value."),
 		define("bitfield_ro", -2, oneKey, Read, bitFieldRO, "Reads integer fields in a value."),
 	}

@@ -12,6 +12,7 @@ package command
 
 import (
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/resp"
@@ -65,6 +66,10 @@ type Command struct {
 	Run    Handler
 	// Level is the feature level that the client's node must check before it accepts the command.
 	Level feature.Level
+	// Timeout is nil unless the command can block. It returns how long a call may wait, where 0 means
+	// forever. blocks is false if the arguments are invalid or do not ask to wait. now is in Unix
+	// milliseconds.
+	Timeout func(args [][]byte, now int64) (wait time.Duration, blocks bool)
 
 	destination destinationParser // see writingTo
 

@@ -24,27 +24,61 @@ type Keys struct {
 	First, Last, Step int
 	// CountAt is the position of a numkeys argument that further keys follow, or 0.
 	CountAt int
+	// Streams is set if the keys follow the STREAMS option, as in XREAD.
+	Streams bool
 }
 
 var (
-	oneKey   = Keys{1, 1, 1, 0}
-	twoKeys  = Keys{1, 2, 1, 0}
-	allKeys  = Keys{1, -1, 1, 0}
-	keyPairs = Keys{1, -1, 2, 0} // keys alternate with values
-	subKey   = Keys{2, 2, 1, 0}  // one key after a subcommand
+	oneKey     = Keys{First: 1, Last: 1, Step: 1}
+	twoKeys    = Keys{First: 1, Last: 2, Step: 1}
+	allKeys    = Keys{First: 1, Last: -1, Step: 1}
+	allButLast = Keys{First: 1, Last: -2, Step: 1}
+	keyPairs   = Keys{First: 1, Last: -1, Step: 2} // keys alternate with values
+	subKey     = Keys{First: 2, Last: 2, Step: 1}  // one key after a subcommand
 
-	countedKeys      = Keys{CountAt: 1}
-	targetAndCounted = Keys{1, 1, 1, 2}
+	countedKeys       = Keys{CountAt: 1}
+	timeoutAndCounted = Keys{CountAt: 2}
+	targetAndCounted  = Keys{First: 1, Last: 1, Step: 1, CountAt: 2}
 )
 
 // Any reports whether the command takes keys.
 func (k Keys) Any() bool { return k != Keys{} }
 
-// first returns the argument in the position of the first key, even if numkeys is invalid.
-func (k Keys) first(args [][]byte) []byte { return args[cmp.Or(k.First, k.CountAt+1)] }
+// Movable reports whether the positions of some keys depend on other arguments.
+func (k Keys) Movable() bool { return k.CountAt > 0 || k.Streams }
 
-// counted returns the keys after numkeys, or none if that is invalid.
-func (k Keys) counted(args [][]byte) [][]byte {
+// first returns the first key. If the syntax is invalid, it returns some other argument.
+func (k Keys) first(args [][]byte) []byte {
+	if k.Streams {
+		if keys := keysAfterStreams(args); len(keys) > 0 {
+			return keys[0]
+		}
+	}
+	return args[cmp.Or(k.First, k.CountAt+1)]
+}
+
+// keysAfterStreams returns the keys of XREAD or XREADGROUP, or none if the syntax is invalid.
+func keysAfterStreams(args [][]byte) [][]byte {
+	for i := 1; i < len(args); i++ {
+		switch rest := args[i+1:]; {
+		case isOption(args[i], "COUNT"), isOption(args[i], "BLOCK"):
+			i++
+		case isOption(args[i], "GROUP"):
+			i += 2
+		case isOption(args[i], "STREAMS") && len(rest)%2 == 0:
+			return rest[:len(rest)/2]
+		case !isOption(args[i], "NOACK"):
+			return nil
+		}
+	}
+	return nil
+}
+
+// movable returns the keys after numkeys or STREAMS, or none if the syntax is invalid.
+func (k Keys) movable(args [][]byte) [][]byte {
+	if k.Streams {
+		return keysAfterStreams(args)
+	}
 	if k.CountAt == 0 {
 		return nil
 	}
@@ -67,7 +101,7 @@ func (k Keys) Of(args [][]byte) iter.Seq[[]byte] {
 				return
 			}
 		}
-		for _, key := range k.counted(args) {
+		for _, key := range k.movable(args) {
 			if !yield(key) {
 				return
 			}
@@ -144,9 +178,6 @@ func appendLower(dst, text []byte) []byte {
 }
 
 func unknown(args [][]byte) error {
-	if isBlocking(args[0]) {
-		return resp.Error(fmt.Sprintf("ERR unknown command '%s': blocking commands are not supported; poll with %s", args[0], args[0][1:]))
-	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "ERR unknown command '%.128s', with args beginning with: ", args[0])
 	for _, arg := range args[1:] {

@@ -46,39 +46,63 @@ func parsePopCount(args [][]byte) (count int64, given bool, err error) {
 	return 0, false, ErrSyntax
 }
 
-// popFirst returns the handler of LMPOP or ZMPOP: numkeys key... side [COUNT count].
+// multiPop holds the arguments of LMPOP and its relatives.
+type multiPop struct {
+	keys  [][]byte
+	end   side
+	count int64
+}
+
+// parseMultiPop parses numkeys key... side [COUNT count].
+func parseMultiPop(args [][]byte, headName, tailName string) (m multiPop, err error) {
+	n, err := parseAtLeast(args[0], 1, errNumKeys)
+	if err != nil {
+		return m, err
+	}
+	if n >= int64(len(args)-1) {
+		return m, ErrSyntax
+	}
+	m.keys, m.count = slices.Clip(args[1:1+n]), 1
+	if m.end, err = parseSide(args[1+n], headName, tailName); err != nil {
+		return m, err
+	}
+	options := args[2+n:]
+	if len(options) >= 2 && isOption(options[0], "COUNT") {
+		if m.count, err = parseAtLeast(options[1], 1, "ERR count should be greater than 0"); err != nil {
+			return m, err
+		}
+		options = options[2:]
+	}
+	if len(options) > 0 {
+		return m, ErrSyntax
+	}
+	return m, nil
+}
+
+// take pops from a collection that is not empty.
+func (m *multiPop) take(ks Keyspace, source *object, show projection) resp.Value {
+	if err := reserve(ks, min(m.count, int64(source.Len())), 0); err != nil {
+		return resp.Fail(err)
+	}
+	popped := source.pop(m.end, m.count)
+	source.save(ks)
+	return resp.Array(resp.Bulk(source.key), resp.Array(project(popped, show)...))
+}
+
+// popFirst returns the handler of LMPOP or ZMPOP.
 func popFirst(t collection.Type, headName, tailName string, show projection) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
-		n, err := parseAtLeast(args[1], 1, errNumKeys)
+		m, err := parseMultiPop(args[1:], headName, tailName)
 		if err != nil {
 			return resp.Fail(err)
 		}
-		if n >= int64(len(args)-2) {
-			return resp.Fail(ErrSyntax)
-		}
-		keys, options, count := args[2:2+n], args[3+n:], int64(1)
-		end, err := parseSide(args[2+n], headName, tailName)
-		if err != nil {
-			return resp.Fail(err)
-		}
-		if len(options) >= 2 && isOption(options[0], "COUNT") {
-			count, err = parseAtLeast(options[1], 1, "ERR count should be greater than 0")
-			if err != nil {
-				return resp.Fail(err)
-			}
-			options = options[2:]
-		}
-		if len(options) > 0 {
-			return resp.Fail(ErrSyntax)
-		}
-		for _, key := range keys {
+		for _, key := range m.keys {
 			o, err := open(ks, key, t)
 			if err != nil {
 				return resp.Fail(err)
 			}
-			if popped := o.pop(end, count); len(popped) > 0 {
-				o.save(ks)
-				return resp.Array(resp.Bulk(key), resp.Array(project(popped, show)...))
+			if o.Len() > 0 {
+				return m.take(ks, &o, show)
 			}
 		}
 		return resp.NullArray()
