@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-keyspace scale ringmodel fuzz tools
+.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-keyspace scale ringmodel txnmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -86,6 +86,9 @@ scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes,
 
 ringmodel: # the full model check of ring changes: about three minutes
 	$(TEST) -count 1 -tags long -v ./internal/ringmodel
+
+txnmodel: # the full model check of transactions
+	$(TEST) -count 1 -tags long -v ./internal/txnmodel
 
 FUZZ_TIME = 30s
 fuzz: # each fuzz target for FUZZ_TIME

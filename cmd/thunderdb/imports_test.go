@@ -22,6 +22,7 @@ var mayImport = map[string][]string{
 	"internal/gate":        {},
 	"internal/doccheck":    {},
 	"internal/ringmodel":   {},
+	"internal/txnmodel":    {},
 	"internal/socket":      {},
 	"internal/httpconn":    {"internal/connlimit", "internal/socket"},
 	"internal/clientmem":   {"internal/budget", "internal/connlimit", "internal/httpconn"},
