@@ -97,6 +97,7 @@ var mayImport = map[string][]string{
 	"internal/resp":        {},
 	"internal/collection":  {"kv"},
 	"internal/hyperloglog": {},
+"internal/collection/pagestest": {"internal/collection"},
 	"internal/command":     {"internal/script", "client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
 		"internal/collection",

@@ -20,7 +20,7 @@ func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
-// Open returns the collection in a stored value, without copying it. It checks the framing, so that
+// Open returns the inline collection in a stored value, without copying it. It checks the framing, so that
 // no method can read out of bounds. Use [Validate] for untrusted input.
 func Open(t Type, value []byte) (Collection, error) {
 	switch {
@@ -28,6 +28,8 @@ func Open(t Type, value []byte) (Collection, error) {
 		return Collection{}, invalid("the type is %s", t)
 	case len(value) == 0:
 		return Collection{}, invalid("the header is missing")
+	case value[0] == formatTree:
+		return Collection{}, invalid("its elements are in pages, which only a transaction can read")
 	case value[0] != formatInline:
 		return Collection{}, invalid("this version of ThunderDB cannot read format %d", value[0])
 	}

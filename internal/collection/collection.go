@@ -6,14 +6,18 @@ import (
 )
 
 // Collection is a sequence of elements, addressed by index or by name. It works on the encoded form:
-// a lookup scans it without allocating, and a change makes one modified copy. Elements that were
+// a change makes a modified copy of the inline value or of the affected pages. Elements that were
 // returned earlier therefore stay valid. Indexes must be within bounds.
+//
+// A collection in pages buffers its changes until [Collection.Save], shares them with copies of the
+// struct, and reports errors through [Abort]. It must not be changed during an iteration.
 type Collection struct {
 	typ     Type
 	changed bool
 	data    []byte
 	start   int // the offset of the first element
 	count   int
+	tree    *tree // nil if the collection is inline
 }
 
 // New returns an empty collection.
@@ -28,8 +32,22 @@ func (c *Collection) Len() int { return c.count }
 // Changed reports whether the collection was modified since New or Open.
 func (c *Collection) Changed() bool { return c.changed }
 
-// Bytes returns the stored form of a collection that is not empty.
+// Bytes returns the stored form of an inline collection that is not empty.
 func (c *Collection) Bytes() []byte { return c.data }
+
+// Paged reports whether the elements are in pages.
+func (c *Collection) Paged() bool { return c.tree != nil }
+
+// Size returns about how many bytes the encoded elements take.
+func (c *Collection) Size() int {
+	if c.tree != nil {
+		return c.tree.main.root.bytes
+	}
+	return len(c.data)
+}
+
+// edited records a change to the tree.
+func (c *Collection) edited() { c.changed, c.count = true, c.tree.main.root.count }
 
 // offset returns where the element at an index starts.
 func (c *Collection) offset(index int) int {
@@ -41,6 +59,10 @@ func (c *Collection) offset(index int) int {
 
 // At returns the element at an index.
 func (c *Collection) At(index int) (e Element) {
+	if c.tree != nil {
+		found := c.tree.main.at(index)
+		return c.tree.main.element(&found)
+	}
 	c.typ.read(c.data, c.offset(index), &e)
 	return e
 }
@@ -48,6 +70,10 @@ func (c *Collection) At(index int) (e Element) {
 // All yields all elements with their indexes.
 func (c *Collection) All() iter.Seq2[int, Element] {
 	return func(yield func(int, Element) bool) {
+		if t := c.tree; t != nil {
+			t.main.walk(walk{to: c.count}, func(i int, c cell) bool { return yield(i, t.main.element(&c)) })
+			return
+		}
 		var e Element
 		for i, at := 0, c.start; i < c.count; i++ {
 			if at = c.typ.read(c.data, at, &e); !yield(i, e) {
@@ -59,6 +85,9 @@ func (c *Collection) All() iter.Seq2[int, Element] {
 
 // Slice returns the elements in [from, to).
 func (c *Collection) Slice(from, to int) []Element {
+	if c.tree != nil {
+		return c.tree.appendRange(nil, from, to)
+	}
 	elements, at := make([]Element, to-from), c.offset(from)
 	for i := range elements {
 		at = c.typ.read(c.data, at, &elements[i])
@@ -67,7 +96,11 @@ func (c *Collection) Slice(from, to int) []Element {
 }
 
 // Search returns the index of the first element for which reached is true, or Len if there is none.
+// In a sorted set or stream, reached must stay true from there on, and must not depend on Value.
 func (c *Collection) Search(reached func(Element) bool) int {
+	if c.tree != nil && c.typ.sorted() {
+		return c.tree.main.search(probe{kind: beforeMatch, element: reached})
+	}
 	for i, e := range c.All() {
 		if reached(e) {
 			return i
@@ -78,6 +111,9 @@ func (c *Collection) Search(reached func(Element) bool) int {
 
 // Find returns the first element with a name and its index, which is -1 if there is none.
 func (c *Collection) Find(name []byte) (e Element, index int) {
+	if c.tree != nil {
+		return c.findPaged(name)
+	}
 	data, at, paired := c.data, c.start, c.typ.paired()
 	for i := range c.count {
 		from, to := partAt(data, at)
@@ -93,9 +129,28 @@ func (c *Collection) Find(name []byte) (e Element, index int) {
 	return e, -1
 }
 
+func (c *Collection) findPaged(name []byte) (e Element, index int) {
+	if c.typ == List {
+		for i := range c.Occurrences(name, false, c.count) {
+			return c.At(i), i
+		}
+		return e, -1
+	}
+	if e, index = c.tree.get(name); index >= 0 && c.typ == SortedSet {
+		index = c.tree.main.indexOf(&e)
+	}
+	return e, index
+}
+
 // Splice replaces the elements in [from, to). The caller preserves the type's order and uniqueness.
+// A hash or set in pages puts the new elements in its own order.
 func (c *Collection) Splice(from, to int, elements ...Element) {
 	if from == to && len(elements) == 0 {
+		return
+	}
+	if c.tree != nil {
+		c.tree.splice(from, to, elements)
+		c.edited()
 		return
 	}
 	head := c.offset(from)
@@ -112,6 +167,11 @@ func (c *Collection) Splice(from, to int, elements ...Element) {
 // DeleteAt removes the elements at indexes, which must be strictly ascending.
 func (c *Collection) DeleteAt(indexes ...int) {
 	if len(indexes) == 0 {
+		return
+	}
+	if c.tree != nil {
+		c.tree.deleteAt(indexes)
+		c.edited()
 		return
 	}
 	next := c.successor(c.count-len(indexes), len(c.data))

@@ -11,11 +11,16 @@ type Match struct {
 	Index int // -1 if the name is missing
 }
 
-// FindAll looks up each of names, in linear time overall. It is not for lists.
+// FindAll looks up each of names, in at most linear time overall. It is not for lists.
 func (c *Collection) FindAll(names [][]byte) []Match {
 	matches := make([]Match, len(names))
-	if len(names) <= fewNames {
+	if len(names) <= fewNames || c.tree != nil && !c.scanIsCheaper(names) {
 		for i, name := range names {
+			if c.tree != nil && i%prefetchGroup == 0 {
+				group := names[i:min(i+prefetchGroup, len(names))]
+				c.tree.prefetchNames(group)
+				c.tree.prefetchRanks(group)
+			}
 			matches[i].Element, matches[i].Index = c.Find(name)
 		}
 		return matches
@@ -37,6 +42,12 @@ func (c *Collection) FindAll(names [][]byte) []Match {
 
 // Delete removes the elements with the given names, and returns how many existed. It is not for lists.
 func (c *Collection) Delete(names ...[]byte) int {
+	if before := c.count; c.tree != nil {
+		if c.tree.delete(names); c.tree.main.root.count != before {
+			c.edited()
+		}
+		return before - c.count
+	}
 	var indexes []int
 	for _, m := range c.FindAll(names) {
 		if m.Index >= 0 {
@@ -61,9 +72,14 @@ func IfMissing(_, _ Element, exists bool) bool { return !exists }
 // Put adds or replaces, in turn, each element that passes the filter. It is not for lists.
 func (c *Collection) Put(filter Filter, elements ...Element) (added, replaced int) {
 	before, stored := c.count, 0
-	if len(elements) > fewNames {
+	switch {
+	case c.tree != nil:
+		if stored = c.tree.put(filter, elements); stored > 0 {
+			c.edited()
+		}
+	case len(elements) > fewNames:
 		stored = c.putMany(filter, elements)
-	} else {
+	default:
 		for _, e := range elements {
 			if old, index := c.Find(e.Name); filter(e, old, index >= 0) {
 				c.putOne(e, index)

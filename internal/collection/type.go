@@ -1,17 +1,54 @@
-// Package collection stores hashes, lists, sets and sorted sets in the value of an entry. It does no
-// I/O, and never modifies the bytes that it is given.
+// Package collection stores hashes, lists, sets, sorted sets and streams: small ones in the value of
+// an entry, and large ones in [Pages]. It does no I/O of its own, and never modifies the bytes that it
+// is given.
 //
 // The entry's content type holds the [Type], so stores, replication and repair need not know about
-// collections. The value is:
+// collections.
 //
-//	format (1 byte) | number of elements (uvarint) | elements
+// # Inline format
+//
+//	1 | number of elements (uvarint) | elements
 //
 // An element is a name, followed in a hash by the field's value and in a sorted set by the score.
 // Each part has a uvarint length prefix. A score is a big-endian float64 without its trailing zero
 // bytes. Sorted sets are ordered by score, then name; hashes and sets by insertion. An empty
 // collection is never stored.
 //
-// Format 1 holds all elements inline. Other numbers are reserved, for example for the root of a tree.
+// # Tree format
+//
+// A collection that exceeds its [Limits] moves into counted B+trees, and moves back at a quarter of
+// them. Its value is then a stub. Sizes are in bytes, and fixed-size integers are big-endian.
+//
+//	stub       = 2 | TreeID (8) | root | second root, in a sorted set
+//	root       = level (1) | ref
+//	ref        = PageID (4) | flags (1) | name length (1) | cells (4) | bytes (6)
+//	page       = tag (1) | level (1) | cells if the level is 0, otherwise entries
+//	entry      = ref | rank | name
+//	cell       = rank | name part | value part
+//	part       = size*2 (uvarint) | contents, or size*2+1 (uvarint) | descriptor
+//	descriptor = 0 | length of the contents (4) | PageID (4) of each overflow page
+//
+// Cells are ordered by rank, then name, except in a list:
+//
+//	tag  B+tree                rank            value
+//	l    list                  none            none
+//	h    hash                  Position (4)    the field's value
+//	s    set                   Position (4)    none
+//	x    stream                none            the value
+//	z    sorted set            score (8)       none
+//	n    sorted set, second    Position (4)    score (8)
+//
+// A score here is a float64 with its sign bit set, or all bits inverted if it is negative.
+//
+// A ref counts the cells below it and their bytes, including overflow pages. Flag 1 says that there
+// are overflow pages below it; other subtrees are freed without reading their leaves. An entry has the
+// rank of its first cell, and with flag 2 also the name. Only z and x store names there, up to 128
+// bytes. A search that needs a missing name reads it from the leaf.
+//
+// Leaves and branches split above 3 KiB and merge below 1 KiB, except at the ends of a B+tree. They
+// have no counts or offsets of their own, so an edit changes one run of bytes in each. A part above
+// 1 KiB is stored in overflow pages of up to 96 KiB, which have no header. Each page is checked
+// against its ref whenever it is read.
 package collection
 
 import "strings"
