@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -51,7 +52,9 @@ func openOperands(ks Keyspace, keys [][]byte, types ...collection.Type) ([]opera
 		if err != nil {
 			return nil, err
 		}
-		members, size = members+int64(o.Len()), size+int64(len(o.Bytes()))
+		if !o.Paged() { // pages are accounted for as they are read
+			members, size = members+int64(o.Len()), size+int64(o.Size())
+		}
 		if err := reserve(ks, members, size); err != nil {
 			return nil, err
 		}
@@ -69,36 +72,97 @@ func zeroIfNaN(f float64) float64 {
 	return f
 }
 
-// apply returns the resulting members, unsorted. aggregate combines the weighted scores of a member.
-func (op setOperator) apply(operands []operand, aggregate func(a, b float64) float64) []collection.Element {
-	if op != difference { // Redis's order, which affects the rounding of sums
-		slices.SortStableFunc(operands, func(a, b operand) int { return a.Len() - b.Len() })
+// weigh returns a member's score in the result.
+func (o *operand) weigh(e collection.Element) float64 {
+	if o.Type() == collection.Set {
+		e.Score = 1
 	}
-	var members []collection.Element
-	var seen []int // for each member, the number of operands that have it
+	return zeroIfNaN(e.Score * o.weight)
+}
+
+// apply returns the resulting members, unsorted. aggregate combines the weighted scores of a member.
+func (op setOperator) apply(ks Keyspace, operands []operand, aggregate func(a, b float64) float64) (members []collection.Element) {
+	if op != difference {
+		sortBySize(operands)
+	}
+	m := meter{ks: ks}
+	if op != union {
+		for e := range op.filter(operands, aggregate) {
+			m.addElement(e)
+			members = append(members, e)
+		}
+		return members
+	}
 	indexes := map[string]int{}
-	for n, o := range operands {
-		for _, e := range o.All() {
-			if o.Type() == collection.Set {
-				e.Score = 1
-			}
-			e.Score = zeroIfNaN(e.Score * o.weight)
+	for _, o := range operands {
+		for e := range o.Range(0, o.Len()) {
+			e.Score = o.weigh(e)
 			if i, found := indexes[string(e.Name)]; found {
 				members[i].Score = aggregate(members[i].Score, e.Score)
-				seen[i]++
-			} else if n == 0 || op == union {
-				indexes[string(e.Name)] = len(members)
-				members, seen = append(members, e), append(seen, 1)
+			} else {
+				m.addElement(e)
+				indexes[string(e.Name)], members = len(members), append(members, e)
 			}
 		}
 	}
+	return members
+}
+
+// sortBySize puts operands in Redis's order, which affects the rounding of sums.
+func sortBySize(operands []operand) {
+	slices.SortStableFunc(operands, func(a, b operand) int { return a.Len() - b.Len() })
+}
+
+// filter yields an intersection or difference. It reads only the first operand in full, and looks up
+// its members in the others. Members from pages are handled in batches that grow to a limit.
+func (op setOperator) filter(operands []operand, aggregate func(a, b float64) float64) iter.Seq[collection.Element] {
+	const firstBatch, maxBatch, maxBatchBytes = 64, 4096, 1 << 20
+	return func(yield func(collection.Element) bool) {
+		var batch []collection.Element
+		first, limit, size := &operands[0], firstBatch, 0
+		for i, e := range first.All() {
+			e.Score = first.weigh(e)
+			batch, size = append(batch, e), size+len(e.Name)
+			if full := first.Paged() && (len(batch) == limit || size > maxBatchBytes); !full && i < first.Len()-1 {
+				continue
+			}
+			for n := 1; n < len(operands) && len(batch) > 0; n++ {
+				batch = op.sift(batch, &operands[n], aggregate)
+			}
+			for _, member := range batch {
+				if !yield(member) {
+					return
+				}
+			}
+			batch, limit, size = batch[:0], min(2*limit, maxBatch), 0
+		}
+	}
+}
+
+// sift keeps the members that another operand has for an intersection, or lacks for a difference.
+func (op setOperator) sift(members []collection.Element, other *operand, aggregate func(a, b float64) float64) []collection.Element {
+	found := make([]bool, len(members))
+	for i, e := range other.GetAll(collection.Names(members)) {
+		found[i], members[i].Score = true, aggregate(members[i].Score, other.weigh(e))
+	}
 	kept := members[:0]
 	for i, e := range members {
-		if op == union || op == intersection && seen[i] == len(operands) || op == difference && seen[i] == 1 {
+		if found[i] == (op == intersection) {
 			kept = append(kept, e)
 		}
 	}
 	return kept
+}
+
+// countCommon counts the members of an intersection, up to a limit.
+func countCommon(operands []operand, limit int64) (count int64) {
+	sortBySize(operands)
+	for range intersection.filter(operands, addScores) {
+		if count++; count == limit {
+			break
+		}
+	}
+	return count
 }
 
 func setAlgebra(op setOperator) Handler {
@@ -107,7 +171,7 @@ func setAlgebra(op setOperator) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		members := op.apply(operands, addScores)
+		members := op.apply(ks, operands, addScores)
 		if len(members) <= maxIntSet && !slices.ContainsFunc(members, notInteger) {
 			slices.SortFunc(members, compareIntegers)
 		}
@@ -121,7 +185,7 @@ func storeSetAlgebra(op setOperator) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		return overwrite(ks, args[1], collection.Set, op.apply(operands, addScores))
+		return overwrite(ks, args[1], collection.Set, op.apply(ks, operands, addScores))
 	}
 }
 
@@ -152,7 +216,7 @@ func sInterCard(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	return resp.Int(atMost(limit, len(intersection.apply(operands, addScores))))
+	return resp.Int(countCommon(operands, limit))
 }
 
 func zInterCard(ks Keyspace, args [][]byte) resp.Value {
@@ -164,7 +228,7 @@ func zInterCard(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	return resp.Int(atMost(limit, len(intersection.apply(operands, addScores))))
+	return resp.Int(countCommon(operands, limit))
 }
 
 // openCounted opens the sets and sorted sets in "numkeys key...", and returns the arguments after them.
@@ -216,7 +280,7 @@ func (op setOperator) applySorted(ks Keyspace, command string, args [][]byte, st
 			return nil, false, ErrSyntax
 		}
 	}
-	members = op.apply(operands, aggregate)
+	members = op.apply(ks, operands, aggregate)
 	slices.SortFunc(members, collection.Compare)
 	return members, withScores, nil
 }

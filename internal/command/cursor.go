@@ -1,7 +1,6 @@
 package command
 
 import (
-	"hash/crc32"
 	"slices"
 	"strconv"
 
@@ -15,8 +14,8 @@ import (
 // once, whatever else changes and whichever nodes answer.
 
 const (
-	cursorEnd = 1 << 32
-	// maxPages bounds the calls of a scan, whatever its COUNT, because each reads the whole collection.
+	cursorEnd = collection.PositionEnd
+	// maxPages bounds the calls that scan an inline collection, whatever their COUNT, because each reads all of it.
 	maxPages = 64
 )
 
@@ -61,16 +60,11 @@ func scanElements(t collection.Type, parts ...projection) Handler {
 		if err != nil && o.Len() > 0 { // Redis ignores the options if the key is missing
 			return resp.Fail(err)
 		}
-		elements, err := o.loadAll(ks)
+		elements, next, err := o.scan(ks, cursor, options.count)
 		if err != nil {
 			return resp.Fail(err)
 		}
-		next := o.nextCursor(cursor, options.count)
-		elements = slices.DeleteFunc(elements, func(e collection.Element) bool {
-			// The multiplication spreads similar names, whose checksums are related.
-			position := uint64(crc32.ChecksumIEEE(e.Name) * 0x9e3779b1)
-			return position < cursor || position >= next || !glob.Match(options.pattern, e.Name)
-		})
+		elements = slices.DeleteFunc(elements, func(e collection.Element) bool { return !glob.Match(options.pattern, e.Name) })
 		shown := parts
 		if options.namesOnly {
 			shown = parts[:1]
@@ -79,11 +73,24 @@ func scanElements(t collection.Type, parts ...projection) Handler {
 	}
 }
 
-// nextCursor returns the end of a page of about count elements. As in Redis, a small collection has
-// only one page.
-func (o *object) nextCursor(cursor uint64, count int64) uint64 {
-	if cursor >= cursorEnd || count >= int64(o.Len()) || fitsListpack(&o.Collection) || isIntSet(&o.Collection) {
-		return cursorEnd
+// scan returns a page of about count elements, and its end. As in Redis, a small collection has only
+// one page.
+func (o *object) scan(ks Keyspace, cursor uint64, count int64) (elements []collection.Element, next uint64, err error) {
+	switch {
+	case cursor >= cursorEnd:
+		return nil, cursorEnd, nil
+	case count >= int64(o.Len()) && (cursor == 0 || !o.Paged()), fitsListpack(&o.Collection), isIntSet(&o.Collection):
+		next = cursorEnd
+	case o.Paged():
+		n := atMost(count, o.Len())
+		page, next := o.Scan(cursor, n)
+		return (&meter{ks: ks}).collect(n, page), next, nil
+	default:
+		next = min(cursorEnd, cursor+max(cursorEnd/maxPages, cursorEnd*uint64(count)/uint64(o.Len())+1))
 	}
-	return min(cursorEnd, cursor+max(cursorEnd/maxPages, cursorEnd*uint64(count)/uint64(o.Len())+1))
+	elements, err = o.loadAll(ks)
+	return slices.DeleteFunc(elements, func(e collection.Element) bool {
+		position := uint64(collection.Position(e.Name))
+		return position < cursor || position >= next
+	}), next, err
 }

@@ -98,8 +98,11 @@ func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSour
 	if source == nil || !to.replace && target.Get(to.key) != nil {
 		return resp.Int(0)
 	}
-	if target.Set(to.key, *source); deleteSource {
+	if deleteSource {
+		target.Set(to.key, *source)
 		ks.Delete(args[1])
+	} else {
+		target.Set(to.key, duplicate(ks, target, args[1], *source))
 	}
 	return resp.Int(1)
 }

@@ -34,15 +34,21 @@ func encodingOf(c *collection.Collection) string {
 
 func fitsListpack(c *collection.Collection) bool {
 	if c.Type() == collection.List {
-		return len(c.Bytes())+c.Len() <= maxListpackList
+		return c.Size()+c.Len() <= maxListpackList
 	}
 	limit := maxListpackMembers
 	if c.Type() == collection.Hash {
 		limit = maxListpackFields
 	}
-	return c.Len() <= limit && c.Len() == c.Search(func(e collection.Element) bool {
-		return max(len(e.Name), len(e.Value)) > maxListpackElement
-	})
+	if c.Len() > limit {
+		return false
+	}
+	for _, e := range c.All() {
+		if max(len(e.Name), len(e.Value)) > maxListpackElement {
+			return false
+		}
+	}
+	return true
 }
 
 func isIntSet(c *collection.Collection) bool {

@@ -24,8 +24,8 @@ type interval struct {
 	low, high   boundary // otherwise
 }
 
-// boundary reports whether a member lies after a point in the order of a sorted set.
-type boundary func(collection.Element) bool
+// boundary returns the index of the first member after a point in the order of a sorted set.
+type boundary func(collection.Collection) int
 
 func parseInterval(kind rangeKind, low, high []byte) (r interval, err error) {
 	if kind == byIndex {
@@ -50,20 +50,26 @@ func parseScoreBoundary(text []byte, upper bool) (boundary, error) {
 	if errors.Is(err, strconv.ErrSyntax) {
 		return nil, resp.Error("ERR min or max is not a float")
 	}
-	return func(e collection.Element) bool { return e.Score > limit || e.Score == limit && exclusive == upper }, nil
+	return func(c collection.Collection) int {
+		return c.SearchScore(func(score float64) bool { return score > limit || score == limit && exclusive == upper })
+	}, nil
 }
 
 func parseLexBoundary(text []byte, upper bool) (boundary, error) {
 	switch {
-	case string(text) == "-", string(text) == "+":
-		return func(collection.Element) bool { return text[0] == '-' }, nil
+	case string(text) == "-":
+		return func(collection.Collection) int { return 0 }, nil
+	case string(text) == "+":
+		return func(c collection.Collection) int { return c.Len() }, nil
 	case len(text) == 0, text[0] != '(' && text[0] != '[':
 		return nil, resp.Error("ERR min or max not valid string range item")
 	}
 	limit, exclusive := text[1:], text[0] == '('
-	return func(e collection.Element) bool {
-		order := bytes.Compare(e.Name, limit)
-		return order > 0 || order == 0 && exclusive == upper
+	return func(c collection.Collection) int {
+		return c.Search(func(e collection.Element) bool {
+			order := bytes.Compare(e.Name, limit)
+			return order > 0 || order == 0 && exclusive == upper
+		})
 	}, nil
 }
 
@@ -72,8 +78,8 @@ func (r *interval) locate(o *object) (from, to int) {
 	if r.low == nil {
 		return indexRange(r.first, r.last, o.Len())
 	}
-	from = o.Search(r.low)
-	return from, max(from, o.Search(r.high))
+	from = r.low(o.Collection)
+	return from, max(from, r.high(o.Collection))
 }
 
 // openRange opens a collection and locates the range that follows its key.

@@ -162,5 +162,12 @@ func memoryUsage(ks Keyspace, args [][]byte) resp.Value {
 	if e == nil {
 		return resp.Null()
 	}
-	return resp.Int(len(args[2]) + len(e.Value) + entryBytes)
+	size := len(e.Value)
+	if collection.TreeOf(e) != 0 {
+		var err error
+		if _, size, err = collection.Stat(collection.TypeOf(e.ContentType), e.Value); err != nil {
+			return resp.Fail(collectionError(err))
+		}
+	}
+	return resp.Int(len(args[2]) + size + entryBytes)
 }

@@ -2,6 +2,8 @@ package command
 
 import (
 	"bytes"
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
@@ -105,16 +107,17 @@ func moveItem(ks Keyspace, args [][]byte, from, to side) resp.Value {
 		return resp.Null()
 	}
 	item := source.pop(from, 1)[0].Name
-	target := source
-	if !bytes.Equal(args[1], args[2]) {
-		target, err = open(ks, args[2], collection.List)
-		if err != nil {
-			return resp.Fail(err)
-		}
+	if bytes.Equal(args[1], args[2]) {
+		source.push(to, item)
 		source.save(ks)
+		return resp.Bulk(item)
+	}
+	target, err := open(ks, args[2], collection.List)
+	if err != nil {
+		return resp.Fail(err)
 	}
 	target.push(to, item)
-	target.save(ks)
+	saveBoth(ks, &source, &target)
 	return resp.Bulk(item)
 }
 
@@ -202,16 +205,6 @@ func lTrim(ks Keyspace, args [][]byte) resp.Value {
 	return resp.OK()
 }
 
-// occurrences returns the indexes of an item in a list, in ascending order.
-func (o *object) occurrences(item []byte) (indexes []int) {
-	for i, e := range o.All() {
-		if bytes.Equal(e.Name, item) {
-			indexes = append(indexes, i)
-		}
-	}
-	return indexes
-}
-
 func lRem(ks Keyspace, args [][]byte) resp.Value {
 	count, err := ParseInt(args[2])
 	if err != nil {
@@ -221,11 +214,14 @@ func lRem(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	indexes := list.occurrences(args[3])
-	if count > 0 {
-		indexes = indexes[:atMost(count, len(indexes))]
-	} else if count < 0 {
-		indexes = indexes[max(0, int64(len(indexes))+count):]
+	var indexes []int
+	for index := range list.Occurrences(args[3], count < 0, list.Len()) {
+		if indexes = append(indexes, index); int64(len(indexes)) == max(count, -count) {
+			break
+		}
+	}
+	if count < 0 {
+		slices.Reverse(indexes)
 	}
 	list.DeleteAt(indexes...)
 	list.save(ks)
@@ -265,16 +261,13 @@ func lPos(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	indexes, origin := list.occurrences(args[2]), 0
-	if o.rank < 0 {
-		slices.Reverse(indexes)
-		o.rank, origin = -o.rank, list.Len()-1
-	}
 	var found []resp.Value
-	for _, index := range indexes[atMost(o.rank-1, len(indexes)):] {
-		if distance := max(index-origin, origin-index); o.maxLen > 0 && int64(distance) >= o.maxLen {
-			break
+	skip, m := max(o.rank, -o.rank)-1, meter{ks: ks}
+	for index := range list.Occurrences(args[2], o.rank < 0, atMost(cmp.Or(o.maxLen, math.MaxInt64), list.Len())) {
+		if skip--; skip >= 0 {
+			continue
 		}
+		m.add(1, 0)
 		if o.count < 0 {
 			return resp.Int(index)
 		}

@@ -24,15 +24,14 @@ func sample(ks Keyspace, count, n int) []int {
 
 // shuffledAt returns the elements at ascending indexes, which may repeat, in random order.
 func (o *object) shuffledAt(ks Keyspace, indexes []int) []collection.Element {
-	elements, n := make([]collection.Element, len(indexes)), 0
-	for i, e := range o.All() {
-		for ; n < len(indexes) && indexes[n] == i; n++ {
-			other := ks.Random(n + 1)
-			elements[n], elements[other] = elements[other], e
+	elements, n, m := make([]collection.Element, len(indexes)), 0, meter{ks: ks}
+	for e := range o.Pick(indexes) {
+		if o.Paged() {
+			m.addElement(e)
 		}
-		if n == len(indexes) {
-			break
-		}
+		other := ks.Random(n + 1)
+		elements[n], elements[other] = elements[other], e
+		n++
 	}
 	return elements
 }

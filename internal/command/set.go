@@ -42,7 +42,13 @@ func sPop(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	indexes := sample(ks, atMost(count, o.Len()), o.Len())
+	n := atMost(count, o.Len())
+	if o.Paged() {
+		if err := reserve(ks, int64(n), 0); err != nil {
+			return resp.Fail(err)
+		}
+	}
+	indexes := sample(ks, n, o.Len())
 	popped := o.shuffledAt(ks, indexes)
 	o.DeleteAt(indexes...)
 	o.save(ks)
@@ -70,9 +76,8 @@ func sMove(ks Keyspace, args [][]byte) resp.Value {
 	member, index := source.Find(args[3])
 	if index >= 0 && !bytes.Equal(args[1], args[2]) {
 		source.DeleteAt(index)
-		source.save(ks)
 		target.Put(collection.IfMissing, member)
-		target.save(ks)
+		saveBoth(ks, &source, &target)
 	}
 	return resp.Bool(index >= 0)
 }

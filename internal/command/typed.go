@@ -45,33 +45,40 @@ type object struct {
 	collection.Collection
 	key     []byte
 	expires int64
+	ks      Keyspace // for reserving memory
 }
 
 // open reads a key that must be missing or have one of the given types.
 func open(ks Keyspace, key []byte, types ...collection.Type) (object, error) {
 	e := ks.Get(key)
 	if e == nil {
-		return object{Collection: collection.New(types[0]), key: key}, nil
+		return object{Collection: collection.New(types[0]), key: key, ks: ks}, nil
 	}
 	t := collection.TypeOf(e.ContentType)
 	if !slices.Contains(types, t) {
 		return object{}, errWrongType
 	}
-	c, err := collection.Open(t, e.Value)
-	if err != nil {
-		return object{}, resp.Error("ERR " + err.Error())
+	var pages collection.Pages
+	if collection.IsStub(e.Value) {
+		pages = pagesOf(ks)
 	}
-	return object{Collection: c, key: key, expires: e.Expires}, nil
+	c, err := collection.OpenPaged(t, e.Value, pages)
+	if err != nil {
+		return object{}, collectionError(err)
+	}
+	return object{Collection: c, key: key, expires: e.Expires, ks: ks}, nil
 }
 
 // save writes any changes. Removing the last element deletes the key.
 func (o *object) save(ks Keyspace) {
-	switch {
-	case !o.Changed():
-	case o.Len() == 0:
+	if !o.Changed() {
+		return
+	}
+	value, err := o.Save(pagesOf(ks))
+	if abortIf(err); value == nil {
 		ks.Delete(o.key)
-	default:
-		ks.Set(o.key, kv.Entry{Value: o.Bytes(), ContentType: o.Type().ContentType(), Expires: o.expires})
+	} else {
+		ks.Set(o.key, kv.Entry{Value: value, ContentType: o.Type().ContentType(), Expires: o.expires})
 	}
 }
 
@@ -86,7 +93,7 @@ func (o *object) load(ks Keyspace, from, to int) ([]collection.Element, error) {
 // loadAll returns all elements. As in Redis, a small set of integers is in numeric order.
 func (o *object) loadAll(ks Keyspace) ([]collection.Element, error) {
 	elements, err := o.load(ks, 0, o.Len())
-	if isIntSet(&o.Collection) {
+	if o.Type() == collection.Set && len(elements) <= maxIntSet && !slices.ContainsFunc(elements, notInteger) {
 		slices.SortFunc(elements, compareIntegers)
 	}
 	return elements, err
@@ -97,7 +104,7 @@ func overwrite(ks Keyspace, key []byte, t collection.Type, elements []collection
 	if len(elements) == 0 {
 		ks.Delete(key)
 	}
-	o := object{Collection: collection.New(t), key: key}
+	o := object{Collection: collection.New(t), key: key, ks: ks}
 	o.Splice(0, 0, elements...)
 	o.save(ks)
 	return resp.Int(len(elements))
@@ -169,7 +176,7 @@ func lookupOne(t collection.Type, found projection, missing resp.Value) Handler 
 		if err != nil {
 			return resp.Fail(err)
 		}
-		if e, index := o.Find(args[2]); index >= 0 {
+		if e, ok := o.Get(args[2]); ok {
 			return found(e)
 		}
 		return missing
@@ -183,15 +190,14 @@ func lookupMany(t collection.Type, found projection, missing resp.Value) Handler
 		if err != nil {
 			return resp.Fail(err)
 		}
-		items, size := make([]resp.Value, len(args)-2), int64(0)
-		for i, m := range o.FindAll(args[2:]) {
-			if items[i] = missing; m.Index >= 0 {
-				items[i] = found(m.Element)
-				size += int64(len(m.Value))
-			}
+		items, m := make([]resp.Value, len(args)-2), meter{ks: ks}
+		m.add(len(items), 0)
+		for i := range items {
+			items[i] = missing
 		}
-		if err := reserve(ks, int64(len(items)), size); err != nil {
-			return resp.Fail(err)
+		for i, e := range o.GetAll(args[2:]) {
+			items[i] = found(e)
+			m.add(0, len(e.Value))
 		}
 		return resp.Array(items...)
 	}

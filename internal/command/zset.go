@@ -123,12 +123,12 @@ func zAdd(defaults addOptions) Handler {
 }
 
 func incrementScore(ks Keyspace, zset *object, member collection.Element, o *addOptions) resp.Value {
-	old, index := zset.Find(member.Name)
-	if index >= 0 {
+	old, exists := zset.Get(member.Name)
+	if exists {
 		member.Score += old.Score
 	}
 	switch {
-	case o.forbids(member, old, index >= 0):
+	case o.forbids(member, old, exists):
 		return resp.Null()
 	case math.IsNaN(member.Score):
 		return resp.Fail(resp.Error("ERR resulting score is not a number (NaN)"))

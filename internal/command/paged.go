@@ -1,0 +1,110 @@
+package command
+
+import (
+	"errors"
+	"iter"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// This file has what commands need for collections in pages.
+
+// pagesOf returns the pages of a Keyspace, or nil.
+func pagesOf(ks Keyspace) collection.Pages {
+	if p, ok := ks.(Paged); ok {
+		return p.Pages()
+	}
+	return nil
+}
+
+// recovering returns a handler that turns a collection.Abort into an error reply. Handlers therefore
+// write only after their last read of a collection.
+func recovering(run Handler) Handler {
+	return func(ks Keyspace, args [][]byte) (reply resp.Value) {
+		defer func() {
+			if r := recover(); r != nil {
+				reply = resp.Fail(collectionError(collection.Cause(r)))
+			}
+		}()
+		return run(ks, args)
+	}
+}
+
+// collectionError returns the error reply for an error from package collection.
+func collectionError(err error) error {
+	if reply, ok := errors.AsType[resp.Error](err); ok {
+		return reply
+	}
+	return resp.Error("ERR " + err.Error())
+}
+
+func abortIf(err error) {
+	if err != nil {
+		collection.Abort(err)
+	}
+}
+
+// saveBoth saves two collections, or neither if one is damaged.
+func saveBoth(ks Keyspace, a, b *object) {
+	if b.Changed() {
+		abortIf(b.Prepare(pagesOf(ks)))
+	}
+	a.save(ks)
+	b.save(ks)
+}
+
+// duplicate returns the entry at a key for storing in target, with its own copy of any tree.
+func duplicate(ks, target Keyspace, key []byte, e kv.Entry) kv.Entry {
+	if collection.TreeOf(&e) == 0 {
+		return e
+	}
+	o, err := open(ks, key, collection.TypeOf(e.ContentType))
+	abortIf(err)
+	(&meter{ks: ks}).add(o.Len(), 2*o.Size())
+	clone := o.Clone(pagesOf(target))
+	e.Value, err = clone.Save(pagesOf(target))
+	abortIf(err)
+	return e
+}
+
+// meter reserves memory for data whose size is known only as it is read. It aborts the command if
+// there is too much.
+type meter struct {
+	ks             Keyspace
+	used, reserved int64
+}
+
+func (m *meter) add(elements, bytes int) {
+	if m.used += int64(elements)*elementBytes + int64(bytes); m.used <= m.reserved || m.used < minReserved {
+		return
+	}
+	m.reserved = max(m.used, min(m.used+m.used/4, maxTemporary))
+	if err := reserve(m.ks, 0, m.reserved); err != nil {
+		collection.Abort(resp.Error(err.Error()))
+	}
+}
+
+func (m *meter) addElement(e collection.Element) { m.add(1, len(e.Name)+len(e.Value)) }
+
+// collect returns all elements of a sequence, which has about count.
+func (m *meter) collect(count int, elements iter.Seq[collection.Element]) []collection.Element {
+	all := make([]collection.Element, 0, min(count, minReserved/elementBytes))
+	for e := range elements {
+		m.addElement(e)
+		all = append(all, e)
+	}
+	return all
+}
+
+// Slice returns the elements in [from, to). It reserves the memory of those that it reads from pages.
+func (o *object) Slice(from, to int) []collection.Element {
+	if !o.Paged() || to-from <= 1 {
+		return o.Collection.Slice(from, to)
+	}
+	if to-from > maxTemporary/elementBytes {
+		collection.Abort(errTooMany)
+	}
+	return (&meter{ks: o.ks}).collect(to-from, o.Range(from, to))
+}
