@@ -20,7 +20,7 @@ type Item struct {
 	Owner       string    // the node that owns the key
 	Receipt     string    // replica counts: n=3; r=2; answered=2; ...
 
-	// Type is empty for a string. For a "hash", "list", "set" or "zset", Value is JSON that decodes
+	// Type is empty for a string. For a "hash", "list", "set", "zset" or "stream", Value is JSON that decodes
 	// into a [Hash], a slice of [String] or a slice of [ScoredMember].
 	Type string
 }

@@ -12,7 +12,7 @@ import { where } from "./where.js";
 
 // entry is the key that is open, as it was read: key, etag ("" where there is no value), type,
 // expires, bytes and shown; and file, the bytes of a file that is to take its place. A collection
-// also has collection, its type, and editor; its bytes are JSON.
+// also has collection, its type, and editor; its bytes are JSON. A stream has no editor.
 let entry = null;
 
 const panel = () => byId("entry");
@@ -112,7 +112,7 @@ function facts({ headers }) {
 function showEntry(said) {
   const isNew = !entry.key;
   const readonly = !may("write");
-  if (entry.collection) entry.editor = new CollectionEditor(entry.collection, entry.bytes, readonly);
+  if (entry.collection in types) entry.editor = new CollectionEditor(entry.collection, entry.bytes, readonly);
   const asTyped = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
   panel().replaceChildren(...list(
     el("header", {},
@@ -190,7 +190,7 @@ function edited() {
   if (entry.editor) return entry.editor.json();
   const area = panel().querySelector("#value textarea");
   if (entry.file) return entry.file;
-  return !area || area.value === area.defaultValue ? entry.bytes : value.close(entry.shown, area.value, field("type").value);
+  return !area || area.value === area.defaultValue ? entry.bytes : value.close(entry.shown, area.value, field("type")?.value ?? entry.type);
 }
 
 async function save() {

@@ -34,7 +34,7 @@ func servedSize(e *kv.Entry) int {
 func parseType(name string) (collection.Type, error) {
 	t, ok := collection.ParseType(name)
 	if !ok {
-		return t, invalid("type %.64q: want string, hash, list, set or zset", name)
+		return t, invalid("type %.64q: want string, hash, list, set, zset or stream", name)
 	}
 	return t, nil
 }

@@ -44,6 +44,19 @@ func TestEveryReadReturnsCollectionsAsJSON(t *testing.T) {
 	}
 }
 
+func TestStreamSurvivesExportAndImport(t *testing.T) {
+	t.Parallel()
+	const doc = `[{"kind":"stream","last_id":"2-0","max_deleted_id":"2-0","entries_added":2},{"kind":"entry","id":"1-0","fields":["f","v"]},` +
+		`{"kind":"group","group":"g","last_id":"0-0","entries_read":null}]`
+	from, to := newFake(t).serve(t, Config{}), newFake(t).serve(t, Config{})
+	wantResponse(t, ask(from, "PUT", "/v1/kv/x?type=stream", `[{"kind":"entry","id":"1-0","fields":["f","v"]}]`), 400, "metadata is missing")
+	wantResponse(t, ask(from, "PUT", "/v1/kv/x?type=stream", doc), 201, "")
+	record := `{"key":"x","type":"stream","elements":` + doc + "}\n"
+	wantResponse(t, ask(from, "GET", "/v1/export", ""), 200, record)
+	wantResponse(t, ask(to, "POST", bulkPath, record, asNDJSON), 200, "")
+	wantResponse(t, ask(to, "GET", "/v1/kv/x", ""), 200, doc)
+}
+
 func TestUndecodableCollectionIsAnError(t *testing.T) {
 	t.Parallel()
 	for _, typ := range []collection.Type{collection.Hash, collection.Unknown} {

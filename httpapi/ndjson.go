@@ -123,7 +123,7 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 		return err
 	}
 	if m[memberElements] != nil {
-		return errors.New("elements needs the type hash, list, set or zset")
+		return errors.New("elements needs the type hash, list, set, zset or stream")
 	}
 	if rec.Value, err = p.choose("value", m[2], m[3]); err != nil {
 		return err

@@ -547,7 +547,7 @@ components:
       pattern: "^([0-9.]+(ns|us|µs|ms|s|m|h))+$|^[0-9]+$"
     ETag: {type: string, pattern: '^"[0-9a-f]{16}-[0-9a-f]{16}"$'}
     Base64: {type: string, contentEncoding: base64}
-    Type: {description: Responses omit it for strings, enum: [string, hash, list, set, zset]}
+    Type: {description: Responses omit it for strings, enum: [string, hash, list, set, zset, stream]}
     Scalar:
       description: Text, a number, or bytes that are not UTF-8
       oneOf:
@@ -558,10 +558,13 @@ components:
       description: |
         A list or set is an array. A sorted set is an array of [member, score] pairs; infinite scores are "inf"
         and "-inf". A hash is an object, or an array of pairs if a field is not UTF-8 or its only field is b64 or error.
+        A stream is an array of objects, whose other members depend on their kind; see docs/streams.md.
       anyOf:
         - {type: object, additionalProperties: {$ref: "#/components/schemas/Scalar"}}
         - {type: array, items: {$ref: "#/components/schemas/Scalar"}}
         - {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {$ref: "#/components/schemas/Scalar"}}}
+        - type: array
+          items: {type: object, required: [kind], properties: {kind: {enum: [stream, entry, group, consumer, pending, owner]}}}
 
     # Keys and values that are not UTF-8 stand in key_b64 and value_b64, in place of key and value.
     KeyInfo:

@@ -99,7 +99,11 @@ var (
 
 // drawCollectionCommand draws from collectionSyntax. With oneKey, all keys of a command on
 // collections are the same.
-func drawCollectionCommand(draw *rand.Rand, oneKey bool) (args []string) {
+func drawCollectionCommand(draw *rand.Rand, oneKey bool) []string {
+	return drawFromSyntax(draw, collectionSyntax, oneKey)
+}
+
+func drawFromSyntax(draw *rand.Rand, syntax string, oneKey bool) (args []string) {
 	pick := func(choices, separator string) string {
 		all := strings.Split(choices, separator)
 		return all[draw.IntN(len(all))]
@@ -117,7 +121,7 @@ func drawCollectionCommand(draw *rand.Rand, oneKey bool) (args []string) {
 		}
 		return key
 	}
-	for word := range strings.FieldsSeq(pick(collectionSyntax, "\n")) {
+	for word := range strings.FieldsSeq(pick(syntax, "\n")) {
 		repeats := 1
 		switch word[len(word)-1] {
 		case '?':

@@ -97,7 +97,7 @@ func ParseType(name string) (Type, bool) {
 	return Unknown, false
 }
 
-// String returns the type's name in Redis: string, hash, list, set or zset.
+// String returns the type's name in Redis: string, hash, list, set, zset or stream.
 func (t Type) String() string { return typeNames[t] }
 
 // ContentType returns the content type that marks an entry as this type.

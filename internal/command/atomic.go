@@ -48,7 +48,7 @@ func (c *Command) update(args [][]byte) kv.Op {
 
 // omitted returns how many leading arguments do not travel: the name, and usually the key.
 func (c *Command) omitted() int {
-	if c.sameKey {
+	if c.sameKey || c.namesKey {
 		return 1
 	}
 	return 2

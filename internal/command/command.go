@@ -75,6 +75,7 @@ type Command struct {
 
 	function  string // its name in Functions
 	writeOnly bool   // a MultiKey command that reveals no values and needs no read permission
+	namesKey  bool   // see namingKey
 	folds     bool   // see foldable
 	typed     bool   // one of collectionCommands
 	sameKey   bool   // its syntax has several keys, but a Planner requires them to be equal
@@ -89,6 +90,12 @@ func define(name string, arity int, keys Keys, access Access, run Handler, summa
 
 func (c Command) withoutReadPermission() Command {
 	c.writeOnly = true
+	return c
+}
+
+// namingKey marks a command on one key whose reply may contain that key, so the handler must get it.
+func (c Command) namingKey() Command {
+	c.namesKey = true
 	return c
 }
 

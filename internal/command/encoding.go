@@ -20,6 +20,8 @@ const (
 // encodingOf returns the encoding that Redis would choose for a collection's current contents.
 func encodingOf(c *collection.Collection) string {
 	switch {
+	case c.Type() == collection.Stream:
+		return "stream"
 	case isIntSet(c):
 		return "intset"
 	case fitsListpack(c):

@@ -28,7 +28,7 @@ const (
 // collectionCommands returns the commands that need feature.Collections.
 func collectionCommands() []Command {
 	all := slices.Concat(hashCommands(), listCommands(), setCommands(), sortedSetCommands(), rangeCommands(),
-		algebraCommands(), sortCommands(), hyperLogLogCommands(), blockingCommands())
+		algebraCommands(), sortCommands(), hyperLogLogCommands(), blockingCommands(), streamCommands())
 	for i := range all {
 		all[i].Level, all[i].typed, all[i].sameKey = feature.Collections, true, all[i].Keys != oneKey
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/stream"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -43,6 +44,10 @@ func AppendCollection(dst []byte, t collection.Type, value []byte) ([]byte, erro
 		switch dst = append(dst, separator); {
 		case object:
 			dst = appendString(append(AppendText(dst, e.Name), ':'), e.Value)
+		case t == collection.Stream:
+			if dst, err = appendStreamItem(dst, e); err != nil {
+				return dst, err
+			}
 		case t == collection.Hash:
 			dst = append(appendString(startPair(dst, e.Name), e.Value), ']')
 		case t == collection.SortedSet:
@@ -93,6 +98,9 @@ func ParseCollection(t collection.Type, doc []byte, limit int) ([]byte, error) {
 	if err == nil && list.Len() == 0 {
 		value, err = collection.Encode(t, pending)
 	}
+	if err == nil && t == collection.Stream {
+		err = stream.Validate(pending)
+	}
 	if err == nil && len(value) > limit {
 		err = tooLarge(t, limit)
 	}
@@ -106,6 +114,9 @@ func tooLarge(t collection.Type, limit int) error {
 var errNotPair = errors.New("want an array of two values")
 
 func (d decoder) element(t collection.Type, bracketed bool) (e collection.Element, err error) {
+	if t == collection.Stream {
+		return d.streamItem()
+	}
 	if bracketed && !d.consume(json.Delim('[')) {
 		return e, errNotPair
 	}

@@ -6,6 +6,7 @@
 //   - A hash or map is an object. If a name is not text, or the only name is b64 or error, it is an
 //     array of [name, value] pairs instead.
 //   - A list or set is an array, and a sorted set an array of [member, score] pairs.
+//   - A stream is an array of objects, one for each stored element.
 //   - An error inside a reply is {"error":"..."}.
 //
 // The parsers expect valid UTF-8 without unpaired surrogates, which encoding/json would replace.

@@ -3,12 +3,17 @@ package resp
 import "bytes"
 
 // Replies travel between nodes in a portable form, because the node that computes one does not know
-// the client's protocol version. It is RESP3, plus two distinctions that only RESP2 makes:
+// the client's protocol version. It is RESP3, plus the distinctions that only RESP2 makes:
 //
 //   - *-1 is a null array.
 //   - &n starts an array of n two-element arrays of scalars, which RESP2 flattens.
+//   - @n starts a map of n pairs, each preceded by ^2, which RESP2 writes as an array of arrays.
 
-const pairsMarker = '&'
+const (
+	pairsMarker      = '&'
+	nestedMapMarker  = '@'
+	nestedPairMarker = '^'
+)
 
 // transcode writes a reply that is in the portable form.
 func (w *Writer) transcode(reply []byte) {
@@ -31,6 +36,10 @@ func (w *Writer) transcode(reply []byte) {
 		case marker == pairsMarker:
 			w.aggregate('*', n, 2*n)
 			flatten = n
+		case marker == nestedMapMarker:
+			w.nestedMapHeader(n)
+		case marker == nestedPairMarker:
+			w.nestedPairHeader()
 		case w.RESP3:
 			w.Raw(reply[:end])
 		case marker == '*' && flatten > 0:

@@ -12,7 +12,8 @@ func FuzzPortable(f *testing.F) {
 	f.Add([]byte("=1\r\nx\r\n*-1\r\n"), math.Inf(-1))
 	f.Fuzz(func(t *testing.T, text []byte, score float64) {
 		name, number := Bulk(text), Double(score)
-		v := Array(Pairs(name, number, name, Null()), Array(name, number), Pairs(), NullArray(), Map(name, Set(Int(1))))
+		v := Array(Pairs(name, number, name, Null()), Array(name, number), Pairs(), NullArray(), Map(name, Set(Int(1))),
+			NestedMap(name, Array(Pairs(name, number), NestedMap()), name, NullArray()))
 		for _, resp3 := range []bool{false, true} {
 			Encoded(text).AppendAs(nil, resp3)
 			if got, want := Encoded(v.Append(nil)).AppendAs(nil, resp3), v.AppendAs(nil, resp3); !bytes.Equal(got, want) {

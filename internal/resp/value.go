@@ -40,6 +40,7 @@ const (
 	kindMap
 	kindSet
 	kindPairs
+	kindNestedMap
 	kindDouble
 	kindNullArray
 	kindEncoded
@@ -81,6 +82,9 @@ func Array(items ...Value) Value { return Value{kind: kindArray, items: items} }
 
 // Map returns a map of alternating keys and values, which is an array in RESP2.
 func Map(pairs ...Value) Value { return Value{kind: kindMap, items: pairs} }
+
+// NestedMap is like Map, but in RESP2 each key and its value form an array of their own.
+func NestedMap(pairs ...Value) Value { return Value{kind: kindNestedMap, items: pairs} }
 
 // Set returns a set, which is an array in RESP2.
 func Set(members ...Value) Value { return Value{kind: kindSet, items: members} }

@@ -73,6 +73,9 @@ func (w *Writer) Value(v Value) {
 	case kindPairs:
 		w.pairs(v.items)
 		return
+	case kindNestedMap:
+		w.nestedMap(v.items)
+		return
 	case kindEncoded:
 		if w.portable {
 			w.Raw(v.data)
@@ -108,6 +111,32 @@ func (w *Writer) pairs(items []Value) {
 			w.Array(2)
 		}
 		w.Value(items[i])
+	}
+}
+
+func (w *Writer) nestedMap(items []Value) {
+	w.nestedMapHeader(len(items) / 2)
+	for i := range items {
+		if i%2 == 0 {
+			w.nestedPairHeader()
+		}
+		w.Value(items[i])
+	}
+}
+
+func (w *Writer) nestedMapHeader(n int) {
+	marker := byte('%')
+	if w.portable {
+		marker = nestedMapMarker
+	}
+	w.aggregate(marker, n, n)
+}
+
+func (w *Writer) nestedPairHeader() {
+	if w.portable {
+		w.header(nestedPairMarker, 2)
+	} else if !w.RESP3 {
+		w.Array(2)
 	}
 }
 
