@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/collection/pagestest"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/resp"
 )
 
@@ -115,8 +118,8 @@ func compareStreams(t *testing.T, protocol string, keys []string, ours func(args
 }
 
 // runHandlers returns a function that runs commands directly, on any number of keys.
-func runHandlers(resp3 bool) func(words ...string) string {
-	ks, commands := mapKeyspace{}, newTable()
+func runHandlers(ks command.Keyspace, resp3 bool) func(words ...string) string {
+	commands := newTable()
 	return func(words ...string) string {
 		args := bytes.Split([]byte(strings.Join(words, " ")), []byte(" "))
 		r, err := commands.Find(args)
@@ -127,6 +130,14 @@ func runHandlers(resp3 bool) func(words ...string) string {
 	}
 }
 
+// streamPages is a Keyspace that moves streams into pages.
+type streamPages struct {
+	mapKeyspace
+	pages *pagestest.Pages
+}
+
+func (s streamPages) Pages() collection.Pages { return s.pages }
+
 func TestStreamsMatchRedis(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"2", "3"} {
@@ -136,9 +147,10 @@ func TestStreamsMatchRedis(t *testing.T) {
 			c.do(t, "HELLO", protocol)
 			compareStreams(t, protocol, []string{"x"}, func(args ...string) string { return c.do(t, args...) })
 		})
-		t.Run("handlers,RESP"+protocol, func(t *testing.T) {
+		t.Run("pages,RESP"+protocol, func(t *testing.T) {
 			t.Parallel()
-			compareStreams(t, protocol, append(slices.Repeat([]string{"x", "y"}, 10), "text"), runHandlers(protocol == "3"))
+			ks := streamPages{mapKeyspace{}, pagestest.New(collection.Limits{Soft: 100, Hard: 400}, 256)}
+			compareStreams(t, protocol, append(slices.Repeat([]string{"x", "y"}, 10), "text"), runHandlers(ks, protocol == "3"))
 		})
 	}
 }
@@ -146,7 +158,7 @@ func TestStreamsMatchRedis(t *testing.T) {
 func TestBlockingPopsMatchRedisInMulti(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"2", "3"} {
-		theirs, ours := dialRaw(t, "unix", redisServer(t)), runHandlers(protocol == "3")
+		theirs, ours := dialRaw(t, "unix", redisServer(t)), runHandlers(mapKeyspace{}, protocol == "3")
 		theirs.do(t, "HELLO", protocol)
 		draw := rand.New(rand.NewPCG(*drawSeed, 0))
 		for i := range 1_000 {

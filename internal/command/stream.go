@@ -84,6 +84,13 @@ func (s streamKey) save(ks Keyspace) {
 	s.object.save(ks)
 }
 
+// prepare does the part of save that can fail, so that several streams are saved together or not at all.
+func (s streamKey) prepare(ks Keyspace) {
+	if s.Flush(); s.object.Changed() {
+		abortIf(s.object.Prepare(pagesOf(ks)))
+	}
+}
+
 func subcommandSyntaxError(container string, args [][]byte) error {
 	return resp.Error(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%.128s'. Try %s HELP.", args[1], container))
 }
@@ -145,33 +152,10 @@ func parseIDInterval(start, end []byte) (low, high stream.ID, err error) {
 
 func idReply(id stream.ID) resp.Value { return resp.Bulk(id.Append(nil)) }
 
-// replyBudget reserves the memory of a reply that is built piece by piece. After a failure, err stays
-// set and the pieces are incomplete.
-type replyBudget struct {
-	ks              Keyspace
-	total, reserved int64
-	err             error
-}
-
-// take accounts for elements and extra bytes, and reports whether they fit.
-func (b *replyBudget) take(elements, extra int) bool {
-	b.total += int64(elements)*elementBytes + int64(extra)
-	switch {
-	case b.err != nil:
-	case b.total > maxTemporary:
-		b.err = errTooMany
-	case b.total-b.reserved >= minReserved:
-		b.err, b.reserved = reserve(b.ks, 0, b.total-b.reserved), b.total
-	}
-	return b.err == nil
-}
-
 // entry returns the reply for an entry: its ID, and its fields and values.
-func (b *replyBudget) entry(e stream.Entry) resp.Value {
+func (m *meter) entry(e stream.Entry) resp.Value {
 	count, size := e.Size()
-	if !b.take(count/2, size) {
-		return resp.Null()
-	}
+	m.add(count/2, size)
 	fields := make([]resp.Value, count)
 	for i, field := range e.Fields() {
 		fields[i] = resp.Bulk(field)
@@ -180,15 +164,11 @@ func (b *replyBudget) entry(e stream.Entry) resp.Value {
 }
 
 // showAll returns a reply for each record of a range.
-func showAll[R stream.Record](b *replyBudget, records stream.Range[R], show func(R) resp.Value) []resp.Value {
-	if !b.take(2*records.Len(), 0) {
-		return nil
-	}
+func showAll[R stream.Record](m *meter, records stream.Range[R], show func(R) resp.Value) []resp.Value {
+	m.add(2*records.Len(), 0)
 	items := make([]resp.Value, 0, records.Len())
 	for r := range records.All() {
-		if items = append(items, show(r)); b.err != nil {
-			break
-		}
+		items = append(items, show(r))
 	}
 	return items
 }
@@ -232,13 +212,13 @@ func xRange(from side) Handler {
 		case count <= 0:
 			return resp.NullArray(), nil
 		}
-		b := &replyBudget{ks: ks}
+		m := &meter{ks: ks}
 		if from == head {
-			items := showAll(b, s.Entries(low, high).Head(count), b.entry)
-			return resp.Array(items...), b.err
+			items := showAll(m, s.Entries(low, high).Head(count), m.entry)
+			return resp.Array(items...), nil
 		}
-		items := showAll(b, s.Entries(low, high).Tail(count), b.entry)
+		items := showAll(m, s.Entries(low, high).Tail(count), m.entry)
 		slices.Reverse(items)
-		return resp.Array(items...), b.err
+		return resp.Array(items...), nil
 	})
 }

@@ -13,8 +13,8 @@ func (p properties) add(name string, value resp.Value) properties {
 }
 
 // describe returns a map, and accounts for its memory.
-func (b *replyBudget) describe(p properties) resp.Value {
-	b.take(len(p)/2, 0)
+func (m *meter) describe(p properties) resp.Value {
+	m.add(len(p)/2, 0)
 	return resp.Map(p...)
 }
 
@@ -56,7 +56,7 @@ func xInfoStream(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Null(), err
 	}
-	b, progress, entries := &replyBudget{ks: ks}, s.Progress(), s.AllEntries()
+	m, progress, entries := &meter{ks: ks}, s.Progress(), s.AllEntries()
 	units := (entries.Len() + trimUnit - 1) / trimUnit // there is no radix tree, but clients parse its size
 	p := properties{}.add("length", resp.Int(entries.Len())).
 		add("radix-tree-keys", resp.Int(units)).
@@ -68,35 +68,35 @@ func xInfoStream(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if len(args) == 3 {
 		first, last := resp.Null(), resp.Null()
 		if entries.Len() > 0 {
-			first, last = b.entry(entries.At(0)), b.entry(entries.At(entries.Len()-1))
+			first, last = m.entry(entries.At(0)), m.entry(entries.At(entries.Len()-1))
 		}
 		p = p.add("groups", resp.Int(s.Groups().Len())).add("first-entry", first).add("last-entry", last)
-		return resp.Map(p...), b.err
+		return resp.Map(p...), nil
 	}
 	count, err := parseFullCount(args)
 	if err != nil {
 		return resp.Null(), err
 	}
-	p = p.add("entries", resp.Array(showAll(b, entries.Head(count), b.entry)...))
-	groups := showAll(b, s.Groups(), func(g stream.Group) resp.Value {
-		return b.describe(properties{}.add("name", resp.Bulk(g.Name)).addProgress(&progress, g).addDeliveries(b, s, g, count))
+	p = p.add("entries", resp.Array(showAll(m, entries.Head(count), m.entry)...))
+	groups := showAll(m, s.Groups(), func(g stream.Group) resp.Value {
+		return m.describe(properties{}.add("name", resp.Bulk(g.Name)).addProgress(&progress, g).addDeliveries(m, s, g, count))
 	})
-	return resp.Map(p.add("groups", resp.Array(groups...))...), b.err
+	return resp.Map(p.add("groups", resp.Array(groups...))...), nil
 }
 
 // addDeliveries adds a group's pending entries and consumers, for XINFO STREAM FULL.
-func (p properties) addDeliveries(b *replyBudget, s streamKey, g stream.Group, count int64) properties {
+func (p properties) addDeliveries(m *meter, s streamKey, g stream.Group, count int64) properties {
 	all := s.PendingIn(g.Name, stream.ID{}, stream.MaxID)
-	pending := showAll(b, all.Head(count), func(p stream.Pending) resp.Value {
-		b.take(1, len(p.Consumer))
+	pending := showAll(m, all.Head(count), func(p stream.Pending) resp.Value {
+		m.add(1, len(p.Consumer))
 		return resp.Array(idReply(p.ID), resp.Bulk(p.Consumer), resp.Int(p.DeliveredAt), resp.Int(p.Deliveries))
 	})
-	consumers := showAll(b, s.Consumers(g.Name), func(c stream.Consumer) resp.Value {
+	consumers := showAll(m, s.Consumers(g.Name), func(c stream.Consumer) resp.Value {
 		owned := allPendingFor(s, c)
-		pending := showAll(b, owned.Head(count), func(p stream.Pending) resp.Value {
+		pending := showAll(m, owned.Head(count), func(p stream.Pending) resp.Value {
 			return resp.Array(idReply(p.ID), resp.Int(p.DeliveredAt), resp.Int(p.Deliveries))
 		})
-		return b.describe(properties{}.add("name", resp.Bulk(c.Name)).
+		return m.describe(properties{}.add("name", resp.Bulk(c.Name)).
 			add("seen-time", resp.Int(c.SeenAt)).
 			add("active-time", resp.Int(c.ActiveAt)).
 			add("pel-count", resp.Int(owned.Len())).
@@ -110,14 +110,14 @@ func xInfoGroups(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Null(), err
 	}
-	b, progress := &replyBudget{ks: ks}, s.Progress()
-	groups := showAll(b, s.Groups(), func(g stream.Group) resp.Value {
-		return b.describe(properties{}.add("name", resp.Bulk(g.Name)).
+	m, progress := &meter{ks: ks}, s.Progress()
+	groups := showAll(m, s.Groups(), func(g stream.Group) resp.Value {
+		return m.describe(properties{}.add("name", resp.Bulk(g.Name)).
 			add("consumers", resp.Int(s.Consumers(g.Name).Len())).
 			add("pending", resp.Int(s.PendingIn(g.Name, stream.ID{}, stream.MaxID).Len())).
 			addProgress(&progress, g))
 	})
-	return resp.Array(groups...), b.err
+	return resp.Array(groups...), nil
 }
 
 func xInfoConsumers(ks Keyspace, args [][]byte) (resp.Value, error) {
@@ -125,16 +125,16 @@ func xInfoConsumers(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Null(), err
 	}
-	b := &replyBudget{ks: ks}
-	consumers := showAll(b, s.Consumers(args[3]), func(c stream.Consumer) resp.Value {
+	m := &meter{ks: ks}
+	consumers := showAll(m, s.Consumers(args[3]), func(c stream.Consumer) resp.Value {
 		inactive := int64(stream.Unknown)
 		if c.ActiveAt != stream.Unknown {
 			inactive = elapsed(c.ActiveAt, ks.Now())
 		}
-		return b.describe(properties{}.add("name", resp.Bulk(c.Name)).
+		return m.describe(properties{}.add("name", resp.Bulk(c.Name)).
 			add("pending", resp.Int(allPendingFor(s, c).Len())).
 			add("idle", resp.Int(elapsed(c.SeenAt, ks.Now()))).
 			add("inactive", resp.Int(inactive)))
 	})
-	return resp.Array(consumers...), b.err
+	return resp.Array(consumers...), nil
 }

@@ -95,16 +95,16 @@ func xPending(ks Keyspace, args [][]byte) (resp.Value, error) {
 		candidates = candidates.Head(q.count)
 	}
 	var items []resp.Value
-	b := &replyBudget{ks: ks}
+	m := &meter{ks: ks}
 	for p := range candidates.All() {
 		if idle := elapsed(p.DeliveredAt, ks.Now()); idle >= q.minIdle {
 			items = append(items, resp.Array(idReply(p.ID), resp.Bulk(p.Consumer), resp.Int(idle), resp.Int(p.Deliveries)))
-			if !b.take(3, len(p.Consumer)) || int64(len(items)) == q.count {
+			if m.add(3, len(p.Consumer)); int64(len(items)) == q.count {
 				break
 			}
 		}
 	}
-	return resp.Array(items...), b.err
+	return resp.Array(items...), nil
 }
 
 func pendingSummary(ks Keyspace, args [][]byte) (resp.Value, error) {
@@ -117,13 +117,14 @@ func pendingSummary(ks Keyspace, args [][]byte) (resp.Value, error) {
 		return resp.Array(resp.Int(0), resp.Null(), resp.Null(), resp.NullArray()), nil
 	}
 	var owners []resp.Value
-	b := &replyBudget{ks: ks}
+	m := &meter{ks: ks}
 	for c := range s.Consumers(g.Name).All() {
-		if n := allPendingFor(s, c).Len(); n > 0 && b.take(2, len(c.Name)) {
+		if n := allPendingFor(s, c).Len(); n > 0 {
+			m.add(2, len(c.Name))
 			owners = append(owners, resp.Array(resp.Bulk(c.Name), resp.String(strconv.Itoa(n))))
 		}
 	}
-	return resp.Array(resp.Int(all.Len()), idReply(all.At(0).ID), idReply(all.At(all.Len()-1).ID), resp.Array(owners...)), b.err
+	return resp.Array(resp.Int(all.Len()), idReply(all.At(0).ID), idReply(all.At(all.Len()-1).ID), resp.Array(owners...)), nil
 }
 
 func allPendingFor(s streamKey, c stream.Consumer) stream.Range[stream.Pending] {
@@ -132,7 +133,7 @@ func allPendingFor(s streamKey, c stream.Consumer) stream.Range[stream.Pending] 
 
 // claim is a call of XCLAIM or XAUTOCLAIM.
 type claim struct {
-	replyBudget
+	meter
 	consumer      []byte
 	minIdle       int64
 	deliveredAt   int64
@@ -143,7 +144,7 @@ type claim struct {
 
 func newClaim(ks Keyspace, args [][]byte, command string) (*claim, error) {
 	minIdle, err := parseAtLeast(args[4], math.MinInt64, resp.Error("ERR Invalid min-idle-time argument for "+command))
-	return &claim{replyBudget: replyBudget{ks: ks}, consumer: args[3], minIdle: minIdle, deliveredAt: ks.Now(), deliveries: -1}, err
+	return &claim{meter: meter{ks: ks}, consumer: args[3], minIdle: minIdle, deliveredAt: ks.Now(), deliveries: -1}, err
 }
 
 func (c *claim) isIdle(p stream.Pending) bool { return elapsed(p.DeliveredAt, c.ks.Now()) >= c.minIdle }
@@ -164,13 +165,9 @@ func (c *claim) transfer(s streamKey, p stream.Pending, e stream.Entry) {
 	}
 }
 
-// finish saves the stream, unless the reply is too large.
-func (c *claim) finish(s streamKey, group []byte) error {
-	if c.err == nil {
-		s.Touch(group, c.consumer, c.ks.Now(), len(c.claimed) > 0)
-		s.save(c.ks)
-	}
-	return c.err
+func (c *claim) save(s streamKey, group []byte) {
+	s.Touch(group, c.consumer, c.ks.Now(), len(c.claimed) > 0)
+	s.save(c.ks)
 }
 
 // parseOptions reads the options of XCLAIM, and returns its LASTID.
@@ -236,7 +233,8 @@ func xClaim(ks Keyspace, args [][]byte) (resp.Value, error) {
 			c.transfer(s, p, e)
 		}
 	}
-	return resp.Array(c.claimed...), c.finish(s, g.Name)
+	c.save(s, g.Name)
+	return resp.Array(c.claimed...), nil
 }
 
 // autoClaimAttempts is how many pending entries XAUTOCLAIM examines per unit of COUNT.
@@ -283,18 +281,19 @@ func xAutoClaim(ks Keyspace, args [][]byte) (resp.Value, error) {
 	var deleted []resp.Value
 	attempts := count * autoClaimAttempts
 	for p := range s.PendingIn(g.Name, start, stream.MaxID).Head(attempts + 1).All() {
-		if attempts == 0 || int64(len(c.claimed)+len(deleted)) == count || c.err != nil {
+		if attempts == 0 || int64(len(c.claimed)+len(deleted)) == count {
 			cursor = p.ID
 			break
 		}
 		attempts--
 		if e, exists := s.Entry(p.ID); !exists {
-			c.take(2, 0)
+			c.add(2, 0)
 			s.Acknowledge(g.Name, p.ID)
 			deleted = append(deleted, idReply(p.ID))
 		} else if c.isIdle(p) {
 			c.transfer(s, p, e)
 		}
 	}
-	return resp.Array(idReply(cursor), resp.Array(c.claimed...), resp.Array(deleted...)), c.finish(s, g.Name)
+	c.save(s, g.Name)
+	return resp.Array(idReply(cursor), resp.Array(c.claimed...), resp.Array(deleted...)), nil
 }

@@ -163,29 +163,24 @@ func (c *readCall) run(ks Keyspace, args [][]byte) (resp.Value, error) {
 		return resp.Null(), err
 	}
 	var found []resp.Value
-	b := &replyBudget{ks: ks}
+	m := &meter{ks: ks}
 	for i, s := range sources {
 		var entries []resp.Value
 		history := c.grouped && s.after != stream.MaxID
 		switch {
 		case history:
-			entries = c.redeliver(b, s)
+			entries = c.redeliver(m, s)
 		case c.grouped:
-			entries = c.deliver(b, s)
+			entries = c.deliver(m, s)
 		case s.exists:
-			entries = showAll(b, s.After(s.after).Head(c.count), b.entry)
-		}
-		if b.err != nil {
-			return resp.Null(), b.err
+			entries = showAll(m, s.After(s.after).Head(c.count), m.entry)
 		}
 		if history || len(entries) > 0 {
 			found = append(found, resp.Bulk(c.keys[i]), resp.Array(entries...))
 		}
 	}
 	if c.grouped {
-		for _, s := range sources {
-			s.save(ks)
-		}
+		saveSources(ks, sources)
 	}
 	if len(found) > 0 {
 		return resp.NestedMap(found...), nil
@@ -194,6 +189,20 @@ func (c *readCall) run(ks Keyspace, args [][]byte) (resp.Value, error) {
 		w.Block(c.keys, c.pinned(args, sources))
 	}
 	return resp.NullArray(), nil
+}
+
+// saveSources saves each stream once, even if its key is repeated.
+func saveSources(ks Keyspace, sources []readSource) {
+	for _, s := range sources[1:] {
+		s.prepare(ks)
+	}
+	saved := map[*object]bool{}
+	for _, s := range sources {
+		if !saved[s.object] {
+			saved[s.object] = true
+			s.save(ks)
+		}
+	}
 }
 
 // pinned returns args with each $ replaced by the ID that it stands for now.
@@ -209,15 +218,15 @@ func (c *readCall) pinned(args [][]byte, sources []readSource) [][]byte {
 }
 
 // deliver returns entries that the group has not seen, and makes them pending for the consumer.
-func (c *readCall) deliver(b *replyBudget, s readSource) []resp.Value {
+func (c *readCall) deliver(m *meter, s readSource) []resp.Value {
 	g, _ := s.Group(c.group)
-	now, progress := b.ks.Now(), s.Progress()
-	entries := showAll(b, s.After(g.LastID).Head(c.count), func(e stream.Entry) resp.Value {
+	now, progress := m.ks.Now(), s.Progress()
+	entries := showAll(m, s.After(g.LastID).Head(c.count), func(e stream.Entry) resp.Value {
 		progress.Advance(&g, e.ID)
 		if !c.noAck {
-			b.assign(s.streamKey, stream.Pending{Group: c.group, Consumer: c.consumer, ID: e.ID, DeliveredAt: now, Deliveries: 1})
+			m.assign(s.streamKey, stream.Pending{Group: c.group, Consumer: c.consumer, ID: e.ID, DeliveredAt: now, Deliveries: 1})
 		}
-		return b.entry(e)
+		return m.entry(e)
 	})
 	s.Put(g)
 	s.Touch(c.group, c.consumer, now, len(entries) > 0 && !c.noAck)
@@ -225,24 +234,23 @@ func (c *readCall) deliver(b *replyBudget, s readSource) []resp.Value {
 }
 
 // redeliver returns the consumer's pending entries. Deleted ones have no fields.
-func (c *readCall) redeliver(b *replyBudget, s readSource) []resp.Value {
-	now := b.ks.Now()
+func (c *readCall) redeliver(m *meter, s readSource) []resp.Value {
+	now := m.ks.Now()
 	s.Touch(c.group, c.consumer, now, false)
 	low, _ := s.after.Next()
-	return showAll(b, s.PendingFor(c.group, c.consumer, low, stream.MaxID).Head(c.count), func(p stream.Pending) resp.Value {
+	return showAll(m, s.PendingFor(c.group, c.consumer, low, stream.MaxID).Head(c.count), func(p stream.Pending) resp.Value {
 		e, ok := s.Entry(p.ID)
 		if !ok {
 			return resp.Array(idReply(p.ID), resp.NullArray())
 		}
 		p.DeliveredAt, p.Deliveries = now, stream.Increment(p.Deliveries)
-		b.assign(s.streamKey, p)
-		return b.entry(e)
+		m.assign(s.streamKey, p)
+		return m.entry(e)
 	})
 }
 
 // assign stores a pending entry, and accounts for its two elements, which repeat the names.
-func (b *replyBudget) assign(s streamKey, p stream.Pending) {
-	if b.take(2, 4*(len(p.Group)+len(p.Consumer))) {
-		s.Assign(p)
-	}
+func (m *meter) assign(s streamKey, p stream.Pending) {
+	m.add(2, 4*(len(p.Group)+len(p.Consumer)))
+	s.Assign(p)
 }

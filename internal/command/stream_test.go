@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/collection/pagestest"
 	"github.com/thunderdb/thunderdb/internal/stream"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -61,6 +62,56 @@ func TestOversizedStreamReplyChangesNothing(t *testing.T) {
 	} {
 		if got := w.run(t, line); got != "-"+string(errTooMany) || w.entries["k"] != before {
 			t.Errorf("%.30s: got %.80q, or the stream changed", line, got)
+		}
+	}
+}
+
+type pagedWaiter struct {
+	*fakeWaiter
+	pages *pagestest.Pages
+}
+
+func (w pagedWaiter) Pages() collection.Pages { return w.pages }
+
+func TestLargeStreamCommandsUseFewPages(t *testing.T) {
+	t.Parallel()
+	const entries, maxPages = 50_000, 40
+	c := collection.New(collection.Stream)
+	elements := []collection.Element{stream.Meta{LastID: stream.ID{Millis: entries}, EntriesAdded: entries}.Element()}
+	for i := range uint64(entries) {
+		elements = append(elements, stream.NewEntry(stream.ID{Millis: i + 1}, [][]byte{{'f'}, {'v'}}).Element())
+	}
+	c.Splice(0, 0, elements...)
+	w := pagedWaiter{newFakeWaiter(), pagestest.New(collection.Limits{Soft: 4096, Hard: 1 << 20}, 2048)}
+	(&object{Collection: c, key: []byte("k")}).save(w)
+	runLine(t, w, "XGROUP CREATE k g 0")
+	runLine(t, w, "XREADGROUP GROUP g c COUNT 20000 STREAMS k >")
+	if pages, _ := w.pages.Live(collection.TreeOf(w.entries["k"])); pages < 20*maxPages {
+		t.Fatalf("the stream has only %d pages", pages)
+	}
+	for _, test := range []struct{ line, want string }{
+		{"XADD k MAXLEN 50000 * f v", "50000-1"},
+		{"XLEN k", ":50000"},
+		{"XREVRANGE k 30000 - COUNT 1", "*1 *2 30000-0"},
+		{"XREAD COUNT 1 STREAMS k 40000", "*1 *2 k *1 *2 40001-0"},
+		{"XREADGROUP GROUP g d COUNT 1 STREAMS k >", "*1 *2 k *1 *2 20001-0"},
+		{"XREADGROUP GROUP g c COUNT 1 STREAMS k 7000", "*1 *2 k *1 *2 7001-0"},
+		{"XACK k g 9000", ":1"},
+		{"XDEL k 25000", ":1"},
+		{"XCLAIM k g d 0 500 JUSTID", "*1 500-0"},
+		{"XAUTOCLAIM k g d 0 12000 COUNT 1 JUSTID", "*3 12001-0 *1 12000-0"},
+		{"XPENDING k g", "*4 :20000 1-0 20001-0 *2 *2 c 19997 *2 d 3"},
+		{"XPENDING k g 600 + 1 d", "*1 *4 12000-0 d"},
+		{"XINFO STREAM k FULL", "*18 length :49999"},
+	} {
+		read := map[collection.PageID]bool{}
+		w.pages.Writes, w.pages.OnRead = 0, func(id collection.PageID, data []byte) ([]byte, error) {
+			read[id] = true
+			return data, nil
+		}
+		got := strings.Join(runLine(t, w, test.line), " ")
+		if !strings.HasPrefix(got, test.want) || len(read)+w.pages.Writes > maxPages {
+			t.Errorf("%s: got %.80q, want %q; %d pages read and %d writes", test.line, got, test.want, len(read), w.pages.Writes)
 		}
 	}
 }

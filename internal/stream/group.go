@@ -44,6 +44,7 @@ func (s *Stream) Touch(group, name []byte, now int64, succeeded bool) {
 
 // DeleteConsumer immediately removes a consumer and its pending entries, and returns their number.
 func (s *Stream) DeleteConsumer(group, name []byte) int {
+	const batch = 256 // limits the names that are held at once
 	owned := func() Range[Owner] { return under(s, prefix(kindOwner, group, name), decodeOwner) }
 	total := owned().Len()
 	for done := 0; done < total; done += batch {

@@ -12,9 +12,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 )
 
-// batch is the most elements that are decoded at once.
-const batch = 256
-
 // Stream is a view of a collection of type collection.Stream, for the duration of one command.
 //
 // Changes to single groups, consumers and pending entries are buffered until Flush, so a command can
@@ -129,11 +126,12 @@ func (r Range[R]) Tail(n int64) Range[R] {
 // All yields the records in order.
 func (r Range[R]) All() iter.Seq[R] {
 	return func(yield func(R) bool) {
-		for from := r.from; from < r.to; from += batch {
-			for _, e := range r.c.Slice(from, min(from+batch, r.to)) {
-				if !yield(r.decode(e)) {
-					return
-				}
+		if r.Len() == 0 {
+			return
+		}
+		for e := range r.c.Range(r.from, r.to) {
+			if !yield(r.decode(e)) {
+				return
 			}
 		}
 	}
