@@ -30,6 +30,7 @@ func TestStreamReplies(t *testing.T) {
 		{"XADD k 1 f v; XDEL k 1", "XSETID k 0", "-ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"},
 		{"XADD k 2 f v", "XSETID k 1", "-ERR The ID specified in XSETID is smaller than the target stream top item"},
 		{many, "XTRIM k MAXLEN ~ 51", ":200"},
+		{many + "XTRIM k MAXLEN 320", "XTRIM k MAXLEN ~ 200", ":70"},
 		{many, "XTRIM k MAXLEN ~ 0", ":350"},
 		{many, "XTRIM k MAXLEN ~ 0 LIMIT 199", ":100"},
 		{many, "XTRIM k MINID ~ 1000-299", ":200"},

@@ -90,8 +90,9 @@ func (o *trimOptions) trim(s streamKey) int {
 		} else if o.limit > 0 {
 			n = min(n, o.limit)
 		}
-		if n < length { // the last unit may be smaller
-			n -= n % trimUnit
+		// Units are counted from the first entry ever added, so the first and last may be smaller.
+		if removed := max(0, s.EntriesAdded-length); n < length {
+			n = max(0, n-(removed+n)%trimUnit)
 		}
 	}
 	s.Trim(int(n))
