@@ -137,7 +137,7 @@ func (c *Collection) findPaged(name []byte) (e Element, index int) {
 		return e, -1
 	}
 	if e, index = c.tree.get(name); index >= 0 && c.typ == SortedSet {
-		index = c.tree.main.indexOf(&e)
+		index = c.tree.main.indexOf(&e, new(path))
 	}
 	return e, index
 }

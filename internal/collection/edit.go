@@ -1,6 +1,7 @@
 package collection
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -25,7 +26,7 @@ type edit struct {
 }
 
 // splice replaces the cells [from, to).
-func (b *btree) splice(from, to int, cells run) {
+func (b *btree) splice(from, to int, cells run, nodes *path) {
 	if from == to && cells.count == 0 {
 		return
 	}
@@ -36,7 +37,7 @@ func (b *btree) splice(from, to int, cells run) {
 	if b.root.count == 0 {
 		d = b.newDraft(0, cells.data, cells.totals)
 	} else {
-		d = b.editNode(b.root, b.level, edit{from, to, true, true}, cells)
+		d = b.editNode(b.root, b.level, edit{from, to, true, true}, cells, nodes)
 	}
 	var space [2 * entryHeader]byte
 	entries := b.pack(space[:0], d)
@@ -68,10 +69,10 @@ func (b *btree) newDraft(level int, items []byte, sum totals) draft {
 	return draft{totals: sum, data: data, slot: b.newSlot(bufferedPage{}), fill: b.pageSize}
 }
 
-func (b *btree) editNode(r ref, level int, e edit, cells run) draft {
-	var n node
-	if b.load(&n, r, level); level > 0 {
-		return b.editBranch(&n, r, e, cells)
+func (b *btree) editNode(r ref, level int, e edit, cells run, nodes *path) draft {
+	n := nodes.at(level)
+	if b.load(n, r, level); level > 0 {
+		return b.editBranch(n, r, e, cells, nodes)
 	}
 	removed := totals{count: e.to - e.from, bytes: len(n.items(e.from, e.to))}
 	if r.overflow {
@@ -81,7 +82,7 @@ func (b *btree) editNode(r ref, level int, e edit, cells run) draft {
 			b.freed = p.appendIDs(b.freed)
 		})
 	}
-	d := b.replace(&n, r, e.from, e.to, cells.data, removed, cells.totals)
+	d := b.replace(n, r, e.from, e.to, cells.data, removed, cells.totals)
 	d.fill = b.fillFor(e, r.count, n.offset(e.from)+len(cells.data))
 	return d
 }
@@ -107,7 +108,9 @@ func (b *btree) replace(n *node, r ref, from, to int, items []byte, removed, add
 	if !r.buffered {
 		d.slot = b.newSlot(bufferedPage{id: r.page, stored: n.data})
 	}
-	if head, tail := n.offset(from), n.offset(to); r.buffered && n.data[1] > 0 && tail-head == len(items) {
+	head, tail := n.offset(from), n.offset(to)
+	sameOffsets := n.data[1] > 0 && to == from+1 && tail-head == len(items) && b.entrySize(items) == len(items)
+	if sameOffsets && r.buffered {
 		d.data = n.data // no element refers to a branch
 		copy(d.data[head:], items)
 	} else {
@@ -117,10 +120,13 @@ func (b *btree) replace(n *node, r ref, from, to int, items []byte, removed, add
 		var next node
 		d.overflow = b.parse(&next, d.data, true).overflow
 	}
+	if sameOffsets {
+		n.data, n.totals = d.data, d.totals
+	}
 	return d
 }
 
-func (b *btree) editBranch(n *node, r ref, e edit, cells run) draft {
+func (b *btree) editBranch(n *node, r ref, e edit, cells run, nodes *path) draft {
 	start := e.from
 	if e.from == e.to { // an insertion between two children extends the first
 		start--
@@ -142,7 +148,7 @@ func (b *btree) editBranch(n *node, r ref, e edit, cells run) draft {
 		if inner.to-inner.from == child.count && cells.count == 0 {
 			b.drop(child, level)
 		} else {
-			d = b.merge(d, b.editNode(child, level, inner, cells))
+			d = b.merge(d, b.editNode(child, level, inner, cells, nodes))
 		}
 		removed.include(child.totals)
 		base, cells = base+child.count, run{}
@@ -256,6 +262,4 @@ func (b *btree) drop(r ref, level int) {
 }
 
 // join returns the concatenation of three slices.
-func join(a, b, c []byte) []byte {
-	return append(append(append(make([]byte, 0, len(a)+len(b)+len(c)), a...), b...), c...)
-}
+func join(a, b, c []byte) []byte { return bytes.Join([][]byte{a, b, c}, nil) }

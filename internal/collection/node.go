@@ -99,6 +99,7 @@ func (l *layout) entrySize(entry []byte) int {
 // the stack.
 type node struct {
 	data    []byte
+	totals  totals
 	size    int                // the number of items
 	offsets [usualItems]uint32 // of each item, and of the end
 	more    []uint32           // replaces offsets if that is too short
@@ -141,7 +142,8 @@ func (n *node) childAt(index int) (i, base int) {
 	return i, base
 }
 
-// load reads a page into n, and checks it against what its parent says.
+// load reads a page into n, and checks it against what its parent says. It does not parse the page
+// again if n already has it.
 func (b *btree) load(n *node, r ref, level int) {
 	var data []byte
 	if r.buffered {
@@ -152,9 +154,22 @@ func (b *btree) load(n *node, r ref, level int) {
 	if len(data) <= pageHeader || data[0] != b.tag || int(data[1]) != level {
 		b.damaged(r.page, "its header is wrong")
 	}
-	if b.parse(n, data, r.buffered) != r.totals {
+	if len(data) != len(n.data) || &data[0] != &n.data[0] || n.totals != r.totals {
+		n.totals = b.parse(n, data, r.buffered)
+	}
+	if n.totals != r.totals {
 		b.damaged(r.page, "its contents do not match its parent")
 	}
+}
+
+// path keeps the last node of each level, so that an edit after a search does not parse them again.
+type path [4]node
+
+func (p *path) at(level int) *node {
+	if level < len(p) {
+		return &p[level]
+	}
+	return new(node)
 }
 
 // parse finds the items of a page. If the page is malformed, the totals are zero, which match no ref.

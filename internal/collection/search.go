@@ -101,20 +101,19 @@ func (b *btree) descend(p *probe, n *node, base int) (ref, int) {
 
 // seek returns the number of cells before a probe, and the last of them if ok is set. That is always
 // the case if there is one, unless the tree is out of order.
-func (b *btree) seek(p *probe) (index int, last cell, ok bool) {
+func (b *btree) seek(p *probe, nodes *path) (index int, last cell, ok bool) {
 	if b.root.count == 0 {
 		return 0, last, false
 	}
-	var n node
 	r, base := b.root, 0
 	for level := b.level; level > 0; level-- {
-		b.load(&n, r, level)
-		r, base = b.descend(p, &n, base)
+		n := nodes.at(level)
+		b.load(n, r, level)
+		r, base = b.descend(p, n, base)
 	}
-	b.load(&n, r, 0)
-	i := p.index - base + 1
-	if p.kind != afterIndex {
-		i = b.firstAfter(p, &n, 0)
+	n, i := nodes.at(0), p.index-base+1
+	if b.load(n, r, 0); p.kind != afterIndex {
+		i = b.firstAfter(p, n, 0)
 	}
 	if i > 0 {
 		last, _ = b.cutCell(n.item(i - 1))
@@ -124,19 +123,19 @@ func (b *btree) seek(p *probe) (index int, last cell, ok bool) {
 
 // at returns the cell at an index.
 func (b *btree) at(index int) cell {
-	_, c, _ := b.seek(&probe{index: index})
+	_, c, _ := b.seek(&probe{index: index}, new(path))
 	return c
 }
 
 // search returns the number of cells before a probe.
 func (b *btree) search(p probe) int {
-	index, _, _ := b.seek(&p)
+	index, _, _ := b.seek(&p, new(path))
 	return index
 }
 
 // find returns the cell with a key and its index, or else the index at which it belongs.
-func (b *btree) find(key *probe) (c cell, index int, found bool) {
-	index, c, ok := b.seek(key)
+func (b *btree) find(key *probe, nodes *path) (c cell, index int, found bool) {
+	index, c, ok := b.seek(key, nodes)
 	if ok && c.rank == key.rank && b.equal(c.name, key.name) {
 		return c, index - 1, true
 	}
@@ -151,14 +150,14 @@ func (b *btree) prefetchPaths(count int, probeAt func(i int) probe) {
 	if count < 2 || b.level == 0 {
 		return
 	}
-	type path struct {
+	type descent struct {
 		probe
 		at   ref
 		base int
 	}
-	paths, ids := make([]path, count), make([]PageID, 0, count)
+	paths, ids := make([]descent, count), make([]PageID, 0, count)
 	for i := range paths {
-		paths[i] = path{probe: probeAt(i), at: b.root}
+		paths[i] = descent{probe: probeAt(i), at: b.root}
 	}
 	for level := b.level; level > 0; level-- {
 		var n node

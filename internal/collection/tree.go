@@ -55,7 +55,7 @@ func (t *tree) rebuild(elements []Element) {
 	t.id, t.buffer, t.blobs, t.freed = 0, nil, nil, nil
 	for _, b := range [...]*btree{&t.main, &t.scores} {
 		if b.root, b.level = (ref{}), 0; b.layout != nil {
-			b.splice(0, 0, b.encode(elements))
+			b.splice(0, 0, b.encode(elements), new(path))
 		}
 	}
 }
@@ -74,7 +74,7 @@ func (t *tree) appendRange(elements []Element, from, to int) []Element {
 func (t *tree) get(name []byte) (Element, int) {
 	b := t.byName()
 	key := b.keyOf(&Element{Name: name})
-	c, index, found := b.find(&key)
+	c, index, found := b.find(&key, new(path))
 	if !found {
 		return Element{}, -1
 	}
@@ -85,13 +85,19 @@ func (t *tree) get(name []byte) (Element, int) {
 }
 
 // indexOf returns the index of an element that must be in a B+tree.
-func (b *btree) indexOf(e *Element) int {
+func (b *btree) indexOf(e *Element, nodes *path) int {
 	key := b.keyOf(e)
-	_, index, found := b.find(&key)
+	_, index, found := b.find(&key, nodes)
 	if !found {
 		b.inconsistent()
 	}
 	return index
+}
+
+// discard removes an element that must be in a B+tree.
+func (b *btree) discard(e *Element, nodes *path) {
+	index := b.indexOf(e, nodes)
+	b.splice(index, index+1, run{}, nodes)
 }
 
 func (b *btree) prefetchElements(elements []Element) {
@@ -118,12 +124,13 @@ func (t *tree) prefetchRanks(names [][]byte) {
 }
 
 // store replaces the cells [from, to) with an element.
-func (b *btree) store(from, to int, rank uint64, e *Element) {
-	b.splice(from, to, b.add(run{data: make([]byte, 0, 32+min(len(e.Name)+len(e.Value), b.pageSize))}, rank, e))
+func (b *btree) store(from, to int, rank uint64, e *Element, nodes *path) {
+	b.splice(from, to, b.add(run{data: make([]byte, 0, 32+min(len(e.Name)+len(e.Value), b.pageSize))}, rank, e), nodes)
 }
 
 // put stores the elements that pass the filter, and returns their number.
 func (t *tree) put(filter Filter, elements []Element) (stored int) {
+	var nodes path
 	for i := range elements {
 		if i%prefetchGroup == 0 && len(elements) > 1 {
 			group := elements[i:min(i+prefetchGroup, len(elements))]
@@ -132,17 +139,17 @@ func (t *tree) put(filter Filter, elements []Element) (stored int) {
 				t.prefetchRanks(Names(group))
 			}
 		}
-		if t.putOne(filter, &elements[i]) {
+		if t.putOne(filter, &elements[i], &nodes) {
 			stored++
 		}
 	}
 	return stored
 }
 
-func (t *tree) putOne(filter Filter, e *Element) bool {
+func (t *tree) putOne(filter Filter, e *Element, nodes *path) bool {
 	b := t.byName()
 	key := b.keyOf(e)
-	c, from, exists := b.find(&key)
+	c, from, exists := b.find(&key, nodes)
 	old, to := Element{}, from
 	if exists {
 		old, to = b.withName(&c, e.Name), from+1
@@ -150,20 +157,20 @@ func (t *tree) putOne(filter Filter, e *Element) bool {
 	if !filter(*e, old, exists) {
 		return false
 	}
-	if b.store(from, to, key.rank, e); t.hasScores() {
+	if b.store(from, to, key.rank, e, nodes); t.hasScores() {
 		if exists {
-			index := t.main.indexOf(&old)
-			t.main.splice(index, index+1, run{})
+			t.main.discard(&old, nodes)
 		}
 		key = t.main.keyOf(e)
-		index := t.main.search(key)
-		t.main.store(index, index, key.rank, e)
+		index, _, _ := t.main.seek(&key, nodes)
+		t.main.store(index, index, key.rank, e, nodes)
 	}
 	return true
 }
 
 // delete removes the elements with the given names.
 func (t *tree) delete(names [][]byte) {
+	var nodes path
 	b := t.byName()
 	for i, name := range names {
 		if i%prefetchGroup == 0 {
@@ -172,14 +179,13 @@ func (t *tree) delete(names [][]byte) {
 			t.prefetchRanks(group)
 		}
 		key := b.keyOf(&Element{Name: name})
-		c, index, found := b.find(&key)
+		c, index, found := b.find(&key, &nodes)
 		if !found {
 			continue
 		}
-		if b.splice(index, index+1, run{}); t.hasScores() {
+		if b.splice(index, index+1, run{}, &nodes); t.hasScores() {
 			old := b.withName(&c, name)
-			index = t.main.indexOf(&old)
-			t.main.splice(index, index+1, run{})
+			t.main.discard(&old, &nodes)
 		}
 	}
 }
@@ -194,7 +200,7 @@ func (t *tree) splice(from, to int, elements []Element) {
 		if len(elements) > 0 {
 			cells = t.main.encode(elements)
 		}
-		t.main.splice(from, to, cells)
+		t.main.splice(from, to, cells, new(path))
 	case t.hasScores() && kept < (to-from)/2: // cheaper than looking up each removed member
 		t.rebuild(t.appendRange(append(t.appendRange(nil, 0, from), elements...), to, count))
 	default:
@@ -206,16 +212,16 @@ func (t *tree) splice(from, to int, elements []Element) {
 // remove deletes the elements [from, to).
 func (t *tree) remove(from, to int) {
 	const batch = 32 * prefetchGroup
+	var nodes path
 	for start := from; t.hasScores() && start < to; start += batch {
 		for group := range slices.Chunk(t.appendRange(nil, start, min(start+batch, to)), prefetchGroup) {
 			t.scores.prefetchElements(group)
 			for i := range group {
-				index := t.scores.indexOf(&group[i])
-				t.scores.splice(index, index+1, run{})
+				t.scores.discard(&group[i], &nodes)
 			}
 		}
 	}
-	t.main.splice(from, to, run{})
+	t.main.splice(from, to, run{}, &nodes)
 }
 
 func (t *tree) prefetchIndexes(indexes []int) {
