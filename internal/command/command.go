@@ -84,7 +84,7 @@ type Command struct {
 func define(name string, arity int, keys Keys, access Access, run Handler, summary string) Command {
 	return Command{
 		Spec:   Spec{Name: name, Arity: arity, Keys: keys, Summary: summary},
-		Access: access, Run: recovering(run), function: "redis " + name,
+		Access: access, Run: run, function: "redis " + name,
 	}
 }
 
@@ -107,5 +107,6 @@ func (c Command) foldable() Command {
 
 // All returns all commands.
 func All() []Command {
-	return slices.Concat(stringCommands(), numberCommands(), bitmapCommands(), keyCommands(), expireCommands(), collectionCommands())
+	return slices.Concat(stringCommands(), numberCommands(), bitmapCommands(), recovering(keyCommands()), expireCommands(),
+		recovering(collectionCommands()))
 }

@@ -19,17 +19,21 @@ func pagesOf(ks Keyspace) collection.Pages {
 	return nil
 }
 
-// recovering returns a handler that turns a collection.Abort into an error reply. Handlers therefore
-// write only after their last read of a collection.
-func recovering(run Handler) Handler {
-	return func(ks Keyspace, args [][]byte) (reply resp.Value) {
-		defer func() {
-			if r := recover(); r != nil {
-				reply = resp.Fail(collectionError(collection.Cause(r)))
-			}
-		}()
-		return run(ks, args)
+// recovering makes commands turn a collection.Abort into an error reply. Their handlers must write
+// only after their last read of a collection.
+func recovering(commands []Command) []Command {
+	for i := range commands {
+		run := commands[i].Run
+		commands[i].Run = func(ks Keyspace, args [][]byte) (reply resp.Value) {
+			defer func() {
+				if r := recover(); r != nil {
+					reply = resp.Fail(collectionError(collection.Cause(r)))
+				}
+			}()
+			return run(ks, args)
+		}
 	}
+	return commands
 }
 
 // collectionError returns the error reply for an error from package collection.

@@ -60,7 +60,7 @@ func (k *pagedKeys) reply(t testing.TB, line string) string {
 }
 
 // pagedSyntax has one command per line. a|b is a choice, and a letter after % is a random argument.
-// Replies that start with ~ are in no particular order.
+// Lines that start with ~ have replies in no particular order.
 const pagedSyntax = `HSET h|g %P
 HSET|HSETNX h|g %n %n
 HDEL|HMGET h|g %N
@@ -336,17 +336,21 @@ func BenchmarkLargeCollections(b *testing.B) {
 			{"sadd s new:%d", "spop s"}, {"zadd z %d member:%d"}, {"zadd z %d new:%d", "zpopmin z"}, {"zrank z member:%d"},
 		} {
 			var name []string
-			calls := make([][][]byte, 1<<17)
-			for i := range calls {
-				line := pagedArgument.ReplaceAllStringFunc(lines[i%len(lines)], func(string) string { return strconv.Itoa(random.IntN(n)) })
-				if calls[i] = bytes.Fields([]byte(line)); i < len(lines) {
-					name = append(name, string(calls[i][0]))
-				}
+			var calls [][][]byte
+			for _, line := range lines {
+				name, calls = append(name, strings.Fields(line)[0]), append(calls, bytes.Fields([]byte(line)))
 			}
 			b.Run(fmt.Sprint(strings.Join(name, ","), "/", n), func(b *testing.B) {
 				b.ReportAllocs()
+				var args [][]byte
+				var buffers [4][32]byte
 				for i := 0; b.Loop(); i++ {
-					args := calls[i%len(calls)]
+					for j, arg := range calls[i%len(calls)] {
+						prefix, numbered := bytes.CutSuffix(arg, []byte("%d"))
+						if args = append(args[:j], append(buffers[j][:0], prefix...)); numbered {
+							args[j] = strconv.AppendInt(args[j], int64(random.IntN(n)), 10)
+						}
+					}
 					if err := commandsByName().ByName[string(args[0])].Run(ks, args).Err(); err != nil {
 						b.Fatal(err)
 					}
