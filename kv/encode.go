@@ -93,6 +93,7 @@ func contentTypeOf(b []byte) string {
 		"", "text/plain; charset=utf-8", "application/octet-stream", "application/json",
 		"application/x-www-form-urlencoded", "text/plain",
 		"\x00h", "\x00l", "\x00s", "\x00z", "\x00x", // see internal/collection
+		"\x00t", // see internal/claim
 	} {
 		if string(b) == common {
 			return common

@@ -60,6 +60,8 @@ const (
 	// Trace asks a replica for the Tag with which it recently applied Version of Key. The result's
 	// Entry.Value is that, or empty. Only nodes send it.
 	Trace Verb = 11
+	// Message carries Value between the transaction layers of two nodes, and stores nothing.
+	Message Verb = 12
 )
 
 // IsWrite reports whether the verb changes its key for a client: it is Put, Delete or
@@ -67,7 +69,7 @@ const (
 func (v Verb) IsWrite() bool { return v == Put || v == Delete || v == Update }
 
 // String returns the verb as it stands in a batch, or in a message: get, put,
-// delete, apply, promise, withdraw, drop, update, publish, barrier, trace.
+// delete, apply, promise, withdraw, drop, update, publish, barrier, trace, message.
 func (v Verb) String() string {
 	switch v {
 	case Get:
@@ -92,6 +94,8 @@ func (v Verb) String() string {
 		return "barrier"
 	case Trace:
 		return "trace"
+	case Message:
+		return "message"
 	}
 	return "invalid verb"
 }
@@ -116,7 +120,8 @@ type Op struct {
 	Blind bool
 	// If, where it is not nil, must hold for a Put, Delete or Update to be done.
 	If *Condition
-	// Change says what an Update does.
+	// Change says what an Update does. On a Get it stays at the client's node, and says what to run
+	// instead if the key is a large collection or in use by a transaction.
 	Change *Change
 	// Need is how many replicas must answer a read or acknowledge a write: 0 is
 	// a majority, All is all of them, any other is that many.

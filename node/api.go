@@ -75,6 +75,8 @@ type ListRequest struct {
 	Order      Order
 	// Position is where a listing ByPosition starts if Cursor is empty.
 	Position uint64
+
+	internal bool // see Substrate.List
 }
 
 // Order is the order of a listing.

@@ -223,7 +223,7 @@ func (l *Load) store(b *batch) {
 	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
 	err := peer.Late(l.node.cfg.Name)
 	if !l.still.was() { // asked when the deadline stands, after which nothing is stamped
-		_, err = l.node.doAll(ctx, b.ops, b.results, tickets{off: true})
+		_, err = l.node.doAll(ctx, b.ops, b.results, tickets{off: true}, l.node.layer)
 	}
 	until, _ := ctx.Deadline()
 	stored, existing := int64(0), int64(0)

@@ -21,8 +21,8 @@ var _ peer.Handler = (*Node)(nil)
 // Serve runs what another node asks of this one: as a replica, or as the
 // coordinator. It never forwards.
 func (n *Node) Serve(ctx context.Context, call *peer.Call) {
-	if call.Lane == peer.Messages {
-		n.deliver(call)
+	if call.Lane == peer.Messages || call.Lane == peer.Transactions {
+		n.deliver(ctx, call)
 		return
 	}
 	if call.Lane == peer.ReplicaReads || call.Lane == peer.ReplicaWrites {

@@ -31,7 +31,15 @@ func (n *Node) countCall() controlCall[replica.CountRequest, replica.CountAnswer
 
 // Count returns the size of each database, from counters that the replicas maintain. Its errors
 // are those of List and ErrCounting, and it is unavailable during an upgrade from release 5c5d0bd.
-func (n *Node) Count(ctx context.Context) (counts []KeyCount, err error) {
+func (n *Node) Count(ctx context.Context) ([]KeyCount, error) {
+	if n.layer == nil {
+		return n.countStored(ctx)
+	}
+	return n.layer.CorrectCounts(ctx, func() ([]KeyCount, error) { return n.countStored(ctx) })
+}
+
+// countStored counts each claim as a key without a TTL.
+func (n *Node) countStored(ctx context.Context) (counts []KeyCount, err error) {
 	err = n.retry(ctx, nil, func() error {
 		s, err := n.state()
 		if err = cmp.Or(err, n.levels.Check(feature.KeyRanges, "counting keys")); err != nil {

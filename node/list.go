@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -124,6 +125,9 @@ func (n *Node) List(ctx context.Context, req ListRequest) (page Page, err error)
 	})
 	if err == nil {
 		err = n.checkDeletions(ctx, &req, &page)
+	}
+	if err == nil {
+		err = n.resolveClaims(ctx, &req, &page)
 	}
 	return page, err
 }
@@ -245,17 +249,24 @@ func (n *Node) Snapshot(ctx context.Context, visit func(*kv.Entry) bool) error {
 	if err != nil {
 		return err
 	}
-	var shown kv.Entry
+	var shown kv.Result
 	more, flushed := true, n.replica.FlushTimes()
 	for _, p := range occupied {
 		err := scanner.Scan(ctx, p, nil, func(e *kv.Entry) bool {
 			if db, key := namespace.Split(e.Key); db == 0 && e.Live(n.clock.Now()) && !flushed.Covers(e.Key, e.Version) {
-				shown = *e
-				shown.Key = key
-				more = visit(&shown)
+				shown = kv.Result{Entry: *e}
+				if claim.Unwrap(&shown.Entry); n.layer != nil && claim.Is(e) {
+					shown = n.readClaimed(ctx, e.Key)[0]
+				}
+				if shown.Entry.Key = key; shown.Err == nil {
+					more = visit(&shown.Entry)
+				}
 			}
-			return more
+			return more && final(shown.Err)
 		})
+		if !final(shown.Err) {
+			return shown.Err
+		}
 		if err != nil || !more {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -29,6 +30,9 @@ func databases(db int) (first, end namespace.ID, err error) {
 // storedRanges returns the stored keys that a request selects.
 func storedRanges(req *ListRequest) (kv.Ranges, error) {
 	first, end, err := databases(req.DB)
+	if req.internal {
+		first, end, err = namespace.Internal, namespace.Internal+1, nil
+	}
 	keys := kv.PrefixRange(req.Prefix).Intersect(kv.Range{Start: req.Start, End: req.End})
 	var all kv.Ranges
 	for db := first; db < end; db++ {
@@ -49,8 +53,11 @@ func storedRanges(req *ListRequest) (kv.Ranges, error) {
 
 // checkFlushes returns ErrSince if a listing of changes would miss the deletions of a flush.
 func checkFlushes(req *ListRequest, flushed *replica.FlushTimes) error {
+	if req.Since == 0 {
+		return nil
+	}
 	first, end, err := databases(req.DB)
-	for db := first; db < end && req.Since != 0; db++ {
+	for db := first; db < end; db++ {
 		if flushed[db] >= kv.Reading(req.Since) {
 			at := kv.Version{Time: flushed[db]}.Wall().UTC().Format(time.RFC3339)
 			return fmt.Errorf("%w: database %d was flushed at %s", ErrSince, db, at)
@@ -64,5 +71,6 @@ func listed(e *peer.ScanEntry, order peer.ScanOrder) Listed {
 	db, key := namespace.Split(order.Key(e.Key))
 	out := Listed{Entry: e.Entry, Size: e.Size, DB: int(db), Position: place{e.Partition, e.Key}.position(order)}
 	out.Key = key
+	claim.Unwrap(&out.Entry)
 	return out
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
@@ -110,6 +111,8 @@ type Node struct {
 	groups     writeGroups // of plain writes
 	batches    writeGroups // of writes that depend on what their keys hold
 	proposer   *caspaxos.Proposer
+	gate       claim.Gate
+	layer      TransactionLayer // nil without Attach
 	maybeStale maybeStale
 	memory     peer.Memory
 	windows    *budget.Budget // of bulk loads
@@ -252,7 +255,7 @@ func (n *Node) peersChanged() {
 }
 
 // How many connections others may have open to this node, at least and for each node of
-// the pool: one has five for operations, and those of its control calls.
+// the pool: one has six for operations, and those of its control calls.
 const (
 	minConns    = 512
 	connsOfNode = 16

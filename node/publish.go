@@ -35,7 +35,7 @@ func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
 			})
 		}
 	}
-	n.deliver(&calls[len(others)])
+	n.deliver(ctx, &calls[len(others)])
 	sending.Wait()
 	receivers := make([]int, len(messages))
 	for _, call := range calls {
@@ -46,12 +46,15 @@ func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
 	return receivers
 }
 
-// deliver gives messages to who subscribes at this node.
-func (n *Node) deliver(call *peer.Call) {
+// deliver passes messages to this node's subscribers or to its transaction layer.
+func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 	for i := range call.Ops {
-		if op := &call.Ops[i]; op.Verb == kv.Publish {
+		switch op := &call.Ops[i]; op.Verb {
+		case kv.Publish:
 			call.Results[i].Receipt.Answered = n.cfg.Deliver(op)
-		} else {
+		case kv.Message:
+			call.Results[i] = n.receive(ctx, op)
+		default:
 			call.Results[i] = n.unknown(fmt.Sprintf("message %d", op.Verb))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -36,11 +37,26 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 	if err != nil {
 		return Reply{Result: kv.Result{Err: err}}
 	}
-	// The first try is a dispatch without its allocations.
 	c := newCallOfOne(s, op)
 	defer c.free()
+	if n.layer != nil && n.layer.Expects(op) {
+		c.Results[0].Err = claim.ErrClaimed
+	} else {
+		s = n.doOne(ctx, s, c, dst)
+	}
+	if n.layer != nil {
+		n.layer.Complete(ctx, c.Ops, c.Results, onlyFirst)
+	}
+	return Reply{Result: c.Results[0], Owner: owner(s, op.Key)}
+}
+
+var onlyFirst = []int{0}
+
+// doOne is a dispatch whose first try allocates nothing. It returns the ring state that it used last.
+func (n *Node) doOne(ctx context.Context, s *topology.State, c *callOfOne, dst []byte) *topology.State {
+	op := &c.Ops[0]
 	var t tickets
-	t.issue(n, s, c.Ops, []int{0})
+	t.issue(n, s, c.Ops, onlyFirst)
 	members := s.Read.Members()
 	at := n.coordinatorOf(s, s.Ring.Partition(op.Key), op.Verb == kv.Get, func(at int) rank { return n.rankOf(&members[at]) })
 	if members[at].Storage == n.id {
@@ -54,7 +70,7 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 		d.run(ctx, d.review(ctx, parts))
 		s = d.s
 	}
-	return Reply{Result: c.Results[0], Owner: owner(s, op.Key)}
+	return s
 }
 
 // checkLevel returns feature.ErrDisabled if some member cannot run an operation yet.
@@ -176,7 +192,7 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 	if slices.ContainsFunc(ops, func(op kv.Op) bool { return op.Verb.IsWrite() }) {
 		ops = slices.Clone(ops) // for the tickets
 	}
-	s, err := n.doAll(ctx, ops, results, tickets{})
+	s, err := n.doAll(ctx, ops, results, tickets{}, n.layer)
 	replies := make([]Reply, len(ops))
 	for i := range ops {
 		if err != nil {
@@ -191,7 +207,7 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 // doAll fills results, and returns the ring state that was used last. It
 // returns ErrNotReady, and touches nothing, where there is none to begin under, and
 // peer.ErrLate where it is too late.
-func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t tickets) (*topology.State, error) {
+func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t tickets, layer TransactionLayer) (*topology.State, error) {
 	for i := range ops {
 		if takesSpace(&ops[i]) {
 			n.retention.Throttle(ctx)
@@ -213,7 +229,7 @@ func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t ti
 	}
 	for _, wave := range waves(ops, todo) {
 		d := dispatch{n: n, s: s, ops: ops, results: results, tickets: t}
-		d.run(ctx, wave)
+		d.runWave(ctx, wave, layer)
 		s = d.s
 	}
 	return s, nil

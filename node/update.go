@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -18,7 +19,7 @@ func (n *Node) update(op *kv.Op, old *kv.Entry, v kv.Version, result kv.Result, 
 		held = old
 	}
 	next, answer, err := callFunc(n.cfg.Functions[op.Change.Func], op.Change, held, now, n.logger)
-	if err == nil && next != nil && n.cfg.MaxValue > 0 && len(next.Value) > n.cfg.MaxValue {
+	if err == nil && next != nil && n.cfg.MaxValue > 0 && len(next.Value) > n.cfg.MaxValue && !claim.Essential(next) {
 		err = fmt.Errorf("%w: the value would have %d bytes, the limit is %d", kv.ErrTooLarge, len(next.Value), n.cfg.MaxValue)
 	}
 	if err != nil {
@@ -32,7 +33,7 @@ func (n *Node) update(op *kv.Op, old *kv.Entry, v kv.Version, result kv.Result, 
 	e = kv.Entry{Key: op.Key, Version: v, Deleted: next == nil}
 	if next != nil {
 		e.Value, e.ContentType, e.Expires = next.Value, next.ContentType, next.Expires
-		if op.Expires != 0 {
+		if op.Expires != 0 && !claim.Is(next) {
 			e.Expires = op.Expires
 		}
 	}

@@ -188,6 +188,10 @@ func (n *Node) restores(op *kv.Op, old *kv.Entry, next uint64) bool {
 
 // judge is decide where it is known what the key holds, and the stamp is there.
 func (n *Node) judge(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (e kv.Entry, result kv.Result, do bool) {
+	old, err := n.gate.Admit(op, old, now)
+	if err != nil {
+		return kv.Entry{}, kv.Result{Err: err}, false
+	}
 	if op.If != nil && (!op.If.Holds(old, now) || n.mayBePurged(op, old)) {
 		return kv.Entry{}, kv.Result{Entry: judged(*old, now), Err: kv.ErrPrecondition}, false
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/evict"
 )
 
@@ -30,7 +31,7 @@ type dictionary struct {
 // typeID returns the number of a content type; ok is false where it has to be
 // stored in full.
 func (d *dictionary) typeID(name string) (id byte, ok bool) {
-	if len(name) > maxInternedType {
+	if len(name) > maxInternedType || claim.Unique(name) {
 		return 0, false
 	}
 	if id, ok = d.types.lookup(name); ok {

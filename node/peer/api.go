@@ -56,6 +56,8 @@ const (
 	// Messages carries what clients publish. Nodes of earlier versions refuse it, and
 	// go without messages.
 	Messages Lane = 4
+	// Transactions carries requests to the executor; see feature.Transactions.
+	Transactions Lane = 5
 )
 
 // ofReplicas reports whether the lane carries what a coordinator asks of a

@@ -23,7 +23,7 @@ const idleConn = 60 * time.Second
 
 // idleConns is how many are kept for each peer: a new one costs proofs. With the lanes they
 // are as many as a node lets another one have.
-const idleConns = 11
+const idleConns = 10
 
 // newTransport returns a transport that reaches peers as dial does, and never
 // through a proxy of the environment.

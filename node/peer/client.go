@@ -16,7 +16,7 @@ import (
 )
 
 // laneCount is how many lanes there are.
-const laneCount = 5
+const laneCount = 6
 
 // Client is the way to one peer. It connects when it is first used and again
 // after each failure. All its methods are safe for concurrent use.

@@ -87,7 +87,7 @@ func opSize(op *kv.Op) int {
 	if !op.Version.IsZero() {
 		n += 16
 	}
-	if op.Change != nil {
+	if hasChange(op) {
 		n += changeSize(op.Change)
 	}
 	return n
@@ -118,13 +118,13 @@ func appendCall(dst []byte, left time.Duration, ring, read uint64, room int, ops
 }
 
 func appendOp(dst []byte, op *kv.Op) []byte {
-	flags := flag(op.Blind, opBlind) | flag(len(op.Value) > 0 || op.Change != nil, opValue) |
+	flags := flag(op.Blind, opBlind) | flag(len(op.Value) > 0 || hasChange(op), opValue) |
 		flag(op.ContentType != "", opContentType) | flag(op.Expires != 0, opExpires) |
 		flag(op.If != nil, opIf) | flag(op.Need != 0, opNeed) |
 		flag(!op.Version.IsZero(), opVersion) | flag(op.Deleted, opDeleted)
 	dst = append(dst, byte(op.Verb)|flag(len(op.Tag) > 0, verbTagged), flags)
 	dst = appendBytes(dst, op.Key)
-	if op.Change != nil {
+	if hasChange(op) {
 		dst = appendChange(dst, op.Change)
 	} else if flags&opValue != 0 {
 		dst = appendBytes(dst, op.Value)
@@ -149,6 +149,9 @@ func appendOp(dst []byte, op *kv.Op) []byte {
 	}
 	return dst
 }
+
+// hasChange reports whether an operation has a change that travels.
+func hasChange(op *kv.Op) bool { return op.Change != nil && op.Verb != kv.Get }
 
 // A change is its function's name and its arguments, each after its length. That has 8 bytes,
 // for in memory an argument takes more than its bytes, too.

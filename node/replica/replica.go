@@ -246,6 +246,7 @@ func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results [
 		return
 	}
 	r.applyLatched(ctx, ops, results, false)
+	r.applyEssential(ctx, ops, results)
 }
 
 // applyLatched applies entries. Its caller holds latch. What comes with its partition is no

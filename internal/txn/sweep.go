@@ -1,0 +1,253 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/claim"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// A large collection can vanish without the executor: by SET, DEL, expiry, eviction or a flush. So
+// the sweeper polls the keys that own trees, and frees the pages of those that are gone. That also
+// makes deleting a collection of any size one small write.
+
+const (
+	sweepEvery = 250 * time.Millisecond
+	sweepKeys  = 512 // per round
+	sweepPages = 512 // per transaction
+	// orphanedFor is how long a tree must be unreferenced. Until then, a slower clock may find its key live.
+	orphanedFor = 2 * kv.MaxAhead
+)
+
+// sweeper knows all trees. It is safe for concurrent use.
+type sweeper struct {
+	// Set by the takeover:
+	epoch     uint64
+	inherited []span
+
+	loaded  atomic.Bool // trees includes those of earlier executors
+	scanned atomic.Bool // their claims and segments are gone
+	freed   atomic.Bool // pages were deleted since the last checkpoint
+
+	mu    sync.Mutex                   // guards trees
+	trees map[collection.TreeID][]byte // the owners
+}
+
+// observe takes note of a committed page if it is a tree's header.
+func (s *sweeper) observe(page *kv.Entry) {
+	if tree := headerOf(page.Key); tree != 0 && !page.Deleted {
+		h, _ := decodeHeader(page.Value) // sweepTree reports a damaged one
+		s.set(tree, h.owner, true)
+	}
+}
+
+func (s *sweeper) set(tree collection.TreeID, owner []byte, replace bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.trees == nil {
+		s.trees = map[collection.TreeID][]byte{}
+	}
+	if _, known := s.trees[tree]; replace || !known {
+		s.trees[tree] = owner
+	}
+}
+
+func (s *sweeper) any() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.trees) > 0 || !s.loaded.Load()
+}
+
+// sweep runs until ctx ends. Like any client, it changes data only through transactions.
+func (e *executor) sweep(ctx context.Context) {
+	s := &e.sweeper
+	var scanning sync.WaitGroup
+	defer scanning.Wait()
+	if !s.scanned.Load() {
+		scanning.Go(func() { s.scanned.Store(e.l.removeLeftovers(ctx, s.epoch, s.inherited)) })
+	}
+	if !s.loaded.Load() {
+		s.loaded.Store(e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(headerPrefix), true, func(stored *kv.Entry) error {
+			h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):])
+			s.set(headerOf(stored.Key), bytes.Clone(h.owner), false)
+			return nil
+		}))
+	}
+	suspects := map[collection.TreeID]time.Time{}
+	for todo := []collection.TreeID(nil); pause(ctx, sweepEvery); {
+		if len(todo) == 0 {
+			s.mu.Lock()
+			todo = slices.Collect(maps.Keys(s.trees))
+			s.mu.Unlock()
+		}
+		n := min(len(todo), sweepKeys)
+		e.findSuspects(ctx, todo[:n], suspects)
+		todo = todo[n:]
+		e.freeSuspects(ctx, suspects)
+	}
+}
+
+// findSuspects adds the trees that their keys do not refer to.
+func (e *executor) findSuspects(ctx context.Context, trees []collection.TreeID, suspects map[collection.TreeID]time.Time) {
+	var ops []kv.Op
+	e.sweeper.mu.Lock()
+	trees = slices.DeleteFunc(trees, func(tree collection.TreeID) bool {
+		owner, known := e.sweeper.trees[tree]
+		if known = known && suspects[tree].IsZero(); known && len(owner) == 0 {
+			suspects[tree] = time.Now()
+		} else if known {
+			ops = append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: owner}})
+		}
+		return !known || len(owner) == 0
+	})
+	e.sweeper.mu.Unlock()
+	for i, r := range e.l.doAll(ctx, ops) {
+		if c, claimed := claim.Parse(&r.Entry); claimed && c.ID.Epoch == e.sweeper.epoch {
+			r.Entry = c.Entry // at most a write-back behind, and only a hint
+		}
+		if claim.Unwrap(&r.Entry); readError(&r) == nil && (collection.TreeOf(&r.Entry) != trees[i] || !r.Entry.Live(e.l.node.Now())) {
+			suspects[trees[i]] = time.Now()
+		}
+	}
+}
+
+// freeSuspects frees the trees that are still unreferenced after orphanedFor.
+func (e *executor) freeSuspects(ctx context.Context, suspects map[collection.TreeID]time.Time) {
+	const atOnce = 64
+	var due []collection.TreeID
+	for tree, since := range suspects {
+		if time.Since(since) >= orphanedFor {
+			due = append(due, tree)
+			delete(suspects, tree) // after an error, the next poll finds it again
+		}
+	}
+	for part := range slices.Chunk(due, atOnce) {
+		var freeing sync.WaitGroup
+		for _, tree := range part {
+			freeing.Go(func() { e.free(ctx, tree) })
+		}
+		freeing.Wait()
+	}
+}
+
+// The answers of sweepTree.
+const (
+	treeKept = iota
+	treeShrunk
+	treeGone
+)
+
+func (e *executor) free(ctx context.Context, tree collection.TreeID) {
+	for {
+		e.l.cfg.Step(StepSweep)
+		began := time.Now()
+		answer, err := e.l.Do(ctx, Request{Program: sweepProgram, Args: [][]byte{binary.BigEndian.AppendUint64(nil, uint64(tree))}})
+		state := Decode(answer).Uint()
+		if err != nil || state == treeKept {
+			return
+		}
+		if e.sweeper.freed.Store(true); state == treeGone {
+			e.sweeper.mu.Lock()
+			delete(e.sweeper.trees, tree)
+			e.sweeper.mu.Unlock()
+			return
+		}
+		pause(ctx, 4*time.Since(began)) // leaves most of the time to clients
+	}
+}
+
+// sweepTree deletes some pages of a tree, unless its key refers to it.
+func sweepTree(tx *Tx, args [][]byte) ([]byte, error) {
+	if len(args) != 1 || len(args[0]) != 8 {
+		return nil, errMalformed
+	}
+	p, tree := (*pages)(tx), collection.TreeID(binary.BigEndian.Uint64(args[0]))
+	if e := p.read(tree, 0); e == nil || e.Deleted {
+		return []byte{treeGone}, nil
+	}
+	h, err := p.header(tree)
+	if err != nil {
+		return nil, err
+	}
+	if len(h.owner) > 0 && collection.TreeOf(tx.Entry(h.owner)) == tree {
+		return []byte{treeKept}, nil
+	}
+	for n := 0; n < sweepPages && h.last > 0; n, h.last = n+1, h.last-1 {
+		p.set(tree, h.last, nil)
+	}
+	if h.last > 0 {
+		p.set(tree, 0, h.encode())
+		return []byte{treeShrunk}, nil
+	}
+	p.set(tree, 0, nil)
+	return []byte{treeGone}, nil
+}
+
+// removeLeftovers releases the claims that earlier executors made but never committed to, and deletes
+// their segments other than keep. It reports whether it has finished.
+func (l *Layer) removeLeftovers(ctx context.Context, epoch uint64, keep []span) bool {
+	segments := l.scan(ctx, int(namespace.Internal), namespace.ClientKey(segmentPrefix), false, func(e *kv.Entry) error {
+		name := e.Key[len(segmentPrefix):]
+		if len(name) != 16 {
+			return nil
+		}
+		its, number := binary.BigEndian.Uint64(name), binary.BigEndian.Uint64(name[8:])
+		if its >= epoch || slices.ContainsFunc(keep, func(s span) bool { return s.epoch == its && number-s.first < s.count }) {
+			return nil
+		}
+		return l.doAll(ctx, []kv.Op{{Verb: kv.Delete, Entry: kv.Entry{Key: e.Key}}})[0].Err
+	})
+	return segments && l.scan(ctx, node.AllDatabases, nil, false, func(e *kv.Entry) error {
+		if c, claimed := claim.Parse(e); !claimed || c.ID.Epoch >= epoch {
+			return nil
+		}
+		_, err := l.Do(ctx, Request{Program: touchProgram, Args: [][]byte{e.Key}})
+		return err
+	})
+}
+
+// touchKeys reads keys, which makes the executor adopt and then release any claims on them.
+func touchKeys(tx *Tx, keys [][]byte) ([]byte, error) {
+	for _, key := range keys {
+		tx.Get(key)
+	}
+	return nil, nil
+}
+
+// scan visits the stored entries with a prefix at a gentle pace, and repeats a page after an error.
+// It reports whether it has finished.
+func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, visit func(*kv.Entry) error) bool {
+	req := node.ListRequest{DB: db, Prefix: prefix, Values: values, Limit: 1000}
+	for wait := time.Duration(0); pause(ctx, wait); {
+		began := time.Now()
+		listing, cancel := context.WithTimeout(ctx, storageTimeout)
+		page, err := l.node.List(listing, req)
+		cancel()
+		wait = 3 * time.Since(began)
+		for i := 0; i < len(page.Entries) && err == nil; i++ {
+			e := &page.Entries[i]
+			e.Key = namespace.ID(e.DB).Key(e.Key)
+			err = visit(&e.Entry)
+		}
+		switch {
+		case errors.Is(err, kv.ErrNoScan), err == nil && page.Complete:
+			return true
+		case err != nil:
+			wait = time.Second
+		default:
+			req.Cursor = page.Cursor
+		}
+	}
+	return false
+}
