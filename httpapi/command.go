@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -49,6 +50,7 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 		Node: s.node, Grant: grantOf(w), DB: db, Now: s.now, Scripts: s.scripts,
 		MaxArgBytes: s.limits.Value, MaxKeys: s.limits.BatchOps, MaxReplyBytes: s.maxCommandRead(),
 		Publish: func(messages []kv.Op) { run.publish(ctx, messages) },
+		Run:     func(req txn.Request) ([]byte, error) { return txn.Of(s.node).Do(ctx, req) },
 		Reserve: func(n int) error { return run.reserve(ctx, n) },
 		Do:      func(ops []kv.Op) []node.Reply { return run.do(ctx, ops) },
 	}

@@ -32,18 +32,20 @@ type conn struct {
 	timing   timing
 	usage
 
-	tx      *transaction // nil outside of MULTI
-	watches map[string]watched
-	pin     pin
-	sub     *subscriber // nil before the first subscription
+	tx        *transaction // nil outside of MULTI
+	replaying bool         // EXEC is running its commands, which must not block
+	watches   map[string]watched
+	pin       pin
+	sub       *subscriber // nil before the first subscription
 
 	repliesOff, skipReply bool        // set by CLIENT REPLY
 	quit                  atomic.Bool // start no more commands
 
-	mu    sync.Mutex // guards what follows; the serving goroutine reads without it
-	about about
-	token string
-	grant *auth.Grant // nil before authentication
+	mu      sync.Mutex // guards what follows; the serving goroutine reads without it
+	about   about
+	token   string
+	unblock func()      // set while a command is blocked
+	grant   *auth.Grant // nil before authentication
 }
 
 // about is what CLIENT LIST shows of a connection.
@@ -126,7 +128,7 @@ func (c *conn) receive(args [][]byte, err error) {
 		r, err = c.s.commands.Find(args)
 	}
 	if err == nil && r.data != nil && !c.in.Unauthenticated {
-		err = r.data.Admit(c.s.node, args)
+		err = r.data.Admit(c.s.node)
 	}
 	switch {
 	case c.tx != nil && (err != nil || r.flags&notQueued == 0):
@@ -147,7 +149,7 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 		c.reject(errNoAuth)
 	case r.flags&whileSubscribed == 0 && c.listens():
 		c.reject(errListens(r.Name))
-	case r.run == nil:
+	case r.run == nil, r.data != nil && !c.needsExecutor(r.data, args):
 		c.enqueue(r, args)
 	default:
 		c.barrier()

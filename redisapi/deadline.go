@@ -18,6 +18,7 @@ type timing struct {
 	served  time.Time     // when the connection last made progress
 	arrival time.Time     // what the next write's timeout counts from; zero means its start
 	expired bool          // the input is too old for any write
+	blocked time.Duration // of the current command
 	silence time.Duration // spent on commands since replies were last sent
 }
 
@@ -44,6 +45,7 @@ func (c *conn) progress() time.Time {
 func (c *conn) end(began time.Time) time.Duration {
 	took := time.Since(began)
 	c.timing.served = began.Add(took)
+	took, c.timing.blocked = max(0, took-c.timing.blocked), 0
 	c.timing.silence += took
 	return took
 }

@@ -67,7 +67,9 @@ func sections() []section {
 			for range c.s.conns.All() {
 				count++
 			}
-			return []string{fmt.Sprint("connected_clients:", count), fmt.Sprint("maxclients:", c.s.cfg.Connections), "blocked_clients:0"} // no command blocks
+			waiting := c.s.transactions.Stats()
+			return []string{fmt.Sprint("connected_clients:", count), fmt.Sprint("maxclients:", c.s.cfg.Connections),
+				fmt.Sprint("blocked_clients:", waiting.Blocked), fmt.Sprint("total_blocking_keys:", waiting.BlockedKeys)}
 		}},
 		{"Memory", infoMemory},
 		{"Persistence", func(c *conn) []string {

@@ -24,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/connlimit"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -89,10 +90,11 @@ type Server struct {
 	started  time.Time
 	timeout  time.Duration
 
-	scripts     *command.Scripts
-	subscribers subscribers
-	stats       stats
-	slowLog     slowLog
+	scripts      *command.Scripts
+	transactions *txn.Layer // nil if the node has none
+	subscribers  subscribers
+	stats        stats
+	slowLog      slowLog
 
 	conns  connlimit.Conns
 	lastID atomic.Int64 // of a connection
@@ -121,7 +123,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value)}, memory: clientmem.New(cfg.Memory, requestTimeout),
 		stats: stats{errors: map[string]int64{}},
 	}
-	s.scripts = command.ScriptsOf(n, cfg.Now)
+	s.scripts, s.transactions = command.ScriptsOf(n, cfg.Now), txn.Of(n)
 	s.slowLog.micros.Store(defaultSlowMicros)
 	s.slowLog.maxLen.Store(defaultSlowLen)
 	return s
@@ -150,6 +152,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	for c := range s.conns.All() {
 		c.(*conn).finish()
+		c.(*conn).stopWaiting()
 	}
 	late := time.AfterFunc(s.cfg.Drain, func() {
 		stop()

@@ -13,8 +13,8 @@ type row struct {
 	command.Spec
 	// data is set for a command on keys.
 	data *command.Command
-	// run runs the command by itself, and writes its reply unless it returns an error. It is nil for
-	// commands that run in batches: most commands on keys, PUBLISH and SPUBLISH.
+	// run runs the command by itself, and writes its reply unless it returns an error. PUBLISH and
+	// SPUBLISH have none, and commands on keys need it only for the executor. Those run in batches.
 	run   func(c *conn, args [][]byte) error
 	flags flags
 	tally tally
@@ -29,6 +29,7 @@ const (
 	whileSubscribed                   // allowed for a RESP2 subscriber
 	secret                            // its arguments may contain a password
 	evaluates                         // runs a script
+	wholeDatabase                     // depends on more than its keys; see exec.go
 )
 
 func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.Any() }
@@ -48,14 +49,14 @@ func (r *row) onKeys() *row {
 func serverCommands() []*row {
 	return []*row{
 		// The whole database: scan.go, database.go.
-		define("scan", -2, scan, 0, "Iterates over the keys."),
-		define("keys", 2, keysLike, 0, "Returns all keys that match a pattern."),
-		define("randomkey", 1, randomKey, 0, "Returns a random key."),
-		define("dbsize", 1, dbSize, 0, "Counts the keys."),
-		define("flushdb", -1, flushDB, write, "Deletes all keys of the selected database."),
-		define("flushall", -1, flushAll, write, "Deletes all keys of all databases."),
+		define("scan", -2, scan, wholeDatabase, "Iterates over the keys."),
+		define("keys", 2, keysLike, wholeDatabase, "Returns all keys that match a pattern."),
+		define("randomkey", 1, randomKey, wholeDatabase, "Returns a random key."),
+		define("dbsize", 1, dbSize, wholeDatabase, "Counts the keys."),
+		define("flushdb", -1, flushDB, write|wholeDatabase, "Deletes all keys of the selected database."),
+		define("flushall", -1, flushAll, write|wholeDatabase, "Deletes all keys of all databases."),
 
-		// Transactions: transaction.go, watch.go.
+		// Transactions: transaction.go, exec.go, watch.go.
 		define("multi", 1, multi, notQueued, "Starts a transaction."),
 		define("exec", 1, execTransaction, notQueued, "Runs a transaction."),
 		define("discard", 1, discard, notQueued, "Discards a transaction."),
@@ -137,15 +138,7 @@ func dataRow(cmd *command.Command) *row {
 	if cmd.Access != command.Read {
 		r.flags = write
 	}
-	if cmd.Access == command.MultiKey {
-		r.run = func(c *conn, args [][]byte) error {
-			reply := c.planner.RunMultiKey(c.grant, cmd, args, c.performAll)
-			if reply.Err() == nil {
-				c.out.Value(reply)
-			}
-			return reply.Err()
-		}
-	}
+	r.run = func(c *conn, args [][]byte) error { return c.runAtExecutor(cmd, args) }
 	return r
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -27,10 +28,11 @@ import (
 // [client.Client], except that it does not retry and leaves receipts empty. Operations time out
 // after 10 seconds at most. It is safe for concurrent use.
 type Client struct {
-	mu       sync.RWMutex // held for reading by each call, so that the node's end waits for it
-	node     *node.Node   // nil while it does not run
-	scripts  *command.Scripts
-	maxValue int
+	mu           sync.RWMutex // held for reading by each call, so that the node's end waits for it
+	node         *node.Node   // nil while it does not run
+	scripts      *command.Scripts
+	transactions *txn.Layer
+	maxValue     int
 }
 
 const (
@@ -52,7 +54,7 @@ func (c *Client) serve(ctx context.Context, n served, maxValue int) error {
 func (c *Client) set(n served, maxValue int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.node, c.scripts, c.maxValue = n.Node, n.scripts, maxValue
+	c.node, c.scripts, c.transactions, c.maxValue = n.Node, n.scripts, n.transactions, maxValue
 }
 
 // ready returns nil where the node serves and holds its part of the data, else what it waits for.

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -55,8 +56,9 @@ func (c *Client) caller(ctx context.Context, n *node.Node, s *client.Settings) (
 	read, readErr := need(kv.Get, s)
 	write, writeErr := need(kv.Put, s)
 	return &command.Caller{
-		Node: n, Grant: auth.Cluster, MaxArgBytes: c.maxValue, MaxKeys: maxCommandKeys, MaxReplyBytes: maxCommandReply, Now: n.Now,
+		Node: served{n, c.scripts, c.transactions}, Grant: auth.Cluster, MaxArgBytes: c.maxValue, MaxKeys: maxCommandKeys, MaxReplyBytes: maxCommandReply, Now: n.Now,
 		Scripts: c.scripts, Publish: func(messages []kv.Op) { n.Publish(context.WithoutCancel(ctx), messages) },
+		Run:     func(req txn.Request) ([]byte, error) { return c.transactions.Do(ctx, req) },
 		Reserve: func(int) error { return nil }, // the memory is the application's
 		Do: func(ops []kv.Op) []node.Reply {
 			for i := range ops {

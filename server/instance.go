@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -156,6 +157,7 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.known.meta = i.store
+	transactions := i.newTransactions()
 	i.node, err = node.New(ctx, node.Config{
 		Name: i.Name, Boot: i.boot, Quarantine: true,
 		Ring: topology.Config{
@@ -167,14 +169,16 @@ func (i *instance) open(ctx context.Context) error {
 		Secrets: i.secret.peerSecrets, Dial: i.dialPeer,
 		KnownHost: i.knownHost(i.secret.open),
 		Memory:    budgetOf(i.memory.Peers),
-		Functions: functions(), MaxValue: i.largestValue(), Process: i.processHealth,
+		Functions: transactions.Functions(), MaxValue: i.largestValue(), Process: i.processHealth,
 		Deliver: func(message *kv.Op) int { return i.resp.Deliver(message) }, // it is there before the node runs
 	}, i.store, i.pool, i.Logger.Named("node"))
 	if err != nil {
 		return i.Store.fault(err, i.setting)
 	}
 	clients := i.memory.ofClients(i.redis != nil)
-	i.served = served{i.node, command.NewScripts(i.node, i.node.Now)}
+	transactions.Attach(i.node.Attach(transactions))
+	i.served = served{Node: i.node, transactions: transactions}
+	i.served.scripts = command.NewScripts(i.served, i.node.Now)
 	i.resp = redisapi.New(redisapi.Config{
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
@@ -206,8 +210,12 @@ func functions() map[string]kv.Func {
 // served is a node as the client protocols need it.
 type served struct {
 	*node.Node
-	scripts *command.Scripts
+	scripts      *command.Scripts
+	transactions *txn.Layer
 }
+
+// Transactions is for txn.Of.
+func (n served) Transactions() *txn.Layer { return n.transactions }
 
 // Scripts is for command.ScriptsOf.
 func (n served) Scripts() *command.Scripts { return n.scripts }
@@ -266,6 +274,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 	parts := []part{
 		{"membership", i.pool.Run},
 		{"node", func(ctx context.Context) error { return i.node.Run(ctx, i.peers()) }},
+		{"transactions", i.served.transactions.Run},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
 		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
 		{"client", func(ctx context.Context) error { return local.serve(ctx, i.served, i.largestValue()) }},

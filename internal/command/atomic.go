@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -28,16 +29,13 @@ const (
 // Functions returns the functions that every node must have, by name.
 func Functions() map[string]kv.Func {
 	functions := scriptFunctions()
-	var inExec []*Command
-	for _, cmd := range All() {
-		if cmd.Access == MultiKey {
-			continue
-		}
-		if inExec = append(inExec, &cmd); cmd.Access != Read {
+	x := newKeyExecutor()
+	for _, cmd := range x.commands.ByName {
+		if cmd.Access != Read {
 			functions[cmd.function] = cmd.apply
 		}
 	}
-	functions[execFunction] = (&executor{NewIndex(inExec)}).exec
+	functions[execFunction] = x.exec
 	return functions
 }
 
@@ -57,23 +55,41 @@ func (c *Command) omitted() int {
 // apply is the kv.Func of a command. The handler gets the omitted arguments empty.
 func (c *Command) apply(old *kv.Entry, rest [][]byte, now int64) (*kv.Entry, []byte, error) {
 	ks := register{entry: old, now: now}
-	reply := c.Run(&ks, append(make([][]byte, c.omitted(), 2+len(rest)), rest...))
-	if err := reply.Err(); err != nil {
-		return nil, nil, kv.Refusal(err.Error())
+	answer, err := c.answer(&ks, append(make([][]byte, c.omitted(), 2+len(rest)), rest...))
+	if err != nil {
+		return nil, nil, err
 	}
-	return ks.result(old), reply.Append(nil), nil
+	return ks.result(old), answer, nil
+}
+
+// answer runs the command, and returns its encoded reply or a kv.Refusal.
+func (c *Command) answer(ks Keyspace, args [][]byte) ([]byte, error) {
+	reply := c.Run(ks, args)
+	if err := reply.Err(); err != nil {
+		return nil, kv.Refusal(err.Error())
+	}
+	if reply.DataSize() > txn.MaxReplyBytes { // before encoding, because a reply can repeat one value many times
+		if v, ok := ks.(*view); ok {
+			v.tx.Abort(errReplyTooLarge)
+		}
+		return nil, kv.Refusal(errReplyTooLarge)
+	}
+	return reply.Append(nil), nil
 }
 
 // OnlyKey returns the key of a call that can be part of an Exec, and false for any other call.
 func (c *Command) OnlyKey(args [][]byte) (key []byte, ok bool) {
-	if c.sameKey {
-		return c.Keys.first(args), c.checkSameKey(args) == nil
+	switch {
+	case c.Transactional(args):
+		return nil, false
+	case c.sameKey:
+		return c.Keys.first(args), true
 	}
 	count := 0
 	for key = range c.Keys.Of(args) {
 		count++
 	}
-	return key, count == 1 && c.Access != MultiKey
+	return key, count == 1
 }
 
 // Exec returns the operation that atomically runs commands whose OnlyKey is key. The value of its
@@ -86,41 +102,61 @@ func Exec(key []byte, commands [][][]byte) kv.Op {
 	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: key}, Change: change}
 }
 
-type executor struct{ commands Index[*Command] }
+// keyExecutor runs transactions on one key.
+type keyExecutor struct{ commands Index[*Command] }
 
-// exec is the kv.Func of Exec. As in Redis, a command that fails does not stop the others.
-func (x *executor) exec(old *kv.Entry, encoded [][]byte, now int64) (*kv.Entry, []byte, error) {
+func newKeyExecutor() *keyExecutor {
+	var commands []*Command
+	for _, cmd := range All() {
+		if cmd.Access != MultiKey {
+			commands = append(commands, &cmd)
+		}
+	}
+	return &keyExecutor{NewIndex(commands)}
+}
+
+// exec is the kv.Func of Exec.
+func (x *keyExecutor) exec(old *kv.Entry, encoded [][]byte, now int64) (*kv.Entry, []byte, error) {
+	ks := register{entry: old, now: now}
+	answer, err := x.run(&ks, encoded, func() bool { return ks.written > maxExecWork })
+	if err != nil {
+		return nil, nil, err
+	}
+	return ks.result(old), answer, nil
+}
+
+// run stops once exhausted is true. As in Redis, a command that fails does not stop the others.
+func (x *keyExecutor) run(ks Keyspace, encoded [][]byte, exhausted func() bool) ([]byte, error) {
 	const unsupported = kv.Refusal("ERR the key's coordinator does not support a command in this transaction; upgrade all nodes")
 	const tooLarge = kv.Refusal("ERR the replies of a transaction on one key exceed the limit of 16 MiB; split it")
-	ks := register{entry: old, now: now}
 	var replies []byte
 	count := int64(0)
 	for ; len(encoded) > 0; count++ {
 		n, err := strconv.Atoi(string(encoded[0]))
 		if err != nil || n < 1 || n >= len(encoded) {
-			return nil, nil, unsupported
+			return nil, unsupported
 		}
 		args := encoded[1 : n+1]
 		encoded = encoded[n+1:]
 		cmd, err := x.commands.Find(args)
 		if err != nil {
-			return nil, nil, unsupported
+			return nil, unsupported
 		}
 		if _, ok := cmd.OnlyKey(args); !ok {
-			return nil, nil, unsupported
+			return nil, unsupported
 		}
-		reply := cmd.Run(&ks, args)
+		reply := cmd.Run(ks, args)
 		if reply.DataSize() > maxExecReply { // before encoding, because a reply can repeat one value many times
-			return nil, nil, tooLarge
+			return nil, tooLarge
 		}
 		switch replies = reply.Append(replies); {
 		case len(replies) > maxExecReply:
-			return nil, nil, tooLarge
-		case ks.written > maxExecWork:
-			return nil, nil, kv.Refusal("ERR the intermediate values of a transaction on one key exceed the limit of 32 GiB; split it")
+			return nil, tooLarge
+		case exhausted():
+			return nil, kv.Refusal("ERR the intermediate values of a transaction on one key exceed the limit of 32 GiB; split it")
 		}
 	}
-	return ks.result(old), append(resp.AppendHeader(nil, '*', count), replies...), nil
+	return append(resp.AppendHeader(nil, '*', count), replies...), nil
 }
 
 // register is a Keyspace of one key.

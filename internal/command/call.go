@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -30,7 +31,8 @@ type Caller struct {
 	Do      func(ops []kv.Op) []node.Reply // its results must stay valid
 
 	Scripts *Scripts
-	Publish func(messages []kv.Op) // as in ScriptClient
+	Run     func(txn.Request) ([]byte, error) // as in Client
+	Publish func(messages []kv.Op)            // as in Client
 }
 
 // ErrFailed is matched by the errors that a command itself returns, as opposed to those of the node.
@@ -124,8 +126,15 @@ type singleCall struct {
 func (c *singleCall) run(cmd *Command, args [][]byte) resp.Value {
 	p := NewPlanner(c.Now, c.reserve)
 	p.DB = c.DB
-	if cmd.Access == MultiKey {
+	if cmd.Access == MultiKey && errors.Is(txn.Of(c.Node).Enabled(), feature.ErrDisabled) {
 		return p.RunMultiKey(c.Grant, cmd, args, c.do)
+	}
+	if cmd.Transactional(args) {
+		reply, err := (&Client{Grant: c.Grant, DB: c.DB, Run: c.transact}).Transact(cmd, args, nil)
+		if c.wrote = c.wrote && (cmd.Access != Read || cmd.Name == "sort") && (err == nil || c.cause != nil); err != nil {
+			return resp.Fail(err)
+		}
+		return reply
 	}
 	var plan Plan
 	var ops []kv.Op
@@ -167,6 +176,16 @@ func (c *singleCall) do(ops []kv.Op) []node.Reply {
 		}
 	}
 	return replies
+}
+
+// transact is Run, and remembers its outcome as do does.
+func (c *singleCall) transact(req txn.Request) ([]byte, error) {
+	answer, err := c.Run(req)
+	c.sent, c.wrote = true, c.wrote || MayHaveCommitted(err)
+	if err != nil && !errors.Is(err, kv.ErrRefused) {
+		c.cause = err
+	}
+	return answer, err
 }
 
 // classify returns the error for an error reply.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -26,13 +27,19 @@ func ScriptsOf(node any, clock func() time.Time) *Scripts {
 // error is only classified as the node's if the last operation failed with it.
 func (c *singleCall) runScript(cmd *ScriptCommand, args [][]byte) (resp.Value, error) {
 	var lastFailure error
-	reply, err := c.Scripts.Run(&ScriptClient{
+	reply, err := c.Scripts.Run(&Client{
 		Grant: c.Grant, DB: c.DB,
 		Do: func(ops []kv.Op) []node.Reply {
 			c.cause = nil
 			replies := c.do(ops)
 			lastFailure = Failure(ops, replies)
 			return replies
+		},
+		Run: func(req txn.Request) ([]byte, error) {
+			c.cause = nil
+			answer, err := c.transact(req)
+			lastFailure = transactionFailure(err)
+			return answer, err
 		},
 		Publish: func(messages []kv.Op) {
 			c.wrote = true

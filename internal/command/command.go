@@ -7,7 +7,8 @@
 //   - plan.go turns a command into node operations, and their results into its reply.
 //   - atomic.go runs commands on one key at the key's coordinator. That makes INCR atomic, and EXEC
 //     on one key.
-//   - multikey.go runs commands that move data between keys.
+//   - transaction.go sends commands on several keys, and those that block, to the transaction
+//     executor, where executor.go runs them.
 package command
 
 import (
@@ -78,7 +79,7 @@ type Command struct {
 	namesKey  bool   // see namingKey
 	folds     bool   // see foldable
 	typed     bool   // one of collectionCommands
-	sameKey   bool   // its syntax has several keys, but a Planner requires them to be equal
+	sameKey   bool   // its syntax has several keys, and a Planner takes the calls in which they are equal
 }
 
 func define(name string, arity int, keys Keys, access Access, run Handler, summary string) Command {

@@ -9,8 +9,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Handlers see clients' keys, and operations carry stored keys. Plan and RunMultiKey map between
-// them with Planner.DB.
+// Handlers see clients' keys, and operations carry stored keys. Plan and the Keyspaces of
+// transactions map between them.
 
 // ParseDB returns a database number, or an error reply.
 func ParseDB(arg []byte) (namespace.ID, error) {
@@ -92,7 +92,7 @@ func transferKey(ks Keyspace, args [][]byte, parse destinationParser, deleteSour
 	case several:
 		target = all.In(to.db)
 	case to.db != selected:
-		return resp.Fail(resp.Error("ERR a script cannot copy or move a key to another database"))
+		return resp.Fail(resp.Error("ERR another database is not available here"))
 	}
 	source := ks.Get(args[1])
 	if source == nil || !to.replace && target.Get(to.key) != nil {

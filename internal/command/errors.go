@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/errclass"
 	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -47,6 +48,8 @@ func Rejection(err error) error {
 		return resp.Error(refusal)
 	}
 	switch code, _ := errclass.Of(err, false); {
+	case errors.Is(err, txn.ErrTooLarge):
+		return resp.Error("ERR " + err.Error())
 	case errors.Is(code.Err, client.ErrNotFound):
 		return nil
 	case errors.Is(err, node.ErrNotReady):
@@ -75,6 +78,16 @@ func MayHaveWritten(op *kv.Op, reply *node.Reply) bool {
 	}
 	_, unknown := errclass.Of(reply.Err, reply.Receipt.Answered > 0)
 	return unknown
+}
+
+// MayHaveCommitted is MayHaveWritten for the error of a transaction.
+func MayHaveCommitted(err error) bool {
+	return !errors.Is(err, txn.ErrUnblocked) && MayHaveWritten(&kv.Op{Verb: kv.Update}, &node.Reply{Result: kv.Result{Err: err}})
+}
+
+// transactionFailure returns the error reply for the error of a transaction.
+func transactionFailure(err error) error {
+	return Failure([]kv.Op{{Verb: kv.Update}}, []node.Reply{{Result: kv.Result{Err: err}}})
 }
 
 // Failure returns the error reply for a command's operations, or nil if all succeeded.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/kv"
@@ -44,17 +45,14 @@ type Plan struct {
 }
 
 // Plan fills the zero plan and appends the command's operations to ops. After an error reply, the
-// caller must drop them. MultiKey commands go to RunMultiKey instead.
+// caller must drop them. The call must not be Transactional.
 func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, ops *[]kv.Op) error {
-	if err := cmd.checkSameKey(args); err != nil {
-		return err
-	}
 	before := len(*ops)
 	plan.Access, plan.run, plan.typed = cmd.Access, cmd.Run, cmd.typed
 	switch cmd.Access {
 	case Read:
-		if cmd.sameKey { // one read, however often the key is named
-			addOp(ops, kv.Get, cmd.Keys.first(args))
+		if cmd.typed || cmd.Keys == subKey || cmd.Name == "dump" { // one read, however often the key is named
+			addOp(ops, kv.Get, cmd.Keys.first(args)).Change = &kv.Change{Func: readFunction, Args: args}
 			break
 		}
 		for key := range cmd.Keys.Of(args) {
@@ -122,7 +120,7 @@ func (p *Planner) Finish(plan *Plan, args [][]byte, ops []kv.Op, replies []node.
 	}
 	switch s := &p.snapshot; {
 	case plan.Access == Overwrite, plan.Folded: // the handler has already run
-	case plan.Access == Modify:
+	case plan.Access == Modify, len(replies) == 1 && replies[0].Entry.ContentType == claim.Answer:
 		plan.Reply = resp.Encoded(replies[0].Entry.Value)
 	default:
 		s.environment, s.ops, s.replies, s.next = p.env, ops, replies, 0

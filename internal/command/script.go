@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -9,18 +10,16 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/internal/script"
-	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/internal/txn"
 )
 
-// This file has the scripting commands. A script may use one key, and runs atomically on it:
+// This file has the scripting commands:
 //
-//   - script_job.go runs scripts on a copy of that key, and checks permissions.
-//   - script_route.go decides on which node, and commits the result.
-//   - script_wire.go is the part of the peer protocol for that.
+//   - job.go runs scripts, and checks permissions.
+//   - script_route.go runs a script on one key at that key's coordinator, and any other at the executor.
+//   - job_wire.go is the part of the peer protocol for that.
 //   - script_store.go makes loaded scripts available to all nodes.
 
 const errNoScript = resp.Error("NOSCRIPT No matching script. Please use EVAL.")
@@ -32,7 +31,7 @@ type ScriptCommand struct {
 	Evaluates, ReadOnly bool
 
 	bySHA bool
-	run   func(*Scripts, *ScriptClient, [][]byte) (resp.Value, error)
+	run   func(*Scripts, *Client, [][]byte) (resp.Value, error)
 }
 
 // ScriptCommands returns the commands that Scripts runs.
@@ -52,24 +51,8 @@ func ScriptCommands() []*ScriptCommand {
 		{Spec: Spec{Name: "script|exists", Arity: -3, Summary: "Reports which scripts are loaded."}, run: (*Scripts).exists},
 		{Spec: Spec{Name: "script|show", Arity: 3, Summary: "Returns a script's source."}, run: (*Scripts).show},
 		{Spec: Spec{Name: "script|flush", Arity: -2, Summary: "Removes all scripts from the cluster."}, run: (*Scripts).flush},
-		{Spec: Spec{Name: "script|kill", Arity: 2, Summary: "Aborts the long-running scripts of this node's clients."}, run: (*Scripts).kill},
+		{Spec: Spec{Name: "script|kill", Arity: 2, Summary: "Aborts the long-running scripts of this node's clients, or else the executor's."}, run: (*Scripts).kill},
 	}
-}
-
-// ScriptClient is the client that a scripting command runs for.
-type ScriptClient struct {
-	Grant *auth.Grant
-	DB    namespace.ID
-	// Do performs operations on stored keys without checking permissions. Its results must stay valid.
-	Do func([]kv.Op) []node.Reply
-	// Publish sends the messages of a script that has committed.
-	Publish func([]kv.Op)
-}
-
-// perform is Do with the error reply for its results.
-func (c *ScriptClient) perform(ops ...kv.Op) ([]node.Reply, error) {
-	replies := c.Do(ops)
-	return replies, Failure(ops, replies)
 }
 
 // Scripts runs the scripting commands of a server's clients. It is safe for concurrent use.
@@ -77,7 +60,7 @@ type Scripts struct {
 	node     any // for feature.Check
 	clock    func() time.Time
 	commands Index[*ScriptCommand]
-	engine   *scriptEngine
+	engine   *engine
 	store    scriptStore
 	long     longRuns
 }
@@ -85,12 +68,12 @@ type Scripts struct {
 // NewScripts returns the Scripts of a node. clock is the one by which keys expire.
 func NewScripts(node any, clock func() time.Time) *Scripts {
 	return &Scripts{
-		node: node, clock: clock, commands: NewIndex(ScriptCommands()), engine: newScriptEngine(),
+		node: node, clock: clock, commands: NewIndex(ScriptCommands()), engine: newEngine(),
 		long: longRuns{slots: make(chan struct{}, maxLongRuns), killed: make(chan struct{})},
 	}
 }
 
-func (s *Scripts) admit(c *ScriptClient) error {
+func (s *Scripts) admit(c *Client) error {
 	if err := cmp.Or(c.Grant.Check(auth.Read), feature.Check(s.node, feature.Scripts, "Lua scripting")); err != nil {
 		return Rejection(err)
 	}
@@ -98,77 +81,56 @@ func (s *Scripts) admit(c *ScriptClient) error {
 }
 
 // Run runs a command whose arity has been checked. A script may have written before it failed.
-func (s *Scripts) Run(c *ScriptClient, cmd *ScriptCommand, args [][]byte) (resp.Value, error) {
+func (s *Scripts) Run(c *Client, cmd *ScriptCommand, args [][]byte) (resp.Value, error) {
 	if err := s.admit(c); err != nil {
 		return resp.Value{}, err
 	}
 	if !cmd.Evaluates {
 		return cmd.run(s, c, args)
 	}
-	r := s.newRequest(c)
-	if err := r.addScript(cmd, args); err != nil {
-		return resp.Value{}, err
-	}
-	reply, err := r.complete()
-	if err == nil && reply[0] == '-' {
-		err = resp.Error(reply[1 : len(reply)-2])
-	}
-	return resp.Encoded(reply), err
-}
-
-// Exec atomically runs a transaction of scripts and commands on keys. If watched, a stored key, is
-// not nil, it is the only key allowed, and Exec returns kv.ErrPrecondition unless unchanged holds.
-// After ErrSecondKey, nothing has changed.
-func (s *Scripts) Exec(c *ScriptClient, commands [][][]byte, watched []byte, unchanged *kv.Condition) (resp.Value, error) {
-	if err := s.admit(c); err != nil {
-		return resp.Value{}, err
-	}
-	r := s.newRequest(c)
-	r.job.key, r.condition = watched, unchanged
-	for _, args := range commands {
-		if cmd, err := s.commands.Find(args); err != nil {
-			r.job.steps, r.mayWrite = append(r.job.steps, scriptStep{kind: stepCommand, args: args}), true
-		} else if err := r.addScript(cmd, args); err != nil {
-			r.job.steps = append(r.job.steps, scriptStep{kind: stepError, args: [][]byte{[]byte(err.Error())}})
-		}
-	}
-	replies, err := r.complete()
-	return resp.Encoded(append(resp.AppendHeader(nil, '*', int64(len(commands))), replies...)), err
-}
-
-// addScript adds an EVAL or one of its variants to the job.
-func (r *scriptRequest) addScript(cmd *ScriptCommand, args [][]byte) error {
-	keys, _, err := splitScriptArgs(args[2:])
+	only, program, err := s.scriptStep(c, cmd, args)
 	if err != nil {
-		return err
+		return resp.Value{}, err
+	}
+	done, err := s.newRequest(c, only, program).complete()
+	if err != nil {
+		return resp.Value{}, err
+	}
+	if len(done.messages) > 0 {
+		c.Publish(done.messages)
+	}
+	return decodeReply(done.replies[0])
+}
+
+// scriptStep returns the step for an EVAL or one of its variants.
+func (s *Scripts) scriptStep(c *Client, cmd *ScriptCommand, args [][]byte) (step, *script.Program, error) {
+	keys, _, err := splitScriptArgs(args[2:])
+	if err = cmp.Or(s.admit(c), err); err != nil {
+		return step{}, nil, err
 	}
 	for _, key := range keys {
-		if err := r.client.Grant.CheckKey(key); err != nil {
-			return Rejection(err)
+		if err := c.Grant.CheckKey(key); err != nil {
+			return step{}, nil, Rejection(err)
 		}
 	}
 	source := args[1]
 	if cmd.bySHA {
-		if source, err = r.store.lookUp(r.client, strings.ToLower(string(args[1]))); err != nil {
-			return err
+		if source, err = s.store.lookUp(c, strings.ToLower(string(args[1]))); err != nil {
+			return step{}, nil, err
 		}
 	}
-	program, err := r.engine.programs.Compile(source)
+	program, err := s.engine.programs.Compile(source)
 	if err != nil {
-		return err
+		return step{}, nil, err
 	}
-	if !cmd.bySHA && r.client.mayStore(program) {
-		r.store.offer(r.client, program)
+	if !cmd.bySHA && c.mayStore(program) {
+		s.store.offer(c, program)
 	}
-	step := scriptStep{kind: stepReadOnlyScript, args: append([][]byte{program.Source}, args[2:]...)}
-	if !cmd.ReadOnly && !program.NoWrites {
-		step.kind, r.mayWrite = stepScript, true
+	only := step{kind: stepScript, db: c.DB, args: append([][]byte{program.Source}, args[2:]...)}
+	if cmd.ReadOnly || program.NoWrites {
+		only.kind = stepReadOnlyScript
 	}
-	if r.job.key == nil && len(keys) > 0 && len(keys[0]) > 0 && len(keys[0]) <= MaxKey {
-		r.job.key = r.client.DB.Key(keys[0])
-	}
-	r.job.steps, r.slowToCompile = append(r.job.steps, step), r.slowToCompile || program.Large
-	return nil
+	return only, program, nil
 }
 
 // splitScriptArgs splits "numkeys key... arg...".
@@ -185,7 +147,7 @@ func splitScriptArgs(args [][]byte) (keys, rest [][]byte, err error) {
 	}
 }
 
-func (s *Scripts) load(c *ScriptClient, args [][]byte) (resp.Value, error) {
+func (s *Scripts) load(c *Client, args [][]byte) (resp.Value, error) {
 	program, err := s.engine.programs.Compile(args[2])
 	if err != nil {
 		return resp.Value{}, err
@@ -203,7 +165,7 @@ func (s *Scripts) load(c *ScriptClient, args [][]byte) (resp.Value, error) {
 	return resp.String(program.SHA), s.store.save(c, program, class)
 }
 
-func (s *Scripts) exists(c *ScriptClient, args [][]byte) (resp.Value, error) {
+func (s *Scripts) exists(c *Client, args [][]byte) (resp.Value, error) {
 	var found []resp.Value
 	for _, sha := range args[2:] {
 		_, err := s.store.fetch(c, strings.ToLower(string(sha)))
@@ -215,7 +177,7 @@ func (s *Scripts) exists(c *ScriptClient, args [][]byte) (resp.Value, error) {
 	return resp.Array(found...), nil
 }
 
-func (s *Scripts) show(c *ScriptClient, args [][]byte) (resp.Value, error) {
+func (s *Scripts) show(c *Client, args [][]byte) (resp.Value, error) {
 	if err := c.Grant.CheckAllKeys(); err != nil {
 		return resp.Value{}, Rejection(err)
 	}
@@ -224,20 +186,20 @@ func (s *Scripts) show(c *ScriptClient, args [][]byte) (resp.Value, error) {
 }
 
 // mayStore reports whether the client may add a script to the replicated store.
-func (c *ScriptClient) mayStore(p *script.Program) bool {
+func (c *Client) mayStore(p *script.Program) bool {
 	const maxReaderSource = 16 << 10
 	return len(p.Source) <= maxReaderSource || c.Grant.Check(auth.Write) == nil
 }
 
 // checkManages returns an error reply unless the client may affect the scripts of other clients.
-func (c *ScriptClient) checkManages() error {
+func (c *Client) checkManages() error {
 	if err := cmp.Or(c.Grant.Check(auth.Write), c.Grant.CheckAllKeys()); err != nil {
 		return Rejection(err)
 	}
 	return nil
 }
 
-func (s *Scripts) flush(c *ScriptClient, args [][]byte) (resp.Value, error) {
+func (s *Scripts) flush(c *Client, args [][]byte) (resp.Value, error) {
 	if len(args) > 3 || len(args) == 3 && !slices.Contains([]string{"sync", "async"}, strings.ToLower(string(args[2]))) {
 		return resp.Value{}, resp.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
@@ -247,9 +209,9 @@ func (s *Scripts) flush(c *ScriptClient, args [][]byte) (resp.Value, error) {
 	return resp.OK(), s.store.flush(c)
 }
 
-func (s *Scripts) kill(c *ScriptClient, _ [][]byte) (resp.Value, error) {
+func (s *Scripts) kill(c *Client, _ [][]byte) (resp.Value, error) {
 	err := c.checkManages()
-	if err == nil && !s.long.kill() {
+	if err == nil && !s.long.kill() && !txn.Of(s.node).Interrupt(context.Background()) {
 		err = resp.Error("NOTBUSY No scripts in execution right now.")
 	}
 	return resp.OK(), err

@@ -14,8 +14,8 @@ import (
 )
 
 func runOnEntry(old *kv.Entry, quick bool, kind stepKind, args ...[]byte) error {
-	job := scriptJob{key: []byte("k"), grant: auth.Cluster, steps: []scriptStep{{kind: kind, args: args}}}
-	_, _, err := newScriptEngine().run(&job, old, 1000, &script.Budget{Quick: quick, Deadline: time.Now().Add(time.Minute)})
+	job := job{key: []byte("k"), grant: auth.Cluster, steps: []step{{kind: kind, args: args}}}
+	_, _, err := newEngine().run(&job, old, 1000, &script.Budget{Quick: quick, Deadline: time.Now().Add(time.Minute)})
 	return err
 }
 

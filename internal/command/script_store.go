@@ -59,7 +59,7 @@ func indexUpdate(action string, records []byte) kv.Op {
 // updateScriptIndex is indexFunction.
 func updateScriptIndex(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, evicted []byte, err error) {
 	if len(args) != 2 || len(args[1]) < recordBytes {
-		return nil, nil, errScriptFormat
+		return nil, nil, errJobFormat
 	}
 	var records [][]byte
 	if old != nil {
@@ -125,7 +125,7 @@ func (s *scriptStore) remember(sha string, source []byte) {
 }
 
 // lookUp returns a script's source. A cached script keeps working while its replicas are unavailable.
-func (s *scriptStore) lookUp(c *ScriptClient, sha string) ([]byte, error) {
+func (s *scriptStore) lookUp(c *Client, sha string) ([]byte, error) {
 	source, known, stale := s.cached(sha)
 	if !known {
 		return s.fetch(c, sha)
@@ -139,7 +139,7 @@ func (s *scriptStore) lookUp(c *ScriptClient, sha string) ([]byte, error) {
 }
 
 // fetch reads a script from the cluster, and updates the cache.
-func (s *scriptStore) fetch(c *ScriptClient, sha string) ([]byte, error) {
+func (s *scriptStore) fetch(c *Client, sha string) ([]byte, error) {
 	if len(sha) != shaDigits {
 		return nil, errNoScript
 	}
@@ -159,7 +159,7 @@ func (s *scriptStore) fetch(c *ScriptClient, sha string) ([]byte, error) {
 }
 
 // offer stores the script of an EVAL unless the cluster has it.
-func (s *scriptStore) offer(c *ScriptClient, p *script.Program) {
+func (s *scriptStore) offer(c *Client, p *script.Program) {
 	_, err := s.lookUp(c, p.SHA)
 	if errors.Is(err, errNoScript) {
 		err = s.save(c, p, evaluatedScript)
@@ -170,7 +170,7 @@ func (s *scriptStore) offer(c *ScriptClient, p *script.Program) {
 }
 
 // save updates the index first, so that a failure leaves no script that SCRIPT FLUSH cannot find.
-func (s *scriptStore) save(c *ScriptClient, p *script.Program, class scriptClass) error {
+func (s *scriptStore) save(c *Client, p *script.Program, class scriptClass) error {
 	replies, err := c.perform(indexUpdate("add", append([]byte{byte(class)}, p.SHA...)))
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (s *scriptStore) save(c *ScriptClient, p *script.Program, class scriptClass
 	return err
 }
 
-func (s *scriptStore) flush(c *ScriptClient) error {
+func (s *scriptStore) flush(c *Client) error {
 	var reads, deletes, updates []kv.Op
 	for _, digit := range hexadecimals {
 		reads = append(reads, scriptOp(kv.Get, "scripts/"+string(digit)))

@@ -11,7 +11,7 @@ import (
 )
 
 func FuzzScriptWire(f *testing.F) {
-	job := scriptJob{key: []byte("k"), grant: auth.Cluster, steps: []scriptStep{
+	job := job{key: []byte("k"), grant: auth.Cluster, steps: []step{
 		{stepScript, [][]byte{[]byte("return redis.call('publish', 'c', redis.call('incr', 'k'))"), []byte("0")}},
 	}}
 	f.Add(bytes.Join(job.encode(true), []byte("|")))
@@ -21,7 +21,7 @@ func FuzzScriptWire(f *testing.F) {
 		decodeAnswer(data)
 		for name, function := range functions {
 			if _, answer, err := function(nil, bytes.Split(data, []byte("|")), 1); err == nil && name != indexFunction {
-				if _, err := decodeAnswer(answer); errors.Is(err, resp.Error(errScriptFormat)) {
+				if _, err := decodeAnswer(answer); errors.Is(err, resp.Error(errJobFormat)) {
 					t.Errorf("%s answered %q", name, answer)
 				}
 			}
@@ -31,10 +31,10 @@ func FuzzScriptWire(f *testing.F) {
 
 func BenchmarkRateLimiterScript(b *testing.B) {
 	const source = `local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return n <= tonumber(ARGV[2])`
-	job := scriptJob{key: []byte("k"), grant: auth.Cluster, steps: []scriptStep{
+	job := job{key: []byte("k"), grant: auth.Cluster, steps: []step{
 		{stepScript, append([][]byte{[]byte(source)}, bytes.Fields([]byte("1 k 60000 100"))...)},
 	}}
-	engine, args := newScriptEngine(), job.encode(true)
+	engine, args := newEngine(), job.encode(true)
 	b.ReportAllocs()
 	for b.Loop() {
 		engine.apply(nil, args, 1)

@@ -88,7 +88,7 @@ func sortElements(mayStore bool) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		_, inScript := ks.(*scriptHost)
+		_, inScript := ks.(scriptKeys)
 		if options.unsorted && o.Type() == collection.Set && (inScript || options.store != nil) {
 			options.unsorted, options.alpha, options.by = false, true, nil // as in Redis, these get a defined order
 		}

@@ -131,8 +131,8 @@ func allPendingFor(s streamKey, c stream.Consumer) stream.Range[stream.Pending] 
 	return s.PendingFor(c.Group, c.Name, stream.ID{}, stream.MaxID)
 }
 
-// claim is a call of XCLAIM or XAUTOCLAIM.
-type claim struct {
+// claimCall is a call of XCLAIM or XAUTOCLAIM.
+type claimCall struct {
 	meter
 	consumer      []byte
 	minIdle       int64
@@ -142,15 +142,15 @@ type claim struct {
 	claimed       []resp.Value
 }
 
-func newClaim(ks Keyspace, args [][]byte, command string) (*claim, error) {
+func newClaim(ks Keyspace, args [][]byte, command string) (*claimCall, error) {
 	minIdle, err := parseAtLeast(args[4], math.MinInt64, resp.Error("ERR Invalid min-idle-time argument for "+command))
-	return &claim{meter: meter{ks: ks}, consumer: args[3], minIdle: minIdle, deliveredAt: ks.Now(), deliveries: -1}, err
+	return &claimCall{meter: meter{ks: ks}, consumer: args[3], minIdle: minIdle, deliveredAt: ks.Now(), deliveries: -1}, err
 }
 
-func (c *claim) isIdle(p stream.Pending) bool { return elapsed(p.DeliveredAt, c.ks.Now()) >= c.minIdle }
+func (c *claimCall) isIdle(p stream.Pending) bool { return elapsed(p.DeliveredAt, c.ks.Now()) >= c.minIdle }
 
 // transfer makes an entry pending for the consumer, and adds it to the reply.
-func (c *claim) transfer(s streamKey, p stream.Pending, e stream.Entry) {
+func (c *claimCall) transfer(s streamKey, p stream.Pending, e stream.Entry) {
 	p.Consumer, p.DeliveredAt = c.consumer, c.deliveredAt
 	if c.deliveries >= 0 {
 		p.Deliveries = c.deliveries
@@ -165,13 +165,13 @@ func (c *claim) transfer(s streamKey, p stream.Pending, e stream.Entry) {
 	}
 }
 
-func (c *claim) save(s streamKey, group []byte) {
+func (c *claimCall) save(s streamKey, group []byte) {
 	s.Touch(group, c.consumer, c.ks.Now(), len(c.claimed) > 0)
 	s.save(c.ks)
 }
 
 // parseOptions reads the options of XCLAIM, and returns its LASTID.
-func (c *claim) parseOptions(args [][]byte) (lastID stream.ID, err error) {
+func (c *claimCall) parseOptions(args [][]byte) (lastID stream.ID, err error) {
 	now := c.ks.Now()
 	for i := 0; i < len(args) && err == nil; i++ {
 		number := func(option string) (n int64) {
@@ -241,7 +241,7 @@ func xClaim(ks Keyspace, args [][]byte) (resp.Value, error) {
 const autoClaimAttempts = 10
 
 // parseAutoOptions reads the options of XAUTOCLAIM, and returns its COUNT.
-func (c *claim) parseAutoOptions(args [][]byte) (count int64, err error) {
+func (c *claimCall) parseAutoOptions(args [][]byte) (count int64, err error) {
 	const defaultCount, maxCount = 100, math.MaxInt64 / 16 // as in Redis
 	count = defaultCount
 	for i := 0; i < len(args); i++ {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
@@ -51,12 +50,6 @@ type undo struct {
 
 // Now returns the time in Unix milliseconds. It is constant during a run.
 func (tx *Tx) Now() int64 { return tx.b.now }
-
-// Random returns a random number in [0, n).
-func (*Tx) Random(n int) int { return rand.IntN(n) }
-
-// Reserve checks the temporary memory of one command. The executor runs one at a time.
-func (*Tx) Reserve(int) error { return nil }
 
 // Err returns an error once the run cannot commit. From then on reads may find nothing, and the
 // program should return soon; what it returns is ignored.
@@ -197,6 +190,13 @@ func (tx *Tx) write(s *slot, next *kv.Entry) {
 	if s.next, tx.bytes = next, tx.bytes+len(next.Key)+len(next.Value); tx.bytes > MaxWriteBytes {
 		tx.Abort(tooLarge("it writes more than %d MiB", MaxWriteBytes>>20))
 	}
+}
+
+// Reset discards the run's writes.
+func (tx *Tx) Reset() {
+	tx.rollBack()
+	tx.b.e.cache.run++
+	tx.id, tx.keys, tx.bytes = tx.b.e.cache.run, 0, 0
 }
 
 func (tx *Tx) rollBack() {

@@ -12,8 +12,8 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// Keys may live on different nodes, so a MultiKey command is not atomic. It runs optimistically, in
-// an order that loses no value:
+// Until all members are upgraded from release 5c5d0bd, a cluster has no transactions. MultiKey commands
+// then work as in that release: not atomically, but in an order that loses no value.
 //
 //  1. Read all its keys, and run the handler on a copy.
 //  2. Store the values that it set, each only if its key is unchanged.
@@ -34,19 +34,14 @@ func IfVersion(v kv.Version) *kv.Condition {
 	return &kv.Condition{Match: []kv.Version{v}, Matches: true}
 }
 
-// RunMultiKey runs a MultiKey command. do performs operations, possibly none, and returns results
+// RunMultiKey runs a MultiKey command without a transaction. do performs operations, possibly none, and returns results
 // that stay valid.
 func (p *Planner) RunMultiKey(g *auth.Grant, cmd *Command, args [][]byte, do func([]kv.Op) []node.Reply) resp.Value {
 	w := workspace{do: do, byKey: map[string]*slot{}}
-	needs := kv.Op{Verb: kv.Update}
-	if cmd.writeOnly {
-		needs.Verb = kv.Put
+	if err := cmd.authorize(g, p.DB, args); err != nil {
+		return resp.Fail(err)
 	}
 	for _, key := range cmd.storedKeys(p.DB, args) {
-		needs.Key = key
-		if err := Check(g, &needs); err != nil {
-			return resp.Fail(err)
-		}
 		if w.byKey[string(key)] == nil {
 			s := &slot{key: key}
 			w.byKey[string(key)], w.slots = s, append(w.slots, s)
