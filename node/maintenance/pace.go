@@ -43,13 +43,15 @@ func (m *Maintenance) activity() int64 {
 
 // copyPaced copies partitions between this node and another member, yielding to clients.
 func (m *Maintenance) copyPaced(ctx context.Context, to, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
-	if urgent(m.Ring.State()) {
+	s := m.Ring.State()
+	if urgent(s) {
 		return antientropy.Pull(ctx, to, from, with.partitions, opts)
 	}
-	p, start := &m.transfer.pacer, kv.Reading(m.Clock.Now())
+	p := &m.transfer.pacer
+	start := p.startOf(phase{s.Version(), s.Settled()}, kv.Reading(m.Clock.Now()))
 	yield := func(began time.Time, page []kv.Entry) {
 		took := time.Since(began)
-		// Entries written during the copy cause no pause, or a bulk load could outrun it.
+		// Entries written during this phase cause no pause, or a bulk load could outrun it.
 		page = slices.DeleteFunc(slices.Clone(page), func(e kv.Entry) bool { return e.Version.Time > start })
 		if len(page) == 0 {
 			return
@@ -84,6 +86,25 @@ type pacer struct {
 	samples   map[uint64]activitySample // by storage ID
 	busyUntil time.Time
 	resume    time.Time // the end of the last pause
+	phase     phase
+	start     uint64 // the clock's reading at the first copy of phase
+}
+
+// phase is the sync or the cleanup for a ring version. Each consists of many copies.
+type phase struct {
+	version uint64
+	cleanup bool
+}
+
+// startOf returns the clock's reading at the first copy of a phase. Only older entries cause pauses,
+// so their total is bounded by the data that existed then, however much clients add.
+func (p *pacer) startOf(current phase, now uint64) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.phase != current {
+		p.phase, p.start = current, now
+	}
+	return p.start
 }
 
 type activitySample struct {

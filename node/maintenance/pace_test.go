@@ -42,3 +42,21 @@ func TestTransfersPauseOnlyWhileANodeIsBusy(t *testing.T) {
 		}
 	})
 }
+
+// If each copy had its own start, it would pause for all that was loaded during the earlier ones.
+func TestCopiesOfAPhaseShareTheirStart(t *testing.T) {
+	t.Parallel()
+	var p pacer
+	for _, c := range []struct {
+		phase     phase
+		now, want uint64
+	}{
+		{phase{2, false}, 10, 10}, {phase{2, false}, 20, 10},
+		{phase{2, true}, 30, 30}, {phase{2, true}, 40, 30},
+		{phase{3, false}, 50, 50},
+	} {
+		if got := p.startOf(c.phase, c.now); got != c.want {
+			t.Errorf("%+v at %d: started at %d, want %d", c.phase, c.now, got, c.want)
+		}
+	}
+}
