@@ -250,7 +250,9 @@ func (n *Node) cluster() string {
 
 // peersChanged takes in that others came or went.
 func (n *Node) peersChanged() {
-	n.maybeStale.raise()
+	if n.membersChanged() {
+		n.maybeStale.raise()
+	}
 	n.upkeep.Wake()
 }
 

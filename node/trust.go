@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // When this node may trust its own copy of a key, and need not ask other replicas: as the only
@@ -33,11 +35,34 @@ func (n *Node) allAlone(s *topology.State, ops []kv.Op) bool {
 // acknowledged last, as a rule: it is the one who coordinates their writes, and
 // has missed none lately. Where it is wrong a stamp is too low, which the
 // replicas notice.
-func (n *Node) trustsOwnCopy(s *topology.State, p int) bool {
-	if len(s.Live) > 1 || s.Ring.Replicas(p)[0] != s.Self {
-		return false
+//
+// During a rebalance the old owner coordinates until reads move to the new ring. Other nodes can
+// get there a moment earlier. A delete reports whether its key existed, which replicas do not
+// check, so for a delete the owner must be the same in the newer rings too.
+func (n *Node) trustsOwnCopy(s *topology.State, p int, verb kv.Verb) bool {
+	for _, r := range s.Live {
+		if verb == kv.Put && r.Version() > s.Read.Version() {
+			break
+		}
+		if s.GaveUp(r) || r.Members()[r.Replicas(p)[0]].Storage != n.id {
+			return false
+		}
 	}
 	return !n.maybeStale.any() || n.alone(s, p)
+}
+
+// membersChanged reports whether a member has come up or gone since the last call. Other nodes,
+// such as one that is about to join, have coordinated no writes. Only the peer directory calls it.
+func (n *Node) membersChanged() bool {
+	before, now := n.maybeStale.peers, map[string]*peer.Client{}
+	for _, node := range n.pool.View().Nodes() {
+		now[node.Name], _ = n.peers.Client(node.Name) // nil if it is down
+	}
+	n.maybeStale.peers = now
+	s := n.keeper.State()
+	return s == nil || slices.ContainsFunc(s.Live, func(r *ring.Ring) bool {
+		return slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return before[m.Name] != now[m.Name] })
+	})
 }
 
 // doubtful is for how long a node that may have missed writes does not trust
@@ -47,7 +72,10 @@ const doubtful = 5 * time.Second
 // maybeStale says whether this node may have missed writes of keys that it owns:
 // after its start, and after others came or went, for they may have coordinated
 // in its place.
-type maybeStale struct{ until atomic.Pointer[time.Time] } // nil: there were none
+type maybeStale struct {
+	until atomic.Pointer[time.Time] // nil: there were none
+	peers map[string]*peer.Client   // by name, as membersChanged last saw them
+}
 
 // raise begins a time of doubt.
 func (d *maybeStale) raise() {

@@ -125,7 +125,7 @@ func (n *Node) olds(ctx context.Context, s *topology.State, ops []kv.Op) []kv.Re
 	n.replica.Recall(ctx, mine, olds)
 	inParallel(len(ops), func(i int) func() {
 		p := s.Ring.Partition(ops[i].Key)
-		if err := olds[i].Err; n.trustsOwnCopy(s, p) && (err == nil || errors.Is(err, kv.ErrNotFound)) {
+		if err := olds[i].Err; n.trustsOwnCopy(s, p, ops[i].Verb) && (err == nil || errors.Is(err, kv.ErrNotFound)) {
 			return nil
 		}
 		return func() { olds[i] = n.newest(ctx, s, p, &mine[i]) }
