@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,11 +11,13 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
 	churnRate  = 2000 // new keys per second
 	churnBatch = 200  // keys per pipeline
+	churnConns = 16   // pipelines in flight, so that slow replies do not lower the rate
 )
 
 // Short-lived keys are never refused, the space they take levels off, and their tombstones go.
@@ -58,26 +61,16 @@ func TestChurn(t *testing.T) {
 // churn writes new keys at churnRate, and returns the largest store's size for every ten seconds.
 func churn(t *testing.T, n *node, deletes bool) (sizes []int64) {
 	t.Helper()
-	db := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", MaxRetries: -1, ReadTimeout: 15 * time.Second})
+	db := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", MaxRetries: -1, ReadTimeout: 15 * time.Second, PoolSize: churnConns})
 	defer db.Close()
-	began, value := time.Now(), strings.Repeat("v", 100)
-	for sent := 0; sent < churnRate*int(max(soakTime(t), 2*time.Minute).Seconds()); {
+	batches, ctx := errgroup.WithContext(t.Context())
+	batches.SetLimit(churnConns)
+	began := time.Now()
+	for sent := 0; sent < churnRate*int(max(soakTime(t), 2*time.Minute).Seconds()) && ctx.Err() == nil; {
 		time.Sleep(time.Until(began.Add(time.Duration(sent) * time.Second / churnRate)))
-		sets, dels := db.Pipeline(), db.Pipeline()
-		for range churnBatch {
-			sent++
-			if key := fmt.Sprintf("session:%025d", sent); deletes {
-				sets.Set(t.Context(), key, value, 0)
-				dels.Del(t.Context(), key)
-			} else {
-				sets.Set(t.Context(), key, value, 500*time.Millisecond)
-			}
-		}
-		for _, pipeline := range []redis.Pipeliner{sets, dels} {
-			if _, err := pipeline.Exec(t.Context()); err != nil {
-				t.Fatalf("after %d keys: %v", sent, err)
-			}
-		}
+		first := sent
+		batches.Go(func() error { return writeSessions(ctx, db, first, deletes) })
+		sent += churnBatch
 		if sent%(10*churnRate) == 0 {
 			tombstones, size := fullestStore(t, n)
 			sizes = append(sizes, size)
@@ -88,7 +81,29 @@ func churn(t *testing.T, n *node, deletes bool) (sizes []int64) {
 			}
 		}
 	}
+	if err := batches.Wait(); err != nil {
+		t.Fatal(err)
+	}
 	return sizes
+}
+
+// writeSessions writes a batch of keys, and either deletes them or lets them expire.
+func writeSessions(ctx context.Context, db *redis.Client, first int, deletes bool) error {
+	sets, dels, value := db.Pipeline(), db.Pipeline(), strings.Repeat("v", 100)
+	for i := range churnBatch {
+		if key := fmt.Sprintf("session:%025d", first+i); deletes {
+			sets.Set(ctx, key, value, 0)
+			dels.Del(ctx, key)
+		} else {
+			sets.Set(ctx, key, value, 500*time.Millisecond)
+		}
+	}
+	for _, pipeline := range []redis.Pipeliner{sets, dels} {
+		if _, err := pipeline.Exec(ctx); err != nil {
+			return fmt.Errorf("after %d keys: %w", first, err)
+		}
+	}
+	return nil
 }
 
 func fullestStore(t *testing.T, n *node) (tombstones, size int64) {

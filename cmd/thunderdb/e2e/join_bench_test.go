@@ -14,7 +14,8 @@ import (
 
 // BenchmarkJoin compares the write latency of three nodes with a million records, at a percentage of
 // their throughput, with that while a fourth node joins and the others delete what has moved.
-// Most writes have four replicas during the join, so 80% can saturate nodes that share their CPUs.
+// The latency after the join shows how much of the difference comes from a fourth process on the
+// same CPUs and disk.
 func BenchmarkJoin(b *testing.B) {
 	path := records(b, million)
 	for _, store := range []string{"memory", "disk"} {
@@ -61,12 +62,15 @@ func measureJoin(b *testing.B, store, path string, utilization float64) {
 			return cleanedUp(nodes[0], 4, 3*million)
 		})
 	})
+	took := time.Since(began)
+	after := writeDuring(b, c, 256, rate, func() { time.Sleep(3 * period) })
 	p99 := func(sorted []time.Duration) float64 { return sorted[len(sorted)*99/100].Seconds() * 1000 }
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(rate, "writes/s")
-	b.ReportMetric(time.Since(began).Seconds(), "s-join")
+	b.ReportMetric(took.Seconds(), "s-join")
 	b.ReportMetric(p99(steady), "ms-p99-steady")
 	b.ReportMetric(p99(joining), "ms-p99-join")
+	b.ReportMetric(p99(after), "ms-p99-after")
 	b.ReportMetric(p99(joining)/p99(steady), "p99-ratio")
 	b.ReportMetric(slices.Max(joining).Seconds()*1000, "ms-max-join")
 }
