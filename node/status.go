@@ -27,11 +27,14 @@ const (
 	statsAge = time.Second
 )
 
-// Stats returns what this node's store holds alive, or held when it answered last.
+// Stats returns what this node's store holds alive, or held when it answered last. Keys and Entries
+// omit live internal entries. Bytes includes them, because they hold the elements of large collections.
 func (n *Node) Stats() kv.Stats {
 	c, ok := n.store.(kv.Counter)
 	if ok && n.stall.Stalled() == nil {
 		held := c.Stats(n.clock.Now())
+		internal := min(n.replica.InternalEntries(), held.Keys)
+		held.Keys, held.Entries = held.Keys-internal, held.Entries-internal
 		n.stats.own.Store(&held)
 	}
 	if last := n.stats.own.Load(); last != nil {

@@ -73,3 +73,6 @@ func (a *CountAnswer) Each(visit func(partition, db int, t census.Tally)) {
 		visit(int(r[0]), int(r[1]), census.Tally{Keys: int32(r[2]), Expiring: int32(r[3]), Hash: r[4]})
 	}
 }
+
+// InternalEntries returns how many internal entries the store holds, not counting tombstones.
+func (r *Replica) InternalEntries() int64 { return r.census.Internal() }

@@ -331,7 +331,7 @@ func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Appli
 			r.trees.Forget(p) // who knows what became of it
 		}
 		r.trees.End(p)
-		r.census.Written(p)
+		r.census.WrittenKey(p, entries[i].Key)
 	}
 	return err
 }

@@ -57,6 +57,9 @@ type partition struct {
 	writing  int32      // calls of Begin without an End
 	accuracy accuracy
 	inline   [1]Tally // backs tallies while only database 0 is used, which saves writes a cache miss
+
+	internal      int32 // entries of namespace.Internal
+	internalKnown bool  // only used if the store is not observable
 }
 
 // Census is safe for concurrent use.
@@ -90,7 +93,11 @@ func (c *Census) update(index int, change func(*partition)) {
 func (c *Census) Changed(key []byte, v kv.Version, expires int64, delta int) {
 	db, hash := namespace.Of(key), xxhash.Sum64(key)
 	c.update(kv.Partition(key, len(c.partitions)), func(p *partition) {
-		if db == namespace.Internal || c.flushed(key, v) {
+		if db == namespace.Internal {
+			p.internal += int32(delta)
+			return
+		}
+		if c.flushed(key, v) {
 			return
 		}
 		p.tallies.add(db, hash, expires, int32(delta))
@@ -115,7 +122,7 @@ func (c *Census) End(index int, committed bool) {
 // Written must follow each write to a partition, for the sake of stores that are not observable.
 func (c *Census) Written(index int) {
 	if !c.observes {
-		c.update(index, func(p *partition) { p.accuracy = unknown })
+		c.update(index, func(p *partition) { p.accuracy, p.internalKnown = unknown, false })
 	}
 }
 
@@ -164,6 +171,9 @@ func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
 
 // Refresh scans the partitions whose counts are not exact, so that Count does not have to.
 func (c *Census) Refresh(ctx context.Context) error {
+	if _, counts := c.store.(kv.Counter); counts && !c.observes {
+		return c.refreshInternal(ctx)
+	}
 	for i := 0; i < len(c.partitions) && c.observes; i++ {
 		p := &c.partitions[i]
 		p.mu.Lock()
@@ -185,10 +195,13 @@ func (c *Census) scan(ctx context.Context, index int, now int64) (live Tallies, 
 	changes := p.changes
 	p.mu.Unlock()
 	var stored Tallies
-	soonest := int64(math.MaxInt64)
+	soonest, internal := int64(math.MaxInt64), int32(0)
 	err = c.store.Scan(ctx, index, nil, func(e *kv.Entry) bool {
 		examined++
 		db, hash := namespace.Of(e.Key), xxhash.Sum64(e.Key)
+		if !e.Deleted && db == namespace.Internal {
+			internal++
+		}
 		if e.Deleted || db == namespace.Internal || c.flushed(e.Key, e.Version) {
 			return true
 		}
@@ -207,8 +220,10 @@ func (c *Census) scan(ctx context.Context, index int, now int64) (live Tallies, 
 	switch {
 	case p.changes == changes && p.writing == 0:
 		p.tallies, p.soonest, p.accuracy = append(p.inline[:0], stored...), soonest, exact
+		p.internal = internal
 	case p.accuracy != exact:
 		p.tallies, p.accuracy = append(p.inline[:0], stored...), c.inexact(estimated)
+		p.internal = internal
 	}
 	return live, examined, nil
 }
