@@ -28,7 +28,7 @@ export async function begin() {
 
 const look = () => askJSON("v1/chaos").then(show, complain);
 
-function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, nodes }) {
+function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, nodes, bank }) {
   byId("chaos").hidden = false;
   const now = performance.now();
   if (!(now - seen.at(-1)?.now < 900)) seen.push({ now, acknowledged }); // a click looks sooner
@@ -37,9 +37,11 @@ function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, no
     const before = seen[i];
     return (1000 * (look.acknowledged - before.acknowledged)) / (look.now - before.now);
   });
-  put(byId("sums"), [acknowledged, lost, wait], () => [
+  put(byId("sums"), [acknowledged, lost, wait, bank], () => [
     sum("Acknowledged writes", acknowledged.toLocaleString("en")),
     sum("Lost", count(lost), lost ? "wrong" : "well"),
+    sum("Bank total", bank.audits ? bank.total.toLocaleString("en") : "–", bank.wrong ? "wrong" : "well"),
+    sum("Transfers", bank.transfers.toLocaleString("en")),
     sum("Longest wait", `${wait.toFixed(wait < 0.1 ? 2 : 1)} s`),
     sum("Writes per second", count(rates.at(-1) ?? 0), "pace", line(rates)),
   ]);

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/validate"
 )
 
 // Config holds the settings of a Server. Its zero value is ready to use.
@@ -88,7 +89,7 @@ const (
 
 // maxContentType is how long a stored media type may be, in bytes. RFC 6838,
 // section 4.2, allows 127 for each of its two names.
-const maxContentType = 255
+const maxContentType = validate.MaxContentType
 
 // withDefaults returns cfg with its zero fields filled, or an error that names
 // every field that is negative.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -31,7 +32,7 @@ func parseTimeout(h http.Header) (time.Duration, error) {
 	if len(given) == 0 {
 		return 0, nil
 	}
-	timeout, err := parseDuration(given[0])
+	timeout, err := validate.ParseDuration(given[0])
 	if err != nil || timeout <= 0 || len(given) > 1 {
 		return 0, invalid("ThunderDB-Timeout %q: want one duration above zero, such as 5s", given)
 	}

@@ -95,6 +95,28 @@ paths:
         "204": {description: The key has no value}
         default: {$ref: "#/components/responses/problem"}
 
+  /v1/txn:
+    post:
+      operationId: runTransaction
+      tags: [many keys]
+      summary: Run an atomic transaction
+      description: Runs `then` if all conditions hold, and otherwise `else`. If an operation fails, nothing is changed.
+      parameters:
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Txn"}
+            example:
+              if: [{key: alice, at_least: 30}]
+              then: [{op: add, key: alice, by: -30}, {op: add, key: bob, by: 30}]
+      responses:
+        "200":
+          description: One of the branches has run
+          content: {application/json: {schema: {$ref: "#/components/schemas/TxnResult"}}}
+        default: {$ref: "#/components/responses/problem"}
+
   /v1/command:
     post:
       operationId: runCommand
@@ -636,7 +658,7 @@ components:
       type: object
       required: [op, status]
       properties:
-        op: {enum: [get, put, delete]}
+        op: {enum: [get, put, delete, add, append], description: "add and append occur only in transactions"}
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
         status: {type: integer, description: HTTP status of this operation}
@@ -646,6 +668,50 @@ components:
         value_b64: {$ref: "#/components/schemas/Base64"}
         error: {type: string}
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
+    Txn:
+      type: object
+      additionalProperties: false
+      properties:
+        if: {type: array, items: {$ref: "#/components/schemas/Condition"}}
+        then: {type: array, items: {$ref: "#/components/schemas/TxnOp"}}
+        else: {type: array, items: {$ref: "#/components/schemas/TxnOp"}}
+    Condition:
+      description: A key and exactly one test
+      type: object
+      minProperties: 2
+      maxProperties: 2
+      additionalProperties: false
+      properties:
+        key: {type: string}
+        key_b64: {$ref: "#/components/schemas/Base64"}
+        exists: {type: boolean}
+        etag: {type: string, description: "An ETag, with or without its quotes"}
+        not_etag: {type: string}
+        value: {type: string}
+        value_b64: {$ref: "#/components/schemas/Base64"}
+        not_value: {type: string}
+        not_value_b64: {$ref: "#/components/schemas/Base64"}
+        at_least: {type: integer, format: int64, description: A missing key counts as 0}
+        at_most: {type: integer, format: int64, description: A missing key counts as 0}
+    TxnOp:
+      type: object
+      required: [op]
+      additionalProperties: false
+      properties:
+        op: {enum: [get, put, delete, add, append]}
+        key: {type: string}
+        key_b64: {$ref: "#/components/schemas/Base64"}
+        value: {type: string, description: For put and append}
+        value_b64: {$ref: "#/components/schemas/Base64"}
+        by: {type: integer, format: int64, description: For add}
+        content_type: {type: string, description: For put}
+        ttl: {$ref: "#/components/schemas/Duration"}
+    TxnResult:
+      type: object
+      required: [succeeded, results]
+      properties:
+        succeeded: {type: boolean, description: Whether all conditions held}
+        results: {type: array, items: {$ref: "#/components/schemas/BatchResult"}}
     Patch:
       description: One of these changes
       type: object

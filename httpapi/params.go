@@ -9,54 +9,26 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // checkKey returns an error for a key that is empty or too long.
 func (l *Limits) checkKey(key []byte) error {
-	switch {
-	case len(key) == 0:
-		return invalid("the key is empty")
-	case len(key) > l.Key:
-		return invalid("the key has %d bytes, the limit is %d", len(key), l.Key)
-	}
-	return nil
+	return badRequest(validate.Key(key, l.Key))
 }
 
 // checkContentType returns an error for a media type that could not be sent
 // back in a header as it came.
 func checkContentType(text string) error {
-	if len(text) > maxContentType {
-		return invalid("the content type has %d bytes, the limit is %d", len(text), maxContentType)
-	}
-	for i := range len(text) {
-		if text[i] < ' ' || text[i] > '~' {
-			return invalid("the content type has byte %#02x, want printable ASCII", text[i])
-		}
-	}
-	return nil
-}
-
-// maxTTL is the longest life that may be asked for: what is to live longer
-// can do without a TTL.
-const maxTTL = 100 * 365 * 24 * time.Hour
-
-// parseDuration returns a Go duration, or a whole number of seconds.
-func parseDuration(text string) (time.Duration, error) {
-	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
-		return time.Duration(seconds) * time.Second, nil
-	}
-	return time.ParseDuration(text)
+	return badRequest(validate.ContentType(text))
 }
 
 // parseTTL returns a TTL given as a duration.
 func parseTTL(text string) (time.Duration, error) {
-	ttl, err := parseDuration(text)
-	if err != nil || ttl <= 0 || ttl > maxTTL {
-		return 0, invalid("ttl %q: want a duration above zero and up to 100 years, such as 60s or 12h", text)
-	}
-	return max(ttl, time.Millisecond), nil
+	ttl, err := validate.ParseTTL(text)
+	return ttl, badRequest(err)
 }
 
 // expiryOf returns the expiry of what lives for ttl from now on.

@@ -61,6 +61,9 @@ func (e *requestError) Unwrap() error { return e.kind }
 // badRequest returns err as one that is answered with 400, unless it says
 // otherwise itself: it is for errors of other packages.
 func badRequest(err error) error {
+	if err == nil {
+		return nil
+	}
 	if kind := (*requestError)(nil); errors.As(err, &kind) || errors.Is(err, client.ErrForbidden) {
 		return err
 	}

@@ -75,7 +75,7 @@ func TestRights(t *testing.T) {
 		"DELETE /v1/keys": "", // needs both read and write, because its cursor reveals a key
 		"GET /v1/export":  "read", "GET /v1/explain/{key}": "read", "HEAD /v1/explain/{key}": "read",
 		"GET /v1/cluster": all, "HEAD /v1/cluster": all, "GET /v1/ring": all, "HEAD /v1/ring": all,
-		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write",
+		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write", "POST /v1/txn": "read write",
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",
 		"GET /v1/cluster/replicas/{n}": all, "POST /v1/cluster/replicas/{n}": "admin",
 		"GET /metrics": all, "HEAD /metrics": all,
@@ -114,6 +114,7 @@ func TestPrefix(t *testing.T) {
 	bodies := map[string]string{ // of all routes that take one
 		"/v1/kv/{key}": "x", "/v1/bulk": "other/k x\n", "/v1/command": `["MGET","mine/k","other/k"]`,
 		"/v1/batch": `[{"op":"get","key":"mine/k"},{"op":"get","key_b64":"b3RoZXIvaw=="}]`,
+		"/v1/txn":   `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
 		"/put":      `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,
 		"/v1/cluster/leave": "", "/v1/cluster/recover": "", "/v1/cluster/forget/{name}": "", "/v1/cluster/replicas/{n}": "",
 	}

@@ -66,6 +66,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 			http.MethodGet: {rightRead, s.listKeys}, http.MethodHead: {rightRead, s.listKeys}, http.MethodDelete: {rightWrite, s.deleteKeys},
 		}},
 		{path: "/v1/batch", methods: post(rightRead|rightWrite, s.batch), judges: true},
+		{path: "/v1/txn", methods: post(rightRead|rightWrite, s.runTxn), judges: true},
 		{path: commandPath, methods: post(rightRead|rightWrite, s.runCommand), judges: true},
 		{path: bulkPath, methods: post(rightWrite, s.bulk), judges: true},
 		{path: "/v1/export", methods: methods{http.MethodGet: {rightRead, resetIfKilled(s.export)}}, judges: true},

@@ -17,6 +17,7 @@ import (
 type commander interface {
 	store
 	Command(ctx context.Context, db int, args []string, opts ...client.Option) (json.RawMessage, error)
+	Txn(ctx context.Context, t client.Txn) (*client.TxnResult, error)
 }
 
 // withBothClients runs a test with the embedded client and with the HTTP client, each on a new node.

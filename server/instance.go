@@ -184,7 +184,7 @@ func (i *instance) open(ctx context.Context) error {
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
 	}, i.served, i.Logger.Named("redis"))
-	registry := newRegistry(i.node, i.Metrics)
+	registry := newRegistry(i.node, i.served.transactions, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls))
 	if i.redis != nil {
 		registry.MustRegister(i.resp)

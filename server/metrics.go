@@ -7,18 +7,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // newRegistry returns the metrics of a node and of its process, and further ones unless they are
 // nil. What the HTTP server counts is added by it.
-func newRegistry(n *node.Node, further prometheus.Collector) *prometheus.Registry {
+func newRegistry(n *node.Node, layer *txn.Layer, further prometheus.Collector) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status),
+		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), transactionMetrics(layer.Stats),
 	)
 	if further != nil {
 		registry.MustRegister(further)
@@ -39,6 +40,10 @@ type metric struct {
 
 func gauge(name, help string) metric {
 	return metric{prometheus.GaugeValue, prometheus.NewDesc(name, help, nil, nil)}
+}
+
+func counter(name, help string) metric {
+	return metric{prometheus.CounterValue, prometheus.NewDesc(name, help, nil, nil)}
 }
 
 // Describe implements [prometheus.Collector].
@@ -140,6 +145,27 @@ func upkeep(told func() node.Upkeep) *metrics {
 			compared = float64(now.Compared.UnixMilli()) / 1000
 		}
 		return []float64{oneIf(now.Changing), float64(now.Hints), float64(now.Repaired), float64(now.Purged), compared}, nil
+	}}
+}
+
+// transactionMetrics describes a node's part in transactions.
+func transactionMetrics(stats func() txn.Stats) *metrics {
+	return &metrics{[]metric{
+		gauge("thunderdb_txn_executor", "1 while this node is the transaction executor, else 0."),
+		counter("thunderdb_txn_takeovers_total", "Times that this node has become the transaction executor."),
+		counter("thunderdb_txn_requests_total", "Requests that this node has run as the transaction executor."),
+		counter("thunderdb_txn_commits_total", "Batches of transactions that this node has committed to the journal."),
+		counter("thunderdb_txn_retries_total", "Batches of transactions that this node executed again after a conflict."),
+		gauge("thunderdb_txn_claimed_keys", "Keys that this node holds as the transaction executor."),
+		gauge("thunderdb_txn_journal_bytes", "Size of the transaction journal; 0 unless this node is the executor."),
+		gauge("thunderdb_txn_blocked_requests", "Blocking commands of this node's clients that are waiting for a key."),
+		gauge("thunderdb_txn_blocked_keys", "Keys that blocking commands are waiting for; 0 unless this node is the executor."),
+	}, func() ([]float64, error) {
+		s := stats()
+		return []float64{
+			oneIf(s.Executor), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries),
+			float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
+		}, nil
 	}}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/condtxn"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
@@ -13,7 +14,7 @@ import (
 // newTransactions returns the transaction layer, with everything that the client protocols run in it.
 func (i *instance) newTransactions() *txn.Layer {
 	cfg := txn.Config{
-		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: functions(),
+		Programs: map[string]txn.Program{condtxn.Name: condtxn.Program}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: functions(),
 		MaxValue: i.largestValue(), Inline: i.inlineLimits(), Cache: int(min(128*mib, i.memory.Requests/2)), Logger: i.Logger.Named("txn"),
 	}
 	command.AddTo(&cfg)

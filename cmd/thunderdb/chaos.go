@@ -180,7 +180,7 @@ func (t *trial) write(ctx context.Context, load *chaos.Workload, c *client.Clien
 // exitBy returns what a command ends with.
 func exitBy(v *chaos.Verdict) error {
 	switch {
-	case v.Lost > 0:
+	case v.Failed():
 		return exitCode(exitLost)
 	case v.Error != "":
 		return exitCode(exitFailed)

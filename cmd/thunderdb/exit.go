@@ -27,6 +27,8 @@ const (
 	exitSilent   = 6 // no node answers
 
 	exitLost = 7 // of chaos: an acknowledged write was lost
+
+	exitConditionFailed = 8 // of txn
 )
 
 // exitMeanings describes each exit code, for the help and docs/configuration.md.
@@ -39,7 +41,9 @@ func exitMeanings() []string {
 		exitDegraded: "status: the cluster is DEGRADED",
 		exitDown:     "status: the cluster is DOWN",
 		exitSilent:   "status: no node answers",
-		exitLost:     "chaos: an acknowledged write was lost",
+		exitLost:     "chaos: an acknowledged write was lost, or the bank's total was wrong",
+
+		exitConditionFailed: "txn: a condition did not hold",
 	}
 }
 

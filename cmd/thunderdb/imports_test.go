@@ -87,7 +87,12 @@ var mayImport = map[string][]string{
 	"internal/txn":      {"internal/claim", "internal/collection", "internal/feature", "internal/namespace", "kv", "node", "node/peer"},
 	"internal/auth":     {"client", "internal/namespace", "internal/charset", "kv"},
 	"internal/errclass": {"client", "internal/feature", "kv", "node", "node/peer"},
+	"internal/validate": {},
+	"internal/condtxn": {
+		"client", "internal/auth", "internal/collection", "internal/validate", "internal/jsonvalue", "internal/namespace", "internal/txn", "kv",
+	},
 	"httpapi": {
+		"internal/condtxn", "internal/validate",
 		"internal/txn", "internal/collection", "internal/command", "internal/jsonvalue",
 		"internal/namespace",
 		"internal/auth", "internal/errclass", "internal/feature",
@@ -110,6 +115,7 @@ var mayImport = map[string][]string{
 		"internal/feature", "internal/glob", "internal/httpconn", "internal/resp", "internal/socket", "kv", "node", "ring",
 	},
 	"server": {
+		"internal/condtxn",
 		"internal/txn", "internal/namespace",
 		"internal/evict", "internal/auth", "internal/collection", "internal/command", "internal/jsonvalue",
 		"client", "httpapi", "internal/budget", "internal/certs", "internal/filewatch", "internal/socket", "internal/tlsconn", "kv",

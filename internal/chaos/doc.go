@@ -7,5 +7,6 @@
 // deletion. [Workload.Check] reads all keys in the end. So each acknowledged write is read back,
 // and what is missing, older, or back after its deletion is a [Fault].
 //
-// It does not look at conditional writes, counters, listings and keys with several writers.
+// With [Config.Bank], other clients transfer money between accounts in transactions, and every atomic
+// read of all accounts must find the same total. Listings are not checked.
 package chaos

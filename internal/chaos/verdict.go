@@ -20,8 +20,9 @@ type Verdict struct {
 	Lost         int64   `json:"lost"`
 	Refused      int64   `json:"refused"` // tries that failed, and were repeated
 	// LongestWait is how long one read or write had to be repeated until it was done, in seconds.
-	LongestWait float64 `json:"longest_wait"`
-	Faults      []Fault `json:"faults"` // the first of those that were lost
+	LongestWait float64     `json:"longest_wait"`
+	Faults      []Fault     `json:"faults"` // the first of those that were lost
+	Bank        *BankCounts `json:"bank,omitempty"`
 	// Error is why more may be lost than was found; none where all keys were read.
 	Error string `json:"error,omitempty"`
 }
@@ -46,12 +47,17 @@ func Judge(ctx context.Context, load *Workload, took time.Duration, failed error
 	if err := load.Check(ctx); err != nil {
 		failed = errors.Join(failed, fmt.Errorf("could not verify all keys: %w", err))
 	}
+	if load.bank != nil {
+		if err := load.bank.check(ctx); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("could not verify the bank's final total: %w", err))
+		}
+	}
 	c := load.Counts()
 	if c.Acknowledged == 0 && failed == nil {
 		failed = errors.New("no write was acknowledged")
 	}
 	v := &Verdict{
-		Seconds: took.Seconds(), Acknowledged: c.Acknowledged, Lost: c.Lost, Refused: c.Refused,
+		Seconds: took.Seconds(), Acknowledged: c.Acknowledged, Lost: c.Lost, Refused: c.Refused, Bank: c.Bank,
 		LongestWait: c.Wait.Seconds(), Faults: append([]Fault{}, load.Faults()...), // never null in JSON
 	}
 	if failed != nil {
@@ -59,6 +65,9 @@ func Judge(ctx context.Context, load *Workload, took time.Duration, failed error
 	}
 	return v
 }
+
+// Failed reports whether a write was lost or the bank's total was ever wrong.
+func (v *Verdict) Failed() bool { return v.Lost > 0 || v.Bank != nil && v.Bank.Wrong > 0 }
 
 // Print says it in words.
 func (v *Verdict) Print(w io.Writer) error {
@@ -74,6 +83,9 @@ func (v *Verdict) Print(w io.Writer) error {
 	if more := v.Lost - int64(len(v.Faults)); more > 0 {
 		lines = append(lines, fmt.Sprintf("  and %s more", humanize.Comma(more)))
 	}
+	if v.Bank != nil {
+		lines = append(lines, v.Bank.String())
+	}
 	lines = append(lines, fmt.Sprintf("Failed attempts: %s. The longest retry of one request took %s.",
 		humanize.Comma(v.Refused), InSeconds(time.Duration(v.LongestWait*float64(time.Second)))))
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
@@ -82,8 +94,14 @@ func (v *Verdict) Print(w io.Writer) error {
 
 // Score says in a line how it goes, since a node was hurt last.
 func Score(c Counts) string {
-	return fmt.Sprintf("acknowledged %s · lost %s · longest wait %s",
-		humanize.Comma(c.Acknowledged), humanize.Comma(c.Lost), InSeconds(c.Lately))
+	bank := ""
+	if c.Bank != nil && c.Bank.Audits > 0 {
+		if bank = " · bank " + humanize.Comma(c.Bank.Total); c.Bank.Wrong > 0 {
+			bank += " WRONG"
+		}
+	}
+	return fmt.Sprintf("acknowledged %s · lost %s%s · longest wait %s",
+		humanize.Comma(c.Acknowledged), humanize.Comma(c.Lost), bank, InSeconds(c.Lately))
 }
 
 // InSeconds returns d with one digit behind the point, or two below a tenth of a second.

@@ -27,6 +27,8 @@ type Config struct {
 	Rate int
 	// Seed says which keys are written in which order.
 	Seed uint64
+	// Bank adds transfers between accounts, which need transactions. Clean does not delete the accounts.
+	Bank bool
 }
 
 // Counts is what has happened so far.
@@ -37,6 +39,7 @@ type Counts struct {
 	// Wait is the longest that one read or write had to be repeated until it was done. One that
 	// still waits counts. Lately is the same since Mark.
 	Wait, Lately time.Duration
+	Bank         *BankCounts // nil without Config.Bank
 }
 
 // Fault is an acknowledged write that was not found.
@@ -54,6 +57,7 @@ type Workload struct {
 	turn    atomic.Uint32
 	limit   *rate.Limiter
 	writers []*writer
+	bank    *bank // nil without Config.Bank
 
 	mu     sync.Mutex // guards what follows
 	counts Counts
@@ -97,6 +101,9 @@ func New(cfg Config) (*Workload, error) {
 			Workload: w, name: i, dice: rand.New(rand.NewPCG(cfg.Seed, uint64(i))), records: make([]record, keys),
 		})
 	}
+	if cfg.Bank {
+		w.bank = &bank{load: w, counts: BankCounts{Expected: accounts * openingBalance}}
+	}
 	return w, nil
 }
 
@@ -111,6 +118,9 @@ func (w *Workload) Close() {
 // that no repetition would help, such as a token that is missing.
 func (w *Workload) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
+	if w.bank != nil {
+		group.Go(func() error { return w.bank.run(ctx) })
+	}
 	for _, one := range w.writers {
 		group.Go(func() error {
 			for w.limit.Wait(ctx) == nil {
@@ -257,6 +267,7 @@ func (w *Workload) Counts() Counts {
 	w.mu.Lock()
 	counts := w.counts
 	w.mu.Unlock()
+	counts.Bank = w.bank.snapshot()
 	for _, one := range w.writers {
 		if since := one.since.Load(); since != 0 {
 			waits := time.Since(time.Unix(0, since))

@@ -53,7 +53,7 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 		addrs = append(addrs, n.cfg.Listen.HTTP)
 	}
 	d.load, err = chaos.New(chaos.Config{
-		Addrs: addrs, Prefix: "demo/", Keys: demoKeys, Writers: demoWriters, Rate: demoRate, Seed: rand.Uint64(),
+		Addrs: addrs, Prefix: "demo/", Keys: demoKeys, Writers: demoWriters, Rate: demoRate, Seed: rand.Uint64(), Bank: true,
 	})
 	if err != nil {
 		return nil, err
@@ -80,7 +80,8 @@ func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader
 }
 
 const chaosGreeting = `
-Clients are writing. Inject faults and watch for lost writes.
+Clients are writing keys and making bank transfers.
+Inject faults and watch for lost writes or a change in the bank's total.
 In a browser: http://%s
 Or type here:
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/console"
+	"github.com/thunderdb/thunderdb/internal/chaos"
 )
 
 // chaosDoc is GET /v1/chaos, which only demo --chaos has.
@@ -21,10 +22,11 @@ type chaosDoc struct {
 	Refused      int64 `json:"refused"`
 	// RefusedSeconds is the longest that one request had to be repeated until it was done, since a
 	// node was hurt last.
-	RefusedSeconds float64     `json:"refused_seconds"`
-	Notice         string      `json:"notice"`
-	Acts           []string    `json:"acts"`
-	Nodes          []chaosNode `json:"nodes"`
+	RefusedSeconds float64           `json:"refused_seconds"`
+	Notice         string            `json:"notice"`
+	Acts           []string          `json:"acts"`
+	Nodes          []chaosNode       `json:"nodes"`
+	Bank           *chaos.BankCounts `json:"bank"`
 }
 
 type chaosNode struct {
@@ -116,7 +118,7 @@ func (d *chaosDemo) show(w http.ResponseWriter, _ *http.Request) {
 	c := d.load.Counts()
 	doc := chaosDoc{
 		Acknowledged: c.Acknowledged, Lost: c.Lost, Refused: c.Refused, RefusedSeconds: c.Lately.Seconds(),
-		Notice: d.fleet.notice(), Acts: d.fleet.acts(),
+		Notice: d.fleet.notice(), Acts: d.fleet.acts(), Bank: c.Bank,
 	}
 	for _, n := range d.fleet.nodes {
 		doc.Nodes = append(doc.Nodes, chaosNode{Name: n.cfg.Name, State: n.status()})

@@ -52,6 +52,7 @@ func startChaosDemo(t *testing.T) *chaosDemo {
 // chaosSeen is what GET /v1/chaos tells.
 type chaosSeen struct {
 	Acknowledged, Lost int64
+	Bank               struct{ Transfers, Audits, Wrong int64 }
 	Nodes              []struct{ Name, State string }
 }
 
@@ -62,7 +63,7 @@ func (d *chaosDemo) see() (seen chaosSeen, err error) {
 // awaitWrites waits until n2 is in a state, and writes are acknowledged then.
 func (d *chaosDemo) awaitWrites(state string) {
 	d.t.Helper()
-	from := int64(-1)
+	from, transfers := int64(-1), int64(0)
 	await(d.t, time.Minute, func() error {
 		seen, err := d.see()
 		if err != nil {
@@ -72,7 +73,10 @@ func (d *chaosDemo) awaitWrites(state string) {
 			return fmt.Errorf("%s is %s, want %s", n.Name, n.State, state)
 		}
 		if from < 0 {
-			from = seen.Acknowledged
+			from, transfers = seen.Acknowledged, seen.Bank.Transfers
+		}
+		if seen.Bank.Transfers == transfers || seen.Bank.Audits == 0 {
+			return fmt.Errorf("the bank makes no progress: %+v", seen.Bank)
 		}
 		if seen.Acknowledged < from+100 {
 			return fmt.Errorf("%d writes are acknowledged, want %d", seen.Acknowledged, from+100)
@@ -150,6 +154,16 @@ func TestDemoChaosMissesKeys(t *testing.T) {
 		return err
 	})
 	d.quit(7, " is missing")
+}
+
+func TestDemoChaosDetectsAWrongTotal(t *testing.T) {
+	t.Parallel()
+	d := startChaosDemo(t)
+	d.awaitWrites("up")
+	if r := send(http.MethodPatch, d.page+"/v1/kv/demo/bank/0", `{"add":5}`); r.status != http.StatusOK {
+		t.Fatalf("add: %d %s", r.status, r.body)
+	}
+	d.quit(7, "Bank: total 1,005 of 1,000")
 }
 
 // The cluster of docs/chaos.md starts, is hurt, and loses nothing, by the commands that stand there.
