@@ -18,14 +18,13 @@ func (mixedCluster) CheckFeature(feature.Level, string) error {
 // A command that the cluster cannot run gets an error, and discards a transaction before it starts.
 func TestInadmissibleCommandsChangeNothing(t *testing.T) {
 	t.Parallel()
-	mixed, upgraded := start(t, mixedCluster{newFake(t)}, Config{}), start(t, newFake(t), Config{})
+	mixed := start(t, mixedCluster{newFake(t)}, Config{})
 	for _, test := range []struct{ addr, line, want string }{
 		{mixed, "HSET a f v", "upgrade n3"},
 		{mixed, "PFADD b x", "upgrade n3"},
 		{mixed, "LLEN a", "upgrade n3"},
-		{upgraded, "RPOPLPUSH a b", "RPOPLPUSH with different keys is not supported"},
-		{upgraded, "ZUNIONSTORE a 2 a b", "different keys"},
-		{upgraded, "SINTER a b", "different keys"},
+		{mixed, "RPOPLPUSH a b", "upgrade n3"},
+		{mixed, "BLPOP a 1", "upgrade n3"},
 	} {
 		c := dialRaw(t, "tcp", test.addr)
 		for _, step := range [][2]string{

@@ -113,6 +113,9 @@ func (c *conn) answerQueued(rows []*row, commands [][][]byte, replies [][]byte, 
 
 // execAsPipeline runs a transaction as release 5c5d0bd does, while the cluster still has such members.
 func (c *conn) execAsPipeline(tx *transaction) error {
+	if slices.ContainsFunc(tx.rows, func(r *row) bool { return r.flags&evaluates != 0 }) {
+		return command.Rejection(c.s.transactions.Enabled())
+	}
 	if len(c.watches) > 0 && slices.ContainsFunc(tx.rows, (*row).usesKeys) {
 		return errCrossSlot
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -21,6 +22,8 @@ type fake struct {
 	ring      *ring.Ring
 
 	serves, reaches error
+
+	gate claim.Gate
 
 	mu      sync.Mutex // guards what follows
 	entries map[string]kv.Entry
@@ -72,15 +75,22 @@ func (f *fake) do(ctx context.Context, op *kv.Op, dst []byte) (reply node.Reply)
 	}
 	now := time.Now().UnixMilli()
 	old, found := f.entries[string(op.Key)]
-	reply.Existed = found && old.Live(now)
 	if !found {
 		old = kv.Entry{Deleted: true, Version: f.deleted[string(op.Key)]}
 	}
+	if op.Verb != kv.Get && !op.Blind {
+		visible, err := f.gate.Admit(op, &old, now)
+		if err != nil {
+			return node.Reply{Result: kv.Result{Err: err}}
+		}
+		old = *visible
+	}
+	reply.Existed = old.Live(now)
 	var held *kv.Entry
 	if reply.Existed {
 		held = &old
 	}
-	if op.If != nil && !op.If.Holds(&old, now) {
+	if op.Verb != kv.Get && op.If != nil && !op.If.Holds(&old, now) {
 		reply.Err = kv.ErrPrecondition
 		return reply
 	}
@@ -128,7 +138,7 @@ func (f *fake) List(_ context.Context, req node.ListRequest) (node.Page, error) 
 	var all []kv.Entry
 	for _, e := range f.entries {
 		db, key := namespace.Split(e.Key)
-		if e.Live(time.Now().UnixMilli()) && bytes.HasPrefix(key, req.Prefix) && (req.DB == int(db) || req.DB == node.AllDatabases) {
+		if e.Live(time.Now().UnixMilli()) && bytes.HasPrefix(key, req.Prefix) && (req.DB == int(db) || req.DB == node.AllDatabases && db != namespace.Internal) {
 			all = append(all, e)
 		}
 	}

@@ -16,7 +16,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func start(t testing.TB, n Node, cfg Config) string {
 	t.Helper()
 	s := New(cfg, n, hclog.NewNullLogger())
-	if f, ok := n.(*fake); ok {
+	switch f := n.(type) {
+	case *fake:
+		f.deliver = s.Deliver
+	case transactional:
 		f.deliver = s.Deliver
 	}
 	return serve(t, s)

@@ -130,7 +130,7 @@ func alike(got, want, command string) bool {
 func TestRepliesAreThoseOfRedis(t *testing.T) {
 	t.Parallel()
 	socket := redisServer(t)
-	addr := start(t, newFake(t), Config{})
+	addr := start(t, newTransactional(t, 0), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
 	for _, protocol := range []string{"2", "3"} {
@@ -170,7 +170,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 	t.Parallel()
 	socket := redisServer(t)
-	addr := start(t, newFake(t), Config{})
+	addr := start(t, newTransactional(t, 0), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
 	watchers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
@@ -196,8 +196,8 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 			if i == 0 && args[0] == "BITFIELD" && done != "*1\r\n"+before {
 				done = "*-1\r\n" // Redis 7.0 overlooks that a value has grown for a field that then overflows
 			}
-			if i == 0 && sameDB && (args[0] == "DEL" || args[0] == "UNLINK") && slices.Contains(args, key) {
-				done = "*-1\r\n" // a documented difference: deleting a missing key writes a tombstone
+			if sameDB && (args[0] == "DEL" || args[0] == "UNLINK") && slices.Contains(args, key) && before == "$-1\r\n" {
+				done = "" // a documented difference: deleting a missing key writes a tombstone, unless it is claimed
 			}
 			noticed[i] = fmt.Sprintf("%q from %q", done, before)
 		}

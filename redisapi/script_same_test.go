@@ -28,7 +28,7 @@ const show = `local function show(...) local t = {} for i = 1, select('#', ...) 
 
 func TestScriptsMatchRedis(t *testing.T) {
 	t.Parallel()
-	ours, theirs := dialRaw(t, "tcp", start(t, newFake(t), Config{})), dialRaw(t, "unix", redisServer(t))
+	ours, theirs := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{})), dialRaw(t, "unix", redisServer(t))
 	cases, err := os.ReadFile("testdata/scripts.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +86,7 @@ func expandLua(r *rand.Rand, text string, depth int) string {
 
 func TestRandomScriptsMatchRedis(t *testing.T) {
 	t.Parallel()
-	ours, theirs := dialRaw(t, "tcp", start(t, newFake(t), Config{})), dialRaw(t, "unix", redisServer(t))
+	ours, theirs := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{})), dialRaw(t, "unix", redisServer(t))
 	r := rand.New(rand.NewPCG(*drawSeed, 0))
 	const program = `local out, later, t, u = {}, {}, {}, 5 local function id(...) return ... end local function log(...) out[#out + 1] = show(...) end
 		local function main(a, b, c, ...) S S S log(a, b, c, u, t.x, t[1], t[7]) end

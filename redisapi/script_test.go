@@ -31,15 +31,16 @@ func onBothRoutes(t *testing.T, test func(t *testing.T, prefix string)) {
 	t.Run("at the client's node", func(t *testing.T) { test(t, slowLua) })
 }
 
-func TestScriptUsesOneKey(t *testing.T) {
+func TestScriptUsesAnyKeys(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
-		c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 		incr := prefix + "local n = redis.call('incr', 'b') "
 		c.wantReply(t, ":1 ", "EVAL", incr+"return n", "0")
 		c.wantReply(t, ":2 ", "EVAL", incr+"return n", "3", "a", "b", "c")
-		c.wantReply(t, `only one key, but it used "b" and "a"`, "EVAL", incr+"pcall(redis.pcall, 'get', 'a')", "1", "b")
-		c.wantReply(t, "only one key", "EVAL", incr+"redis.call('select', 1) redis.call('del', 'b')", "1", "b")
-		c.wantReply(t, "only one key", "EVAL", incr+"redis.call('rename', 'b', 'a')", "1", "b")
+		c.wantReply(t, ":3 ", "EVAL", incr+"redis.call('rename', 'b', 'a') return n", "1", "b")
+		c.wantReply(t, ":2 ", "EVAL", incr+"redis.call('del', 'a') redis.call('select', 1) redis.call('del', 'b') redis.call('select', 0) return redis.call('incr', 'b')", "1", "b")
+		c.wantReply(t, "memory limit", "EVAL", incr+"redis.call('set', 'a', 1) pcall(string.rep, 'x', 1e9)", "1", "b")
+		c.wantReply(t, ":0 ", "EXISTS", "a")
 		c.wantReply(t, "memory limit", "EVAL", incr+"pcall(string.rep, 'x', 1e9)", "1", "b")
 		c.wantReply(t, "read-only", "EVAL_RO", incr, "1", "b")
 		c.wantReply(t, ":1 ", "EVAL", "redis.call('select', 1) "+incr+"return n", "1", "b")
@@ -115,7 +116,7 @@ func TestScriptPublishesOnceAfterCommit(t *testing.T) {
 
 func TestScriptsInTransactions(t *testing.T) {
 	onBothRoutes(t, func(t *testing.T, prefix string) {
-		c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
 		transaction := func(key, want string) {
 			t.Helper()
 			c.do(t, "MULTI")
@@ -127,9 +128,7 @@ func TestScriptsInTransactions(t *testing.T) {
 		transaction("a", "*3 :1 :2 -NOSCRIPT")
 		transaction("b", "*3 :3 :1 -NOSCRIPT")
 		c.do(t, "WATCH", "a")
-		transaction("b", "-CROSSSLOT")
-		c.do(t, "WATCH", "a")
-		transaction("a", "*3 :4 :5 -NOSCRIPT")
+		transaction("b", "*3 :4 :2 -NOSCRIPT")
 		c.do(t, "WATCH", "a")
 		c.do(t, "SET", "a", "5")
 		transaction("a", "*-1")

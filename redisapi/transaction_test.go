@@ -14,7 +14,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
-// A transaction on one key is one operation of the node, and one on several keys a pipeline.
+// A transaction on one key is one operation of the node, and without an executor one on several
+// keys is a pipeline.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
@@ -45,7 +46,7 @@ func TestTransactions(t *testing.T) {
 }
 
 // Clients that watch a key, read it and write what follows lose nothing of each other. Where
-// another key is concerned as well, nothing is done.
+// another key is concerned as well, a node without an executor does nothing.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	addr := start(t, newFake(t), Config{})
@@ -132,10 +133,11 @@ func TestLargeTransactionRunsOrNamesTheLimit(t *testing.T) {
 		{64 << 20, 20_000, 200, 20_000, ""},
 		{64 << 20, 20_000, 200, 1, ""},
 		{1 << 30, 20, 1 << 20, 20, ""},
-		{1 << 30, 20, 1 << 20, 1, "a transaction on one key exceeds the size limit of 16 MiB"},
+		{1 << 30, 20, 1 << 20, 1, ""},
+		{1 << 30, 33, 1 << 20, 20, "its arguments exceed the limit of 32 MiB"},
 		{64 << 20, 20, 1 << 20, 20, "the transaction exceeds the size limit of 16 MiB"},
 	} {
-		c := dialRaw(t, "tcp", start(t, newFake(t), Config{Memory: budget.New(test.memory)}))
+		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{Memory: budget.New(test.memory)}))
 		c.do(t, "MULTI")
 		for i := range test.count {
 			c.send(t, "SET", strconv.Itoa(i%test.keys), strings.Repeat("v", test.size))

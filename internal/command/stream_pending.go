@@ -147,7 +147,9 @@ func newClaim(ks Keyspace, args [][]byte, command string) (*claimCall, error) {
 	return &claimCall{meter: meter{ks: ks}, consumer: args[3], minIdle: minIdle, deliveredAt: ks.Now(), deliveries: -1}, err
 }
 
-func (c *claimCall) isIdle(p stream.Pending) bool { return elapsed(p.DeliveredAt, c.ks.Now()) >= c.minIdle }
+func (c *claimCall) isIdle(p stream.Pending) bool {
+	return elapsed(p.DeliveredAt, c.ks.Now()) >= c.minIdle
+}
 
 // transfer makes an entry pending for the consumer, and adds it to the reply.
 func (c *claimCall) transfer(s streamKey, p stream.Pending, e stream.Entry) {

@@ -15,7 +15,7 @@ import (
 
 func runOnEntry(old *kv.Entry, quick bool, kind stepKind, args ...[]byte) error {
 	job := job{key: []byte("k"), grant: auth.Cluster, steps: []step{{kind: kind, args: args}}}
-	_, _, err := newEngine().run(&job, old, 1000, &script.Budget{Quick: quick, Deadline: time.Now().Add(time.Minute)})
+	_, _, err := newEngine().runOnKey(&job, old, 1000, &script.Budget{Quick: quick, Deadline: time.Now().Add(time.Minute)})
 	return err
 }
 
@@ -33,7 +33,7 @@ func TestOversizedRepliesAreNotEncoded(t *testing.T) {
 	for want, run := range map[error]func() error{
 		script.ErrMemory: func() error { return runOnEntry(text, false, stepScript, eval...) },
 		script.ErrTime:   func() error { return runOnEntry(text, true, stepScript, eval...) },
-		script.ErrReply:  func() error { return runOnEntry(text, true, stepCommand, mget...) },
+		errReplyTooLarge: func() error { return runOnEntry(text, true, stepCommand, mget...) },
 		kv.ErrRefused: func() error {
 			_, _, err := functions[execFunction](hash, Exec(hmget[1], [][][]byte{hmget}).Change.Args, 1000)
 			return err

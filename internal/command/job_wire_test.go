@@ -11,17 +11,21 @@ import (
 )
 
 func FuzzScriptWire(f *testing.F) {
-	job := job{key: []byte("k"), grant: auth.Cluster, steps: []step{
-		{stepScript, [][]byte{[]byte("return redis.call('publish', 'c', redis.call('incr', 'k'))"), []byte("0")}},
+	job := job{key: []byte("k"), quick: true, grant: auth.Cluster, steps: []step{
+		{stepScript, 0, [][]byte{[]byte("return redis.call('publish', 'c', redis.call('incr', 'k'))"), []byte("0")}},
 	}}
-	f.Add(bytes.Join(job.encode(true), []byte("|")))
+	f.Add(bytes.Join(job.encode(), []byte("|")))
 	f.Add(bytes.Join(encodeCommit(nil, &kv.Entry{Value: []byte("v")}), []byte("|")))
 	functions := scriptFunctions()
 	f.Fuzz(func(t *testing.T, data []byte) {
-		decodeAnswer(data)
+		decodeAnswer(data, 1)
 		for name, function := range functions {
 			if _, answer, err := function(nil, bytes.Split(data, []byte("|")), 1); err == nil && name != indexFunction {
-				if _, err := decodeAnswer(answer); errors.Is(err, resp.Error(errJobFormat)) {
+				replies := 0
+				if j, err := decodeJob(bytes.Split(data, []byte("|"))); err == nil && name == scriptFunction {
+					replies = len(j.steps)
+				}
+				if _, err := decodeAnswer(answer, replies); errors.Is(err, resp.Error(errJobFormat)) {
 					t.Errorf("%s answered %q", name, answer)
 				}
 			}
@@ -31,10 +35,10 @@ func FuzzScriptWire(f *testing.F) {
 
 func BenchmarkRateLimiterScript(b *testing.B) {
 	const source = `local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return n <= tonumber(ARGV[2])`
-	job := job{key: []byte("k"), grant: auth.Cluster, steps: []step{
-		{stepScript, append([][]byte{[]byte(source)}, bytes.Fields([]byte("1 k 60000 100"))...)},
+	job := job{key: []byte("k"), quick: true, grant: auth.Cluster, steps: []step{
+		{stepScript, 0, append([][]byte{[]byte(source)}, bytes.Fields([]byte("1 k 60000 100"))...)},
 	}}
-	engine, args := newEngine(), job.encode(true)
+	engine, args := newEngine(), job.encode()
 	b.ReportAllocs()
 	for b.Loop() {
 		engine.apply(nil, args, 1)

@@ -1,0 +1,116 @@
+package redisapi
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/txn"
+)
+
+func TestExecIsAtomicAcrossKeys(t *testing.T) {
+	t.Parallel()
+	addr := start(t, newTransactional(t, 0), Config{})
+	dialRaw(t, "tcp", addr).do(t, "MSET", "a", "0", "b", "0")
+	var clients sync.WaitGroup
+	for range 4 {
+		c := dialRaw(t, "tcp", addr)
+		clients.Go(func() {
+			for range 100 {
+				got := strings.Fields(c.each(t, "MULTI;INCR a;DECR b;EXEC"))
+				if a, b := got[len(got)-2], got[len(got)-1]; b != ":-"+a[1:] {
+					t.Errorf("the counters are %s and %s", a, b)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	dialRaw(t, "tcp", addr).wantReply(t, "$3 400 $4 -400 ", "MGET", "a", "b")
+}
+
+// Each line runs on ThunderDB and on Redis, and must get the same replies.
+func TestExecMatchesRedis(t *testing.T) {
+	t.Parallel()
+	theirs, ours := dialRaw(t, "unix", redisServer(t)), dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	for line := range strings.Lines(`MULTI;SET a 1;LPUSH a x;PING;PUBLISH c m;INCR b;EXEC
+MULTI;SET a 2;SELECT 3;SET a 3;GET a;EXEC;GET a;SELECT 0;GET a
+MULTI;SET a 4;SET b 4;FLUSHDB;SET c 5;MGET a c;EXEC
+WATCH a c;MULTI;SET d 1;EXEC
+WATCH a c;SET a 1;DEL a;MULTI;SET d 2;EXEC;GET d
+WATCH c d;RENAME d e;MULTI;FLUSHDB;EXEC;GET c
+WATCH e;MULTI;GET e;SET f 1;EXEC;WATCH e f;EXISTS e f;MULTI;INCR e;INCR f;EXEC
+MULTI;BLPOP none 0;BLMOVE none other LEFT LEFT 0;XREAD BLOCK 0 STREAMS none $;EXEC
+RPUSH l 3 1 2;MSET w1 c w2 b w3 a;SORT l BY w* ALPHA GET w* STORE sorted;LRANGE sorted 0 -1
+MOVE l 2;COPY sorted copy DB 2;SELECT 2;LMOVE l copy LEFT RIGHT;LRANGE copy 0 -1;MSETNX l 1 m 2`) {
+		line = strings.TrimSpace(line)
+		if got, want := ours.each(t, line), theirs.each(t, line); got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestExecChecksEveryKey(t *testing.T) {
+	t.Parallel()
+	const scoped, writer = "fedcba9876543210fedcba9876543210", "00112233445566778899aabbccddeeff"
+	var clients httpapi.Clients
+	if err := clients.Set(fmt.Appendf(nil, "s sha256:%x read write prefix=app/\nw sha256:%x write",
+		sha256.Sum256([]byte(scoped)), sha256.Sum256([]byte(writer)))); err != nil {
+		t.Fatal(err)
+	}
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{Accepts: func(string) bool { return false }, Clients: &clients}))
+	c.do(t, "AUTH", writer)
+	if got, want := c.each(t, "MULTI;SET secret 1;SET app/a 1;GET secret;SET secret 2 GET;INCR secret;EXEC"), "+OK +OK -NOPERM"; !strings.Contains(got, want) || strings.Count(got, "-NOPERM") != 3 {
+		t.Errorf("without the read permission: %q", got)
+	}
+	c.do(t, "AUTH", scoped)
+	c.do(t, "RPUSH", "app/l", "ret")
+	c.wantReply(t, "-NOPERM", "SORT", "app/l", "ALPHA", "GET", "sec*")
+	c.wantReply(t, "-NOPERM", "SORT", "app/l", "ALPHA", "STORE", "secret")
+	c.wantReply(t, "-NOPERM", "LMOVE", "app/l", "secret", "LEFT", "LEFT")
+	c.wantReply(t, "-NOPERM", "BLPOP", "app/none", "other", "1")
+	c.wantReply(t, "NOPERM", "EVAL", "redis.call('get', KEYS[1]) return redis.call('get', 'secret')", "2", "app/a", "app/b")
+	c.wantReply(t, "read-only", "EVAL_RO", "return redis.call('sort', KEYS[1], 'alpha', 'store', KEYS[2])", "2", "app/l", "app/b")
+}
+
+func TestOversizedTransactionChangesNothing(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	c.wantReply(t, "writes more than 64 MiB; nothing was changed", "EVAL", "for i = 1, 70 do redis.call('setrange', 'k'..i, 1e6, 'x') end", "2", "k1", "k2")
+	many := []string{"MSETNX"}
+	for i := range txn.MaxKeys + 1 {
+		many = append(many, "k"+strconv.Itoa(i), "")
+	}
+	c.wantReply(t, "more than 100000 keys; nothing was changed", many...)
+	c.wantReply(t, ":0 ", "EXISTS", "k1", "k2")
+}
+
+func TestPipelineKeepsItsOrderWhileAListOutgrowsItsValue(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 64), Config{}))
+	var commands, want []string
+	for i := range 300 {
+		commands, want = append(commands, "RPUSH l "+strconv.Itoa(i), "LLEN l"), append(want, fmt.Sprintf(":%d :%[1]d", i+1))
+	}
+	if got := c.pipeline(t, strings.Join(commands, ";")); got != strings.Join(want, " ") {
+		t.Errorf("got %q", got)
+	}
+	c.wantReply(t, "*2 $3 298 $3 299 ", "LRANGE", "l", "-2", "-1")
+	c.wantReply(t, ":300 ", "EVAL", "return redis.call('llen', KEYS[1])", "1", "l")
+	c.wantReply(t, ":300 ", "EVAL_RO", "return redis.call('llen', KEYS[1])", "1", "l")
+	c.wantReply(t, "+list ", "TYPE", "l")
+	c.wantReply(t, "-WRONGTYPE", "GET", "l")
+}
+
+// each runs commands that semicolons separate, and returns their whole replies with spaces for line breaks.
+func (r *raw) each(t *testing.T, commands string) string {
+	t.Helper()
+	var replies []string
+	for line := range strings.SplitSeq(commands, ";") {
+		replies = append(replies, strings.Fields(r.do(t, strings.Fields(line)...))...)
+	}
+	return strings.Join(replies, " ")
+}

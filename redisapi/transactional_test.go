@@ -1,0 +1,94 @@
+package redisapi
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// transactional is a fake with a transaction layer.
+type transactional struct {
+	*fake
+	layer *txn.Layer
+}
+
+// newTransactional returns a node whose collections move into pages above inline bytes, or 8 KiB if that is 0.
+func newTransactional(t *testing.T, inline int) transactional {
+	t.Helper()
+	f := newFake(t)
+	cfg := txn.Config{
+		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{},
+		Functions: f.functions, Inline: collection.Limits{Soft: inline},
+	}
+	command.AddTo(&cfg)
+	layer := txn.New(cfg)
+	f.functions = layer.Functions()
+	layer.Attach(substrate{f})
+	ctx, stop := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = layer.Run(ctx) })
+	t.Cleanup(func() {
+		stop()
+		running.Wait()
+	})
+	return transactional{f, layer}
+}
+
+func (n transactional) Transactions() *txn.Layer { return n.layer }
+
+func (n transactional) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
+	results := substrate{n.fake}.DoAll(ctx, []kv.Op{*op})
+	n.layer.Complete(ctx, []kv.Op{*op}, results, []int{0})
+	return node.Reply{Result: results[0]}
+}
+
+func (n transactional) DoAll(ctx context.Context, ops []kv.Op) (replies []node.Reply) {
+	for i := range ops {
+		replies = append(replies, n.Do(ctx, &ops[i], nil))
+	}
+	return replies
+}
+
+// substrate is a fake as the txn.Substrate of a cluster of one.
+type substrate struct{ *fake }
+
+func (s substrate) DoAll(ctx context.Context, ops []kv.Op) (results []kv.Result) {
+	for _, reply := range s.fake.DoAll(ctx, ops) {
+		results = append(results, reply.Result)
+	}
+	return results
+}
+
+func (substrate) Now() int64                { return time.Now().UnixMilli() }
+func (substrate) Name() string              { return "n1" }
+func (substrate) Room() (free, total int64) { return 0, 0 }
+func (substrate) Enabled(bool) error        { return nil }
+func (substrate) Members() []string         { return []string{"n1"} }
+func (substrate) Replicas([]byte) []string  { return []string{"n1"} }
+
+func (substrate) Send(context.Context, string, bool, []byte) ([]byte, error) {
+	return nil, errors.New("there is no other node")
+}
+
+// List replaces claims, as a node does.
+func (n transactional) List(ctx context.Context, req node.ListRequest) (node.Page, error) {
+	page, err := n.fake.List(ctx, req)
+	listed := page.Entries
+	page.Entries = nil
+	for _, e := range listed {
+		if r := n.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: namespace.ID(e.DB).Key(e.Key)}}, nil); r.Err == nil {
+			e.ContentType = r.Entry.ContentType
+			page.Entries = append(page.Entries, e)
+		}
+	}
+	return page, err
+}
