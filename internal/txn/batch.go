@@ -341,12 +341,12 @@ func (b *batch) claim(ctx context.Context) (all bool) {
 	all = true
 	for i, r := range e.l.doAll(ctx, ops) {
 		s := slots[i]
-		if r.Err == nil {
+		// Even a failed precondition may be the answer to a repetition of a claim that has succeeded.
+		if e.leftovers.doubt(s.entry.Key, r.Err != nil); r.Err == nil {
 			s.claim, s.seq = ids[i], 0
 			continue
 		}
 		if all = false; !errors.Is(r.Err, kv.ErrPrecondition) {
-			e.unsure = true
 			b.fail(s.entry.Key, fmt.Errorf("claim a key for a transaction: %w", r.Err))
 		}
 		b.forget(s)

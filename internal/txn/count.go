@@ -66,7 +66,7 @@ func countClaims(tx *Tx, _ [][]byte) ([]byte, error) {
 		}
 	}
 	var answer Encoder
-	answer.Bool(e.sweeper.scanned.Load() && len(keys) <= maxChecked)
+	answer.Bool(e.leftovers.none() && len(keys) <= maxChecked)
 	for db := range namespace.Databases {
 		answer.Int(missing[db])
 		answer.Int(expiring[db])

@@ -31,8 +31,8 @@ type executor struct {
 	writer  writer
 	room    room
 	sweeper sweeper
-	// unsure is set once a claim may exist that the cache does not know.
-	unsure     bool
+
+	leftovers  leftovers
 	misplaced  time.Time      // since when the node has not coordinated the head
 	background sync.WaitGroup // ends before the executor does
 
@@ -86,6 +86,7 @@ func (e *executor) run(ctx context.Context) {
 		e.l.stats.takeovers.Add(1)
 		e.l.cfg.Logger.Info("this node is now the transaction executor")
 		e.background.Go(func() { e.sweep(working) })
+		e.background.Go(func() { e.removeLeftovers(working) })
 		err = e.serve(working)
 	}
 	e.clients.failAll(err, e.journal.doubtful)
@@ -98,6 +99,7 @@ func (e *executor) run(ctx context.Context) {
 		e.resign(ctx)
 	default:
 		e.l.cfg.Logger.Warn("this node is no longer the transaction executor", "error", err)
+		e.l.deposed.Store(true)
 	}
 	e.end(err)
 }
@@ -177,7 +179,7 @@ func (e *executor) resign(ctx context.Context) {
 	job.run(ctx, e.l)
 	e.finishWriteBack(job)
 	e.journal.executor = ""
-	e.journal.unclean = job.err != nil || e.unsure || !e.sweeper.scanned.Load()
+	e.journal.unclean = job.err != nil || !e.leftovers.none()
 	last := e.prepare(nil, e.journal.now)
 	err := errors.Join(job.err, last.spill(ctx, e.l))
 	if err == nil {
@@ -185,6 +187,7 @@ func (e *executor) resign(ctx context.Context) {
 	}
 	if err != nil {
 		e.l.cfg.Logger.Info("the next transaction executor will recover from the journal", "error", err)
+		e.l.deposed.Store(true)
 		return
 	}
 	e.l.doAll(ctx, e.journal.takeGarbage()) // a later scan finds any that remain

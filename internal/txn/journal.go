@@ -258,7 +258,7 @@ func (e *executor) deleteSegments(ctx context.Context) {
 		e.l.cfg.Step(StepTruncate)
 		for firstError(e.l.doAll(ctx, ops)) != nil {
 			if !pause(ctx, maintainEvery) {
-				e.sweeper.scanned.Store(false) // the next executor's scan finds them
+				e.leftovers.scans.Add(1) // the next executor's scan finds them
 				return
 			}
 		}

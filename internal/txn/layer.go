@@ -9,7 +9,8 @@
 //   - executor.go, session.go and batch.go run them; tx.go and pages.go are what a Program sees.
 //   - journal.go commits, writeback.go moves the values to their keys, and recover.go takes over.
 //   - operations.go performs plain operations on keys that transactions are using.
-//   - sweep.go frees unused pages, and room.go limits growth in a full cluster.
+//   - sweep.go frees unused pages, and leftovers.go cleans up after failed executors.
+//   - room.go limits growth in a full cluster.
 package txn
 
 import (
@@ -19,6 +20,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -124,6 +126,8 @@ type Layer struct {
 	router router
 	hints  claim.Recent // keys whose operations go straight to the executor
 	stats  counters
+	// deposed is set from when this node's executor has failed until its successor knows.
+	deposed atomic.Bool
 }
 
 // New returns a layer. Its node needs Functions, and must be attached before Run.
@@ -150,11 +154,15 @@ const (
 	countProgram      = "count"
 	sweepProgram      = "sweep"
 	touchProgram      = "touch"
+	reclaimProgram    = "reclaim"
+	scanProgram       = "scan"
+	strayProgram      = "stray pages"
 )
 
 func builtins() map[string]Program {
 	return map[string]Program{
 		operationsProgram: runOperations, countProgram: countClaims, sweepProgram: sweepTree, touchProgram: touchKeys,
+		reclaimProgram: reclaimKeys, scanProgram: requestScan, strayProgram: deleteStrayPages,
 	}
 }
 

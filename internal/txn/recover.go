@@ -47,8 +47,10 @@ func (e *executor) fence(ctx context.Context) error {
 		return fmt.Errorf("take over the transaction journal: %w", r.Err)
 	}
 	h, err := decodeHead(r.Entry.Value)
-	e.sweeper.epoch, e.sweeper.inherited = h.epoch, slices.Clone(h.spans)
-	e.sweeper.scanned.Store(!h.unclean)
+	e.sweeper.epoch, e.leftovers.inherited = h.epoch, slices.Clone(h.spans)
+	if h.unclean {
+		e.leftovers.scans.Add(1)
+	}
 	e.sweeper.loaded.Store(!h.trees)
 	h.unclean, h.tail = true, bytes.Clone(h.tail)
 	e.journal = journal{head: h, tailThrough: h.seq, savedThrough: h.keysThrough, receipt: r.Receipt}

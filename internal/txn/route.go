@@ -226,6 +226,11 @@ func (r *router) start(ctx context.Context, epoch uint64) *executor {
 // has stopped. The head's first replica does that.
 func (l *Layer) standBy(ctx context.Context) {
 	for pause(ctx, standByEvery) {
+		if l.deposed.Swap(false) {
+			if _, err := l.Do(ctx, Request{Program: scanProgram}); err != nil {
+				l.deposed.Store(true)
+			}
+		}
 		if l.node.Enabled(false) != nil || l.router.active() != nil || !l.preferred() {
 			continue
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -32,13 +31,10 @@ const (
 
 // sweeper knows all trees. It is safe for concurrent use.
 type sweeper struct {
-	// Set by the takeover:
-	epoch     uint64
-	inherited []span
+	epoch uint64 // set by the takeover
 
-	loaded  atomic.Bool // trees includes those of earlier executors
-	scanned atomic.Bool // their claims and segments are gone
-	freed   atomic.Bool // pages were deleted since the last checkpoint
+	loaded atomic.Bool // trees includes those of earlier executors
+	freed  atomic.Bool // pages were deleted since the last checkpoint
 
 	mu    sync.Mutex                   // guards trees
 	trees map[collection.TreeID][]byte // the owners
@@ -72,17 +68,8 @@ func (s *sweeper) any() bool {
 // sweep runs until ctx ends. Like any client, it changes data only through transactions.
 func (e *executor) sweep(ctx context.Context) {
 	s := &e.sweeper
-	var scanning sync.WaitGroup
-	defer scanning.Wait()
-	if !s.scanned.Load() {
-		scanning.Go(func() { s.scanned.Store(e.l.removeLeftovers(ctx, s.epoch, s.inherited)) })
-	}
 	if !s.loaded.Load() {
-		s.loaded.Store(e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(headerPrefix), true, func(stored *kv.Entry) error {
-			h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):])
-			s.set(headerOf(stored.Key), bytes.Clone(h.owner), false)
-			return nil
-		}))
+		s.loaded.Store(e.loadTrees(ctx))
 	}
 	suspects := map[collection.TreeID]time.Time{}
 	for todo := []collection.TreeID(nil); pause(ctx, sweepEvery); {
@@ -96,6 +83,18 @@ func (e *executor) sweep(ctx context.Context) {
 		todo = todo[n:]
 		e.freeSuspects(ctx, suspects)
 	}
+}
+
+// loadTrees adds the trees whose headers are stored, and reports whether it has finished.
+func (e *executor) loadTrees(ctx context.Context) bool {
+	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(headerPrefix), true, func(headers []node.Listed) error {
+		for i := range headers {
+			stored := &headers[i]
+			h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):])
+			e.sweeper.set(headerOf(stored.Key), bytes.Clone(h.owner), false)
+		}
+		return nil
+	})
 }
 
 // findSuspects adds the trees that their keys do not refer to.
@@ -192,62 +191,4 @@ func sweepTree(tx *Tx, args [][]byte) ([]byte, error) {
 	}
 	p.set(tree, 0, nil)
 	return []byte{treeGone}, nil
-}
-
-// removeLeftovers releases the claims that earlier executors made but never committed to, and deletes
-// their segments other than keep. It reports whether it has finished.
-func (l *Layer) removeLeftovers(ctx context.Context, epoch uint64, keep []span) bool {
-	segments := l.scan(ctx, int(namespace.Internal), namespace.ClientKey(segmentPrefix), false, func(e *kv.Entry) error {
-		name := e.Key[len(segmentPrefix):]
-		if len(name) != 16 {
-			return nil
-		}
-		its, number := binary.BigEndian.Uint64(name), binary.BigEndian.Uint64(name[8:])
-		if its >= epoch || slices.ContainsFunc(keep, func(s span) bool { return s.epoch == its && number-s.first < s.count }) {
-			return nil
-		}
-		return l.doAll(ctx, []kv.Op{{Verb: kv.Delete, Entry: kv.Entry{Key: e.Key}}})[0].Err
-	})
-	return segments && l.scan(ctx, node.AllDatabases, nil, false, func(e *kv.Entry) error {
-		if c, claimed := claim.Parse(e); !claimed || c.ID.Epoch >= epoch {
-			return nil
-		}
-		_, err := l.Do(ctx, Request{Program: touchProgram, Args: [][]byte{e.Key}})
-		return err
-	})
-}
-
-// touchKeys reads keys, which makes the executor adopt and then release any claims on them.
-func touchKeys(tx *Tx, keys [][]byte) ([]byte, error) {
-	for _, key := range keys {
-		tx.Get(key)
-	}
-	return nil, nil
-}
-
-// scan visits the stored entries with a prefix at a gentle pace, and repeats a page after an error.
-// It reports whether it has finished.
-func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, visit func(*kv.Entry) error) bool {
-	req := node.ListRequest{DB: db, Prefix: prefix, Values: values, Limit: 1000}
-	for wait := time.Duration(0); pause(ctx, wait); {
-		began := time.Now()
-		listing, cancel := context.WithTimeout(ctx, storageTimeout)
-		page, err := l.node.List(listing, req)
-		cancel()
-		wait = 3 * time.Since(began)
-		for i := 0; i < len(page.Entries) && err == nil; i++ {
-			e := &page.Entries[i]
-			e.Key = namespace.ID(e.DB).Key(e.Key)
-			err = visit(&e.Entry)
-		}
-		switch {
-		case errors.Is(err, kv.ErrNoScan), err == nil && page.Complete:
-			return true
-		case err != nil:
-			wait = time.Second
-		default:
-			req.Cursor = page.Cursor
-		}
-	}
-	return false
 }
