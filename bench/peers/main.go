@@ -21,13 +21,14 @@ import (
 
 // settings are those of a run.
 type settings struct {
-	program      string // thunderdb
-	before       string // an earlier thunderdb; "" for none
-	only         string // a regular expression for the names of systems
-	docs         string
-	commandsOnly bool
-	rounds       int
-	each         time.Duration // of one measurement
+	program          string // thunderdb
+	before           string // an earlier thunderdb; "" for none
+	only             string // a regular expression for the names of systems
+	docs             string
+	commandsOnly     bool
+	transactionsOnly bool
+	rounds           int
+	each             time.Duration // of one measurement
 }
 
 func main() {
@@ -36,6 +37,7 @@ func main() {
 	flag.StringVar(&s.before, "before", "", "an earlier build to compare with; prints results without updating the docs")
 	flag.StringVar(&s.only, "only", "", "measure only the rows that match this regular expression; prints results without updating the docs")
 	flag.BoolVar(&s.commandsOnly, "commands", false, "measure only the table of Redis commands; prints results without updating the docs")
+	flag.BoolVar(&s.transactionsOnly, "transactions", false, "the same for the table of transactions, where --only matches \"system: row\"")
 	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
 	flag.IntVar(&s.rounds, "rounds", 3, "number of runs per figure")
 	flag.DurationVar(&s.each, "time", 2*time.Second, "how long one measurement takes")
@@ -52,11 +54,19 @@ func run(ctx context.Context, s settings) error {
 	if s.rounds < 1 || s.each <= 0 {
 		return errors.New("--rounds and --time must be above 0")
 	}
+	r := report{settings: s}
+	if s.transactionsOnly {
+		only, err := regexp.Compile(s.only)
+		if err == nil {
+			err = r.transactions(ctx, only)
+		}
+		fmt.Print(r.text.String())
+		return err
+	}
 	chosen, err := s.systems()
 	if err != nil {
 		return err
 	}
-	r := report{settings: s}
 	if s.commandsOnly {
 		err := r.commands(ctx)
 		fmt.Print(r.text.String())
@@ -86,6 +96,9 @@ func run(ctx context.Context, s settings) error {
 		return nil
 	}
 	if err := r.commands(ctx); err != nil {
+		return err
+	}
+	if err := r.transactions(ctx, regexp.MustCompile("")); err != nil {
 		return err
 	}
 	if err := measureMemory(ctx, r.rows); err != nil {
