@@ -36,7 +36,8 @@ type origin struct {
 	calls          map[uint64]*call // without a final result
 	queue          []*call          // to send, in order
 	acks, cancels  []uint64
-	lastErr        error // of the last frame
+	abandoned      []uint64 // cancelled in every frame until one is answered
+	lastErr        error    // of the last frame
 	closed         bool
 }
 
@@ -148,7 +149,7 @@ func (o *origin) abandon(c *call, cause error) result {
 func (o *origin) fail(c *call, cause error) {
 	cause = fmt.Errorf("no answer from the transaction executor: %w", cmp.Or(o.lastErr, cause))
 	if c.err = notApplied(cause); c.sends > 0 {
-		c.err, o.cancels = uncertain(cause), append(o.cancels, c.id)
+		c.err, o.abandoned = uncertain(cause), append(o.abandoned, c.id)
 		o.signal()
 	}
 	delete(o.calls, c.id)
@@ -182,6 +183,7 @@ func (o *origin) run(ctx context.Context) {
 func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	o.mu.Lock()
 	f, sent, deadline := o.nextFrame(heartbeatDue)
+	abandoned := len(o.abandoned)
 	var message []byte
 	if f != nil {
 		message = f.encode() // a caller that gives up may reuse its arguments
@@ -208,6 +210,7 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 		o.token = r.token
 		o.resendAll()
 	default:
+		o.abandoned = o.abandoned[abandoned:]
 		o.receive(r)
 	}
 	o.mu.Unlock()
@@ -223,11 +226,11 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 	if heartbeatDue || o.lastErr != nil {
 		o.failSilent(now)
 	}
-	if len(o.queue)+len(o.cancels) == 0 && (!heartbeatDue || len(o.calls)+len(o.acks) == 0) {
+	if len(o.queue)+len(o.cancels)+len(o.abandoned) == 0 && (!heartbeatDue || len(o.calls)+len(o.acks) == 0) {
 		return nil, nil, now
 	}
 	o.frames++
-	f = &frame{session: o.session, member: o.l.node.Name(), token: o.token, number: o.frames, acks: o.acks, cancels: o.cancels}
+	f = &frame{session: o.session, member: o.l.node.Name(), token: o.token, number: o.frames, acks: o.acks, cancels: append(o.cancels, o.abandoned...)}
 	o.acks, o.cancels, deadline = nil, nil, now.Add(requestTimeout)
 	taken := 0
 	for size := 0; taken < len(o.queue) && size < frameBytes && len(sent) < frameRequests; taken++ {
@@ -292,7 +295,8 @@ func (o *origin) receive(r *reply) {
 	}
 }
 
-// deliver takes results that the executor has sent unasked, and reports whether they are this origin's.
+// deliver takes results that the executor has sent unasked, and reports whether it may serve this
+// origin's waiters.
 func (o *origin) deliver(session uint64, r *reply) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -300,5 +304,5 @@ func (o *origin) deliver(session uint64, r *reply) bool {
 		return false
 	}
 	o.receive(r)
-	return !o.closed
+	return !o.closed && len(o.abandoned) == 0 // the executor may be about to serve one of those
 }
