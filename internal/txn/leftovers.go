@@ -21,9 +21,15 @@ import (
 // An executor that stops abruptly leaves claims and segments that no journal refers to. One that is
 // deposed can write more of them late, and can even restore the pages of a deleted tree. They only
 // cost space. Its successor scans for them after the takeover, and again when the deposed one asks.
+// It repeats the scan at growing intervals, because a write that reached only a minority of its
+// replicas appears once they are repaired.
 
-// touchAtOnce bounds the keys of a touch, which reads their values.
-const touchAtOnce = 32
+const (
+	// touchAtOnce bounds the keys of a touch, which reads their values.
+	touchAtOnce = 32
+	// The pause between scans doubles within these bounds, but is at least rescanRest times their duration.
+	minRescan, maxRescan, rescanRest = 4 * time.Second, 6 * time.Hour, 100
+)
 
 // leftovers is the cleanup that an executor has yet to do. It is safe for concurrent use.
 type leftovers struct {
@@ -57,9 +63,15 @@ func (o *leftovers) doubt(key []byte, may bool) {
 // removeLeftovers runs until ctx ends.
 func (e *executor) removeLeftovers(ctx context.Context) {
 	o := &e.leftovers
+	interval, next := maxRescan, time.Now().Add(maxRescan)
 	for live := true; live; live = pause(ctx, standByEvery) {
-		if requested := o.scans.Load(); requested > 0 && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx) && e.removePages(ctx) {
+		requested, began := o.scans.Load(), time.Now()
+		if requested > 0 {
+			interval, next = minRescan, began
+		}
+		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx) && e.removePages(ctx) {
 			o.scans.Add(-requested)
+			next, interval = time.Now().Add(max(interval, min(rescanRest*time.Since(began), maxRescan))), min(2*interval, maxRescan)
 		}
 		o.mu.Lock()
 		doubted := slices.Collect(maps.Keys(o.doubted))
