@@ -276,6 +276,21 @@ func (o *origin) resendAll() {
 	}
 }
 
+// resendWaiters sends the blocked calls again without waiting for a heartbeat. It returns the session,
+// or 0 if there are none.
+func (o *origin) resendWaiters() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, c := range o.calls {
+		if c.blocked {
+			o.resendAll()
+			o.signal()
+			return o.session
+		}
+	}
+	return 0
+}
+
 // receive passes results to their callers. The caller holds mu.
 func (o *origin) receive(r *reply) {
 	for _, result := range r.results {

@@ -2,9 +2,12 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -31,9 +34,38 @@ func (e *executor) takeOver(ctx context.Context) error {
 		return job.err
 	}
 	e.writer.checkpointed = time.Now()
-	e.room.measure(ctx, e.l, 0)
+	var measuring sync.WaitGroup
+	measuring.Go(func() { e.room.measure(ctx, e.l, 0) })
+	e.collectWaiters(ctx)
+	measuring.Wait()
 	e.l.cfg.Step(StepServe)
+	e.answerFrames()
 	return nil
+}
+
+// collectWaiters queues the requests that were blocked at the previous executor first, oldest first.
+// Those of a node that is slow to send them only keep their place among the waiters that remain.
+func (e *executor) collectWaiters(ctx context.Context) {
+	awaited := map[uint64]bool{}
+	for _, answer := range e.l.tellAll(ctx, []byte{waitersMessage}) {
+		if session := answer.Uint(); session != 0 {
+			awaited[session] = true
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*heartbeat)
+	defer cancel()
+	for len(awaited) > 0 && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case x := <-e.frames:
+			if e.accept(x); e.clients.sessions[x.session].exchange == x {
+				delete(awaited, x.session)
+			}
+		}
+	}
+	slices.SortStableFunc(e.clients.queue, func(a, b *request) int {
+		return cmp.Compare(cmp.Or(a.ticket, math.MaxUint64), cmp.Or(b.ticket, math.MaxUint64))
+	})
 }
 
 func (e *executor) fence(ctx context.Context) error {

@@ -109,6 +109,8 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		free, total := l.node.Room()
 		answer.Int(int(free))
 		answer.Int(int(total))
+	case waitersMessage:
+		answer.Uint(l.origin.resendWaiters())
 	case interruptMessage:
 		e := l.router.active()
 		answer.Bool(e != nil && e.interrupts.fire())

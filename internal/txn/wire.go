@@ -16,6 +16,7 @@ const (
 	relayedMessage   = 'F' // the same through another node
 	resultsMessage   = 'r' // executor to origin: a session ID and a reply; answered by whether the session lives
 	roomMessage      = 's' // executor to members: answered by the free and total bytes of the store
+	waitersMessage   = 'w' // a new executor to members: answered by the session if it has blocked requests, or 0
 	interruptMessage = 'i' // to the executor: answered by whether a program was interrupted
 )
 
