@@ -31,7 +31,7 @@ type Manifest struct {
 // File is a part of a backup: records as NDJSON, packed by zstd.
 type File struct {
 	Name    string `json:"name"`
-	Records int64  `json:"records"`
+	Records int64  `json:"records"` // a collection counts in the file with its last part
 	Bytes   int64  `json:"bytes"`
 	SHA256  string `json:"sha256"` // of its bytes, in hexadecimal digits
 }

@@ -24,11 +24,27 @@ type record struct {
 	key       string // in stored form, by which backups are sorted
 	deleted   bool
 	expires   time.Time // zero is never
+	// A large collection takes several lines. part counts them from 1, and all but the last have more.
+	part int
+	more bool
 }
 
 func (r *record) compare(with *record) int {
 	return cmp.Or(cmp.Compare(r.partition, with.partition), cmp.Compare(r.key, with.key))
 }
+
+// follows returns an error unless r may come after previous, which is zero at the start.
+func (r *record) follows(previous *record) error {
+	switch {
+	case previous.more && (r.key != previous.key || r.part != previous.part+1), !previous.more && r.part > 1:
+		return errParts
+	case !previous.more && previous.line != nil && previous.compare(r) >= 0:
+		return errors.New("records are not sorted by partition and key")
+	}
+	return nil
+}
+
+var errParts = errors.New("the parts of a collection are incomplete or out of order")
 
 // parseRecord reads a line of a backup that has so many partitions.
 func parseRecord(line []byte, partitions int) (record, error) {
@@ -38,6 +54,8 @@ func parseRecord(line []byte, partitions int) (record, error) {
 		DB      namespace.ID `json:"db"`
 		Deleted bool         `json:"deleted"`
 		Expires time.Time    `json:"expires"`
+		Part    int          `json:"part"`
+		More    bool         `json:"more"`
 	}
 	if err := json.Unmarshal(line, &doc); err != nil {
 		return record{}, err
@@ -47,7 +65,7 @@ func parseRecord(line []byte, partitions int) (record, error) {
 		key = *doc.Key
 	}
 	key = string(doc.DB.Key([]byte(key)))
-	return record{line, kv.Partition([]byte(key), partitions), key, doc.Deleted, doc.Expires}, nil
+	return record{line, kv.Partition([]byte(key), partitions), key, doc.Deleted, doc.Expires, doc.Part, doc.More}, nil
 }
 
 // reader reads the records of a backup's own files, in their order. It has one packed file at a time
@@ -67,6 +85,9 @@ func (r *reader) next(ctx context.Context) error {
 		if r.lines != nil && r.lines.Err() != nil {
 			return fmt.Errorf("backup %s: %w", r.from.Name, r.lines.Err())
 		}
+		if len(r.files) == 0 && r.now.more {
+			return fmt.Errorf("backup %s: %w", r.from.Name, errParts)
+		}
 		if len(r.files) == 0 {
 			r.ended = true
 			return nil
@@ -77,8 +98,8 @@ func (r *reader) next(ctx context.Context) error {
 		r.files = r.files[1:]
 	}
 	read, err := parseRecord(r.lines.Bytes(), r.from.Partitions)
-	if err == nil && r.now.line != nil && r.now.compare(&read) >= 0 {
-		err = errors.New("records are not sorted by partition and key")
+	if err == nil {
+		err = read.follows(&r.now)
 	}
 	if err != nil {
 		return fmt.Errorf("backup %s: record %.100q: %w", r.from.Name, r.lines.Bytes(), err)
@@ -102,7 +123,7 @@ func (r *reader) open(ctx context.Context, f *File) error {
 var ErrDamaged = errors.New("the file is damaged")
 
 // read calls visit for each key that the backup has anything of, those that it consists of
-// included, with the newest record. The record is valid during visit only.
+// included, with the newest record or each of its parts. The record is valid during visit only.
 func (b *Backup) read(ctx context.Context, visit func(*record) error) error {
 	var all []*reader // the newest first
 	for _, part := range b.chain() {
@@ -128,15 +149,16 @@ func (b *Backup) read(ctx context.Context, visit func(*record) error) error {
 			return nil
 		}
 		newest := first.now
-		if err := visit(&newest); err != nil {
-			return err
-		}
 		for _, r := range all {
-			if r.ended || r.now.compare(&newest) != 0 {
-				continue
-			}
-			if err := r.next(ctx); err != nil {
-				return err
+			for !r.ended && r.now.compare(&newest) == 0 {
+				if r == first {
+					if err := visit(&r.now); err != nil {
+						return err
+					}
+				}
+				if err := r.next(ctx); err != nil {
+					return err
+				}
 			}
 		}
 	}

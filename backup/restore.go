@@ -24,9 +24,11 @@ type Content struct {
 func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 	var found Content
 	err := b.values(ctx, prefix, func(r *record, expired bool) error {
-		if expired {
+		switch {
+		case r.more: // a collection counts once
+		case expired:
 			found.Expired++
-		} else {
+		default:
 			found.Records++
 		}
 		return nil

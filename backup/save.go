@@ -108,9 +108,22 @@ func (b *Backup) goesOn(ring *client.Ring) bool {
 	return b.Cluster == ring.Cluster && b.Partitions == ring.Partitions && len(chain) <= maxChanges && time.Since(whole.Began) < wholeEvery
 }
 
-// save makes a backup of the changes since one before, or of all where that is nil. Where it fails
+// saveAttempts is how often a backup starts if its snapshot keeps getting lost.
+const saveAttempts = 4
+
+// save is saveOnce, repeated after a lost snapshot.
+func save(ctx context.Context, db *client.Client, to Target, ring *client.Ring, before *Backup) (b *Backup, err error) {
+	for range saveAttempts {
+		if b, err = saveOnce(ctx, db, to, ring, before); !errors.Is(err, client.ErrSnapshotLost) {
+			break
+		}
+	}
+	return b, err
+}
+
+// saveOnce makes a backup of the changes since one before, or of all where that is nil. Where it fails
 // it leaves nothing, if it can: a full disk would stay full.
-func save(ctx context.Context, db *client.Client, to Target, ring *client.Ring, before *Backup) (*Backup, error) {
+func saveOnce(ctx context.Context, db *client.Client, to Target, ring *client.Ring, before *Backup) (*Backup, error) {
 	b := &Backup{Manifest: Manifest{Format: format, Cluster: ring.Cluster, Partitions: ring.Partitions}, target: to, after: before}
 	since := time.Time{}
 	if before != nil {
@@ -188,7 +201,8 @@ func writeFiles(ctx context.Context, to Target, folder string, records io.Reader
 		var packed bytes.Buffer
 		var count int64
 		pack.Reset(&packed)
-		count, more, err = copyLines(pack, lines, fileSize)
+		parts := partCounter{to: pack}
+		count, more, err = copyLines(&parts, lines, fileSize)
 		if err = errors.Join(err, pack.Close()); err != nil {
 			break
 		}
@@ -197,7 +211,7 @@ func writeFiles(ctx context.Context, to Target, folder string, records io.Reader
 		}
 		sum := sha256.Sum256(packed.Bytes())
 		f := File{
-			Name: fileName(len(files) + 1), Records: count,
+			Name: fileName(len(files) + 1), Records: count - parts.continued,
 			Bytes: int64(packed.Len()), SHA256: hex.EncodeToString(sum[:]),
 		}
 		files = append(files, f)
@@ -205,6 +219,26 @@ func writeFiles(ctx context.Context, to Target, folder string, records io.Reader
 	}
 	err = cmp.Or(err, ctx.Err()) // cancelled between two files; read it before Wait cancels ctx
 	return files, cmp.Or(writing.Wait(), err)
+}
+
+// continuedSuffix ends each line of an export that the next one continues.
+const continuedSuffix = `,"more":true}` + "\n"
+
+// partCounter counts the lines that are not the last of their record. Each write must be a line or
+// a piece of one.
+type partCounter struct {
+	to        io.Writer
+	tail      []byte
+	continued int64
+}
+
+func (c *partCounter) Write(p []byte) (int, error) {
+	const n = len(continuedSuffix)
+	c.tail = append(c.tail, p[max(0, len(p)-n):]...)
+	if c.tail = append(c.tail[:0], c.tail[max(0, len(c.tail)-n):]...); len(p) > 0 && string(c.tail) == continuedSuffix {
+		c.continued++
+	}
+	return c.to.Write(p)
 }
 
 // copyLines copies lines until they have size bytes, and returns how many there were, and whether

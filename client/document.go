@@ -42,6 +42,9 @@ type Record struct {
 	// A collection has Type and Elements, the JSON described at [Item], instead of a value and content type.
 	Type     string          `json:"type,omitempty"`
 	Elements json.RawMessage `json:"elements,omitempty"`
+	// A large collection takes consecutive records. Part counts them from 1, and all but the last have More.
+	Part int  `json:"part,omitempty"`
+	More bool `json:"more,omitempty"`
 }
 
 // BulkLine is an event of [Client.Import]: progress (the counts so far), a rejected record

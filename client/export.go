@@ -26,8 +26,12 @@ func (r *Record) RawValue() []byte {
 
 var errStopped = errors.New("stopped")
 
-// Export iterates over the records whose keys start with prefix. It is not a point-in-time
-// snapshot. Iteration stops after the first error; without an error, the export is complete.
+// Export iterates over the records whose keys start with prefix. It has each transaction entirely
+// or not at all, but writes outside transactions may be from any moment during the export. A large
+// collection comes in parts; see [Record].
+//
+// Iteration stops after the first error; without an error, the export is complete. After
+// [ErrSnapshotLost], discard the records and start again.
 func (c *Client) Export(ctx context.Context, prefix string) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		err := c.export(ctx, prefix, func(body io.Reader) error {
@@ -92,6 +96,7 @@ func (c *Client) export(ctx context.Context, prefix string, use func(io.Reader) 
 func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.Header, io.Reader) error) error {
 	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), header: http.Header{}, stream: true}
 	r.header.Set(headerEndMarker, "true")
+	r.header.Set(headerErrorMarker, "true")
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,10 +12,13 @@ import (
 
 // A proxy may present a truncated export as a complete response. So the client sends
 // headerEndMarker, and a node that echoes it ends the export with the line endMarker.
-// That node also sends blank lines as heartbeats.
+// That node also sends blank lines as heartbeats. With headerErrorMarker, it may end a failed export
+// with a line that starts with errorMarker and holds a Problem.
 const (
-	headerEndMarker = "ThunderDB-End-Marker"
-	endMarker       = `{"done":true}` + "\n"
+	headerEndMarker   = "ThunderDB-End-Marker"
+	endMarker         = `{"done":true}` + "\n"
+	headerErrorMarker = "ThunderDB-Error-Marker"
+	errorMarker       = `{"error":`
 )
 
 var errTruncated = fmt.Errorf("the export was truncated: %w", io.ErrUnexpectedEOF)
@@ -73,6 +77,11 @@ func (r *exportReader) readLine() {
 	switch {
 	case !r.midLine && string(line) == endMarker:
 		r.err = io.EOF
+	case !r.midLine && err == nil && bytes.HasPrefix(line, []byte(errorMarker)):
+		var doc struct{ Error Problem }
+		if r.err = json.Unmarshal(line, &doc); r.err == nil {
+			r.err = &doc.Error
+		}
 	case !r.midLine && string(line) == "\n": // a heartbeat
 	case err == nil, errors.Is(err, bufio.ErrBufferFull):
 		r.pending, r.midLine = line, err != nil

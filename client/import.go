@@ -27,7 +27,8 @@ const (
 const maxBulkLine = 1 << 20
 
 // Import stores the records in input and returns the totals. It reads input once, in constant
-// memory. Records for the same key are applied in order, but an import is not atomic.
+// memory. Records for the same key are applied in order, but an import is not atomic. The
+// parts of a large collection count as one record, which is stored entirely or not at all.
 //
 // A rejected record does not stop the import and is not an error: check Failed in the totals.
 // If report is not nil, Import calls it with progress, warnings and each rejected record, one
@@ -61,7 +62,8 @@ func (c *Client) Import(
 	r.ask(append(opts[:len(opts):len(opts)], ContentType(string(format))))
 	var err error
 	if proxied {
-		parts := importParts{client: c, request: r, progress: progress, opts: opts, canPut: format.is(NDJSON) && !settings.KeepVersions}
+		parts := importParts{client: c, request: r, progress: progress, opts: opts, ndjson: format.is(NDJSON)}
+		parts.canPut = parts.ndjson && !settings.KeepVersions
 		err = parts.run(ctx, up)
 	} else {
 		r.upload = up

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"io"
@@ -26,18 +27,22 @@ const (
 // importParts imports text or NDJSON as a series of requests. It sends one at a time, so that
 // records for the same key stay in order.
 type importParts struct {
-	client   *Client
-	request  *request // without a body
-	progress *importProgress
-	opts     []Option
-	canPut   bool  // a record may be stored by Put instead
-	limit    int   // bytes per request; lowered when the proxy rejects one
-	sent     int64 // lines
+	client     *Client
+	request    *request // without a body
+	progress   *importProgress
+	opts       []Option
+	ndjson     bool
+	canPut     bool   // a record may be stored by Put instead
+	limit      int    // bytes per request; lowered when the proxy rejects one
+	sent       int64  // lines
+	unfinished int64  // the last line sent if it is a collection's part that has More, or 0
+	open       Record // that part
 }
 
 func (p *importParts) run(ctx context.Context, input *upload) error {
 	p.limit = partBytes
 	p.request.addQuery("half_duplex=true")
+	p.request.addQuery("import=" + rand.Text()) // lets a collection's parts span requests
 	chunks := make(chan []byte)
 	var readErr error // set before chunks is closed
 	go func() {
@@ -61,7 +66,43 @@ func (p *importParts) run(ctx context.Context, input *upload) error {
 			}
 		}
 	}
+	p.rejectUnfinished()
 	return readErr
+}
+
+var errUnfinished = errors.New("the collection is truncated: its next part is missing; nothing was stored")
+
+// rejectUnfinished reports a collection whose parts stop between two requests, which no node can see.
+func (p *importParts) rejectUnfinished() {
+	if p.unfinished != 0 {
+		p.progress.reject(p.unfinished, errUnfinished)
+	}
+	p.unfinished = 0
+}
+
+// followParts takes note of the collections that lines, which were just sent, continue and leave open.
+func (p *importParts) followParts(lines []byte) {
+	const space = " \t\r\n"
+	lines = bytes.TrimRight(lines, space)
+	if len(lines) == 0 {
+		return
+	}
+	first, _, _ := bytes.Cut(bytes.TrimLeft(lines, space), []byte("\n"))
+	if rec := partOf(first); rec.Part <= 1 || rec.RawKey() != p.open.RawKey() || rec.DB != p.open.DB {
+		p.rejectUnfinished()
+	}
+	if p.open, p.unfinished = partOf(lines[bytes.LastIndexByte(lines, '\n')+1:]), 0; p.open.More {
+		p.unfinished = p.sent + 1 + int64(bytes.Count(lines, []byte("\n")))
+	}
+}
+
+// partOf returns the record in a line without its elements, or the zero Record if it is invalid.
+func partOf(line []byte) (rec Record) {
+	if json.Unmarshal(line, &rec) != nil {
+		return Record{}
+	}
+	rec.Elements = nil
+	return rec
 }
 
 // readLines sends the input to chunks as runs of complete lines.
@@ -120,6 +161,9 @@ func (p *importParts) send(ctx context.Context, lines []byte) error {
 		case err != nil:
 			return err
 		}
+		if p.ndjson {
+			p.followParts(part)
+		}
 		p.sent += count
 		p.progress.relay(BulkLine{})
 		if lines = lines[len(part):]; len(lines) == 0 {
@@ -153,7 +197,7 @@ func (p *importParts) putRecord(ctx context.Context, line []byte, err error) {
 func exportedRecord(line []byte) (rec Record, ok bool) {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
-	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil || rec.DB != 0 {
+	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil || rec.Part != 0 || rec.More || rec.DB != 0 {
 		return rec, false
 	}
 	if rec.Value != nil {

@@ -36,6 +36,7 @@ var (
 	ErrBusy         = errors.New("another topology change is in progress")
 	ErrBlocked      = errors.New("the topology cannot change while a member is down")
 	ErrUnsupported  = errors.New("not supported by the node's store")
+	ErrSnapshotLost = errors.New("the export's snapshot was lost")
 )
 
 // Code maps an API error code to its HTTP status and Go error.
@@ -76,6 +77,7 @@ func Codes() []Code {
 		{"internal", 500, ErrInternal, false},
 		{"not_supported", 501, ErrUnsupported, false},
 		{"unavailable", 503, ErrUnavailable, true},
+		{"snapshot_lost", 503, ErrSnapshotLost, true},
 		{"timeout", 504, ErrTimeout, true},
 		{"store_full", 507, ErrFull, false},
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -277,6 +278,9 @@ func batchPart(ops []kv.Op, most int) int {
 // reads, read again later; else what was read fails.
 func (s *Server) doPart(ctx context.Context, r *room, body int, part []kv.Op, reads bool) []node.Reply {
 	s.memory.Give(r, r.Taken()-body)
+	for i := range part {
+		txn.Of(s.node).Inline(&part[i])
+	}
 	replies := s.doAll(ctx, namespace.ID(0).Ops(part))
 	size := batchSize(replies)
 	if size <= clientmem.Small || s.memory.TryTake(r, size) {
@@ -326,6 +330,9 @@ func (s *Server) doAll(ctx context.Context, ops []kv.Op) []node.Reply {
 	}
 	defer s.reading.end(taken)
 	replies := s.node.DoAll(ctx, ops)
+	for i := range replies {
+		txn.Inlined(&ops[i], &replies[i].Result)
+	}
 	_, largest := valuesOf(replies)
 	s.memory.Largest.Saw(largest)
 	return replies

@@ -38,6 +38,9 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if parts, ok := records.(*partsParser); ok {
+		parts.id = r.URL.Query().Get("import")
+	}
 	if err := s.node.Serves(); err != nil {
 		return err
 	}
@@ -136,6 +139,8 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 			rec.Version = kv.Version{}
 		}
 		switch {
+		case err == nil && rec.Store != nil:
+			err = answer.addLarge(rec)
 		case err == nil:
 			answer.read.Add(1)
 			err = answer.load.Add(rec)

@@ -22,9 +22,11 @@ const (
 	headerSkipped  = "ThunderDB-Skipped"
 	headerQueryKey = "ThunderDB-Query-Key"
 	headerEnd      = "ThunderDB-End-Marker"
-	headerETag     = "ETag"
-	headerModified = "Last-Modified"
-	headerNosniff  = "X-Content-Type-Options"
+
+	headerErrorMarker = "ThunderDB-Error-Marker"
+	headerETag        = "ETag"
+	headerModified    = "Last-Modified"
+	headerNosniff     = "X-Content-Type-Options"
 
 	requestTTL         = "Thunderdb-Ttl"
 	requestConsistency = "Thunderdb-Consistency"

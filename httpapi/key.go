@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -128,17 +129,23 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	b := body{bytes: x.value}
 	defer s.release(&b)
 	var err error
+	var large bool
 	if x.typ == collection.String {
 		err = s.readBody(r, &b, "value", s.limits.Value)
 		x.op.Value = b.bytes
 	} else {
-		err = s.readCollection(r, &b, x)
+		large, err = s.readCollection(r, &b, x)
 	}
 	x.value = b.bytes
 	if err != nil {
 		return err
 	}
-	reply := s.do(r, &x.op, nil)
+	var reply node.Reply
+	if large {
+		reply = s.putLarge(r, x, b.bytes)
+	} else {
+		reply = s.do(r, &x.op, nil)
+	}
 	if err := s.tell(w, r, x, &reply); err != nil {
 		return err
 	}
@@ -222,7 +229,9 @@ func (s *Server) read(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	if err != nil {
 		return node.Reply{Result: kv.Result{Err: err}}
 	}
+	txn.Of(s.node).Inline(op)
 	reply := s.node.Do(ctx, namespace.ID(0).Op(op), dst)
+	txn.Inlined(op, &reply.Result)
 	s.reading.end(taken)
 	s.memory.Largest.Saw(len(reply.Entry.Value))
 	return reply

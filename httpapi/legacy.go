@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
@@ -283,7 +285,7 @@ func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 
 // legacySnapshot serves GET /snapshot: the pairs that this node holds or,
 // with ?scope=cluster, all, as one JSON object. How many were left out, since
-// they are not UTF-8, is known at the end only: ThunderDB-Skipped is a trailer.
+// they are not UTF-8 or too large, is known at the end only: ThunderDB-Skipped is a trailer.
 func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	query, err := parseQuery(r.URL)
 	scope := query.Get("scope")
@@ -296,10 +298,17 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	shot := &snapshot{separator: "{", stream: s.newStream(w, valueJSON)}
 	w.Header()["Trailer"] = []string{headerSkipped}
 	if scope == "cluster" {
-		err = s.visitAll(r, node.ListRequest{Limit: exportPage, Values: true}, nil,
-			func(e *node.Listed) error { return shot.add(&e.Entry) })
+		err = s.visitPages(r, node.ListRequest{Limit: exportPage, Values: true}, func(page *node.Page) (err error) {
+			for i := 0; i < len(page.Entries) && err == nil; i++ {
+				err = shot.add(&page.Entries[i].Entry)
+			}
+			return err
+		})
 	} else {
 		err = s.snapshotOfNode(r, shot)
+	}
+	if err == nil {
+		err = s.addLarge(r, shot)
 	}
 	if err == nil {
 		err = shot.finish()
@@ -331,11 +340,16 @@ type snapshot struct {
 	stream    *stream
 	separator string // before the next pair
 	skipped   int
-	err       error // of the last add
+	large     [][]byte // the keys of large collections, which are added last
+	err       error    // of the last add
 }
 
 func (shot *snapshot) add(stored *kv.Entry) error {
 	e := *stored
+	if collection.TreeOf(&e) != 0 {
+		shot.large = append(shot.large, bytes.Clone(e.Key))
+		return nil
+	}
 	if _, err := jsonvalue.Render(&e); err != nil {
 		return err
 	}
@@ -346,6 +360,31 @@ func (shot *snapshot) add(stored *kv.Entry) error {
 	}
 	shot.separator = ",\n"
 	return shot.stream.writeLine(line)
+}
+
+// addLarge reads and adds the large collections.
+func (s *Server) addLarge(r *http.Request, shot *snapshot) error {
+	kept := room{Conn: httpconn.Of(r)}
+	defer s.memory.Free(&kept)
+	for _, key := range shot.large {
+		ctx, cancel := context.WithTimeout(r.Context(), s.timeouts.Request)
+		reply := s.read(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)
+		cancel()
+		switch reply.Entry.Key = key; {
+		case errors.Is(reply.Err, kv.ErrNotFound):
+		case errors.Is(reply.Err, kv.ErrTooLarge):
+			shot.skipped++
+		case reply.Err != nil:
+			return reply.Err
+		case !s.fits(&kept, bodyCopies*servedSize(&reply.Entry)):
+			return errMemory
+		default:
+			if err := shot.add(&reply.Entry); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // finish ends the object, and sends the rest.

@@ -12,11 +12,12 @@ import (
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// jsonParser reads a client.Record a line. All members but elements and db are strings,
+// jsonParser reads a client.Record a line. All members but elements, db, part and more are strings,
 // which makes for a parser several times as fast as encoding/json; and unlike
 // that, it takes no text that it would have to change.
 type jsonParser struct {
@@ -26,15 +27,18 @@ type jsonParser struct {
 	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
 	space   []byte                     // for strings that do not stand in the line as they are
 	typ     string                     // the last content type, for most records have the same
+	piece   piece                      // of the last record
 }
 
 // recordMembers are the members of a record.
-var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberType: "type", memberElements: "elements", memberDB: "db"}
+var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberType: "type", memberElements: "elements", memberDB: "db", memberPart: "part", memberMore: "more"}
 
 const (
 	memberType     = 8
 	memberElements = 9  // kept as JSON
-	memberDB       = 10 // likewise
+	memberDB       = 10 // likewise, as are all that follow
+	memberPart     = 11
+	memberMore     = 12
 )
 
 var (
@@ -114,16 +118,20 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 			return err
 		}
 	}
+	if p.piece, err = parsePiece(m[memberPart], m[memberMore]); err != nil {
+		return err
+	}
 	if t != collection.String {
 		if m[memberElements] == nil || m[2] != nil || m[3] != nil || m[4] != nil {
 			return fmt.Errorf("a %s needs elements, and no value, value_b64 or content_type", t)
 		}
-		rec.ContentType = t.ContentType()
-		rec.Value, err = p.server.parseCollection(t, m[memberElements], p.reserve)
-		return err
+		return p.collection(rec, t)
 	}
 	if m[memberElements] != nil {
 		return errors.New("elements needs the type hash, list, set, zset or stream")
+	}
+	if p.piece.part > 0 {
+		return errors.New("part needs the type hash, list, set, zset or stream")
 	}
 	if rec.Value, err = p.choose("value", m[2], m[3]); err != nil {
 		return err
@@ -142,6 +150,20 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 		}
 	}
 	return nil
+}
+
+// collection sets the value and content type of rec, or p.piece if the collection is large.
+func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error) {
+	doc, large := p.members[memberElements], p.piece.part > 0
+	if rec.ContentType, rec.Value = t.ContentType(), nil; large {
+		err = txn.Of(p.server.node).Enabled()
+	} else {
+		rec.Value, large, err = p.server.parseInline(t, doc, p.reserve)
+	}
+	if large {
+		p.piece.typ, p.piece.doc = t, doc
+	}
+	return err
 }
 
 // choose returns what stands in one of the two members for text and bytes.
@@ -216,7 +238,7 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	if p.members[at] != nil {
 		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
-	if at == memberElements || at == memberDB {
+	if at >= memberElements {
 		d := json.NewDecoder(bytes.NewReader(rest))
 		if err := d.Decode(new(skippedJSON)); err != nil {
 			return nil, ingest.BadLine(errors.New(recordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import

@@ -232,6 +232,10 @@ paths:
           in: query
           description: Respond only after the whole body has arrived. On by default if the request appears to come from a proxy
           schema: {type: boolean}
+        - name: import
+          in: query
+          description: A random ID. The parts of a large collection may span consecutive requests that have the same one
+          schema: {type: string}
         - name: versions
           in: query
           description: Preserve record versions if possible. Requires If-None-Match and the admin permission
@@ -264,13 +268,17 @@ paths:
           in: header
           description: 'End a complete export with the line `{"done":true}`, and send blank lines as heartbeats'
           schema: {type: boolean}
+        - name: ThunderDB-Error-Marker
+          in: header
+          description: 'With the end marker, end an export that loses its snapshot with the line `{"error":PROBLEM}`'
+          schema: {type: boolean}
         - name: since
           in: query
           description: Export only later writes and deletes. Use ThunderDB-Began of the previous export
           schema: {type: string, format: date-time}
       responses:
         "200":
-          description: One record per line. The connection is aborted if the export fails
+          description: One record per line, with each transaction entirely or not at all. The connection is aborted if the export fails
           headers:
             ThunderDB-End-Marker: {description: Confirms that an end marker will be sent, schema: {type: string}}
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
@@ -630,6 +638,8 @@ components:
         deleted: {type: boolean, description: The key has no value; only in an export of changes}
         type: {$ref: "#/components/schemas/Type"}
         elements: {$ref: "#/components/schemas/Collection", description: In place of value and content_type}
+        part: {type: integer, minimum: 1, description: Numbers the consecutive records of a large collection}
+        more: {type: boolean, description: Another part follows}
     BulkLine:
       type: object
       properties:
@@ -869,7 +879,7 @@ components:
             [bad_request, unauthorized, forbidden, cross_origin, not_found, no_route, no_member,
              method_not_allowed, not_text, conflict, refused, member_up, too_few, last_member, busy, blocked,
              unknown_since, precondition_failed, too_large, unsupported_media_type, range_not_satisfiable,
-             unknown_host, overloaded, internal, not_supported, unavailable, timeout, store_full]
+             unknown_host, overloaded, internal, not_supported, unavailable, snapshot_lost, timeout, store_full]
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
         node: {type: string, description: The responding node}

@@ -41,8 +41,8 @@ func (s *Server) newParser(contentType string, from io.Reader, room func(bytes i
 		return &csvParser{table: ingest.NewTable(lines, ingest.Layout{}, warn), limits: &s.limits}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
-		lines := ingest.NewLines(from, room, jsonvalue.Expansion*(longest+maxContentType)+1024)
-		return &jsonParser{lines: lines, server: s, reserve: room}, nil
+		lines := ingest.NewLines(from, room, s.documentLimit(jsonvalue.Expansion*(longest+maxContentType)+1024))
+		return &partsParser{jsonParser: &jsonParser{lines: lines, server: s, reserve: room}}, nil
 	}
 	return nil, &requestError{client.ErrMediaType,
 		"want the Content-Type text/plain, text/csv or application/x-ndjson"}

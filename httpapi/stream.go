@@ -70,28 +70,17 @@ func (p patientWriter) Write(b []byte) (int, error) {
 	return p.ResponseWriter.Write(b)
 }
 
-// visitAll calls visit for the entries of a listing, a page at a time, until
-// it returns an error. It calls between, if not nil, before each further page.
-func (s *Server) visitAll(r *http.Request, req node.ListRequest, between func() error, visit func(*node.Listed) error) error {
+// visitPages calls visit for each page of a listing, until it returns an error.
+func (s *Server) visitPages(r *http.Request, req node.ListRequest, visit func(*node.Page) error) error {
 	kept := room{Conn: httpconn.Of(r)}
 	defer s.memory.Free(&kept)
 	for {
 		page, err := s.list(r.Context(), &kept, req)
-		if err != nil {
+		if err == nil {
+			err = visit(&page)
+		}
+		if err != nil || page.Complete {
 			return err
-		}
-		for i := range page.Entries {
-			if err := visit(&page.Entries[i]); err != nil {
-				return err
-			}
-		}
-		if page.Complete {
-			return nil
-		}
-		if between != nil {
-			if err := between(); err != nil {
-				return err
-			}
 		}
 		req.Cursor = page.Cursor
 	}

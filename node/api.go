@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -49,6 +50,9 @@ type Record struct {
 	// Version is what a record to Create had when it was exported; it keeps that where it can. With
 	// the zero Version it is stamped as any write.
 	Version kv.Version
+	// Store is set instead of Value for a large collection. It stores the record if cond is nil or
+	// holds, and is valid until the next record is read.
+	Store func(ctx context.Context, cond *kv.Condition) error
 }
 
 // ListRequest asks for a page of the cluster's live keys.

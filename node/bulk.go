@@ -82,6 +82,9 @@ type ownerQueue struct {
 	free    chan *window // has the other window while the worker is idle
 }
 
+// ErrContinued is returned by a [Record.Store] that a later load will finish. It is not counted.
+var ErrContinued = errors.New("the record continues in another load")
+
 // Failure is a record of which it is not known that it was stored.
 type Failure struct {
 	Line     int64 // its number in the input
@@ -121,6 +124,10 @@ func (l *Load) Add(record Record) error {
 	if l.still.met.Load() { // store looks at the clock
 		return peer.Late(l.node.cfg.Name)
 	}
+	if record.Store != nil {
+		l.storeLarge(&record)
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s, err := l.node.state()
@@ -137,6 +144,26 @@ func (l *Load) Add(record Record) error {
 	}
 	q.filling.add(p, &record, l.most)
 	return nil
+}
+
+// storeLarge calls a record's Store after all earlier records are decided.
+func (l *Load) storeLarge(record *Record) {
+	l.mu.Lock()
+	l.finish()
+	l.state = nil // the next Add makes new queues
+	l.mu.Unlock()
+	var cond *kv.Condition
+	if record.Create {
+		cond = &kv.Condition{NoneMatchAny: true}
+	}
+	switch err := record.Store(l.ctx, cond); {
+	case err == nil:
+		l.stored.Add(1)
+	case errors.Is(err, kv.ErrPrecondition):
+		l.existing.Add(1)
+	case !errors.Is(err, ErrContinued):
+		l.fail(Failure{Line: record.Line, Err: err})
+	}
 }
 
 // Close waits until every record is decided. Its error is ctx's.

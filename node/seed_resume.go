@@ -21,6 +21,8 @@ type seedResume struct {
 	report func(Failure)
 	mark   seedMark
 	salt   maphash.Seed
+	// lastLine has the last line of each key that has a large collection, by its hash.
+	lastLine map[uint64]int64
 
 	batch  []seedRecord
 	bytes  int
@@ -39,7 +41,7 @@ type seedRecord struct {
 func (n *Node) resumeSeed(ctx context.Context, seed Seed, mark seedMark) (SeedResult, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	r := seedResume{node: n, report: seed.Report, mark: mark, stop: stop, salt: maphash.MakeSeed()}
+	r := seedResume{node: n, report: seed.Report, mark: mark, stop: stop, salt: maphash.MakeSeed(), lastLine: map[uint64]int64{}}
 	repeated, err := r.repeatedKeys(ctx, seed)
 	if err != nil {
 		return r.result, err
@@ -47,6 +49,14 @@ func (n *Node) resumeSeed(ctx context.Context, seed Seed, mark seedMark) (SeedRe
 	last := map[string]seedRecord{}
 	err = seed.Read(func(rec Record) error {
 		rec.Key, rec.Value = bytes.Clone(rec.Key), bytes.Clone(rec.Value)
+		if rec.Store != nil { // it cannot wait for a batch
+			if r.lastLine[r.hash(rec.Key)] == rec.Line {
+				delete(last, string(rec.Key))
+				r.add(ctx, seedRecord{Record: rec})
+				r.flush(ctx)
+			}
+			return context.Cause(ctx)
+		}
 		if !repeated[r.hash(rec.Key)] {
 			r.add(ctx, seedRecord{Record: rec})
 			return context.Cause(ctx)
@@ -75,7 +85,10 @@ func (r *seedResume) hash(b []byte) uint64 { return maphash.Bytes(r.salt, b) }
 func (r *seedResume) repeatedKeys(ctx context.Context, seed Seed) (map[uint64]bool, error) {
 	var all []uint64
 	err := seed.Read(func(rec Record) error {
-		all = append(all, r.hash(rec.Key))
+		hash := r.hash(rec.Key)
+		if all = append(all, hash); rec.Store != nil || r.lastLine[hash] != 0 {
+			r.lastLine[hash] = rec.Line
+		}
 		return ctx.Err()
 	})
 	slices.Sort(all)
@@ -106,7 +119,7 @@ func (r *seedResume) flush(ctx context.Context) {
 		reads[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: batch[i].Key}}
 	}
 	var writes []kv.Op
-	var lines []int64
+	var records []*seedRecord
 	for i, found := range r.node.DoAll(ctx, reads) {
 		rec, live := &batch[i], found.Err == nil
 		switch {
@@ -118,7 +131,7 @@ func (r *seedResume) flush(ctx context.Context) {
 				unchanged = &kv.Condition{Matches: true, Match: []kv.Version{found.Entry.Version}}
 			}
 			entry := kv.Entry{Key: rec.Key, Value: rec.Value, ContentType: rec.ContentType, Expires: rec.Expires}
-			writes, lines = append(writes, kv.Op{Verb: kv.Put, Entry: entry, If: unchanged}), append(lines, rec.Line)
+			writes, records = append(writes, kv.Op{Verb: kv.Put, Entry: entry, If: unchanged}), append(records, rec)
 		}
 	}
 	if len(writes) == 0 {
@@ -128,12 +141,21 @@ func (r *seedResume) flush(ctx context.Context) {
 		r.stop(cmp.Or(err, errSeedPurged))
 		return
 	}
+	if last := len(writes) - 1; records[last].Store != nil { // such a record ends its batch
+		r.count(records[last].Line, records[last].Store(ctx, writes[last].If))
+		writes = writes[:last]
+	}
 	for i, written := range r.node.DoAll(ctx, writes) {
-		if written.Err == nil {
-			r.result.Stored++
-		} else if !errors.Is(written.Err, kv.ErrPrecondition) {
-			r.fail(lines[i], written.Err)
-		}
+		r.count(records[i].Line, written.Err)
+	}
+}
+
+// count records the outcome of a write.
+func (r *seedResume) count(line int64, err error) {
+	if err == nil {
+		r.result.Stored++
+	} else if !errors.Is(err, kv.ErrPrecondition) {
+		r.fail(line, err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -26,8 +27,12 @@ func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client
 				err = fmt.Errorf("element %d: %w", i, err)
 				return nil
 			}
+			c.transactions.Inline(&each[i])
 		}
 		replies = n.DoAll(ctx, namespace.ID(0).Ops(each))
+		for i := range replies {
+			txn.Inlined(&each[i], &replies[i].Result)
+		}
 		return nil
 	})
 	if failed != nil {

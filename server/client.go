@@ -148,8 +148,10 @@ func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyIn
 		for {
 			var page node.Page
 			err := c.with(ctx, func(ctx context.Context, n *node.Node) (err error) {
-				page, err = n.List(ctx, ask)
-				return err
+				if page, err = n.List(ctx, ask); err != nil {
+					return err
+				}
+				return c.transactions.Measure(ctx, page.Entries)
 			})
 			if err != nil {
 				yield(client.KeyInfo{}, fmt.Errorf("list keys %q: %w", prefix, told(ctx, err, false, false)))
@@ -192,7 +194,9 @@ func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply
 		if err = c.ask(op, &asked, n); err != nil {
 			return nil
 		}
+		c.transactions.Inline(op)
 		reply = n.Do(ctx, namespace.ID(0).Op(op), nil)
+		txn.Inlined(op, &reply.Result)
 		if reply.Err == nil && op.Verb == kv.Get && op.If != nil {
 			err = selects(op.If, &reply.Entry)
 		}

@@ -82,7 +82,7 @@ func TestClientsRejectInvalidCollectionWrites(t *testing.T) {
 			{errorOf(db.Batch(ctx, []client.BatchOp{forged})), client.ErrBadRequest},
 			{db.Append(ctx, "list", []byte("x")), client.ErrRefused},
 			{errorOf(db.Command(ctx, 0, []string{"SADD", "list", "x"})), client.ErrRefused},
-			{errorOf(db.Command(ctx, 0, []string{"RPUSH", "list", strings.Repeat("x", 1000)})), client.ErrTooLarge},
+			{errorOf(db.Command(ctx, 0, []string{"RPUSH", "list", strings.Repeat("x", 1001)})), client.ErrTooLarge},
 			{errorOf(db.Command(ctx, 0, []string{"DEL", "list"}, client.IfMatch("*"))), client.ErrBadRequest},
 			{errorOf(db.Command(ctx, 0, nil)), client.ErrBadRequest},
 		} {

@@ -84,7 +84,7 @@ var mayImport = map[string][]string{
 		"node/maintenance", "node/peer", "node/quorum", "node/replica", "node/topology", "ring",
 	},
 	"internal/claim":    {"kv"},
-	"internal/txn":      {"internal/claim", "internal/collection", "internal/feature", "internal/namespace", "kv", "node", "node/peer"},
+	"internal/txn":      {"internal/stream", "ring", "internal/claim", "internal/collection", "internal/feature", "internal/namespace", "kv", "node", "node/peer"},
 	"internal/auth":     {"client", "internal/namespace", "internal/charset", "kv"},
 	"internal/errclass": {"client", "internal/feature", "kv", "node", "node/peer"},
 	"internal/validate": {},

@@ -31,6 +31,17 @@ func OpenPaged(t Type, value []byte, pages Pages) (Collection, error) {
 // IsStub reports whether the value of a collection refers to a tree.
 func IsStub(value []byte) bool { return len(value) > 0 && value[0] == formatTree }
 
+// StubSize returns the length of a type's stubs, or -1 if it has none.
+func StubSize(t Type) int {
+	switch {
+	case t == SortedSet:
+		return stubHeader + 2*stubRoot
+	case t.isCollection():
+		return stubHeader + stubRoot
+	}
+	return -1
+}
+
 // Stat returns the number of elements in a stored collection and about how many bytes it takes,
 // including its pages. It reads no page.
 func Stat(t Type, value []byte) (count, size int, err error) {

@@ -131,11 +131,13 @@ func (r *run) get(key []byte) error {
 	var found kv.Entry
 	e := r.tx.Get(key)
 	if e != nil {
-		found.Version, found.Value = e.Version, e.Value
-		size := len(e.Value)
-		if t := collection.TypeOf(e.ContentType); collection.TreeOf(e) != 0 {
-			return fmt.Errorf("%w: the key holds a large %s; read it with POST /v1/command", txn.ErrTooLarge, t)
-		} else if t != collection.String {
+		value, err := r.tx.InlineValue(e)
+		if err != nil {
+			return err
+		}
+		found.Version, found.Value = e.Version, value
+		size := len(value)
+		if collection.TypeOf(e.ContentType) != collection.String {
 			found.ContentType, size = e.ContentType, jsonvalue.Expansion*size
 		}
 		if r.read += size; r.read > r.maxRead {

@@ -60,6 +60,7 @@ var rules = []rule{
 	// Errors of the request itself already wrap their class.
 	{err: client.ErrBadRequest, class: client.ErrBadRequest},
 	{err: client.ErrTooLarge, class: client.ErrTooLarge},
+	{err: client.ErrSnapshotLost, class: client.ErrSnapshotLost},
 	{err: client.ErrMediaType, class: client.ErrMediaType},
 	{err: client.ErrRange, class: client.ErrRange},
 	{err: client.ErrNotText, class: client.ErrNotText},

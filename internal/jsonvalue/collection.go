@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
 	"github.com/thunderdb/thunderdb/internal/stream"
@@ -69,32 +70,22 @@ const listChunk = 4096
 // ParseCollection validates a collection's JSON and returns its stored form. Hashes and sorted sets
 // may be objects or arrays of pairs. It returns kv.ErrTooLarge if the result exceeds limit bytes.
 func ParseCollection(t collection.Type, doc []byte, limit int) ([]byte, error) {
-	d := newDecoder(doc)
-	paired := t == collection.Hash || t == collection.SortedSet
-	start, _ := d.Token() // nil after an error
-	object := paired && start == json.Delim('{')
-	if !object && start != json.Delim('[') {
-		if paired {
-			return nil, fmt.Errorf("a %s must be a JSON object or an array of pairs", t)
-		}
-		return nil, fmt.Errorf("a %s must be a JSON array", t)
-	}
 	var pending []collection.Element
-	list := collection.New(t)
-	for i, size := 0, 0; d.More(); i++ {
-		e, err := d.element(t, paired && !object)
-		if err != nil {
-			return nil, fmt.Errorf("%s element %d: %w", t, i, err)
-		}
+	list, size := collection.New(t), 0
+	err := ParseElements(t, doc, func(e collection.Element) error {
 		if size += 1 + len(e.Name) + len(e.Value); size > limit {
-			return nil, tooLarge(t, limit)
+			return tooLarge(t, limit)
 		}
-		if pending = append(pending, e); t == collection.List && (len(pending) > max(listChunk, i/32) || !d.More()) {
+		if pending = append(pending, e); t == collection.List && len(pending) > max(listChunk, list.Len()/32) {
 			list.Splice(list.Len(), list.Len(), pending...)
 			pending = pending[:0]
 		}
+		return nil
+	})
+	if t == collection.List {
+		list.Splice(list.Len(), list.Len(), pending...)
 	}
-	value, err := list.Bytes(), d.finish()
+	value := list.Bytes()
 	if err == nil && list.Len() == 0 {
 		value, err = collection.Encode(t, pending)
 	}
@@ -105,6 +96,34 @@ func ParseCollection(t collection.Type, doc []byte, limit int) ([]byte, error) {
 		err = tooLarge(t, limit)
 	}
 	return value, err
+}
+
+// ParseElements calls add for each element of a collection's JSON, and stops at its first error. It
+// checks each element alone: duplicates and the consistency of a stream are left to the caller.
+func ParseElements(t collection.Type, doc []byte, add func(collection.Element) error) error {
+	d := newDecoder(doc)
+	paired := t == collection.Hash || t == collection.SortedSet
+	start, _ := d.Token() // nil after an error
+	object := paired && start == json.Delim('{')
+	if !object && start != json.Delim('[') {
+		if paired {
+			return fmt.Errorf("a %s must be a JSON object or an array of pairs", t)
+		}
+		return fmt.Errorf("a %s must be a JSON array", t)
+	}
+	for i := 0; d.More(); i++ {
+		e, err := d.element(t, paired && !object)
+		if err == nil && math.IsNaN(e.Score) {
+			err = fmt.Errorf("%w: the score of %.64q is not a number", collection.ErrInvalid, e.Name)
+		}
+		if err != nil {
+			return fmt.Errorf("%s element %d: %w", t, i, err)
+		}
+		if err := add(e); err != nil {
+			return err
+		}
+	}
+	return d.finish()
 }
 
 func tooLarge(t collection.Type, limit int) error {

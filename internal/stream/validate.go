@@ -40,39 +40,58 @@ func Check(r Record) error {
 // Validate returns an error unless elements, in any order and with distinct names, are a whole and
 // consistent stream. A Stream does not panic on others, but its results may contradict each other.
 func Validate(elements []collection.Element) error {
-	v := validator{byName: make(map[string]*collection.Element, len(elements))}
-	for i := range elements {
-		v.byName[string(elements[i].Name)] = &elements[i]
+	byName, entries := make(map[string]collection.Element, len(elements)), 0
+	for _, e := range elements {
+		if byName[string(e.Name)] = e; bytes.HasPrefix(e.Name, prefix(kindEntry)) {
+			entries++
+		}
 	}
-	meta := v.byName[string(prefix(kindMeta))]
-	if meta == nil {
+	v := validator{get: func(name []byte) (collection.Element, bool) {
+		e, found := byName[string(name)]
+		return e, found
+	}}
+	return v.validate(elements, entries)
+}
+
+// ValidateRange is the part of [Validate] that concerns the elements [from, to) of a stream.
+func ValidateRange(c *collection.Collection, from, to int) error {
+	v := validator{get: c.Get}
+	return v.validate(c.Slice(from, to), Open(c).AllEntries().Len())
+}
+
+type validator struct {
+	get  func(name []byte) (collection.Element, bool)
+	meta Meta
+}
+
+// validate checks elements of a stream that has the given number of entries.
+func (v *validator) validate(elements []collection.Element, entries int) error {
+	meta, found := v.get(prefix(kindMeta))
+	if !found {
 		return errors.New("the stream's metadata is missing")
 	}
-	v.meta = decodeMeta(*meta)
+	v.meta = decodeMeta(meta)
 	for _, e := range elements {
 		r := Decode(e)
 		if err := errors.Join(Check(r), v.checkReferences(r)); err != nil {
 			return err
 		}
 	}
-	if v.meta.EntriesAdded < v.entries {
-		return fmt.Errorf("the stream has %d entries, but only %d were added", v.entries, v.meta.EntriesAdded)
+	if v.meta.EntriesAdded < int64(entries) {
+		return fmt.Errorf("the stream has %d entries, but only %d were added", entries, v.meta.EntriesAdded)
 	}
 	return nil
 }
 
-type validator struct {
-	byName  map[string]*collection.Element
-	meta    Meta
-	entries int64
+func (v *validator) has(name []byte) bool {
+	_, found := v.get(name)
+	return found
 }
-
-func (v *validator) has(name []byte) bool { return v.byName[string(name)] != nil }
 
 func (v *validator) checkReferences(r Record) error {
 	switch r := r.(type) {
 	case Entry:
-		if v.entries++; v.meta.LastID.Less(r.ID) {
+		if v.meta.LastID.Less(r.ID) {
 			return fmt.Errorf("entry %s is above the last ID, %s", r.ID, v.meta.LastID)
 		}
 	case Consumer:
@@ -84,7 +103,7 @@ func (v *validator) checkReferences(r Record) error {
 			return fmt.Errorf("pending entry %s of group %.64q lacks its consumer or owner", r.ID, r.Group)
 		}
 	case Owner:
-		if p := v.byName[string(pendingName(r.Group, r.ID))]; p == nil || !bytes.Equal(decodePending(*p).Consumer, r.Consumer) {
+		if p, found := v.get(pendingName(r.Group, r.ID)); !found || !bytes.Equal(decodePending(p).Consumer, r.Consumer) {
 			return fmt.Errorf("entry %s is not pending for its owner %.64q in group %.64q", r.ID, r.Consumer, r.Group)
 		}
 	}

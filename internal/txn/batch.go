@@ -108,6 +108,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 func (b *batch) try(ctx context.Context) (bool, error) {
 	e := b.e
 	b.execute(ctx)
+	b.savePages(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return false, errStopped
@@ -463,6 +464,7 @@ func (b *batch) rollBack() {
 // publish applies a committed attempt to the executor's state.
 func (b *batch) publish(ctx context.Context) {
 	e, c := b.e, &b.e.clients
+	b.saveKeys()
 	for _, slots := range [...][]*slot{b.keys, b.pages} {
 		for _, s := range slots {
 			if s.wantClaim = false; s.next != nil {

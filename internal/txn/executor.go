@@ -32,6 +32,7 @@ type executor struct {
 	room    room
 	sweeper sweeper
 
+	snapshots  snapshots
 	leftovers  leftovers
 	misplaced  time.Time      // since when the node has not coordinated the head
 	background sync.WaitGroup // ends before the executor does
@@ -53,7 +54,7 @@ type exchange struct {
 }
 
 func newExecutor(l *Layer, replaces uint64) *executor {
-	e := &executor{l: l, cache: newCache(), clients: newClients(), frames: make(chan *exchange), ended: make(chan struct{})}
+	e := &executor{l: l, cache: newCache(), clients: newClients(), snapshots: snapshots{}, frames: make(chan *exchange), ended: make(chan struct{})}
 	e.journal.epoch, e.writer.finished = replaces, make(chan *job, 1)
 	return e
 }

@@ -81,6 +81,9 @@ func fenceHead(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, erro
 	}
 	h.epoch = max(h.seq+1, uint64(now)<<20)
 	h.seq, h.executor = h.epoch, d.Text()
+	if old == nil {
+		h.lastWrite = h.epoch // a head may have been lost, so no earlier snapshot can continue
+	}
 	answer := h.encode()
 	h.unclean = true
 	return &kv.Entry{Value: h.encode(), ContentType: claim.Internal}, answer, nil

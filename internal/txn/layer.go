@@ -11,6 +11,7 @@
 //   - operations.go performs plain operations on keys that transactions are using.
 //   - sweep.go frees unused pages, and leftovers.go cleans up after failed executors.
 //   - room.go limits growth in a full cluster.
+//   - snapshot.go and export.go keep exports consistent, and import.go builds large collections.
 package txn
 
 import (
@@ -93,7 +94,7 @@ type Config struct {
 	MaxValue int
 	// Inline says when collections move into pages. The zero value means 8 KiB and MaxValue.
 	Inline collection.Limits
-	// Cache is the memory for pages in bytes; 0 means 64 MiB.
+	// Cache is the memory for pages in bytes; 0 means 64 MiB. Snapshots may take twice as much.
 	Cache  int
 	Logger hclog.Logger
 	// Step, if set, is called before each step of the protocol. Tests use it to inject faults.
@@ -142,7 +143,9 @@ func New(cfg Config) *Layer {
 	}
 	programs := builtins()
 	maps.Copy(programs, cfg.Programs)
-	cfg.Programs = programs
+	changes := map[string]Change{inlineChange.Func: readInline}
+	maps.Copy(changes, cfg.Changes)
+	cfg.Programs, cfg.Changes = programs, changes
 	l := &Layer{cfg: cfg}
 	l.origin, l.router = newOrigin(l), router{l: l, starts: make(chan *executor), stopped: make(chan struct{})}
 	return l
@@ -157,12 +160,15 @@ const (
 	reclaimProgram    = "reclaim"
 	scanProgram       = "scan"
 	strayProgram      = "stray pages"
+	snapshotProgram   = "snapshot"
+	importProgram     = "import"
 )
 
 func builtins() map[string]Program {
 	return map[string]Program{
 		operationsProgram: runOperations, countProgram: countClaims, sweepProgram: sweepTree, touchProgram: touchKeys,
 		reclaimProgram: reclaimKeys, scanProgram: requestScan, strayProgram: deleteStrayPages,
+		snapshotProgram: serveSnapshot, importProgram: runImportStep,
 	}
 }
 

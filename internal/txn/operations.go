@@ -102,7 +102,7 @@ func (l *Layer) divert(ctx context.Context, ops []kv.Op, results []kv.Result, gr
 			answer, errs[g] = l.origin.wait(ctx, calls[g], nil)
 		}
 		d := Decode(answer)
-		stays, receipt := d.Bool(), kv.Receipt{N: d.Int(), Need: d.Int(), Answered: d.Int(), Durable: d.Int(), Ring: d.Uint()}
+		stays, receipt := d.Bool(), d.receipt()
 		for _, i := range group {
 			if results[i] = (kv.Result{Err: errs[g]}); errs[g] == nil {
 				results[i] = d.opResult(&ops[i], receipt)
@@ -132,6 +132,25 @@ func (d *Decoder) op() kv.Op {
 	return op
 }
 
+func (e *Encoder) receipt(r *kv.Receipt) {
+	for _, n := range [...]int{r.N, r.Need, r.Answered, r.Durable} {
+		e.Int(n)
+	}
+	e.Uint(r.Ring)
+}
+
+func (d *Decoder) receipt() kv.Receipt {
+	return kv.Receipt{N: d.Int(), Need: d.Int(), Answered: d.Int(), Durable: d.Int(), Ring: d.Uint()}
+}
+
+func (e *Encoder) opResult(r *kv.Result) {
+	status, text := failure(r.Err)
+	e.Uint(uint64(status))
+	e.Bytes(text)
+	e.Bool(r.Existed)
+	e.Entry(&r.Entry)
+}
+
 func (d *Decoder) opResult(op *kv.Op, receipt kv.Receipt) kv.Result {
 	r := kv.Result{Err: errorOf(status(d.Uint()), d.Bytes()), Existed: d.Bool(), Entry: d.Entry(), Receipt: receipt}
 	if !r.Entry.Version.IsZero() {
@@ -153,22 +172,13 @@ func runOperations(tx *Tx, args [][]byte) ([]byte, error) {
 	}
 	key, d := args[0], Decode(args[1])
 	answer := make(Encoder, 1, 64)
-	receipt := &tx.b.e.journal.receipt
-	for _, n := range [...]int{receipt.N, receipt.Need, receipt.Answered, receipt.Durable} {
-		answer.Int(n)
-	}
-	answer.Uint(receipt.Ring)
+	answer.receipt(&tx.b.e.journal.receipt)
 	for tx.Get(key); d.More() && tx.err == nil; {
 		op := d.op()
 		if op.Key = key; d.Err() != nil || op.Verb == kv.Update && op.Change == nil {
 			return nil, errMalformed
 		}
-		r := tx.Perform(&op)
-		status, text := failure(r.Err)
-		answer.Uint(uint64(status))
-		answer.Bytes(text)
-		answer.Bool(r.Existed)
-		answer.Entry(&r.Entry)
+		answer.opResult(new(tx.Perform(&op)))
 	}
 	if collection.TreeOf(tx.Entry(key)) != 0 || len(tx.b.e.clients.waiters[string(key)]) > 0 {
 		answer[0] = 1 // the key stays with the executor

@@ -59,6 +59,15 @@ func headerOf(key []byte) collection.TreeID {
 	return 0
 }
 
+// splitPageKey is the inverse of pageKey.
+func splitPageKey(key []byte) (collection.TreeID, collection.PageID) {
+	if tree := headerOf(key); tree != 0 {
+		return tree, 0
+	}
+	name := key[len(pagePrefix):]
+	return collection.TreeID(binary.BigEndian.Uint64(name)), collection.PageID(binary.BigEndian.Uint32(name[8:]))
+}
+
 // Pages returns the pages of large collections.
 func (tx *Tx) Pages() collection.Pages { return (*pages)(tx) }
 

@@ -59,6 +59,13 @@ func (s *sweeper) set(tree collection.TreeID, owner []byte, replace bool) {
 	}
 }
 
+// owner returns the key of a tree, or nil if that is not known.
+func (s *sweeper) owner(tree collection.TreeID) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.trees[tree]
+}
+
 func (s *sweeper) any() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,10 +173,13 @@ func (e *executor) free(ctx context.Context, tree collection.TreeID) {
 	}
 }
 
-// sweepTree deletes some pages of a tree, unless its key refers to it.
+// sweepTree deletes some pages of a tree, unless its key refers to it or a snapshot is open.
 func sweepTree(tx *Tx, args [][]byte) ([]byte, error) {
 	if len(args) != 1 || len(args[0]) != 8 {
 		return nil, errMalformed
+	}
+	if len(tx.b.e.snapshots) > 0 {
+		return []byte{treeKept}, nil
 	}
 	p, tree := (*pages)(tx), collection.TreeID(binary.BigEndian.Uint64(args[0]))
 	if e := p.read(tree, 0); e == nil || e.Deleted {

@@ -1,0 +1,159 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// piece is a line of an import that holds a large collection, or a part of one.
+type piece struct {
+	typ  collection.Type // String if the line is an ordinary record
+	doc  []byte          // its elements
+	part int             // counts from 1; 0 if the collection has only this line
+	more bool
+}
+
+func parsePiece(part, more []byte) (p piece, err error) {
+	if part != nil {
+		if p.part, err = strconv.Atoi(string(part)); err != nil || p.part < 1 {
+			return p, fmt.Errorf("part %.64s: want an integer from 1", part)
+		}
+	}
+	switch p.more = string(more) == "true"; {
+	case more != nil && !p.more && string(more) != "false":
+		return p, fmt.Errorf("more %.64s: want true or false", more)
+	case p.more && p.part == 0:
+		return p, errors.New("more needs part")
+	}
+	return p, nil
+}
+
+// partsParser turns the lines of each large collection into one record. That record's Store reads
+// the further parts, and the next call of next skips any that it has left.
+type partsParser struct {
+	*jsonParser
+	// id is set if the input is one of several requests of an import, and may start or end between parts.
+	id string
+
+	key       []byte // of the collection in progress
+	last      piece  // its last line so far
+	expires   int64
+	ahead     node.Record // a line that was read, but does not belong to it
+	aheadErr  error
+	haveAhead bool
+}
+
+func (p *partsParser) next(rec *node.Record) error {
+	for p.last.more {
+		_ = p.nextPart() // the record was skipped, or has already failed
+	}
+	need, create := rec.Need, rec.Create
+	err := p.aheadErr
+	if p.haveAhead {
+		*rec, p.haveAhead = p.ahead, false
+	} else {
+		err = p.jsonParser.next(rec)
+	}
+	if rec.Need, rec.Create, rec.Store = need, create, nil; err != nil || p.piece.typ == collection.String {
+		return err
+	}
+	p.key, p.last, p.expires = bytes.Clone(rec.Key), p.piece, rec.Expires
+	rec.Key, rec.Store = p.key, p.store
+	return nil
+}
+
+// nextPart reads the line that should continue the collection.
+func (p *partsParser) nextPart() error {
+	want := p.last.part + 1
+	err := p.jsonParser.next(&p.ahead)
+	same := err == nil && p.piece.typ == p.last.typ && p.piece.part > 1 && bytes.Equal(p.ahead.Key, p.key)
+	if same {
+		if p.last, p.expires = p.piece, p.ahead.Expires; p.last.part != want {
+			return invalid("part %d of the %s follows part %d; nothing was stored", p.last.part, p.last.typ, want-1)
+		}
+		return nil
+	}
+	p.last.more, p.aheadErr, p.haveAhead = false, err, true
+	if errors.Is(err, io.EOF) && p.id != "" {
+		return node.ErrContinued
+	}
+	return invalid("the %s is truncated: part %d is missing; nothing was stored", p.last.typ, want)
+}
+
+func (p *partsParser) store(ctx context.Context, cond *kv.Condition) error {
+	if p.last.part > 1 && p.id == "" {
+		return invalid("part %d of the %s does not follow part %d; nothing was stored", p.last.part, p.last.typ, p.last.part-1)
+	}
+	in := txn.Of(p.server.node).Import(p.key, p.last.typ, cond, p.id, max(0, p.last.part-1))
+	err := addElements(ctx, in, p.last.typ, p.last.doc)
+	for err == nil && p.last.more {
+		if err = p.nextPart(); err == nil {
+			err = addElements(ctx, in, p.last.typ, p.last.doc)
+		}
+	}
+	switch {
+	case err == nil:
+		err = in.Commit(ctx, p.expires).Err
+	case errors.Is(err, node.ErrContinued):
+		if err = in.Suspend(ctx, p.last.part); err == nil || errors.Is(err, kv.ErrPrecondition) {
+			return node.ErrContinued
+		}
+	}
+	if err != nil {
+		in.Discard(ctx)
+	}
+	for errors.Is(err, kv.ErrPrecondition) && p.last.more {
+		if errors.Is(p.nextPart(), node.ErrContinued) {
+			return node.ErrContinued // the request with its last part counts it
+		}
+	}
+	return importError(err)
+}
+
+// addElements adds the elements of a collection's JSON to an import.
+func addElements(ctx context.Context, in *txn.Import, t collection.Type, doc []byte) error {
+	doc, err := jsonText(doc)
+	if err != nil {
+		return badRequest(err)
+	}
+	var failed error
+	err = jsonvalue.ParseElements(t, doc, func(e collection.Element) error {
+		failed = in.Add(ctx, e)
+		return failed
+	})
+	if err != nil && failed == nil {
+		return badRequest(err)
+	}
+	return err
+}
+
+// importError makes the executor's refusal of an import's elements a bad request.
+func importError(err error) error {
+	if errors.Is(err, kv.ErrRefused) {
+		return badRequest(err)
+	}
+	return err
+}
+
+// addLarge adds a record that has Store. It counts as read in the request that decides it.
+func (a *bulkAnswer) addLarge(rec node.Record) error {
+	store := rec.Store
+	rec.Store = func(ctx context.Context, cond *kv.Condition) error {
+		err := store(ctx, cond)
+		if !errors.Is(err, node.ErrContinued) {
+			a.read.Add(1)
+		}
+		return err
+	}
+	return a.load.Add(rec)
+}
