@@ -54,6 +54,11 @@ func (s Substrate) List(ctx context.Context, req ListRequest) (page Page, err er
 	return page, err
 }
 
+// Peek returns what this node's own store holds for a key. It does not count as an access for eviction.
+func (s Substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
+	return s.n.replica.Get(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)
+}
+
 // Now returns the time for expiry, in Unix milliseconds.
 func (s Substrate) Now() int64 { return s.n.clock.Now() }
 

@@ -73,6 +73,7 @@ type Change func(tx *Tx, key []byte, args [][]byte) (answer []byte, err error)
 type Substrate interface {
 	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
 	List(ctx context.Context, req node.ListRequest) (node.Page, error)
+	Peek(ctx context.Context, key []byte) (kv.Entry, error)
 	Now() int64
 	Name() string
 	Room() (free, total int64)

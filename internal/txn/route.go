@@ -111,6 +111,8 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		answer.Int(int(total))
 	case waitersMessage:
 		answer.Uint(l.origin.resendWaiters())
+	case orphansMessage:
+		answer = l.findOrphans(ctx, Decode(message[1:]))
 	case interruptMessage:
 		e := l.router.active()
 		answer.Bool(e != nil && e.interrupts.fire())
@@ -122,13 +124,18 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 
 // tell sends an urgent message to any node, and returns its answer, which is empty after an error.
 func (l *Layer) tell(ctx context.Context, to string, message []byte) *Decoder {
+	return l.ask(ctx, to, true, message)
+}
+
+// ask is tell for a message that need not be urgent.
+func (l *Layer) ask(ctx context.Context, to string, urgent bool, message []byte) *Decoder {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var answer []byte
 	if to == l.node.Name() {
 		answer, _ = l.Receive(ctx, message)
 	} else {
-		answer, _ = l.node.Send(ctx, to, true, message)
+		answer, _ = l.node.Send(ctx, to, urgent, message)
 	}
 	return Decode(answer)
 }

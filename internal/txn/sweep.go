@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -104,28 +106,51 @@ func (e *executor) loadTrees(ctx context.Context) bool {
 	})
 }
 
-// findSuspects adds the trees that their keys do not refer to.
+// findSuspects adds the trees that their keys do not refer to. It asks any one replica, because that is
+// only a hint, and a normal read would count as an access and so keep the key from being evicted.
 func (e *executor) findSuspects(ctx context.Context, trees []collection.TreeID, suspects map[collection.TreeID]time.Time) {
-	var ops []kv.Op
-	e.sweeper.mu.Lock()
-	trees = slices.DeleteFunc(trees, func(tree collection.TreeID) bool {
+	up, questions := e.l.node.Members(), map[string]Encoder{}
+	for _, tree := range trees {
+		e.sweeper.mu.Lock()
 		owner, known := e.sweeper.trees[tree]
-		if known = known && suspects[tree].IsZero(); known && len(owner) == 0 {
+		e.sweeper.mu.Unlock()
+		if !known || !suspects[tree].IsZero() {
+			continue
+		}
+		replicas := slices.DeleteFunc(e.l.node.Replicas(owner), func(name string) bool { return !slices.Contains(up, name) })
+		if len(owner) == 0 {
 			suspects[tree] = time.Now()
-		} else if known {
-			ops = append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: owner}})
-		}
-		return !known || len(owner) == 0
-	})
-	e.sweeper.mu.Unlock()
-	for i, r := range e.l.doAll(ctx, ops) {
-		if c, claimed := claim.Parse(&r.Entry); claimed && c.ID.Epoch == e.sweeper.epoch {
-			r.Entry = c.Entry // at most a write-back behind, and only a hint
-		}
-		if claim.Unwrap(&r.Entry); readError(&r) == nil && (collection.TreeOf(&r.Entry) != trees[i] || !r.Entry.Live(e.l.node.Now())) {
-			suspects[trees[i]] = time.Now()
+		} else if len(replicas) > 0 {
+			name := replicas[rand.IntN(len(replicas))]
+			question := questions[name]
+			question.Uint(uint64(tree))
+			question.Bytes(owner)
+			questions[name] = question
 		}
 	}
+	for name, question := range questions {
+		for d := e.l.ask(ctx, name, false, append([]byte{orphansMessage}, question...)); d.More(); {
+			suspects[collection.TreeID(d.Uint())] = time.Now()
+		}
+	}
+}
+
+// findOrphans answers an orphansMessage from this node's store.
+func (l *Layer) findOrphans(ctx context.Context, d *Decoder) (orphans Encoder) {
+	for d.More() {
+		tree, owner := d.Uint(), d.Bytes()
+		e, err := l.node.Peek(ctx, owner)
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			break
+		}
+		if c, claimed := claim.Parse(&e); claimed {
+			e = c.Entry // at most a write-back behind
+		}
+		if claim.Unwrap(&e); err != nil || !e.Live(l.node.Now()) || collection.TreeOf(&e) != collection.TreeID(tree) {
+			orphans.Uint(tree)
+		}
+	}
+	return orphans
 }
 
 // freeSuspects frees the trees that are still unreferenced after orphanedFor.

@@ -17,6 +17,7 @@ const (
 	resultsMessage   = 'r' // executor to origin: a session ID and a reply; answered by whether the session lives
 	roomMessage      = 's' // executor to members: answered by the free and total bytes of the store
 	waitersMessage   = 'w' // a new executor to members: answered by the session if it has blocked requests, or 0
+	orphansMessage   = 'o' // executor to a replica: trees and their keys; answered by the trees that those do not refer to
 	interruptMessage = 'i' // to the executor: answered by whether a program was interrupted
 )
 
