@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -144,6 +145,19 @@ func (o opening) Name() string           { return o.name }
 func (o opening) HTTPAddr(string) string { return "" }
 
 func (o opening) Load(context.Context, func(node.Failure)) httpapi.Load { return noLoad{} }
+
+// Transactions returns a layer that is not ready. Without one, clients would be told that the cluster
+// does not support transactions, and would not try another node.
+func (o opening) Transactions() *txn.Layer {
+	layer := txn.New(txn.Config{})
+	layer.Attach(noSubstrate{})
+	return layer
+}
+
+// noSubstrate is never enabled, so a layer that does not run calls none of its other methods.
+type noSubstrate struct{ txn.Substrate }
+
+func (noSubstrate) Enabled(bool) error { return errOpening }
 
 // noLoad is a bulk load into a store that is being opened.
 type noLoad struct{}

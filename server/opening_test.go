@@ -48,6 +48,17 @@ func TestWhileOpening(t *testing.T) {
 				t.Errorf("%s: %d %s", path, resp.StatusCode, body)
 			}
 		}
+		for path, body := range map[string]string{"/v1/txn": `{"then":[{"op":"delete","key":"k"}]}`, "/v1/command": `["LMOVE","a","b","LEFT","LEFT"]`} {
+			resp, err := http.Post(base+path, "application/json", strings.NewReader(body))
+			if err != nil {
+				return err
+			}
+			problem, _ := io.ReadAll(resp.Body)
+			_ = resp.Body.Close()
+			if resp.StatusCode != 503 || strings.Contains(string(problem), `"applied"`) {
+				t.Errorf("%s: %d %s", path, resp.StatusCode, problem)
+			}
+		}
 		theirs := redis.NewClient(&redis.Options{Addr: listeners[1].Addr().String()})
 		defer theirs.Close()
 		for _, got := range []error{theirs.Ping(t.Context()).Err(), theirs.Get(t.Context(), "k").Err(), theirs.Incr(t.Context(), "k").Err()} {
