@@ -35,7 +35,9 @@ func (c *conn) runAtExecutor(cmd *command.Command, args [][]byte) (err error) {
 		w := waiter{c: c, timeout: timeout, began: time.Now()}
 		defer w.end()
 		reply, err = c.client().Transact(cmd, args, w.wait)
-		w.end()
+		if w.end(); errors.Is(err, txn.ErrUnblocked) {
+			reply, err = resp.NullArray(), w.reason
+		}
 	case cmd.Access == command.MultiKey && errors.Is(c.s.transactions.Enabled(), feature.ErrDisabled):
 		reply = c.planner.RunMultiKey(c.grant, cmd, args, c.performAll)
 		err = reply.Err()
@@ -66,6 +68,7 @@ type waiter struct {
 	c       *conn
 	timeout time.Duration // 0 for none
 	began   time.Time
+	reason  error // replaces the reply to a timeout; guarded by c.mu while it is waiting
 
 	stop    func() // nil unless it is waiting
 	timer   *time.Timer
@@ -81,7 +84,7 @@ func (w *waiter) wait() <-chan struct{} {
 	if w.timeout > 0 {
 		w.timer = time.AfterFunc(w.timeout-time.Since(w.began), w.stop)
 	}
-	c.setUnblock(w.stop)
+	c.setWaiting(w)
 	if c.sub != nil {
 		c.sub.turn.Unlock() // messages are written meanwhile
 	}
@@ -118,22 +121,24 @@ func (w *waiter) end() {
 	if c.sub != nil {
 		c.sub.resume()
 	}
-	c.setUnblock(nil)
+	c.setWaiting(nil)
 	w.stop, c.timing.blocked = nil, time.Since(w.began)
 }
 
-func (c *conn) setUnblock(stop func()) {
+func (c *conn) setWaiting(w *waiter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unblock = stop
+	c.waiting = w
 }
 
-// stopWaiting ends a blocked command as if it had timed out, and reports whether there was one.
-func (c *conn) stopWaiting() bool {
+// stopWaiting ends a blocked command with reason, or as if it had timed out if that is nil, and reports
+// whether there was one. A command that is being served still gets its result.
+func (c *conn) stopWaiting(reason error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unblock != nil {
-		c.unblock()
+	if c.waiting != nil {
+		c.waiting.reason = reason
+		c.waiting.stop()
 	}
-	return c.unblock != nil
+	return c.waiting != nil
 }

@@ -100,12 +100,7 @@ func clientList(c *conn, args [][]byte) error {
 	if err != nil {
 		return err
 	}
-	var all []*conn
-	for other := range c.s.conns.All() {
-		if other := other.(*conn); chosen(other) {
-			all = append(all, other)
-		}
-	}
+	all := c.s.clientsWhere(chosen)
 	slices.SortFunc(all, func(a, b *conn) int { return int(a.about.id - b.about.id) })
 	var list strings.Builder
 	for _, other := range all {
@@ -123,8 +118,14 @@ func (c *conn) info() string {
 	if a.resp3 {
 		resp = 3
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d db=%d sub=%d psub=%d ssub=%d cmd=%s user=default lib-name=%s lib-ver=%s resp=%d\n",
-		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()), a.db,
+	flags := "N"
+	if c.waiting != nil {
+		flags = "b"
+	} else if a.subscriptions != [kinds]int{} {
+		flags = "P"
+	}
+	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d cmd=%s user=default lib-name=%s lib-ver=%s resp=%d\n",
+		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()), flags, a.db,
 		a.subscriptions[channels], a.subscriptions[patterns], a.subscriptions[shards], a.last, a.lib, a.version, resp)
 }
 

@@ -44,7 +44,7 @@ type conn struct {
 	mu      sync.Mutex // guards what follows; the serving goroutine reads without it
 	about   about
 	token   string
-	unblock func()      // set while a command is blocked
+	waiting *waiter     // set while a command is blocked
 	grant   *auth.Grant // nil before authentication
 }
 

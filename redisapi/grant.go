@@ -49,8 +49,7 @@ func (s *Server) expel(ctx context.Context) {
 				grants[token] = has
 			}
 			if !has.Equal(had) {
-				c.quit.Store(true) // a buffered pipeline could run for minutes
-				c.finish()
+				c.disconnect()
 			}
 		}
 	}

@@ -39,6 +39,22 @@ type tally struct {
 	took           [buckets + 1]atomic.Uint64 // how often, by bucket
 	nanoseconds    atomic.Uint64              // in all
 	denied, failed atomic.Uint64              // calls that got NOPERM, and other errors
+	atReset        atomic.Pointer[callCounts] // as of the last CONFIG RESETSTAT, which must not affect metrics
+}
+
+// callCounts is a line of INFO commandstats.
+type callCounts struct{ calls, nanoseconds, denied, failed uint64 }
+
+func (t *tally) counts() callCounts {
+	return callCounts{t.calls(), t.nanoseconds.Load(), t.denied.Load(), t.failed.Load()}
+}
+
+func (t *tally) sinceReset() callCounts {
+	old, now := t.atReset.Load(), t.counts()
+	if old == nil {
+		return now
+	}
+	return callCounts{now.calls - old.calls, now.nanoseconds - old.nanoseconds, now.denied - old.denied, now.failed - old.failed}
 }
 
 func (t *tally) calls() (n uint64) {

@@ -152,7 +152,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	for c := range s.conns.All() {
 		c.(*conn).finish()
-		c.(*conn).stopWaiting()
+		c.(*conn).stopWaiting(nil)
 	}
 	late := time.AfterFunc(s.cfg.Drain, func() {
 		stop()

@@ -143,6 +143,9 @@ func TestTokens(t *testing.T) {
 			{"KEYS *", "-NOPERM client app may only list keys that begin with \"app/\": ask for that prefix\r\n"},
 			{"FLUSHALL", "-NOPERM client app may only list keys that begin with \"app/\": ask for that prefix\r\n"},
 			{"KEYS app/*", "*0\r\n"},
+			{"CLIENT KILL TYPE normal", "-NOPERM client app lacks the admin permission\r\n"},
+			{"CLIENT UNBLOCK 1", "-NOPERM client app lacks the admin permission\r\n"},
+			{"CONFIG RESETSTAT", "-NOPERM client app lacks the admin permission\r\n"},
 		},
 		{
 			{"AUTH " + writer, "+OK\r\n"},

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -49,12 +51,30 @@ func (s *stats) errorCounts() map[string]int64 {
 	return maps.Clone(s.errors)
 }
 
-// processed returns the number of commands run so far.
+// processed returns the number of commands run since the last CONFIG RESETSTAT.
 func (s *Server) processed() (n uint64) {
 	for _, r := range s.commands.rows {
-		n += r.tally.calls()
+		n += r.tally.sinceReset().calls
 	}
 	return n
+}
+
+func configResetStat(c *conn, _ [][]byte) error {
+	if err := c.grant.Check(auth.Admin); err != nil {
+		return command.Rejection(err)
+	}
+	for _, r := range c.s.commands.rows {
+		r.tally.atReset.Store(new(r.tally.counts()))
+	}
+	s := &c.s.stats
+	for _, counter := range []*atomic.Int64{&s.hits, &s.misses, &s.received, &s.sent} {
+		counter.Store(0)
+	}
+	s.mu.Lock()
+	clear(s.errors)
+	s.mu.Unlock()
+	c.out.OK()
+	return nil
 }
 
 // sampleRate updates stats.perSecond until ctx is done.
@@ -67,7 +87,7 @@ func (s *Server) sampleRate(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.stats.perSecond.Store(int64(math.Round(float64(s.processed()-before) / time.Since(began).Seconds())))
+			s.stats.perSecond.Store(int64(math.Round(float64(max(s.processed(), before)-before) / time.Since(began).Seconds())))
 		}
 	}
 }
@@ -127,9 +147,10 @@ func infoStats(c *conn) []string {
 
 func infoCommandStats(c *conn) (lines []string) {
 	for _, r := range c.s.commands.rows {
-		if calls, micros := r.tally.calls(), r.tally.nanoseconds.Load()/1000; calls > 0 {
+		if n := r.tally.sinceReset(); n.calls > 0 {
+			micros := n.nanoseconds / 1000
 			lines = append(lines, fmt.Sprintf("cmdstat_%s:calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
-				r.Name, calls, micros, float64(micros)/float64(calls), r.tally.denied.Load(), r.tally.failed.Load()))
+				r.Name, n.calls, micros, float64(micros)/float64(n.calls), n.denied, n.failed))
 		}
 	}
 	return lines

@@ -21,3 +21,13 @@ func TestInfoReportsStatistics(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigResetStat(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+	c.pipeline(t, "SET a x;GET a;INCR a;CONFIG RESETSTAT;SET a y")
+	got := c.do(t, "INFO", "all")
+	if !regexp.MustCompile(`(?s)keyspace_hits:0\r.*total_error_replies:0\r.*cmdstat_set:calls=1,`).MatchString(got) || regexp.MustCompile("cmdstat_incr|errorstat_").MatchString(got) {
+		t.Errorf("INFO should only count the last SET:\n%s", got)
+	}
+}

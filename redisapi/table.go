@@ -78,7 +78,7 @@ func serverCommands() []*row {
 		define("pubsub|shardchannels", -2, pubsubChannels(shards), 0, "Lists the shard channels with subscribers on this node."),
 		define("pubsub|shardnumsub", -2, pubsubNumSub(shards), 0, "Counts the subscribers of shard channels on this node."),
 
-		// Connections: session.go, client.go.
+		// Connections: session.go, client.go, client_kill.go.
 		define("ping", -1, ping, whileSubscribed, "Returns PONG or its argument if the node can serve requests."),
 		define("echo", 2, echo, 0, "Returns its argument."),
 		define("auth", -2, authenticate, noAuth|secret, "Authenticates with a token."),
@@ -92,6 +92,8 @@ func serverCommands() []*row {
 		define("client|setinfo", 4, clientSetInfo, 0, "Sets the name or version of the client library."),
 		define("client|info", 2, clientInfo, 0, "Describes the connection."),
 		define("client|list", -2, clientList, 0, "Lists the connections to this node."),
+		define("client|kill", -3, clientKill, 0, "Closes connections to this node."),
+		define("client|unblock", -3, clientUnblock, 0, "Ends the blocked command of a connection to this node."),
 		define("client|no-evict", 3, onOrOff, 0, "Accepted for compatibility; has no effect."),
 		define("client|no-touch", 3, onOrOff, 0, "Accepted for compatibility; has no effect."),
 		define("client|reply", 3, clientReply, 0, "Turns replies on or off."),
@@ -102,6 +104,7 @@ func serverCommands() []*row {
 		define("wait", 3, wait, 0, "Returns how many additional replicas acknowledge each write."),
 		define("config|get", -3, configGet, 0, "Returns configuration parameters."),
 		define("config|set", -4, configSet, secret, "Sets the slow log parameters of this node."),
+		define("config|resetstat", 2, configResetStat, 0, "Resets the counters in this node's INFO."),
 		define("slowlog|get", -2, slowLogGet, 0, "Returns the newest entries of this node's slow log."),
 		define("slowlog|len", 2, slowLogLen, 0, "Counts the entries of this node's slow log."),
 		define("slowlog|reset", 2, slowLogReset, 0, "Clears this node's slow log."),

@@ -52,16 +52,14 @@ func (c *Command) Transactional(args [][]byte) bool {
 }
 
 // Transact runs one command atomically. If wait is not nil, the command may block; see txn.Request.
+// If the wait ends without a result, the error is txn.ErrUnblocked.
 func (c *Client) Transact(cmd *Command, args [][]byte, wait func() <-chan struct{}) (resp.Value, error) {
 	if err := cmd.authorize(c.Grant, c.DB, args); err != nil {
 		return resp.Value{}, err
 	}
 	j := &job{grant: c.Grant, waits: wait != nil, steps: []step{{kind: stepCommand, db: c.DB, args: args}}}
 	outcome, err := c.transact(j, len(args), wait)
-	switch {
-	case errors.Is(err, txn.ErrUnblocked):
-		return resp.NullArray(), nil
-	case err != nil:
+	if err != nil {
 		return resp.Value{}, err
 	}
 	return decodeReply(outcome.replies[0])
