@@ -41,8 +41,8 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 	$(TEST) -count 1 $(E2E)
 	$(TEST) -count 1 -tags long -run 'Partition|Compose' -v $(E2E)
 
-FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost
-soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; many seeds; larger full disks
+FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|JobQueuesAtLength
+soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; 10,000 jobs per queue; many seeds; larger full disks
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce' -timeout 4h ./node/nodetest
 	NODETEST_ROUNDS=1 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
@@ -100,7 +100,8 @@ fuzz: # each fuzz target for FUZZ_TIME
 # What tests and benchmarks run, and the Debian packages that it is in.
 SERVERS = redis-server:redis-server memcached:memcached
 CLIENTS = django-admin:python3-django-redis php:php-cli php:php-redis php:python3-redis # those without a command go with PHP
-TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium nginx:nginx $(CLIENTS) $(SERVERS)
+QUEUES = sidekiq:ruby-sidekiq rq:python3-rq /usr/lib/python3/dist-packages/celery:python3-celery
+TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium nginx:nginx $(CLIENTS) $(QUEUES) $(SERVERS)
 test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
 release: TOOLS = zip:zip
 bench-cache: TOOLS = $(SERVERS)
@@ -108,5 +109,5 @@ bench-peers: TOOLS = etcd:etcd-server $(SERVERS)
 bench: TOOLS = wrk:wrk ab:apache2-utils $(SERVERS)
 
 tools:
-	@missing=$$(for t in $(TOOLS); do command -v $${t%%:*} >/dev/null || echo $${t##*:}; done); \
+	@missing=$$(for t in $(TOOLS); do command -v $${t%%:*} >/dev/null || [ -d /$${t%%:*} ] || echo $${t##*:}; done); \
 	[ -z "$$missing" ] || .ci/install $$missing || echo "not installed, so some of it is skipped:" $$missing
