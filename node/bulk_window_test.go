@@ -43,7 +43,7 @@ func TestWindow(t *testing.T) {
 				t.Errorf("a batch has %d records, of %d bytes", len(b.ops), bytesOf(b.ops))
 			}
 			for i, op := range b.ops {
-				got = append(got, Record{b.lines[i], op.Key, op.Value, op.ContentType, op.Expires, op.Need, creates(&op), op.Version})
+				got = append(got, Record{b.lines[i], op.Key, op.Value, op.ContentType, op.Expires, op.Need, creates(&op), op.Version, nil})
 			}
 		}
 		slices.SortStableFunc(want, func(a, b Record) int { return cmp.Compare(partition(a), partition(b)) })
