@@ -184,7 +184,8 @@ func startCelery(t *testing.T, run queueRun) jobQueue {
 
 func startRQ(t *testing.T, run queueRun) jobQueue {
 	needPython(t, "rq")
-	worker := []string{debianPython, "-c", "from rq.cli import main; main()", "worker", "--with-scheduler", "--url", redisURL(run.home)}
+	const preloaded = "import rq_app, rq.cli; rq.cli.main()" // or each job's process would import it
+	worker := []string{debianPython, "-c", preloaded, "worker", "--with-scheduler", "--url", redisURL(run.home)}
 	workers := 1 // each runs one job at a time
 	if run.long {
 		workers = 12
