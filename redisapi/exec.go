@@ -13,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// EXEC on one key is a single update at that key's coordinator. Any other goes to the executor. Commands
+// A short EXEC on one key is a single update at that key's coordinator. Any other goes to the executor. Commands
 // without keys, such as PUBLISH, run after the commit. Those on a whole database, such as FLUSHDB,
 // divide a transaction into parts that are each atomic.
 
@@ -34,7 +34,7 @@ func execTransaction(c *conn, _ [][]byte) error {
 		return tx.aborted
 	case c.exchange.watchFailed:
 		return errExecAbort
-	case one && c.queued <= c.s.limits.Bytes: // it travels as one operation
+	case one && c.fitsOneUpdate(tx):
 		return c.execOn(key)
 	}
 	c.tx, c.replaying = nil, true
@@ -43,6 +43,15 @@ func execTransaction(c *conn, _ [][]byte) error {
 		return c.execAsPipeline(tx)
 	}
 	return c.execAtomically(tx)
+}
+
+// maxUpdateCommands bounds a transaction at a key's coordinator, where each command copies the whole
+// value. The executor moves a growing collection into pages instead.
+const maxUpdateCommands = 256
+
+// fitsOneUpdate reports whether a transaction on one key should travel to its coordinator.
+func (c *conn) fitsOneUpdate(tx *transaction) bool {
+	return c.queued <= c.s.limits.Bytes && (len(tx.rows) <= maxUpdateCommands || c.s.transactions.Enabled() != nil)
 }
 
 func (r *row) atomic() bool { return r.data != nil || r.flags&evaluates != 0 }

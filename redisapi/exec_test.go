@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/txn"
@@ -113,4 +114,27 @@ func (r *raw) each(t *testing.T, commands string) string {
 		replies = append(replies, strings.Fields(r.do(t, strings.Fields(line)...))...)
 	}
 	return strings.Join(replies, " ")
+}
+
+// Rewriting the whole list for each element would copy 40 GB, which exceeds the limits of time and work.
+func TestOneTransactionBuildsALargeCollection(t *testing.T) {
+	t.Parallel()
+	const elements = 9000
+	c, element := dial(t, start(t, newTransactional(t, 0), Config{}), 2), strings.Repeat("x", 1000)
+	c = c.WithTimeout(time.Minute)
+	tx := c.TxPipeline()
+	for range elements {
+		tx.RPush(t.Context(), "by MULTI", element)
+	}
+	if _, err := tx.Exec(t.Context()); err != nil {
+		t.Errorf("EXEC: %v", err)
+	}
+	if err := c.Eval(t.Context(), "for i = 1, ARGV[1] do redis.call('RPUSH', KEYS[1], ARGV[2]) end return 1", []string{"by script"}, elements, element).Err(); err != nil {
+		t.Errorf("EVAL: %v", err)
+	}
+	for _, key := range []string{"by MULTI", "by script"} {
+		if n, err := c.LLen(t.Context(), key).Result(); n != elements {
+			t.Errorf("the list built %s has %d elements, %v", key, n, err)
+		}
+	}
 }

@@ -22,6 +22,9 @@ var errSecondKey = errors.New("the script uses a second key or a large collectio
 const (
 	maxScriptMessages = 16 << 20 // bytes of all messages of a job
 	maxScriptReserve  = 64 << 20 // temporary memory of one command
+	// maxInlineWork is how many bytes of a collection a job on one key may rewrite. Each command copies
+	// the whole value, whereas the executor moves a growing collection into pages.
+	maxInlineWork = 16 << 20
 )
 
 // job is commands and scripts that run atomically, with all that they depend on but the data and the time.
@@ -189,6 +192,9 @@ func (h *host) runData(cmd *Command, args [][]byte) (resp.Value, error) {
 		reply := cmd.Run(h, args)
 		if len(valueOf(h.entry)) > script.MaxMemory {
 			return resp.Value{}, script.ErrMemory
+		}
+		if h.written > maxInlineWork && notString(h.entry) {
+			return resp.Value{}, errSecondKey
 		}
 		return reply, nil
 	}
