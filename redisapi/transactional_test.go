@@ -68,6 +68,11 @@ func (s substrate) DoAll(ctx context.Context, ops []kv.Op) (results []kv.Result)
 	return results
 }
 
+func (s substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
+	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)
+	return reply.Entry, reply.Err
+}
+
 func (substrate) Now() int64                { return time.Now().UnixMilli() }
 func (substrate) Name() string              { return "n1" }
 func (substrate) Room() (free, total int64) { return 0, 0 }
