@@ -61,6 +61,9 @@ type Options struct {
 	// Log shows what nodes log at Info and above where the test fails or is
 	// verbose.
 	Log bool
+
+	// extend adds a layer to each process. It may change the node's configuration.
+	extend func(*life, *node.Config) layer
 }
 
 func (o Options) withDefaults() Options {

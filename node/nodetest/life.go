@@ -12,6 +12,14 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
+// layer is what a process runs on top of its node.
+type layer interface {
+	// start is called before the node runs.
+	start()
+	// stop returns when the layer no longer uses the node. It may be called more than once.
+	stop()
+}
+
 // life is one process of a node.
 type life struct {
 	name    string
@@ -20,6 +28,7 @@ type life struct {
 	pool    *pool
 	store   *store
 	node    *node.Node
+	layer   layer           // may be nil
 	clients context.Context // ends when clients can reach it no more
 	hangUp  context.CancelFunc
 	stop    context.CancelFunc // ends Run
@@ -55,6 +64,9 @@ func (l *life) close() {
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
+	if l.layer != nil {
+		l.layer.stop()
+	}
 	l.asking.Wait()
 }
 
@@ -109,6 +121,9 @@ func (c *Cluster) start(name string) (*life, error) {
 		l.hangUp()
 		stop()
 		return nil, err
+	}
+	if l.layer != nil {
+		l.layer.start()
 	}
 	listener := l.host.Listen()
 	c.mu.Lock()

@@ -23,7 +23,7 @@ import (
 
 // newNode makes the node of a life.
 func (c *Cluster) newNode(ctx context.Context, l *life, logger hclog.Logger) (*node.Node, error) {
-	return node.New(ctx, node.Config{
+	cfg := node.Config{
 		Name: l.name, Boot: l.boot,
 		Ring: topology.Config{
 			Founder: l.name == c.founder, FoundingWait: c.opts.FoundingWait,
@@ -32,7 +32,11 @@ func (c *Cluster) newNode(ctx context.Context, l *life, logger hclog.Logger) (*n
 		TransferRate: c.opts.TransferRate, RepairEvery: c.opts.RepairEvery, TombstoneGrace: c.opts.Grace, Timeout: c.opts.Timeout,
 		Wall: c.Clock(l.name).Now, Functions: c.opts.Functions,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return l.host.Dial(ctx, addr) },
-	}, l.store, l.pool, logger)
+	}
+	if c.opts.extend != nil {
+		l.layer = c.opts.extend(l, &cfg)
+	}
+	return node.New(ctx, cfg, l.store, l.pool, logger)
 }
 
 // facts is what a node says of itself when it starts.

@@ -1,0 +1,303 @@
+package nodetest
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+const (
+	txnClients = 6
+	// sessionsPerGroup keeps histories short, because each unknown outcome doubles the checker's work.
+	sessionsPerGroup = 30
+	// The bank's accounts last for a whole test, and only transfers change them.
+	bankAccounts = 4
+)
+
+// txnLoad runs transactions and plain commands on shared keys through all nodes, and records their history.
+type txnLoad struct {
+	*clients
+	c *txnCluster
+
+	mu       sync.Mutex // guards what follows
+	now      int64      // a logical clock
+	sessions int
+	groups   map[string][]porcupine.Operation
+	// Of transactions on several keys:
+	committed int
+	uncertain map[string][]string // the replies, by node
+}
+
+func (c *txnCluster) startLoad() *txnLoad {
+	l := &txnLoad{clients: c.newClients(nil, 50*time.Millisecond), c: c, groups: map[string][]porcupine.Operation{}, uncertain: map[string][]string{}}
+	for id := range txnClients {
+		dice := l.dice(id)
+		l.start(dice, func(context.Context) { l.session(dice, id) })
+	}
+	return l
+}
+
+func (l *txnLoad) tick() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.now++
+	return l.now
+}
+
+// txnSession is one connection's use of a group.
+type txnSession struct {
+	*txnLoad
+	conn   *redisConn
+	random *rand.Rand
+	client int
+	group  string
+}
+
+func (l *txnLoad) session(dice *rand.Rand, client int) {
+	const beat = 100 * time.Millisecond // clients start on it together, so that their commands race
+	time.Sleep(time.Until(time.Now().Truncate(beat).Add(beat)) + within(dice, 8*time.Millisecond))
+	name := l.node(dice, "")
+	if name == "" {
+		return
+	}
+	l.mu.Lock()
+	l.sessions++
+	group := fmt.Sprintf("g%d-%d", l.number, l.sessions/sessionsPerGroup)
+	l.mu.Unlock()
+	s := &txnSession{l, l.c.dial(name), dice, client, group}
+	defer s.conn.close()
+	one, other := s.pair("abc")
+	list, second := s.pair("de")
+	switch dice.IntN(12) {
+	case 0:
+		s.atomically([]string{"INCRBY", one, "-3"}, []string{"INCRBY", other, "3"})
+	case 1:
+		s.watchedTransfer(one, other)
+	case 2, 3:
+		s.atomically(s.push(list), s.push(second), s.onInteger(one))
+	case 4:
+		s.atomically(s.readAll()...)
+	case 5:
+		s.atomically(s.onList(list), []string{"GET", other}, s.expire([]string{one, list}[dice.IntN(2)]))
+	case 6:
+		s.plain(s.onInteger(one))
+	case 7:
+		s.plain(s.onList(list))
+	case 8:
+		s.plain(s.onInteger(one), s.onInteger(one), s.onInteger(one), s.onInteger(one))
+	case 9:
+		s.plain(s.push(list), s.onList(list), s.push(list), s.onList(list))
+	default:
+		s.bank()
+	}
+}
+
+// pair returns two different keys of the group.
+func (s *txnSession) pair(letters string) (string, string) {
+	order := s.random.Perm(len(letters))
+	return s.group + letters[order[0]:][:1], s.group + letters[order[1]:][:1]
+}
+
+func (s *txnSession) push(key string) []string {
+	return []string{"RPUSH", key, pad(fmt.Sprint(s.tick())), pad(fmt.Sprint(s.tick()))}
+}
+
+func (s *txnSession) expire(key string) []string {
+	return []string{"PEXPIREAT", key, fmt.Sprint(time.Now().Add(within(s.random, 300*time.Millisecond)).UnixMilli())}
+}
+
+func (s *txnSession) onInteger(key string) []string {
+	return [][]string{{"GET", key}, {"GET", key}, {"SET", key, fmt.Sprint(1000 * s.tick())}, {"INCRBY", key, "1"}, {"INCRBY", key, "1"}, {"DEL", key}}[s.random.IntN(6)]
+}
+
+func (s *txnSession) onList(key string) []string {
+	switch n := s.random.IntN(8); {
+	case n == 0:
+		return []string{"DEL", key}
+	case n < 4:
+		return s.push(key)
+	}
+	return []string{"LRANGE", key, "0", "-1"}
+}
+
+func (s *txnSession) readAll() [][]string {
+	g := s.group
+	return [][]string{{"GET", g + "a"}, {"GET", g + "b"}, {"GET", g + "c"}, {"LRANGE", g + "d", "0", "-1"}, {"LRANGE", g + "e", "0", "-1"}}
+}
+
+// transact runs commands on several keys with MULTI or Lua.
+func (s *txnSession) transact(lua bool, commands ...[]string) (reply string) {
+	if lua {
+		reply = s.conn.script(commands...)
+	} else {
+		reply = s.conn.multi(commands...)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if name := s.conn.p.life.name; hasCode(reply, "UNCERTAIN") {
+		s.uncertain[name] = append(s.uncertain[name], reply)
+	} else if reply[0] == '[' {
+		s.committed++
+	}
+	return reply
+}
+
+func (s *txnSession) atomically(commands ...[]string) string {
+	in, call := txnInput{commands: commands, from: time.Now().UnixMilli()}, s.tick()
+	reply := s.transact(s.random.IntN(2) == 0, commands...)
+	s.record(in, call, reply)
+	return reply
+}
+
+// plain sends commands as a pipeline.
+func (s *txnSession) plain(commands ...[]string) []string {
+	from, call, after := time.Now().UnixMilli(), s.tick(), int64(0)
+	replies := s.conn.pipeline(commands...)
+	for i, reply := range replies {
+		in := txnInput{commands: commands[i : i+1], bare: true, from: from, id: s.tick(), after: after}
+		if s.record(in, call, reply); !failed(reply) {
+			after = in.id
+		}
+	}
+	return replies
+}
+
+// moveOne returns the commands that move one unit between accounts whose balances were read.
+func moveOne(from, to string, balances []string) [][]string {
+	a, _ := strconv.Atoi(balances[0])
+	b, _ := strconv.Atoi(balances[1])
+	return [][]string{{"SET", from, strconv.Itoa(a - 1)}, {"SET", to, strconv.Itoa(b + 1)}}
+}
+
+func (s *txnSession) watchedTransfer(from, to string) {
+	if failed(s.conn.pipeline([]string{"WATCH", from, to})[0]) {
+		return
+	}
+	balances := append(s.plain([]string{"GET", from}), s.plain([]string{"GET", to})...)
+	if slices.ContainsFunc(balances, failed) {
+		return
+	}
+	writes := moveOne(from, to, balances)
+	in := txnInput{commands: append([][]string{{"EXPECT", from, balances[0]}, {"EXPECT", to, balances[1]}}, writes...), from: time.Now().UnixMilli()}
+	call := s.tick()
+	if reply := s.transact(false, writes...); reply != "nil" {
+		s.record(in, call, reply)
+	}
+}
+
+func account(i int) string { return fmt.Sprint("account", i) }
+
+func (s *txnSession) bank() {
+	order := s.random.Perm(bankAccounts)
+	switch from, to := account(order[0]), account(order[1]); s.random.IntN(3) {
+	case 0:
+		s.transact(true, []string{"INCRBY", from, "-7"}, []string{"INCRBY", to, "7"})
+	case 1:
+		if replies := s.conn.pipeline([]string{"WATCH", from, to}, []string{"GET", from}, []string{"GET", to}); !slices.ContainsFunc(replies, failed) {
+			s.transact(false, moveOne(from, to, replies[1:])...)
+		}
+	default:
+		s.audit()
+	}
+}
+
+// audit checks that the balances add up to zero, and returns the reply.
+func (s *txnSession) audit() string {
+	var reads [][]string
+	for i := range bankAccounts {
+		reads = append(reads, []string{"GET", account(i)})
+	}
+	reply, total := s.transact(s.random.IntN(2) == 0, reads...), 0
+	for _, balance := range elements(reply) {
+		n, _ := strconv.Atoi(balance)
+		total += n
+	}
+	if !failed(reply) && total != 0 {
+		s.c.t.Errorf("the balances %s do not add up to 0", reply)
+	}
+	return reply
+}
+
+func (s *txnSession) record(in txnInput, call int64, reply string) {
+	in.client, in.to = s.client, time.Now().UnixMilli()
+	op := porcupine.Operation{ClientId: s.client, Call: call, Return: s.tick(), Output: reply, Metadata: s.conn.p.life.name}
+	writes := slices.ContainsFunc(in.commands, func(args []string) bool { return args[0] != "GET" && args[0] != "LRANGE" })
+	switch {
+	case notExecuted(reply), outcomeUnknown(reply) && !writes:
+		return
+	case outcomeUnknown(reply):
+		op.Output, op.Return, in.to, in.after = replyLost, math.MaxInt64, math.MaxInt64, 0
+	case failed(reply):
+		s.c.t.Errorf("%.20q: %s", in.commands, reply)
+	}
+	op.Input = in
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.groups[s.group] = append(s.groups[s.group], op)
+}
+
+// awaitCommits waits for n more transactions to succeed.
+func (l *txnLoad) awaitCommits(n int) {
+	l.c.t.Helper()
+	count := func() int {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.committed
+	}
+	before := count()
+	l.c.Await("transactions to succeed", func() error {
+		if got := count() - before; got < n {
+			return fmt.Errorf("only %d of %d did", got, n)
+		}
+		return nil
+	})
+}
+
+// deleteLists adds the state of each group to its history, and deletes its lists.
+func (l *txnLoad) deleteLists() {
+	l.c.t.Helper()
+	s := &txnSession{txnLoad: l, conn: l.c.dial(l.c.Live()[0]), random: l.dice(txnClients), client: txnClients}
+	defer s.conn.close()
+	l.mu.Lock()
+	groups := slices.Sorted(maps.Keys(l.groups))
+	l.mu.Unlock()
+	replies := []string{s.audit()}
+	for _, s.group = range groups {
+		replies = append(replies, s.atomically(append(s.readAll(), []string{"DEL", s.group + "d"}, []string{"DEL", s.group + "e"})...))
+	}
+	if i := slices.IndexFunc(replies, failed); i >= 0 {
+		l.c.t.Fatalf("a transaction failed after the faults: %s", replies[i])
+	}
+}
+
+// finish stops the load. It checks that all claims are released, and that nothing remains of the lists
+// once they are deleted.
+func (l *txnLoad) finish() {
+	l.c.t.Helper()
+	l.stop()
+	l.c.awaitNoClaims()
+	l.deleteLists()
+	l.c.awaitNoPages()
+}
+
+// check reports the first history that is not strictly serializable. It must run outside the bubble.
+func (l *txnLoad) check(t *testing.T) {
+	t.Helper()
+	if l == nil {
+		return
+	}
+	for group, ops := range l.groups {
+		if err := checkSerializable(ops); err != nil {
+			t.Fatalf("seed %d, history of %s: %v", l.c.Seed(), group, err)
+		}
+	}
+}

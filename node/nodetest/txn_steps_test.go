@@ -1,0 +1,177 @@
+package nodetest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/claim"
+	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// trap injects one fault when an executor reaches a step.
+type trap struct {
+	mu     sync.Mutex // guards what follows
+	step   txn.Step   // "" unless it is armed
+	skip   int
+	fault  func(name string)
+	victim string
+}
+
+// arm makes fault hit the node that reaches a step after it was passed skip times.
+func (t *trap) arm(step txn.Step, skip int, fault func(name string)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.step, t.skip, t.fault, t.victim = step, skip, fault, ""
+}
+
+func (t *trap) armed() txn.Step {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.step
+}
+
+func (t *trap) pass(step txn.Step, name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if step != t.step {
+		return
+	}
+	if t.skip--; t.skip < 0 {
+		t.step, t.victim = "", name
+		t.fault(name)
+	}
+}
+
+// awaitVictim fails the test unless the trap's step is reached.
+func (c *txnCluster) awaitVictim() (name string) {
+	c.t.Helper()
+	c.Await(fmt.Sprintf("the step %q", c.trap.armed()), func() error {
+		c.trap.mu.Lock()
+		defer c.trap.mu.Unlock()
+		if name = c.trap.victim; name == "" {
+			return errors.New("it was not reached")
+		}
+		return nil
+	})
+	return name
+}
+
+// step is txn.Config.Step. A paused executor stops here, so that it continues as if no time had passed.
+func (p *process) step(step txn.Step) {
+	if p.life.clients.Err() == nil {
+		p.c.trap.pass(step, p.life.name)
+	}
+	_ = p.c.net.awaitRunning(p.life.clients, p.life.name) // fails if it is killed, and then it can do nothing
+}
+
+// midSteps are points within the steps that write several entries, after half of those are written.
+var midSteps = map[txn.Step]func(*kv.Op) bool{
+	"half the claims":       func(op *kv.Op) bool { return claim.Is(&op.Entry) },
+	"half the keys":         func(op *kv.Op) bool { return calls(op, "key") },
+	"half the pages":        func(op *kv.Op) bool { return calls(op, "page") && len(op.Change.Args) > 1 },
+	"half the swept pages":  func(op *kv.Op) bool { return calls(op, "page") && len(op.Change.Args) == 1 },
+	"half the old segments": func(op *kv.Op) bool { return op.Verb == kv.Delete && bytes.Contains(op.Key, []byte("txn/log/")) },
+}
+
+func calls(op *kv.Op, function string) bool {
+	return op.Change != nil && op.Change.Func == claim.FunctionPrefix+function
+}
+
+// trappedSubstrate adds midSteps.
+type trappedSubstrate struct {
+	node.Substrate
+	p *process
+}
+
+func (s trappedSubstrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
+	step := s.p.c.trap.armed()
+	var matching []int
+	for i := range ops {
+		if matches := midSteps[step]; matches != nil && matches(&ops[i]) {
+			matching = append(matching, i)
+		}
+	}
+	if len(matching) < 2 {
+		return s.Substrate.DoAll(ctx, ops)
+	}
+	half := matching[len(matching)/2]
+	results := s.Substrate.DoAll(ctx, ops[:half])
+	s.p.step(step)
+	// The rest is in flight during a pause, and arrives however long that lasts.
+	late, cancel := context.WithTimeout(s.p.life.clients, s.p.c.opts.Timeout)
+	defer cancel()
+	return append(results, s.Substrate.DoAll(late, ops[half:])...)
+}
+
+var (
+	takeoverSteps = []txn.Step{txn.StepFence, txn.StepReplay, txn.StepServe}
+	servingSteps  = []txn.Step{
+		txn.StepClaim, txn.StepValidate, txn.StepSpill, txn.StepCommit, txn.StepReply, txn.StepWriteBack, txn.StepTruncate, txn.StepSweep,
+	}
+)
+
+// An executor crashes at each step, or stops there until a successor has taken over and cleaned up.
+// No acknowledged write is lost or repeated, and no claim, page or segment is left behind.
+func TestFaultAtEveryStepHistories(t *testing.T) {
+	t.Parallel()
+	steps := slices.Concat(takeoverSteps, servingSteps)
+	for step := range midSteps {
+		steps = append(steps, step)
+	}
+	for _, step := range steps {
+		for _, fault := range []string{"crash", "pause"} {
+			for round := range rounds(t, 1) {
+				t.Run(fmt.Sprintf("%s at %s%d", fault, step, round), func(t *testing.T) {
+					t.Parallel()
+					var load *txnLoad
+					txnScenario(t, Options{}, func(_ *testing.T, c *txnCluster) {
+						load = c.startLoad()
+						defer load.stop()
+						faultAt(c, load, step, fault == "crash")
+					})
+					load.check(t)
+				})
+			}
+		}
+	}
+}
+
+func faultAt(c *txnCluster, load *txnLoad, step txn.Step, crash bool) {
+	dice, fault := rand.New(rand.NewPCG(c.Seed(), 7)), c.Pause
+	if crash {
+		fault = c.Kill
+	}
+	load.awaitCommits(10 + dice.IntN(20))
+	if slices.Contains(takeoverSteps, step) {
+		first := c.executor()
+		c.Kill(first)
+		c.Restart(first)
+		c.trap.arm(step, 0, fault)
+	} else {
+		c.trap.arm(step, dice.IntN(2), fault)
+	}
+	victim := c.awaitVictim()
+	load.awaitCommits(10)
+	if crash {
+		c.Restart(victim)
+	} else {
+		// Everything that the victim is about to write becomes obsolete.
+		load.stop()
+		c.awaitNoClaims()
+		load.deleteLists()
+		c.awaitNoPages()
+		c.Resume(victim)
+		c.Pass(time.Second)
+	}
+	c.AwaitSettled()
+	load.finish()
+}
