@@ -141,6 +141,9 @@ func (e *executor) serve(ctx context.Context) (err error) {
 		if e.writer.urgent(e) {
 			e.startWriteBack(ctx)
 		}
+		if err == nil {
+			e.deleteSegments(ctx) // at once, because a full store has little space for them
+		}
 	}
 	return err
 }
@@ -164,7 +167,6 @@ func (e *executor) maintain(ctx context.Context) error {
 	e.clients.expire(now)
 	e.room.refresh(ctx, e)
 	e.startWriteBack(ctx)
-	e.deleteSegments(ctx)
 	e.l.stats.claims.Store(int64(e.cache.claims()))
 	e.l.stats.journalBytes.Store(int64(e.journal.bytes))
 	// This batch notices a rival, and a blind write over a claim that has waiters.
