@@ -243,7 +243,7 @@ func (l *Layer) standBy(ctx context.Context) {
 		if l.node.Enabled(false) != nil || l.router.active() != nil || !l.preferred() {
 			continue
 		}
-		if h, err := l.readHead(ctx); err == nil && (h.unclean || h.trees) {
+		if h, err := l.readHead(ctx); err == nil && (h.unclean || h.trees || len(h.spans) > 0) {
 			_, _ = l.Do(ctx, Request{Program: touchProgram}) // the next round tries again
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -174,4 +175,24 @@ func faultAt(c *txnCluster, load *txnLoad, step txn.Step, crash bool) {
 	}
 	c.AwaitSettled()
 	load.finish()
+}
+
+// The journal keeps a reply for a node that has crashed, also when the executor shuts down, but not forever.
+func TestUndeliveredReplyLeavesTheJournal(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		c.expect("OK", executor, "SET", "large", strings.Repeat("x", 20<<10))
+		c.Pass(3 * time.Second) // until the journal is idle
+		c.trap.arm(txn.StepCommit, 0, func(string) { c.Kill(others[0]) })
+		conn := c.dial(others[0])
+		defer conn.close()
+		conn.multi([]string{"GETDEL", "large"}, []string{"DEL", "first"})
+		c.awaitVictim()
+		c.Restart(others[0])
+		c.AwaitSettled()
+		c.expect("0", executor, "EXISTS", "large")
+		c.Stop(executor)
+		c.awaitNoPages()
+	})
 }
