@@ -43,7 +43,7 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 
 FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|JobQueuesAtLength
 soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; 10,000 jobs per queue; many seeds; larger full disks
-	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered' -timeout 4h ./node/nodetest
+	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode' -timeout 4h ./node/nodetest
 	NODETEST_ROUNDS=1 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
 	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 2h -v $(E2E)

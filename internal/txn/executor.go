@@ -98,6 +98,7 @@ func (e *executor) run(ctx context.Context) {
 		e.l.cfg.Logger.Debug("cannot become the transaction executor", "error", err)
 	case !e.journal.doubtful && (ctx.Err() != nil || errors.Is(err, errHandOver)):
 		e.resign(ctx)
+		e.l.router.handedOver.Store(new(time.Now()))
 	default:
 		e.l.cfg.Logger.Warn("this node is no longer the transaction executor", "error", err)
 		e.l.deposed.Store(true)

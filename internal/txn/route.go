@@ -19,7 +19,9 @@ import (
 // reach the executor, and otherwise takes over. Rival executors cost time, never safety.
 
 const (
-	avoidFor        = 2 * time.Second // a node after a frame to it has failed
+	avoidFor = 2 * time.Second // a node after a frame to it has failed
+	// An origin trusts a reply's executor for this long, and so long a node that has handed over declines the role.
+	rememberFor     = 2 * time.Second
 	takeoverBackOff = 100 * time.Millisecond
 	standByEvery    = 2 * time.Second
 )
@@ -37,7 +39,7 @@ type route struct {
 
 func (r *route) target(l *Layer) string {
 	usable := func(name string) bool { return time.Since(r.failed[name]) > avoidFor }
-	if r.executor != "" && usable(r.executor) {
+	if r.executor != "" && usable(r.executor) && time.Since(r.answered) < rememberFor {
 		return r.executor
 	}
 	replicas := l.node.Replicas(headKey)
@@ -160,10 +162,11 @@ func (l *Layer) Interrupt(ctx context.Context) bool {
 
 // router runs this node's executor, if it has one.
 type router struct {
-	l       *Layer
-	current atomic.Pointer[executor]
-	starts  chan *executor
-	stopped chan struct{}
+	l          *Layer
+	current    atomic.Pointer[executor]
+	starts     chan *executor
+	stopped    chan struct{}
+	handedOver atomic.Pointer[time.Time] // nil if never
 }
 
 func (r *router) active() *executor { return r.current.Load() }
@@ -192,6 +195,9 @@ func (r *router) serve(ctx context.Context, message []byte) (*reply, error) {
 		h, err := r.l.readHead(ctx)
 		if err != nil {
 			return nil, notApplied(err)
+		}
+		if at := r.handedOver.Load(); h.executor == "" && at != nil && time.Since(*at) < rememberFor && !r.l.preferred() {
+			return nil, errNotExecutor
 		}
 		if h.executor != "" && h.executor != r.l.node.Name() {
 			answer, err := r.l.forward(ctx, h.executor, append([]byte{relayedMessage}, message[1:]...))

@@ -196,3 +196,25 @@ func TestUndeliveredReplyLeavesTheJournal(t *testing.T) {
 		c.awaitNoPages()
 	})
 }
+
+// An executor that hands over is not made the executor again by the nodes that still know it as one.
+func TestExecutorReturnsToItsPreferredNode(t *testing.T) {
+	t.Parallel()
+	for _, every := range []time.Duration{700 * time.Millisecond, 4 * time.Second} {
+		txnRounds(t, every.String(), Options{}, func(_ *testing.T, c *txnCluster) {
+			preferred, others := c.someExecutor()
+			transact := func() { c.expect("0", others[0], "MSETNX", "first", "1", "second", "2") }
+			c.Kill(preferred)
+			transact()
+			c.Restart(preferred)
+			c.AwaitSettled()
+			for range 20 * time.Second / every {
+				c.Pass(every)
+				transact()
+			}
+			if got := c.executor(); got != preferred {
+				c.t.Errorf("the executor is %s, want %s", got, preferred)
+			}
+		})
+	}
+}
