@@ -34,7 +34,7 @@ test: tools # all but the end-to-end tests: minutes, with an empty cache too
 	$(TEST) $(UNITS)
 
 race: tools # the same under the race detector, with fewer histories (soak has all); what takes longest begins first
-	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep)Histories|TestLargeCollectionReturnsItsSpace' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest)$$')
+	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest)$$')
 
 # -count 1, for Go's cache does not know what the program under test was built of.
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
