@@ -3,6 +3,7 @@ package nodetest
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -131,9 +132,35 @@ func (s *groupState) apply(args []string) string {
 	panic("the model has no " + args[0])
 }
 
+// withoutUnreadNames gives one name to all elements that no reply shows. That changes no verdict, but
+// spares the checker from trying every order of the pushes whose outcome is unknown.
+func withoutUnreadNames(ops []porcupine.Operation) []porcupine.Operation {
+	read := map[string]bool{}
+	for _, op := range ops {
+		for _, word := range strings.FieldsFunc(op.Output.(string), func(r rune) bool { return strings.ContainsRune("[] ", r) }) {
+			read[word] = true
+		}
+	}
+	ops = slices.Clone(ops)
+	for i := range ops {
+		in := ops[i].Input.(txnInput)
+		in.commands = slices.Clone(in.commands)
+		for at, args := range in.commands {
+			in.commands[at] = slices.Clone(args)
+			for n := 2; args[0] == "RPUSH" && n < len(args); n++ {
+				if !read[strings.TrimRight(args[n], ".")] {
+					in.commands[at][n] = "\x00unread"
+				}
+			}
+		}
+		ops[i].Input = in
+	}
+	return ops
+}
+
 // checkSerializable returns an error, with the history, unless that is strictly serializable.
 func checkSerializable(ops []porcupine.Operation) error {
-	result := porcupine.CheckOperationsTimeout(txnModel, ops, time.Minute)
+	result := porcupine.CheckOperationsTimeout(txnModel, withoutUnreadNames(ops), time.Minute)
 	if result == porcupine.Ok {
 		return nil
 	}
@@ -187,4 +214,15 @@ func TestTransactionCheckerRejectsAnomalies(t *testing.T) {
 			t.Errorf("%s was accepted", name)
 		}
 	}
+}
+
+func TestTransactionCheckerHandlesManyUnknownPushes(t *testing.T) {
+	t.Parallel()
+	var ops []porcupine.Operation
+	for i := range 11 {
+		in := txnInput{commands: [][]string{{"RPUSH", "d", fmt.Sprint("x", i)}}}
+		ops = append(ops, porcupine.Operation{Input: in, Call: int64(i), Return: math.MaxInt64, Output: replyLost})
+	}
+	read := txnInput{commands: [][]string{{"LRANGE", "d"}}}
+	must(t, checkSerializable(append(ops, porcupine.Operation{Input: read, Call: 20, Return: 21, Output: "[[]]"})))
 }
