@@ -23,4 +23,6 @@ if __name__ == "__main__":
         results[n] = job.apply_async((n, kind), countdown=1 if kind == "delayed" else None)
     while results:
         n, result = results.popitem()
-        assert result.get() == n, f"job {n} returned {result.result}"
+        # Once its last subscription has ended, the client sleeps 0.5 s in each get().
+        value = result.result if result.ready() else result.get()
+        assert value == n, f"job {n} returned {value}"
