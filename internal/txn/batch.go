@@ -67,14 +67,7 @@ type outcome struct {
 
 // runBatch runs the requests that have arrived. After an error the executor must stop.
 func (e *executor) runBatch(ctx context.Context) error {
-	for more := true; more; {
-		select {
-		case x := <-e.frames:
-			e.accept(x)
-		default:
-			more = false
-		}
-	}
+	e.gather()
 	c := &e.clients
 	if c.recheck {
 		maps.Copy(c.ready, c.deferred)
@@ -82,6 +75,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 	}
 	if c.busy() || c.recheck {
 		e.cache.batch++
+		began := time.Now()
 		b := &batch{e: e, missed: map[string]miss{}}
 		for attempts := 1; ; attempts++ {
 			done, err := b.try(ctx)
@@ -99,6 +93,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 				c.recheck = false
 			}
 		}
+		e.linger.start(int(e.submitted.Load()), time.Since(began))
 	}
 	e.answerFrames()
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,11 +35,13 @@ type executor struct {
 
 	snapshots  snapshots
 	leftovers  leftovers
+	linger     linger         // for the origins that the last batch has answered
 	misplaced  time.Time      // since when the node has not coordinated the head
 	background sync.WaitGroup // ends before the executor does
 
 	// For other goroutines:
 	frames     chan *exchange
+	submitted  atomic.Int32 // counts the frames without a reply
 	interrupts interrupts
 	ended      chan struct{}
 	cause      error // set before ended is closed
@@ -62,6 +65,8 @@ func newExecutor(l *Layer, replaces uint64) *executor {
 // submit returns the reply to a frame.
 func (e *executor) submit(ctx context.Context, f *frame) (*reply, error) {
 	x := &exchange{frame: f, done: make(chan struct{})}
+	e.submitted.Add(1)
+	defer e.submitted.Add(-1)
 	select {
 	case e.frames <- x:
 	case <-e.ended:

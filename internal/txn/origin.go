@@ -36,16 +36,21 @@ type origin struct {
 	calls          map[uint64]*call // without a final result
 	queue          []*call          // to send, in order
 	acks, cancels  []uint64
-	abandoned      []uint64 // cancelled in every frame until one is answered
-	lastErr        error    // of the last frame
+	abandoned      []uint64  // cancelled in every frame until one is answered
+	linger         linger    // for the callers that the last reply has answered
+	gathering      bool      // the sender waits for them
+	accepted       time.Time // when the last frame that an executor took was sent
+	resending      bool      // no executor has taken a frame since resendAll
+	lastErr        error     // of the last frame
 	closed         bool
 }
 
 // call is a request in progress.
 type call struct {
 	wireRequest
-	size     int
-	deadline time.Time
+	size      int
+	deadline  time.Time
+	firstSent time.Time
 	// sends counts the frames that may have brought it to an executor.
 	sends             int
 	blocked, stopping bool
@@ -103,7 +108,9 @@ func (o *origin) enqueue(ctx context.Context, req *Request) (*call, error) {
 	o.lastID++
 	c.id = o.lastID
 	o.calls[c.id], o.queue = c, append(o.queue, c)
-	o.signal()
+	if !o.gathering || len(o.queue) >= o.linger.expected {
+		o.signal()
+	}
 	return c, nil
 }
 
@@ -181,7 +188,9 @@ func (o *origin) run(ctx context.Context) {
 
 // exchange sends one frame if there is a reason to, and reports whether it did.
 func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
+	o.gather()
 	o.mu.Lock()
+	o.gathering = false
 	f, sent, deadline := o.nextFrame(heartbeatDue)
 	abandoned := len(o.abandoned)
 	var message []byte
@@ -192,6 +201,7 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	if f == nil {
 		return false
 	}
+	began := time.Now()
 	sending, cancel := context.WithDeadline(ctx, deadline)
 	r, err := o.route.send(sending, o.l, message)
 	cancel()
@@ -210,8 +220,10 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 		o.token = r.token
 		o.resendAll()
 	default:
-		o.abandoned = o.abandoned[abandoned:]
+		o.abandoned, o.accepted, o.resending = o.abandoned[abandoned:], began, false
+		waiting := len(o.calls)
 		o.receive(r)
+		o.linger.start(len(o.queue)+waiting-len(o.calls), time.Since(began))
 	}
 	o.mu.Unlock()
 	if err != nil {
@@ -223,7 +235,7 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 // nextFrame returns the frame to send, or nil, with its calls and its deadline. The caller holds mu.
 func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline time.Time) {
 	now := time.Now()
-	if heartbeatDue || o.lastErr != nil {
+	if o.resending {
 		o.failSilent(now)
 	}
 	if len(o.queue)+len(o.cancels)+len(o.abandoned) == 0 && (!heartbeatDue || len(o.calls)+len(o.acks) == 0) {
@@ -244,7 +256,9 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 		if c.deadline.After(deadline) {
 			deadline = c.deadline
 		}
-		c.sends++
+		if c.sends++; c.sends == 1 {
+			c.firstSent = now
+		}
 		f.requests, sent, size = append(f.requests, c.wireRequest), append(sent, c), size+c.size
 	}
 	o.queue = slices.Delete(o.queue, 0, taken)
@@ -252,13 +266,13 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 }
 
 // failSilent ends the calls that the executor may have forgotten, because it drops the results of
-// silent sessions. The caller holds mu.
+// silent sessions. Sending one again could run it twice. The caller holds mu.
 func (o *origin) failSilent(now time.Time) {
-	if now.Sub(o.route.answered) < sessionTimeout/2 {
+	if now.Sub(o.accepted) < sessionTimeout/2 {
 		return
 	}
 	for _, c := range o.calls {
-		if c.blocked || c.sends > 0 && o.lastErr != nil && now.Sub(o.route.failing) > sessionTimeout/2 {
+		if c.sends > 0 && now.Sub(c.firstSent) >= sessionTimeout/2 {
 			o.fail(c, peer.ErrUnavailable)
 		}
 	}
@@ -266,7 +280,7 @@ func (o *origin) failSilent(now time.Time) {
 
 // resendAll queues all calls again. The caller holds mu.
 func (o *origin) resendAll() {
-	o.queue, o.cancels = o.queue[:0], nil
+	o.queue, o.cancels, o.resending = o.queue[:0], nil, true
 	for _, id := range slices.Sorted(maps.Keys(o.calls)) {
 		if c := o.calls[id]; c.stopping {
 			o.cancels = append(o.cancels, id)

@@ -33,7 +33,6 @@ type route struct {
 	executor string               // as of the last reply
 	failed   map[string]time.Time // by node
 	failures int                  // in a row
-	failing  time.Time            // when the first of them was sent
 	answered time.Time
 }
 
@@ -53,7 +52,7 @@ func (r *route) target(l *Layer) string {
 }
 
 func (r *route) send(ctx context.Context, l *Layer, message []byte) (answer *reply, err error) {
-	to, began := r.target(l), time.Now()
+	to := r.target(l)
 	switch to {
 	case "":
 		err = notApplied(node.ErrNotReady)
@@ -66,10 +65,7 @@ func (r *route) send(ctx context.Context, l *Layer, message []byte) (answer *rep
 		r.executor, r.failures, r.answered = answer.executor, 0, time.Now()
 		return answer, nil
 	}
-	if r.failures++; r.failures == 1 {
-		r.failing = began
-	}
-	if r.failed == nil {
+	if r.failures++; r.failed == nil {
 		r.failed = map[string]time.Time{}
 	}
 	r.failed[to], r.executor = time.Now(), ""
