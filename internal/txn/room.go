@@ -14,7 +14,7 @@ import (
 // assumes that each byte goes to every member.
 
 const (
-	maxLogBytes = 8 << 20
+	maxLogBytes = 32 << 20
 	// smallGrowth is what a request that also removes something may add to a full store, as LMOVE does.
 	smallGrowth = 1 << 10
 )

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/claim"
@@ -13,8 +14,10 @@ import (
 // Committed keys are written back every maintainEvery, and released unless they are in use. Pages wait
 // for a checkpoint, because one write then covers many commits. One job runs at a time, in the background.
 
+const pagesAtOnce = 64
+
 // checkpointEvery bounds the pages that a busy executor's successor has to read.
-const checkpointEvery = 10 * time.Second
+const checkpointEvery = 30 * time.Second
 
 // writer schedules write-backs.
 type writer struct {
@@ -128,7 +131,17 @@ func (j *job) run(ctx context.Context, l *Layer) {
 		return
 	}
 	l.cfg.Step(StepWriteBack)
-	j.results = l.doAll(ctx, j.ops)
+	for ops := j.ops; len(ops) > 0; {
+		// A commit waits behind whatever its replicas are writing, so pages go in small steps.
+		n := min(len(ops), 3*chunkOps)
+		if ops[0].Change.Func == pageFunction {
+			n = min(n, pagesAtOnce)
+		}
+		j.results, ops = append(j.results, l.doAll(ctx, ops[:n])...), ops[n:]
+		if err := j.results[len(j.results)-1].Err; mayPass(err) && len(ops) > 0 { // the others would time out too
+			j.results, ops = append(j.results, slices.Repeat([]kv.Result{{Err: err}}, len(ops))...), nil
+		}
+	}
 	if err := firstError(j.results); err != nil {
 		j.err = fmt.Errorf("write back committed transactions: %w", err)
 	}

@@ -28,7 +28,7 @@ const (
 // recentWrites remembers the last accepted ballot of recently written keys, by hash.
 type recentWrites struct {
 	mu    sync.Mutex // guards slots
-	slots [4096]recentWrite
+	slots [1 << 14]recentWrite
 }
 
 type recentWrite struct {
