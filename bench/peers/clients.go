@@ -207,10 +207,27 @@ func connectEtcd(c *cluster, node int) (*etcdv3.Client, error) {
 	return etcdv3.New(etcdv3.Config{Endpoints: []string{c.addr(node, clientPort)}, Logger: zap.NewNop()})
 }
 
+// etcdConnections are shared by all callers. With a connection each, gRPC cannot combine their
+// requests into fewer system calls, and etcd is much slower.
+const etcdConnections = 12
+
 func dialEtcd(c *cluster, node int) (client, error) {
-	to, err := connectEtcd(c, node)
-	return etcdClient{Client: to}, err
+	if c.etcd == nil {
+		c.etcd = map[int][]*etcdv3.Client{}
+	}
+	if len(c.etcd[node]) < etcdConnections/c.nodes {
+		to, err := connectEtcd(c, node)
+		if err != nil {
+			return nil, err
+		}
+		c.etcd[node] = append(c.etcd[node], to)
+	}
+	c.etcd[node] = append(c.etcd[node][1:], c.etcd[node][0])
+	return etcdClient{Client: c.etcd[node][0]}, nil
 }
+
+// Close leaves the shared connection to the cluster.
+func (etcdClient) Close() error { return nil }
 
 func (c etcdClient) put(ctx context.Context, keys []string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)

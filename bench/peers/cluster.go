@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	etcdv3 "go.etcd.io/etcd/client/v3"
 
 	thunder "github.com/thunderdb/thunderdb/client"
 )
@@ -20,7 +21,8 @@ type cluster struct {
 	dir       string
 	network   string // the first three parts of the addresses
 	processes []*exec.Cmd
-	ring      *thunder.Ring // once dialOwner has asked for it
+	ring      *thunder.Ring            // once dialOwner has asked for it
+	etcd      map[int][]*etcdv3.Client // by node; see dialEtcd
 }
 
 // open starts a system, and returns when each of its nodes takes writes. Its caller closes it.
@@ -80,6 +82,11 @@ func (c *cluster) add() error {
 }
 
 func (c *cluster) close() {
+	for _, clients := range c.etcd {
+		for _, to := range clients {
+			_ = to.Close()
+		}
+	}
 	for _, cmd := range c.processes {
 		_ = cmd.Process.Kill() // it may be dead already
 		_ = cmd.Wait()

@@ -23,14 +23,24 @@ import (
 const (
 	// A second of asynq is too short to measure, because its workers poll.
 	asynqJobs = 10_000
-	// etcdConnections are shared by all callers, which is how etcd is fastest.
-	etcdConnections = 12
 )
 
 // transactionLoad is a row of the table of transactions. It returns its rate, or 0 where it does not apply.
 type transactionLoad struct {
 	name    string
-	measure func(ctx context.Context, c *cluster, length time.Duration) (float64, error)
+	measure measurement
+}
+
+type measurement func(ctx context.Context, c *cluster, length time.Duration) (float64, error)
+
+// throughCheckpoints runs long enough to include the writing of changed pages, which is deferred.
+func throughCheckpoints(measure measurement) measurement {
+	return func(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
+		if c.ours() {
+			length *= 20
+		}
+		return measure(ctx, c, length)
+	}
 }
 
 var transactionKeys = keys(commandKeys)
@@ -45,8 +55,9 @@ var transactionLoads = []transactionLoad{
 		return send(conn, []any{"MULTI"}, []any{"INCR", "n" + key}, []any{"DECR", "n" + randomKey()}, []any{"EXEC"})
 	})},
 	{"ZADD into 10,000 members", overRESP(1, grow("ZADD", "small", 10_000), rescore("small", 10_000))},
-	{"ZADD into a million members", overRESP(1, grow("ZADD", "large", million), rescore("large", million))},
-	{"`/v1/txn` or Txn: one condition, two writes", conditionalWrites},
+	{"ZADD into a million members", throughCheckpoints(overRESP(1, grow("ZADD", "large", million), rescore("large", million)))},
+	{"`/v1/txn` or Txn: one condition, two writes", conditionalWrites(commandKeys)},
+	{"the same among 100 keys", conditionalWrites(100)},
 	{"asynq jobs, enqueued and processed", runJobs},
 }
 
@@ -118,7 +129,7 @@ func repeat(ctx context.Context, length time.Duration, do func(caller int) error
 }
 
 // overRESP measures do, which counts as that many operations. Clients are spread over all nodes.
-func overRESP(operations float64, prepare func(redis.Conn) error, do func(redis.Conn, string) error) func(context.Context, *cluster, time.Duration) (float64, error) {
+func overRESP(operations float64, prepare func(redis.Conn) error, do func(redis.Conn, string) error) measurement {
 	return func(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
 		if c.program == "etcd" {
 			return 0, nil
@@ -133,7 +144,7 @@ func overRESP(operations float64, prepare func(redis.Conn) error, do func(redis.
 			conns = append(conns, conn)
 		}
 		if prepare != nil {
-			if err := prepare(conns[0]); err != nil {
+			if err := errors.Join(prepare(conns[0]), c.awaitIdle(ctx)); err != nil {
 				return 0, err
 			}
 		}
@@ -142,7 +153,13 @@ func overRESP(operations float64, prepare func(redis.Conn) error, do func(redis.
 	}
 }
 
-func conditionalWrites(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
+func conditionalWrites(keys int) measurement {
+	return func(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
+		return writeConditionally(ctx, c, length, func() string { return transactionKeys[rand.IntN(keys)] })
+	}
+}
+
+func writeConditionally(ctx context.Context, c *cluster, length time.Duration, randomKey func() string) (float64, error) {
 	if c.ours() {
 		hosts := make([]fasthttp.HostClient, commandClients)
 		for i := range hosts {
@@ -302,7 +319,7 @@ func (col commandColumn) measureTransactions(ctx context.Context, loads []transa
 
 // awaitIdle waits for background work, such as a checkpoint, so that it does not slow the next row.
 func (c *cluster) awaitIdle(ctx context.Context) error {
-	const period, maxPeriods = 700 * time.Millisecond, 20
+	const period, maxPeriods = 700 * time.Millisecond, 60
 	last := -time.Hour
 	for range maxPeriods {
 		cpu, _, err := c.usage()
