@@ -103,7 +103,7 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	defer stall.Stop()
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		stall.Stop()
-		body := bufio.NewReaderSize(watchedReader{resp.Body, stall}, 64<<10)
+		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
 		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {
 			return err

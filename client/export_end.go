@@ -32,11 +32,12 @@ var errStalled = fmt.Errorf("%w: the node sent nothing for %v", ErrTimeout, stal
 type watchedReader struct {
 	body  io.Reader
 	stall *time.Timer
+	limit time.Duration
 }
 
 // Read implements io.Reader.
 func (r watchedReader) Read(p []byte) (int, error) {
-	r.stall.Reset(stallTimeout)
+	r.stall.Reset(r.limit)
 	defer r.stall.Stop()
 	return r.body.Read(p)
 }

@@ -18,13 +18,13 @@ export class Problem extends Error {
 }
 
 // ask sends a request, and returns the answer or throws a Problem.
-export async function ask(path, { method = "GET", headers, body } = {}) {
+export async function ask(path, { method = "GET", headers, body, signal = AbortSignal.timeout(12_000) } = {}) {
   headers = new Headers(headers);
   if (token.get()) headers.set("Authorization", `Bearer ${token.get()}`);
   headers.set("ThunderDB-Console", "true"); // proves the same origin if a proxy replaces Host
   let answer;
   try {
-    answer = await fetch(path, { method, headers, body, cache: "no-store", signal: AbortSignal.timeout(12_000) });
+    answer = await fetch(path, { method, headers, body, cache: "no-store", signal });
   } catch {
     throw new Problem(0, { title: "The node is not responding", applied: "unknown" });
   }

@@ -3,6 +3,7 @@
 import { askJSON } from "./api.js";
 import { byId, bytes, count, duration, el, list } from "./dom.js";
 import { fromListed, show } from "./key.js";
+import { follow } from "./live.js";
 import { deleteSelection, onSelect, selection } from "./range.js";
 import { order } from "./ring.js";
 import { limits, may, prefix } from "./session.js";
@@ -12,6 +13,7 @@ const mostWays = 8;
 
 let found = null; // begin, which all of its keys do; cursor, for the rest; complete
 let page = 0;
+let expiry = 0; // the timer for the first TTL on the page
 let asked = 0; // counts, so that an answer which comes late is dropped
 
 export function begin() {
@@ -30,7 +32,9 @@ export function begin() {
 
 // search lists the keys that begin with what is asked for.
 function search(at = 0) {
-  if (may("read")) turn(at, { begin: byId("prefix").value, query: selection(), keys: [], cursor: "", complete: false });
+  if (!may("read")) return;
+  follow(byId("prefix").value, refresh);
+  return turn(at, { begin: byId("prefix").value, query: selection(), keys: [], cursor: "", complete: false });
 }
 
 // refresh lists the same page again.
@@ -62,7 +66,12 @@ function showPage(to, of, looking) {
   found = of;
   page = Math.min(to, Math.max(0, Math.ceil(of.keys.length / pageSize) - 1));
   const shown = of.keys.slice(page * pageSize, (page + 1) * pageSize);
+  const focused = byId("list").querySelector("a:focus")?.hash;
   byId("list").replaceChildren(...shown.map(showKey));
+  [...byId("list").querySelectorAll("a")].find((link) => link.hash === focused)?.focus();
+  clearTimeout(expiry); // the watch does not scan for existing TTLs
+  const left = Math.min(...shown.map(({ expires }) => (expires ? Date.parse(expires) - Date.now() : Infinity)));
+  if (left < 2 ** 31) expiry = setTimeout(refresh, Math.max(left, 1000));
   byId("page").replaceChildren(...list(looking ? "Loading …" : describe()));
   byId("more").hidden = looking || (of.complete && (page + 1) * pageSize >= of.keys.length);
   byId("delete-range").hidden = !may("write") || !of.query || of.keys.length === 0;

@@ -284,6 +284,29 @@ paths:
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Record"}}}
         default: {$ref: "#/components/responses/problem"}
+  /v1/watch:
+    get:
+      operationId: watchKeys
+      tags: [many keys]
+      summary: Stream the changes of a key or prefix as server-sent events
+      parameters:
+        - $ref: "#/components/parameters/prefix"
+        - {name: key, in: query, description: Watch one key instead of a prefix, schema: {type: string}}
+        - {name: initial, in: query, description: Start with the current state unless there is a cursor, schema: {type: boolean}}
+        - {name: cursor, in: query, description: Resume after the event with this id, schema: {type: string}}
+        - {name: Last-Event-ID, in: header, description: A cursor; overrides the query parameter, schema: {type: string}}
+        - {name: values, in: query, description: Include values and elements, schema: {type: boolean, default: true}}
+        - name: scan
+          in: query
+          description: Scan the prefix for TTLs at the start. Otherwise keys written earlier may expire without an event
+          schema: {type: boolean, default: true}
+      responses:
+        "200":
+          description: >-
+            Events named put, delete, resync, synced, progress and error. The id is a cursor. The data is one line of JSON:
+            a Record for put, the same with a cause for delete, a Problem for error, and otherwise an empty object
+          content: {text/event-stream: {schema: {type: string}}}
+        default: {$ref: "#/components/responses/problem"}
 
   /v1/cluster:
     get:

@@ -74,6 +74,7 @@ func TestRights(t *testing.T) {
 		"GET /v1/keys":        "read", "HEAD /v1/keys": "read", "POST /v1/batch": "read write", "POST /v1/bulk": "write",
 		"DELETE /v1/keys": "", // needs both read and write, because its cursor reveals a key
 		"GET /v1/export":  "read", "GET /v1/explain/{key}": "read", "HEAD /v1/explain/{key}": "read",
+		"GET /v1/watch":   "read",
 		"GET /v1/cluster": all, "HEAD /v1/cluster": all, "GET /v1/ring": all, "HEAD /v1/ring": all,
 		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write", "POST /v1/txn": "read write",
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",

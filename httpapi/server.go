@@ -52,9 +52,13 @@ type Server struct {
 	router   *mux.Router // to all others
 	inFlight atomic.Int64
 	loads    atomic.Int64 // bulk loads under way, which inFlight leaves out
+	watches  atomic.Int64 // open watches, which it leaves out too
 	conns    connlimit.Conns
 	memory   *clientmem.Memory
 	reading  reading
+
+	stopping    context.Context // done once the server drains
+	stopWatches context.CancelFunc
 }
 
 // New returns a server of n. It registers its metrics with registry, which is for one
@@ -69,6 +73,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 		node: n, name: n.Name(), accepts: cfg.Accepts, clients: (*auth.Clients)(cfg.Clients), known: cfg.KnownHost, logger: logger,
 		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request), reading: reading{memory: budget.New(max(1, cfg.Memory.Size()/2))},
 	}
+	s.stopping, s.stopWatches = context.WithCancel(context.Background())
 	s.scripts = command.ScriptsOf(n, cfg.Now)
 	s.reading.inFlight, s.reading.largest = &s.inFlight, &s.memory.Largest
 	s.head = appendLine(s.head, "Cache-Control", "no-cache")
@@ -146,6 +151,7 @@ func (s *Server) httpServer(ctx context.Context, connections *sync.WaitGroup) *h
 func (s *Server) drain(ctx context.Context, server *http.Server) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeouts.Drain)
 	defer cancel()
+	s.stopWatches()
 	s.conns.CloseUnused(func(c net.Conn) bool { return c.(*httpconn.Conn).Unused() })
 	err := server.Shutdown(ctx)
 	if err == nil {

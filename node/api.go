@@ -71,6 +71,9 @@ type ListRequest struct {
 	// Previous is when that earlier listing began, if Since was set before it to catch delayed
 	// writes. Tombstones that were purged before then do not cause ErrSince.
 	Previous int64
+	// Expiring adds to a listing with Since the keys that can change without a new version: those
+	// that expire from then on, and those in use by a transaction. It transfers all keys in the range.
+	Expiring bool
 
 	// DB is a database number or AllDatabases.
 	DB int

@@ -84,6 +84,9 @@ func (l *listing) start(partitions int) (place, error) {
 
 // shows reports whether an entry is listed. It turns one that is not live into a tombstone.
 func (l *listing) shows(e *peer.ScanEntry, now int64) bool {
+	if l.Expiring && e.Version.Time < kv.Reading(l.Since) && e.Expires < l.Since && !claim.Is(&e.Entry) {
+		return false
+	}
 	if e.Live(now) {
 		return true
 	}

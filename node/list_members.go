@@ -39,6 +39,9 @@ func (n *Node) scanMembers(ctx context.Context, s *topology.State, from place, l
 	case l.DB <= 0:
 		ask.Prefix = namespace.ID(0).Key(l.Prefix)
 	}
+	if l.Expiring {
+		ask.Since = 0 // see listing.shows
+	}
 	if len(ask.Prefix) > 0 || l.Since > 0 || l.Order == ByKey && !l.ranged {
 		ask.Limit = replica.ScanMax // most entries will be others
 	}

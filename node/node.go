@@ -113,6 +113,7 @@ type Node struct {
 	proposer   *caspaxos.Proposer
 	gate       claim.Gate
 	layer      TransactionLayer // nil without Attach
+	watches    WatchLayer       // nil without AttachWatches
 	maybeStale maybeStale
 	memory     peer.Memory
 	windows    *budget.Budget // of bulk loads
@@ -284,6 +285,9 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	n.countCall().register(server)
 	n.prepareFlushCall().register(server)
 	n.commitFlushCall().register(server)
+	if n.watches != nil {
+		server.Answer(watchQuestion, n.watches.Answer)
+	}
 	server.Answer(recoverQuestion, n.answerRecover)
 	server.Answer(retention.Question, n.retention.Answer)
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)

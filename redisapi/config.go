@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/glob"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/resp"
+	keywatch "github.com/thunderdb/thunderdb/internal/watch"
 )
 
 // eviction returns maxmemory_policy and evicted_keys.
@@ -36,7 +37,7 @@ func (s *Server) settings() []setting {
 		{"maxclients", strconv.Itoa(s.cfg.Connections)},
 		{"maxmemory", fmt.Sprint(maxMemory)},
 		{"maxmemory-policy", policy},
-		{"notify-keyspace-events", ""},
+		{notifySetting, string(*s.notifier.flags.Load())},
 		{"proto-max-bulk-len", strconv.Itoa(s.cfg.Value)},
 		{"save", ""},
 		{"slowlog-log-slower-than", fmt.Sprint(s.slowLog.micros.Load())},
@@ -53,6 +54,9 @@ func configGet(c *conn, args [][]byte) error {
 	})
 	c.out.Map(len(found))
 	for _, s := range found {
+		if s.name == notifySetting {
+			s.value = string(c.s.notifier.setting(c.ctx))
+		}
 		c.out.String(s.name)
 		c.out.String(s.value)
 	}
@@ -68,10 +72,18 @@ func configSet(c *conn, args [][]byte) error {
 		return command.ArityError("config|set")
 	}
 	changes := map[*atomic.Int64]int64{}
+	var notify *keywatch.NotifyFlags
 	for pair := range slices.Chunk(args[2:], 2) {
 		var target *atomic.Int64
 		var low, high int64
 		switch strings.ToLower(string(pair[0])) {
+		case notifySetting:
+			flags, err := keywatch.ParseNotifyFlags(string(pair[1]))
+			if err != nil {
+				return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s': %v", notifySetting, err))
+			}
+			notify = &flags
+			continue
 		case "slowlog-log-slower-than":
 			target, low, high = &c.s.slowLog.micros, -1, math.MaxInt64
 		case "slowlog-max-len":
@@ -84,6 +96,11 @@ func configSet(c *conn, args [][]byte) error {
 			return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s' must be an integer from %d to %d", pair[0], low, high))
 		}
 		changes[target] = n
+	}
+	if notify != nil {
+		if err := c.s.notifier.set(c.ctx, *notify); err != nil {
+			return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s': %v", notifySetting, err))
+		}
 	}
 	for target, n := range changes {
 		target.Store(n)

@@ -73,9 +73,14 @@ func subscribe(k kind) func(*conn, [][]byte) error {
 				return err
 			}
 		}
+		var watched uint
 		for _, name := range args[1:] {
 			if err := c.subscriber().add(k, string(name)); err != nil {
 				return err
+			}
+			if databases := notifiedDatabases(k, name); databases&^watched != 0 {
+				watched |= databases
+				c.s.notifier.sync(c.ctx)
 			}
 			c.confirm(args[0], name, k)
 		}

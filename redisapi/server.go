@@ -25,6 +25,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/httpconn"
 	"github.com/thunderdb/thunderdb/internal/resp"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	keywatch "github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -71,6 +72,8 @@ type Config struct {
 	MemoryUsage func() (used, limit int64)
 	// Eviction returns maxmemory_policy and evicted_keys. If it is nil, the policy is noeviction.
 	Eviction func() (policy string, evicted int64)
+	// NotifyKeyspaceEvents is the default of notify-keyspace-events. An invalid value selects no events.
+	NotifyKeyspaceEvents string
 }
 
 const (
@@ -93,6 +96,7 @@ type Server struct {
 	scripts      *command.Scripts
 	transactions *txn.Layer // nil if the node has none
 	subscribers  subscribers
+	notifier     notifier
 	stats        stats
 	slowLog      slowLog
 
@@ -124,6 +128,9 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		stats: stats{errors: map[string]int64{}},
 	}
 	s.scripts, s.transactions = command.ScriptsOf(n, cfg.Now), txn.Of(n)
+	flags, _ := keywatch.ParseNotifyFlags(cfg.NotifyKeyspaceEvents)
+	s.notifier.s, s.notifier.hub, s.notifier.syncs = s, keywatch.Of(n), make(chan chan struct{})
+	s.notifier.flags.Store(&flags)
 	s.slowLog.micros.Store(defaultSlowMicros)
 	s.slowLog.maxLen.Store(defaultSlowLen)
 	return s
@@ -137,6 +144,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	defer stop()
 	var connections, beside sync.WaitGroup
 	beside.Go(func() { s.memory.Relieve(commands, &s.conns, func() bool { return false }) })
+	beside.Go(func() { s.notifier.run(commands) })
 	beside.Go(func() { s.expel(commands) })
 	beside.Go(func() { s.sampleRate(commands) })
 	served := make(chan error, 1)

@@ -49,11 +49,16 @@ func (s *subscribers) remove(k kind, name string, who *subscriber) {
 // deliver gives a message to who listens, and returns how many took it. A client gets it, and
 // counts, once for the channel and once for each pattern that fits.
 func (s *subscribers) deliver(k kind, channel, message []byte) (taken int) {
+	return s.deliverIf(nil, k, channel, message)
+}
+
+// deliverIf is deliver to the subscribers that permitted accepts, or to all if it is nil.
+func (s *subscribers) deliverIf(permitted func(*subscriber) bool, k kind, channel, message []byte) (taken int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	give := func(to map[*subscriber]struct{}, words ...[]byte) {
 		for who := range to {
-			if who.push(words...) {
+			if (permitted == nil || permitted(who)) && who.push(words...) {
 				taken++
 			}
 		}

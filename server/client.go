@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -32,6 +33,7 @@ type Client struct {
 	node         *node.Node   // nil while it does not run
 	scripts      *command.Scripts
 	transactions *txn.Layer
+	watches      *watch.Hub
 	maxValue     int
 }
 
@@ -55,6 +57,7 @@ func (c *Client) set(n served, maxValue int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.node, c.scripts, c.transactions, c.maxValue = n.Node, n.scripts, n.transactions, maxValue
+	c.watches = n.watches
 }
 
 // ready returns nil where the node serves and holds its part of the data, else what it waits for.

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -35,6 +36,9 @@ type Config struct {
 	// RedisStrictOrder makes each pipelined Redis command take effect before the next. By default,
 	// consecutive commands of one kind on different keys run concurrently, which is much faster.
 	RedisStrictOrder bool
+	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET
+	// stores a value for the whole cluster.
+	NotifyKeyspaceEvents string
 
 	TLS     TLS
 	Listen  Listen
@@ -179,6 +183,9 @@ func (c *Config) check() error {
 	}
 	if c.Tokens != "" && c.Token == "" {
 		return fmt.Errorf("%s needs %s: without a cluster token, clients are not authenticated", c.setting("Tokens"), c.setting("Token"))
+	}
+	if _, err := watch.ParseNotifyFlags(c.NotifyKeyspaceEvents); err != nil {
+		return fmt.Errorf("%s: %w", c.setting("NotifyKeyspaceEvents"), err)
 	}
 	if err := c.TLS.check(c.Token, c.setting); err != nil {
 		return err

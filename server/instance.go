@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/command"
 	"github.com/thunderdb/thunderdb/internal/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -157,7 +158,8 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.known.meta = i.store
-	transactions := i.newTransactions()
+	watches := watch.New()
+	transactions := i.newTransactions(watches.Committed)
 	i.node, err = node.New(ctx, node.Config{
 		Name: i.Name, Boot: i.boot, Quarantine: true,
 		Ring: topology.Config{
@@ -177,12 +179,14 @@ func (i *instance) open(ctx context.Context) error {
 	}
 	clients := i.memory.ofClients(i.redis != nil)
 	transactions.Attach(i.node.Attach(transactions))
-	i.served = served{Node: i.node, transactions: transactions}
+	watches.Attach(i.node.AttachWatches(watches))
+	i.served = served{Node: i.node, transactions: transactions, watches: watches}
 	i.served.scripts = command.NewScripts(i.served, i.node.Now)
 	i.resp = redisapi.New(redisapi.Config{
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
+		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents,
 	}, i.served, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, i.served.transactions, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls))
@@ -212,7 +216,11 @@ type served struct {
 	*node.Node
 	scripts      *command.Scripts
 	transactions *txn.Layer
+	watches      *watch.Hub
 }
+
+// Watches is for watch.Of.
+func (n served) Watches() *watch.Hub { return n.watches }
 
 // Transactions is for txn.Of.
 func (n served) Transactions() *txn.Layer { return n.transactions }
@@ -275,6 +283,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 		{"membership", i.pool.Run},
 		{"node", func(ctx context.Context) error { return i.node.Run(ctx, i.peers()) }},
 		{"transactions", i.served.transactions.Run},
+		{"watch", i.served.watches.Run},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
 		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
 		{"client", func(ctx context.Context) error { return local.serve(ctx, i.served, i.largestValue()) }},

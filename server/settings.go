@@ -25,6 +25,7 @@ var flagOf = map[string]string{
 	"TLS.Optional":         "--tls-optional",
 	"Listen.HTTP":          "--http",
 	"RedisStrictOrder":     "--redis-strict-order",
+	"NotifyKeyspaceEvents": "--notify-keyspace-events",
 	"Listen.Redis":         "--redis",
 	"Listen.Gossip":        "--gossip",
 	"Listen.Peer":          "--peer",

@@ -12,11 +12,12 @@ import (
 )
 
 // newTransactions returns the transaction layer, with everything that the client protocols run in it.
-func (i *instance) newTransactions() *txn.Layer {
+func (i *instance) newTransactions(committed func(*kv.Entry)) *txn.Layer {
 	cfg := txn.Config{
 		Programs: map[string]txn.Program{condtxn.Name: condtxn.Program}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: functions(),
 		MaxValue: i.largestValue(), Inline: i.inlineLimits(), Cache: int(min(128*mib, i.memory.Requests/2)), Logger: i.Logger.Named("txn"),
 	}
+	cfg.Committed = committed
 	command.AddTo(&cfg)
 	return txn.New(cfg)
 }

@@ -27,6 +27,7 @@ type settings struct {
 	docs             string
 	commandsOnly     bool
 	transactionsOnly bool
+	watchOnly        bool
 	rounds           int
 	each             time.Duration // of one measurement
 }
@@ -38,6 +39,7 @@ func main() {
 	flag.StringVar(&s.only, "only", "", "measure only the rows that match this regular expression; prints results without updating the docs")
 	flag.BoolVar(&s.commandsOnly, "commands", false, "measure only the table of Redis commands; prints results without updating the docs")
 	flag.BoolVar(&s.transactionsOnly, "transactions", false, "the same for the table of transactions, where --only matches \"system: row\"")
+	flag.BoolVar(&s.watchOnly, "watch", false, "measure only the latency from write to event with 1,000 watchers; prints results without updating the docs")
 	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
 	flag.IntVar(&s.rounds, "rounds", 3, "number of runs per figure")
 	flag.DurationVar(&s.each, "time", 2*time.Second, "how long one measurement takes")
@@ -60,6 +62,11 @@ func run(ctx context.Context, s settings) error {
 		if err == nil {
 			err = r.transactions(ctx, only)
 		}
+		fmt.Print(r.text.String())
+		return err
+	}
+	if s.watchOnly {
+		err := r.watches(ctx)
 		fmt.Print(r.text.String())
 		return err
 	}

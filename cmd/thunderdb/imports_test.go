@@ -88,10 +88,15 @@ var mayImport = map[string][]string{
 	"internal/auth":     {"client", "internal/namespace", "internal/charset", "kv"},
 	"internal/errclass": {"client", "internal/feature", "kv", "node", "node/peer"},
 	"internal/validate": {},
+	"internal/watch": {
+		"client", "internal/claim", "internal/collection", "internal/evict", "internal/feature", "internal/jsonvalue",
+		"internal/namespace", "kv", "node", "node/peer",
+	},
 	"internal/condtxn": {
 		"client", "internal/auth", "internal/collection", "internal/validate", "internal/jsonvalue", "internal/namespace", "internal/txn", "kv",
 	},
 	"httpapi": {
+		"internal/watch",
 		"internal/condtxn", "internal/validate",
 		"internal/txn", "internal/collection", "internal/command", "internal/jsonvalue",
 		"internal/namespace",
@@ -108,6 +113,7 @@ var mayImport = map[string][]string{
 	"internal/collection/pagestest": {"internal/collection"},
 	"internal/command":              {"internal/claim", "internal/txn", "internal/script", "internal/stream", "client", "internal/collection", "internal/feature", "internal/glob", "internal/hyperloglog", "internal/namespace", "internal/auth", "internal/errclass", "internal/resp", "kv", "node"},
 	"redisapi": {
+		"internal/watch",
 		"internal/txn", "internal/collection",
 		"internal/namespace",
 		"httpapi", // only for the type of the exported field Config.Clients
@@ -115,6 +121,7 @@ var mayImport = map[string][]string{
 		"internal/feature", "internal/glob", "internal/httpconn", "internal/resp", "internal/socket", "kv", "node", "ring",
 	},
 	"server": {
+		"internal/watch",
 		"internal/condtxn",
 		"internal/txn", "internal/namespace",
 		"internal/evict", "internal/auth", "internal/collection", "internal/command", "internal/jsonvalue",

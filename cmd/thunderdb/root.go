@@ -57,7 +57,7 @@ precedence. Results go to standard output and messages to standard error.
 	addTLSFlags(root.PersistentFlags())
 	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand(), newTokenCommand())
 	addGroup(root, "Keys:", newGetCommand(), newPutCommand(), newAddCommand(), newDeleteCommand(), newKeysCommand(),
-		newTxnCommand(), newDataCommand(), newExplainCommand(), newImportCommand(), newExportCommand())
+		newWatchCommand(), newTxnCommand(), newDataCommand(), newExplainCommand(), newImportCommand(), newExportCommand())
 	addGroup(root, "Cluster:", newStatusCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(), newReplicasCommand(),
 		newBackupCommand(), newBackupsCommand(), newRestoreCommand())
 	addGroup(root, "Tools:", newBenchCommand(), newChaosCommand(), newVersionCommand(), newDemoNodeCommand())

@@ -43,6 +43,8 @@ const (
 	Scripts Level = 1
 	// Transactions adds claims, the journal, large collections and the executor's lane.
 	Transactions Level = 1
+	// Watch adds subscriptions to changes to the peer protocol.
+	Watch Level = 1
 )
 
 var (

@@ -464,6 +464,9 @@ func (b *batch) publish(ctx context.Context) {
 		for _, s := range slots {
 			if s.wantClaim = false; s.next != nil {
 				e.cache.commit(s, e.journal.seq)
+				if committed := e.l.cfg.Committed; committed != nil && !s.page {
+					committed(&s.entry)
+				}
 			}
 		}
 	}

@@ -98,6 +98,8 @@ type Config struct {
 	// Cache is the memory for pages in bytes; 0 means 64 MiB. Snapshots may take twice as much.
 	Cache  int
 	Logger hclog.Logger
+	// Committed, if set, is called for each key that a commit has written. It must not block.
+	Committed func(*kv.Entry)
 	// Step, if set, is called before each step of the protocol. Tests use it to inject faults.
 	Step func(Step)
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/collection"
 	rediscommand "github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/condtxn"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/redisapi"
@@ -71,6 +73,7 @@ type process struct {
 	c         *txnCluster
 	life      *life
 	layer     *txn.Layer
+	watches   *watch.Hub
 	substrate node.Substrate
 	port      *redisPort
 	done      chan struct{}
@@ -82,6 +85,8 @@ func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
 		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: redisapi.Functions(),
 		Inline: collection.Limits{Soft: inlineBytes, Hard: inlineBytes}, Cache: 256 << 10, Logger: c.logger(l.name), Step: p.step,
 	}
+	p.watches = watch.New()
+	layerCfg.Committed, layerCfg.Programs[condtxn.Name] = p.watches.Committed, condtxn.Program
 	rediscommand.AddTo(&layerCfg)
 	p.layer = txn.New(layerCfg)
 	cfg.Functions = p.layer.Functions()
@@ -95,6 +100,7 @@ func (p *process) start() {
 	p.Node = p.life.node
 	p.substrate = p.Attach(p.layer)
 	p.layer.Attach(trappedSubstrate{p.substrate, p})
+	p.watches.Attach(p.AttachWatches(p.watches))
 	p.port.closed, p.port.close = context.WithCancel(p.life.clients)
 	server := redisapi.New(redisapi.Config{Now: p.Now, Drain: time.Second}, p, p.c.logger(p.life.name))
 	ctx, stopLayer := context.WithCancel(p.life.clients)
@@ -103,7 +109,10 @@ func (p *process) start() {
 		served := make(chan error, 1)
 		go func() {
 			defer stopLayer()
-			served <- server.Serve(p.port.closed, p.port)
+			err := server.Serve(p.port.closed, p.port)
+			p.port.close()
+			p.watches.Run(p.port.closed)
+			served <- err
 		}()
 		if err := p.layer.Run(ctx); err != nil {
 			p.c.t.Error(err)

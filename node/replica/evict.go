@@ -21,7 +21,14 @@ func (r *Replica) AllowEviction(allow bool) {
 		r.trees.Begin(p)
 		r.trees.Update(p, key, v, kv.Version{})
 		r.trees.End(p)
+		r.evicted(key)
 	}})
+}
+
+func (r *Replica) evicted(key []byte) {
+	if r.Observer != nil {
+		r.Observer.Evicted(key)
+	}
 }
 
 // Floor returns the eviction floor of a key, or the zero Version.
@@ -91,6 +98,7 @@ func (r *Replica) Evict(ctx context.Context, ref kv.Ref) error {
 	err := r.store.(kv.Purger).Purge(ctx, []kv.Ref{ref}, purged[:])
 	if purged[0] {
 		r.trees.Update(p, ref.Key, ref.Version, kv.Version{})
+		r.evicted(ref.Key)
 	}
 	return err
 }

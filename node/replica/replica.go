@@ -56,11 +56,19 @@ type Replica struct {
 	purges     *purgeLog
 	recovery   *recovery
 	census     *census.Census // nil if the store cannot be scanned
+	Observer   Observer       // may be nil; set before the first operation
 	Lacks      Lacks
 	Promises   *Promises
 	Log        *attempt.Log   // of recent applies, unless this is the only replica
 	Due        *retention.Due // which partitions have tombstones to collect
 	thresholds *thresholds    // nil: the store cannot drop tombstones, or drops entries by itself
+}
+
+// Observer is told of changes to the store. Its methods must not block or retain their arguments.
+type Observer interface {
+	// Applied follows each write to the store, including a failed one.
+	Applied(entries []kv.Entry, applied []kv.Applied)
+	Evicted(key []byte)
 }
 
 // Config is what a [Replica] is made of.
@@ -309,6 +317,9 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 
 // change does what changes the store's entries, and has the digests follow.
 func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Applied) error {
+	if r.Observer != nil {
+		defer r.Observer.Applied(entries, applied)
+	}
 	if r.trees == nil {
 		return do()
 	}

@@ -1,0 +1,168 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// EventKind is the type of an [Event]. Ignore kinds that you do not know.
+type EventKind string
+
+// The kinds of events.
+const (
+	EventPut    EventKind = "put"
+	EventDelete EventKind = "delete"
+	// EventResync says to discard all earlier state. The current state follows, up to EventSynced.
+	EventResync EventKind = "resync"
+	// EventSynced says that the watch has started or has caught up.
+	EventSynced EventKind = "synced"
+	// EventProgress is a heartbeat with a newer cursor.
+	EventProgress EventKind = "progress"
+)
+
+// Event is an event of a watch. A put or delete has the key's state as a [Record]. A large
+// collection has a Type but no Elements.
+type Event struct {
+	Kind EventKind `json:"event,omitempty"`
+	// Cursor resumes the watch after this event, at any node. Some events may then repeat.
+	Cursor string `json:"cursor,omitempty"`
+	Record
+	// Cause is "deleted", "expired" or "evicted" in a delete.
+	Cause string `json:"cause,omitempty"`
+}
+
+// WatchOptions describes a watch. The zero value watches all keys for future changes.
+type WatchOptions struct {
+	// Key selects one key, and Prefix all keys that start with it. Set at most one.
+	Key, Prefix string
+	// Initial starts with EventResync and the current state, unless Cursor is set.
+	Initial bool
+	// Cursor resumes an earlier watch of the same keys.
+	Cursor string
+	// NoValues omits values and elements.
+	NoValues bool
+	// SkipScan starts without scanning the prefix for TTLs. Keys that were last written before the
+	// watch may then expire without an event.
+	SkipScan bool
+}
+
+func (o *WatchOptions) query() string {
+	q := url.Values{}
+	set := func(name, value string, wanted bool) {
+		if wanted {
+			q.Set(name, value)
+		}
+	}
+	set("key", o.Key, o.Key != "")
+	set("prefix", o.Prefix, o.Prefix != "")
+	set("cursor", o.Cursor, o.Cursor != "")
+	set("initial", "true", o.Initial)
+	set("values", "false", o.NoValues)
+	set("scan", "false", o.SkipScan)
+	return q.Encode()
+}
+
+// watchSilence is three heartbeats.
+const watchSilence = 15 * time.Second
+
+var (
+	errWatchSilent = fmt.Errorf("%w: the node sent nothing for %v", ErrTimeout, watchSilence)
+	errBadEvent    = errors.New("the response is not a valid event stream")
+)
+
+// Watch iterates over the changes of a key or prefix. It reports only committed states, never goes
+// back to an older one, and always reaches each key's latest state; it may skip or repeat states.
+//
+// Once the watch has started, it reconnects to any of the client's nodes for as long as it takes.
+// Iteration ends with an error if the watch cannot start, if a node rejects it, as after the token
+// is revoked, or when ctx is done.
+func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		opts, started, stopped := opts, false, false
+		start := int(c.next.Add(1)-1) % len(c.nodes)
+		for attempt := 0; ; attempt++ {
+			n, wait := pick(c.nodes, start, attempt, time.Now())
+			if wait > 0 && !sleep(ctx, wait) {
+				<-ctx.Done()
+			}
+			f := c.watchAt(ctx, n, &opts, func(e Event) bool {
+				if e.Kind == EventSynced {
+					start, attempt = (start+attempt)%len(c.nodes), 0
+				}
+				opts.Cursor, started, stopped = e.Cursor, true, !yield(e, nil)
+				return !stopped
+			})
+			if stopped {
+				return
+			}
+			if ctx.Err() != nil || !f.again || !started && attempt+1 >= c.tries {
+				yield(Event{}, fmt.Errorf("watch %q: %w", opts.Key+opts.Prefix, ended(ctx, f.err, false)))
+				return
+			}
+			n.note(time.Now(), f.after)
+		}
+	}
+}
+
+// watchAt streams from one node until that fails, or until emit returns false.
+func (c *Client) watchAt(ctx context.Context, n *endpoint, opts *WatchOptions, emit func(Event) bool) *failure {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(watchSilence, func() { cancel(errWatchSilent) })
+	defer stall.Stop()
+	connected := false
+	f := c.try(ctx, n, &request{method: http.MethodGet, path: "/v1/watch", query: opts.query(), stream: true}, func(resp *http.Response) error {
+		if connected = true; resp.Header.Get("Content-Type") != "text/event-stream" {
+			return errBadEvent
+		}
+		return readEvents(bufio.NewReader(watchedReader{resp.Body, stall, watchSilence}), emit)
+	})
+	if f == nil {
+		return nil
+	}
+	if errors.Is(context.Cause(ctx), errWatchSilent) {
+		f.err = fmt.Errorf("%s: %w", n, errWatchSilent)
+	}
+	f.again = f.again || connected && !errors.Is(f.err, errBadEvent) || errors.Is(f.err, ErrTimeout)
+	return f
+}
+
+// readEvents parses server-sent events. It returns nil only if emit returns false.
+func readEvents(r *bufio.Reader, emit func(Event) bool) error {
+	var e Event
+	for {
+		line, err := r.ReadBytes('\n')
+		if errors.Is(err, io.EOF) {
+			return io.ErrUnexpectedEOF
+		} else if err != nil {
+			return err
+		}
+		line = bytes.TrimRight(line, "\r\n")
+		switch field, value, _ := bytes.Cut(line, []byte(": ")); {
+		case string(field) == "event":
+			e.Kind = EventKind(value)
+		case string(field) == "id":
+			e.Cursor = string(value)
+		case string(field) == "data" && e.Kind == "error":
+			return fmt.Errorf("the node ended the watch: %s", value) // reconnecting shows whether that is final
+		case string(field) == "data":
+			if err := json.Unmarshal(value, &e); err != nil {
+				return fmt.Errorf("%w: %w", errBadEvent, err)
+			}
+		case len(line) == 0 && e.Kind != "":
+			if !emit(e) {
+				return nil
+			}
+			e = Event{}
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+const rewatchPause = 250 * time.Millisecond
+
+// Watch iterates over the changes of a key or prefix. See [client.Client.Watch]. Once started, it
+// resumes automatically after a network partition, and ends with an error when the server stops.
+func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		opts, err := watch.NewOptions(asked, maxKey)
+		for started := false; err == nil; {
+			err = c.watch(ctx, opts, func(e watch.Event) bool {
+				var doc client.Event
+				if e.Change != nil {
+					doc = e.Change.Document(!asked.NoValues)
+				}
+				doc.Kind, doc.Cursor = e.Kind, e.Cursor.String()
+				opts.Resume, opts.Cursor, started = true, e.Cursor, true
+				return yield(doc, nil)
+			})
+			if err == nil {
+				return
+			}
+			stopped := errors.Is(err, watch.ErrStopped)
+			err = told(ctx, err, false, false)
+			if started && !stopped && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrOverloaded)) {
+				select {
+				case <-time.After(rewatchPause):
+					err = nil
+				case <-ctx.Done():
+					err = ctx.Err()
+				}
+			}
+		}
+		yield(client.Event{}, fmt.Errorf("watch %q: %w", asked.Key+asked.Prefix, err))
+	}
+}
+
+// watch emits the events of one watcher. It returns nil if emit returns false.
+func (c *Client) watch(ctx context.Context, opts watch.Options, emit func(watch.Event) bool) error {
+	var watcher *watch.Watcher
+	err := c.with(ctx, func(ctx context.Context, _ *node.Node) (err error) {
+		watcher, err = c.watches.Watch(ctx, opts)
+		return err
+	})
+	if err != nil {
+		if c.with(context.Background(), func(context.Context, *node.Node) error { return nil }) != nil {
+			return watch.ErrStopped
+		}
+		return err
+	}
+	defer watcher.Close()
+	for {
+		events, err := watcher.Next(ctx, nil)
+		for _, e := range events {
+			if !emit(e) {
+				return nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
