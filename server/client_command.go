@@ -56,7 +56,7 @@ func (c *Client) caller(ctx context.Context, n *node.Node, s *client.Settings) (
 	read, readErr := need(kv.Get, s)
 	write, writeErr := need(kv.Put, s)
 	return &command.Caller{
-		Node: served{n, c.scripts, c.transactions}, Grant: auth.Cluster, MaxArgBytes: c.maxValue, MaxKeys: maxCommandKeys, MaxReplyBytes: maxCommandReply, Now: n.Now,
+		Node: served{n, c.scripts, c.transactions, c.watches}, Grant: auth.Cluster, MaxArgBytes: c.maxValue, MaxKeys: maxCommandKeys, MaxReplyBytes: maxCommandReply, Now: n.Now,
 		Scripts: c.scripts, Publish: func(messages []kv.Op) { n.Publish(context.WithoutCancel(ctx), messages) },
 		Run:     func(req txn.Request) ([]byte, error) { return c.transactions.Do(ctx, req) },
 		Reserve: func(int) error { return nil }, // the memory is the application's

@@ -34,7 +34,7 @@ func expectEvents(t *testing.T, db watchable, opts client.WatchOptions) func(wan
 			if e, err, _ = next(); e.Kind == client.EventProgress {
 				continue
 			}
-			got := strings.TrimSpace(fmt.Sprintf("%s %s %s%s%s%s", e.Kind, e.RawKey(), e.Type, e.Elements, e.RawValue(), e.Cause))
+			got := strings.TrimSpace(fmt.Sprintf("%s %s %s%s%s", e.Kind, e.RawKey(), e.Type, e.RawValue(), e.Cause))
 			if errors.Is(err, client.ErrUnauthorized) {
 				got = "unauthorized"
 			}

@@ -24,6 +24,9 @@ const (
 	rereads = 7
 )
 
+// tombstones makes the read of an expired key return its version and expiry.
+var tombstones = &kv.Condition{Tombstones: true}
+
 // dirty is a key that must be read.
 type dirty struct {
 	key     string
@@ -179,7 +182,7 @@ func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
 	at := make(map[string]int, len(batch)) // each key is read once
 	for _, d := range batch {
 		if _, ok := at[d.key]; !ok {
-			at[d.key], ops = len(ops), append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(d.key)}})
+			at[d.key], ops = len(ops), append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(d.key)}, If: tombstones})
 		}
 	}
 	replies := s.node.DoAll(ctx, ops)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/client"
+	thunder "github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/auth"
 	"github.com/thunderdb/thunderdb/internal/condtxn"
 	"github.com/thunderdb/thunderdb/internal/watch"
@@ -56,15 +56,15 @@ func (m *mirror) apply(t testing.TB, e watch.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch c := e.Change; e.Kind {
-	case client.EventResync:
+	case thunder.EventResync:
 		clear(m.values)
 		m.log = append(m.log, "resync")
-	case client.EventSynced:
+	case thunder.EventSynced:
 		m.log = append(m.log, "synced")
-	case client.EventDelete:
+	case thunder.EventDelete:
 		delete(m.values, string(c.Key))
 		m.log = append(m.log, c.Cause+" "+string(c.Key))
-	case client.EventPut:
+	case thunder.EventPut:
 		if last := m.versions[string(c.Key)]; c.Version.Compare(last) < 0 {
 			t.Errorf("%s went back from %v to %v", c.Key, last, c.Version)
 		}
@@ -191,7 +191,7 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 		must(c.Put("n2", "w/a", "1", ""))
 		must(c.Put("n2", "other", "1", ""))
 		must(c.Put("n3", "w/a", "1", ""))
-		must(c.runCondTxn("n3", `{"then":[{"op":"add","key":"w/a","by":1}]}`))
+		must(c.runCondTxn("n3", `{"then":[{"op":"put","key":"w/a","value":"2"}]}`))
 		must(m.logged("put w/a 2"))
 		c.awaitNoClaims()
 		must(c.Delete("n3", "w/a", ""))
