@@ -202,3 +202,18 @@ func TestWatchReconnectsToAnotherNode(t *testing.T) {
 	second.Client().Put(t.Context(), "w/missed", []byte("1"))
 	expect("put w/missed 1")
 }
+
+func TestWatchReportsEviction(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{Store: Store{MaxMemory: 16 << 20, Eviction: "allkeys-lru"}})
+	expect := expectEvents(t, s.Client(), client.WatchOptions{Key: "victim"})
+	expect("synced")
+	s.Client().Put(t.Context(), "victim", []byte("v"))
+	expect("put victim v")
+	for _, key := range numbered("filler", 4000) {
+		if _, err := s.Client().Put(t.Context(), key, make([]byte, 16<<10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect("delete victim evicted")
+}

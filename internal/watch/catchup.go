@@ -61,7 +61,7 @@ func (x *expiries) remove(key string) {
 func (s *session) expire(now int64) {
 	x := &s.expiries
 	if x.dropped != 0 && x.dropped <= now {
-		x.dropped, s.behind = 0, true
+		x.dropped, s.relist = 0, true
 	}
 	if now < x.next {
 		return
@@ -81,9 +81,6 @@ func (s *session) expire(now int64) {
 // list returns the stored keys of a page that have changed since req.Since, and schedules the
 // expiries in it. A listing can show uncommitted writes, so the keys must still be read.
 func (s *session) list(ctx context.Context, req *node.ListRequest) (keys []string, complete bool, err error) {
-	if req.Since != 0 && s.node.Evicts() {
-		return nil, false, node.ErrSince // an eviction leaves no tombstone
-	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	req.Limit, req.Expiring = pageKeys, true
@@ -110,8 +107,8 @@ func (s *session) list(ctx context.Context, req *node.ListRequest) (keys []strin
 }
 
 // catchUp marks all watched keys that have changed since the session's progress. One listing per
-// database serves all watchers.
-func (s *session) catchUp(ctx context.Context) {
+// database serves all watchers. gap is false if no hints were lost, and only expiries are sought.
+func (s *session) catchUp(ctx context.Context, gap bool) {
 	s.hub.mu.Lock()
 	since, prefixes := s.progress, map[namespace.ID]string{}
 	var keys []string
@@ -127,7 +124,11 @@ func (s *session) catchUp(ctx context.Context) {
 	s.hub.mu.Unlock()
 	s.markAll(ctx, keys)
 	for db, prefix := range prefixes {
-		s.catchUpPrefix(ctx, node.ListRequest{DB: int(db), Prefix: []byte(prefix), Since: since})
+		if gap && s.node.Evicts() { // an eviction leaves no tombstone to list
+			s.resync(db)
+		} else {
+			s.catchUpPrefix(ctx, node.ListRequest{DB: int(db), Prefix: []byte(prefix), Since: since})
+		}
 	}
 	s.hub.mu.Lock()
 	s.catchingUp = false
@@ -139,13 +140,7 @@ func (s *session) catchUpPrefix(ctx context.Context, req node.ListRequest) {
 		keys, complete, err := s.list(ctx, &req)
 		switch {
 		case errors.Is(err, node.ErrSince):
-			s.hub.mu.Lock()
-			s.each(func(w *Watcher) {
-				if w.Prefix && int(w.DB) == req.DB {
-					w.restart(0)
-				}
-			})
-			s.hub.mu.Unlock()
+			s.resync(namespace.ID(req.DB))
 			return
 		case errors.Is(err, kv.ErrNoScan): // the watchers fail by their own listings
 			return
@@ -157,6 +152,17 @@ func (s *session) catchUpPrefix(ctx context.Context, req node.ListRequest) {
 			}
 		}
 	}
+}
+
+// resync restarts the prefix watchers of a database with its full state.
+func (s *session) resync(db namespace.ID) {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	s.each(func(w *Watcher) {
+		if w.Prefix && w.DB == db {
+			w.restart(0)
+		}
+	})
 }
 
 // markAll marks keys as the dirty set has capacity for them.

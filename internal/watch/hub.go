@@ -109,7 +109,8 @@ type session struct {
 	flushes  [namespace.Databases]uint64
 	// progress is the cursor: every change with an older version is in the watchers' queues.
 	progress   int64
-	behind     bool // a catch-up is due
+	behind     bool // hints were lost, so a catch-up is due
+	relist     bool // keys without a timer may have expired
 	catchingUp bool
 }
 
@@ -216,9 +217,10 @@ func (s *session) tick(ctx context.Context) {
 	case now-covered > maxSilence:
 		s.fail(errPartitioned)
 	case s.catchingUp:
-	case s.behind:
-		s.behind, s.catchingUp = false, true
-		s.hub.running.Go(func() { s.catchUp(ctx) })
+	case s.behind || s.relist:
+		gap := s.behind
+		s.behind, s.relist, s.catchingUp = false, false, true
+		s.hub.running.Go(func() { s.catchUp(ctx, gap) })
 	default:
 		s.progress = max(s.progress, min(covered, oldest)-margin)
 	}

@@ -94,12 +94,21 @@ func (s *session) hinted(h *hint, now int64) {
 	if h.Evicted {
 		d.cause = causeEvicted
 	}
-	if _, known := s.seen.get(d.key); h.Unchanged && !known && s.dirty[d.key] == nil && h.Version.Wall().UnixMilli() < s.progress {
+	if h.Unchanged && s.reported(d) {
 		// Remember the state before the claim, so that its release is not taken for a change.
 		s.seen.set(d.key, state{version: h.Version, deleted: h.Deleted, joined: s.joined})
 		return
 	}
 	s.mark(d)
+}
+
+// reported reports whether watchers already have a hinted state that is not in seen.
+func (s *session) reported(d *dirty) bool {
+	_, known := s.seen.get(d.key)
+	if known || d.version.Wall().UnixMilli() >= s.progress || d.deleted && s.node.Evicts() {
+		return false
+	}
+	return s.dirty[d.key] == nil && !slices.ContainsFunc(s.reading, func(other *dirty) bool { return other.key == d.key })
 }
 
 // mark adds a key to the dirty set.

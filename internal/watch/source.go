@@ -87,7 +87,8 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 		if claim.Unwrap(&e); claimed {
 			e = c.Entry
 		}
-		h.source.send(hint{Key: e.Key, Version: e.Version, Deleted: e.Deleted, Unchanged: claimed && c.Seq == 0})
+		expired := e.Deleted && e.Expires != 0 // which watchers may not know yet
+		h.source.send(hint{Key: e.Key, Version: e.Version, Deleted: e.Deleted, Unchanged: claimed && c.Seq == 0 && !expired})
 	}
 }
 

@@ -139,6 +139,9 @@ func (w *Watcher) newScan(since Cursor, silent bool) *scan {
 
 // restart drops the queue, and has the watcher list the changes since a cursor.
 func (w *Watcher) restart(since Cursor) {
+	if w.Prefix && w.s.node.Evicts() {
+		since = 0 // an eviction leaves no tombstone to list
+	}
 	w.clear()
 	w.s.joined++
 	w.number = w.s.joined

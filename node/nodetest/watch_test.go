@@ -204,6 +204,21 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 	})
 }
 
+func TestWatchIgnoresClaimsOfUnchangedKeys(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
+		m := c.startMirror(watch.Cursor(time.Now().UnixMilli()), "n1")
+		if err := c.runCondTxn("n2", `{"then":[{"op":"put","key":"w/new","value":"1"},{"op":"delete","key":"w/new"}]}`); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitNoClaims()
+		c.Pass(time.Second)
+		if got := m.events(); !slices.Equal(got, []string{"synced"}) {
+			t.Errorf("got %q, want no change", got)
+		}
+	})
+}
+
 func TestWatchResumesOrResyncs(t *testing.T) {
 	t.Parallel()
 	txnScenario(t, Options{Grace: 20 * time.Second}, func(t *testing.T, c *txnCluster) {
