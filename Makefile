@@ -41,7 +41,7 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 	$(TEST) -count 1 $(E2E)
 	$(TEST) -count 1 -tags long -run 'Partition|Compose' -v $(E2E)
 
-FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|JobQueuesAtLength
+FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength
 soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; 10,000 jobs per queue; many seeds; larger full disks
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode' -timeout 4h ./node/nodetest
 	NODETEST_ROUNDS=1 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup

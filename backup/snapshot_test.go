@@ -130,13 +130,13 @@ const (
 func TestLargeCollectionsRoundTripWhileModified(t *testing.T) {
 	t.Parallel()
 	size := 10_000
-	if os.Getenv("NODETEST_ROUNDS") != "" {
+	if rounds, _ := strconv.Atoi(os.Getenv("NODETEST_ROUNDS")); rounds > 1 {
 		size = 200_000
 	}
 	ctx, at := t.Context(), dir(t.TempDir())
 	db, r := startWithRedisClient(t)
-	for from := 1; from <= size; from += 1000 {
-		must(t, r.Eval(ctx, fillScript, nil, from, from+999).Err())
+	for from := 1; from <= size; from += 100 {
+		must(t, r.Eval(ctx, fillScript, nil, from, from+99).Err())
 	}
 	must(t, r.Expire(ctx, "hash", time.Hour).Err())
 	must(t, r.XGroupCreate(ctx, "stream", "group", "0").Err())

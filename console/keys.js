@@ -62,12 +62,31 @@ async function turn(to, of = found) {
   }
 }
 
+/**
+ * Reports whether two lists of elements have the same identities.
+ * @param {ArrayLike<Element>} shown
+ * @param {Element[]} next
+ * @param {(element: Element) => string} identity
+ */
+const alike = (shown, next, identity) => shown.length === next.length && next.every((e, i) => identity(e) === identity(shown[i]));
+
+/**
+ * Keeps the links if the keys are the same, because a live update must not swallow a click.
+ * @param {HTMLElement[]} rows
+ */
+function showRows(rows) {
+  const shown = byId("list").children;
+  if (!alike(shown, rows, (row) => row.firstChild.hash)) return byId("list").replaceChildren(...rows);
+  rows.forEach((row, i) => shown[i].lastChild.replaceWith(row.lastChild));
+}
+
 function showPage(to, of, looking) {
+  const begin = found?.begin;
   found = of;
   page = Math.min(to, Math.max(0, Math.ceil(of.keys.length / pageSize) - 1));
   const shown = of.keys.slice(page * pageSize, (page + 1) * pageSize);
   const focused = byId("list").querySelector("a:focus")?.hash;
-  byId("list").replaceChildren(...shown.map(showKey));
+  showRows(shown.map(showKey));
   [...byId("list").querySelectorAll("a")].find((link) => link.hash === focused)?.focus();
   clearTimeout(expiry); // the watch does not scan for existing TTLs
   const left = Math.min(...shown.map(({ expires }) => (expires ? Date.parse(expires) - Date.now() : Infinity)));
@@ -76,7 +95,8 @@ function showPage(to, of, looking) {
   byId("more").hidden = looking || (of.complete && (page + 1) * pageSize >= of.keys.length);
   byId("delete-range").hidden = !may("write") || !of.query || of.keys.length === 0;
   byId("back").hidden = page === 0;
-  byId("ways").replaceChildren(...ways());
+  const buttons = ways();
+  if (!alike(byId("ways").children, buttons, (button) => button.textContent) || begin !== of.begin) byId("ways").replaceChildren(...buttons);
   mark();
 }
 

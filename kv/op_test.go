@@ -22,6 +22,7 @@ func TestVerbs(t *testing.T) {
 		{"publish", false},
 		{"barrier", false},
 		{"trace", false},
+		{"message", false},
 		{"invalid verb", false},
 	} {
 		if v := Verb(number); v.String() != want.name || v.IsWrite() != want.write {

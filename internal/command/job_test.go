@@ -51,10 +51,11 @@ func TestOversizedRepliesAreNotEncoded(t *testing.T) {
 
 func TestScriptIntermediateValueIsLimited(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"append", "rpush"} {
+	// A collection moves to the executor first, which limits what it writes.
+	for name, want := range map[string]error{"append": script.ErrMemory, "rpush": errSecondKey} {
 		source := "for i = 1, 3 do redis.pcall(ARGV[1], 'k', ARGV[2]) end redis.call('del', 'k')"
 		err := runOnEntry(nil, false, stepScript, []byte(source), []byte("0"), []byte(name), make([]byte, 22<<20))
-		if !errors.Is(err, script.ErrMemory) {
+		if !errors.Is(err, want) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

@@ -25,7 +25,7 @@ var errOvertaken = notApplied(errors.New("a transaction was using the key, and a
 
 // Expects implements [node.TransactionLayer].
 func (l *Layer) Expects(op *kv.Op) bool {
-	return !l.hints.Empty(l.node.Now) && !(op.Verb == kv.Put && op.Blind) && l.hints.Has(op.Key, l.node.Now())
+	return !l.hints.Empty(l.node.Now) && (op.Verb != kv.Put || !op.Blind) && l.hints.Has(op.Key, l.node.Now())
 }
 
 // needsExecutor reports whether a result is not the operation's real one.

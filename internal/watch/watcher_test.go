@@ -95,7 +95,8 @@ func puts(t *testing.T, w *Watcher) map[string]bool {
 		for _, e := range events {
 			if e.Kind == client.EventPut {
 				keys[string(e.Change.Key)] = true
-			} else if e.Kind == client.EventProgress {
+			}
+			if e.Kind == client.EventProgress {
 				return keys
 			}
 		}

@@ -20,7 +20,8 @@ func startForCollections(t testing.TB, n *node, args ...string) *redis.Client {
 	return c
 }
 
-// Each store serves every type, rejects an oversized collection, and keeps types across a restart.
+// Each store serves every type and transactions, and keeps them across a restart. Only Memcached limits
+// a collection to one value.
 func TestCollectionsOnEveryStore(t *testing.T) {
 	t.Parallel()
 	for _, store := range backings() {
@@ -42,11 +43,20 @@ func TestCollectionsOnEveryStore(t *testing.T) {
 			expect("OK", "RENAME", "old", "zset")
 			expect("1 <nil>", "PFADD", "sketch", "a", "b")
 			half := strings.Repeat("x", 1<<19)
-			expect("would exceed --max-value", "RPUSH", "list", half, half)
+			large := "2 <nil>"
+			if store.name == "memcached" {
+				large = "0 <nil>"
+				expect("would exceed --max-value", "RPUSH", "list", half, half)
+			} else {
+				expect(large, "RPUSH", "large", half, half)
+			}
+			expect("c <nil>", "EVAL", "redis.call('rpush', KEYS[1], 'c') return redis.call('lmove', KEYS[1], KEYS[2], 'right', 'left')", 2, "list", "moved")
 			if store.name != "memory" {
 				n.restartAs(binary)
 				await(t, time.Minute, func() error { return c.Ping(t.Context()).Err() })
 			}
+			expect(large, "LLEN", "large")
+			expect("[moved c]", "BLPOP", "moved", 1)
 			expect("map[a:1 b:2]", "HGETALL", "hash")
 			expect("[b a]", "LRANGE", "list", 0, -1)
 			expect("[1 2]", "SMEMBERS", "set")
