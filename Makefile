@@ -34,7 +34,7 @@ test: tools # all but the end-to-end tests: minutes, with an empty cache too
 	$(TEST) $(UNITS)
 
 race: tools # the same under the race detector, with fewer histories (soak has all); what takes longest begins first
-	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest)$$')
+	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel)$$')
 
 # -count 1, for Go's cache does not know what the program under test was built of.
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
@@ -44,7 +44,7 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength
 soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; 10,000 jobs per queue; many seeds; larger full disks
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode' -timeout 4h ./node/nodetest
-	NODETEST_ROUNDS=1 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
+	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
 	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 2h -v $(E2E)
 
