@@ -73,7 +73,7 @@ bench: tools # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
-bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 20 minutes, on Linux
+bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 40 minutes, on Linux
 	cd bench && $(GO) run ./peers
 
 bench-cache: tools build # the cache hit rate beside Redis: about a minute, on Linux
