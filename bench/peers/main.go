@@ -108,6 +108,9 @@ func run(ctx context.Context, s settings) error {
 	if err := r.transactions(ctx, regexp.MustCompile("")); err != nil {
 		return err
 	}
+	if err := r.watches(ctx); err != nil {
+		return err
+	}
 	if err := measureMemory(ctx, r.rows); err != nil {
 		return err
 	}

@@ -6,7 +6,8 @@
 // protocol, and package txnmodel checks it.
 //
 //   - origin.go sends a node's requests, and route.go finds or becomes the executor.
-//   - executor.go, session.go and batch.go run them; tx.go and pages.go are what a Program sees.
+//   - executor.go, session.go, batch.go and validate.go run them;
+//     tx.go and pages.go are what a Program sees.
 //   - journal.go commits, writeback.go moves the values to their keys, and recover.go takes over.
 //   - operations.go performs plain operations on keys that transactions are using.
 //   - sweep.go frees unused pages, and leftovers.go cleans up after failed executors.

@@ -50,7 +50,7 @@ func TestCollectionsOnEveryStore(t *testing.T) {
 			} else {
 				expect(large, "RPUSH", "large", half, half)
 			}
-			expect("c <nil>", "EVAL", "redis.call('rpush', KEYS[1], 'c') return redis.call('lmove', KEYS[1], KEYS[2], 'right', 'left')", 2, "list", "moved")
+			expect("c<nil>", "EVAL", "redis.call('rpush', KEYS[1], 'c') return redis.call('lmove', KEYS[1], KEYS[2], 'right', 'left')", 2, "list", "moved")
 			if store.name != "memory" {
 				n.restartAs(binary)
 				await(t, time.Minute, func() error { return c.Ping(t.Context()).Err() })
