@@ -23,6 +23,8 @@ const (
 	notifyTimeout = 4 * time.Second
 	// notifyMaxAge keeps the repair of an old write from being announced again.
 	notifyMaxAge = 30 * time.Second
+	// notifyBackdate is how much older than a subscription the version of a later write can be.
+	notifyBackdate = 3 * time.Second
 )
 
 // notifyKey holds the cluster's setting, once CONFIG SET has been used.
@@ -168,7 +170,7 @@ func (n *notifier) forward(ctx context.Context, watcher *keywatch.Watcher, began
 			n.failed[watcher.DB].Store(true)
 			return
 		}
-		oldest := max(began.Add(-2*time.Second).UnixMilli(), n.s.cfg.Now().Add(-notifyMaxAge).UnixMilli())
+		oldest := max(began.Add(-notifyBackdate).UnixMilli(), n.s.cfg.Now().Add(-notifyMaxAge).UnixMilli())
 		for _, e := range events {
 			// An expired or evicted key keeps its old version.
 			if c := e.Change; c != nil && (c.Version.Wall().UnixMilli() >= oldest || c.Deleted && c.Cause != keywatch.CauseDeleted) {

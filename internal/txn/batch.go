@@ -8,8 +8,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
-
-	"github.com/thunderdb/thunderdb/kv"
 )
 
 // A batch repeats these steps until all succeed. Each is one round trip for all its requests:
@@ -32,6 +30,7 @@ const (
 // batch is the state of runBatch.
 type batch struct {
 	e         *executor
+	began     int64 // in Unix milliseconds
 	missed    map[string]miss
 	failed    map[string]error // keys and pages that cannot be used
 	contended map[string]bool  // keys that changed under the batch, and are claimed even for reading
@@ -74,7 +73,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 	if c.busy() || c.recheck {
 		e.cache.batch++
 		began := time.Now()
-		b := &batch{e: e, missed: map[string]miss{}}
+		b := &batch{e: e, began: e.l.node.Now(), missed: map[string]miss{}}
 		for attempts := 1; ; attempts++ {
 			done, err := b.try(ctx)
 			if err != nil {
@@ -274,11 +273,6 @@ func (b *batch) serveWaiters(ctx context.Context, keys []string) {
 			}
 		}
 	}
-}
-
-// nextVersion returns the version of a key's next write.
-func (b *batch) nextVersion(s *slot) kv.Version {
-	return kv.Version{Time: max(kv.Reading(b.now), s.current().Version.Time+1), Node: b.e.journal.epoch}
 }
 
 func (b *batch) fail(key []byte, err error) {

@@ -24,6 +24,8 @@ type slot struct {
 	// Of a key:
 	stored    kv.Version // by which an unclaimed key is validated and claimed
 	claim     claim.ID   // zero unless the executor holds one
+	ceiling   uint64     // the time in the claim's stored version, or less; see version.go
+	renewed   int64      // when the claim was last written
 	releasing bool       // the claim must not be used again
 	uses      int        // commits since the last write-back
 	pinned    bool       // the claim stays for another period
@@ -138,6 +140,9 @@ func keySlot(key []byte, r *kv.Result) (s *slot, found claim.Claim) {
 	s = &slot{entry: r.Entry, stored: storedVersion(r)}
 	if c, claimed := claim.Parse(&r.Entry); claimed {
 		s.entry, s.wantClaim, found = c.Entry, true, c
+		if s.entry.Version.IsZero() { // the claim may hide a tombstone
+			s.entry.Version = s.stored
+		}
 	} else if claim.Unwrap(&s.entry); r.Err != nil {
 		s.entry = kv.Entry{Version: s.stored, Deleted: true}
 	}

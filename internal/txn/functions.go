@@ -18,7 +18,7 @@ const (
 	// commitFunction takes the next head.
 	commitFunction = claim.FunctionPrefix + "commit"
 	// keyFunction takes a claim's content type and value, and a third argument to release it. It
-	// answers with answerLost if the key has no such claim.
+	// rewrites even an unchanged claim, and answers with answerLost if the key has no such claim.
 	keyFunction = claim.FunctionPrefix + "key"
 	// pageFunction takes a seq, and the page unless that is deleted.
 	pageFunction = claim.FunctionPrefix + "page"
@@ -121,12 +121,12 @@ func writeKey(old *kv.Entry, args [][]byte, _ int64) (*kv.Entry, []byte, error) 
 	if old != nil {
 		current, _ = claim.Parse(old)
 	}
-	switch release := len(args) > 2; {
+	switch {
 	case current.ID != next.ID:
 		return old, []byte(answerLost), nil
-	case current.Seq > next.Seq, current.Seq == next.Seq && !release:
+	case current.Seq > next.Seq:
 		return old, nil, nil
-	case release:
+	case len(args) > 2:
 		return claim.Released(&next.Entry), nil, nil
 	}
 	return stored, nil, nil

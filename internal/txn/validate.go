@@ -33,24 +33,19 @@ func (e *executor) forget(s *slot) {
 	}
 }
 
-// claim reports whether the executor holds claims on all keys that need one.
+// claim reports whether the executor holds claims on all keys that need one, each stored above the
+// version that the attempt gives its key.
 func (b *batch) claim(ctx context.Context) (all bool) {
 	e := b.e
 	var slots []*slot
-	var ids []claim.ID
 	var ops []kv.Op
 	for _, s := range b.keys {
-		contended := b.contended[string(s.entry.Key)]
-		if s.held() || s.next == nil && !s.wantClaim && !contended {
-			continue
+		switch contended := b.contended[string(s.entry.Key)]; {
+		case !s.held() && (s.next != nil || s.wantClaim || contended):
+			slots, ops = append(slots, s), append(ops, b.claimOp(s, contended))
+		case !s.belowCeiling():
+			slots, ops = append(slots, s), append(ops, writeBackOp(s))
 		}
-		e.cache.lastClaim++
-		c := claim.Claim{ID: claim.ID{Epoch: e.journal.epoch, Number: e.cache.lastClaim}, Contended: contended, Entry: s.entry}
-		unchanged := &kv.Condition{Matches: true, Match: []kv.Version{s.stored}, Tombstones: true}
-		if !s.stored.Written() {
-			unchanged.Since = b.now + time.Hour.Milliseconds() // any key without an entry
-		}
-		slots, ids, ops = append(slots, s), append(ids, c.ID), append(ops, kv.Op{Verb: kv.Put, Entry: c.Stored(), If: unchanged})
 	}
 	if len(ops) == 0 {
 		return true
@@ -59,17 +54,41 @@ func (b *batch) claim(ctx context.Context) (all bool) {
 	all = true
 	for i, r := range e.l.doAll(ctx, ops) {
 		s := slots[i]
-		// Even a failed precondition may be the answer to a repetition of a claim that has succeeded.
-		if e.leftovers.doubt(s.entry.Key, r.Err != nil); r.Err == nil {
-			s.claim, s.seq = ids[i], 0
-			continue
+		if !s.held() {
+			// Even a failed precondition may be the answer to a repetition of a claim that has succeeded.
+			if e.leftovers.doubt(s.entry.Key, r.Err != nil); r.Err == nil {
+				c, _ := claim.Parse(&ops[i].Entry)
+				s.claim, s.seq = c.ID, 0
+			}
 		}
-		if all = false; !errors.Is(r.Err, kv.ErrPrecondition) {
+		if r.Err != nil && !errors.Is(r.Err, kv.ErrPrecondition) {
 			b.fail(s.entry.Key, fmt.Errorf("claim a key for a transaction: %w", r.Err))
 		}
-		b.forget(s)
+		switch {
+		case !s.held(), string(r.Entry.Value) == answerLost:
+			b.forget(s)
+			all = false
+		case r.Err != nil:
+			all = false
+		default:
+			s.renew(r.Entry.Version, b.now)
+			all = all && s.belowCeiling()
+		}
 	}
 	return all
+}
+
+// claimOp returns the write that claims a key if it is unchanged.
+func (b *batch) claimOp(s *slot, contended bool) kv.Op {
+	e := b.e
+	e.cache.lastClaim++
+	c := claim.Claim{ID: claim.ID{Epoch: e.journal.epoch, Number: e.cache.lastClaim}, Contended: contended, Entry: s.entry}
+	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: &kv.Condition{Matches: true, Match: []kv.Version{s.stored}, Tombstones: true}}
+	if !s.stored.Written() {
+		op.If.Since = b.now + time.Hour.Milliseconds() // any key without an entry
+	}
+	op.Version.Time = s.current().Version.Time + 1 // the coordinator must not reuse the time of an older ballot
+	return op
 }
 
 // confirm validates the attempt. Meanwhile it stores the segments of the pending commit, if any, and

@@ -33,8 +33,9 @@ type writer struct {
 // job writes back the commits up to a seq.
 type job struct {
 	through       uint64
-	checkpoint    bool // including their pages
-	logged, grown int  // the executor's counts at through
+	planned       int64 // in Unix milliseconds
+	checkpoint    bool  // including their pages
+	logged, grown int   // the executor's counts at through
 	slots         []*slot
 	seqs          []uint64
 	ops           []kv.Op
@@ -85,7 +86,10 @@ func (e *executor) startWriteBack(ctx context.Context) {
 // planWriteBack returns the next job. It must not be called during a batch.
 func (e *executor) planWriteBack(checkpoint bool, release func(*slot) bool) *job {
 	c := &e.cache
-	j := &job{through: e.journal.seq, checkpoint: checkpoint || c.dirtyBytes == 0, logged: e.journal.logged, grown: e.room.grown}
+	j := &job{
+		through: e.journal.seq, planned: e.l.node.Now(), checkpoint: checkpoint || c.dirtyBytes == 0,
+		logged: e.journal.logged, grown: e.room.grown,
+	}
 	add := func(s *slot) {
 		j.slots, j.seqs, j.ops = append(j.slots, s), append(j.seqs, s.seq), append(j.ops, writeBackOp(s))
 	}
@@ -158,8 +162,9 @@ func (e *executor) finishWriteBack(j *job) {
 			if s.entry.Deleted {
 				e.cache.drop(s)
 			}
-		case s.seq == j.seqs[i]:
-			s.dirty = false
+		case !s.page:
+			s.dirty = s.dirty && s.seq != j.seqs[i]
+			s.renew(r.Entry.Version, j.planned)
 		}
 	}
 	w := &e.writer

@@ -96,7 +96,7 @@ func (c *Change) kind() client.EventKind {
 func (c *Change) Document(values bool) client.Event {
 	doc := client.Event{Cause: c.Cause}
 	doc.Key, doc.KeyB64 = textOrBytes(c.Key)
-	if doc.Deleted = c.Deleted; c.Version.Written() && !evict.IsFloor(c.Version) {
+	if doc.Deleted = c.Deleted; c.Version.Written() && (!c.Deleted || c.Cause == CauseDeleted) {
 		doc.Version = c.Version.String()
 	}
 	if c.Expires != 0 {

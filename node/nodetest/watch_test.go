@@ -62,15 +62,23 @@ func (m *mirror) apply(t testing.TB, e watch.Event) {
 	case thunder.EventSynced:
 		m.log = append(m.log, "synced")
 	case thunder.EventDelete:
+		if c.Cause == watch.CauseDeleted && c.Version.Written() {
+			m.advance(t, c)
+		}
 		delete(m.values, string(c.Key))
 		m.log = append(m.log, c.Cause+" "+string(c.Key))
 	case thunder.EventPut:
-		if last := m.versions[string(c.Key)]; c.Version.Compare(last) < 0 {
-			t.Errorf("%s went back from %v to %v", c.Key, last, c.Version)
-		}
-		m.values[string(c.Key)], m.versions[string(c.Key)] = string(c.Value), c.Version
+		m.advance(t, c)
+		m.values[string(c.Key)] = string(c.Value)
 		m.log = append(m.log, fmt.Sprintf("put %s %s", c.Key, c.Value))
 	}
+}
+
+func (m *mirror) advance(t testing.TB, c *watch.Change) {
+	if last := m.versions[string(c.Key)]; c.Version.Compare(last) < 0 {
+		t.Errorf("%s went back from %v to %v", c.Key, last, c.Version)
+	}
+	m.versions[string(c.Key)] = c.Version
 }
 
 func (m *mirror) events() []string {

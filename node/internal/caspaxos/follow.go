@@ -52,6 +52,7 @@ func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
 	case time.UnixMilli(now).Sub(next.Wall()) > FollowWithin:
 	case r.base.Deleted && r.base.Expires != 0: // it has expired by one clock only
 	case slices.ContainsFunc(r.requests, func(q request) bool { return !attempt.Allows(q.Op, next) }):
+	case slices.ContainsFunc(r.requests, func(q request) bool { return q.Version.Time > next.Time }): // a claim needs a later time
 	default:
 		r.ballot, r.follows = next, last.follows+1
 		*last = recentWrite{}
