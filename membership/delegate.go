@@ -72,6 +72,7 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.see(n) }
 
 func (d *delegate) see(n *memberlist.Node) {
 	if n.Name == d.cfg.Name {
+		d.gossiped.Store(new(n.Meta))
 		return
 	}
 	facts, err := decodeFacts(n.Meta)

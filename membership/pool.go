@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,8 @@ type Pool struct {
 
 	sightings sightings
 
-	self     atomic.Pointer[words] // replaced whole, by Update alone
+	self     atomic.Pointer[words]  // replaced whole, by Update alone
+	gossiped atomic.Pointer[[]byte] // the metadata that memberlist has for this node
 	view     atomic.Pointer[View]
 	joined   atomic.Bool
 	writing  sync.Mutex // serializes Update and publish
@@ -318,11 +320,13 @@ func (p *Pool) follow(ctx context.Context, ml *memberlist.Memberlist) {
 		case <-ctx.Done():
 			return
 		case <-p.announced:
-			// It waits until the news were sent on, which others need not. They
-			// are queued all the same when it gives up.
-			_ = ml.UpdateNode(time.Millisecond)
 		case <-p.changed:
 		case <-tick.C:
+		}
+		// Compared on every pass: memberlist silently drops an update that races with its
+		// refutation of a rumor, which is common just after a restart.
+		if sent := p.gossiped.Load(); sent == nil || !bytes.Equal(*sent, p.self.Load().encoded) {
+			_ = ml.UpdateNode(time.Millisecond) // the update stays queued after this timeout
 		}
 		p.publish()
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -130,15 +131,20 @@ func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 			load.more(100)
 			load.check(nodes...)
 
-			nodes[2].restartAs(old)
+			args := nodes[2].args
 			if store.lasts {
+				nodes[2].restartAs(old)
 				nodes[2].awaitLogged("needs a newer version of ThunderDB")
 			} else {
-				nodes[0].awaitStatusSays("n3 is refused", "Upgrade it")
+				// Under its previous name, 5c5d0bd can lose the metadata update that makes it visible:
+				// see TestLostMetadataUpdateIsRepeated in membership.
+				nodes[2].args = append(slices.Clone(args), "--name", "n4")
+				nodes[2].restartAs(old)
+				nodes[0].awaitStatusSays("n4 is refused", "Upgrade it")
 				expect(t, 503, http.MethodGet, nodes[2].key(bulkKey(0)), "")
 			}
 			nodes[2].kill()
-			nodes[2].program = binary
+			nodes[2].program, nodes[2].args = binary, args
 			nodes[2].start()
 			awaitMembers(t, nodes, 3)
 			checkBulk(t, nodes, 2000)
