@@ -37,6 +37,10 @@ type Options struct {
 	// unknown. It is off by default because the retry could overwrite another client's newer
 	// write.
 	RepeatWrites bool
+	// RouteToOwner sends each request on a single key straight to the key's owner, which saves a hop.
+	// The client learns the ring in the background and follows its changes. It falls back to any node
+	// if the owner fails or cannot be reached at its advertised address.
+	RouteToOwner bool
 }
 
 // Client is a connection pool for one cluster. It is safe for concurrent use and sends
@@ -46,6 +50,8 @@ type Client struct {
 	nodes []*endpoint
 	next  atomic.Uint32 // the node that the next request goes to first
 
+	router *router // nil without RouteToOwner
+
 	token        string        // "" for none
 	timeout      time.Duration // 0 where only the context ends a try
 	tries        int
@@ -54,7 +60,8 @@ type Client struct {
 
 // New returns a client with default options. Each address is a host:port or a URL, which may
 // include a reverse proxy's sub-path, such as "https://example.com/db". Without addresses it
-// uses [DefaultAddr]. New does not connect, and the client does not discover other nodes.
+// uses [DefaultAddr]. New does not connect. The client discovers other nodes only with
+// [Options.RouteToOwner].
 func New(addrs ...string) (*Client, error) {
 	return Options{}.New(addrs...)
 }
@@ -87,11 +94,19 @@ func (o Options) New(addrs ...string) (*Client, error) {
 		}
 		c.nodes = append(c.nodes, n)
 	}
+	if o.RouteToOwner {
+		c.router = &router{c: c}
+	}
 	return c, nil
 }
 
 // Close closes idle connections. It does not interrupt requests in flight.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() {
+	if c.router != nil {
+		c.router.stop()
+	}
+	c.http.CloseIdleConnections()
+}
 
 // httpClient returns base, or where it is nil one that suits many small
 // requests to few nodes, so that it does not follow redirects.

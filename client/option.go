@@ -77,7 +77,7 @@ func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } 
 
 // keyRequest returns a request about one key.
 func keyRequest(method, key string, opts []Option) *request {
-	r := &request{method: method, path: "/v1/kv/"}
+	r := &request{method: method, path: "/v1/kv/", key: key}
 	r.setKey(key)
 	r.ask(opts)
 	return r

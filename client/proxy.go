@@ -63,7 +63,12 @@ func (c *Client) tryQueryKey(ctx context.Context, n *endpoint, r request, use fu
 	r.queryKey = ""
 	byQuery := r
 	byQuery.addQuery("key=" + key)
-	byQuery.inspect = func(h http.Header) { oldNode = h.Get("ThunderDB-Node") != "" && h.Get("ThunderDB-Query-Key") == "" }
+	byQuery.inspect = func(h http.Header) {
+		oldNode = h.Get("ThunderDB-Node") != "" && h.Get("ThunderDB-Query-Key") == ""
+		if r.inspect != nil {
+			r.inspect(h)
+		}
+	}
 	f := c.try(ctx, n, &byQuery, use)
 	if f == nil || !oldNode || !errors.Is(f.err, ErrBadRequest) && !errors.Is(f.err, ErrForbidden) {
 		return f

@@ -37,6 +37,7 @@ type request struct {
 	// stream says that the answer takes its time, and is used as it comes.
 	stream bool
 
+	key      string            // the only key that the request is about, or ""
 	queryKey string            // escaped key to send in the query: see setKey
 	first    *endpoint         // where the first attempt goes; nil for the next in turn
 	inspect  func(http.Header) // if not nil, sees the response headers whatever the status
@@ -53,17 +54,25 @@ type failure struct {
 // send sends r to one node after the other, until one gives an answer below
 // 300 (or 304) and use has read it.
 func (c *Client) send(ctx context.Context, r *request, use func(*http.Response) error) error {
+	if c.router != nil && r.key != "" {
+		return c.router.send(ctx, r, use)
+	}
+	return c.sendTo(ctx, c.nodes, r, use)
+}
+
+// sendTo is send with the nodes to choose from.
+func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use func(*http.Response) error) error {
 	if err := ctx.Err(); err != nil {
 		return err // and nothing is unclear
 	}
-	start := slices.Index(c.nodes, r.first)
+	start := slices.Index(nodes, r.first)
 	if start < 0 {
-		start = int(c.next.Add(1)-1) % len(c.nodes)
+		start = int(c.next.Add(1)-1) % len(nodes)
 	}
 	var last *failure
 	unclear := false // whether any try may have been carried out
 	for attempt := range c.tries {
-		n, wait := pick(c.nodes, start, attempt, time.Now())
+		n, wait := pick(nodes, start, attempt, time.Now())
 		if wait > 0 && !sleep(ctx, wait) {
 			break
 		}
