@@ -110,12 +110,16 @@ func (c slotClient) choose(keys []string) []string {
 
 // ownerClient asks a node of ThunderDB for the keys that it owns alone, as slotClient does.
 type ownerClient struct {
-	*respClient
+	client
 	ring *thunder.Ring
 	http string // the node's address
 }
 
-func dialOwner(c *cluster, node int) (client, error) {
+func dialOwner(c *cluster, node int) (client, error) { return atOwner(c, node, dialRedis) }
+
+func dialHTTPOwner(c *cluster, node int) (client, error) { return atOwner(c, node, dialHTTP) }
+
+func atOwner(c *cluster, node int, dial func(*cluster, int) (client, error)) (client, error) {
 	if c.ring == nil {
 		to, err := thunder.New(c.addr(0, httpPort))
 		if err != nil {
@@ -126,7 +130,7 @@ func dialOwner(c *cluster, node int) (client, error) {
 			return nil, err
 		}
 	}
-	to, err := connectRESP(c, node)
+	to, err := dial(c, node)
 	return ownerClient{to, c.ring, c.addr(node, httpPort)}, err
 }
 

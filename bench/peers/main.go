@@ -28,6 +28,7 @@ type settings struct {
 	commandsOnly     bool
 	transactionsOnly bool
 	watchOnly        bool
+	ratiosOnly       bool
 	rounds           int
 	each             time.Duration // of one measurement
 }
@@ -39,6 +40,7 @@ func main() {
 	flag.StringVar(&s.only, "only", "", "measure only the rows that match this regular expression; prints results without updating the docs")
 	flag.BoolVar(&s.commandsOnly, "commands", false, "measure only the table of Redis commands; prints results without updating the docs")
 	flag.BoolVar(&s.transactionsOnly, "transactions", false, "the same for the table of transactions, where --only matches \"system: row\"")
+	flag.BoolVar(&s.ratiosOnly, "ratios", false, "the same for the side-by-side table; with --before, the earlier build is the peer")
 	flag.BoolVar(&s.watchOnly, "watch", false, "measure only the latency from write to event with 1,000 watchers; prints results without updating the docs")
 	flag.StringVar(&s.docs, "docs", "../docs", "the directory of benchmarks.md")
 	flag.IntVar(&s.rounds, "rounds", 3, "number of runs per figure")
@@ -57,10 +59,14 @@ func run(ctx context.Context, s settings) error {
 		return errors.New("--rounds and --time must be above 0")
 	}
 	r := report{settings: s}
-	if s.transactionsOnly {
+	if s.transactionsOnly || s.ratiosOnly {
+		table := r.transactions
+		if s.ratiosOnly {
+			table = r.ratios
+		}
 		only, err := regexp.Compile(s.only)
 		if err == nil {
-			err = r.transactions(ctx, only)
+			err = table(ctx, only)
 		}
 		fmt.Print(r.text.String())
 		return err
@@ -101,6 +107,9 @@ func run(ctx context.Context, s settings) error {
 	if s.only != "" || s.before != "" {
 		fmt.Print(r.text.String())
 		return nil
+	}
+	if err := r.ratios(ctx, regexp.MustCompile("")); err != nil {
+		return err
 	}
 	if err := r.commands(ctx); err != nil {
 		return err

@@ -49,14 +49,8 @@ func (r *row) measure(ctx context.Context, length time.Duration) error {
 		count = coldKeyCount
 	}
 	all := keys(count + million)
-	if err := c.fill(ctx, all[:count]); err != nil {
-		return err
-	}
-	shares, err := c.share(ctx, all[:count])
+	shares, err := c.prepare(ctx, all[:count])
 	if err != nil {
-		return err
-	}
-	if err := c.warm(ctx, shares); err != nil {
 		return err
 	}
 	for i, w := range workloads {

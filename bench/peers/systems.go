@@ -55,11 +55,11 @@ func systems(program string) []*system {
 	byHTTP.dial, byHTTP.pipelines, byHTTP.load = dialHTTP, false, nil
 	cold := thunderdb(program, "RF=3, disk, 3M keys", 3, 3, true)
 	cold.cold = true
-	atOwner := thunderdb(program, "RF=1, owner-routed", 3, 1, false)
-	atOwner.dial, atOwner.load = dialOwner, pipe
+	routed := thunderdb(program, "RF=1, owner-routed", 3, 1, false)
+	routed.dial, routed.load = dialOwner, pipe
 	return []*system{
 		single, redisServer(), memcached(),
-		thunderdb(program, "RF=1", 3, 1, false), atOwner, redisCluster(), olric("RF=1", 1),
+		thunderdb(program, "RF=1", 3, 1, false), routed, redisCluster(), olric("RF=1", 1),
 		thunderdb(program, "RF=3", 3, 3, false), olric("RF=3", 3),
 		disk, cold, byHTTP, etcd(),
 	}

@@ -98,6 +98,18 @@ func (c *cluster) fill(ctx context.Context, keys []string) error {
 	})
 }
 
+// prepare stores records and warms the caches. It returns the keys by node, as share does.
+func (c *cluster) prepare(ctx context.Context, keys []string) ([][]string, error) {
+	if err := c.fill(ctx, keys); err != nil {
+		return nil, err
+	}
+	shares, err := c.share(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	return shares, c.warm(ctx, shares)
+}
+
 // warm reads each key at each node that may be asked for it. A load may have left caches empty, and a
 // measurement is too short to fill them.
 func (c *cluster) warm(ctx context.Context, shares [][]string) error {
