@@ -53,6 +53,14 @@ func (s WatchSubstrate) Members() (names []string, tolerated int) {
 	return slices.Compact(names), min(state.Read.Copies(), state.Ring.Copies(), len(state.Read.Members())) / 2
 }
 
+// HasReplica reports whether a member serves reads of a key.
+func (s WatchSubstrate) HasReplica(member string, key []byte) bool {
+	state, err := s.state()
+	return err == nil && slices.ContainsFunc(state.Read.Replicas(state.Ring.Partition(key)), func(at int) bool {
+		return state.Read.Members()[at].Name == member
+	})
+}
+
 // Ask calls the watch layer of another member.
 func (s WatchSubstrate) Ask(ctx context.Context, member string, in, out any) error {
 	client, err := s.peers.Client(member)

@@ -181,21 +181,19 @@ func (n *notifier) forward(ctx context.Context, watcher *keywatch.Watcher, began
 }
 
 func (n *notifier) publish(db namespace.ID, c *keywatch.Change) {
-	class, event := c.Notification()
 	flags := *n.flags.Load()
-	if !flags.Has(class) {
-		return
-	}
 	mayRead := func(who *subscriber) bool {
 		who.c.mu.Lock()
 		defer who.c.mu.Unlock()
 		return who.c.grant != nil && who.c.grant.CheckKey(c.Key) == nil
 	}
-	if flags.Has('K') {
-		n.s.subscribers.deliverIf(mayRead, channels, fmt.Appendf(nil, "__keyspace@%d__:%s", db, c.Key), []byte(event))
-	}
-	if flags.Has('E') {
-		n.s.subscribers.deliverIf(mayRead, channels, fmt.Appendf(nil, "__keyevent@%d__:%s", db, event), c.Key)
+	for class, event := range c.Notifications() {
+		if flags.Has(class) && flags.Has('K') {
+			n.s.subscribers.deliverIf(mayRead, channels, fmt.Appendf(nil, "__keyspace@%d__:%s", db, c.Key), []byte(event))
+		}
+		if flags.Has(class) && flags.Has('E') {
+			n.s.subscribers.deliverIf(mayRead, channels, fmt.Appendf(nil, "__keyevent@%d__:%s", db, event), c.Key)
+		}
 	}
 }
 

@@ -188,7 +188,7 @@ func (i *instance) open(ctx context.Context) error {
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
 		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents,
 	}, i.served, i.Logger.Named("redis"))
-	registry := newRegistry(i.node, i.served.transactions, i.Metrics)
+	registry := newRegistry(i.node, i.served.transactions, i.served.watches, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls))
 	if i.redis != nil {
 		registry.MustRegister(i.resp)

@@ -8,18 +8,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/watch"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // newRegistry returns the metrics of a node and of its process, and further ones unless they are
 // nil. What the HTTP server counts is added by it.
-func newRegistry(n *node.Node, layer *txn.Layer, further prometheus.Collector) *prometheus.Registry {
+func newRegistry(n *node.Node, layer *txn.Layer, watches *watch.Hub, further prometheus.Collector) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), transactionMetrics(layer.Stats),
+		watchMetrics(watches.Stats),
 	)
 	if further != nil {
 		registry.MustRegister(further)
@@ -166,6 +168,18 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 			oneIf(s.Executor), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries),
 			float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
 		}, nil
+	}}
+}
+
+// watchMetrics describes a node's watches.
+func watchMetrics(stats func() watch.Stats) *metrics {
+	return &metrics{[]metric{
+		gauge("thunderdb_watches", "Open watches on this node, including one per database with keyspace notifications."),
+		counter("thunderdb_watch_events_total", "Put and delete events that this node has sent to watchers."),
+		counter("thunderdb_watch_resyncs_total", "Times that a watcher on this node had to start again from the full state."),
+	}, func() ([]float64, error) {
+		s := stats()
+		return []float64{float64(s.Open), float64(s.Events), float64(s.Resyncs)}, nil
 	}}
 }
 

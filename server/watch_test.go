@@ -83,7 +83,11 @@ func TestWatchLargeCollectionAndFlush(t *testing.T) {
 	expect("put list list")
 	_, send := redisSession(t, s)
 	send("FLUSHALL", "OK")
-	for e, err := range s.Client().Watch(t.Context(), client.WatchOptions{Prefix: "list", Cursor: expect("resync", "synced").Cursor}) {
+	cursor := expect("resync", "synced").Cursor
+	for _, metric := range []string{"thunderdb_watches 1", "thunderdb_watch_events_total 2", "thunderdb_watch_resyncs_total 1"} {
+		wantHTTP(t, s, http.MethodGet, "/metrics", "", http.StatusOK, "\n"+metric+"\n")
+	}
+	for e, err := range s.Client().Watch(t.Context(), client.WatchOptions{Prefix: "list", Cursor: cursor}) {
 		if err != nil || e.Kind != client.EventResync {
 			t.Errorf("a cursor from before the flush: %+v, %v", e, err)
 		}
@@ -175,7 +179,13 @@ func TestKeyspaceNotificationsThroughAnyNode(t *testing.T) {
 	}
 	send("CONFIG SET notify-keyspace-events Egx", "OK")
 	other("CONFIG SET notify-keyspace-events Egx", "OK")
-	send("SET session v PX 300", "OK")
+	send("SET session v EX 1000", "OK")
+	expect("__keyevent@2__:expire session")
+	send("PERSIST session", "1")
+	expect("__keyevent@2__:persist session")
+	send("CONFIG SET notify-keyspace-events Ex", "OK")
+	other("CONFIG SET notify-keyspace-events Ex", "OK")
+	send("PEXPIRE session 300", "1")
 	expect("__keyevent@2__:expired session")
 }
 

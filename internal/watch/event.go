@@ -53,9 +53,10 @@ type Change struct {
 	kv.Entry        // with the key as clients know it
 	Cause    string // why the key is missing
 
-	stored string
-	digest uint64
-	json   [2]struct { // without and with the value
+	stored   string
+	digest   uint64
+	ttlEvent string      // Redis's name for the change of its TTL since the last known state, if any
+	json     [2]struct { // without and with the value
 		once sync.Once
 		text []byte
 		err  error

@@ -42,6 +42,7 @@ type Node interface {
 	PinTombstones() (since int64, release func())
 	Ask(ctx context.Context, member string, in, out any) error
 	Members() (names []string, tolerated int)
+	HasReplica(member string, key []byte) bool
 	Flushes() [namespace.Databases]uint64
 	Evicts() bool
 	Enabled() error
@@ -58,6 +59,21 @@ type Hub struct {
 	mu      sync.Mutex // guards what follows, and all sessions and watchers
 	session *session   // nil while the node has no watchers
 	stopped bool
+	stats   Stats
+}
+
+// Stats describes the watches of a node, including those behind keyspace notifications.
+type Stats struct {
+	Open    int
+	Events  int64 // puts and deletes that watchers have taken
+	Resyncs int64 // other than the one that starts a watch with the current state
+}
+
+// Stats returns the current counts.
+func (h *Hub) Stats() Stats {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.stats
 }
 
 // New returns a hub, which must be attached before use.
@@ -144,6 +160,7 @@ func (s *session) add(w *Watcher) {
 		s.scopesChanged()
 	}
 	s.watchers.scopes[w.Scope][w] = struct{}{}
+	s.hub.stats.Open++
 }
 
 // remove ends a watcher, and the session with the last one.
@@ -152,6 +169,7 @@ func (s *session) remove(w *Watcher, err error) {
 		return
 	}
 	w.err = err
+	s.hub.stats.Open--
 	w.clear()
 	signal(w.wake)
 	same := s.watchers.scopes[w.Scope]

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/collection"
@@ -42,8 +43,17 @@ func (f NotifyFlags) Active() bool {
 	return strings.ContainsAny(string(f), "KE") && strings.ContainsAny(string(f), "A"+allClasses)
 }
 
-// Notification returns the class and name of the Redis event for a change. The command is unknown.
-func (c *Change) Notification() (class rune, event string) {
+// Notifications iterates over the classes and names of the Redis events for a change. They follow
+// from the key's states, because the command is unknown.
+func (c *Change) Notifications() iter.Seq2[rune, string] {
+	return func(yield func(rune, string) bool) {
+		if yield(c.stateEvent()) && c.ttlEvent != "" {
+			yield('g', c.ttlEvent)
+		}
+	}
+}
+
+func (c *Change) stateEvent() (class rune, event string) {
 	switch c.Cause {
 	case causeExpired:
 		return 'x', c.Cause

@@ -59,7 +59,8 @@ func newReader() reader { return reader{wake: make(chan struct{}, 1), dirty: map
 type state struct {
 	version kv.Version
 	deleted bool
-	digest  uint64 // of the contents; 0 if unknown
+	digest  uint64 // of the value and content type; 0 if unknown
+	expires int64
 	joined  uint64 // session.joined at the time
 }
 
@@ -242,8 +243,16 @@ func (s *session) publish(c *Change, asker *Watcher) {
 	if !known && asker != nil && (len(groups) > 1 || len(groups) == 1 && len(groups[0]) > 1) {
 		return // whether the others have it is unknown; if not, a hint follows
 	}
-	equal := known && last.deleted == c.Deleted && (c.Deleted || c.digest != 0 && c.digest == last.digest)
-	s.seen.set(c.stored, state{c.Version, c.Deleted, c.digest, s.joined})
+	sameValue := c.digest != 0 && c.digest == last.digest
+	equal := known && last.deleted == c.Deleted && (c.Deleted || sameValue && c.Expires == last.expires)
+	switch {
+	case c.Expires == last.expires:
+	case c.Expires != 0:
+		c.ttlEvent = "expire"
+	case sameValue:
+		c.ttlEvent = "persist"
+	}
+	s.seen.set(c.stored, state{c.Version, c.Deleted, c.digest, c.Expires, s.joined})
 	for _, same := range groups {
 		for w := range same {
 			if w != asker && (!equal || w.number > last.joined) {
@@ -253,11 +262,11 @@ func (s *session) publish(c *Change, asker *Watcher) {
 	}
 }
 
-// digest identifies an entry's contents. The stub of a large collection does not.
+// digest identifies an entry's value and content type. The stub of a large collection does not.
 func digest(e *kv.Entry) uint64 {
 	if collection.TreeOf(e) != 0 {
 		return 0
 	}
 	const prime = 1099511628211
-	return (xxhash.Sum64(e.Value)*prime+xxhash.Sum64String(e.ContentType))*prime + uint64(e.Expires)
+	return xxhash.Sum64(e.Value)*prime + xxhash.Sum64String(e.ContentType)
 }

@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	pollWait     = time.Second     // how long a poll waits for a hint
-	lease        = 5 * time.Second // how long a feed outlives its last call
-	maxFeedBytes = 4 << 20         // of the hints that wait for one node
+	pollWait     = time.Second           // how long a poll waits for a hint
+	lease        = 5 * time.Second       // how long a feed outlives its last call
+	backupDelay  = 20 * time.Millisecond // of hints that the subscriber's own replica should give it first
+	maxFeedBytes = 4 << 20               // of the hints that wait for one node
 	maxPollBytes = 256 << 10
 	hintOverhead = 100 // bytes
 )
@@ -57,6 +58,7 @@ type feed struct {
 	node   string
 	wake   chan struct{} // capacity 1
 	expiry *time.Timer
+	delay  *time.Timer // flushes backup hints
 	scopes atomic.Pointer[index[struct{}]]
 
 	mu    sync.Mutex // guards what follows
@@ -64,6 +66,7 @@ type feed struct {
 	queue []*hint
 	bytes int
 	lost  bool
+	due   bool // a poll should not wait
 }
 
 // source is a member's side of watches: it turns local changes into hints.
@@ -88,7 +91,12 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 			e = c.Entry
 		}
 		expired := e.Deleted && e.Expires != 0 // which watchers may not know yet
-		h.source.send(hint{Key: e.Key, Version: e.Version, Deleted: e.Deleted, Unchanged: claimed && c.Seq == 0 && !expired})
+		change := hint{Key: e.Key, Version: e.Version, Deleted: e.Deleted, Unchanged: claimed && c.Seq == 0 && !expired}
+		for _, f := range h.source.all() {
+			if f.scopes.Load().contains(e.Key) {
+				f.add(change, f.node != h.node.Name() && h.node.HasReplica(f.node, e.Key))
+			}
+		}
 	}
 }
 
@@ -119,14 +127,22 @@ func (s *source) all() []*feed {
 func (s *source) send(h hint) {
 	for _, f := range s.all() {
 		if f.scopes.Load().contains(h.Key) {
-			f.add(h)
+			f.add(h, false)
 		}
 	}
 }
 
-func (f *feed) add(h hint) {
+// add queues a hint. Backup hints wait, so that many share a poll.
+func (f *feed) add(h hint, backup bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	switch {
+	case !backup:
+		f.due = true
+		signal(f.wake)
+	case len(f.queue) == 0:
+		f.delay.Reset(backupDelay)
+	}
 	switch old := f.hints[string(h.Key)]; {
 	case old != nil:
 		if !h.Unchanged || h.Version != old.Version {
@@ -141,12 +157,22 @@ func (f *feed) add(h hint) {
 		f.hints[string(h.Key)], f.queue = &kept, append(f.queue, &kept)
 		f.bytes += len(h.Key) + hintOverhead
 	}
+}
+
+func (f *feed) flush() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.due = true
 	signal(f.wake)
 }
 
-func (f *feed) take() (r reply) {
+// take returns hints if they are due, or if the poll can wait no longer.
+func (f *feed) take(last bool) (r reply) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if !f.due && !last {
+		return r
+	}
 	for before := f.bytes; len(f.queue) > 0 && before-f.bytes < maxPollBytes; f.queue = f.queue[1:] {
 		h := f.queue[0]
 		r.Hints, f.queue[0] = append(r.Hints, *h), nil
@@ -154,6 +180,7 @@ func (f *feed) take() (r reply) {
 		f.bytes -= len(h.Key) + hintOverhead
 	}
 	r.More, r.Lost, f.lost = len(f.queue) > 0, f.lost, false
+	f.due = r.More
 	return r
 }
 
@@ -180,6 +207,7 @@ func (s *source) serve(ctx context.Context, req *request) (reply, error) {
 	if req.Open {
 		f := &feed{id: req.Feed, node: req.Node, wake: make(chan struct{}, 1), hints: map[string]*hint{}}
 		f.scopes.Store(&scopes)
+		f.delay = time.AfterFunc(backupDelay, f.flush)
 		f.expiry = time.AfterFunc(lease, func() { s.replace(func(old *feed) bool { return old == f }, nil) })
 		s.replace(func(old *feed) bool { return old.node == req.Node }, f)
 		return reply{}, nil
@@ -200,13 +228,13 @@ func (s *source) poll(ctx context.Context, f *feed) (reply, error) {
 	timeout := time.NewTimer(pollWait)
 	defer timeout.Stop()
 	for {
-		if r := f.take(); len(r.Hints) > 0 || r.Lost {
+		if r := f.take(false); len(r.Hints) > 0 || r.Lost {
 			return r, nil
 		}
 		select {
 		case <-f.wake:
 		case <-timeout.C:
-			return f.take(), nil
+			return f.take(true), nil
 		case <-s.stopped:
 			return reply{}, ErrStopped
 		case <-ctx.Done():

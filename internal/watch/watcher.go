@@ -77,6 +77,7 @@ type Watcher struct {
 type scan struct {
 	req       node.ListRequest
 	silent    bool // it only looks for TTLs
+	initial   bool // the client has asked for the current state
 	announced bool
 	listed    bool
 	keys      []string // listed, but not yet read
@@ -103,6 +104,7 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 	if w.restart(opts.Cursor); !opts.Resume {
 		w.cursor, w.scan = w.started, w.newScan(0, true)
 	}
+	w.scan.initial = opts.Cursor == 0
 	for generation := s.generation; w.err == nil && !s.subscribed(generation); {
 		changed := s.changed
 		h.mu.Unlock()
@@ -244,11 +246,14 @@ func (w *Watcher) step(dst []Event, heartbeat bool) (events []Event, list *scan)
 		return dst, nil
 	}
 	if sc != nil && !sc.announced {
-		sc.announced = true
+		if sc.announced = true; !sc.initial {
+			w.s.hub.stats.Resyncs++
+		}
 		signal(w.wake)
 		return append(dst, Event{Kind: client.EventResync}), nil
 	}
 	events = w.drain(dst)
+	w.s.hub.stats.Events += int64(len(events) - len(dst))
 	switch {
 	case w.fetching > 0:
 	case len(w.queue) > 0:

@@ -41,6 +41,10 @@ func (*single) Enabled() error                           { return nil }
 func (*single) Name() string                             { return "n" }
 func (*single) Now() int64                               { return time.Now().UnixMilli() }
 
+func (*single) HasReplica(_ string, key []byte) bool {
+	return strings.HasPrefix(string(key), "replicated")
+}
+
 func (n *single) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -163,11 +167,25 @@ func TestParseNotifyFlags(t *testing.T) {
 	}
 }
 
-// BenchmarkAppliedWithoutWatchers is what watches add to each write while nobody watches.
-func BenchmarkAppliedWithoutWatchers(b *testing.B) {
-	var observer node.WatchLayer = New()
-	entries, applied := make([]kv.Entry, 1), make([]kv.Applied, 1)
-	for b.Loop() {
-		observer.Applied(entries, applied)
-	}
+func TestBackupHintsShareAPoll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newSingle(t)
+		if _, err := n.hub.source.serve(t.Context(), &request{Node: "other", Open: true, Scopes: []wireScope{{Prefix: true}}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, step := range []struct {
+			keys []string
+			wait time.Duration
+		}{{[]string{"replicated1", "replicated2"}, backupDelay}, {[]string{"replicated1", "elsewhere"}, 0}, {[]string{"replicated1"}, backupDelay}} {
+			for _, key := range step.keys {
+				n.hub.Applied([]kv.Entry{n.entry(key, nil)}, make([]kv.Applied, 1))
+			}
+			began := time.Now()
+			r, err := n.hub.source.serve(t.Context(), &request{Node: "other"})
+			if waited := time.Since(began); err != nil || len(r.Hints) != len(step.keys) || waited != step.wait {
+				t.Errorf("%q: %d hints after %v, %v; want all after %v", step.keys, len(r.Hints), waited, err, step.wait)
+			}
+		}
+	})
 }
