@@ -79,28 +79,62 @@ func connectWatches(c *cluster, node int) (watchClient, error) {
 	return etcdWatches{to}, err
 }
 
+// watchRow is a system, and the number of clients that its watchers share.
+type watchRow struct {
+	name    string
+	cluster *cluster
+	clients int
+
+	delays [2]samples // with a key each, and on one key
+	cpu    [2]time.Duration
+}
+
 // watches measures the time from the start of a write until each of its watchers has the value.
+// The rows take turns. A ThunderDB watch always has its own connection, as watchers in separate
+// processes do; etcd's client can also share one.
 func (r *report) watches(ctx context.Context) error {
-	r.table("Write to event with 1,000 watchers (ms)", "a key each, p50", "p99", "all on one key, p50", "p99")
-	for _, sys := range []*system{thunderdb(r.program, "RF=3, disk", 3, 3, true), etcd()} {
+	var rows []*watchRow
+	all := []*system{thunderdb(r.program, "RF=3, disk", 3, 3, true), etcd()}
+	if r.before != "" {
+		all = append(all, thunderdb(r.before, "RF=3, disk, before", 3, 3, true))
+	}
+	for _, sys := range all {
 		if _, err := sys.version(); err != nil {
 			continue
 		}
-		if err := r.watchRow(ctx, sys); err != nil {
+		c, err := sys.open(ctx)
+		if err != nil {
 			return fmt.Errorf("%s: %w", sys.name, err)
 		}
+		defer c.close()
+		if rows = append(rows, &watchRow{name: sys.name + ", a connection each", cluster: c, clients: watchers}); !c.ours() {
+			rows = append(rows, &watchRow{name: fmt.Sprintf("%s, %d shared connections", sys.name, etcdConnections), cluster: c, clients: etcdConnections})
+		}
+	}
+	for range r.rounds {
+		for _, row := range rows {
+			if err := row.measure(ctx, r.each); err != nil {
+				return fmt.Errorf("%s: %w", row.name, err)
+			}
+		}
+	}
+	const cpu = "server CPU per event (µs)"
+	r.table("Write to event with 1,000 watchers (ms)", "a key each, p50", "p99", cpu, "all on one key, p50", "p99", cpu)
+	for _, row := range rows {
+		r.printf("| %s |", row.name)
+		for i, delays := range row.delays {
+			r.printf(" %.2f | %.2f | %.1f |", delays.quantile(0.5), delays.quantile(0.99), row.cpu[i].Seconds()*1e6/float64(len(delays)))
+		}
+		r.printf("\n")
 	}
 	return nil
 }
 
-func (r *report) watchRow(ctx context.Context, sys *system) error {
-	c, err := sys.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	var clients []watchClient
-	for i := range etcdConnections {
+// measure adds one round to the row.
+func (row *watchRow) measure(ctx context.Context, length time.Duration) error {
+	c := row.cluster
+	var clients []watchClient // the writers, and then those of the watchers
+	for i := range etcdConnections + row.clients {
 		to, err := connectWatches(c, i%c.nodes)
 		if err != nil {
 			return err
@@ -108,20 +142,26 @@ func (r *report) watchRow(ctx context.Context, sys *system) error {
 		defer to.close()
 		clients = append(clients, to)
 	}
-	r.printf("| %s |", sys.name)
-	for _, keys := range []int{watchers, 1} {
-		delays, err := watchDelays(ctx, clients, keys, time.Duration(r.rounds)*r.each)
+	for i, keys := range []int{watchers, 1} {
+		run := watchRun{cluster: c, writers: clients[:etcdConnections], readers: clients[etcdConnections:], keys: keys}
+		delays, cpu, err := run.measure(ctx, length)
 		if err != nil {
 			return err
 		}
-		r.printf(" %.2f | %.2f |", delays.quantile(0.5), delays.quantile(0.99))
+		row.delays[i], row.cpu[i] = append(row.delays[i], delays...), row.cpu[i]+cpu
 	}
-	r.printf("\n")
 	return nil
 }
 
-// watchDelays spreads watchers over keys and nodes. It writes one key at a time, and waits for all its events.
-func watchDelays(ctx context.Context, clients []watchClient, keys int, length time.Duration) (delays samples, err error) {
+// watchRun spreads watchers over keys and nodes.
+type watchRun struct {
+	cluster          *cluster
+	writers, readers []watchClient
+	keys             int
+}
+
+// measure writes one key at a time, and waits for all its events. cpu includes the writes.
+func (w *watchRun) measure(ctx context.Context, length time.Duration) (delays samples, cpu time.Duration, err error) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -150,17 +190,23 @@ func watchDelays(ctx context.Context, clients []watchClient, keys int, length ti
 		}
 		return took
 	}
-	key := func(i int) string { return fmt.Sprintf("watch/%d/%d", keys, i%keys) }
+	key := func(i int) string { return fmt.Sprintf("watch/%d/%d", w.keys, i%w.keys) }
 	for i := range watchers {
-		running.Go(func() { cancel(clients[i%len(clients)].watch(ctx, key(i), sync.OnceFunc(func() { got("") }), got)) })
+		running.Go(func() { cancel(w.readers[i%len(w.readers)].watch(ctx, key(i), sync.OnceFunc(func() { got("") }), got)) })
 	}
 	await("", watchers, time.Now())
-	for i, end := 0, time.Now().Add(length); ctx.Err() == nil && (i == 0 || time.Now().Before(end)); i++ {
-		value, began := strconv.Itoa(i), time.Now()
-		if err := clients[i/7%len(clients)].put(ctx, key(i), value); err != nil { // not always the watcher's node
-			return nil, err
-		}
-		delays = append(delays, await(value, watchers/keys, began)...)
+	before, _, err := w.cluster.usage()
+	if err != nil {
+		return nil, 0, err
 	}
-	return delays, context.Cause(ctx)
+	for i, end := 0, time.Now().Add(length); ctx.Err() == nil && (i == 0 || time.Now().Before(end)); i++ {
+		began := time.Now()
+		value := strconv.FormatInt(began.UnixNano(), 10) // unlike that of an earlier round
+		if err := w.writers[i/7%len(w.writers)].put(ctx, key(i), value); err != nil { // not always the watcher's node
+			return nil, 0, err
+		}
+		delays = append(delays, await(value, watchers/w.keys, began)...)
+	}
+	after, _, err := w.cluster.usage()
+	return delays, after - before, errors.Join(err, context.Cause(ctx))
 }
