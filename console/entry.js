@@ -38,12 +38,20 @@ export async function follow() {
   const newer = byId("newer");
   byId("facts").replaceChildren(...list(describe()));
   const newest = await where(key, byId("where"));
-  newer.hidden = !newest || newest.version <= etag.replaceAll('"', "");
+  newer.hidden = !newest || newest.version <= etag.replaceAll('"', "") || (await isCurrent(key, etag));
   put(newer, newest?.state, () => [
     newest.state === "live" ? "A newer version exists. " : `This key is now ${newest.state}. `,
     el("button", { click: async () => (await mayLeave()) && open(key) }, "Reload"),
   ]);
 }
+
+/**
+ * Replicas store a key that a transaction has used under a higher version than its ETag.
+ * @param {string} key
+ * @param {string} etag
+ */
+const isCurrent = (key, etag) =>
+  ask(`v1/kv/${locate(key)}`, { method: "HEAD" }).then((answer) => facts(answer).etag === etag, () => false);
 
 export function close() {
   entry = null;

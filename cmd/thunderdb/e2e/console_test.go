@@ -123,6 +123,7 @@ func TestConsole(t *testing.T) {
 	s.see("#range-status", "Deleted 2 keys")
 	s.see("#page", "No keys are in this range")
 
+	followChanges(s, nodes[1], token, evil)
 	editCollections(s, nodes[1], token, evil)
 
 	nodes[2].kill()
