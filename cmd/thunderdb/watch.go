@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"unicode/utf16"
 
 	"github.com/spf13/cobra"
 
@@ -44,6 +46,9 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 		}
 		defer c.Close()
 		for e, err := range c.Watch(cmd.Context(), opts) {
+			if err != nil && cmd.Context().Err() != nil && limit <= 0 {
+				return nil // an interrupt is the normal end
+			}
 			if err == nil {
 				err = printEvent(cmd.OutOrStdout(), &e, asJSON())
 			}
@@ -71,7 +76,7 @@ func printEvent(w io.Writer, e *client.Event, asJSON bool) (err error) {
 	case e.Kind != client.EventPut:
 		_, err = fmt.Fprintln(w, e.Kind)
 	case e.Elements != nil:
-		_, err = fmt.Fprintf(w, "put %q %s %s\n", e.RawKey(), e.Type, e.Elements)
+		_, err = fmt.Fprintf(w, "put %q %s %s\n", e.RawKey(), e.Type, printableJSON(e.Elements))
 	case e.Type != "":
 		_, err = fmt.Fprintf(w, "put %q %s\n", e.RawKey(), e.Type)
 	case e.Value == nil && e.ValueB64 == nil:
@@ -80,4 +85,18 @@ func printEvent(w io.Writer, e *client.Event, asJSON bool) (err error) {
 		_, err = fmt.Fprintf(w, "put %q %q\n", e.RawKey(), e.RawValue())
 	}
 	return err
+}
+
+// printableJSON escapes the control characters that JSON allows in strings, but a terminal may obey.
+func printableJSON(doc []byte) (text []byte) {
+	for _, r := range string(doc) {
+		if strconv.IsPrint(r) {
+			text = append(text, string(r)...)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			text = fmt.Appendf(text, `\u%04x`, unit)
+		}
+	}
+	return text
 }
