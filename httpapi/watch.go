@@ -73,9 +73,15 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(s.stopping, func() { cancel(watch.ErrStopped) })()
-	watcher, err := watch.Of(s.node).Watch(ctx, opts)
+	hub := watch.Of(s.node)
+	if hub == nil { // a node that is opening its store has none yet, and its clients must retry
+		if err := s.node.Ready(); err != nil {
+			return err
+		}
+	}
+	watcher, err := hub.Watch(ctx, opts)
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer watcher.Close()
 	out := eventStream{server: s, w: w, values: !asked.NoValues, checked: time.Now()}

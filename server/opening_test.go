@@ -36,7 +36,7 @@ func TestWhileOpening(t *testing.T) {
 	err = i.whileOpening(t.Context(), func() error {
 		for path, want := range map[string]int{
 			"/livez": 200, "/readyz": 503, "/v1/kv/k": 503, "/v1/keys": 503, "/v1/cluster": 200, "/v1/ring": 503, "/startupz": 503,
-			"/v1/explain/k": 503, "/snapshot": 503, "/get/k": 503, "/ping": 200, "/metrics": 200,
+			"/v1/explain/k": 503, "/snapshot": 503, "/get/k": 503, "/ping": 200, "/metrics": 200, "/v1/watch": 503,
 		} {
 			resp, err := http.Get(base + path)
 			if err != nil {
