@@ -22,6 +22,7 @@ func TestInadmissibleCommandsChangeNothing(t *testing.T) {
 	for _, test := range []struct{ addr, line, want string }{
 		{mixed, "HSET a f v", "upgrade n3"},
 		{mixed, "PFADD b x", "upgrade n3"},
+		{mixed, "RESTORE a 0 \x01list", "upgrade n3"},
 		{mixed, "LLEN a", "upgrade n3"},
 		{mixed, "RPOPLPUSH a b", "upgrade n3"},
 		{mixed, "BLPOP a 1", "upgrade n3"},

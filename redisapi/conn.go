@@ -128,7 +128,7 @@ func (c *conn) receive(args [][]byte, err error) {
 		r, err = c.s.commands.Find(args)
 	}
 	if err == nil && r.data != nil && !c.in.Unauthenticated {
-		err = r.data.Admit(c.s.node)
+		err = r.data.Admit(c.s.node, args)
 	}
 	switch {
 	case c.tx != nil && (err != nil || r.flags&notQueued == 0):

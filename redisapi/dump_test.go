@@ -37,3 +37,37 @@ func TestValuesMoveToAndFromRedis(t *testing.T) {
 		}
 	}
 }
+
+// Collections in pages can be dumped and restored directly, in a transaction and in a script.
+func TestDumpAndRestoreOfCollections(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 1<<10), Config{Value: 2 << 10}))
+	for fill, read := range map[string]string{
+		"'RPUSH', 'k', i": "LRANGE k 0 -1", "'SADD', 'k', i": "SORT k", "'HSET', 'k', i, i": "HMGET k 1 300",
+		"'ZADD', 'k', -i, i": "ZRANGE k 0 -1 WITHSCORES", "'XADD', 'k', i, 'f', i": "XRANGE k - +",
+	} {
+		for _, size := range []string{"3", "600"} { // the larger payloads exceed the limit of a value
+			c.do(t, "EVAL", "redis.call('DEL', 'k'); for i = 1, ARGV[1] do redis.call("+fill+") end", "1", "k", size)
+			want := c.do(t, strings.Fields(read)...)
+			_, payload, _ := strings.Cut(strings.TrimSuffix(c.do(t, "DUMP", "k"), "\r\n"), "\r\n")
+			for _, commands := range [][][]string{
+				{{"DEL", "k"}, {"RESTORE", "k", "0", payload}},
+				{{"RESTORE", "k", "0", payload, "REPLACE"}},
+				{{"DEL", "k"}, {"MULTI"}, {"RESTORE", "k", "0", payload}, {"EXEC"}},
+				{{"MULTI"}, {"DEL", "k", "other"}, {"RESTORE", "k", "0", payload}, {"EXEC"}},
+				{{"EVAL", "return redis.call('RESTORE', 'k', 0, redis.call('DUMP', 'k'), 'REPLACE')", "1", "k"}},
+			} {
+				var reply string
+				for _, args := range commands {
+					reply = c.do(t, args...)
+				}
+				if got := c.do(t, strings.Fields(read)...); got != want || !strings.HasSuffix(reply, "+OK\r\n") {
+					t.Errorf("%s elements, %.20q: got %q, then %s gives %.60q, want %.60q", size, commands, reply, read, got, want)
+				}
+			}
+		}
+	}
+	if got := c.do(t, "RESTORE", "k", strings.Repeat("1", 3<<10), "payload"); !strings.Contains(got, "maximum allowed size") {
+		t.Errorf("another large argument: got %q", got)
+	}
+}

@@ -124,8 +124,9 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	}
 	s := &Server{
 		cfg: cfg, node: n, logger: logger, commands: newTable(), metrics: newMetrics(), started: time.Now(), timeout: requestTimeout,
-		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value)}, memory: clientmem.New(cfg.Memory, requestTimeout),
-		stats: stats{errors: map[string]int64{}},
+		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value), Exempt: command.IsPayload},
+		memory: clientmem.New(cfg.Memory, requestTimeout),
+		stats:  stats{errors: map[string]int64{}},
 	}
 	s.scripts, s.transactions = command.ScriptsOf(n, cfg.Now), txn.Of(n)
 	flags, _ := keywatch.ParseNotifyFlags(cfg.NotifyKeyspaceEvents)

@@ -51,16 +51,15 @@ type callRow struct {
 	Spec
 	data   *Command
 	script *ScriptCommand
-	level  feature.Level
 }
 
 var callable = sync.OnceValue(func() *Index[*callRow] {
 	var rows []*callRow
 	for _, cmd := range All() {
-		rows = append(rows, &callRow{Spec: cmd.Spec, data: &cmd, level: cmd.Level})
+		rows = append(rows, &callRow{Spec: cmd.Spec, data: &cmd})
 	}
 	for _, cmd := range ScriptCommands() {
-		rows = append(rows, &callRow{Spec: cmd.Spec, script: cmd, level: feature.Scripts})
+		rows = append(rows, &callRow{Spec: cmd.Spec, script: cmd})
 	}
 	return new(NewIndex(rows))
 })
@@ -112,7 +111,10 @@ func (c *Caller) find(args [][]byte) (*callRow, error) {
 			return nil, err
 		}
 	}
-	return cmd, feature.Check(c.Node, cmd.level, cmd.Name)
+	if cmd.script != nil {
+		return cmd, feature.Check(c.Node, feature.Scripts, cmd.Name)
+	}
+	return cmd, cmd.data.checkLevel(c.Node, args)
 }
 
 // singleCall remembers what happened to a command's operations, because an error reply keeps only the

@@ -53,7 +53,6 @@ func TestCollectionReplies(t *testing.T) {
 		{"SADD k" + numbered("m#", 129), "OBJECT ENCODING k", "hashtable"},
 		{"ZADD k" + numbered("# m#", 129), "OBJECT ENCODING k", "skiplist"},
 		{"RPUSH k" + numbered("item#", 2000), "OBJECT ENCODING k", "quicklist"},
-		{"SADD k a", "DUMP k", "-ERR DUMP supports only strings"},
 		{"SADD k a", "DELIFEQ k a", "-WRONGTYPE"},
 		{"SADD k a", "SET k v IFEQ a", "-WRONGTYPE"},
 		{"SADD k a", "SORT k BY weight:*", "-" + string(errSortKeys)},

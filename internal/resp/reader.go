@@ -33,6 +33,8 @@ type Limits struct {
 	Args     int // arguments, including the command's name
 	ArgBytes int // size of one argument
 	Bytes    int // size of the request
+	// Exempt, which may be nil, reports whether an argument of the named command may exceed ArgBytes.
+	Exempt func(name []byte, index int) bool
 }
 
 // Reader parses requests: arrays of bulk strings, or inline commands. Arguments point into its
@@ -177,7 +179,7 @@ func (r *Reader) argument() (done bool, err error) {
 			return false, protocolError("unauthenticated bulk length")
 		case r.dropped != nil && r.at+size > r.Bytes:
 			r.skip = size + 2
-		case size > r.ArgBytes:
+		case size > r.ArgBytes && !r.exempt():
 			r.dropped, r.skip = fmt.Errorf("%w: an argument has %d bytes, the limit is %d", ErrTooLarge, size, r.ArgBytes), size+2
 		case r.at+size > r.Bytes:
 			r.dropped, r.skip = fmt.Errorf("%w: the command exceeds the limit of %d bytes; split it", ErrTooLarge, r.Bytes), size+2
@@ -204,6 +206,12 @@ func (r *Reader) argument() (done bool, err error) {
 	r.size = -1
 	r.left--
 	return true, nil
+}
+
+// exempt reports whether ArgBytes does not apply to the next argument.
+func (r *Reader) exempt() bool {
+	return r.Exempt != nil && r.dropped == nil && len(r.ends) > 0 &&
+		r.Exempt(r.buf[r.from+r.ends[0].begin:r.from+r.ends[0].end], len(r.ends))
 }
 
 // head parses a line that says how much follows, and reports whether it has come.

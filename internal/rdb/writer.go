@@ -1,0 +1,102 @@
+package rdb
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/thunderdb/thunderdb/internal/collection"
+)
+
+// spillSize is how much of a value a Writer holds in memory.
+const spillSize = 4 << 20
+
+// Writer writes a file that Redis 7.0 and later load. A collection's length precedes its elements, so
+// large ones pass through a temporary file. After any error the output is incomplete.
+type Writer struct {
+	out   *bufio.Writer
+	sum   *summingWriter
+	db    int
+	value encoder
+	spill *os.File // has the start of the value's body; nil while that fits in memory
+}
+
+type summingWriter struct {
+	out io.Writer
+	sum uint64
+}
+
+// Write implements io.Writer.
+func (w *summingWriter) Write(p []byte) (int, error) {
+	w.sum = checksum(w.sum, p)
+	return w.out.Write(p)
+}
+
+// NewWriter starts a file. The caller must close the Writer.
+func NewWriter(out io.Writer) *Writer {
+	sum := &summingWriter{out: out}
+	w := &Writer{out: bufio.NewWriterSize(sum, bufferSize), sum: sum, db: -1}
+	_, _ = fmt.Fprintf(w.out, "REDIS%04d", streamVersion) // it fits the buffer
+	return w
+}
+
+// Begin starts a value.
+func (w *Writer) Begin(t collection.Type) { w.value = encoder{typ: t, body: w.value.body[:0]} }
+
+// Add appends an element. Those of a stream must be in stored order, and must not change until End.
+func (w *Writer) Add(e collection.Element) (err error) {
+	if err := w.value.add(e); err != nil || len(w.value.body) < spillSize || w.value.typ == collection.String {
+		return err
+	}
+	if w.spill == nil {
+		if w.spill, err = os.CreateTemp("", "thunderdb-export-"); err != nil {
+			return fmt.Errorf("buffer a large collection: %w", err)
+		}
+	}
+	_, err = w.spill.Write(w.value.body)
+	w.value.body = w.value.body[:0]
+	return err
+}
+
+// End writes the value under a key that the file does not have yet. expires is as in [Item].
+func (w *Writer) End(db int, key []byte, expires int64) error {
+	head := w.out.AvailableBuffer()
+	if db != w.db {
+		head, w.db = appendLength(append(head, opSelectDB), uint64(db)), db
+	}
+	if expires != 0 {
+		head = appendMillis(append(head, opExpireMillis), expires)
+	}
+	code, count := w.value.finish()
+	_, err := w.out.Write(append(appendString(append(head, code), key), count...))
+	if err == nil && w.spill != nil {
+		_, err = io.Copy(w.out, io.NewSectionReader(w.spill, 0, 1<<62))
+		err = errors.Join(err, w.Close())
+	}
+	if err == nil {
+		_, err = w.out.Write(w.value.body)
+	}
+	return err
+}
+
+// Finish completes the file.
+func (w *Writer) Finish() error {
+	_ = w.out.WriteByte(opEOF) // Flush returns the error
+	if err := w.out.Flush(); err != nil {
+		return err
+	}
+	_, err := w.sum.out.Write(binary.LittleEndian.AppendUint64(nil, w.sum.sum))
+	return err
+}
+
+// Close removes any temporary file. It does not complete the output.
+func (w *Writer) Close() error {
+	spill := w.spill
+	if w.spill = nil; spill == nil {
+		return nil
+	}
+	return errors.Join(spill.Close(), os.Remove(spill.Name()))
+}
