@@ -34,7 +34,7 @@ const maxBulkLine = 1 << 20
 // If report is not nil, Import calls it with progress, warnings and each rejected record, one
 // call at a time and never after returning.
 //
-// Options: [WithConsistency], [WriteReplicas], [WithCSVLayout], [KeepVersions], and
+// Options: [WithConsistency], [WriteReplicas], [WithCSVLayout], [KeepVersions], [ImportDryRun], and
 // IfNoneMatch("*") to skip keys that exist.
 //
 // Import first requests /livez to detect a reverse proxy. Behind one it sends a series of
@@ -59,11 +59,14 @@ func (c *Client) Import(
 	defer up.abandon()
 
 	r := &request{method: http.MethodPost, path: "/v1/bulk", write: true, stream: true, first: node}
+	if settings.ImportDryRun {
+		r.path += "/check"
+	}
 	r.ask(append(opts[:len(opts):len(opts)], ContentType(string(format))))
 	var err error
 	if proxied {
 		parts := importParts{client: c, request: r, progress: progress, opts: opts, ndjson: format.is(NDJSON)}
-		parts.canPut = parts.ndjson && !settings.KeepVersions
+		parts.canPut = parts.ndjson && !settings.KeepVersions && !settings.ImportDryRun
 		err = parts.run(ctx, up)
 	} else {
 		r.upload = up

@@ -23,6 +23,7 @@ type Settings struct {
 	IfNoneMatch   []string
 	KeepVersions  bool
 	CSVLayout     CSVLayout
+	ImportDryRun  bool
 }
 
 // Consistency is how many replicas of a key must take part in a request.
@@ -74,6 +75,10 @@ func IfNoneMatch(etags ...string) Option {
 // has no trace of the key. It requires IfNoneMatch("*") and the admin permission. Because
 // their versions are old, such records do not appear in an incremental [Client.Changes].
 func KeepVersions() Option { return func(s *Settings) { s.KeepVersions = true } }
+
+// ImportDryRun makes Import store nothing. It reports the records that are malformed, above a limit or
+// not permitted, and counts the others as stored. Nodes that lack this check return [ErrNoRoute].
+func ImportDryRun() Option { return func(s *Settings) { s.ImportDryRun = true } }
 
 // keyRequest returns a request about one key.
 func keyRequest(method, key string, opts []Option) *request {

@@ -20,7 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// bulk serves POST /v1/bulk. It reads records and hands them to the node as
+// bulk serves POST /v1/bulk and bulkCheckPath. It reads records and hands them to the node as
 // fast as that takes them, and answers meanwhile. Nothing is kept but what is
 // under way: a node that is slow slows the reading of the body, and so does a
 // client that does not read its errors, until its time is up.
@@ -38,8 +38,9 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	answer.dry = r.URL.Path == bulkCheckPath
 	if parts, ok := records.(*partsParser); ok {
-		parts.id = r.URL.Query().Get("import")
+		parts.id, parts.dry = r.URL.Query().Get("import"), answer.dry
 	}
 	if err := s.node.Serves(); err != nil {
 		return err
@@ -69,7 +70,11 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	answer.load = s.node.Load(ctx, answer.report)
+	if answer.dry {
+		answer.load = &dryLoad{ctx: ctx, node: s.node, report: answer.report}
+	} else {
+		answer.load = s.node.Load(ctx, answer.report)
+	}
 	loads, loaded := context.WithCancel(ctx)
 	beside.Go(func() { answer.tellProgress(loads) })
 	line, err := s.readRecords(r, records, terms, answer)

@@ -29,6 +29,7 @@ type bulkAnswer struct {
 
 	metrics *metrics
 	counted client.BulkLine // what the metrics have
+	dry     bool            // nothing is stored, so the metrics do not change
 
 	cancel context.CancelFunc // ends the load
 	mu     sync.Mutex         // guards what follows
@@ -87,6 +88,9 @@ func (a *bulkAnswer) progress() client.BulkLine {
 		Failed:   a.load.Failed() + a.bad.Load(),
 		Existing: a.load.Existing(),
 		Read:     a.read.Load(),
+	}
+	if a.dry {
+		return now
 	}
 	a.metrics.stored.Add(float64(now.Stored - a.counted.Stored))
 	a.metrics.failed.Add(float64(now.Failed - a.counted.Failed))

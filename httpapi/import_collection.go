@@ -38,12 +38,22 @@ func parsePiece(part, more []byte) (p piece, err error) {
 	return p, nil
 }
 
+// collectionImport is a [txn.Import], or a stand-in that stores nothing.
+type collectionImport interface {
+	Add(ctx context.Context, e collection.Element) error
+	Suspend(ctx context.Context, part int) error
+	Commit(ctx context.Context, expires int64) kv.Result
+	Discard(ctx context.Context)
+}
+
 // partsParser turns the lines of each large collection into one record. That record's Store reads
 // the further parts, and the next call of next skips any that it has left.
 type partsParser struct {
 	*jsonParser
 	// id is set if the input is one of several requests of an import, and may start or end between parts.
 	id string
+	// dry is set if collections are only checked.
+	dry bool
 
 	key       []byte // of the collection in progress
 	last      piece  // its last line so far
@@ -94,7 +104,10 @@ func (p *partsParser) store(ctx context.Context, cond *kv.Condition) error {
 	if p.last.part > 1 && p.id == "" {
 		return invalid("part %d of the %s does not follow part %d; nothing was stored", p.last.part, p.last.typ, p.last.part-1)
 	}
-	in := txn.Of(p.server.node).Import(p.key, p.last.typ, cond, p.id, max(0, p.last.part-1))
+	var in collectionImport = dryImport{p.last.typ, p.server.limits.Value}
+	if !p.dry {
+		in = txn.Of(p.server.node).Import(p.key, p.last.typ, cond, p.id, max(0, p.last.part-1))
+	}
 	err := addElements(ctx, in, p.last.typ, p.last.doc)
 	for err == nil && p.last.more {
 		if err = p.nextPart(); err == nil {
@@ -121,7 +134,7 @@ func (p *partsParser) store(ctx context.Context, cond *kv.Condition) error {
 }
 
 // addElements adds the elements of a collection's JSON to an import.
-func addElements(ctx context.Context, in *txn.Import, t collection.Type, doc []byte) error {
+func addElements(ctx context.Context, in collectionImport, t collection.Type, doc []byte) error {
 	doc, err := jsonText(doc)
 	if err != nil {
 		return badRequest(err)

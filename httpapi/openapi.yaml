@@ -253,6 +253,25 @@ paths:
             `done`. If that line is missing, the import is incomplete; run it again.
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BulkLine"}}}
         default: {$ref: "#/components/responses/problem"}
+  /v1/bulk/check:
+    post:
+      operationId: checkRecords
+      tags: [many keys]
+      summary: Report what /v1/bulk would reject, and store nothing
+      parameters:
+        - {name: half_duplex, in: query, description: As for /v1/bulk, schema: {type: boolean}}
+        - {name: import, in: query, description: As for /v1/bulk, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          text/plain: {schema: {type: string}, example: "greeting good morning\n"}
+          text/csv: {schema: {type: string}, example: "key,value\ngreeting,good morning\n"}
+          application/x-ndjson: {schema: {$ref: "#/components/schemas/Record"}}
+      responses:
+        "200":
+          description: As for /v1/bulk. `stored` counts the records that would be stored
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BulkLine"}}}
+        default: {$ref: "#/components/responses/problem"}
   /v1/export:
     get:
       operationId: exportRecords

@@ -71,7 +71,7 @@ func TestRights(t *testing.T) {
 	want := map[string]string{
 		"GET /v1/kv/{key}": "read", "HEAD /v1/kv/{key}": "read", "PUT /v1/kv/{key}": "write", "PATCH /v1/kv/{key}": "write",
 		"DELETE /v1/kv/{key}": "write",
-		"GET /v1/keys":        "read", "HEAD /v1/keys": "read", "POST /v1/batch": "read write", "POST /v1/bulk": "write",
+		"GET /v1/keys":        "read", "HEAD /v1/keys": "read", "POST /v1/batch": "read write", "POST /v1/bulk": "write", "POST /v1/bulk/check": "write",
 		"DELETE /v1/keys": "", // needs both read and write, because its cursor reveals a key
 		"GET /v1/export":  "read", "GET /v1/explain/{key}": "read", "HEAD /v1/explain/{key}": "read",
 		"GET /v1/watch":   "read",
@@ -113,7 +113,7 @@ func TestRights(t *testing.T) {
 func TestPrefix(t *testing.T) {
 	t.Parallel()
 	bodies := map[string]string{ // of all routes that take one
-		"/v1/kv/{key}": "x", "/v1/bulk": "other/k x\n", "/v1/command": `["MGET","mine/k","other/k"]`,
+		"/v1/kv/{key}": "x", "/v1/bulk": "other/k x\n", "/v1/bulk/check": "other/k x\n", "/v1/command": `["MGET","mine/k","other/k"]`,
 		"/v1/batch": `[{"op":"get","key":"mine/k"},{"op":"get","key_b64":"b3RoZXIvaw=="}]`,
 		"/v1/txn":   `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
 		"/put":      `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,

@@ -69,6 +69,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/v1/txn", methods: post(rightRead|rightWrite, s.runTxn), judges: true},
 		{path: commandPath, methods: post(rightRead|rightWrite, s.runCommand), judges: true},
 		{path: bulkPath, methods: post(rightWrite, s.bulk), judges: true},
+		{path: bulkCheckPath, methods: post(rightWrite, s.bulk), judges: true},
 		{path: "/v1/export", methods: methods{http.MethodGet: {rightRead, resetIfKilled(s.export)}}, judges: true},
 		{path: "/v1/watch", methods: methods{http.MethodGet: {rightRead, s.watchKeys}}, judges: true},
 		{path: "/v1/explain/{key}", methods: get(rightRead, s.explain)},

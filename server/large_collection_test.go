@@ -149,6 +149,25 @@ func TestImportOfParts(t *testing.T) {
 	}
 }
 
+func TestImportDryRunChecksPartsAndStoresNothing(t *testing.T) {
+	t.Parallel()
+	input := `{"key":"plain","value":"v"}` + "\n" + partLine("k", `["a"]`, 1, true) + partLine("k", `["b"]`, 2, false) +
+		partLine("wide", `["a"]`, 1, true) + partLine("wide", `["`+strings.Repeat("x", 1<<20+1)+`"]`, 2, false) + partLine("cut", `["a"]`, 1, true)
+	s := run(t, Config{})
+	for name, addr := range map[string]string{"direct": s.HTTPAddr(), "proxied": oneLineProxy(t, s)} {
+		problems := ""
+		totals, err := httpClient(t, addr).Import(t.Context(), client.NDJSON, strings.NewReader(input),
+			func(l client.BulkLine) { problems += l.Error }, client.ImportDryRun())
+		if err != nil || totals != (client.BulkLine{Read: 4, Stored: 2, Failed: 2, Done: true}) ||
+			!strings.Contains(problems, "above the limit") || !strings.Contains(problems, "truncated") {
+			t.Errorf("%s: got %+v, %q, %v", name, totals, problems, err)
+		}
+	}
+	for record, err := range httpClient(t, s.HTTPAddr()).Export(t.Context(), "") {
+		t.Errorf("stored %q, %v", record.RawKey(), err)
+	}
+}
+
 func TestSeedWithLargeCollection(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{})
