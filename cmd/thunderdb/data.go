@@ -47,6 +47,9 @@ func loadFile(ctx context.Context, s *server.Server, path string, report func(in
 		if err != nil {
 			return server.Records{}, err
 		}
+		if in.format == formatRDB {
+			return server.Records{}, errors.Join(errors.New("--data does not read RDB files; use thunderdb import"), in.Close())
+		}
 		return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
 	}})
 }

@@ -3,33 +3,85 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 func newExportCommand() *cobra.Command {
-	return &cobra.Command{
+	format := &choice{words: []string{"ndjson", "rdb"}}
+	var file string
+	cmd := &cobra.Command{
 		Use:        "export [PREFIX]",
 		SuggestFor: []string{"dump"},
-		Short:      "Export records to standard output as NDJSON",
+		Short:      "Export records as NDJSON, or as an RDB file for Redis",
 		Long: `Export writes every key that starts with PREFIX as one JSON object per line, with
 its value, content type and expiry. Import reads this format. If the export is
-interrupted, the exit code is 1 and the output is incomplete.`,
+interrupted, the exit code is 1 and the output is incomplete.
+
+The rdb format is a snapshot that Redis 7.0 and later and Valkey load. It has all
+databases, types and expiry times, but no content types.`,
 		Example: `  thunderdb export > backup.ndjson
-  thunderdb export session/ | zstd > sessions.ndjson.zst`,
+  thunderdb export session/ | zstd > sessions.ndjson.zst
+  thunderdb export --file dump.rdb`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			base, packing := splitPacking(file)
+			write := export
+			switch asRDB := formatOf(base, format.value) == formatRDB; {
+			case packing != "":
+				return usageError{fmt.Errorf("--file does not compress; pipe the output through gzip or zstd for a %s file", packing)}
+			case asRDB && file == "" && isTerminal(cmd.OutOrStdout()):
+				return usageError{errors.New("the rdb format is binary; redirect the output, or use --file")}
+			case asRDB:
+				write = exportRDB
+			case format.value == "" && strings.HasSuffix(prefixOf(args), ".rdb"):
+				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is taken as a key prefix; to write a file, use --file\n", args[0])
+			}
 			c, err := newClient(cmd, client.Options{})
 			if err != nil {
 				return err
 			}
 			defer c.Close()
-			return export(cmd.Context(), c, prefixOf(args), cmd.OutOrStdout(), cmd.ErrOrStderr())
+			to := func(out io.Writer) error { return write(cmd.Context(), c, prefixOf(args), out, cmd.ErrOrStderr()) }
+			if file == "" || file == "-" {
+				return to(cmd.OutOrStdout())
+			}
+			return replaceFile(file, to)
 		},
 	}
+	cmd.Flags().Var(format, "output-format", "output format, also spelled --format (default: rdb for a --file named *.rdb, otherwise ndjson)")
+	// As a flag of its own, --format would read THUNDERDB_FORMAT, which is set for import.
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "format" {
+			name = "output-format"
+		}
+		return pflag.NormalizedName(name)
+	})
+	cmd.Flags().StringVar(&file, "file", "", "write to `FILE` instead of standard output, and replace it only if the export is complete")
+	return cmd
+}
+
+// exportRDB is like export, in Redis's format.
+func exportRDB(ctx context.Context, c *client.Client, prefix string, out, stderr io.Writer) error {
+	size := int64(-1)
+	if isTerminal(stderr) {
+		size = expected(ctx, c, prefix)
+	}
+	bar := newProgress(stderr, size)
+	defer bar.finish()
+	totals, err := migrate.Export(c.Export(ctx, prefix), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
+	if err == nil && totals.Typed > 0 {
+		bar.message(fmt.Sprintf("warning: RDB has no content types; dropped those of %d of %d keys", totals.Typed, totals.Keys))
+	}
+	return err
 }
 
 // export writes the records to out, showing the progress on stderr unless it

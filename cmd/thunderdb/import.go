@@ -11,69 +11,118 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/migrate"
 )
 
 func newImportCommand() *cobra.Command {
-	format := &choice{words: []string{"text", "csv", "ndjson"}}
+	format := &choice{words: []string{"text", "csv", "ndjson", "rdb"}}
 	cmd := &cobra.Command{
-		Use:        "import FILE or -",
-		SuggestFor: []string{"load"},
-		Short:      "Import records from a file, or from standard input with -",
+		Use:        "import FILE, - or redis://HOST",
+		SuggestFor: []string{"load", "migrate"},
+		Short:      "Import records from a file, standard input or a Redis server",
 		Long: `Import streams records into the cluster, overwriting keys that exist. The format
 comes from --format or from the file extension:
 
   .csv .tsv              a table with a key column and a value column
   .ndjson .jsonl .json   {"key":...,"value":...} objects, as export writes them;
                          they may also be indented or in an array
+  .rdb                   a Redis or Valkey snapshot; also detected by content
   anything else          text: a key, a space or tab, and a value on each line
 
-Input must be UTF-8, or UTF-16 with a byte order mark. It may be compressed with
-gzip or zstd.
+Text must be UTF-8, or UTF-16 with a byte order mark. Any file may be compressed
+with gzip or zstd.
 
-Rejected lines are listed on standard error and the import continues. The exit
-code is 1 if any line was rejected.`,
+redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS, copies a
+running Redis server or Cluster. The password can also be in REDISCLI_AUTH.
+
+Rejected lines and keys are listed on standard error and the import continues.
+The exit code is 1 if any was rejected.`,
 		Example: `  thunderdb import pairs.txt
   thunderdb import users.csv.zst --key-column id --value-column email
+  thunderdb import dump.rdb --dry-run
+  thunderdb import redis://old:6379
   thunderdb export --addr old:8080 | thunderdb import - --format ndjson`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
 	}
 	cmd.Flags().Var(format, "format", "input format (default: from the file extension)")
 	readLayout := addLayoutFlags(cmd.Flags())
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		layout, err := readLayout()
-		if err != nil {
+	sourceTLS := addSourceTLSFlags(cmd.Flags())
+	var i importer
+	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "report what the cluster would reject, and store nothing")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if i.layout, err = readLayout(); err != nil {
 			return usageError{err}
 		}
-		if layout != (client.CSVLayout{}) {
-			if base, _ := splitPacking(args[0]); format.value == "text" || formatOf(base, format.value) == client.NDJSON {
-				return usageError{errors.New("the header, column and delimiter flags apply only to --format csv")}
-			}
-			format.value = "csv"
-		}
-		c, err := newClient(cmd, client.Options{})
+		source, err := i.source(args[0], format.value, *sourceTLS, cmd.InOrStdin())
 		if err != nil {
 			return err
 		}
-		defer c.Close()
-		in, err := openInput(args[0], format.value, cmd.InOrStdin())
-		if err != nil {
+		if i.client, err = newClient(cmd, client.Options{}); err != nil {
 			return err
 		}
-		began := time.Now()
-		totals, err := importFrom(cmd.Context(), c, in, layout, cmd.ErrOrStderr())
-		err = errors.Join(err, in.Close())
-		return reportImport(cmd.OutOrStdout(), totals, time.Since(began), err)
+		defer i.client.Close()
+		i.stdout, i.stderr, i.began = cmd.OutOrStdout(), cmd.ErrOrStderr(), time.Now()
+		return source(cmd.Context())
 	}
 	return cmd
 }
 
-// importFrom loads in, showing bad lines and the progress on stderr.
-func importFrom(ctx context.Context, c *client.Client, in *input, layout client.CSVLayout, stderr io.Writer) (client.BulkLine, error) {
+// importer is one run of import.
+type importer struct {
+	client         *client.Client
+	layout         client.CSVLayout
+	dryRun         bool
+	stdout, stderr io.Writer
+	began          time.Time
+}
+
+// source checks that the flags apply to a source, and returns the function that imports it.
+func (i *importer) source(name, format string, tls certs.Files, stdin io.Reader) (func(context.Context) error, error) {
+	hasLayout := i.layout != (client.CSVLayout{})
+	switch base, _ := splitPacking(name); {
+	case migrate.IsURL(name) && (hasLayout || format != "" && format != "rdb"):
+		return nil, usageError{errors.New("--format and the CSV flags do not apply to a Redis server")}
+	case migrate.IsURL(name):
+		redis, err := parseRedisSource(name, tls)
+		return func(ctx context.Context) error { return i.fromRedis(ctx, redis) }, err
+	case tls != (certs.Files{}):
+		return nil, errSourceTLS
+	case !hasLayout:
+	case format == "text", formatOf(base, format) == client.NDJSON, formatOf(base, format) == formatRDB:
+		return nil, usageError{errors.New("the header, column and delimiter flags apply only to --format csv")}
+	default:
+		format = "csv"
+	}
+	return func(ctx context.Context) error {
+		in, err := openInput(name, format, stdin)
+		if err != nil {
+			return err
+		}
+		if in.format == formatRDB {
+			err = i.fromRDB(ctx, name, in)
+		} else {
+			err = i.fromText(ctx, in)
+		}
+		return errors.Join(err, in.Close())
+	}, nil
+}
+
+func (i *importer) options() []client.Option {
+	if i.dryRun {
+		return []client.Option{client.ImportDryRun()}
+	}
+	return nil
+}
+
+// fromText loads in, showing bad lines and the progress on stderr.
+func (i *importer) fromText(ctx context.Context, in *input) error {
 	// The bar measures the file, for only of that the end is known.
-	bar := newProgress(stderr, in.size)
+	bar := newProgress(i.stderr, in.size)
+	layout := i.layout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
-	totals, err := c.Import(ctx, in.format, in, func(l client.BulkLine) {
+	totals, err := i.client.Import(ctx, in.format, in, func(l client.BulkLine) {
 		switch {
 		case l.Line > 0:
 			bar.message(fmt.Sprintf("%s %d: %s", in.unit, l.Line, l.Error))
@@ -84,23 +133,32 @@ func importFrom(ctx context.Context, c *client.Client, in *input, layout client.
 		default:
 			bar.update(in.read.Load(), l.Stored, l.Failed)
 		}
-	}, client.WithCSVLayout(layout))
+	}, append(i.options(), client.WithCSVLayout(layout))...)
 	bar.finish()
-	return totals, err
+	return i.report(totals, err)
 }
 
-// reportImport prints what was loaded, and returns err, or an error where not
+// report prints what was loaded, and returns err, or an error where not
 // all of it was stored.
-func reportImport(stdout io.Writer, totals client.BulkLine, took time.Duration, err error) error {
+func (i *importer) report(totals client.BulkLine, err error) error {
+	if i.dryRun && errors.Is(err, client.ErrNoRoute) {
+		return fmt.Errorf("the node is too old for --dry-run; upgrade it: %w", err)
+	}
 	if err != nil && totals.Read == 0 {
 		return err // it has not begun
 	}
-	if _, printErr := fmt.Fprintf(stdout, "%d read, %d stored, %d failed in %.2f s, %s records/s\n",
-		totals.Read, totals.Stored, totals.Failed, took.Seconds(), perSecond(totals.Stored, took)); printErr != nil {
+	took, notStored := time.Since(i.began), "were not stored"
+	summary := fmt.Sprintf("%d read, %d stored, %d failed in %.2f s, %s records/s",
+		totals.Read, totals.Stored, totals.Failed, took.Seconds(), perSecond(totals.Stored, took))
+	if i.dryRun {
+		summary = fmt.Sprintf("dry run: %d read, %d can be stored, %d cannot", totals.Read, totals.Stored, totals.Failed)
+		notStored = "cannot be stored"
+	}
+	if _, printErr := fmt.Fprintln(i.stdout, summary); printErr != nil {
 		return errors.Join(err, printErr)
 	}
 	if err == nil && totals.Failed > 0 {
-		return fmt.Errorf("%d of %d records were not stored", totals.Failed, totals.Read)
+		return fmt.Errorf("%d of %d records %s", totals.Failed, totals.Read, notStored)
 	}
 	return err
 }

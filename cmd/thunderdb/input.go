@@ -32,7 +32,7 @@ type input struct {
 }
 
 // openInput opens the file called name, or stdin where it is "-". Format is
-// text, csv or ndjson, or "" for what the name says.
+// text, csv, ndjson or rdb, or "" for what the name says.
 func openInput(name, format string, stdin io.Reader) (*input, error) {
 	in := &input{size: -1, unit: "line"}
 	raw := stdin
@@ -52,7 +52,19 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	if err := in.unpack(raw, packing); err != nil {
 		return nil, errors.Join(fmt.Errorf("decompress %s: %w", name, err), in.Close())
 	}
-	if err := in.check(name, format == "" && in.format == client.Text); err != nil {
+	r := bufio.NewReader(in.Reader)
+	in.Reader = r
+	isRDB, err := sniffRedis(r, name)
+	switch {
+	case err != nil && format != "text":
+	case isRDB && format != "" && format != "rdb":
+		err = usageError{fmt.Errorf("%s is a Redis RDB file, to which --format %s and the CSV flags do not apply", name, format)}
+	case isRDB, in.format == formatRDB:
+		in.format = formatRDB
+	default:
+		err = in.check(name, format == "" && in.format == client.Text)
+	}
+	if err != nil {
 		return nil, errors.Join(err, in.Close())
 	}
 	return in, nil
@@ -182,6 +194,8 @@ func formatOf(name, word string) client.Format {
 		return client.CSV
 	case "ndjson", "jsonl", "json":
 		return client.NDJSON
+	case "rdb":
+		return formatRDB
 	}
 	return client.Text
 }

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/migrate"
+	"github.com/thunderdb/thunderdb/internal/rdb"
+)
+
+// formatRDB is the format of an input that package migrate converts. No node accepts it.
+const formatRDB client.Format = "application/x-redis-rdb"
+
+// sniffRedis reports whether the input is an RDB file. It returns an error for Redis's other files.
+func sniffRedis(r *bufio.Reader, name string) (bool, error) {
+	const aofStart, manifestStart = "*2\r\n$6\r\nSELECT\r\n", "file appendonly.aof."
+	// Peek at more only after a match, because a pipe may be slow. The next Read returns any error again.
+	startsWith := func(text string) bool {
+		for n := 1; n <= len(text); n++ {
+			if head, _ := r.Peek(n); string(head) != text[:n] {
+				return false
+			}
+		}
+		return true
+	}
+	if startsWith("REDIS") || startsWith("VALKEY") {
+		head, _ := r.Peek(rdb.SniffSize)
+		return rdb.IsFile(head), nil
+	}
+	if startsWith(aofStart) || startsWith(manifestStart) {
+		return false, fmt.Errorf("%s is part of a Redis append-only file (AOF); import the running server, or an RDB file from redis-cli --rdb", name)
+	}
+	return false, nil
+}
+
+// addSourceTLSFlags defines the flags for a rediss:// source.
+func addSourceTLSFlags(f *pflag.FlagSet) *certs.Files {
+	var files certs.Files
+	f.StringVar(&files.CA, "source-ca", "", "`FILE` of the CA certificates of a rediss:// source (default: the system's)")
+	f.StringVar(&files.Cert, "source-cert", "", "`FILE` of a client certificate for a rediss:// source")
+	f.StringVar(&files.Key, "source-key", "", "`FILE` of the private key of --source-cert")
+	return &files
+}
+
+var errSourceTLS = usageError{errors.New("--source-ca, --source-cert and --source-key apply only to a rediss:// source")}
+
+func parseRedisSource(url string, files certs.Files) (*migrate.Redis, error) {
+	source, err := migrate.ParseURL(url)
+	switch {
+	case err != nil:
+		return nil, usageError{err}
+	case source.TLS == nil && files != (certs.Files{}):
+		return nil, errSourceTLS
+	case (files.Cert == "") != (files.Key == ""):
+		return nil, usageError{errors.New("--source-cert and --source-key must be given together")}
+	}
+	source.Password = cmp.Or(source.Password, os.Getenv("REDISCLI_AUTH"))
+	if files.CA != "" {
+		if source.TLS.RootCAs, err = files.ReadCA(); err != nil {
+			return nil, fmt.Errorf("--source-ca: %w", err)
+		}
+	}
+	if files.Cert != "" {
+		pair, err := files.ReadPair()
+		if err != nil {
+			return nil, fmt.Errorf("--source-cert and --source-key: %w", err)
+		}
+		source.TLS.Certificates = append(source.TLS.Certificates, pair)
+	}
+	return source, nil
+}
+
+// fromRedis imports the keys of a running server.
+func (i *importer) fromRedis(ctx context.Context, source *migrate.Redis) error {
+	inventory, err := source.Inventory(ctx)
+	if err != nil {
+		return err
+	}
+	return i.migrate(ctx, inventory.Each, cmp.Or(inventory.Keys, -1), func(t migrate.Totals) int64 {
+		return min(t.Stored+t.Failed+t.Expired, inventory.Keys)
+	})
+}
+
+// fromRDB imports a snapshot. Unless that can be read only once, it is verified before anything is stored.
+func (i *importer) fromRDB(ctx context.Context, name string, in *input) error {
+	if in.size >= 0 && !i.dryRun {
+		if err := i.verifyRDB(ctx, name); err != nil {
+			return fmt.Errorf("read %s: %w; nothing was imported", name, err)
+		}
+	}
+	source := func(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error {
+		if err := migrate.File(in)(ctx, visit, warn); err != nil {
+			return fmt.Errorf("read %s: %w", name, err)
+		}
+		return nil
+	}
+	return i.migrate(ctx, source, in.size, func(migrate.Totals) int64 { return in.read.Load() })
+}
+
+func (i *importer) verifyRDB(ctx context.Context, name string) error {
+	in, err := openInput(name, "rdb", nil)
+	if err != nil {
+		return err
+	}
+	bar := newProgress(i.stderr, in.size)
+	defer bar.finish()
+	keys := int64(0)
+	err = migrate.File(in)(ctx, func(*rdb.Item) error {
+		keys++
+		bar.update(in.read.Load(), keys, 0)
+		return nil
+	}, func(string) {})
+	return errors.Join(err, in.Close())
+}
+
+// migrate imports a source, and shows how much of size is done.
+func (i *importer) migrate(ctx context.Context, source migrate.Source, size int64, done func(migrate.Totals) int64) error {
+	bar := newProgress(i.stderr, size)
+	totals, err := migrate.Import(ctx, i.client, source, migrate.Observer{
+		Message:  bar.message,
+		Progress: func(t migrate.Totals) { bar.update(done(t), t.Stored, t.Failed) },
+	}, i.options()...)
+	bar.finish()
+	if totals.Expired > 0 {
+		bar.message(fmt.Sprintf("%d skipped as expired or deleted", totals.Expired))
+	}
+	return i.report(client.BulkLine{Read: totals.Read, Stored: totals.Stored, Failed: totals.Failed}, err)
+}

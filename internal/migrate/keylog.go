@@ -1,0 +1,80 @@
+package migrate
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+)
+
+const (
+	// A keyLog has at most logChunks of chunkBytes, which is more than a node holds of an import.
+	logChunks  = 192
+	chunkBytes = 256 << 10
+	// loggedName is how much of a name is kept. It covers every key that can be stored.
+	loggedName = 1024
+)
+
+// sentKey is a key that was sent as one or more lines.
+type sentKey struct {
+	line    int64 // the first
+	db      int
+	name    []byte
+	inParts bool
+}
+
+func (k sentKey) String() string {
+	if len(k.name) > loggedName {
+		return fmt.Sprintf("db %d, key %.64q...", k.db, k.name)
+	}
+	return fmt.Sprintf("db %d, key %q", k.db, k.name)
+}
+
+// keyLog remembers the keys of the latest lines, because a node reports failures by line, and later.
+type keyLog struct {
+	chunks []logChunk
+	lines  int64
+}
+
+type logChunk struct {
+	first int64 // the line of its first key
+	keys  []loggedKey
+	names []byte
+}
+
+// loggedKey has offsets into its chunk.
+type loggedKey struct{ line, nameEnd, db int32 }
+
+const loggedKeyBytes = 12
+
+// add records the next line, which starts a key or continues the previous one.
+func (l *keyLog) add(db int, name []byte, continues bool) {
+	if l.lines++; continues {
+		return
+	}
+	if n := len(l.chunks); n == 0 || len(l.chunks[n-1].names)+loggedKeyBytes*len(l.chunks[n-1].keys) >= chunkBytes {
+		if n > 0 {
+			full := &l.chunks[n-1]
+			full.keys, full.names = slices.Clone(full.keys), slices.Clone(full.names) // without spare capacity
+		}
+		l.chunks = append(slices.Delete(l.chunks, 0, max(0, n+1-logChunks)), logChunk{first: l.lines})
+	}
+	c := &l.chunks[len(l.chunks)-1]
+	c.names = append(c.names, name[:min(len(name), loggedName+1)]...)
+	c.keys = append(c.keys, loggedKey{int32(l.lines - c.first), int32(len(c.names)), int32(db)})
+}
+
+// find returns the key of a line. Its inParts may also be set for the latest key, which could continue.
+func (l *keyLog) find(line int64) (key sentKey, ok bool) {
+	at := sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].first > line }) - 1
+	if at < 0 || line > l.lines {
+		return key, false
+	}
+	c := &l.chunks[at]
+	i := sort.Search(len(c.keys), func(i int) bool { return c.first+int64(c.keys[i].line) > line }) - 1
+	k, nameStart := c.keys[i], int32(0)
+	if i > 0 {
+		nameStart = c.keys[i-1].nameEnd
+	}
+	inParts := i+1 == len(c.keys) || c.keys[i+1].line > k.line+1
+	return sentKey{c.first + int64(k.line), int(k.db), c.names[nameStart:k.nameEnd], inParts}, true
+}

@@ -1,0 +1,109 @@
+package migrate
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/collection"
+	"github.com/thunderdb/thunderdb/internal/rdb"
+)
+
+func TestParseURL(t *testing.T) {
+	t.Parallel()
+	for url, want := range map[string]string{
+		"redis://host":                  "host:6379   -1 false",
+		"REDISS://u:p%40@[::1]:1/3":     "[::1]:1 u p@ 3 true",
+		"valkey://secret@host/":         "host:6379  secret -1 false",
+		"redis://:se/cr#et@host:7000/0": "host:7000  se/cr#et 0 false",
+		"redis://:secret":               "",
+		"redis://host/secret":           "",
+		"redis://host?password=secret":  "",
+		"redis://a:1,b:2":               "",
+	} {
+		r, err := ParseURL(url)
+		if err != nil {
+			if want != "" || strings.Contains(err.Error(), "secret") {
+				t.Errorf("%s: %v", url, err)
+			}
+		} else if got := fmt.Sprint(r, " ", r.user, " ", r.Password, " ", r.db, r.TLS != nil); got != want {
+			t.Errorf("%s: got %q, want %q", url, got, want)
+		}
+	}
+}
+
+func TestKeyLogKeepsOnlyRecentKeys(t *testing.T) {
+	t.Parallel()
+	var log keyLog
+	const keys = 60_000 // more than fit
+	name := func(i int) []byte { return []byte(strconv.Itoa(i) + strings.Repeat("k", 1000)) }
+	for i := range keys {
+		log.add(i%16, name(i), false)
+		log.add(i%16, name(i), true)
+	}
+	if _, found := log.find(1); found || len(log.chunks) > logChunks {
+		t.Errorf("the log has %d chunks, and the first line: %t", len(log.chunks), found)
+	}
+	for line := int64(keys); line <= 2*keys; line++ {
+		i := int(line-1) / 2
+		if key, _ := log.find(line); key.line != int64(2*i+1) || key.db != i%16 || !bytes.Equal(key.name, name(i)) || !key.inParts {
+			t.Fatalf("line %d: got %v from line %d", line, key, key.line)
+		}
+	}
+}
+
+// scripted runs a scanner against fixed replies, and returns its records and messages.
+func scripted(replies string) (run *importRun, records string, messages *[]string, err error) {
+	var out bytes.Buffer
+	messages = new([]string)
+	run = &importRun{observer: Observer{Message: func(line string) { *messages = append(*messages, line) }}, reported: map[int64]bool{}}
+	w := recordWriter{run: run, out: bufio.NewWriter(&out)}
+	c := &conn{in: bufio.NewReader(strings.NewReader(replies)), out: bufio.NewWriter(io.Discard)}
+	err = (&scanner{conn: c, visit: w.write}).run([]int{0})
+	_ = w.out.Flush()
+	return run, out.String(), messages, err
+}
+
+func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
+
+func TestKeysThatChangeOrFailDoNotStopAScan(t *testing.T) {
+	t.Parallel()
+	good, _ := rdb.Dump(collection.String, slices.Values([]collection.Element{{Name: []byte("v")}}))
+	damaged, _ := rdb.Dump(collection.List, slices.Values(make([]collection.Element, partElements+1)))
+	damaged[len(damaged)-1]++
+	keys := []struct{ name, replies string }{
+		{"deleted", ":-1\r\n$-1\r\n"},
+		{"created", ":-2\r\n" + bulk(string(good))},
+		{"expired", ":5\r\n" + bulk(string(good))},
+		{"moved", "-MOVED 1 a:1\r\n-MOVED 1 a:1\r\n"},
+		{"unknown", ":-1\r\n" + bulk("\x63 and more")},
+		{"damaged", ":-1\r\n" + bulk(string(damaged))},
+		{"good", ":-1\r\n" + bulk(string(good))},
+	}
+	page, replies := ":-2\r\n*2\r\n"+bulk("0")+"*7\r\n", ""
+	for _, key := range keys {
+		page, replies = page+bulk(key.name), replies+key.replies
+	}
+	run, records, messages, err := scripted(page + replies)
+	if err != nil || !strings.HasSuffix(records, `"part":1,"more":true}`+"\n"+`{"key_b64":"Z29vZA==","value_b64":"dg=="}`+"\n") {
+		t.Errorf("got %v, and records that end with %q", err, records[max(0, len(records)-80):])
+	}
+	run.relay(client.BulkLine{Line: 1, Error: "part 2 is missing"}) // that key has been reported
+	run.relay(client.BulkLine{Line: 2, Error: "full"})
+	want := []string{
+		`db 0, key "moved": the server replied "MOVED 1 a:1"`, `db 0, key "unknown": RDB type 99 is not supported`,
+		`db 0, key "damaged": at byte 4110: wrong checksum`, `db 0, key "good": full`,
+	}
+	if !slices.Equal(*messages, want) || run.totals != (Totals{Read: 4, Failed: 4, Expired: 3}) {
+		t.Errorf("got %+v and %q", run.totals, *messages)
+	}
+	if _, _, _, err := scripted(page + replies[:len(replies)-5]); err == nil {
+		t.Error("a truncated reply is not an error")
+	}
+}
