@@ -17,6 +17,9 @@ import (
 // in the order in which it stands there.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	to, now, conn := &response{ResponseWriter: w, route: s.route(r)}, time.Now(), httpconn.Of(r)
+	if to.route.prefix == keyPrefix {
+		conn.SkipWatch()
+	}
 	defer s.finish(to, r, now)
 	conn.AddHeader(w, s.head)
 	if conn.Age(now) > s.timeouts.Age {

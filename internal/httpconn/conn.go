@@ -55,7 +55,8 @@ type Conn struct {
 	end    context.CancelFunc
 
 	reading, writing alarm
-	deaf             atomic.Bool // nothing more is read
+	deaf             atomic.Bool  // nothing more is read
+	watch            atomic.Int32 // see SkipWatch
 	progress
 
 	// What follows is for the goroutine that serves.
@@ -152,6 +153,7 @@ func (c *Conn) Follow(state http.ConnState) {
 		c.still.Store(0)
 	case http.StateIdle:
 		c.stage, c.head, c.asked = answered, c.head[:0], 0
+		c.watch.Store(watchUndecided)
 		fallthrough
 	case http.StateClosed: // the stage stays: net/http's read in the background may not have ended
 		c.still.Store(time.Now().UnixNano())
@@ -185,6 +187,9 @@ func (c *Conn) SetDeadline(t time.Time) error {
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	if c.stage == answered || c.stage == waiting {
 		c.stage++
+	}
+	if !t.IsZero() && t.Before(c.reading.made) && c.watch.Load() == watchSkipped {
+		return nil // it is meant to interrupt the background read, which will not wait
 	}
 	return c.reading.set(t)
 }
@@ -244,11 +249,30 @@ func (c *Conn) Reset() {
 // tooBusy is answered to headers that are not admitted.
 const tooBusy = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
+// The states of net/http's background read for one request.
+const (
+	watchUndecided = iota
+	watchSkipped
+	watchBegun
+)
+
+// SkipWatch says that the request's own context need not end when the client disconnects: see [Context].
+// net/http's background read then returns at once, which saves a system call and three timer updates.
+func (c *Conn) SkipWatch() {
+	if c != nil && c.stage == serving { // not so for a pipelined request that was already buffered
+		c.watch.CompareAndSwap(watchUndecided, watchSkipped)
+	}
+}
+
 // Read reads what has come.
 func (c *Conn) Read(p []byte) (int, error) {
 	// net/http looks in the background whether the client is still there: while it is served, and
 	// also later if the body was not read to its end.
-	if c.deaf.Load() || len(p) == 1 && c.stage == serving {
+	watching := len(p) == 1 && c.stage == serving
+	if watching && c.watch.Swap(watchBegun) == watchSkipped {
+		return 0, nil
+	}
+	if watching || c.deaf.Load() {
 		return c.receive(p)
 	}
 	if c.admit != nil && c.done == nil && c.stage != serving && c.asked >= 4<<10 {
