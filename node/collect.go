@@ -80,12 +80,8 @@ func (p *poll) askNext(ctx context.Context, dst []byte) {
 	q.Lane = peer.ReplicaReads
 	p.asked++
 	switch m := p.to.Members[q.at]; {
-	case q.at == p.to.Self && !n.stall.MayStall:
-		q.Results[0].Entry.Value = dst
-		n.replica.Serve(ctx, &q.Call)
-		p.count(q)
 	case q.at == p.to.Self:
-		p.inBackground(q, func() { n.replica.Serve(ctx, &q.Call) })
+		p.askSelf(ctx, q, dst)
 	case p.asked != p.to.Read.Need || p.asked != p.wanted:
 		p.inBackground(q, func() { q.fail(n.call(ctx, m, &q.Call)) })
 	default:
@@ -102,6 +98,20 @@ func (p *poll) askNext(ctx context.Context, dst []byte) {
 		q.fail(err)
 		p.count(q)
 	}
+}
+
+// askSelf reads this node's replica, on another goroutine if that could wait for the store.
+func (p *poll) askSelf(ctx context.Context, q question, dst []byte) {
+	n := p.n
+	q.Results[0].Entry.Value = dst
+	if !n.stall.MayStall {
+		n.replica.Serve(ctx, &q.Call)
+	} else if !n.replica.ServeCached(&q.Call) {
+		q.Results[0] = kv.Result{} // dst may be reused before the store answers
+		p.inBackground(q, func() { n.replica.Serve(ctx, &q.Call) })
+		return
+	}
+	p.count(q)
 }
 
 // fail makes an error the answer, unless it is nil.

@@ -20,6 +20,30 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err e
 	return entry, err
 }
 
+// GetCached is Get for a recently used entry, and never waits. It returns false if the entry is not
+// in the row cache or is being written; the key may still exist.
+func (s *Store) GetCached(key, dst []byte) (kv.Entry, bool) {
+	e := s.now.Load().engine
+	if e == nil || !e.users.enter() {
+		return kv.Entry{}, false
+	}
+	defer e.users.leave()
+	parts := &e.stripes[e.stripe(key)].parts
+	if !parts.TryAcquire(1) {
+		return kv.Entry{}, false
+	}
+	defer parts.Release(1)
+	room := scratches.Get().(*scratch)
+	defer scratches.Put(room)
+	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
+	row, found := e.rows.get(room.key, &room.row)
+	if !found {
+		return kv.Entry{}, false
+	}
+	entry, err := e.entryOf(key, row, dst)
+	return entry, err == nil
+}
+
 func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	room := scratches.Get().(*scratch)
 	defer scratches.Put(room)

@@ -31,6 +31,9 @@ func TestRowsFollowTheDatabase(t *testing.T) {
 		if got, err := s.Get(t.Context(), key, nil); err != nil || !sameEntry(&got, &entries[0]) {
 			t.Fatalf("after write %d the key has %v: %v", stamp, got.Version, err)
 		}
+		if got, cached := s.GetCached(key, nil); !cached && size <= 100 || cached && !sameEntry(&got, &entries[0]) {
+			t.Fatalf("after write %d of %d bytes: cached is %t, with %v", stamp, size, cached, got.Version)
+		}
 	}
 	for _, size := range []int{10, 100, maxRow - 100, 10, maxRow, 10} {
 		put(size, 0)

@@ -21,6 +21,9 @@ func TestReaderGivesUp(t *testing.T) {
 	e := s.now.Load().engine
 	lock := &e.stripes[e.stripe([]byte("k"))]
 	lock.lock() // as whoever waits for the disk has it
+	if _, cached := s.GetCached([]byte("k"), nil); cached {
+		t.Error("GetCached returned an entry that may not be durable")
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	read := make(chan error)
 	go func() {

@@ -157,6 +157,17 @@ func (s *store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	return s.Store.Get(ctx, key, dst)
 }
 
+// GetCached is like the disk store's. Half of all keys count as cached, so that reads take both paths.
+func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if h := s.hanging(); s.dead || h != nil && h.reads || kv.Partition(key, 2) == 0 {
+		return kv.Entry{}, false
+	}
+	e, err := s.Store.Get(context.Background(), key, dst)
+	return e, err == nil
+}
+
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	return s.write(func() error {

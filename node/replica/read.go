@@ -120,6 +120,9 @@ func (r *Replica) RecallWithin(ctx context.Context, ops []kv.Op, results []kv.Re
 		r.Read(ctx, ops, results, room)
 		return
 	}
+	if r.readCached(ops, results, room) {
+		return
+	}
 	mine, found := slices.Clone(ops), make([]kv.Result, len(ops))
 	for i := range mine {
 		mine[i].Key = bytes.Clone(mine[i].Key)

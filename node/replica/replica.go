@@ -41,6 +41,7 @@ type Replica struct {
 	stall      *StallDetector // of store
 	lasts      bool           // the store is kv.Durable
 	batches    kv.BatchGetter // the store where it is one, else nil
+	cached     cachedGetter   // likewise
 	repeats    bool           // the store asks a server again where an answer was lost
 	cache      evict.Cache    // nil without an eviction policy
 	keeper     *topology.Keeper
@@ -101,6 +102,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r.lasts = durable != nil && durable.Durable()
 	r.cache = evict.CacheOf(cfg.Store)
 	r.batches, _ = cfg.Store.(kv.BatchGetter)
+	r.cached, _ = cfg.Store.(cachedGetter)
 	if _, ok := cfg.Store.(kv.Scanner); ok {
 		r.trees = antientropy.NewTrees(cfg.Partitions, cfg.Clock.Now)
 	}
@@ -202,7 +204,7 @@ func Stale(name string, s *topology.State) error {
 // may serve under them.
 func (r *Replica) AwaitRing(ctx context.Context, ring, read uint64) error {
 	s := r.keeper.State()
-	if s != nil && s.Confirmed && s.Version() >= ring && s.Read.Version() >= read {
+	if knows(s, ring, read) {
 		return nil
 	}
 	if s != nil && s.Overtaken != "" {
@@ -211,13 +213,15 @@ func (r *Replica) AwaitRing(ctx context.Context, ring, read uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, learnPatience)
 	defer cancel()
 	r.keeper.Behind()
-	_, err := r.keeper.Wait(ctx, func(s *topology.State) bool {
-		return s.Confirmed && s.Version() >= ring && s.Read.Version() >= read
-	})
+	_, err := r.keeper.Wait(ctx, func(s *topology.State) bool { return knows(s, ring, read) })
 	if err != nil {
 		return fmt.Errorf("%s does not know ring %d yet: %w", r.name, max(ring, read), peer.ErrUnavailable)
 	}
 	return nil
+}
+
+func knows(s *topology.State, ring, read uint64) bool {
+	return s != nil && s.Confirmed && s.Version() >= ring && s.Read.Version() >= read
 }
 
 // applying is what an apply needs for a moment, kept for reuse.

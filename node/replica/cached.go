@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// cachedGetter is a store that can read some entries without waiting for its disk. A coordinator
+// reads those on its own goroutine, which is much cheaper than [StallDetector.Await].
+type cachedGetter interface {
+	GetCached(key, dst []byte) (kv.Entry, bool)
+}
+
+// ServeCached is Serve for reads, if that needs no waiting. Otherwise it returns false.
+func (r *Replica) ServeCached(call *peer.Call) bool {
+	if r.cached == nil {
+		return false
+	}
+	s := r.keeper.Acquire()
+	defer s.Release()
+	if !knows(s, call.Ring, call.Read) || s.RefusesRead(call.Ring, call.Read) || !r.readCached(call.Ops, call.Results, call.Room) {
+		return false
+	}
+	r.Served.Add(1)
+	return true
+}
+
+// readCached is Read, if all keys are cached and their values fit. Otherwise it returns false.
+func (r *Replica) readCached(ops []kv.Op, results []kv.Result, room int) bool {
+	if r.cached == nil {
+		return false
+	}
+	left := newSpace(room)
+	for i := range ops {
+		e, found := r.cached.GetCached(ops[i].Key, results[i].Entry.Value)
+		if !found || left.full() {
+			return false
+		}
+		if ops[i].Blind {
+			e.Value = nil
+		}
+		results[i] = kv.Result{Entry: e}
+		r.MaskFlushed(ops[i].Key, &results[i].Entry, &results[i].Err)
+		left.take(len(e.Value))
+	}
+	return true
+}
