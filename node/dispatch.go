@@ -91,22 +91,19 @@ func (d *dispatch) sendAll(ctx context.Context, parts [][]int) {
 }
 
 func (d *dispatch) send(ctx context.Context, m *ring.Member, part []int) {
-	call := peer.Call{Ring: d.s.Version(), Read: d.s.Read.Version(), Ops: d.ops, Results: d.results}
-	if len(part) < len(d.ops) {
-		call.Ops, call.Results = make([]kv.Op, len(part)), make([]kv.Result, len(part))
-		for i, at := range part {
-			call.Ops[i] = d.ops[at]
-		}
+	c := replicaCalls.Get().(*replicaCall)
+	defer c.free()
+	for _, at := range part {
+		c.call.Ops, c.call.Results = append(c.call.Ops, d.ops[at]), append(c.call.Results, kv.Result{})
 	}
+	c.call.Ring, c.call.Read = d.s.Version(), d.s.Read.Version()
 	if m.Storage == d.n.id {
-		d.n.coordinateCall(ctx, d.s, &call)
+		d.n.coordinateCall(ctx, d.s, &c.call)
 	} else {
-		d.n.forward(ctx, d.s, m, &call)
+		d.n.forward(ctx, d.s, m, &c.call)
 	}
-	if len(part) < len(d.ops) {
-		for i, at := range part {
-			d.results[at] = call.Results[i]
-		}
+	for i, at := range part {
+		d.results[at] = c.call.Results[i]
 	}
 }
 
