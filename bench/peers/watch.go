@@ -201,7 +201,7 @@ func (w *watchRun) measure(ctx context.Context, length time.Duration) (delays sa
 	}
 	for i, end := 0, time.Now().Add(length); ctx.Err() == nil && (i == 0 || time.Now().Before(end)); i++ {
 		began := time.Now()
-		value := strconv.FormatInt(began.UnixNano(), 10) // unlike that of an earlier round
+		value := strconv.FormatInt(began.UnixNano(), 10)                              // unlike that of an earlier round
 		if err := w.writers[i/7%len(w.writers)].put(ctx, key(i), value); err != nil { // not always the watcher's node
 			return nil, 0, err
 		}
