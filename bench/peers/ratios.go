@@ -25,11 +25,11 @@ var largeValue = func() []byte {
 	return value
 }()
 
-func putLarge(to client, _ context.Context, keys []string) error {
+var largeWrites = workload{"writes of 100 KB", func(to client, _ context.Context, keys []string) error {
 	from := rand.IntN(1000) // so that neighboring values differ
 	_, err := to.(*respClient).Do("SET", "large"+keys[0], largeValue[from:])
 	return err
-}
+}, commandClients, 1}
 
 func comparisons() []comparison {
 	named := func(name string) func(string) *system {
@@ -51,7 +51,7 @@ func comparisons() []comparison {
 		{named("RF=1, owner-routed"), redisCluster(), keyCount, workloads[:2]},
 		{byHTTP(", one node", oneNode), etcd(), commandKeys, workloads[:2]},
 		{byHTTP(", owner-routed", dialHTTPOwner), etcd(), commandKeys, workloads[:2]},
-		{named("RF=3, disk"), syncedRedis(), 2000, []workload{{"writes of 100 KB", putLarge, commandClients, 1}}},
+		{named("RF=3, disk"), syncedRedis(), 2000, []workload{largeWrites}},
 	}
 }
 

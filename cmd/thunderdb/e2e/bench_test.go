@@ -72,12 +72,18 @@ func BenchmarkLocal(b *testing.B) {
 	n.load(path)
 	bare.load(path)
 	keys := keysOf(b, n, "", 10_000)
-	for _, method := range []string{http.MethodGet, http.MethodPut} {
-		b.Run(method, func(b *testing.B) {
+	for _, c := range []struct {
+		name string
+		load
+	}{
+		{"GET", load{http.MethodGet, keys, 100}},
+		{"PUT", load{http.MethodPut, keys, 100}},
+		{"PUT-one-key", load{http.MethodPut, keysOf(b, n, "", 1), 100}},
+	} {
+		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
-				l := load{method, keys, 100}
 				ours, theirs := compare(b,
-					func() measured { return wrk(b, n.base, l) }, func() measured { return wrk(b, bare.base, l) })
+					func() measured { return wrk(b, n.base, c.load) }, func() measured { return wrk(b, bare.base, c.load) })
 				report(b, ours, theirs, "bare-mux")
 			}
 		})

@@ -127,6 +127,9 @@ func isExecutor(n *node) bool {
 // awaitExecutor runs a transaction, and returns the node that executed it.
 func awaitExecutor(t *testing.T, nodes []*node) (executor *node) {
 	t.Helper()
+	if nodes[0].inside != nil { // from here, its address would be routed to some other host
+		t.Fatal("the Redis port of a node in a network namespace is not reachable")
+	}
 	c := redis.NewClient(&redis.Options{Addr: nodes[0].ip + ":6379"})
 	defer c.Close()
 	await(t, time.Minute, func() error {
