@@ -80,9 +80,6 @@ func (c *Client) Do(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	if p.endsSoon() {
-		return c.calls.put(p)
-	}
 	return c.await(ctx, c.lanes[call.Lane], p)
 }
 

@@ -87,13 +87,6 @@ func (p *pending) endsWithin(d time.Duration, cancel <-chan struct{}) bool {
 	return false
 }
 
-// soon is how long a caller waits for a reply before it watches its context as well.
-const soon = 20 * time.Millisecond
-
-// endsSoon reports whether the call ends within soon, and before its deadline. Nearly all do, and
-// so avoid Context.Done, which allocates a timer and a channel for a client's request.
-func (p *pending) endsSoon() bool { return p.endsWithin(min(soon, time.Until(p.deadline)), nil) }
-
 // leave gives the caller its buffers back, and returns whether a frame took
 // anything of the call, for none will any more. It returns false as left where
 // the call has ended meanwhile, and done is about to receive.

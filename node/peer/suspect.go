@@ -32,9 +32,6 @@ func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	if p.endsSoon() {
-		return c.calls.put(p)
-	}
 	l := c.lanes[call.Lane]
 	// Intervals are counted, not measured: this process may be the one that was paused.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
