@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -20,6 +21,7 @@ const stripes = 4096
 // longer than its context lasts.
 type keyLocks struct {
 	stripe [stripes]chan struct{} // each has room for one: who holds it
+	gate   [stripes]sync.Mutex    // see one
 }
 
 func newKeyLocks() *keyLocks {
@@ -34,14 +36,39 @@ func newKeyLocks() *keyLocks {
 // partition.
 func stripeOf(key []byte) uint64 { return xxhash.Sum64(key) >> 32 % stripes }
 
-// one locks a key. Whoever is done receives from what it returns. The error is
-// ctx's, and then nothing is locked.
-func (l *keyLocks) one(ctx context.Context, key []byte) (held chan struct{}, err error) {
-	held = l.stripe[stripeOf(key)]
-	if ctx.Err() != nil {
-		return held, notLocked(ctx)
+// heldKey is what one has locked.
+type heldKey struct {
+	lock chan struct{}
+	gate *sync.Mutex // may be nil
+}
+
+func (h heldKey) unlock() {
+	<-h.lock
+	if h.gate != nil {
+		h.gate.Unlock()
 	}
-	return held, take(ctx, held)
+}
+
+// one locks a key. The error is ctx's, and then nothing is locked.
+//
+// A lock is handed over in order, so once a queue has formed, every write of a hot key parks. Brief
+// writes, which wait for no disk or replica, therefore contend for a mutex first: that lets a running
+// goroutine go ahead.
+func (l *keyLocks) one(ctx context.Context, key []byte, brief bool) (heldKey, error) {
+	if ctx.Err() != nil {
+		return heldKey{}, notLocked(ctx)
+	}
+	s := stripeOf(key)
+	if brief {
+		l.gate[s].Lock()
+		select {
+		case l.stripe[s] <- struct{}{}:
+			return heldKey{l.stripe[s], &l.gate[s]}, nil
+		default:
+			l.gate[s].Unlock() // the wait may be long, and must end with ctx
+		}
+	}
+	return heldKey{lock: l.stripe[s]}, take(ctx, l.stripe[s])
 }
 
 // all locks the keys of all ops, in an order that cannot deadlock, and returns

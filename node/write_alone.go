@@ -49,11 +49,11 @@ func (n *Node) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) kv.
 func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
 	sc := scratches.Get().(*scratch)
 	defer sc.free()
-	lock, err := n.locks.one(ctx, op.Key)
+	held, err := n.locks.one(ctx, op.Key, !n.stall.MayStall)
 	if err != nil {
 		return kv.Result{Err: err}
 	}
-	defer func() { <-lock }()
+	defer held.unlock()
 	value := sc.value
 	if op.Verb == kv.Update {
 		value = nil // what the function answers may refer to it
