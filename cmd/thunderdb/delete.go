@@ -25,10 +25,11 @@ all matching keys, one by one, and prints their number.`,
 	consistency, selected := addConsistency(cmd), addKeyRange(cmd)
 	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
-	var many bool
+	var many, dryRunGiven bool
 	var given client.KeyRange
 	// Args runs before the environment is read, so a variable alone never starts a mass deletion.
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		dryRunGiven = *dryRun // THUNDERDB_DRY_RUN does not apply to a single key
 		if many = cmd.Flags().Changed("prefix") || cmd.Flags().Changed("start") || cmd.Flags().Changed("end"); many {
 			given = *selected
 			return nil
@@ -39,7 +40,7 @@ all matching keys, one by one, and prints their number.`,
 		switch {
 		case many && len(args) > 0:
 			return usageError{errors.New("KEY cannot be combined with --prefix, --start or --end")}
-		case (many || *dryRun) && given == (client.KeyRange{}):
+		case (many || dryRunGiven) && given == (client.KeyRange{}):
 			return usageError{errors.New("a range deletion or dry run needs a non-empty --prefix, --start or --end")}
 		case many && len(consistency()) > 0:
 			return usageError{errors.New("ranges are always deleted at quorum; remove the consistency flags")}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,12 +21,12 @@ func bindEnv(cmd *cobra.Command) error {
 		if f.Changed || f.Name == "help" || f.Name == versionFlag {
 			return
 		}
-		value := os.Getenv(envName(f.Name))
+		value := os.Getenv(envName(f))
 		if value == "" {
 			return
 		}
 		if err := cmd.Flags().Set(f.Name, value); err != nil {
-			errs = append(errs, fmt.Errorf("environment variable %s: %w", envName(f.Name), err))
+			errs = append(errs, fmt.Errorf("environment variable %s: %w", envName(f), err))
 		}
 	})
 	return errors.Join(errs...)
@@ -37,7 +38,7 @@ func bindEnv(cmd *cobra.Command) error {
 func strayEnv(root *cobra.Command, environ []string) (stray []string) {
 	known := map[string]bool{}
 	eachCommand(root, func(cmd *cobra.Command) {
-		eachFlag(cmd, func(f *pflag.Flag) { known[envName(f.Name)] = true })
+		eachFlag(cmd, func(f *pflag.Flag) { known[envName(f)] = true })
 	})
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
@@ -53,6 +54,17 @@ func strayEnv(root *cobra.Command, environ []string) (stray []string) {
 const envPrefix = "THUNDERDB_"
 
 // envName returns the environment variable of a flag.
-func envName(flag string) string {
-	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+func envName(f *pflag.Flag) string {
+	name := strings.Join(slices.Concat(f.Annotations[envScope], []string{f.Name}), "_")
+	return envPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+}
+
+const envScope = "env-scope" // a flag annotation
+
+// scopeEnv puts the command's name into the variables of flags, as in THUNDERDB_EXPORT_FILE. A flag that
+// is added to a released command needs this if its plain variable may be set for another command.
+func scopeEnv(cmd *cobra.Command, flags ...string) {
+	for _, name := range flags {
+		cmd.Flags().Lookup(name).Annotations = map[string][]string{envScope: {cmd.Name()}}
+	}
 }

@@ -15,7 +15,7 @@ func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 		"string": "x", "bool": "true", "int": "7", "float64": "0.7", "duration": "7s", "stringSlice": "a,b", "bytes": "7KiB",
 	}
 	var names []string
-	everyFlag(newRootCommand(), func(_ *cobra.Command, f *pflag.Flag) {
+	everyFlag(newRootCommand(), func(cmd *cobra.Command, f *pflag.Flag) {
 		sample := samples[f.Value.Type()]
 		if words := strings.Split(f.Value.Type(), "|"); len(words) > 1 {
 			sample = words[1] // of a choice
@@ -23,7 +23,11 @@ func TestEveryFlagHasAnEnvironmentVariable(t *testing.T) {
 		if sample == "" {
 			t.Fatalf("--%s is a %s, which has no sample", f.Name, f.Value.Type())
 		}
-		t.Setenv("THUNDERDB_"+strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_")), sample)
+		name := f.Name
+		if f.Annotations[envScope] != nil {
+			name = cmd.Name() + "_" + name
+		}
+		t.Setenv("THUNDERDB_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_")), sample)
 		names = append(names, f.Name)
 	})
 	if len(names) < 20 {

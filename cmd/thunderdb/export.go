@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/migrate"
@@ -57,15 +56,9 @@ databases, types and expiry times, but no content types.`,
 			return replaceFile(file, to)
 		},
 	}
-	cmd.Flags().Var(format, "output-format", "output format, also spelled --format (default: rdb for a --file named *.rdb, otherwise ndjson)")
-	// As a flag of its own, --format would read THUNDERDB_FORMAT, which is set for import.
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "format" {
-			name = "output-format"
-		}
-		return pflag.NormalizedName(name)
-	})
+	cmd.Flags().Var(format, "format", "output format (default: rdb for a --file named *.rdb, otherwise ndjson)")
 	cmd.Flags().StringVar(&file, "file", "", "write to `FILE` instead of standard output, and replace it only if the export is complete")
+	scopeEnv(cmd, "format", "file")
 	return cmd
 }
 

@@ -38,5 +38,8 @@ func replaceFile(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+	if dir, err := os.Open(filepath.Dir(name)); err == nil {
+		_ = errors.Join(dir.Sync(), dir.Close()) // makes the rename durable; not all systems can sync a directory
+	}
 	return nil
 }

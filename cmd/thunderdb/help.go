@@ -16,7 +16,7 @@ func addHelp(root *cobra.Command) {
 	root.SetFlagErrorFunc(flagUsageError)
 	root.SetHelpCommand(newHelpCommand())
 	eachCommand(root, func(cmd *cobra.Command) {
-		eachFlag(cmd, func(f *pflag.Flag) { f.Usage += " [$" + envName(f.Name) + "]" })
+		eachFlag(cmd, func(f *pflag.Flag) { f.Usage += " [$" + envName(f) + "]" })
 		if judge := cmd.Args; judge != nil {
 			cmd.Args = func(cmd *cobra.Command, args []string) error {
 				if judge(cmd, args) == nil {

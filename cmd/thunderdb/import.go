@@ -51,6 +51,7 @@ The exit code is 1 if any was rejected.`,
 	sourceTLS := addSourceTLSFlags(cmd.Flags())
 	var i importer
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "report what the cluster would reject, and store nothing")
+	scopeEnv(cmd, "dry-run")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if i.layout, err = readLayout(); err != nil {
 			return usageError{err}

@@ -64,6 +64,7 @@ func addKeyRange(cmd *cobra.Command) *client.KeyRange {
 	r := new(client.KeyRange)
 	cmd.Flags().StringVar(&r.Start, "start", "", "first `KEY` of a range")
 	cmd.Flags().StringVar(&r.End, "end", "", "first `KEY` after the range")
+	scopeEnv(cmd, "start", "end")
 	return r
 }
 

@@ -117,11 +117,11 @@ func flagTable(heading string, flags *pflag.FlagSet) string {
 		if f.Shorthand != "" {
 			name = "-" + f.Shorthand + ", " + name
 		}
-		usage = quoteCode(strings.TrimSuffix(usage, " [$"+envName(f.Name)+"]"))
+		usage = quoteCode(strings.TrimSuffix(usage, " [$"+envName(f)+"]"))
 		if def := strings.Trim(f.DefValue, "[]"); !slices.Contains([]string{"", "0", "0s", "false"}, def) {
 			usage += " (default: `" + def + "`)"
 		}
-		text += tableRow("`"+name+"`", "`"+envName(f.Name)+"`", usage)
+		text += tableRow("`"+name+"`", "`"+envName(f)+"`", usage)
 	})
 	return text
 }
