@@ -160,7 +160,8 @@ func (t *routes) healthy(cluster string, m RingMember) *endpoint {
 }
 
 // verify returns the endpoint at a member's advertised address, or nil unless that member answers
-// there. Seen from the client, the address can belong to a node of another cluster.
+// there. Seen from the client, the address can belong to another cluster, or to an unrelated service,
+// which must not get the token.
 func (o *router) verify(ctx context.Context, cluster string, m RingMember) *endpoint {
 	byTLS := slices.ContainsFunc(o.c.nodes, func(n *endpoint) bool { return n.scheme == "https" })
 	n, err := parseAddr(m.HTTP, byTLS)
@@ -172,13 +173,14 @@ func (o *router) verify(ctx context.Context, cluster string, m RingMember) *endp
 	}
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	var theirs Ring
 	var name string
-	f := o.c.try(ctx, n, &request{method: http.MethodGet, path: "/v1/ring"}, func(resp *http.Response) error {
-		name = resp.Header.Get("ThunderDB-Node")
-		return decodeRing(resp, &theirs)
-	})
-	if f != nil || name != m.Name || theirs.Cluster != cluster {
+	greeting := &request{method: http.MethodGet, path: "/livez", anonymous: true, inspect: func(h http.Header) { name = h.Get("ThunderDB-Node") }}
+	if o.c.try(ctx, n, greeting, func(*http.Response) error { return nil }); name != m.Name {
+		return nil
+	}
+	var theirs Ring
+	f := o.c.try(ctx, n, &request{method: http.MethodGet, path: "/v1/ring"}, func(resp *http.Response) error { return decodeRing(resp, &theirs) })
+	if f != nil || theirs.Cluster != cluster {
 		return nil
 	}
 	return n

@@ -36,6 +36,8 @@ type request struct {
 	conditional bool
 	// stream says that the answer takes its time, and is used as it comes.
 	stream bool
+	// anonymous says that the token is not sent.
+	anonymous bool
 
 	key      string            // the only key that the request is about, or ""
 	queryKey string            // escaped key to send in the query: see setKey
@@ -155,7 +157,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 	if err != nil {
 		return &failure{err: err}
 	}
-	if c.token != "" {
+	if c.token != "" && !r.anonymous {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	if end, ok := ctx.Deadline(); ok && r.write && !r.stream {
