@@ -124,7 +124,10 @@ func (r *importRun) finish(stored int64, complete bool) (totals Totals) {
 	r.locked(func() {
 		r.finished, totals = true, r.totals
 		if totals.Stored = stored; complete {
-			totals.Failed = totals.Read - stored // also those that a proxy kept the node from listing
+			// A proxy can keep the node from listing all failures. A dry run keeps no state between
+			// requests, so it can count a collection as stored after it has rejected an earlier part.
+			totals.Failed = max(totals.Failed, totals.Read-stored)
+			totals.Stored = totals.Read - totals.Failed
 		} else {
 			totals.Read = stored + totals.Failed // the others may not even have been sent
 		}

@@ -107,3 +107,13 @@ func TestKeysThatChangeOrFailDoNotStopAScan(t *testing.T) {
 		t.Error("a truncated reply is not an error")
 	}
 }
+
+func TestAReportedKeyCountsAsFailedWhateverTheNodeCounts(t *testing.T) {
+	t.Parallel()
+	for stored, want := range map[int64]Totals{3: {Read: 3, Stored: 2, Failed: 1}, 1: {Read: 3, Stored: 1, Failed: 2}} {
+		run := &importRun{totals: Totals{Read: 3, Failed: 1}}
+		if got := run.finish(stored, true); got != want {
+			t.Errorf("the node has counted %d: got %+v, want %+v", stored, got, want)
+		}
+	}
+}

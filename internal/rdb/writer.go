@@ -22,6 +22,7 @@ type Writer struct {
 	db    int
 	value encoder
 	spill *os.File // has the start of the value's body; nil while that fits in memory
+	named bool     // spill could not be removed while open, as on Windows
 }
 
 type summingWriter struct {
@@ -55,6 +56,7 @@ func (w *Writer) Add(e collection.Element) (err error) {
 		if w.spill, err = os.CreateTemp("", "thunderdb-export-"); err != nil {
 			return fmt.Errorf("buffer a large collection: %w", err)
 		}
+		w.named = os.Remove(w.spill.Name()) != nil // so that a killed process leaves no data behind
 	}
 	_, err = w.spill.Write(w.value.body)
 	w.value.body = w.value.body[:0]
@@ -98,5 +100,8 @@ func (w *Writer) Close() error {
 	if w.spill = nil; spill == nil {
 		return nil
 	}
-	return errors.Join(spill.Close(), os.Remove(spill.Name()))
+	if err := spill.Close(); !w.named {
+		return err
+	}
+	return os.Remove(spill.Name())
 }
