@@ -17,6 +17,9 @@ const (
 	maxExpiryBytes = 8 << 20
 	// relistAfter spaces the listings that find expiries which had no timer, in milliseconds.
 	relistAfter = 5000
+	// transactionLag is how much further than margin the version that a transaction shows can trail
+	// its commit, in milliseconds: see internal/txn/version.go.
+	transactionLag = 3000
 )
 
 // expiries holds when watched keys expire, because an expiry applies no entry.
@@ -99,7 +102,7 @@ func (s *session) list(ctx context.Context, req *node.ListRequest) (keys []strin
 			continue
 		}
 		s.expiries.add(string(key), &e.Entry, now)
-		if e.Deleted || e.Expires == 0 || e.Version.Wall().UnixMilli() >= req.Since {
+		if e.Deleted || e.Expires == 0 || e.Version.Wall().UnixMilli() >= req.Since-transactionLag {
 			keys = append(keys, string(key))
 		}
 	}
