@@ -8,6 +8,7 @@ import (
 	"hash/maphash"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -120,12 +121,14 @@ func (r *seedResume) flush(ctx context.Context) {
 	}
 	var writes []kv.Op
 	var records []*seedRecord
-	for i, found := range r.node.DoAll(ctx, reads) {
+	replies := r.node.DoAll(ctx, reads)
+	older := r.beforeCutoff(ctx, reads, replies)
+	for i, found := range replies {
 		rec, live := &batch[i], found.Err == nil
 		switch {
 		case !live && !errors.Is(found.Err, kv.ErrNotFound):
 			r.fail(rec.Line, found.Err)
-		case found.Entry.Version.IsZero(), found.Entry.Version.Time < r.mark.Cutoff, live && slices.Contains(rec.earlier, r.hash(found.Entry.Value)):
+		case older[i], live && slices.Contains(rec.earlier, r.hash(found.Entry.Value)):
 			unchanged := &kv.Condition{NoneMatchAny: true}
 			if live {
 				unchanged = &kv.Condition{Matches: true, Match: []kv.Version{found.Entry.Version}}
@@ -148,6 +151,29 @@ func (r *seedResume) flush(ctx context.Context) {
 	for i, written := range r.node.DoAll(ctx, writes) {
 		r.count(records[i].Line, written.Err)
 	}
+}
+
+// beforeCutoff reports which of the keys that were read have not been written since the load started. A
+// transaction backdates its versions, so just below the cutoff the stored entry decides. If that cannot be
+// read, the reply gets the error.
+func (r *seedResume) beforeCutoff(ctx context.Context, reads []kv.Op, replies []Reply) []bool {
+	older := make([]bool, len(replies))
+	var doubtful []int
+	var again []kv.Op
+	for i := range replies {
+		v := replies[i].Entry.Version
+		older[i] = v.IsZero() || v.Time < r.mark.Cutoff
+		if older[i] && v.Written() && v.Time+kv.Reading(claim.MaxLag.Milliseconds()) >= r.mark.Cutoff {
+			doubtful, again = append(doubtful, i), append(again, kv.Op{Verb: kv.Get, Entry: reads[i].Entry, Blind: true})
+		}
+	}
+	for at, stored := range (Substrate{r.node}).DoAll(ctx, again) {
+		if stored.Err != nil && !errors.Is(stored.Err, kv.ErrNotFound) {
+			replies[doubtful[at]].Err = stored.Err
+		}
+		older[doubtful[at]] = !claim.Is(&stored.Entry) && stored.Entry.Version.Time < r.mark.Cutoff
+	}
+	return older
 }
 
 // count records the outcome of a write.

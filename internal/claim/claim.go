@@ -14,6 +14,7 @@ package claim
 import (
 	"encoding/binary"
 	"strings"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -31,6 +32,10 @@ const (
 
 	flagMissing, flagContended = 1, 2
 )
+
+// MaxLag is how much further than a plain write's the version of a transaction's write can trail the
+// start of its batch: see internal/txn/version.go.
+const MaxLag = 3 * time.Second
 
 // ID identifies a claim. Epoch 0 marks a key that waits for any executor.
 type ID struct{ Epoch, Number uint64 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -17,9 +18,6 @@ const (
 	maxExpiryBytes = 8 << 20
 	// relistAfter spaces the listings that find expiries which had no timer, in milliseconds.
 	relistAfter = 5000
-	// transactionLag is how much further than margin the version that a transaction shows can trail
-	// its commit, in milliseconds: see internal/txn/version.go.
-	transactionLag = 3000
 )
 
 // expiries holds when watched keys expire, because an expiry applies no entry.
@@ -102,7 +100,7 @@ func (s *session) list(ctx context.Context, req *node.ListRequest) (keys []strin
 			continue
 		}
 		s.expiries.add(string(key), &e.Entry, now)
-		if e.Deleted || e.Expires == 0 || e.Version.Wall().UnixMilli() >= req.Since-transactionLag {
+		if e.Deleted || e.Expires == 0 || e.Version.Wall().UnixMilli() >= req.Since-claim.MaxLag.Milliseconds() {
 			keys = append(keys, string(key))
 		}
 	}
