@@ -268,11 +268,13 @@ func (c *Conn) SkipWatch() {
 func (c *Conn) Read(p []byte) (int, error) {
 	// net/http looks in the background whether the client is still there: while it is served, and
 	// also later if the body was not read to its end.
-	watching := len(p) == 1 && c.stage == serving
-	if watching && c.watch.Swap(watchBegun) == watchSkipped {
-		return 0, nil
+	if c.deaf.Load() { // the stage may be changing
+		return 0, io.EOF
 	}
-	if watching || c.deaf.Load() {
+	if len(p) == 1 && c.stage == serving {
+		if c.watch.Swap(watchBegun) == watchSkipped {
+			return 0, nil
+		}
 		return c.receive(p)
 	}
 	if c.admit != nil && c.done == nil && c.stage != serving && c.asked >= 4<<10 {
