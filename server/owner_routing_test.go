@@ -20,9 +20,13 @@ type routeLog struct {
 	http.Transport
 	forwarded atomic.Int64
 	nodes     sync.Map
+	cut       atomic.Pointer[string] // an address that cannot be reached
 }
 
 func (l *routeLog) RoundTrip(r *http.Request) (*http.Response, error) {
+	if cut := l.cut.Load(); cut != nil && *cut == r.URL.Host {
+		return nil, &net.OpError{Op: "dial", Err: net.ErrClosed}
+	}
 	resp, err := l.Transport.RoundTrip(r)
 	if err == nil && strings.HasPrefix(r.URL.Path, "/v1/kv/") {
 		node := resp.Header.Get("ThunderDB-Node")
@@ -75,23 +79,16 @@ func TestOwnerRoutingFollowsTheRing(t *testing.T) {
 	n1 := run(t, Config{Name: "n1"})
 	join := Cluster{Join: []string{n1.GossipAddr()}}
 	run(t, Config{Name: "n2", Cluster: join})
-	var cut atomic.Bool // n1, the only address that the client was given
-	log := &routeLog{Transport: http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if cut.Load() && addr == n1.HTTPAddr() {
-			return nil, &net.OpError{Op: "dial", Err: net.ErrClosed}
-		}
-		return new(net.Dialer).DialContext(ctx, network, addr)
-	}}}
+	log := new(routeLog)
 	db := routingClient(t, log, n1.HTTPAddr())
 	log.useUntil(t, db, 2, false)
 
 	run(t, Config{Name: "n3", Cluster: join})
 	log.useUntil(t, db, 3, false)
 
-	cut.Store(true)
-	log.CloseIdleConnections()
+	log.cut.Store(new(n1.HTTPAddr())) // the only address that the client was given
 	log.useUntil(t, db, 2, true)
-	cut.Store(false)
+	log.cut.Store(nil)
 	log.useUntil(t, db, 3, false)
 }
 
