@@ -33,8 +33,10 @@ release: tools # an archive for each of PLATFORMS in dist/, and their checksums
 test: tools # all but the end-to-end tests: minutes, with an empty cache too
 	$(TEST) $(UNITS)
 
+# One client sends tens of MiB in these. The race detector slows that to near the request timeout.
+SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOversizedTransactionChangesNothing|TestOneTransactionBuildsALargeCollection
 race: tools # the same under the race detector, with fewer histories (soak has all); what takes longest begins first
-	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel)$$')
+	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)|$(SIZE_LIMITS)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel)$$')
 
 # -count 1, for Go's cache does not know what the program under test was built of.
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
