@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-keyspace scale ringmodel txnmodel fuzz tools
+.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace scale ringmodel txnmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -34,23 +34,45 @@ test: tools # all but the end-to-end tests: minutes, with an empty cache too
 	$(TEST) $(UNITS)
 
 # One client sends tens of MiB in these. The race detector slows that to near the request timeout.
-SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOversizedTransactionChangesNothing|TestOneTransactionBuildsALargeCollection
+SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsALargeCollection
+# Under the race detector these take minutes, so only soak runs them with it.
+AT_SIZE = OutageHistories|StatusAdvice|TestChurnWhileMembersAreDown|TestDeletesDoNotFill|TestCacheEvictsLargeCollections|TestOverfullStoreFrees|TestScriptsTakeOnlyAShare|TestRequestThatCannotFit|TestTakeoverReplaysALarge|TestBurstOfLargeAnswers|TestPipelinedLargePops|TestEntryForManyReaders|TestTransactionOnManyKeys|TestUndeliveredLargeReply|TestTransactionRepliesAreLimitedOnlyByMemory|TestTransactionLimits|TestScriptHeapFollowsMemory|TestLargeRead(Is|Sees)
+# Likewise for long simulations, and for some variants of tests whose other variants stay in race.
+AT_SIZE := $(AT_SIZE)|TestScripts$$|AndOnePeerFailsNothing|ReachesNoPeer/5-|TestRedisHistories/(one_way|estranged|partition)
+AT_SIZE := $(AT_SIZE)|TestHistories/(replicas|join_without|estranged|one_way)|TestEvictionNeverExposes/./volatile|TestDeathHalfWay/1
+AT_SIZE := $(AT_SIZE)|TestRefusedWritesStayRefused/cut_off|TestReadyOnceFilled/5|TestListingsAndCountsMatch|TestClockThatWasWrong
+AT_SIZE := $(AT_SIZE)|MemberEndsTheOutage|TestJoinRelievesFullMembersWhose|TestNewNodeTakesThePlace|TestAntiEntropyAlone
+AT_SIZE := $(AT_SIZE)|TestTrackingHistories/(takeover|partition)|TestScriptOnManyComputedKeys|TestFullStoresThatDiffer|TestResentDeletion
+AT_SIZE := $(AT_SIZE)|TestExecutorThatReachesNoPeer|TestCollectionDuringAStalled|TestHistoryOverAHanging|TestPromisesDoNotBlock|TestDeathWhileLeaving
+AT_SIZE := $(AT_SIZE)|TestDeathForGood|TestUpdatesCarryNothing|TestExportHoldsTombstones|TestInterruptedLoadNever|TestEndedTooEarly|TestForgottenReadsNothing
+AT_SIZE := $(AT_SIZE)|TestReadsStopAtTheir|TestWatchOfMissingKeyAcross|TestDeletedStaysSo|TestChurnDoesNotFill
+# Likewise for the packages that wait for a disk or another server, and for those whose tests mostly compute on one goroutine.
+SLOW_PACKAGES = ./backup ./kv/pebblekv ./kv/rediskv ./kv/memcachekv ./deploy ./internal/tool/doccheck
+SLOW_PACKAGES += $(addprefix ./internal/data/,geo hyperloglog jsonvalue rdb) ./internal/engine/command ./internal/engine/script
 race: tools # the same under the race detector, with fewer histories (soak has all); what takes longest begins first
-	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)|$(SIZE_LIMITS)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel)$$')
+	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)|$(SIZE_LIMITS)|$(AT_SIZE)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
 
 # -count 1, for Go's cache does not know what the program under test was built of.
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
-	$(TEST) -count 1 $(E2E)
+	$(TEST) -count 1 -skip $(HEAVY) $(E2E)
 	$(TEST) -count 1 -tags long -run 'Partition|Compose' -v $(E2E)
 
-FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength
-soak: tools # each fault under load for SOAK_TIME (3m), a million records that move; 10,000 jobs per queue; many seeds; larger full disks
-	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode' -timeout 4h ./node/nodetest
+# It needs all CPUs: beside a compiler, its clients' default timeouts would measure the machine.
+HEAVY = TestHeavyClientsHarmNobody
+heavy: tools # heavy clients on small nodes
+	$(TEST) -count 1 -run $(HEAVY) $(E2E)
+
+FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength|HeavyClients
+soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member down, a million records that move; 10,000 jobs per queue; many seeds; larger full disks
+	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode|ReachesNoPeer|OnePeer' -timeout 4h ./node/nodetest
+	$(RACE) -count 1 -run '$(AT_SIZE)' ./node/nodetest ./redisapi
+	$(RACE) -count 1 $(SLOW_PACKAGES)
+	NODETEST_ROUNDS=1000 $(GO) test -count 1 -run StatusAdvice -timeout 1h ./node/nodetest
 	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
-	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 2h -v $(E2E)
+	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 3h -v $(E2E)
 
-check: fmt build apidiff test # what CI runs; the others beside e2e, which mostly waits
+check: fmt build apidiff test heavy # what CI runs; the others beside e2e, which mostly waits
 	$(MAKE) --no-print-directory -j2 e2e race lint
 
 fmt:
@@ -76,22 +98,25 @@ bench: tools # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
 bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 40 minutes, on Linux
-	cd bench && $(GO) run ./peers
+	cd bench && $(GO) run . peers --docs ../docs
+
+bench-pairs: tools build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about ten minutes, on Linux
+	cd bench && $(GO) run . pairs --docs ../docs
 
 bench-cache: tools build # the cache hit rate beside Redis: about a minute, on Linux
-	cd bench && $(GO) run ./hitrate $(ARGS)
+	cd bench && $(GO) run . cache $(ARGS)
 
 bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
-	cd bench && $(GO) run ./keyspace --docs ../docs/keyspace.md
+	cd bench && $(GO) run . keyspace --docs ../docs
 
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
-	cd bench && $(GO) run ./scale --docs ../docs
+	cd bench && $(GO) run . scale --docs ../docs
 
 ringmodel: # the full model check of ring changes: about three minutes
-	$(TEST) -count 1 -tags long -v ./internal/ringmodel
+	$(TEST) -count 1 -tags long -v ./internal/model/ringmodel
 
-txnmodel: # the full model check of transactions
-	$(TEST) -count 1 -tags long -v ./internal/txnmodel
+txnmodel: # the full model check of transactions, and more traces of real executors
+	NODETEST_ROUNDS=100 $(TEST) -count 1 -tags long -v ./internal/model/txnmodel
 
 FUZZ_TIME = 30s
 fuzz: # each fuzz target for FUZZ_TIME
@@ -102,13 +127,13 @@ fuzz: # each fuzz target for FUZZ_TIME
 # What tests and benchmarks run, and the Debian packages that it is in.
 SERVERS = redis-server:redis-server memcached:memcached
 CLIENTS = django-admin:python3-django-redis php:php-cli php:php-redis php:python3-redis # those without a command go with PHP
-QUEUES = sidekiq:ruby-sidekiq rq:python3-rq /usr/lib/python3/dist-packages/celery:python3-celery
+QUEUES = sidekiq:ruby-sidekiq rq:python3-rq /usr/lib/python3/dist-packages/celery:python3-celery /usr/lib/python3/dist-packages/channels_redis:python3-channels-redis
 TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium nginx:nginx $(CLIENTS) $(QUEUES) $(SERVERS)
 test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
 release: TOOLS = zip:zip
-bench-cache: TOOLS = $(SERVERS)
+bench-cache bench-pairs: TOOLS = $(SERVERS)
 bench-peers: TOOLS = etcd:etcd-server $(SERVERS)
-bench: TOOLS = wrk:wrk ab:apache2-utils $(SERVERS)
+bench: TOOLS = wrk:wrk $(SERVERS)
 
 tools:
 	@missing=$$(for t in $(TOOLS); do command -v $${t%%:*} >/dev/null || [ -d /$${t%%:*} ] || echo $${t##*:}; done); \

@@ -12,6 +12,11 @@
 #
 #   export THUNDERDB_TOKEN=$(openssl rand -hex 32)
 #
+# Redis Sentinel clients are sent to the localhost ports. If they run in containers on this network
+# instead, clear the address:
+#
+#   export THUNDERDB_SENTINEL_ADVERTISE=
+#
 # Decommission a node:
 #
 #   docker exec CONTAINER /thunderdb leave
@@ -30,8 +35,9 @@ x-node: &node
     - --join=thunder1:7946,thunder2:7946,thunder3:7946
     - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
     - --insecure # allow running without a token on this private network
-  environment:
+  environment: &environment
     THUNDERDB_TOKEN: ${THUNDERDB_TOKEN:-}
+    THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-none} # an added node publishes no port
   healthcheck:
     test: [CMD, /thunderdb, health]
     interval: 5s
@@ -55,6 +61,9 @@ services:
     image: thunderdb
     hostname: thunder1 # the default for --name
     ports: ["127.0.0.1:8080:8080", "127.0.0.1:6379:6379"]
+    environment:
+      <<: *environment
+      THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6379}
     volumes: ["thunder1:/data"]
 
   thunder2:
@@ -62,6 +71,9 @@ services:
     build: .
     hostname: thunder2
     ports: ["127.0.0.1:8081:8080", "127.0.0.1:6380:6379"]
+    environment:
+      <<: *environment
+      THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6380}
     volumes: ["thunder2:/data"]
 
   thunder3:
@@ -69,6 +81,9 @@ services:
     build: .
     hostname: thunder3
     ports: ["127.0.0.1:8082:8080", "127.0.0.1:6381:6379"]
+    environment:
+      <<: *environment
+      THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6381}
     volumes: ["thunder3:/data"]
 
   node:

@@ -123,7 +123,7 @@ func TestSaveWhileWritten(t *testing.T) {
 			t.Errorf("backup %d has the changes since %q", i, b.After)
 		}
 		got, count := 0, int64(0)
-		err = newest(t, at).read(t.Context(), func(r *record) error {
+		_, err = newest(t, at).read(t.Context(), nil, func(r *record) error {
 			if strings.HasPrefix(r.key, "stays/") && !r.deleted {
 				got++
 			}

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -42,11 +43,14 @@ type Backup struct {
 	Manifest
 	// Fault is why it cannot be restored, "" where it can. Only [Verify] reads its files.
 	Fault string `json:"fault,omitempty"`
+	// Invalid is set by [Verify] to the number of its own records that a restore would report and skip.
+	Invalid int64 `json:"invalid,omitempty"`
 
 	// Fallback is set by Save if it took a full backup because the previous chain failed
 	// verification or its tombstones were purged, and gives the reason.
 	Fallback string `json:"-"`
 
+	irregular  atomic.Value // *irregular, once Check has succeeded
 	target     Target
 	after      *Backup // that it has the changes since, nil where it has all
 	understood bool    // its manifest was parsed and has a known format
@@ -211,8 +215,6 @@ func Choose(all []*Backup, at time.Time) (*Backup, error) {
 			return b, nil
 		}
 	}
-	if text == "" {
-		text = ": the target contains no backups"
-	}
+	text = cmp.Or(text, ": the target contains no backups")
 	return nil, fmt.Errorf("%w%s", ErrNone, text)
 }

@@ -42,7 +42,13 @@ func FuzzBackup(f *testing.F) {
 			return
 		}
 		seen := map[string]bool{}
-		_ = all[0].read(t.Context(), func(r *record) error {
+		if _, err := all[0].Check(t.Context(), ""); err != nil {
+			return
+		}
+		_, _ = all[0].read(t.Context(), all[0].surveyed(), func(r *record) error {
+			if r.invalid != nil || r.more {
+				return nil
+			}
 			if seen[r.key] {
 				t.Errorf("%q comes twice", r.key)
 			}

@@ -1,19 +1,13 @@
 package backup
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
-
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -27,24 +21,23 @@ type record struct {
 	// A large collection takes several lines. part counts them from 1, and all but the last have more.
 	part int
 	more bool
+	// invalid is why the record cannot be restored. Only key is set then, if it could be read.
+	invalid error
 }
 
 func (r *record) compare(with *record) int {
 	return cmp.Or(cmp.Compare(r.partition, with.partition), cmp.Compare(r.key, with.key))
 }
 
-// follows returns an error unless r may come after previous, which is zero at the start.
-func (r *record) follows(previous *record) error {
-	switch {
-	case previous.more && (r.key != previous.key || r.part != previous.part+1), !previous.more && r.part > 1:
-		return errParts
-	case !previous.more && previous.line != nil && previous.compare(r) >= 0:
-		return errors.New("records are not sorted by partition and key")
-	}
-	return nil
+// continues reports whether r is the next part of the collection in previous.
+func (r *record) continues(previous *record) bool {
+	return previous.more && r.key == previous.key && r.part == previous.part+1
 }
 
-var errParts = errors.New("the parts of a collection are incomplete or out of order")
+var (
+	errParts    = errors.New("the parts of a collection are incomplete or out of order")
+	errRepeated = errors.New("the backup has another record of this key")
+)
 
 // parseRecord reads a line of a backup that has so many partitions.
 func parseRecord(line []byte, partitions int) (record, error) {
@@ -64,102 +57,12 @@ func parseRecord(line []byte, partitions int) (record, error) {
 	if doc.Key != nil {
 		key = *doc.Key
 	}
+	if doc.DB >= namespace.Databases {
+		return record{}, fmt.Errorf("database %d does not exist", doc.DB)
+	}
 	key = string(doc.DB.Key([]byte(key)))
-	return record{line, kv.Partition([]byte(key), partitions), key, doc.Deleted, doc.Expires, doc.Part, doc.More}, nil
-}
-
-// reader reads the records of a backup's own files, in their order. It has one packed file at a time
-// in memory.
-type reader struct {
-	from  *Backup
-	files []File         // that are left
-	text  *zstd.Decoder  // of the file that is read
-	lines *bufio.Scanner // of text; nil before the first file
-	now   record         // the last that was read
-	ended bool
-}
-
-// next reads the next record into now, or sets ended. What is not as it was written is an error.
-func (r *reader) next(ctx context.Context) error {
-	for r.lines == nil || !r.lines.Scan() {
-		if r.lines != nil && r.lines.Err() != nil {
-			return fmt.Errorf("backup %s: %w", r.from.Name, r.lines.Err())
-		}
-		if len(r.files) == 0 && r.now.more {
-			return fmt.Errorf("backup %s: %w", r.from.Name, errParts)
-		}
-		if len(r.files) == 0 {
-			r.ended = true
-			return nil
-		}
-		if err := r.open(ctx, &r.files[0]); err != nil {
-			return err
-		}
-		r.files = r.files[1:]
-	}
-	read, err := parseRecord(r.lines.Bytes(), r.from.Partitions)
-	if err == nil {
-		err = read.follows(&r.now)
-	}
-	if err != nil {
-		return fmt.Errorf("backup %s: record %.100q: %w", r.from.Name, r.lines.Bytes(), err)
-	}
-	r.now = read
-	return nil
-}
-
-// open reads a file, and checks it.
-func (r *reader) open(ctx context.Context, f *File) error {
-	packed, err := r.from.readFile(ctx, f)
-	if err != nil {
-		return err
-	}
-	r.lines = bufio.NewScanner(r.text)
-	r.lines.Buffer(nil, math.MaxInt) // a line is as long as a value may be
-	return r.text.Reset(bytes.NewReader(packed))
-}
-
-// ErrDamaged is returned for a file that is not as it was written.
-var ErrDamaged = errors.New("the file is damaged")
-
-// read calls visit for each key that the backup has anything of, those that it consists of
-// included, with the newest record or each of its parts. The record is valid during visit only.
-func (b *Backup) read(ctx context.Context, visit func(*record) error) error {
-	var all []*reader // the newest first
-	for _, part := range b.chain() {
-		text, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
-		if err != nil {
-			return err
-		}
-		defer text.Close()
-		r := &reader{from: part, files: part.Files, text: text}
-		if err := r.next(ctx); err != nil {
-			return err
-		}
-		all = append(all, r)
-	}
-	for {
-		var first *reader
-		for _, r := range all {
-			if !r.ended && (first == nil || r.now.compare(&first.now) < 0) {
-				first = r
-			}
-		}
-		if first == nil {
-			return nil
-		}
-		newest := first.now
-		for _, r := range all {
-			for !r.ended && r.now.compare(&newest) == 0 {
-				if r == first {
-					if err := visit(&r.now); err != nil {
-						return err
-					}
-				}
-				if err := r.next(ctx); err != nil {
-					return err
-				}
-			}
-		}
-	}
+	return record{
+		line: line, partition: kv.Partition([]byte(key), partitions), key: key,
+		deleted: doc.Deleted, expires: doc.Expires, part: doc.Part, more: doc.More,
+	}, nil
 }

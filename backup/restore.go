@@ -10,37 +10,52 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 // Content is what a backup has of the keys with a prefix.
 type Content struct {
 	Records int64 // keys with a value
 	Expired int64 // and those whose value has expired since
+	Invalid int64 // records that cannot be restored; those without a readable key count for every prefix
 }
 
 // Check reads the whole backup, with those that it consists of, and says what it has of the keys
 // with a prefix. The error is ErrDamaged where it is not as it was written.
 func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
-	var found Content
-	err := b.values(ctx, prefix, func(r *record, expired bool) error {
-		switch {
-		case r.more: // a collection counts once
-		case expired:
-			found.Expired++
-		default:
-			found.Records++
+	known := b.surveyed()
+	for {
+		var found Content
+		odd, err := b.values(ctx, prefix, known, func(r *record, expired bool) error {
+			switch {
+			case r.invalid != nil:
+				found.Invalid++
+			case r.more: // a collection counts once
+			case expired:
+				found.Expired++
+			default:
+				found.Records++
+			}
+			return nil
+		})
+		if err != nil {
+			return found, err
 		}
-		return nil
-	})
-	return found, err
+		if b.irregular.Store(odd); known != nil || len(odd.keys) == 0 {
+			return found, nil
+		}
+		known = odd
+	}
 }
 
-// values calls visit for each value of a key with a prefix. The lease is none of them: it is about
-// who made the backup.
-func (b *Backup) values(ctx context.Context, prefix string, visit func(r *record, expired bool) error) error {
+// values calls visit for each value of a key with a prefix, and is otherwise like read. It skips the
+// lease, which says who made the backup.
+func (b *Backup) values(ctx context.Context, prefix string, known *irregular, visit func(r *record, expired bool) error) (*irregular, error) {
 	now := time.Now()
-	return b.read(ctx, func(r *record) error {
+	return b.read(ctx, known, func(r *record) error {
+		if r.invalid != nil && r.key == "" {
+			return visit(r, false)
+		}
 		if r.deleted || r.key == LeaseKey || !bytes.HasPrefix(namespace.ClientKey([]byte(r.key)), []byte(prefix)) {
 			return nil
 		}
@@ -66,11 +81,20 @@ const (
 // counted as Existing; no key is ever deleted. Records that fail are counted and reported as
 // [client.Client.Import] does.
 //
-// Call Check before: what is damaged is found under way here, when some is restored. After an error
-// Restore may be called again.
+// So are the backup's invalid records, after all others.
+//
+// Restore calls Check unless that has succeeded before. After an error Restore may be called again.
 func (b *Backup) Restore(
 	ctx context.Context, db *client.Client, prefix string, mode Mode, report func(client.BulkLine),
 ) (client.BulkLine, error) {
+	known := b.surveyed()
+	if known == nil {
+		if _, err := b.Check(ctx, prefix); err != nil {
+			return client.BulkLine{}, fmt.Errorf("restore backup %s: %w", b.Name, err)
+		}
+		known = b.surveyed()
+	}
+	var invalid []string
 	var opts []client.Option
 	if mode != Overwrite {
 		opts = append(opts, client.IfNoneMatch("*"))
@@ -82,8 +106,11 @@ func (b *Backup) Restore(
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		to := bufio.NewWriterSize(in, 256<<10)
-		err := b.values(ctx, prefix, func(r *record, expired bool) error {
-			if expired {
+		_, err := b.values(ctx, prefix, known, func(r *record, expired bool) error {
+			if r.invalid != nil {
+				invalid = append(invalid, r.invalid.Error())
+			}
+			if expired || r.invalid != nil {
 				return nil
 			}
 			_, _ = to.Write(r.line) // its error comes again
@@ -97,6 +124,12 @@ func (b *Backup) Restore(
 	totals, err := db.Import(ctx, client.NDJSON, out, report, opts...)
 	_ = out.Close() // never fails
 	reading.Wait()
+	for _, text := range invalid {
+		totals.Read++
+		if totals.Failed++; report != nil {
+			report(client.BulkLine{Line: totals.Read, Error: text})
+		}
+	}
 	if err != nil {
 		return totals, fmt.Errorf("restore backup %s: %w", b.Name, err)
 	}

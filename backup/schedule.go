@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // Schedule makes backups regularly. Of all nodes of a cluster that run one, a single one does, as
@@ -64,10 +65,7 @@ func (s *Schedule) Run(ctx context.Context) {
 		s.leaseErr = err
 		s.mu.Unlock()
 		if held {
-			select {
-			case turns <- struct{}{}:
-			default: // the last one is still under way
-			}
+			sleep.Wake(turns) // skipped if the last backup is still running
 		}
 		return err
 	})

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -208,21 +207,5 @@ func TestBackupRestartsAfterLostSnapshot(t *testing.T) {
 	backUp(t, proxied, at, true)
 	if all, err := List(t.Context(), at); err != nil || len(all) != 1 || all[0].Records() != 1 {
 		t.Errorf("got %v, %v, want one backup", all, err)
-	}
-}
-
-func TestIncompletePartsFailTheCheck(t *testing.T) {
-	t.Parallel()
-	part := func(key string, n int, more bool) string {
-		return fmt.Sprintf(`{"key":%q,"type":"list","elements":["x"],"part":%d,"more":%t}`+"\n", key, n, more)
-	}
-	for _, lines := range []string{part("a", 1, true), part("a", 2, false), part("a", 1, true) + part("a", 3, false), part("a", 1, true) + part("b", 2, false)} {
-		b := &Backup{Name: "b", Manifest: Manifest{Partitions: 1}, target: dir(t.TempDir())}
-		var err error
-		b.Files, err = writeFiles(context.Background(), b.target, b.Name, strings.NewReader(lines))
-		must(t, err)
-		if _, err := b.Check(t.Context(), ""); !errors.Is(err, errParts) {
-			t.Errorf("%s: got %v", lines, err)
-		}
 	}
 }

@@ -9,8 +9,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+// minDisorder is the fewest misplaced records that are blamed on the manifest.
+const minDisorder = 8
+
 // Verify is like List, but also reads every data file once, checks its checksum and parses its
-// records. It sets the Fault of each backup that fails, and of the backups that depend on it.
+// records. It sets the Fault of each backup that fails, and of the backups that depend on it. Invalid
+// records do not make a backup fail; they are counted in Invalid.
 func Verify(ctx context.Context, at Target) ([]*Backup, error) {
 	all, err := List(ctx, at)
 	if err != nil {
@@ -23,10 +27,13 @@ func Verify(ctx context.Context, at Target) ([]*Backup, error) {
 		if b.Fault != "" {
 			continue
 		}
-		alone := *b
-		alone.after = nil
-		if err := alone.read(ctx, func(*record) error { return nil }); err != nil {
+		alone := &Backup{Name: b.Name, Manifest: b.Manifest, target: b.target}
+		if has, err := alone.Check(ctx, ""); err != nil {
 			b.Fault = err.Error()
+		} else if n := int64(len(alone.surveyed().misplaced)); n >= minDisorder && n > b.Records()/2 {
+			b.Fault = "the records are not sorted by the partitions that the manifest states"
+		} else {
+			b.Invalid = has.Invalid
 		}
 	}
 	return all, ctx.Err()

@@ -30,11 +30,7 @@ func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) 
 
 // Cluster returns the cluster's health and members, as seen by the responding node.
 func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
-	var doc Cluster
-	if err := c.getJSON(ctx, "/v1/cluster", "", &doc); err != nil {
-		return nil, fmt.Errorf("cluster: %w", err)
-	}
-	return &doc, nil
+	return getJSON[Cluster](ctx, c, "cluster", "/v1/cluster", "")
 }
 
 // Member returns the member with the given name, or nil.
@@ -76,23 +72,12 @@ func (c *Client) Leave(ctx context.Context) (node string, err error) {
 // returns [ErrTooFew] if a majority is down or acknowledged writes could be lost. With force
 // it proceeds in that case, and removes every member that is down.
 func (c *Client) Forget(ctx context.Context, name string, force bool) error {
-	r := &request{method: http.MethodPost, path: "/v1/cluster/forget/" + escapeKey(name), write: true}
-	if force {
-		r.query = "force=true"
-	}
-	if err := c.send(ctx, r, func(*http.Response) error { return nil }); err != nil {
-		return fmt.Errorf("forget %q: %w", name, err)
-	}
-	return nil
+	return c.changeCluster(ctx, fmt.Sprintf("forget %q", name), "forget/"+escapeKey(name), force)
 }
 
 // PlanReplicas is a dry run of [Client.SetReplicas], with the same errors.
 func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan, error) {
-	var doc ReplicasPlan
-	if err := c.getJSON(ctx, fmt.Sprintf("/v1/cluster/replicas/%d", replicas), "", &doc); err != nil {
-		return nil, fmt.Errorf("replicas: %w", err)
-	}
-	return &doc, nil
+	return getJSON[ReplicasPlan](ctx, c, "replicas", fmt.Sprintf("/v1/cluster/replicas/%d", replicas), "")
 }
 
 // SetReplicas changes the replication factor (1 to 7). It returns once the change is
@@ -100,29 +85,17 @@ func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan,
 // during another rebalance, and [ErrBlocked] or [ErrTooFew] if members that are down prevent
 // the change.
 func (c *Client) SetReplicas(ctx context.Context, replicas int) error {
-	r := &request{method: http.MethodPost, path: fmt.Sprintf("/v1/cluster/replicas/%d", replicas), write: true}
-	if err := c.send(ctx, r, func(*http.Response) error { return nil }); err != nil {
-		return fmt.Errorf("replicas: %w", err)
-	}
-	return nil
+	return c.changeCluster(ctx, "replicas", fmt.Sprintf("replicas/%d", replicas), false)
 }
 
 // Ring returns the whole partition table.
 func (c *Client) Ring(ctx context.Context) (*Ring, error) {
-	var doc Ring
-	if err := c.getJSON(ctx, "/v1/ring", "", &doc); err != nil {
-		return nil, fmt.Errorf("ring: %w", err)
-	}
-	return &doc, nil
+	return getJSON[Ring](ctx, c, "ring", "/v1/ring", "")
 }
 
 // WhoAmI returns the name and permissions of the client's token.
 func (c *Client) WhoAmI(ctx context.Context) (*Identity, error) {
-	var doc Identity
-	if err := c.getJSON(ctx, "/v1/whoami", "", &doc); err != nil {
-		return nil, fmt.Errorf("whoami: %w", err)
-	}
-	return &doc, nil
+	return getJSON[Identity](ctx, c, "whoami", "/v1/whoami", "")
 }
 
 // Document returns the raw response body of a GET request. The path, such as "/v1/cluster",
@@ -171,4 +144,16 @@ func (c *Client) getBody(ctx context.Context, path, query string) ([]byte, error
 		return err
 	})
 	return body, err
+}
+
+// changeCluster posts to a route below /v1/cluster/. what names the operation in the error.
+func (c *Client) changeCluster(ctx context.Context, what, route string, force bool) error {
+	r := &request{method: http.MethodPost, path: "/v1/cluster/" + route, write: true}
+	if force {
+		r.query = "force=true"
+	}
+	if err := c.send(ctx, r, func(*http.Response) error { return nil }); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return nil
 }

@@ -25,19 +25,20 @@ type KeyPage struct {
 	Sorted   bool      `json:"sorted,omitempty"`
 }
 
-// Record is one line of an NDJSON export or import. Keys and values that are not UTF-8 use
-// KeyB64 and ValueB64; [Record.RawKey] and [Record.RawValue] return either form.
+// Record is one line of an NDJSON export or import. Keys, values and content types that are not UTF-8
+// use the B64 fields; [Record.RawKey] and [Record.RawValue] return either form.
 type Record struct {
-	Key         *string    `json:"key,omitempty"`
-	KeyB64      []byte     `json:"key_b64,omitempty"`
-	Value       *string    `json:"value,omitempty"`
-	ValueB64    []byte     `json:"value_b64,omitempty"`
-	ContentType string     `json:"content_type,omitempty"`
-	Expires     *time.Time `json:"expires,omitempty"`
-	TTL         string     `json:"ttl,omitempty"`     // import only; an alternative to Expires
-	Version     string     `json:"version,omitempty"` // set by Changes; see KeepVersions
-	Deleted     bool       `json:"deleted,omitempty"` // set by Changes; Import rejects it
-	DB          int        `json:"db,omitempty"`      // the Redis database
+	Key            *string    `json:"key,omitempty"`
+	KeyB64         []byte     `json:"key_b64,omitempty"`
+	Value          *string    `json:"value,omitempty"`
+	ValueB64       []byte     `json:"value_b64,omitempty"`
+	ContentType    string     `json:"content_type,omitempty"`
+	ContentTypeB64 []byte     `json:"content_type_b64,omitempty"`
+	Expires        *time.Time `json:"expires,omitempty"`
+	TTL            string     `json:"ttl,omitempty"`     // import only; an alternative to Expires
+	Version        string     `json:"version,omitempty"` // set by Changes; see KeepVersions
+	Deleted        bool       `json:"deleted,omitempty"` // set by Changes; Import rejects it
+	DB             int        `json:"db,omitempty"`      // the Redis database
 
 	// A collection has Type and Elements, the JSON described at [Item], instead of a value and content type.
 	Type     string          `json:"type,omitempty"`
@@ -197,6 +198,8 @@ type Cluster struct {
 	// Foreign lists other clusters whose nodes this node has met since it started.
 	Foreign []string `json:"foreign,omitempty"`
 	Members []Member `json:"members"`
+	// CountsHidden means that the token has a prefix, so counts and sizes of keys are reported as 0.
+	CountsHidden bool `json:"counts_hidden,omitempty"`
 }
 
 // ReplicasPlan is the effect of changing the replication factor, as returned by

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -42,9 +43,7 @@ func readProblem(resp *http.Response) *Problem {
 	var p Problem
 	if mediaType == "application/problem+json" && json.Unmarshal(body, &p) == nil {
 		p.Status = resp.StatusCode
-		if p.Type == "" {
-			p.Type = "about:blank" // what its absence means: RFC 9457, section 3.1.1
-		}
+		p.Type = cmp.Or(p.Type, "about:blank") // what its absence means: RFC 9457, section 3.1.1
 		if p.Title == "" {
 			p.Title = title(resp.StatusCode)
 		}

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"io"
 
-	"github.com/thunderdb/thunderdb/internal/charset"
-	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
 )
 
 // CSVLayout describes [CSV] input. With the zero value, the delimiter is detected from the

@@ -11,8 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/thunderdb/thunderdb/internal/charset"
-	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
 )
 
 const (
@@ -200,7 +200,7 @@ func exportedRecord(line []byte) (rec Record, ok bool) {
 	if !utf8.Valid(line) || decoder.Decode(&rec) != nil || decoder.More() || rec.Type != "" || rec.Elements != nil || rec.Part != 0 || rec.More || rec.DB != 0 {
 		return rec, false
 	}
-	if rec.Value != nil {
+	if rec.ContentType = cmp.Or(rec.ContentType, string(rec.ContentTypeB64)); rec.Value != nil {
 		rec.ContentType = cmp.Or(rec.ContentType, "text/plain; charset=utf-8")
 	}
 	return rec, (rec.Key == nil) != (rec.KeyB64 == nil) && (rec.Value == nil) != (rec.ValueB64 == nil) && rec.TTL == "" && !rec.Deleted

@@ -60,24 +60,25 @@ func (c *Client) keyPage(ctx context.Context, q url.Values, limit int) (*KeyPage
 	if limit != 0 {
 		q.Set("limit", strconv.Itoa(limit))
 	}
-	var page KeyPage
-	if err := c.getJSON(ctx, "/v1/keys", q.Encode(), &page); err != nil {
-		return nil, fmt.Errorf("list keys %q: %w", prefix, err)
+	page, err := getJSON[KeyPage](ctx, c, fmt.Sprintf("list keys %q", prefix), "/v1/keys", q.Encode())
+	if err != nil {
+		return nil, err
 	}
 	if !page.Complete && (page.Cursor == "" || page.Cursor == cursor) {
 		return nil, fmt.Errorf("list keys %q: the node returned an incomplete page without a new cursor", prefix)
 	}
-	return &page, nil
+	return page, nil
 }
 
-// getJSON reads the document at path into doc.
-func (c *Client) getJSON(ctx context.Context, path, query string, doc any) error {
+// getJSON returns the document at path. what names the operation in the error.
+func getJSON[T any](ctx context.Context, c *Client, what, path, query string) (*T, error) {
 	body, err := c.getBody(ctx, path, query)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
+	doc := new(T)
 	if err := json.Unmarshal(body, doc); err != nil {
-		return fmt.Errorf("decode %s: %w", path, err)
+		return nil, fmt.Errorf("%s: decode %s: %w", what, path, err)
 	}
-	return nil
+	return doc, nil
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // maxDrain is how much of an answer nobody wants is read, so that its
@@ -75,7 +77,7 @@ func (c *Client) sendTo(ctx context.Context, nodes []*endpoint, r *request, use 
 	unclear := false // whether any try may have been carried out
 	for attempt := range c.tries {
 		n, wait := pick(nodes, start, attempt, time.Now())
-		if wait > 0 && !sleep(ctx, wait) {
+		if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
 			break
 		}
 		if last = c.try(ctx, n, r, use); last == nil {
@@ -114,21 +116,6 @@ func (c *Client) repeatable(r *request, f *failure) bool {
 		return true
 	}
 	return c.repeatWrites && !r.conditional && !r.stream
-}
-
-// sleep waits for d, and reports whether it did: not where ctx ends before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < d {
-		return false
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // try sends r to n, once.

@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // EventKind is the type of an [Event]. Ignore kinds that you do not know.
@@ -91,7 +93,7 @@ func (c *Client) Watch(ctx context.Context, opts WatchOptions) iter.Seq2[Event, 
 		start := int(c.next.Add(1)-1) % len(c.nodes)
 		for attempt := 0; ; attempt++ {
 			n, wait := pick(c.nodes, start, attempt, time.Now())
-			if wait > 0 && !sleep(ctx, wait) {
+			if wait > 0 && !sleep.BeforeRetry(ctx, wait) {
 				<-ctx.Done()
 			}
 			f := c.watchAt(ctx, n, &opts, func(e Event) bool {

@@ -9,7 +9,7 @@ const sum = (numbers) => numbers.reduce((sum, n) => sum + n, 0);
 
 // showFigures counts each key once, of which there are so many copies on average. Who is only about to
 // join does not count.
-export function showFigures({ members, last_repair: compared }, copies) {
+export function showFigures({ members, last_repair: compared, counts_hidden: hidden }, copies) {
   const joined = latest.ring?.members.map(({ name }) => name);
   const known = members.filter(({ name, silent }) => !silent && (!joined || joined.includes(name)));
   const past = together();
@@ -20,8 +20,8 @@ export function showFigures({ members, last_repair: compared }, copies) {
   // Without all members it is an estimate, and must not look as if keys were lost.
   const about = known.length < (joined ?? members).length ? "≈ " : "";
   const figures = [
-    ["Keys", about + count(Math.round(sum(known.map(({ keys }) => keys)) / copies)), compared && `checked ${duration(age)} ago`],
-    ["Data", about + bytes(sum(known.map((member) => member.bytes)) / copies), `fullest store: ${percent(fullest)}`],
+    ["Keys", hidden ? "–" : about + count(Math.round(sum(known.map(({ keys }) => keys)) / copies)), compared && `checked ${duration(age)} ago`],
+    ["Data", hidden ? "–" : about + bytes(sum(known.map((member) => member.bytes)) / copies), `fullest store: ${percent(fullest)}`],
     ["Requests", rate(rates.at(-1)), rates],
     ["Latency", latency(latencies.at(-1)), latencies],
   ];

@@ -1,5 +1,6 @@
 // The nodes, each with what it holds and does, and the last two minutes of that.
 
+import { latest } from "./cluster.js";
 import { byId, bytes, count, el, latency, put, rate, svg } from "./dom.js";
 import { history } from "./history.js";
 import { line } from "./line.js";
@@ -30,7 +31,7 @@ function showNode(member, asked) {
   node.parentNode.className = isUp(member) ? "" : "gone";
   put(node, [name, status, zone, http, trouble, lacks, silent], () => nameOf(member, asked));
   const shown = [
-    [[member.keys, member.bytes], () => [count(member.keys), el("small", {}, bytes(member.bytes))]],
+    [[member.keys, member.bytes, latest.cluster.counts_hidden], () => latest.cluster.counts_hidden ? "–" : [count(member.keys), el("small", {}, bytes(member.bytes))]],
     [[member.store_bytes, member.store_limit], () => storeOf(member)],
     [rates, () => [rate(rates.at(-1)), line(rates)]],
     [latencies, () => [latency(latencies.at(-1)), line(latencies)]],

@@ -1,10 +1,36 @@
 package deploy
 
 import (
+	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
 )
+
+// A client on the host can reach only the published ports.
+func TestComposeAdvertisesPublishedPorts(t *testing.T) {
+	t.Parallel()
+	var file struct {
+		Services map[string]struct {
+			Ports       []string
+			Environment map[string]string
+		}
+	}
+	if err := yaml.Unmarshal([]byte(readFile(t, "../docker-compose.yml")), &file); err != nil || len(file.Services) == 0 {
+		t.Fatalf("no services: %v", err)
+	}
+	for name, service := range file.Services {
+		want := "none"
+		for _, port := range service.Ports {
+			if published, ok := strings.CutSuffix(port, ":6379"); ok {
+				want = published
+			}
+		}
+		if got := service.Environment["THUNDERDB_SENTINEL_ADVERTISE"]; got != "${THUNDERDB_SENTINEL_ADVERTISE-"+want+"}" {
+			t.Errorf("%s advertises %q, want %s by default", name, got, want)
+		}
+	}
+}
 
 // Compose v2 builds services in parallel, and fails if two of them export the same tag.
 func TestComposeBuildsEachTagOnce(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
 	"github.com/thunderdb/thunderdb/server"
 )
 

@@ -6,9 +6,13 @@ import (
 	"net/http"
 	"os"
 
-	"github.com/thunderdb/thunderdb/internal/clientmem"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
+
+// usualBody is the first step of memory for a body of unknown length.
+const usualBody = 2 << 20
 
 // body is memory for the body of a request.
 type body struct {
@@ -20,12 +24,16 @@ type body struct {
 // grow gives b more memory, for at most most bytes in all. What is above small is taken
 // for all of them at once, when some of them have come: a client that announces much and
 // sends nothing must not cost much, and two that have half of theirs each must not wait for
-// each other.
+// each other. A body of unknown length takes its memory in two steps, because most are far
+// below the limit.
 func (s *Server) grow(r *http.Request, b *body, most int) error {
 	size := min(most, max(clientmem.Small, 2*len(b.bytes)))
-	if size > clientmem.Small && b.room.Taken() == 0 {
+	if r.ContentLength < 0 && size <= usualBody {
+		most = min(most, usualBody)
+	}
+	if more := bodyCopies*most - b.room.Taken(); size > clientmem.Small && more > 0 {
 		b.room.Conn = httpconn.Of(r)
-		if err := s.take(httpconn.Context(r), &b.room, bodyCopies*most); err != nil {
+		if err := s.take(httpconn.Context(r), &b.room, more); err != nil {
 			return err
 		}
 	}
@@ -51,7 +59,7 @@ func (s *Server) release(b *body) {
 func (s *Server) readBody(r *http.Request, b *body, what string, limit int) error {
 	announced := r.ContentLength
 	if announced > int64(limit) {
-		return tooLarge(what, announced, limit)
+		return validate.TooLarge(what, announced, limit)
 	}
 	most := limit + 1 // one more, to see that there is more
 	if announced >= 0 {
@@ -75,7 +83,7 @@ func (s *Server) readBody(r *http.Request, b *body, what string, limit int) erro
 		}
 	}
 	if len(b.bytes) > limit {
-		return tooLarge(what, -1, limit)
+		return validate.TooLarge(what, -1, limit)
 	}
 	if r.ContentLength != 0 { // else it was there before
 		b.arrived = true

@@ -1,11 +1,11 @@
 package httpapi
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
 // A page on the web can have a browser send requests to nodes that only the browser's machine
@@ -35,13 +35,13 @@ func (s *Server) isProxiedConsole(r *http.Request) bool {
 // checkBrowser returns an error for a request that a page of another origin may have made.
 func (s *Server) checkBrowser(to *route, r *http.Request) error {
 	if s.origins.Check(r) != nil && !s.isProxiedConsole(r) {
-		return &requestError{client.ErrCrossOrigin, fmt.Sprintf(
+		return validate.Errorf(client.ErrCrossOrigin,
 			"writes from other origins are not allowed (Origin %q, Host %q); behind a proxy, forward the Host header "+
-				"and start the node with --token or --allow-host", r.Header.Get("Origin"), r.Host)}
+				"and start the node with --token or --allow-host", r.Header.Get("Origin"), r.Host)
 	}
 	if s.known == nil || to.public || s.known(r.Host) {
 		return nil
 	}
-	return &requestError{client.ErrUnknownHost, fmt.Sprintf(
-		"%q is not an allowed host; use an IP address, or start the node with --allow-host or --token", r.Host)}
+	return validate.Errorf(client.ErrUnknownHost,
+		"%q is not an allowed host; use an IP address, or start the node with --allow-host or --token", r.Host)
 }

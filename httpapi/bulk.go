@@ -11,10 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/ingest"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/service/records"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -34,13 +37,13 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := loading(r)
 	defer cancel()
 	answer := s.newBulkAnswer(w, cancel)
-	records, err := s.newParser(r.Header.Get("Content-Type"), in, s.reserver(r, &kept), answer.warn)
+	answer.dry = r.URL.Path == bulkCheckPath
+	parser, err := records.NewParser(s.service, in, records.Options{
+		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), Warn: answer.warn,
+		ID: r.URL.Query().Get("import"), DryRun: answer.dry,
+	})
 	if err != nil {
 		return err
-	}
-	answer.dry = r.URL.Path == bulkCheckPath
-	if parts, ok := records.(*partsParser); ok {
-		parts.id, parts.dry = r.URL.Query().Get("import"), answer.dry
 	}
 	if err := s.node.Serves(); err != nil {
 		return err
@@ -71,13 +74,13 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	if answer.dry {
-		answer.load = &dryLoad{ctx: ctx, node: s.node, report: answer.report}
+		answer.load = &dryLoad{ctx: ctx, service: s.service, report: answer.report}
 	} else {
 		answer.load = s.node.Load(ctx, answer.report)
 	}
 	loads, loaded := context.WithCancel(ctx)
 	beside.Go(func() { answer.tellProgress(loads) })
-	line, err := s.readRecords(r, records, terms, answer)
+	line, err := s.readRecords(r, parser, terms, answer)
 	loaded()
 	beside.Wait()
 	return answer.end(line, err)
@@ -111,7 +114,7 @@ func (s *Server) readTerms(r *http.Request, by *auth.Grant) (bulkTerms, error) {
 	if !t.create {
 		return t, invalid("versions=true requires If-None-Match: *, because an old version cannot overwrite a value")
 	}
-	return t, by.Check(rightAdmin) // what has an old version hides from backups of changes
+	return t, by.Check(auth.Admin) // what has an old version hides from backups of changes
 }
 
 // loading returns the context of a load. It lasts as long as its client sends, where that
@@ -126,7 +129,7 @@ func loading(r *http.Request) (context.Context, context.CancelFunc) {
 // readRecords hands all records to the load, with what every one of them has, and closes it. It
 // returns the line at which it ended, and nil where that was the last; otherwise the rest of the
 // body is never read, and the connection cannot be used for another request.
-func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, answer *bulkAnswer) (line int64, err error) {
+func (s *Server) readRecords(r *http.Request, parser records.Parser, terms bulkTerms, answer *bulkAnswer) (line int64, err error) {
 	whole := false
 	defer func() {
 		if !whole {
@@ -136,7 +139,7 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 	}()
 	rec := node.Record{Need: terms.need, Create: terms.create}
 	for {
-		err := records.next(&rec)
+		err := parser.Next(&rec)
 		if err == nil {
 			err = ingest.BadLine(terms.by.CheckKey(namespace.ClientKey(rec.Key)))
 		}
@@ -156,7 +159,7 @@ func (s *Server) readRecords(r *http.Request, records parser, terms bulkTerms, a
 		case ingest.IsBadLine(err):
 			answer.read.Add(1)
 			answer.bad.Add(1)
-			answer.report(node.Failure{Line: rec.Line, Err: badRequest(err)})
+			answer.report(node.Failure{Line: rec.Line, Err: validate.BadRequest(err)})
 			err = answer.broken()
 		}
 		if err != nil {

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -28,6 +31,7 @@ type bulkAnswer struct {
 	read, bad atomic.Int64 // records; those of them that were not right
 
 	metrics *metrics
+	sizes   *service.Sizes
 	counted client.BulkLine // what the metrics have
 	dry     bool            // nothing is stored, so the metrics do not change
 
@@ -49,7 +53,7 @@ type bulkError struct {
 func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc) *bulkAnswer {
 	to := s.patient(w)
 	return &bulkAnswer{
-		metrics: s.metrics, cancel: cancel,
+		metrics: s.metrics, sizes: s.service.Sizes, cancel: cancel,
 		out: bufio.NewWriter(to), flush: to.controller.Flush,
 	}
 }
@@ -57,6 +61,9 @@ func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc)
 // report tells the client of a record that was not stored. It waits for a client that does
 // not read, and does nothing once it cannot be reached.
 func (a *bulkAnswer) report(f node.Failure) {
+	if !a.dry {
+		a.sizes.Note("import", f.Err)
+	}
 	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: over(f.Until)}.describe()
 	_ = a.write(bulkError{f.Line, text[:min(len(text), maxBulkError)], until}, false) // it ends the load
 }
@@ -68,15 +75,8 @@ func (a *bulkAnswer) warn(message string) {
 
 // tellProgress writes the counts at an interval, until ctx ends.
 func (a *bulkAnswer) tellProgress(ctx context.Context) {
-	tick := time.NewTicker(progressInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			_ = a.write(a.progress(), true) // it ends the load
-		case <-ctx.Done():
-			return
-		}
+	for range sleep.Ticks(ctx, progressInterval) {
+		_ = a.write(a.progress(), true) // it ends the load
 	}
 }
 
@@ -143,4 +143,17 @@ func (a *bulkAnswer) broken() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.err
+}
+
+// addLarge adds a record that has Store. It counts as read in the request that decides it.
+func (a *bulkAnswer) addLarge(rec node.Record) error {
+	store := rec.Store
+	rec.Store = func(ctx context.Context, cond *kv.Condition) error {
+		err := store(ctx, cond)
+		if !errors.Is(err, node.ErrContinued) {
+			a.read.Add(1)
+		}
+		return err
+	}
+	return a.load.Add(rec)
 }

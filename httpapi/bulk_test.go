@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -322,7 +324,7 @@ func TestExportAndBulk(t *testing.T) {
 			continue
 		}
 		if e.ContentType == "" {
-			e.ContentType = typeBinary
+			e.ContentType = service.BinaryType
 		}
 		if string(got.Value) != string(e.Value) || got.ContentType != e.ContentType || got.Expires != e.Expires {
 			t.Errorf("%q is %+v, want %+v", e.Key, got, e)
@@ -355,7 +357,7 @@ func TestExportOfChanges(t *testing.T) {
 			t.Errorf("since %s: %d %s", target, w.Code, w.Body)
 		}
 	}
-	exported, exportErr := appendRecord(nil, &node.Listed{Entry: kv.Entry{Key: []byte("k"), Deleted: true}}, true)
+	exported, exportErr := records.Append(nil, &node.Listed{Entry: kv.Entry{Key: []byte("k"), Deleted: true}}, true)
 	if exportErr != nil {
 		t.Fatal(exportErr)
 	}
@@ -437,4 +439,18 @@ func TestLoadThatTakesLong(t *testing.T) {
 			}
 		})
 	}
+}
+
+// repeat is an endless reader of text.
+type repeat string
+
+func (r repeat) Read(p []byte) (int, error) {
+	n := 0
+	for n+len(r) <= len(p) {
+		n += copy(p[n:], r)
+	}
+	if n == 0 {
+		n = copy(p, r)
+	}
+	return n, nil
 }

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -43,6 +44,9 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	for i, m := range status.Members {
 		doc.Members[i] = memberDocument(&m)
 	}
+	if !seesCounts(w) {
+		hideCounts(&doc)
+	}
 	return s.writeJSON(w, doc)
 }
 
@@ -65,7 +69,11 @@ const forceMeans = "force=true (thunderdb forget --force) removes this member " 
 
 // forgetMember serves POST /v1/cluster/forget/{name}.
 func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
-	name, force, err := forgetRequest(r)
+	name := strings.TrimPrefix(r.URL.Path, "/v1/cluster/forget/")
+	if name == "" {
+		return invalid("the member name is missing")
+	}
+	force, err := parseForce(r)
 	if err != nil {
 		return err
 	}
@@ -80,22 +88,6 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-// forgetRequest returns the member that a request names, and whether it is to
-// be forgotten by force.
-func forgetRequest(r *http.Request) (name string, force bool, err error) {
-	if name = strings.TrimPrefix(r.URL.Path, "/v1/cluster/forget/"); name == "" {
-		return "", false, invalid("the member name is missing")
-	}
-	query, err := parseQuery(r.URL)
-	if err != nil {
-		return "", false, err
-	}
-	if force, err = parseSwitch(query, "force"); err != nil {
-		return "", false, err
-	}
-	return name, force, nil
 }
 
 // replicasOf returns the number of replicas that a request names.
@@ -119,6 +111,9 @@ func (s *Server) planReplicas(w http.ResponseWriter, r *http.Request) error {
 	p, err := s.node.PlanReplicas(ctx, replicas)
 	if err != nil {
 		return err
+	}
+	if !seesCounts(w) {
+		p.BytesToCopy, p.BytesToFree = 0, 0
 	}
 	return s.writeJSON(w, client.ReplicasPlan(p))
 }
@@ -202,7 +197,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 // pathKey returns the key that follows prefix in a request's path, checked.
 func (s *Server) pathKey(r *http.Request, prefix string) ([]byte, error) {
 	key := []byte(strings.TrimPrefix(r.URL.Path, prefix))
-	return key, s.limits.checkKey(key)
+	return key, validate.Key(key, s.limits.Key)
 }
 
 func memberDocument(m *node.MemberState) client.Member {

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -74,7 +74,7 @@ func TestTypeCannotBeForged(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	const stored = "\x01\x01\x01a" // a valid list
-	wantResponse(t, ask(s, "PUT", "/v1/kv/k", stored, "Content-Type: \x00l"), 400, "printable")
+	wantResponse(t, ask(s, "PUT", "/v1/kv/k", stored, "Content-Type: \x00l"), 400, "control character")
 	wantResponse(t, ask(s, "PUT", "/v1/kv/k?type=list", stored), 400, "JSON array")
 	wantResponse(t, ask(s, "PUT", "/v1/kv/k?type=unknown", `["a"]`), 400, "want string, hash")
 	for _, fields := range []string{
@@ -110,8 +110,7 @@ func (notUpgraded) CheckFeature(feature.Level, string) error { return feature.Er
 
 func TestCollectionsNeedTheFeatureLevel(t *testing.T) {
 	t.Parallel()
-	s := newFake(t).serve(t, Config{})
-	s.node = notUpgraded{s.node}
+	s := serveNode(t, notUpgraded{newFake(t)}, Config{})
 	const record = `{"key":"k","type":"set","elements":["a"]}`
 	wantResponse(t, ask(s, "PUT", "/v1/kv/k?type=set", `["a"]`), 501, "feature not enabled")
 	wantResponse(t, ask(s, "POST", bulkPath, record, asNDJSON), 200, "feature not enabled")

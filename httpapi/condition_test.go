@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -62,7 +63,7 @@ func FuzzTags(f *testing.F) {
 			t.Errorf("strong: %v %v %v, weak: %v %v %v", strong, any1, err1, weak, any2, err2)
 		}
 		for _, v := range weak {
-			if !strings.Contains(list, etag(v)) {
+			if !strings.Contains(list, service.ETag(v)) {
 				t.Errorf("%v is not in %q", v, list)
 			}
 		}

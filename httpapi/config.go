@@ -1,12 +1,12 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/validate"
 )
 
 // Config holds the settings of a Server. Its zero value is ready to use.
@@ -81,25 +81,13 @@ type Timeouts struct {
 	Drain time.Duration
 }
 
-// Media types that values have where nobody says.
-const (
-	typeText   = "text/plain; charset=utf-8"
-	typeBinary = "application/octet-stream"
-)
-
-// maxContentType is how long a stored media type may be, in bytes. RFC 6838,
-// section 4.2, allows 127 for each of its two names.
-const maxContentType = validate.MaxContentType
-
 // withDefaults returns cfg with its zero fields filled, or an error that names
 // every field that is negative.
 func (cfg Config) withDefaults() (Config, error) {
 	if err := cfg.applyDeprecated(); err != nil {
 		return cfg, err
 	}
-	if cfg.Software == "" {
-		cfg.Software = "unknown"
-	}
+	cfg.Software = cmp.Or(cfg.Software, "unknown")
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -130,8 +118,6 @@ func setDefault[T int | time.Duration](field *T, value T, name string) error {
 	if *field < 0 {
 		return fmt.Errorf("%s: %v is negative", name, *field)
 	}
-	if *field == 0 {
-		*field = value
-	}
+	*field = cmp.Or(*field, value)
 	return nil
 }

@@ -5,24 +5,42 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/validate"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// deadline returns the context of what a request asks for once. Its caller ends it.
-// The time of what may change something counts from the request's arrival at this
-// machine, for the process may have been stopped then, and may be at any moment.
+// open returns the session of a request, which the caller closes. kept is the request's share of memory.
+func (s *Server) open(w http.ResponseWriter, r *http.Request, kept *room) *service.Session {
+	return s.openWith(httpconn.Context(r), w, r, kept)
+}
+
+// openWith is open with another context. A long listing uses the request's own, which ends if the client leaves.
+func (s *Server) openWith(ctx context.Context, w http.ResponseWriter, r *http.Request, kept *room) *service.Session {
+	kept.Conn = httpconn.Of(r)
+	session := s.service.Open(ctx, kept, grantOf(w))
+	session.Limit(s.timeLimit(r))
+	return session
+}
+
+// deadline returns the context of a request that does not use a session. Its caller ends it.
 func (s *Server) deadline(r *http.Request) *httpconn.Timeout {
-	timeout := s.timeouts.Request
+	from, timeout := s.timeLimit(r)
+	return httpconn.NewTimeout(httpconn.Context(r), from, timeout)
+}
+
+// timeLimit returns a request's timeout. If the request may write, that counts from its arrival at this
+// machine, because the process may have been paused since.
+func (s *Server) timeLimit(r *http.Request) (from time.Time, timeout time.Duration) {
+	timeout = s.timeouts.Request
 	if asked, err := parseTimeout(r.Header); err == nil && asked > 0 { // checked before
 		timeout = min(timeout, asked)
 	}
-	var from time.Time
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		from = httpconn.Arrival(r, timeout/100)
 	}
-	return httpconn.NewTimeout(httpconn.Context(r), from, timeout)
+	return from, timeout
 }
 
 // parseTimeout returns how long a client waits for its answer, 0 where it does not
@@ -37,12 +55,6 @@ func parseTimeout(h http.Header) (time.Duration, error) {
 		return 0, invalid("ThunderDB-Timeout %q: want one duration above zero, such as 5s", given)
 	}
 	return timeout, nil
-}
-
-// until is over of a context's deadline.
-func until(ctx context.Context) time.Time {
-	at, _ := ctx.Deadline()
-	return over(at)
 }
 
 // over returns when a write is over that has a deadline: what is written then is newer.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
 // demand is a header that changes what a write means. One that is not honoured is
@@ -66,7 +67,7 @@ func (s *Server) checkDemands(r *http.Request, onKey bool) error {
 		if name == "Content-Encoding" {
 			kind = client.ErrMediaType // RFC 9110, section 8.4
 		}
-		return &requestError{kind, fmt.Sprintf("%s %q: %s", name, strings.Join(values, ", "), d.advice)}
+		return validate.Errorf(kind, "%s %q: %s", name, strings.Join(values, ", "), d.advice)
 	}
 	return nil
 }

@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/charset"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -66,6 +67,7 @@ func TestAnyExpiryCanBeTold(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	s := f.serve(t, Config{})
+	const maxExpiry = 253402300799999 // the end of the year 9999
 	for key, expires := range map[string]int64{"late": maxExpiry + 1, "later": 253402318799000, "last": math.MaxInt64} {
 		f.entries[key] = kv.Entry{Key: []byte(key), Expires: expires, Version: kv.Version{Time: 1}}
 		told := header(ask(s, "GET", "/v1/kv/"+key, ""), headerExpires)
@@ -78,9 +80,12 @@ func TestAnyExpiryCanBeTold(t *testing.T) {
 	if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || len(page.Keys) != 3 {
 		t.Errorf("%s: %v", w.Body, err)
 	}
-	back := strings.Join(parseAll(t, s, client.NDJSON, ask(s, "GET", "/v1/export", "").Body), "\n")
-	if strings.Count(back, fmt.Sprint(" until ", maxExpiry)) != 3 {
-		t.Errorf("the export is taken back as\n%s", back)
+	restored := newFake(t)
+	wantResponse(t, ask(restored.serve(t, Config{}), "POST", bulkPath, ask(s, "GET", "/v1/export", "").Body.String(), asNDJSON), 200, `"stored":3`)
+	for key, e := range restored.entries {
+		if e.Expires != maxExpiry {
+			t.Errorf("%s is imported with the expiry %d", key, e.Expires)
+		}
 	}
 }
 
@@ -100,7 +105,7 @@ func TestBatch(t *testing.T) {
 	if w.Code != http.StatusOK || w.Body.String() != want {
 		t.Errorf("%d\n%swant\n%s", w.Code, w.Body, want)
 	}
-	if got := ask(s, "GET", "/v1/kv/%FF", ""); header(got, "Content-Type") != typeBinary {
+	if got := ask(s, "GET", "/v1/kv/%FF", ""); header(got, "Content-Type") != service.BinaryType {
 		t.Errorf("content type %q", header(got, "Content-Type"))
 	}
 	for target, doc := range map[string]string{"/v1/batch": `[]`, "/put": `{"a":1}`} { // as PowerShell saves them
@@ -147,12 +152,15 @@ func TestBatch(t *testing.T) {
 	}
 }
 
+// batchReads fills the first four parts of a batch.
+const batchReads = 16 + 64 + 256 + 256
+
 // A batch that reads much does so a part at a time, in order.
 func TestBatchInParts(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{})
 	var ops []string
-	for i := range 3 * batchReads {
+	for i := range batchReads {
 		ops = append(ops, fmt.Sprintf(`{"op":"put","key":"k","value":"%d"}`, i), `{"op":"get","key":"k"}`)
 	}
 	w := ask(s, "POST", "/v1/batch", "["+strings.Join(ops, ",")+"]")
@@ -160,7 +168,7 @@ func TestBatchInParts(t *testing.T) {
 	if err := json.Unmarshal(w.Body.Bytes(), &results); err != nil || len(results) != len(ops) {
 		t.Fatalf("%d results, %v", len(results), err)
 	}
-	for i := range 3 * batchReads {
+	for i := range batchReads {
 		if got := results[2*i+1].Value; got != fmt.Sprint(i) {
 			t.Fatalf("read %d gave %s", i, got)
 		}
@@ -183,10 +191,10 @@ func TestBatchThatTakesLong(t *testing.T) {
 			return nil
 		}
 		get, put := `{"op":"get","key":"k"},`, `{"op":"put","key":"k","value":"v"}`
-		body := "[" + put + "," + strings.Repeat(get, 4*batchReads) + put + "]"
+		body := "[" + put + "," + strings.Repeat(get, batchReads) + put + "]"
 		w := ask(f.serve(t, Config{}), "POST", "/v1/batch", body, "ThunderDB-Timeout: 3s")
 		var results []struct{ Status int }
-		if err := json.Unmarshal(w.Body.Bytes(), &results); err != nil || len(results) != 4*batchReads+2 {
+		if err := json.Unmarshal(w.Body.Bytes(), &results); err != nil || len(results) != batchReads+2 {
 			t.Fatalf("%d results, %v", len(results), err)
 		}
 		for i, r := range results {

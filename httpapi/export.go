@@ -3,20 +3,19 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/service/records"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -54,7 +53,9 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	x := exporter{server: s, stream: s.newStream(w, valueNDJSON), versions: versions, heartbeat: func() error { return nil }}
+	session := s.openWith(r.Context(), w, r, new(room))
+	defer session.Close()
+	x := exporter{server: s, session: session, stream: s.newStream(w, valueNDJSON), versions: versions, heartbeat: func() error { return nil }}
 	w.Header()[headerBegan] = []string{s.now().UTC().Format(expiresFormat)}
 	marked := r.Header.Get(headerEnd) == "true"
 	if marked {
@@ -66,7 +67,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		_, err = x.stream.out.WriteString(`{"done":true}` + "\n")
 	case errors.Is(err, txn.ErrSnapshotLost):
 		s.logger.Warn("export failed", "error", err)
-		err = &requestError{client.ErrSnapshotLost, strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": ")}
+		err = validate.Errorf(client.ErrSnapshotLost, "%s", strings.TrimPrefix(err.Error(), txn.ErrSnapshotLost.Error()+": "))
 		if x.begun && marked && r.Header.Get(headerErrorMarker) == "true" {
 			err = json.NewEncoder(x.stream.out).Encode(map[string]client.Problem{"error": s.problem(r, asFailure(err))})
 		}
@@ -80,6 +81,7 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 // exporter writes the records of one export.
 type exporter struct {
 	server    *Server
+	session   *service.Session
 	stream    *stream
 	versions  bool
 	heartbeat func() error
@@ -87,7 +89,7 @@ type exporter struct {
 }
 
 func (x *exporter) run(r *http.Request, req node.ListRequest) error {
-	ctx, layer, partitions := r.Context(), txn.Of(x.server.node), 1
+	ctx, layer, partitions := r.Context(), x.session.Transactions, 1
 	if layer != nil {
 		ring := x.server.node.Ring()
 		if ring == nil {
@@ -100,7 +102,7 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 		return err
 	}
 	defer shot.Close(ctx)
-	return x.server.visitPages(r, req, func(page *node.Page) error {
+	return x.session.EachPage(req, func(page *node.Page) error {
 		if err := shot.Visit(ctx, page, func(e *node.Listed) error { return x.entry(ctx, shot, e) }); err != nil || page.Complete {
 			return err
 		}
@@ -112,17 +114,17 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 // entry writes the record of an entry, or the parts of a large collection.
 func (x *exporter) entry(ctx context.Context, shot *txn.Snapshot, e *node.Listed) (err error) {
 	write := func(e *node.Listed, part int, more bool) error {
-		line, err := appendRecord(x.stream.line, e, x.versions)
+		line, err := records.Append(x.stream.line, e, x.versions)
 		if err != nil {
 			return err
 		}
 		if part > 1 || more {
-			line = appendPart(line, part, more)
+			line = records.AppendPart(line, part, more)
 		}
 		x.begun = true
 		return x.stream.writeLine(line)
 	}
-	if collection.TreeOf(&e.Entry) == 0 {
+	if e.Expires = collection.KeyExpiry(&e.Entry); collection.TreeOf(&e.Entry) == 0 {
 		err = write(e, 0, false)
 	} else {
 		part, number := *e, 0
@@ -153,63 +155,4 @@ func parseSince(query url.Values) (int64, error) {
 		return 0, invalid("since=%q: want an RFC 3339 timestamp, such as ThunderDB-Began of an earlier export", text)
 	}
 	return max(1, at.Add(-sinceOverlap).UnixMilli()), nil
-}
-
-// appendRecord appends the line of an export for an entry: a client.Record,
-// from which a bulk load makes the same entry again.
-func appendRecord(dst []byte, e *node.Listed, withVersion bool) ([]byte, error) {
-	dst = append(dst, '{')
-	dst = appendMember(dst, "key", e.Key)
-	if e.DB != 0 {
-		dst = strconv.AppendInt(append(dst, `,"db":`...), int64(e.DB), 10)
-	}
-	if e.Deleted {
-		return append(dst, `,"deleted":true}`+"\n"...), nil
-	}
-	dst, err := appendValue(append(dst, ','), &e.Entry)
-	if err != nil {
-		return nil, err
-	}
-	if e.Expires != 0 {
-		dst = append(dst, `,"expires":"`...)
-		dst = expiryTime(e.Expires).AppendFormat(dst, time.RFC3339Nano)
-		dst = append(dst, '"')
-	}
-	if withVersion {
-		dst = append(e.Version.AppendText(append(dst, `,"version":"`...)), '"')
-	}
-	return append(dst, "}\n"...), nil
-}
-
-// appendPart adds the members of a collection's part to a record's line.
-func appendPart(line []byte, part int, more bool) []byte {
-	line = strconv.AppendInt(append(line[:len(line)-len("}\n")], `,"part":`...), int64(part), 10)
-	if more { // package backup expects it last
-		line = append(line, `,"more":true`...)
-	}
-	return append(line, "}\n"...)
-}
-
-// appendValue appends the members of a record that hold its value. A collection has none of a string's,
-// so releases without collections reject its record.
-func appendValue(dst []byte, e *kv.Entry) ([]byte, error) {
-	if t := collection.TypeOf(e.ContentType); t != collection.String {
-		return jsonvalue.AppendCollection(append(dst, `"type":"`+t.String()+`","elements":`...), t, e.Value)
-	}
-	dst = append(appendMember(dst, "value", e.Value), `,"content_type":`...)
-	return jsonvalue.AppendText(dst, []byte(cmp.Or(e.ContentType, typeBinary))), nil
-}
-
-// appendMember appends a member called name where b is UTF-8, else one called
-// name_b64.
-func appendMember(dst []byte, name string, b []byte) []byte {
-	dst = append(dst, '"')
-	dst = append(dst, name...)
-	if utf8.Valid(b) {
-		dst = append(dst, `":`...)
-		return jsonvalue.AppendText(dst, b)
-	}
-	dst = append(dst, `_b64":"`...)
-	dst = base64.StdEncoding.AppendEncode(dst, b)
-	return append(dst, '"')
 }

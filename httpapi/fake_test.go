@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -307,7 +309,7 @@ func (l *fakeLoad) Close() error    { return l.ctx.Err() }
 func (f *fake) fill(prefix string, n int) {
 	for i := range n {
 		f.Do(context.Background(), &kv.Op{Verb: kv.Put, Entry: kv.Entry{
-			Key: fmt.Appendf(nil, "%s%d", prefix, i), Value: bytes.Repeat([]byte("x"), 100), ContentType: typeText,
+			Key: fmt.Appendf(nil, "%s%d", prefix, i), Value: bytes.Repeat([]byte("x"), 100), ContentType: service.TextType,
 		}}, nil)
 	}
 }
@@ -315,7 +317,14 @@ func (f *fake) fill(prefix string, n int) {
 // serve returns a server of f.
 func (f *fake) serve(t testing.TB, cfg Config) *Server {
 	t.Helper()
-	s, err := New(cfg, f, hclog.NewNullLogger(), prometheus.NewRegistry())
+	return serveNode(t, f, cfg)
+}
+
+func (*fake) CheckFeature(feature.Level, string) error { return nil }
+
+func serveNode(t testing.TB, n Node, cfg Config) *Server {
+	t.Helper()
+	s, err := New(cfg, n, hclog.NewNullLogger(), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}

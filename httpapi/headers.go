@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -39,8 +41,8 @@ var (
 	valueOne     = []string{"1"}
 	valueTrue    = []string{"true"}
 	valueBearer  = []string{"Bearer"}
-	valueBinary  = []string{typeBinary}
-	valueText    = []string{typeText}
+	valueBinary  = []string{service.BinaryType}
+	valueText    = []string{service.TextType}
 	valueJSON    = []string{"application/json"}
 	valueNDJSON  = []string{"application/x-ndjson"}
 	valueProblem = []string{"application/problem+json"}
@@ -55,12 +57,6 @@ func appendETag(dst []byte, v kv.Version) []byte {
 	dst = append(dst, '"')
 	dst = v.AppendText(dst)
 	return append(dst, '"')
-}
-
-// etag returns the strong entity tag of a version.
-func etag(v kv.Version) string {
-	var buf [35]byte
-	return string(appendETag(buf[:0], v))
 }
 
 // appendHTTPDate appends t, a UTC time, as an IMF-fixdate (RFC 9110, section
@@ -129,7 +125,7 @@ func appendReply(dst []byte, reply *node.Reply, write bool, e *kv.Entry) []byte 
 	dst = append(dst, lineEnd...)
 	if e.Expires != 0 {
 		dst = append(dst, headerExpires+": "...)
-		dst = expiryTime(e.Expires).AppendFormat(dst, expiresFormat)
+		dst = validate.ExpiryTime(e.Expires).AppendFormat(dst, expiresFormat)
 		dst = append(dst, lineEnd...)
 	}
 	return dst

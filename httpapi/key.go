@@ -1,17 +1,16 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/errclass"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/engine/errclass"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -25,21 +24,26 @@ type exchange struct {
 	op        kv.Op
 	condition kv.Condition
 	key       []byte
-	value     []byte // the body of a PUT or PATCH; where a GET's value may go
-	header    []byte // lines that a reply gives
-	selects   bool   // a GET is not simply for the value
+	body      body // of a PUT or PATCH
+	needs     service.Needs
+	session   *service.Session // nil until the request is read
+	header    []byte           // lines that a reply gives
+	selects   bool             // a GET is not simply for the value
 
 	typ collection.Type // what a PUT stores
 }
 
-var exchanges = sync.Pool{New: func() any { return &exchange{value: make([]byte, 0, 4<<10)} }}
+var exchanges = sync.Pool{New: func() any { return &exchange{body: body{bytes: make([]byte, 0, 4<<10)}} }}
 
 // free makes x ready for its next use.
-func (x *exchange) free() {
-	if cap(x.value) > maxKept {
-		x.value = nil
+func (s *Server) free(x *exchange) {
+	if x.session != nil {
+		x.session.Close()
 	}
-	*x = exchange{key: x.key[:0], value: x.value[:0], header: x.header[:0]}
+	if s.release(&x.body); cap(x.body.bytes) > maxKept {
+		x.body.bytes = nil
+	}
+	*x = exchange{key: x.key[:0], body: body{bytes: x.body.bytes[:0]}, header: x.header[:0]}
 	exchanges.Put(x)
 }
 
@@ -47,6 +51,7 @@ func (x *exchange) free() {
 func (s *Server) onKey(verb kv.Verb, serve func(http.ResponseWriter, *http.Request, *exchange) error) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		x := exchanges.Get().(*exchange)
+		defer s.free(x)
 		x.key = append(x.key, r.URL.Path[len(keyPrefix):]...)
 		x.op.Verb, x.op.Key = verb, x.key
 		err := s.readKeyRequest(r, x)
@@ -58,14 +63,13 @@ func (s *Server) onKey(verb kv.Verb, serve func(http.ResponseWriter, *http.Reque
 			f.key = x.key
 			s.fail(w, r, f)
 		}
-		x.free()
 		return nil
 	}
 }
 
 // readKeyRequest sets x to what requests of all methods have in common.
 func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
-	if err := s.limits.checkKey(x.key); err != nil {
+	if err := validate.Key(x.key, s.limits.Key); err != nil {
 		return err
 	}
 	query, err := parseQuery(r.URL)
@@ -75,11 +79,9 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 	if query == nil && plain(r.Header) {
 		return nil
 	}
-	need, err := parseNeeds(r.Header, query)
-	if err != nil {
+	if x.needs, err = parseNeeds(r.Header, query); err != nil {
 		return err
 	}
-	x.op.Need = need.of(x.op.Verb)
 	restoreETags(r)
 	conditional, err := parseCondition(r.Header, &x.condition)
 	if err != nil {
@@ -96,7 +98,7 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 		return err
 	}
 	if query.Has("type") && x.op.Verb == kv.Put {
-		if x.typ, err = parseType(query.Get("type")); err != nil {
+		if x.typ, err = service.ParseType(query.Get("type")); err != nil {
 			return err
 		}
 	}
@@ -123,30 +125,22 @@ func plain(h http.Header) bool {
 // putKey serves PUT of a key. Without ?type=, the body is stored as it is, whatever its media type says.
 func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
 	x.op.ContentType = r.Header.Get("Content-Type")
-	if err := checkContentType(x.op.ContentType); err != nil {
-		return err
-	}
-	b := body{bytes: x.value}
-	defer s.release(&b)
-	var err error
-	var large bool
+	var reply *node.Reply
 	if x.typ == collection.String {
-		err = s.readBody(r, &b, "value", s.limits.Value)
-		x.op.Value = b.bytes
+		if err := s.readBody(r, &x.body, "value", s.service.MaxValue()); err != nil {
+			return err
+		}
+		x.op.Value = x.body.bytes
+		reply = s.do(w, r, x)
 	} else {
-		large, err = s.readCollection(r, &b, x)
+		if err := s.readBody(r, &x.body, "JSON", s.service.DocumentLimit(jsonvalue.Expansion*s.limits.Value)); err != nil {
+			return err
+		}
+		importing, cancel := loading(r)
+		defer cancel()
+		reply = s.sessionOf(w, r, x).PutCollection(importing, x.op, x.typ, x.body.bytes)
 	}
-	x.value = b.bytes
-	if err != nil {
-		return err
-	}
-	var reply node.Reply
-	if large {
-		reply = s.putLarge(r, x, b.bytes)
-	} else {
-		reply = s.do(r, &x.op, nil)
-	}
-	if err := s.tell(w, r, x, &reply); err != nil {
+	if err := s.tell(w, r, x, reply); err != nil {
 		return err
 	}
 	if reply.Existed {
@@ -159,8 +153,7 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 
 // deleteKey serves DELETE of a key, which is no error where the key is absent.
 func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
-	reply := s.do(r, &x.op, nil)
-	if err := s.tell(w, r, x, &reply); err != nil {
+	if err := s.tell(w, r, x, s.do(w, r, x)); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -169,17 +162,8 @@ func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, x *exchange) 
 
 // getKey serves GET and HEAD of a key.
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
-	reply := s.do(r, &x.op, x.value)
-	kept := room{Conn: httpconn.Of(r)}
-	defer s.memory.Free(&kept)
-	for size := x.answerSize(&reply); !s.fits(&kept, size); size = x.answerSize(&reply) {
-		reply = node.Reply{} // it waits without the value
-		if err := s.afford(httpconn.Context(r), &kept, size); err != nil {
-			return err
-		}
-		reply = s.do(r, &x.op, x.value)
-	}
-	if err := s.tell(w, r, x, &reply); err != nil {
+	reply := s.do(w, r, x)
+	if err := s.tell(w, r, x, reply); err != nil {
 		return err
 	}
 	typeName, err := jsonvalue.Render(&reply.Entry)
@@ -189,55 +173,28 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 	if typeName != "" {
 		w.Header()[headerType] = []string{typeName}
 	}
-	kept.Conn.AddHeader(w, sandbox)
+	x.body.room.Conn.AddHeader(w, sandbox)
 	if x.selects {
 		return s.writeSelected(w, r, &reply.Entry)
 	}
 	s.writeValue(w, r, &reply.Entry)
-	if value := reply.Entry.Value; len(value) > cap(x.value) && len(value) <= maxKept {
-		x.value = make([]byte, 0, min(maxKept, 2*len(value))) // so that the next one fits
-	}
 	return nil
 }
 
-// answerSize returns how much memory the answer to a GET takes.
-func (x *exchange) answerSize(reply *node.Reply) int {
-	if x.selects { // it is copied
-		return 2 * servedSize(&reply.Entry)
+// sessionOf opens the session of an exchange.
+func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
+	x.session = s.open(w, r, &x.body.room)
+	if x.session.Needs, x.session.Copies = x.needs, 1; x.selects { // the value is cloned
+		x.session.Copies = 2
 	}
-	return servedSize(&reply.Entry)
+	return x.session
 }
 
-// do has the node perform an operation, one that reads a value once that may be. The reply's error
-// is a failure.
-func (s *Server) do(r *http.Request, op *kv.Op, dst []byte) (reply node.Reply) {
-	ctx := s.deadline(r)
-	defer ctx.End()
-	if op.Verb == kv.Get || op.Verb == kv.Update {
-		reply = s.read(ctx, op, dst)
-	} else {
-		reply = s.node.Do(ctx, namespace.ID(0).Op(op), dst)
-	}
-	if reply.Err != nil {
-		reply.Err = failureOf(op, &reply, until(ctx))
-	}
-	return reply
+func (s *Server) do(w http.ResponseWriter, r *http.Request, x *exchange) *node.Reply {
+	return s.sessionOf(w, r, x).Do(&x.op)
 }
 
-func (s *Server) read(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
-	taken, err := s.reading.begin(ctx, 1)
-	if err != nil {
-		return node.Reply{Result: kv.Result{Err: err}}
-	}
-	txn.Of(s.node).Inline(op)
-	reply := s.node.Do(ctx, namespace.ID(0).Op(op), dst)
-	txn.Inlined(op, &reply.Result)
-	s.reading.end(taken)
-	s.memory.Largest.Saw(len(reply.Entry.Value))
-	return reply
-}
-
-// tell sets the headers that come from a reply, and returns its error.
+// tell sets the headers that come from a reply, and returns its failure.
 func (s *Server) tell(w http.ResponseWriter, r *http.Request, x *exchange, reply *node.Reply) error {
 	e := &reply.Entry
 	if reply.Err != nil {
@@ -255,7 +212,10 @@ func (s *Server) tell(w http.ResponseWriter, r *http.Request, x *exchange, reply
 	}
 	x.header = appendReply(x.header, reply, x.op.Verb.IsWrite(), e)
 	httpconn.Of(r).AddHeader(w, x.header)
-	return reply.Err
+	if reply.Err != nil {
+		return failureOf(&x.op, reply, x.session)
+	}
+	return nil
 }
 
 // maxSniffed is the size in bytes up to which net/http counts a body itself.

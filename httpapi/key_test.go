@@ -83,8 +83,8 @@ func TestKeyRequests(t *testing.T) {
 		"ttl zero":             {"PUT", "/v1/kv/k?ttl=0s", "w", nil, 400, "above zero"},
 		"ttl negative":         {"PUT", "/v1/kv/k", "w", []string{"ThunderDB-TTL: -1s"}, 400, "above zero"},
 		"ttl empty":            {"PUT", "/v1/kv/k?ttl=", "w", nil, 400, "above zero"},
-		"ttl above 100 years":  {"PUT", "/v1/kv/k?ttl=876001h", "w", nil, 400, "100 years"},
-		"ttl of many seconds":  {"PUT", "/v1/kv/k?ttl=4294967295", "w", nil, 400, "100 years"},
+		"ttl above 292 years":  {"PUT", "/v1/kv/k?ttl=2570000h", "w", nil, 400, "292 years"},
+		"ttl of many seconds":  {"PUT", "/v1/kv/k?ttl=18446744074", "w", nil, 400, "292 years"},
 
 		"consistency one":     {"GET", "/v1/kv/k", "", []string{"ThunderDB-Consistency: one"}, 200, "v"},
 		"consistency quorum":  {"GET", "/v1/kv/k", "", []string{"ThunderDB-Consistency: quorum"}, 200, "v"},

@@ -3,21 +3,22 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
 	"net/http"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -25,7 +26,7 @@ import (
 // The routes of the Python project that ThunderDB grew out of. There, keys are
 // strings and values JSON:
 //
-//   - A JSON string is stored as its text, with typeText; any other JSON value
+//   - A JSON string is stored as its text, with service.TextType; any other JSON value
 //     as the JSON that was sent, with application/json.
 //   - What is stored as application/json and is JSON is given out as it is, all
 //     else as a JSON string.
@@ -37,14 +38,11 @@ func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	reply, err := s.doLegacy(w, r, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
+	session := s.open(w, r, new(room))
+	defer session.Close()
+	reply, err := doLegacy(w, r, session, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
 	if err != nil {
 		return err
-	}
-	kept := room{Conn: httpconn.Of(r)}
-	defer s.memory.Free(&kept)
-	if !s.fits(&kept, bodyCopies*servedSize(&reply.Entry)) {
-		return errMemory
 	}
 	if _, err := jsonvalue.Render(&reply.Entry); err != nil {
 		return err
@@ -53,25 +51,25 @@ func (s *Server) legacyGet(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return failure{err: errNotText, key: key}
 	}
-	w.Header()["Content-Type"] = valueJSON
-	s.write(w, append(pair, "}\n"...))
-	return nil
+	return s.writeAs(w, valueJSON, append(pair, "}\n"...))
 }
 
-// doLegacy has the cluster perform one operation, and tells how it came about.
-func (s *Server) doLegacy(w http.ResponseWriter, r *http.Request, op *kv.Op) (node.Reply, error) {
-	need, err := requestNeeds(r)
-	if err != nil {
-		return node.Reply{}, err
+// doLegacy performs one operation, and sets the headers of its receipt.
+func doLegacy(w http.ResponseWriter, r *http.Request, session *service.Session, op *kv.Op) (reply *node.Reply, err error) {
+	if session.Needs, err = requestNeeds(r); err != nil {
+		return nil, err
 	}
-	op.Need = need.of(op.Verb)
-	reply := s.do(r, op, nil)
-	httpconn.Of(r).AddHeader(w, appendReply(nil, &reply, op.Verb.IsWrite(), nil))
-	return reply, reply.Err
+	session.Copies = replyCopies
+	reply = session.Do(op)
+	httpconn.Of(r).AddHeader(w, appendReply(nil, reply, op.Verb.IsWrite(), nil))
+	if reply.Err != nil {
+		return nil, failureOf(op, reply, session)
+	}
+	return reply, nil
 }
 
 // errNotText is answered when a key or value cannot stand in JSON.
-var errNotText = &requestError{kind: client.ErrNotText, text: "the key or its value is not UTF-8; use GET /v1/kv/ for binary data"}
+var errNotText = validate.Errorf(client.ErrNotText, "the key or its value is not UTF-8; use GET /v1/kv/ for binary data")
 
 // appendPair appends a member of a JSON object. It reports whether it could:
 // not where the key or value is not UTF-8.
@@ -133,7 +131,9 @@ func (s *Server) legacyPut(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return refusedPairs(err)
 	}
-	_, err = s.doLegacy(w, r, &ops[0])
+	session := s.open(w, r, &b.room)
+	defer session.Close()
+	_, err = doLegacy(w, r, session, &ops[0])
 	return err
 }
 
@@ -143,7 +143,9 @@ func (s *Server) legacyDelete(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.doLegacy(w, r, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}})
+	session := s.open(w, r, new(room))
+	defer session.Close()
+	_, err = doLegacy(w, r, session, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: key}})
 	return err
 }
 
@@ -165,15 +167,15 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return refusedPairs(err)
 	}
-	need.set(ops)
+	session := s.open(w, r, &b.room)
+	defer session.Close()
+	session.Needs = need
 	doc := unstored{}
-	ctx := s.deadline(r)
-	defer ctx.End()
-	for i, reply := range s.node.DoAll(ctx, namespace.ID(0).Ops(ops)) {
+	err = session.DoAll(ops, func(op *kv.Op, reply *node.Reply) {
 		if reply.Err == nil {
-			continue
+			return
 		}
-		f := failureOf(&ops[i], &reply, until(ctx))
+		f := failureOf(op, reply, session)
 		f.key = nil // all of them are named below
 		p := s.problem(r, f)
 		if doc.Keys == nil {
@@ -181,45 +183,39 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 		} else if p.Applied != "" {
 			doc.Applied, doc.Until = p.Applied, p.Until
 		}
-		doc.Keys = append(doc.Keys, string(ops[i].Key))
-	}
+		doc.Keys = append(doc.Keys, string(op.Key))
+	})
 	if doc.Keys != nil {
 		doc.Detail = strconv.Itoa(len(doc.Keys)) + " of " + strconv.Itoa(len(ops)) + " pairs were not stored; the first: " +
 			doc.Error()
 		s.writeProblem(w, doc.Status, doc.Code, doc)
 	}
-	return nil
+	return err
 }
 
 // legacyPing serves GET /ping.
 func (s *Server) legacyPing(w http.ResponseWriter, _ *http.Request) error {
-	w.Header()["Content-Type"] = valueJSON
-	s.write(w, []byte(`{"service":"node","status":"OK"}`))
-	return nil
+	return s.writeAs(w, valueJSON, []byte(`{"service":"node","status":"OK"}`))
 }
 
 // readPairs returns the operations that store the pairs of a JSON object, read
 // into b, in its order. A name that stands in it twice makes two.
 func (s *Server) readPairs(r *http.Request, b *body, by *auth.Grant) ([]kv.Op, error) {
-	if err := s.readBody(r, b, "object", s.limits.BatchBytes); err != nil {
-		return nil, err
-	}
-	text, err := jsonText(b.bytes)
+	pairs, err := s.readJSON(r, b, "object")
 	if err != nil {
 		return nil, err
 	}
-	pairs := json.NewDecoder(bytes.NewReader(text))
 	if begin, err := pairs.Token(); err != nil || begin != json.Delim('{') {
 		return nil, errors.New("want a JSON object")
 	}
 	var ops []kv.Op
 	for pairs.More() {
 		if len(ops) == s.limits.BatchOps {
-			return nil, tooMany("the object has more pairs than the limit of %d; use /v1/bulk for more", s.limits.BatchOps)
+			return nil, validate.Errorf(client.ErrTooLarge, "the object has more pairs than the limit of %d; use /v1/bulk for more", s.limits.BatchOps)
 		}
 		op, err := s.readPair(pairs)
 		if err == nil {
-			err = by.CheckOp(&op)
+			err = s.service.Check(by, &op)
 		}
 		if err != nil {
 			return nil, &badPair{len(ops), op.Key, err}
@@ -246,7 +242,7 @@ const maxToldKey = 4 << 10
 // refusedPairs returns the error of a request whose body is at fault, before any of it was
 // stored.
 func refusedPairs(err error) error {
-	f := failure{err: badRequest(fmt.Errorf("nothing was stored: %w", err))}
+	f := failure{err: validate.BadRequest(fmt.Errorf("nothing was stored: %w", err))}
 	if pair := (*badPair)(nil); errors.As(err, &pair) && len(pair.key) <= maxToldKey {
 		f.key = pair.key
 	}
@@ -262,9 +258,6 @@ func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 	}
 	key, _ := name.(string) // a decoder takes nothing else there
 	op := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(key), ContentType: jsonType}}
-	if err := s.limits.checkKey(op.Key); err != nil {
-		return op, err
-	}
 	var value json.RawMessage
 	if err := pairs.Decode(&value); err != nil {
 		return op, fmt.Errorf("value: %w", err)
@@ -275,10 +268,7 @@ func (s *Server) readPair(pairs *json.Decoder) (kv.Op, error) {
 		if err := json.Unmarshal(value, &text); err != nil {
 			return op, fmt.Errorf("value: %w", err)
 		}
-		op.Value, op.ContentType = []byte(text), typeText
-	}
-	if len(op.Value) > s.limits.Value {
-		return op, tooLarge("value", int64(len(op.Value)), s.limits.Value)
+		op.Value, op.ContentType = []byte(text), service.TextType
 	}
 	return op, nil
 }
@@ -295,20 +285,22 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	shot := &snapshot{separator: "{", stream: s.newStream(w, valueJSON)}
+	session := s.openWith(r.Context(), w, r, new(room))
+	defer session.Close()
+	shot := &snapshot{now: s.now, separator: "{", stream: s.newStream(w, valueJSON)}
 	w.Header()["Trailer"] = []string{headerSkipped}
 	if scope == "cluster" {
-		err = s.visitPages(r, node.ListRequest{Limit: exportPage, Values: true}, func(page *node.Page) (err error) {
+		err = session.EachPage(node.ListRequest{Limit: exportPage, Values: true}, func(page *node.Page) (err error) {
 			for i := 0; i < len(page.Entries) && err == nil; i++ {
 				err = shot.add(&page.Entries[i].Entry)
 			}
 			return err
 		})
 	} else {
-		err = s.snapshotOfNode(r, shot)
+		err = s.snapshotOfNode(r, session, shot)
 	}
 	if err == nil {
-		err = s.addLarge(r, shot)
+		err = shot.addLarge(session)
 	}
 	if err == nil {
 		err = shot.finish()
@@ -322,10 +314,8 @@ func (s *Server) legacySnapshot(w http.ResponseWriter, r *http.Request) error {
 
 // snapshotOfNode adds what this node holds. It first takes room for the largest entry that
 // there may be: while one is visited, it cannot wait.
-func (s *Server) snapshotOfNode(r *http.Request, shot *snapshot) error {
-	kept := room{Conn: httpconn.Of(r)}
-	defer s.memory.Free(&kept)
-	if err := s.afford(r.Context(), &kept, listCopies*s.limits.Value); err != nil {
+func (s *Server) snapshotOfNode(r *http.Request, session *service.Session, shot *snapshot) error {
+	if err := session.Hold(service.PageCopies * s.limits.Value); err != nil {
 		return err
 	}
 	err := s.node.Snapshot(r.Context(), func(e *kv.Entry) bool {
@@ -338,6 +328,7 @@ func (s *Server) snapshotOfNode(r *http.Request, shot *snapshot) error {
 // snapshot is a JSON object under way.
 type snapshot struct {
 	stream    *stream
+	now       func() time.Time
 	separator string // before the next pair
 	skipped   int
 	large     [][]byte // the keys of large collections, which are added last
@@ -348,6 +339,9 @@ func (shot *snapshot) add(stored *kv.Entry) error {
 	e := *stored
 	if collection.TreeOf(&e) != 0 {
 		shot.large = append(shot.large, bytes.Clone(e.Key))
+		return nil
+	}
+	if collection.HasFieldTTLs(&e) && !collection.DropExpired(&e, shot.now().UnixMilli()) {
 		return nil
 	}
 	if _, err := jsonvalue.Render(&e); err != nil {
@@ -363,21 +357,16 @@ func (shot *snapshot) add(stored *kv.Entry) error {
 }
 
 // addLarge reads and adds the large collections.
-func (s *Server) addLarge(r *http.Request, shot *snapshot) error {
-	kept := room{Conn: httpconn.Of(r)}
-	defer s.memory.Free(&kept)
+func (shot *snapshot) addLarge(session *service.Session) error {
+	session.Copies = replyCopies
 	for _, key := range shot.large {
-		ctx, cancel := context.WithTimeout(r.Context(), s.timeouts.Request)
-		reply := s.read(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)
-		cancel()
+		reply := session.Do(&kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
 		switch reply.Entry.Key = key; {
 		case errors.Is(reply.Err, kv.ErrNotFound):
 		case errors.Is(reply.Err, kv.ErrTooLarge):
 			shot.skipped++
 		case reply.Err != nil:
 			return reply.Err
-		case !s.fits(&kept, bodyCopies*servedSize(&reply.Entry)):
-			return errMemory
 		default:
 			if err := shot.add(&reply.Entry); err != nil {
 				return err

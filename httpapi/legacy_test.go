@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -32,7 +33,7 @@ func TestLegacyValues(t *testing.T) {
 		}
 		want := jsonType
 		if value[0] == '"' {
-			want = typeText
+			want = service.TextType
 		}
 		if e := f.entries[`k"1`]; e.ContentType != want {
 			t.Errorf("%s is stored as %s", value, e.ContentType)

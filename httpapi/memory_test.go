@@ -16,9 +16,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/clientmem"
-	"github.com/thunderdb/thunderdb/internal/ingest"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -160,8 +160,8 @@ func TestListingsWaitAside(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newFake(t).serve(t, Config{Limits: Limits{InFlight: 1}})
-		all := s.reading.memory.Size()
-		if !s.reading.memory.TryAcquire(all) {
+		all := s.service.Reading.Size()
+		if !s.service.Reading.TryAcquire(all) {
 			t.Fatal("something is read")
 		}
 		listed := make(chan int, 3)
@@ -172,7 +172,7 @@ func TestListingsWaitAside(t *testing.T) {
 		if w := ask(s, "PUT", "/v1/kv/k", "v"); w.Code != http.StatusCreated {
 			t.Errorf("a write: %d %s", w.Code, w.Body)
 		}
-		s.reading.memory.Release(all)
+		s.service.Reading.Release(all)
 		synctest.Wait()
 		if len(listed) != cap(listed) || s.inFlight.Load() != 0 {
 			t.Errorf("%d were answered, %d are in flight", len(listed), s.inFlight.Load())
@@ -307,4 +307,21 @@ func TestTooManyConnections(t *testing.T) {
 			t.Errorf("the one that was served: %d", code)
 		}
 	})
+}
+
+// Reads beside a write cannot be repeated, so a part must not hold more of them than fit into memory.
+func TestBatchOfAWriteAndLargeReads(t *testing.T) {
+	t.Parallel()
+	const put, small, large = `{"op":"put","key":"p","value":"x"}`, `{"op":"get","key":"s"},`, `,{"op":"get","key":"large"}`
+	for memory, body := range map[int64]string{
+		16 << 20: put + strings.Repeat(large, 16),
+		32 << 20: strings.Repeat(small, 80) + put + strings.Repeat(large, 40),
+	} {
+		s := newFake(t).serve(t, Config{Memory: budget.New(memory)})
+		ask(s, "PUT", "/v1/kv/large", strings.Repeat("v", 1<<20))
+		ask(s, "PUT", "/v1/kv/s", "v")
+		if got := ask(s, "POST", "/v1/batch", "["+body+"]").Body.String(); strings.Count(got, `"status":20`) != strings.Count(body, "{") {
+			t.Errorf("with %d MiB, %d operations were refused", memory>>20, strings.Count(got, `"status":429`))
+		}
+	}
 }

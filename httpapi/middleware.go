@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/errclass"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/engine/errclass"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
 // ServeHTTP answers one request. What concerns all of them is done here and in serve,
@@ -32,6 +33,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			conn.Reset() // without chunks a connection's end is the body's
 		}
 		panic(http.ErrAbortHandler)
+	case err != nil && isEventSource(to.route, r):
+		s.failEventSource(to, r, err)
 	case err != nil:
 		s.fail(to, r, err)
 	}
@@ -75,7 +78,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		return err
 	}
 	err = do.handle(w, r)
-	if do.needs == rightAdmin {
+	if do.needs == auth.Admin {
 		s.recordAct(w.grant, r, err)
 	}
 	return err
@@ -113,9 +116,9 @@ func (s *Server) authorize(to *route, r *http.Request) (*auth.Grant, error) {
 		return found, nil
 	}
 	if given != "" {
-		return nil, &requestError{client.ErrUnauthorized, "invalid token; send the cluster token or a client token as Authorization: Bearer TOKEN"}
+		return nil, validate.Errorf(client.ErrUnauthorized, "invalid token; send the cluster token or a client token as Authorization: Bearer TOKEN")
 	}
-	return nil, &requestError{client.ErrUnauthorized, "a token is required; send Authorization: Bearer TOKEN"}
+	return nil, validate.Errorf(client.ErrUnauthorized, "a token is required; send Authorization: Bearer TOKEN")
 }
 
 // enter counts a request that has arrived: one with a body when that is there. It reports
@@ -125,7 +128,7 @@ func (s *Server) enter() bool { return s.inFlight.Add(1) <= int64(s.limits.InFli
 func (s *Server) leave() { s.inFlight.Add(-1) }
 
 // errTooMany is answered when the limit of requests in flight is reached.
-var errTooMany = &requestError{kind: client.ErrOverloaded, text: "too many requests in flight"}
+var errTooMany = validate.Errorf(client.ErrOverloaded, "too many requests in flight")
 
 // response remembers whether and with what status it was begun.
 type response struct {

@@ -12,7 +12,5 @@ var openAPI []byte
 
 // describe serves GET /v1/openapi.yaml.
 func (s *Server) describe(w http.ResponseWriter, _ *http.Request) error {
-	w.Header()["Content-Type"] = []string{"application/yaml"}
-	s.write(w, openAPI)
-	return nil
+	return s.writeAs(w, []string{"application/yaml"}, openAPI)
 }

@@ -53,7 +53,7 @@ paths:
         - $ref: "#/components/parameters/ifMatch"
         - $ref: "#/components/parameters/ifNoneMatch"
       requestBody:
-        description: Any bytes, up to 1 MiB by default. The content type is stored too
+        description: Any bytes, up to the value limit of 1 to 16 MiB by default. The content type is stored too
         content: {"*/*": {}}
       responses:
         "201": {$ref: "#/components/responses/entry", description: The key had no value}
@@ -323,7 +323,8 @@ paths:
         "200":
           description: >-
             Events named put, delete, resync, synced, progress and error. The id is a cursor. The data is one line of JSON:
-            a Record for put, the same with a cause for delete, a Problem for error, and otherwise an empty object
+            a Record for put, the same with a cause for delete, a Problem for error, and otherwise an empty object.
+            With "Accept: text/event-stream", a retryable failure to start is also an error event
           content: {text/event-stream: {schema: {type: string}}}
         default: {$ref: "#/components/responses/problem"}
 
@@ -630,11 +631,12 @@ components:
       description: |
         A list or set is an array. A sorted set is an array of [member, score] pairs; infinite scores are "inf"
         and "-inf". A hash is an object, or an array of pairs if a field is not UTF-8 or its only field is b64 or error.
+        In exports and writes, a third item in a hash's pair is the field's expiry time in Unix milliseconds.
         A stream is an array of objects, whose other members depend on their kind; see docs/streams.md.
       anyOf:
         - {type: object, additionalProperties: {$ref: "#/components/schemas/Scalar"}}
         - {type: array, items: {$ref: "#/components/schemas/Scalar"}}
-        - {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {$ref: "#/components/schemas/Scalar"}}}
+        - {type: array, items: {type: array, minItems: 2, maxItems: 3, items: {$ref: "#/components/schemas/Scalar"}}}
         - type: array
           items: {type: object, required: [kind], properties: {kind: {enum: [stream, entry, group, consumer, pending, owner]}}}
 
@@ -673,6 +675,7 @@ components:
         value: {type: string}
         value_b64: {$ref: "#/components/schemas/Base64"}
         content_type: {type: string}
+        content_type_b64: {$ref: "#/components/schemas/Base64"}
         expires: {type: string, format: date-time}
         ttl: {$ref: "#/components/schemas/Duration", description: "In place of expires; never in an export"}
         version: {type: string, description: "The ETag without its quotes; only with versions=true"}
@@ -811,6 +814,7 @@ components:
         settled: {type: boolean, description: "Fully replicated, with no member joining or leaving"}
         change: {oneOf: [{type: "null"}, {$ref: "#/components/schemas/Change"}]}
         hints: {type: integer, description: Writes awaiting hinted handoff}
+        counts_hidden: {type: boolean, description: "The token has a prefix, so counts and sizes of keys are reported as 0"}
         under_replicated: {type: integer, description: Partitions that lack a replica}
         unserved: {type: integer, description: Partitions that cannot be read or written}
         last_repair: {type: string, format: date-time, description: When anti-entropy last found this node in sync}
@@ -822,7 +826,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, backup or version"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, backup, size or version"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: Suggested action; absent if the problem resolves automatically}
     Change:

@@ -18,7 +18,7 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/charset"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 )
 
 // description returns what openapi.yaml says.

@@ -7,60 +7,11 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/thunderdb/thunderdb/internal/validate"
-	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/node"
 )
-
-// checkKey returns an error for a key that is empty or too long.
-func (l *Limits) checkKey(key []byte) error {
-	return badRequest(validate.Key(key, l.Key))
-}
-
-// checkContentType returns an error for a media type that could not be sent
-// back in a header as it came.
-func checkContentType(text string) error {
-	return badRequest(validate.ContentType(text))
-}
-
-// parseTTL returns a TTL given as a duration.
-func parseTTL(text string) (time.Duration, error) {
-	ttl, err := validate.ParseTTL(text)
-	return ttl, badRequest(err)
-}
-
-// expiryOf returns the expiry of what lives for ttl from now on.
-func (s *Server) expiryOf(ttl string) (int64, error) {
-	d, err := parseTTL(ttl)
-	if err != nil {
-		return 0, err
-	}
-	return expiry(s.now().Add(d))
-}
-
-// The first and the last expiry that are taken, in Unix milliseconds. 0 is never; and
-// a year of five digits is no time to RFC 3339, so that nobody could read it back.
-const (
-	minExpiry = 1
-	maxExpiry = 253402300799999 // 9999-12-31T23:59:59.999Z
-)
-
-// expiry returns t as kv.Entry has it.
-func expiry(t time.Time) (int64, error) {
-	expires := t.UnixMilli()
-	if expires < minExpiry || expires > maxExpiry {
-		return 0, invalid("want a time after 1970-01-01T00:00:00Z and before the year 10000 in UTC")
-	}
-	return expires, nil
-}
-
-// expiryTime is the inverse of expiry. What an entry has is not always what was taken
-// here: a store or a peer may hand over any number, and answers have to do with it.
-func expiryTime(expires int64) time.Time {
-	return time.UnixMilli(min(max(expires, minExpiry), maxExpiry)).UTC()
-}
 
 // requestExpiry returns the expiry that a request asks for by header, by
 // parameter, or by both alike; 0 is never.
@@ -76,7 +27,7 @@ func (s *Server) requestExpiry(h http.Header, query url.Values) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return s.expiryOf(ttl)
+	return s.service.Expiry(ttl)
 }
 
 // alike returns the value of what is given once, or several times alike; else an error that
@@ -140,43 +91,22 @@ func parseSwitch(query url.Values, name string) (bool, error) {
 // for what it reads and w for what it writes, which win over the header.
 // Whether there are as many replicas is for the node to judge.
 
-// needs is the kv.Op.Need of what a request does.
-type needs struct{ read, write int }
-
-// of returns the need of an operation.
-func (n needs) of(verb kv.Verb) int {
-	if verb.IsWrite() {
-		return n.write
-	}
-	return n.read
-}
-
-// set gives operations their need.
-func (n needs) set(ops []kv.Op) {
-	if n == (needs{}) {
-		return
-	}
-	for i := range ops {
-		ops[i].Need = n.of(ops[i].Verb)
-	}
-}
-
 // parseNeeds returns what a request asks for. Its error is also that of a timeout.
-func parseNeeds(h http.Header, query url.Values) (n needs, err error) {
+func parseNeeds(h http.Header, query url.Values) (n service.Needs, err error) {
 	if _, err := parseTimeout(h); err != nil {
 		return n, err
 	}
 	if levels, ok := h[requestConsistency]; ok {
-		if n.read, err = parseLevel(levels); err != nil {
+		if n.Read, err = parseLevel(levels); err != nil {
 			return n, err
 		}
-		n.write = n.read
+		n.Write = n.Read
 	}
 	if len(query) == 0 {
 		return n, nil
 	}
-	if n.read, err = parseCount(query, "r", n.read, math.MaxInt32); err == nil {
-		n.write, err = parseCount(query, "w", n.write, math.MaxInt32)
+	if n.Read, err = parseCount(query, "r", n.Read, math.MaxInt32); err == nil {
+		n.Write, err = parseCount(query, "w", n.Write, math.MaxInt32)
 	}
 	return n, err
 }
@@ -188,22 +118,18 @@ func parseLevel(levels []string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	switch level {
-	case "one":
-		return 1, nil
-	case "quorum":
-		return 0, nil
-	case "all":
-		return kv.All, nil
+	need, known := service.NeedOf(client.Consistency(level))
+	if !known {
+		return 0, invalid("ThunderDB-Consistency %q: want one, quorum or all", level)
 	}
-	return 0, invalid("ThunderDB-Consistency %q: want one, quorum or all", level)
+	return need, nil
 }
 
 // requestNeeds is parseNeeds of a request that has no other parameters.
-func requestNeeds(r *http.Request) (needs, error) {
+func requestNeeds(r *http.Request) (service.Needs, error) {
 	query, err := parseQuery(r.URL)
 	if err != nil {
-		return needs{}, err
+		return service.Needs{}, err
 	}
 	return parseNeeds(r.Header, query)
 }
@@ -215,8 +141,17 @@ func (s *Server) bulkNeed(r *http.Request) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if current := s.node.Ring(); current != nil && n.write > current.Copies() {
-		return 0, fmt.Errorf("w=%d: %w, which is %d", n.write, node.ErrBadNeed, current.Copies())
+	if current := s.node.Ring(); current != nil && n.Write > current.Copies() {
+		return 0, fmt.Errorf("w=%d: %w, which is %d", n.Write, node.ErrBadNeed, current.Copies())
 	}
-	return n.write, nil
+	return n.Write, nil
+}
+
+// parseForce returns the parameter force of a request that has no others.
+func parseForce(r *http.Request) (bool, error) {
+	query, err := parseQuery(r.URL)
+	if err != nil {
+		return false, err
+	}
+	return parseSwitch(query, "force")
 }

@@ -7,6 +7,10 @@ import (
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -23,32 +27,27 @@ func Functions() map[string]kv.Func {
 
 // patchKey serves PATCH of a key. The body is a [client.Patch], whatever its media type says.
 func (s *Server) patchKey(w http.ResponseWriter, r *http.Request, x *exchange) error {
-	b := body{bytes: x.value}
-	defer s.release(&b)
-	err := s.readBody(r, &b, "change", s.limits.Value)
-	x.value = b.bytes
+	err := s.readBody(r, &x.body, "change", s.service.MaxValue())
 	if err != nil {
 		return err
 	}
-	if x.op.Change, err = readChange(x.value); err != nil {
-		return badRequest(err)
+	if x.op.Change, err = readChange(x.body.bytes); err != nil {
+		return validate.BadRequest(err)
 	}
-	reply := s.do(r, &x.op, nil)
-	if err := s.tell(w, r, x, &reply); err != nil {
+	reply := s.do(w, r, x)
+	if err := s.tell(w, r, x, reply); err != nil {
 		return err
 	}
-	if len(reply.Entry.Value) == 0 || grantOf(w).Check(rightRead) != nil {
+	if len(reply.Entry.Value) == 0 || grantOf(w).Check(auth.Read) != nil {
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	w.Header()["Content-Type"] = valueText
-	s.write(w, reply.Entry.Value)
-	return nil
+	return s.writeAs(w, valueText, reply.Entry.Value)
 }
 
 // readChange returns the change that a document asks for.
 func readChange(doc []byte) (*kv.Change, error) {
-	doc, err := jsonText(doc)
+	doc, err := jsonvalue.CheckText(doc)
 	if err != nil {
 		return nil, err
 	}
@@ -81,3 +80,15 @@ func ChangeOf(p *client.Patch) (*kv.Change, error) {
 }
 
 var errPatch = invalid(`want one JSON operation: {"add":1} with a 64-bit integer, {"append":"text"} or {"append_b64":"AP8="}`)
+
+// onStrings returns a function that is like f, but refuses collections.
+func onStrings(f kv.Func) kv.Func {
+	return func(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
+		if old != nil {
+			if t := collection.TypeOf(old.ContentType); t != collection.String {
+				return nil, nil, kv.Refusal("the key holds a " + t.String() + ", and add and append need a string; use POST /v1/command")
+			}
+		}
+		return f(old, args, now)
+	}
+}

@@ -3,15 +3,15 @@ package httpapi
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/errclass"
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/engine/errclass"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -45,45 +45,7 @@ func Meaning(err error, acked bool) (means error, unclear bool) {
 
 // invalid returns an error that is answered with 400 and its text.
 func invalid(format string, args ...any) error {
-	return &requestError{client.ErrBadRequest, fmt.Sprintf(format, args...)}
-}
-
-// requestError is a fault of the request: kind is the wire's error, and text
-// the whole detail, without repeating what kind says.
-type requestError struct {
-	kind error
-	text string
-}
-
-func (e *requestError) Error() string { return e.text }
-func (e *requestError) Unwrap() error { return e.kind }
-
-// badRequest returns err as one that is answered with 400, unless it says
-// otherwise itself: it is for errors of other packages.
-func badRequest(err error) error {
-	if err == nil {
-		return nil
-	}
-	if kind := (*requestError)(nil); errors.As(err, &kind) || errors.Is(err, client.ErrForbidden) {
-		return err
-	}
-	return &requestError{client.ErrBadRequest, err.Error()}
-}
-
-// tooLarge returns an error that is answered with 413. size is below zero where
-// it is not known.
-func tooLarge(what string, size int64, limit int) error {
-	if size < 0 {
-		return &requestError{client.ErrTooLarge, fmt.Sprintf("the %s is above the limit of %d bytes", what, limit)}
-	}
-	return &requestError{client.ErrTooLarge,
-		fmt.Sprintf("the %s of %d bytes is above the limit of %d bytes", what, size, limit)}
-}
-
-// tooMany returns an error that is answered with 413. format says what there
-// is more of than limit.
-func tooMany(format string, limit int) error {
-	return &requestError{client.ErrTooLarge, fmt.Sprintf(format, limit)}
+	return validate.Invalid(format, args...)
 }
 
 // failure is an error with what else a problem tells of it.
@@ -106,10 +68,10 @@ func asFailure(err error) failure {
 	return failure{err: err}
 }
 
-// failureOf returns the failure of an operation that might be begun until then.
-func failureOf(op *kv.Op, reply *node.Reply, until time.Time) failure {
+// failureOf returns the failure of an operation of a session.
+func failureOf(op *kv.Op, reply *node.Reply, session *service.Session) failure {
 	write := op.Verb.IsWrite()
-	return failure{err: reply.Err, key: op.Key, write: write, acked: write && reply.Receipt.Answered > 0, until: until}
+	return failure{err: reply.Err, key: op.Key, write: write, acked: write && reply.Receipt.Answered > 0, until: over(session.Deadline())}
 }
 
 // ownTitle are errors of which the table's title, which is about replicas,
@@ -120,6 +82,7 @@ func ownTitle() []error {
 
 // problem returns the document for a failure.
 func (s *Server) problem(r *http.Request, f failure) client.Problem {
+	s.service.Sizes.Note("http", f.err)
 	code, unknown := f.classify()
 	p := client.Problem{
 		Type: urnPrefix + code.Name, Title: code.Err.Error(), Status: code.Status,
@@ -135,8 +98,8 @@ func (s *Server) problem(r *http.Request, f failure) client.Problem {
 	if errors.Is(f.err, feature.ErrDisabled) { // its code's title blames the store
 		p.Title = feature.ErrDisabled.Error()
 	}
-	if errors.Is(f.err, command.ErrFailed) {
-		p.Title = command.ErrFailed.Error()
+	if errors.Is(f.err, service.ErrFailed) {
+		p.Title = service.ErrFailed.Error()
 	}
 	p.Detail = withoutTitle(p.Detail, p.Title)
 	p.Key, p.KeyB64 = textOrBytes(f.key)

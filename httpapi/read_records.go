@@ -1,13 +1,10 @@
 package httpapi
 
 import (
-	"errors"
 	"io"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/ingest"
-	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -25,24 +22,5 @@ type RecordSource struct {
 func (s *Server) ReadRecords(
 	in RecordSource, add func(node.Record) error, reject func(node.Failure), warn func(string),
 ) error {
-	unlimited := func(int) error { return nil }
-	records, err := s.newParser(string(in.Format), in, unlimited, warn)
-	if csv, ok := records.(*csvParser); ok {
-		csv.table.SetLayout(ingest.Layout(in.Layout))
-	}
-	for rec := (node.Record{}); err == nil; {
-		switch err = records.next(&rec); {
-		case err == nil:
-			rec.Version = kv.Version{}
-			err = add(rec)
-		case errors.Is(err, io.EOF):
-			return nil
-		case errors.Is(err, feature.ErrDisabled), errors.Is(err, node.ErrNotReady):
-			return err // the record is valid, so the input must not count as loaded
-		case ingest.IsBadLine(err):
-			reject(node.Failure{Line: rec.Line, Err: err})
-			err = nil
-		}
-	}
-	return err
+	return records.Read(s.service, in, records.Options{Format: in.Format, Layout: in.Layout, Warn: warn}, add, reject)
 }

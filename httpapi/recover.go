@@ -14,11 +14,7 @@ type recoverer interface {
 
 // recoverCluster serves POST /v1/cluster/recover.
 func (s *Server) recoverCluster(w http.ResponseWriter, r *http.Request) error {
-	query, err := parseQuery(r.URL)
-	if err != nil {
-		return err
-	}
-	force, err := parseSwitch(query, "force")
+	force, err := parseForce(r)
 	if err != nil {
 		return err
 	}

@@ -5,18 +5,8 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/kv"
-)
-
-// newRoutes names the permission that each method of a route needs. If a grant is limited to a
-// prefix, a key in the path is checked before the handler runs. Other keys are checked by the
-// handler, and its route must say so; any other route is closed to such a grant.
-const (
-	rightMetrics = auth.Metrics
-	rightRead    = auth.Read
-	rightWrite   = auth.Write
-	rightAdmin   = auth.Admin
 )
 
 // Clients holds the client tokens and their permissions. The zero value is empty, and Set loads a
@@ -42,7 +32,7 @@ func (s *Server) whoAmI(w http.ResponseWriter, _ *http.Request) error {
 func checkRequest(g *auth.Grant, to *route, needs auth.Permission, r *http.Request) error {
 	err := g.Check(needs)
 	switch {
-	case err != nil, g.Prefix == nil, needs&(rightRead|rightWrite) == 0, to.judges:
+	case err != nil, g.Prefix == nil, needs&(auth.Read|auth.Write) == 0, to.judges:
 		return err
 	case to.hasKey:
 		return g.CheckKey([]byte(strings.TrimPrefix(r.URL.Path, to.prefix)))

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -137,7 +137,7 @@ func TestPrefix(t *testing.T) {
 			}
 			for _, query := range []string{"", "?prefix=", "?prefix=min", "?prefix=other/&prefix=mine/", "?scope=cluster"} {
 				w := ask(s, method, path+query, body, as("shop"), "Content-Type: text/plain")
-				aboutKeys := rt.methods[method].needs&(rightRead|rightWrite) != 0
+				aboutKeys := rt.methods[method].needs&(auth.Read|auth.Write) != 0
 				if told := strings.Contains(w.Body.String(), `client shop may only `); told != aboutKeys {
 					t.Errorf("%s %s: %d %s", method, path+query, w.Code, w.Body)
 				}
@@ -212,7 +212,7 @@ func TestActsAreLogged(t *testing.T) {
 		for by, shown := range map[string]string{"client=ops": tokenOf("ops"), `client="cluster token"`: clusterToken} {
 			log.Reset()
 			ask(s, method, path+"?force=true", "", "Authorization: Bearer "+shown)
-			want := rt.methods[method].needs == rightAdmin
+			want := rt.methods[method].needs == auth.Admin
 			said := log.String()
 			if got := strings.Contains(said, by+" remote=192.0.2.1:1234 method="+method); got != want || strings.Contains(said, shown) {
 				t.Errorf("%s %s is logged as %q", method, path, said)

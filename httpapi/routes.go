@@ -2,15 +2,15 @@ package httpapi
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -55,50 +55,46 @@ type route struct {
 
 // newRoutes returns the routes of the API.
 func (s *Server) newRoutes(registry *prometheus.Registry) []route {
-	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	all := []route{
 		{path: keyPrefix + "{key}", methods: methods{
-			http.MethodGet: {rightRead, s.onKey(kv.Get, s.getKey)}, http.MethodHead: {rightRead, s.onKey(kv.Get, s.getKey)},
-			http.MethodPut: {rightWrite, s.onKey(kv.Put, s.putKey)}, http.MethodPatch: {rightWrite, s.onKey(kv.Update, s.patchKey)},
-			http.MethodDelete: {rightWrite, s.onKey(kv.Delete, s.deleteKey)},
+			http.MethodGet: {auth.Read, s.onKey(kv.Get, s.getKey)}, http.MethodHead: {auth.Read, s.onKey(kv.Get, s.getKey)},
+			http.MethodPut: {auth.Write, s.onKey(kv.Put, s.putKey)}, http.MethodPatch: {auth.Write, s.onKey(kv.Update, s.patchKey)},
+			http.MethodDelete: {auth.Write, s.onKey(kv.Delete, s.deleteKey)},
 		}},
 		{path: "/v1/keys", judges: true, methods: methods{
-			http.MethodGet: {rightRead, s.listKeys}, http.MethodHead: {rightRead, s.listKeys}, http.MethodDelete: {rightWrite, s.deleteKeys},
+			http.MethodGet: {auth.Read, s.listKeys}, http.MethodHead: {auth.Read, s.listKeys}, http.MethodDelete: {auth.Write, s.deleteKeys},
 		}},
-		{path: "/v1/batch", methods: post(rightRead|rightWrite, s.batch), judges: true},
-		{path: "/v1/txn", methods: post(rightRead|rightWrite, s.runTxn), judges: true},
-		{path: commandPath, methods: post(rightRead|rightWrite, s.runCommand), judges: true},
-		{path: bulkPath, methods: post(rightWrite, s.bulk), judges: true},
-		{path: bulkCheckPath, methods: post(rightWrite, s.bulk), judges: true},
-		{path: "/v1/export", methods: methods{http.MethodGet: {rightRead, resetIfKilled(s.export)}}, judges: true},
-		{path: "/v1/watch", methods: methods{http.MethodGet: {rightRead, s.watchKeys}}, judges: true},
-		{path: "/v1/explain/{key}", methods: get(rightRead, s.explain)},
-		{path: "/v1/cluster", methods: get(rightMetrics, s.clusterStatus)},
-		{path: "/v1/cluster/leave", methods: post(rightAdmin, s.leaveCluster)},
-		{path: "/v1/cluster/recover", methods: post(rightAdmin, s.recoverCluster)},
-		{path: "/v1/cluster/forget/{name}", methods: post(rightAdmin, s.forgetMember)},
+		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch), judges: true},
+		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn), judges: true},
+		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand), judges: true},
+		{path: bulkPath, methods: post(auth.Write, s.bulk), judges: true},
+		{path: bulkCheckPath, methods: post(auth.Write, s.bulk), judges: true},
+		{path: "/v1/export", methods: methods{http.MethodGet: {auth.Read, resetIfKilled(s.export)}}, judges: true},
+		{path: watchPath, methods: methods{http.MethodGet: {auth.Read, s.watchKeys}}, judges: true},
+		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain)},
+		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus)},
+		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster)},
+		{path: "/v1/cluster/recover", methods: post(auth.Admin, s.recoverCluster)},
+		{path: "/v1/cluster/forget/{name}", methods: post(auth.Admin, s.forgetMember)},
 		{path: "/v1/cluster/replicas/{n}", methods: methods{
-			http.MethodGet: {rightMetrics, s.planReplicas}, http.MethodPost: {rightAdmin, s.setReplicas},
+			http.MethodGet: {auth.Metrics, s.planReplicas}, http.MethodPost: {auth.Admin, s.setReplicas},
 		}},
-		{path: "/v1/ring", methods: get(rightMetrics, s.ringTable)},
-		{path: "/v1/whoami", methods: get(rightMetrics, s.whoAmI)},
-		{path: "/", methods: get(rightMetrics, s.showConsole), public: true},
-		{path: "/console/{file}", methods: get(rightMetrics, s.showConsole), public: true},
-		{path: "/v1/openapi.yaml", methods: get(rightMetrics, s.describe), public: true},
-		{path: "/livez", methods: get(rightMetrics, s.live), public: true, urgent: true},
-		{path: "/readyz", methods: get(rightMetrics, s.ready), public: true, urgent: true},
-		{path: "/startupz", methods: get(rightMetrics, s.started), public: true, urgent: true},
-		{path: "/metrics", methods: get(rightMetrics, func(w http.ResponseWriter, r *http.Request) error {
-			metrics.ServeHTTP(w, r)
-			return nil
-		}), urgent: true},
+		{path: "/v1/ring", methods: get(auth.Metrics, s.ringTable)},
+		{path: "/v1/whoami", methods: get(auth.Metrics, s.whoAmI)},
+		{path: "/", methods: get(auth.Metrics, s.showConsole), public: true},
+		{path: "/console/{file}", methods: get(auth.Metrics, s.showConsole), public: true},
+		{path: "/v1/openapi.yaml", methods: get(auth.Metrics, s.describe), public: true},
+		{path: "/livez", methods: get(auth.Metrics, s.live), public: true, urgent: true},
+		{path: "/readyz", methods: get(auth.Metrics, s.ready), public: true, urgent: true},
+		{path: "/startupz", methods: get(auth.Metrics, s.started), public: true, urgent: true},
+		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
 
-		{path: "/get/{key}", methods: get(rightRead, s.legacyGet)},
-		{path: "/put", methods: post(rightWrite, s.legacyPut), judges: true},
-		{path: "/delete/{key}", methods: methods{http.MethodDelete: {rightWrite, s.legacyDelete}}},
-		{path: "/batch", methods: post(rightWrite, s.legacyBatch), judges: true},
-		{path: "/snapshot", methods: methods{http.MethodGet: {rightRead, resetIfKilled(s.legacySnapshot)}}},
-		{path: "/ping", methods: get(rightMetrics, s.legacyPing)},
+		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
+		{path: "/put", methods: post(auth.Write, s.legacyPut), judges: true},
+		{path: "/delete/{key}", methods: methods{http.MethodDelete: {auth.Write, s.legacyDelete}}},
+		{path: "/batch", methods: post(auth.Write, s.legacyBatch), judges: true},
+		{path: "/snapshot", methods: methods{http.MethodGet: {auth.Read, resetIfKilled(s.legacySnapshot)}}},
+		{path: "/ping", methods: get(auth.Metrics, s.legacyPing)},
 
 		{path: noRoute},
 	}
@@ -140,10 +136,5 @@ func (s *Server) noRoute() *route { return &s.routes[len(s.routes)-1] }
 
 // allow returns the value of an Allow header.
 func (m methods) allow() []string {
-	var names []string
-	for name := range m {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return []string{strings.Join(names, ", ")}
+	return []string{strings.Join(slices.Sorted(maps.Keys(m)), ", ")}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -31,7 +32,7 @@ func (s *Server) writeSelected(w http.ResponseWriter, r *http.Request, e *kv.Ent
 	if !strings.HasPrefix(r.Header.Get("Range"), "bytes=") {
 		r.Header.Del("Range") // other units are to be ignored
 	}
-	part := &selection{to: w, header: http.Header{"Content-Type": contentType(e), "Etag": {etag(e.Version)}}}
+	part := &selection{to: w, header: http.Header{"Content-Type": contentType(e), "Etag": {service.ETag(e.Version)}}}
 	// Of several parts, the last may still be read when this returns: the entry's memory
 	// is used again by then.
 	value := bytes.Clone(e.Value)

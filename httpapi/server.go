@@ -3,7 +3,7 @@
 //
 // It promises that an error never looks like a success: a write that may or may
 // not have been stored says so, and a stream that breaks ends without its
-// last line. It decides nothing about data; that is the node's.
+// last line. It decides nothing about data; package service does.
 package httpapi
 
 import (
@@ -21,12 +21,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/console"
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/clientmem"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/connlimit"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/connlimit"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
 // Server answers clients. It is an http.Handler, and answers from the moment
@@ -35,8 +34,8 @@ type Server struct {
 	limits   Limits
 	timeouts Timeouts
 	now      func() time.Time
-	node     Node
-	scripts  *command.Scripts
+	node     Node // for the cluster's routes, and bulk loads
+	service  *service.Service
 
 	name     string
 	accepts  func(token string) bool // Config.Accepts
@@ -55,7 +54,6 @@ type Server struct {
 	watches  atomic.Int64 // open watches, which it leaves out too
 	conns    connlimit.Conns
 	memory   *clientmem.Memory
-	reading  reading
 
 	stopping    context.Context // done once the server drains
 	stopWatches context.CancelFunc
@@ -71,11 +69,16 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 	s := &Server{
 		limits: cfg.Limits, timeouts: cfg.Timeouts, now: cfg.Now,
 		node: n, name: n.Name(), accepts: cfg.Accepts, clients: (*auth.Clients)(cfg.Clients), known: cfg.KnownHost, logger: logger,
-		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request), reading: reading{memory: budget.New(max(1, cfg.Memory.Size()/2))},
+		demands: demands(), console: console.Handler(), memory: clientmem.New(cfg.Memory, cfg.Timeouts.Request),
 	}
 	s.stopping, s.stopWatches = context.WithCancel(context.Background())
-	s.scripts = command.ScriptsOf(n, cfg.Now)
-	s.reading.inFlight, s.reading.largest = &s.inFlight, &s.memory.Largest
+	s.service = service.New(service.Config{
+		Limits: service.Limits{
+			Key: s.limits.Key, Value: s.limits.Value, Keys: s.limits.BatchOps,
+			Reply: max(int(s.memory.Size()/16), 2*s.limits.Value), // it is not streamed
+		},
+		Memory: s.memory, InFlight: &s.inFlight, Timeout: s.timeouts.Request, Now: cfg.Now, Logger: logger,
+	}, n)
 	s.head = appendLine(s.head, "Cache-Control", "no-cache")
 	s.head = appendLine(s.head, headerNosniff, "nosniff")
 	s.head = appendLine(s.head, headerNode, s.name)

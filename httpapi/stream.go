@@ -6,9 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/ingest"
-	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
 )
 
 // streamBuffer is how much of a streamed response is gathered, in bytes.
@@ -68,20 +66,4 @@ func (p patientWriter) Write(b []byte) (int, error) {
 	// A response that knows no deadlines, such as a test's, needs none.
 	_ = p.controller.SetWriteDeadline(time.Now().Add(p.timeout))
 	return p.ResponseWriter.Write(b)
-}
-
-// visitPages calls visit for each page of a listing, until it returns an error.
-func (s *Server) visitPages(r *http.Request, req node.ListRequest, visit func(*node.Page) error) error {
-	kept := room{Conn: httpconn.Of(r)}
-	defer s.memory.Free(&kept)
-	for {
-		page, err := s.list(r.Context(), &kept, req)
-		if err == nil {
-			err = visit(&page)
-		}
-		if err != nil || page.Complete {
-			return err
-		}
-		req.Cursor = page.Cursor
-	}
 }

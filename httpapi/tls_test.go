@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/certs"
-	"github.com/thunderdb/thunderdb/internal/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
 	"github.com/thunderdb/thunderdb/node"
 )
 

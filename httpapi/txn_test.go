@@ -45,7 +45,7 @@ func TestTxnValidation(t *testing.T) {
 		{`{"then":[{"op":"add","key":"k","by":"1"}]}`, 400, "without quotes"},
 		{`{"then":[{"op":"put","key":"k","value":1}]}`, 400, "value: want a JSON string"},
 		{`{"then":[{"op":"put","key":"k","value":"","ttl":""}]}`, 400, "want a duration"},
-		{`{"then":[{"op":"put","key":"k","value":"","content_type":"\u0000hash"}]}`, 400, "printable ASCII"},
+		{`{"then":[{"op":"put","key":"k","value":"","content_type":"\u0000hash"}]}`, 400, "control character"},
 		{`{"then":[` + get + `,` + get + `],"else":[` + get + `,` + get + `]}`, 413, "else[1]: the transaction has more"},
 		{strings.Repeat(" ", 501), 413, "above the limit of 500"},
 	} {

@@ -11,10 +11,14 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/ingest"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
+
+const watchPath = "/v1/watch"
 
 // grantAge is how long a watch may go on after its token is revoked.
 const grantAge = time.Second
@@ -46,20 +50,11 @@ func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
 // watchKeys serves GET /v1/watch.
 func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
-	permit := func(g *auth.Grant) error {
-		if key := query.Get("key"); key != "" {
-			return cmp.Or(g.Check(auth.Read), g.CheckKey([]byte(key)))
-		}
-		return g.CheckListing([]byte(query.Get("prefix")))
-	}
+	permit := func(g *auth.Grant) error { return service.CheckWatch(g, query.Get("key"), query.Get("prefix")) }
 	if err := permit(grantOf(w)); err != nil {
 		return err
 	}
 	asked, err := parseWatch(r)
-	if err != nil {
-		return err
-	}
-	opts, err := watch.NewOptions(asked, s.limits.Key)
 	if err != nil {
 		return err
 	}
@@ -68,18 +63,17 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	defer s.enter()
 	defer s.watches.Add(-1)
 	if s.watches.Add(1) > int64(s.limits.InFlight) {
-		return &requestError{client.ErrOverloaded, "too many watches"}
+		return validate.Errorf(client.ErrOverloaded, "too many watches")
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(s.stopping, func() { cancel(watch.ErrStopped) })()
-	hub := watch.Of(s.node)
-	if hub == nil { // a node that is opening its store has none yet, and its clients must retry
+	if s.service.Watches == nil { // a node that is opening its store has none yet, and its clients must retry
 		if err := s.node.Ready(); err != nil {
 			return err
 		}
 	}
-	watcher, err := hub.Watch(ctx, opts)
+	watcher, err := s.service.WatchChanges(ctx, grantOf(w), asked)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -166,7 +160,7 @@ func (st *eventStream) authorize() error {
 func (st *eventStream) flush() error {
 	if !st.begun {
 		st.begun = true
-		st.w.Header().Set("Content-Type", "text/event-stream")
+		st.w.Header().Set("Content-Type", eventStreamType)
 		st.w.Header().Set("X-Accel-Buffering", "no")
 	}
 	out := st.server.patient(st.w)

@@ -18,3 +18,11 @@ type Observer interface {
 	Begin(partition int)
 	End(partition int, committed bool)
 }
+
+// OverwriteObserver is an Observer that a store may spare the most frequent calls of Changed.
+type OverwriteObserver interface {
+	Observer
+	// IgnoresOverwrite reports whether Changed may be omitted when a key's value, whose version is
+	// old, is replaced by a newer value with the same expiry.
+	IgnoresOverwrite(key []byte, old Version) bool
+}

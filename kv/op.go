@@ -7,148 +7,118 @@ import (
 
 // Errors of operations.
 var (
-	// ErrPrecondition is returned when the condition of a conditional write
-	// does not hold.
+	// ErrPrecondition is returned when the condition of a write does not hold.
 	ErrPrecondition = errors.New("precondition failed")
-	// ErrConflict is returned when a conditional write raced another write of
-	// the key; it was not stored, and may be tried again.
+	// ErrConflict is returned when a conditional write lost a race for its key. Nothing was stored,
+	// and it is safe to retry.
 	ErrConflict = errors.New("conflicting write")
-	// ErrBadNeed is returned for an operation that asks for the answers of more
-	// replicas than its key has. Nothing was applied.
+	// ErrBadNeed is returned when Op.Need exceeds the replication factor. Nothing was applied.
 	ErrBadNeed = errors.New("more replicas requested than the key has")
 )
 
-// Verb is what an operation does.
+// Verb is what an operation does. Clients use Get, Put, Delete, Update and Publish. Only nodes send the others.
 type Verb uint8
 
 // The verbs. Their numbers are part of the peer protocol.
 const (
-	Get    Verb = 1 // read the entry and its value
-	Put    Verb = 2
+	// Get reads Key. The result's Entry includes the value.
+	Get Verb = 1
+	// Put stores Value, ContentType and Expires under Key.
+	Put Verb = 2
+	// Delete replaces Key's entry with a tombstone.
 	Delete Verb = 3
-
-	// Apply, Promise, Withdraw and Purge are what a coordinator asks of a replica;
-	// clients never do.
-
-	// Apply keeps the entry where it supersedes the one that the replica holds. The
-	// result's Entry.Version is what it holds afterwards. The error is
-	// ErrConflict where the version is below one that was promised.
+	// Apply stores the entry on a replica if it supersedes the stored one. The result's Entry.Version
+	// is the stored version afterwards. It fails with ErrConflict if a higher version was promised.
 	Apply Verb = 4
-	// Promise has the replica refuse entries of Key that are older than Version
-	// from now on. The result's Entry is what it holds, with the value. The
-	// error is ErrConflict where a higher version was promised already.
+	// Promise makes a replica reject entries of Key below Version (the Paxos prepare phase). The result's
+	// Entry is the stored one, with its value. It fails with ErrConflict if a higher version was promised.
 	Promise Verb = 5
-	// Withdraw takes a Promise of exactly this Version back, for a writer that has
-	// applied nothing under it and never will.
+	// Withdraw cancels the Promise of exactly Version. The sender must never apply an entry under it.
 	Withdraw Verb = 6
-	// Purge removes the key's entry where it is exactly of this Version, without a
-	// trace.
+	// Purge removes Key's entry from a replica if it has exactly Version, and leaves no tombstone.
 	Purge Verb = 7
-
-	// Update has a function make what the key is to hold from what it holds: see
-	// [Change]. Clients ask for it.
+	// Update atomically replaces Key's entry with the output of a function; see [Change]. The result's
+	// Entry.Value is the function's answer. A nonzero Expires overrides the expiry that the function sets.
 	Update Verb = 8
-
-	// Publish gives Value to who subscribes to the channel Key, and stores nothing: see
-	// node.Node.Publish. Blind says that it is a channel of SPUBLISH.
+	// Publish sends Value to the subscribers of the channel Key, and stores nothing.
 	Publish Verb = 9
-
-	// Barrier has a majority hold the key's content under Version or a newer one, so that no
-	// older write can take effect any more. With the zero Version the key always gets a new one.
-	// The result's Entry.Version is what they hold. Only nodes send it.
+	// Barrier stores Key's content on a majority under Version or a newer one, so that no older write
+	// can take effect. With the zero Version the key always gets a new one. The result's Entry.Version
+	// is the stored version.
 	Barrier Verb = 10
 	// Trace asks a replica for the Tag with which it recently applied Version of Key. The result's
-	// Entry.Value is that, or empty. Only nodes send it.
+	// Entry.Value is that tag, or empty.
 	Trace Verb = 11
 	// Message carries Value between the transaction layers of two nodes, and stores nothing.
 	Message Verb = 12
 )
 
-// IsWrite reports whether the verb changes its key for a client: it is Put, Delete or
-// Update.
+// IsWrite reports whether the verb is a client's write: Put, Delete or Update.
 func (v Verb) IsWrite() bool { return v == Put || v == Delete || v == Update }
 
-// String returns the verb as it stands in a batch, or in a message: get, put,
-// delete, apply, promise, withdraw, drop, update, publish, barrier, trace, message.
-func (v Verb) String() string {
-	switch v {
-	case Get:
-		return "get"
-	case Put:
-		return "put"
-	case Delete:
-		return "delete"
-	case Apply:
-		return "apply"
-	case Promise:
-		return "promise"
-	case Withdraw:
-		return "withdraw"
-	case Purge:
-		return "drop"
-	case Update:
-		return "update"
-	case Publish:
-		return "publish"
-	case Barrier:
-		return "barrier"
-	case Trace:
-		return "trace"
-	case Message:
-		return "message"
-	}
-	return "invalid verb"
+var verbNames = [...]string{
+	Get: "get", Put: "put", Delete: "delete", Apply: "apply", Promise: "promise", Withdraw: "withdraw",
+	Purge: "drop", Update: "update", Publish: "publish", Barrier: "barrier", Trace: "trace", Message: "message",
 }
 
-// All is every replica there is, as the Need of an operation.
+// String returns the verb's name in batches and error messages. It is in lower case, and "drop" for Purge.
+func (v Verb) String() string {
+	if v == 0 || int(v) >= len(verbNames) {
+		return "invalid verb"
+	}
+	return verbNames[v]
+}
+
+// All is the Op.Need that selects all replicas.
 const All = -1
 
-// Op is one operation on one key, as a client asked for it, or as a coordinator
-// asks a replica for its part of one.
+// Op is one operation on one key: a client's request, or a coordinator's request to a replica.
 type Op struct {
 	Verb Verb
-	// Entry is what the operation is about. Of a client's it has the key; and of a Put the
-	// value, its type and its expiry. Its coordinator adds the version and gives it to the
-	// replicas. Of a Promise the version is the lowest that it leaves allowed, of a Withdraw
-	// that of the promise, and of a Purge what is removed. An Update may have an expiry,
-	// which the key gets whatever its function says.
+	// Entry holds the key, and the other arguments that the verb documents. The coordinator assigns
+	// the Version of a client's write.
 	Entry
-	// Blind says that whoever asked does not want to know whether the key
-	// existed, which spares a bulk load a read a record. Of a Get between nodes
-	// it says that the value is not wanted, and of an Apply that others hold the
-	// entry: a replica that refuses it lacks it.
+	// Blind selects a variant of the verb:
+	//
+	//   - Get: the result may omit the value.
+	//   - Put, Delete: the coordinator does not read the key first, so Result.Existed is undefined.
+	//   - Put with If.NoneMatchAny: a bulk load's create, which loses to any concurrent write and may
+	//     keep the given Version.
+	//   - Publish: the channel is sharded, as for SPUBLISH.
+	//   - Apply: other replicas already hold the entry, so this is a repair.
+	//   - Purge: the entry is obsolete, and is removed regardless of the GC threshold.
 	Blind bool
-	// If, where it is not nil, must hold for a Put, Delete or Update to be done.
+	// If, unless nil, must hold for a Put, Delete or Update to take effect. For a Get, see Condition.Tombstones.
 	If *Condition
-	// Change says what an Update does. On a Get it stays at the client's node, and says what to run
-	// instead if the key is a large collection or in use by a transaction.
+	// Change is the function of an Update. On a Get it is never sent to other nodes, and names the
+	// function to run instead if the key is a large collection or in use by a transaction.
 	Change *Change
-	// Need is how many replicas must answer a read or acknowledge a write: 0 is
-	// a majority, All is all of them, any other is that many.
+	// Need is the number of replicas that must answer a read or acknowledge a write. 0 means a
+	// majority; see also All.
 	Need int
 	// Tag identifies the operation between nodes, so that it is applied exactly once. Clients
 	// leave it nil.
 	Tag []byte
 }
 
-// Result is what became of an Op.
+// Result is the outcome of an Op.
 type Result struct {
-	// Entry is what the key holds after the operation: with its value after a
-	// Get or Promise, without it after the others; after an Apply it is but the
-	// version. After an Update its Value is what the function answers. After a failed precondition it is the
-	// entry that the condition was judged on. It is the zero Entry where the
-	// key holds nothing.
+	// Entry is the key's entry after the operation, or the zero Entry if it has none. It omits the value
+	// unless the verb documents otherwise. With ErrPrecondition it is the entry that failed the
+	// condition, and with ErrNotFound the tombstone, if there is one.
 	Entry Entry
-	// Existed says, after a Put, Delete or Update, that a live entry was there before.
-	// It means nothing after a Blind one. After an Apply it says that something newer was, so
-	// that the entry was never held.
+	// Existed reports whether the key had a live entry before a Put, Delete or Update. After an Apply
+	// it reports that the replica already had a newer entry, and so never stored this one.
 	Existed bool
-	// Receipt says how the operation came about. Between a coordinator and a
-	// replica it is zero.
+	// Computed reports that the Change of a Get has run. Entry then has only a Value, which is its answer.
+	Computed bool
+	// Expired is the expiry time of the entry that a write has replaced, if that entry had expired. It is 0
+	// below feature level 2, and undefined after a Blind write.
+	Expired int64
+	// Receipt counts the replicas that took part. The coordinator fills it in.
 	Receipt Receipt
-	// Err is nil, ErrNotFound (Get of a key without a live entry;
-	// Entry is the tombstone where there is one), ErrPrecondition, ErrConflict, a Refusal,
-	// an error of the store, or of reaching the node that owns the key.
+	// Err is nil, ErrNotFound (for a Get of a key without a live entry), ErrPrecondition, ErrConflict,
+	// a Refusal, a store's error, or a failure to reach the key's replicas.
 	Err error
 }
 
@@ -159,15 +129,15 @@ func FailAll(results []Result, err error) {
 	}
 }
 
-// Receipt says how an operation came about.
+// Receipt counts the replicas that took part in an operation.
 type Receipt struct {
 	N        int    // replicas of the key
-	Need     int    // how many of them had to answer: R of a read, W of a write
-	Answered int    // how many answered a read, or acknowledged a write
-	Durable  int    // how many hold a write where it survives a crash
-	Hinted   int    // for how many a write is kept until they are back
-	Repaired int    // how many stale replicas a read mended
-	Ring     uint64 // the ring version it ran under
+	Need     int    // required answers: R for a read, W for a write
+	Answered int    // replicas that answered a read or acknowledged a write
+	Durable  int    // replicas on which the write survives a crash
+	Hinted   int    // replicas that will get the write by hinted handoff
+	Repaired int    // stale replicas that the read repaired
+	Ring     uint64 // the ring version that was used
 }
 
 // Condition is a precondition on the live entry of a key (RFC 9110, sections
@@ -193,7 +163,7 @@ type Condition struct {
 	Since int64
 }
 
-// Holds reports whether c is true of e, judged live or not at now in Unix
+// Holds reports whether c is true of e, whose expiry is evaluated at now in Unix
 // milliseconds. The zero Entry stands for a key that holds nothing.
 func (c *Condition) Holds(e *Entry, now int64) bool {
 	live := !e.Version.IsZero() && e.Live(now)

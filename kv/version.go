@@ -17,9 +17,16 @@ type Version struct {
 	// Time is a hybrid logical clock reading (Kulkarni et al., 2014): Unix
 	// milliseconds in the upper 48 bits, a counter in the lower 16.
 	Time uint64
-	// Node is the storage identity of the node that stamped the write, or a little
-	// above it: see node/follow.go. It breaks ties between two nodes that read the
-	// same Time.
+	// Node breaks ties between versions of one Time. Its value is one of these:
+	//
+	//   - Writer: the random storage ID of the node that coordinated the write.
+	//   - Epoch: the epoch of the executor that committed the write in a transaction.
+	//   - Counter: a writer or an epoch plus a small offset, for successive writes that share a Time.
+	//     Batched and one-round updates use it, and so do transactions.
+	//   - Flush: 0. This is no write: the key has had no entry since Time, when its database was
+	//     flushed or its tombstone may have been purged. See [Version.Written].
+	//   - Eviction floor: one of the highest values, which also encodes the eviction scope. This is no
+	//     write either: a replica may have evicted the key's writes up to Time.
 	Node uint64
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // memberlistConfig starts from memberlist's settings for a local network.
@@ -80,13 +82,13 @@ func (d *delegate) see(n *memberlist.Node) {
 		return // NotifyAlive has refused it already
 	}
 	d.table.see(Node{Name: n.Name, Gossip: address(n), NodeMeta: facts}, time.Now())
-	signal(d.changed)
+	sleep.Wake(d.changed)
 }
 
 // NotifyLeave takes in that a node is down, or said goodbye.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.table.lose(n.Name, time.Now())
-	signal(d.changed)
+	sleep.Wake(d.changed)
 }
 
 // errCrowded is returned for a node that the pool has no room for.

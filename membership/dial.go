@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // maxDials is how many addresses are dialed at a time.
@@ -52,7 +54,7 @@ func (d *dialer) dial(addrs []string) {
 			d.mu.Lock()
 			delete(d.busy, addr)
 			d.mu.Unlock()
-			signal(d.ended)
+			sleep.Wake(d.ended)
 		})
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/thunderdb/thunderdb/internal/base/wire"
 )
 
 // ErrTooLong is returned for facts that do not fit into a gossip message.
@@ -54,6 +56,8 @@ type NodeMeta struct {
 	Levels          Levels
 	// Eviction is the number of the node's eviction policy, or 0 if it never evicts.
 	Eviction uint8
+	// ValueMiB is the largest value that the node accepts, in MiB rounded down. Earlier releases leave it 0.
+	ValueMiB uint8
 }
 
 // Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
@@ -126,6 +130,7 @@ func (f *NodeMeta) encode() ([]byte, error) {
 		buf = binary.AppendUvarint(buf, uint64(level))
 	}
 	buf = binary.AppendUvarint(buf, uint64(f.Eviction))
+	buf = append(buf, f.ValueMiB)
 	if len(buf) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("%d bytes: %w", len(buf), ErrTooLong)
 	}
@@ -158,82 +163,41 @@ func (f NodeMeta) validate() error {
 
 // decodeFacts is the inverse of encode. The error is errBadFacts.
 func decodeFacts(buf []byte) (NodeMeta, error) {
-	r := reader{buf: buf, ok: true}
-	if version := r.bytes(1); r.ok && version[0] != factsVersion {
-		return NodeMeta{}, fmt.Errorf("format %d: %w", version[0], errBadFacts)
+	r := wire.Reader{Rest: buf}
+	if version := r.Byte(); !r.Failed && version != factsVersion {
+		return NodeMeta{}, fmt.Errorf("format %d: %w", version, errBadFacts)
 	}
 	var f NodeMeta
-	f.Boot = r.uint64()
-	f.Ring = r.uvarint()
-	if flags := r.bytes(1); r.ok {
-		f.Founding = flags[0]&flagFounding != 0
-		f.Member = flags[0]&flagMember != 0
-		f.Leaving = flags[0]&flagLeaving != 0
-		f.Lasts = flags[0]&flagLasts != 0
-	}
-	f.Weight = r.int()
+	f.Boot = r.Uint64()
+	f.Ring = r.Uvarint()
+	flags := r.Byte()
+	f.Founding = flags&flagFounding != 0
+	f.Member = flags&flagMember != 0
+	f.Leaving = flags&flagLeaving != 0
+	f.Lasts = flags&flagLasts != 0
+	weight := r.Varint()
+	f.Weight = int(weight)
 	for _, s := range []*string{&f.Cluster, &f.HTTP, &f.Peer, &f.Zone, &f.Software} {
-		*s = string(r.bytes(r.uvarint()))
-		r.ok = r.ok && utf8.ValidString(*s) // JSON would carry another text
+		*s = string(r.Bytes())
+		r.Failed = r.Failed || !utf8.ValidString(*s) // JSON would carry another text
 	}
-	if len(r.buf) > 0 { // an older program ends here
-		f.Storage = r.uint64()
+	if len(r.Rest) > 0 { // an older program ends here
+		f.Storage = r.Uint64()
 	}
 	for _, n := range []*uint64{&f.Ack, &f.Sync, &f.Done} {
-		if len(r.buf) > 0 {
-			*n = r.uvarint()
+		if len(r.Rest) > 0 {
+			*n = r.Uvarint()
 		}
 	}
-	if len(r.buf) > 0 { // release 5c5d0bd ends here
-		f.Levels = Levels{Supported: uint32(r.uvarint()), Required: uint32(r.uvarint()), Enabled: uint32(r.uvarint())}
-		f.Eviction = uint8(r.uvarint())
+	if len(r.Rest) > 0 { // release 5c5d0bd ends here
+		f.Levels = Levels{Supported: uint32(r.Uvarint()), Required: uint32(r.Uvarint()), Enabled: uint32(r.Uvarint())}
+		f.Eviction = uint8(r.Uvarint())
 	}
-	if !r.ok || len(f.Cluster) > MaxCluster {
+	if len(r.Rest) > 0 { // release 85f0f7e ends here
+		f.ValueMiB = r.Byte()
+	}
+	if r.Failed || weight < math.MinInt32 || weight > math.MaxInt32 || len(f.Cluster) > MaxCluster {
 		return NodeMeta{}, fmt.Errorf("%d bytes: %w", len(buf), errBadFacts)
 	}
 	return f, nil
-}
-
-// reader takes values off a buffer. Once one is missing, ok is false and all
-// further ones are zero.
-type reader struct {
-	buf []byte
-	ok  bool
-}
-
-func (r *reader) bytes(n uint64) []byte {
-	if !r.ok || n > uint64(len(r.buf)) {
-		r.ok = false
-		return nil
-	}
-	out := r.buf[:n]
-	r.buf = r.buf[n:]
-	return out
-}
-
-func (r *reader) uint64() uint64 {
-	if b := r.bytes(8); r.ok {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *reader) uvarint() uint64 {
-	n, size := binary.Uvarint(r.buf)
-	if size <= 0 {
-		r.ok = false
-		return 0
-	}
-	r.bytes(uint64(size))
-	return n
-}
-
-func (r *reader) int() int {
-	n, size := binary.Varint(r.buf)
-	if size <= 0 || n < math.MinInt32 || n > math.MaxInt32 {
-		r.ok = false
-		return 0
-	}
-	r.bytes(uint64(size))
-	return int(n)
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // Incompatible is a ThunderDB node whose gossip protocol this build does not speak.
@@ -88,7 +90,7 @@ func (s *sightings) current(now time.Time, nodes []Node) []Incompatible {
 func (p *Pool) sight(addr string, dialed bool, protocol int) {
 	node := Incompatible{Addr: caller(addr, dialed), Protocol: protocol, Dialed: dialed}
 	p.sightings.add(node, time.Now())
-	signal(p.changed)
+	sleep.Wake(p.changed)
 	if p.met.Allow("incompatible " + node.Addr) {
 		p.log.Error("incompatible node", "reason", node.String(), "advice", node.Advice())
 	}

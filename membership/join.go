@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // How a node joins, and stays joined:
@@ -69,7 +71,7 @@ func (c *claims) contest(rival Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rival = &rival
-	signal(c.changed)
+	sleep.Wake(c.changed)
 }
 
 // take returns what was heard since it was called last.
@@ -124,7 +126,7 @@ func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
 			return nil
 		case <-p.claims.changed:
 			// A rival that does not go away must not keep us busy.
-			sleep(ctx, p.cfg.Timing.Join-time.Since(quiet))
+			sleep.For(ctx, p.cfg.Timing.Join-time.Since(quiet))
 		case <-time.After(pause):
 		}
 	}
@@ -210,12 +212,4 @@ func (p *Pool) targets(seeds []string) []string {
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return present[addr] })
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	return addrs
-}
-
-// sleep waits, or for ctx.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // PeerStore is where a pool keeps what it wants to know again after a restart.
@@ -93,15 +93,8 @@ func (p *Pool) remember(ctx context.Context) {
 	if p.cfg.Known == nil {
 		return
 	}
-	tick := time.NewTicker(p.cfg.Timing.Probe)
-	defer tick.Stop()
 	var saved []knownPeer
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range sleep.Ticks(ctx, p.cfg.Timing.Probe) {
 		peers := p.table.known()
 		if slices.Equal(peers, saved) {
 			continue

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
 // expected are parts of memberlist's lines that say nothing that an operator

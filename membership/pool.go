@@ -15,7 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // Pool is this node's place in the gossip pool, and its view of it. Its
@@ -159,7 +160,7 @@ func (p *Pool) Update(change func(*NodeMeta)) error {
 	}
 	p.self.Store(&words{facts: facts, encoded: encoded})
 	p.publishLocked()
-	signal(p.announced)
+	sleep.Wake(p.announced)
 	return nil
 }
 
@@ -226,7 +227,7 @@ func (p *Pool) logChanges(old, next *View) {
 // then.
 func (p *Pool) refuse(cluster, addr string, dialed bool) {
 	if p.table.meet(cluster) {
-		signal(p.changed)
+		sleep.Wake(p.changed)
 	}
 	at := caller(addr, dialed)
 	switch {

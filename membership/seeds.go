@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // How a node finds its cluster:
@@ -108,7 +110,7 @@ func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 	}
 	if cluster == "" || !p.seeks() {
 		p.table.tried(p.counted(seeds))
-		signal(p.changed)
+		sleep.Wake(p.changed)
 		return false, nil
 	}
 	p.log.Info("discovered the cluster through the seeds", "cluster", family(cluster), "addr", at)

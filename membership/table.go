@@ -195,10 +195,7 @@ func (t *table) addresses() (absent []string, present map[string]bool) {
 			absent = append(absent, r.node.Gossip)
 		}
 	}
-	for _, addr := range t.loaded {
-		absent = append(absent, addr)
-	}
-	return absent, present
+	return slices.AppendSeq(absent, maps.Values(t.loaded)), present
 }
 
 // known returns all nodes with an address, sorted by name: what a peers file

@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
 
+	"github.com/thunderdb/thunderdb/internal/base/connlimit"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/connlimit"
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
 )
 
 // transport carries memberlist's packets by UDP and its streams by TCP, on one

@@ -1,6 +1,10 @@
 package membership
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
 
 // watchers are the channels of those who wait for new views.
 type watchers struct {
@@ -29,14 +33,6 @@ func (w *watchers) signal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for ch := range w.chans {
-		signal(ch)
-	}
-}
-
-// signal leaves a note in ch, which has room for one, unless one is there.
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
+		sleep.Wake(ch)
 	}
 }

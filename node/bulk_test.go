@@ -271,7 +271,7 @@ func TestCreatingLoadReplacesNothing(t *testing.T) {
 	n, missed, deleted := c.node("n1"), []byte("missed"), []byte("deleted")
 	held := kv.Entry{Key: missed, Version: kv.Version{Time: kv.Reading(time.Now().Add(-time.Minute).UnixMilli()), Node: 7}}
 	for _, each := range c.nodes() {
-		each.maybeStale.until.Store(nil)
+		each.ownCopy.until.Store(nil)
 		if each.cfg.Name == owner(n.keeper.State(), missed) {
 			continue
 		}

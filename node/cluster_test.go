@@ -234,7 +234,7 @@ func (c *cluster) advance(d time.Duration) {
 	c.skew += d
 	c.mu.Unlock()
 	c.await(func() bool {
-		return !slices.ContainsFunc(c.nodes(), func(n *Node) bool { return c.now().Sub(n.now()).Abs() > kv.MaxAhead })
+		return !slices.ContainsFunc(c.nodes(), func(n *Node) bool { return c.now().Sub(time.UnixMilli(n.clock.Now())).Abs() > kv.MaxAhead })
 	})
 }
 

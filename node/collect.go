@@ -7,25 +7,26 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// hedgeAfter is how long a read waits for the replicas that it has asked before
-// it asks one more.
+// hedgeAfter is how long a read waits before it asks one more replica.
 const hedgeAfter = 30 * time.Millisecond
 
-// collect asks replicas what they hold of a key until enough have answered: one for what op
-// wants, and the others for the version. It asks one more for each that fails, and where all
-// take their time. A value that is read here is appended to dst[:0]. The error is
-// peer.ErrStale, or with the answers that there were peer.ErrUnavailable or ctx's.
+// collect reads a key from a quorum: op itself from one replica, and the version from the others. It asks
+// one more replica after each failure or delay. A local value is appended to dst[:0]. The error is
+// peer.ErrStale, or peer.ErrUnavailable or ctx's together with the answers so far.
 func (n *Node) collect(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, op *kv.Op, dst []byte) ([]quorum.Answer, error) {
 	need := to.Read.Need
-	p := poll{n: n, s: s, to: to, key: bytes.Clone(op.Key), blind: op.Blind, wanted: need, answers: make([]quorum.Answer, 0, need)}
+	p := poll{n: n, s: s, to: to, key: bytes.Clone(op.Key), withValue: opkind.WantsValue(op), marker: validation(op), wanted: need, answers: make([]quorum.Answer, 0, need)}
 	p.since = time.Now()
-	p.order, p.faults = n.inOrder(to, p.since)
+	p.order, p.faults = n.transport.inOrder(to, p.since)
 	for p.refusal == nil && len(p.answers) < need {
 		switch {
 		case p.asked < min(p.wanted, len(p.order)):
@@ -43,16 +44,30 @@ func (n *Node) collect(ctx context.Context, s *topology.State, to *topology.Repl
 	if p.refusal != nil {
 		return nil, p.refusal
 	}
+	n.outrank(p.key, p.answers)
 	return p.answers, nil
+}
+
+// validating marks the reads that a replica must pause during a flush. Replicas do not evaluate it.
+var validating = &kv.Condition{}
+
+// validation returns the condition for the replicas' part of a read.
+func validation(op *kv.Op) *kv.Condition {
+	if opkind.Validates(op) && op.If.Tombstones {
+		return validating
+	}
+	return nil
 }
 
 // poll is the state of a collect.
 type poll struct {
-	n     *Node
-	s     *topology.State
-	to    *topology.ReplicaPlan
-	key   []byte // a copy, for those whose answer nobody may wait for
-	blind bool   // nobody is asked for the value
+	n         *Node
+	s         *topology.State
+	to        *topology.ReplicaPlan
+	key       []byte // a copy, for those whose answer nobody may wait for
+	withValue bool   // the first replica is asked for the value
+
+	marker *kv.Condition // see validation
 
 	order         []int // see inOrder
 	asked, wanted int   // how many of order were asked, and are to be
@@ -71,19 +86,20 @@ type question struct {
 	at int // the replica's place in the plan's Members
 }
 
-// askNext asks one more replica. As a rule that takes no goroutine: a store in memory answers at
-// once, and the last replica that is needed is waited for here, until it is time to hedge. Other
-// replies wait so long.
+// askNext asks one more replica. It usually starts no goroutine: a memory store answers at once, and it
+// waits for the last required replica itself, until it is time to hedge.
 func (p *poll) askNext(ctx context.Context, dst []byte) {
 	n := p.n
-	q := question{newCallOfOne(p.s, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: p.key, Version: n.replica.Floor(p.key)}, Blind: p.blind || p.asked > 0}), p.order[p.asked]}
+	op := opkind.NewRead(p.key, p.withValue && p.asked == 0)
+	op.Version, op.If = n.replica.Floor(p.key), p.marker
+	q := question{newCallOfOne(p.s, &op), p.order[p.asked]}
 	q.Lane = peer.ReplicaReads
 	p.asked++
 	switch m := p.to.Members[q.at]; {
 	case q.at == p.to.Self:
 		p.askSelf(ctx, q, dst)
 	case p.asked != p.to.Read.Need || p.asked != p.wanted:
-		p.inBackground(q, func() { q.fail(n.call(ctx, m, &q.Call)) })
+		p.inBackground(q, func() { q.fail(n.transport.call(ctx, m, &q.Call)) })
 	default:
 		var rest func() error
 		client, err := n.peers.To(m)
@@ -159,41 +175,29 @@ func (p *poll) count(q question) {
 	defer q.free()
 	switch r := &q.Results[0]; {
 	case r.Err == nil, errors.Is(r.Err, kv.ErrNotFound):
-		p.answers = append(p.answers, quorum.Answer{Replica: q.at, Entry: r.Entry, Full: !q.Ops[0].Blind})
+		p.answers = append(p.answers, replica.AnswerOf(q.at, r, opkind.WantsValue(&q.Ops[0])))
 	case errors.Is(r.Err, peer.ErrStale):
-		p.refusal = &refused{by: p.to.Members[q.at].Name, err: r.Err}
+		p.refusal = &member.Refused{By: p.to.Members[q.at].Name, Err: r.Err}
 	default:
 		p.faults = append(p.faults, r.Err)
 		p.wanted++
 	}
 }
 
-// inOrder returns the places in to.Members of the replicas that a read may ask:
-// this node first, then those that answer, then those that have been silent. Of
-// the others it says why not.
-func (n *Node) inOrder(to *topology.ReplicaPlan, now time.Time) (order []int, absent []error) {
-	order = make([]int, 0, len(to.Members))
-	var slow []int
-	switch {
-	case to.Self < 0 || !to.Read.Of.Has(to.Self):
-	case n.stall.Silent() > hedgeAfter:
-		slow = append(slow, to.Self)
-	default:
-		order = append(order, to.Self)
-	}
-	for at, m := range to.Members {
-		if at == to.Self || !to.Read.Of.Has(at) {
+// outrank makes the answers that a mark proves obsolete say that the key is missing. That needs no
+// write-back: no majority can hold an older value.
+func (n *Node) outrank(key []byte, answers []quorum.Answer) {
+	for i := range answers {
+		by := &answers[i]
+		if by.Mark == 0 || !replica.Missing(&by.Entry) {
 			continue
 		}
-		client, err := n.peers.To(m)
-		switch {
-		case err != nil:
-			absent = append(absent, err)
-		case client.Silent(now) > hedgeAfter, client.Suspect(now):
-			slow = append(slow, at)
-		default:
-			order = append(order, at)
+		n.replica.NoteMark(key, by.Mark)
+		for j := range answers {
+			if replica.Obsolete(&answers[j], by, n.clock.Passed()) {
+				answers[j].Entry = by.Entry
+				answers[j].Mark = 0
+			}
 		}
 	}
-	return append(order, slow...), absent
 }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -16,16 +16,13 @@ import (
 
 // This file connects package caspaxos to the node's clock, locks and replicas.
 
-// depends reports whether the effect of a write depends on what its key holds.
-func depends(op *kv.Op) bool { return op.If != nil || op.Verb == kv.Update || op.Verb == kv.Barrier }
-
 func newProposer(n *Node) *caspaxos.Proposer {
 	return caspaxos.New(caspaxos.Config{
-		Now: n.clock.Now, Evaluate: n.judge, BackOff: backOff,
+		Now: n.clock.Now, Evaluate: n.evaluator.evaluate, BackOff: backOff,
 		Stamp: func(ctx context.Context, above kv.Version) (kv.Version, error) {
 			n.hlc.Observe(above.Time)
 			next, err := n.clock.Stamp(ctx, 1)
-			return n.stamp(next, above), unbegun(err)
+			return n.evaluator.versionAbove(next, above), unbegun(err)
 		},
 	})
 }
@@ -34,6 +31,11 @@ func newProposer(n *Node) *caspaxos.Proposer {
 type acceptors struct {
 	n *Node
 	s *topology.State
+	// survivors selects the quorums of [topology.ReplicaPlan.UseSurvivors]. It is only for restamp.
+	survivors bool
+	// holders, if not empty, is replicas of which every quorum must include one. It is only for rewrite,
+	// which would otherwise lose a write that fewer than a majority have acknowledged.
+	holders quorum.Mask
 }
 
 const (
@@ -87,8 +89,13 @@ func (a acceptors) localCopies(ctx context.Context, ops []kv.Op) (local func(key
 // restamp gives a key's entry a new version, which ends the promises to writers that have failed.
 // It does not lock the key, because a batch that holds the lock may be the reader that needs it.
 func (a acceptors) restamp(ctx context.Context, key []byte) error {
+	return a.barrier(ctx, key, kv.Version{})
+}
+
+// barrier is restamp, but leaves a key alone if a majority holds at least a non-zero version.
+func (a acceptors) barrier(ctx context.Context, key []byte, version kv.Version) error {
 	var result [1]kv.Result
-	a.n.proposer.Run(ctx, a, []kv.Op{{Verb: kv.Barrier, Entry: kv.Entry{Key: key}}}, result[:], func([]byte) kv.Entry { return kv.Entry{} })
+	a.n.proposer.Run(ctx, a, []kv.Op{{Verb: kv.Barrier, Entry: kv.Entry{Key: key, Version: version}}}, result[:], func([]byte) kv.Entry { return kv.Entry{} })
 	if errors.Is(result[0].Err, kv.ErrConflict) {
 		return overtaken(result[0].Err)
 	}
@@ -122,6 +129,12 @@ func (a acceptors) run(ctx context.Context, ops []kv.Op) *round {
 				to[i].Write[g].Need = max(to[i].Write[g].Need, wider.Write[g].Need)
 			}
 		}
+		if a.survivors {
+			to[i].UseSurvivors(a.s)
+		}
+		if a.holders != 0 {
+			to[i].Write = slices.Insert(to[i].Write, 0, quorum.Group{Of: a.holders, Need: 1})
+		}
 	}
 	r := a.n.newRound(a.s, ops, to, nil)
 	r.run(ctx)
@@ -135,7 +148,7 @@ func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
 
 // Accept implements [caspaxos.Replicas].
 func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
-	if !a.n.levels.Enabled(feature.ExactlyOnce) {
+	if !a.n.exactlyOnce() {
 		for i := range ops {
 			ops[i].Tag = nil // older replicas cannot decode a trace
 		}
@@ -156,7 +169,7 @@ func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
 		case untaken:
 			results[i].Err = kv.ErrConflict
 		case stale:
-			results[i].Err = unclear(err)
+			results[i].Err = member.Unclear(err)
 		case said.contended():
 			results[i].Err = contended(err)
 		}
@@ -228,7 +241,7 @@ func (p *promises) Withdraw(ctx context.Context, which []int) {
 		<-p.ended
 		ctx, cancel := context.WithTimeout(ctx, p.node.cfg.Timeout)
 		defer cancel()
-		acceptors{p.node, p.s}.run(ctx, ops)
+		acceptors{n: p.node, s: p.s}.run(ctx, ops)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -18,8 +19,7 @@ import (
 
 var _ peer.Handler = (*Node)(nil)
 
-// Serve runs what another node asks of this one: as a replica, or as the
-// coordinator. It never forwards.
+// Serve runs another node's call, as a replica or as the coordinator. It never forwards.
 func (n *Node) Serve(ctx context.Context, call *peer.Call) {
 	if call.Lane == peer.Messages || call.Lane == peer.Transactions {
 		n.deliver(ctx, call)
@@ -33,18 +33,17 @@ func (n *Node) Serve(ctx context.Context, call *peer.Call) {
 		kv.FailAll(call.Results, peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)))
 		return
 	}
-	if s := n.keeper.State(); s != nil && len(call.Ops) > 0 && depends(&call.Ops[0]) {
+	if s := n.keeper.State(); s != nil && len(call.Ops) > 0 && opkind.Of(&call.Ops[0]) == opkind.Dependent {
 		n.coordinateCall(ctx, s, call)
 	} else {
 		n.coordinateAllHere(ctx, call)
 	}
 	// The sender learns the ring from this node, and would be refused again otherwise.
-	_ = n.learnFrom(ctx, firstRefusal(call.Results))
+	_ = n.self.LearnFrom(ctx, firstRefusal(call.Results))
 }
 
-// Scan returns what this node's store holds of a range of partitions, tombstones and expired
-// entries included. Its errors are peer.ErrStale for whoever does not know the newest ring,
-// kv.ErrNoScan, and the store's.
+// Scan returns the local entries of a range of partitions, including tombstones and expired ones. Its errors
+// are peer.ErrStale if the request names an old ring, kv.ErrNoScan, and the store's.
 func (n *Node) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
 	return n.replica.Scan(ctx, req)
 }
@@ -52,7 +51,7 @@ func (n *Node) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, e
 // coordinateAllHere coordinates the operations of a call, see runAll.
 func (n *Node) coordinateAllHere(ctx context.Context, call *peer.Call) {
 	a, err := n.admit(ctx, call.Ring, call.Read)
-	if errors.Is(err, ErrNotReady) { // which does not travel: another may coordinate
+	if errors.Is(err, ErrNotReady) { // the peer protocol lacks it; another replica may coordinate
 		err = fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)
 	}
 	if err != nil {
@@ -69,7 +68,7 @@ func (n *Node) coordinateCall(ctx context.Context, s *topology.State, call *peer
 	switch {
 	case !groupable(s, call.Ops...):
 		n.coordinateAllHere(ctx, call)
-	case depends(&call.Ops[0]):
+	case opkind.Of(&call.Ops[0]) == opkind.Dependent:
 		n.batches.do(ctx, call)
 	default:
 		n.groups.do(ctx, call)
@@ -91,19 +90,17 @@ func (n *Node) coordinateHere(ctx context.Context, s *topology.State, call *peer
 	call.Results[0] = n.coordinate(ctx, a, &call.Ops[0], dst)
 }
 
-// admission is what the operations that this node coordinates run under. No
-// newer ring version is acknowledged before it is released.
+// admission holds the ring state of coordinated operations. No newer ring is acknowledged until it is released.
 type admission struct {
 	s    *topology.State
 	room int // for the values of reads, see peer.Call
 }
 
-// admit returns an admission under ring versions at least as new as those that
-// a sender knows. Its caller releases it. The error is ErrNotReady, or
-// peer.ErrUnavailable.
+// admit waits for the sender's ring versions, and returns an admission that the caller must release.
+// The error is ErrNotReady or peer.ErrUnavailable.
 func (n *Node) admit(ctx context.Context, ring, read uint64) (*admission, error) {
 	if err := n.replica.AwaitRing(ctx, ring, read); err != nil {
-		_, notReady := n.state()
+		_, notReady := n.self.State()
 		return nil, cmp.Or(notReady, err)
 	}
 	return &admission{s: n.keeper.Acquire()}, nil
@@ -113,83 +110,62 @@ func (a *admission) release() { a.s.Release() }
 
 // coordinate runs one operation on a key of which this node is a replica.
 func (n *Node) coordinate(ctx context.Context, a *admission, op *kv.Op, dst []byte) kv.Result {
-	switch {
-	case op.Verb == kv.Get:
+	switch kind := opkind.Of(op); {
+	case kind == opkind.Read:
 		return n.get(ctx, a.s, op, dst)
-	case op.Verb == kv.Update && n.cfg.Functions[op.Change.Func] == nil:
+	case kind == opkind.Other:
+		return n.unknown(fmt.Sprintf("operation %d", op.Verb))
+	case n.evaluator.lacksFunction(op):
 		return n.unknown(fmt.Sprintf("the function %q", op.Change.Func))
-	case op.Verb.IsWrite() && op.Need <= 1 && n.alone(a.s, a.s.Ring.Partition(op.Key)):
+	case kind != opkind.Barrier && op.Need <= 1 && alone(a.s, a.s.Ring.Partition(op.Key)):
 		return n.writeAlone(ctx, a.s, op)
-	case op.Verb.IsWrite() && depends(op), op.Verb == kv.Barrier:
-		var results [1]kv.Result
-		acceptors{n, a.s}.propose(ctx, []kv.Op{*op}, results[:])
-		return results[0]
-	case op.Verb.IsWrite():
+	case kind.Plain():
 		var results [1]kv.Result
 		n.writeAll(ctx, a, []kv.Op{*op}, results[:])
 		return results[0]
 	}
-	return n.unknown(fmt.Sprintf("operation %d", op.Verb))
+	var results [1]kv.Result
+	acceptors{n: n, s: a.s}.propose(ctx, []kv.Op{*op}, results[:])
+	return results[0]
 }
 
-// unknown is the result of what newer versions of this software can do. Another replica may be
-// of such a one.
+// unknown is the result of an operation that needs a newer release, which another replica may have.
 func (n *Node) unknown(what string) kv.Result {
 	return kv.Result{Err: peer.NotSent(fmt.Errorf("%s does not support %s: upgrade it: %w", n.cfg.Name, what, peer.ErrUnavailable))}
 }
 
-// Operations that come together are run together where they are alike: a
-// store that waits for a disk, or replicas that are asked, are then waited for
-// once for all of them.
-
-// atOnce is how many keys of one run are asked for singly at once.
-const atOnce = 64
-
-// maxWriting is how many keys of a run are locked at once, so that replicas
-// that take their time hold up few others.
-const maxWriting = 256
-
-// maxSingle is how many operations of kind single run at once, each with a value in memory.
-const maxSingle = 16
-
-// kind is how a node runs an operation.
-type kind int
-
+// Adjacent operations of one kind form a run, which waits for the store or the replicas only once.
 const (
-	foreign kind = iota // this node is no replica of the key
-	reading
-	writing
-	blind     // a put that nobody wants an answer of
-	creating  // the same, where its key has no value
-	proposing // a write that depends on what several replicas hold
-	single    // runs by itself: a dependent write with one replica, or an unknown operation
+	// atOnce limits the keys of a run that are read individually at a time.
+	atOnce = 64
+	// maxWriting limits the keys that a run locks, so that slow replicas delay few other writes.
+	maxWriting = 256
+	// maxSingle limits a run of kind single, whose operations each hold a value in memory.
+	maxSingle = 16
 )
 
-func (n *Node) kindOf(s *topology.State, op *kv.Op) kind {
+// The kinds of runs that depend on this node rather than on the operation.
+const (
+	single  = opkind.Other    // each operation runs separately
+	foreign = ^opkind.Kind(0) // this node is not a replica of the keys
+)
+
+// kindOf returns the kind of run that an operation can join.
+func (n *Node) kindOf(s *topology.State, op *kv.Op) opkind.Kind {
+	kind, p := opkind.Of(op), s.Ring.Partition(op.Key)
 	switch {
-	case !s.Reads(n.id, s.Ring.Partition(op.Key)):
+	case !s.Reads(n.id, p):
 		return foreign
-	case op.Verb == kv.Get:
-		return reading
-	case creates(op):
-		return creating
-	case op.Verb == kv.Barrier:
-		return proposing
-	case !op.Verb.IsWrite(), op.Verb == kv.Update && n.cfg.Functions[op.Change.Func] == nil:
+	case kind == opkind.Barrier:
+		return opkind.Dependent
+	case kind == opkind.Dependent && (alone(s, p) || n.evaluator.lacksFunction(op)):
 		return single
-	case depends(op) && n.alone(s, s.Ring.Partition(op.Key)):
-		return single
-	case depends(op):
-		return proposing
-	case op.Verb == kv.Put && op.Blind:
-		return blind
 	}
-	return writing
+	return kind
 }
 
-// runAll coordinates operations, in order where they are on one key. One on a key of which
-// this node is no replica has the error peer.ErrStale. Once an operation is refused so, those
-// behind it are, too.
+// runAll coordinates operations, in order for each key. If this node is not a replica of a key, that
+// operation and all later ones fail with peer.ErrStale.
 func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
 	answers := 0 // bytes that writes have returned
 	for len(ops) > 0 {
@@ -198,23 +174,23 @@ func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []
 		switch {
 		case k == foreign:
 			kv.FailAll(out, replica.Stale(n.cfg.Name, a.s))
-		case end == 1 && k != creating:
+		case end == 1 && k != opkind.Create:
 			out[0] = n.coordinate(ctx, a, &now[0], nil)
-		case k == proposing:
-			end = acceptors{n, a.s}.propose(ctx, now, out)
+		case k == opkind.Dependent:
+			end = acceptors{n: n, s: a.s}.propose(ctx, now, out)
 			out = out[:end]
 		case k == single:
 			inParallel(end, func(i int) func() {
 				return func() { out[i] = n.coordinate(ctx, a, &now[i], nil) }
 			})
-		case k == reading:
+		case k == opkind.Read:
 			n.getAll(ctx, a, now, out)
 		default:
 			n.writeAll(ctx, a, now, out)
 		}
 		ops, results = ops[end:], results[end:]
 		stop := firstRefusal(out)
-		for i := 0; i < len(out) && k != reading; i++ {
+		for i := 0; i < len(out) && k != opkind.Read; i++ {
 			answers += len(out[i].Entry.Value)
 		}
 		if stop == nil && a.room > 0 && answers >= a.room {
@@ -228,20 +204,20 @@ func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []
 }
 
 // nextRun returns how many of the first operations can run together, and their kind.
-func (n *Node) nextRun(s *topology.State, ops []kv.Op) (k kind, end int) {
+func (n *Node) nextRun(s *topology.State, ops []kv.Op) (k opkind.Kind, end int) {
 	k, end = n.kindOf(s, &ops[0]), 1
 	switch k {
-	case writing, creating:
+	case opkind.Write, opkind.Create:
 		ops = ops[:min(len(ops), maxWriting)]
-	case proposing:
+	case opkind.Dependent:
 		ops = ops[:min(len(ops), caspaxos.MaxBatch)]
 	case single:
 		ops = ops[:min(len(ops), maxSingle)]
 	}
-	for end < len(ops) && n.kindOf(s, &ops[end]) == k && (k != proposing || ops[end].Need == ops[0].Need) {
+	for end < len(ops) && n.kindOf(s, &ops[end]) == k && (k != opkind.Dependent || ops[end].Need == ops[0].Need) {
 		end++
 	}
-	if k == writing || k == creating || k == single {
+	if k == opkind.Write || k == opkind.Create || k == single {
 		end = distinct(ops[:end])
 	}
 	return k, end
@@ -271,8 +247,7 @@ func distinct(ops []kv.Op) int {
 	return len(ops)
 }
 
-// inParallel runs what work returns for each of n, where it is not nil, some at
-// a time.
+// inParallel runs the functions that work returns for 0 to n-1, atOnce at a time. It skips nil.
 func inParallel(n int, work func(i int) func()) {
 	var working sync.WaitGroup
 	free := make(chan struct{}, atOnce)

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -127,4 +128,18 @@ func drawOp(t *rapid.T, round int) kv.Op {
 		op.If = &kv.Condition{MatchAny: true, Matches: true}
 	}
 	return op
+}
+
+// A blind delete reads nothing, but the write behind it in a batch must still learn that its key existed.
+func TestWriteBehindABlindDeleteReadsItsKey(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	n := c.node("n1")
+	c.put(n, "k", "v")
+	replies := n.DoAll(t.Context(), []kv.Op{
+		opkind.NewBlind(kv.Delete, kv.Entry{Key: []byte("other")}), {Verb: kv.Delete, Entry: kv.Entry{Key: []byte("k")}},
+	})
+	if r := replies[1]; r.Err != nil || !r.Existed {
+		t.Errorf("got %+v, want a delete of an existing key", r.Result)
+	}
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -17,13 +19,15 @@ import (
 
 // dispatch sends a client's operations to their coordinators, and retries those that certainly
 // had no effect: at another replica, under a newer ring, or with a new ticket. An operation is
-// never retried after a later one on its key may have run.
+// never retried after a later one on its key may have run. A write that has its version is not
+// retried here: its coordinator sends the same entry to the replicas of the newer ring.
 type dispatch struct {
 	n       *Node
 	s       *topology.State // of the last try
 	ops     []kv.Op
 	results []kv.Result
 	tickets tickets
+	room    int // see peer.Call
 
 	failed   []uint64          // the storage identities of coordinators that were unavailable
 	own      map[int]kv.Result // this node's failures as coordinator, by operation
@@ -96,11 +100,11 @@ func (d *dispatch) send(ctx context.Context, m *ring.Member, part []int) {
 	for _, at := range part {
 		c.call.Ops, c.call.Results = append(c.call.Ops, d.ops[at]), append(c.call.Results, kv.Result{})
 	}
-	c.call.Ring, c.call.Read = d.s.Version(), d.s.Read.Version()
+	c.call.Ring, c.call.Read, c.call.Room = d.s.Version(), d.s.Read.Version(), d.room
 	if m.Storage == d.n.id {
 		d.n.coordinateCall(ctx, d.s, &c.call)
 	} else {
-		d.n.forward(ctx, d.s, m, &c.call)
+		d.n.transport.forward(ctx, d.s, m, &c.call)
 	}
 	for i, at := range part {
 		d.results[at] = c.call.Results[i]
@@ -122,9 +126,9 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		for _, i := range part {
 			switch err := d.results[i].Err; {
 			case errors.Is(err, peer.ErrStale):
-				refusal, d.results[i].Err = err, peer.NotSent(unclear(err))
+				refusal, d.results[i].Err = err, peer.NotSent(member.Unclear(err))
 			case errors.Is(err, attempt.ErrExpired):
-				expired, d.results[i].Err = true, peer.NotSent(unclear(err))
+				expired, d.results[i].Err = true, peer.NotSent(member.Unclear(err))
 			case !elsewhere(&d.ops[i], err):
 				continue
 			case errors.Is(err, attempt.ErrContended):
@@ -139,10 +143,10 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		d.tickets.expiries++
 	}
 	if refusal != nil {
-		_ = d.n.learnFrom(ctx, refusal) // if that node has gone, the next try goes around it
+		_ = d.n.self.LearnFrom(ctx, refusal) // if that node has gone, the next try goes around it
 		d.refusals, d.failed = d.refusals+1, nil
 	}
-	if d.retries++; ctx.Err() != nil || d.refusals > maxRefused || contention && !backOff(ctx, d.retries) {
+	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !backOff(ctx, d.retries) {
 		return nil
 	}
 	return d.keepOrder(sent, again)
@@ -196,14 +200,14 @@ func elsewhere(op *kv.Op, err error) bool {
 // on one key are all reads, all plain writes or all dependent writes. They take the same path then,
 // so one is rarely retried while the next succeeds.
 func waves(ops []kv.Op, todo []int) [][]int {
-	class := func(i int) kind {
-		switch {
-		case !ops[i].Verb.IsWrite():
-			return reading
-		case depends(&ops[i]):
-			return proposing
+	class := func(i int) opkind.Kind {
+		switch kind := opkind.Of(&ops[i]); {
+		case kind.Plain():
+			return opkind.Write
+		case kind.Conditional():
+			return opkind.Dependent
 		}
-		return writing
+		return opkind.Read
 	}
 	if !slices.ContainsFunc(todo, func(i int) bool { return class(i) != class(todo[0]) }) {
 		return [][]int{todo}

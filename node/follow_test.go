@@ -1,10 +1,7 @@
 package node
 
 import (
-	"context"
 	"fmt"
-	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -12,44 +9,24 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// promising is a store that counts how often promises are saved.
-type promising struct {
-	*memorykv.Store
-	saves *atomic.Int64
-}
-
-func (s promising) SaveMeta(ctx context.Context, name string, data []byte) error {
-	if strings.HasPrefix(name, "promises") {
-		s.saves.Add(1)
-	}
-	return s.Store.SaveMeta(ctx, name, data)
-}
-
 // Changes of a key that follow one another mostly need no promises, and build on what others
 // have written in between.
 func TestChangesFollow(t *testing.T) {
 	t.Parallel()
-	c := newReplicated(t, 0, 3)
-	var saves atomic.Int64
-	for i := range 3 {
-		store, err := memorykv.New(memorykv.Options{Partitions: testPartitions})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.startOver(fmt.Sprintf("n%d", i+1), promising{store, &saves})
-	}
-	c.awaitRing(3)
+	c := newReplicated(t, 3, 3)
 	owner, key := c.node("n1"), c.keyOf("n1", "counter", 0)
 	c.mustDo(owner, change(key, "add", "1"))
-	before := saves.Load()
+	ballots := map[uint64]bool{} // by time, which only a prepare round changes
 	const more = 32
 	for i := range more {
-		if r := c.mustDo(owner, change(key, "add", "1")); string(r.Entry.Value) != fmt.Sprint(i+2) || !r.Existed {
+		r := c.mustDo(owner, change(key, "add", "1"))
+		if string(r.Entry.Value) != fmt.Sprint(i+2) || !r.Existed {
 			t.Fatalf("change %d: %+v", i+2, r)
 		}
+		ballots[r.Entry.Version.Time] = true
 	}
-	if promises := saves.Load() - before; promises == 0 || promises > 3*more/2 {
-		t.Errorf("%d promises were saved for %d changes", promises, more)
+	if len(ballots) < 2 || len(ballots) > more/2 {
+		t.Errorf("%d ballots were prepared for %d changes", len(ballots), more)
 	}
 	for i, op := range []*kv.Op{
 		{Verb: kv.Put, Entry: kv.Entry{Key: []byte(key), Value: []byte("100")}},

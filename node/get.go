@@ -6,25 +6,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
-// How a read is coordinated:
+// A read is coordinated in two steps:
 //
-//  1. Enough replicas of the ring version that is read are asked, one of them
-//     for the value and the others for the version.
-//  2. What is returned has to be held by enough replicas under every live ring
-//     version, or a later read might not find it. Where the answers do not show
-//     that, it is written back first.
+//  1. Ask a quorum of the ring that is read: one replica for the value, the others for the version.
+//  2. Unless the answers show the newest entry on a write quorum of every live ring, repair it first.
+//     Otherwise a later read could miss it.
 
-// get reads a key. An entry that has expired is absent, as if it had never
-// been; of a deleted one the tombstone is returned with the error.
+// get reads a key. With kv.ErrNotFound it returns the tombstone of a deleted key, but nothing for an expired one.
 func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) kv.Result {
 	var blocked kv.Version // what a promise keeps from being written back
 	var since time.Time
@@ -32,12 +30,12 @@ func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte
 		e, receipt, err := n.find(ctx, s, op, dst)
 		switch {
 		case errors.Is(err, errEvicted):
-			err = cmp.Or(acceptors{n, s}.restamp(ctx, op.Key), err)
+			err = cmp.Or(acceptors{n: n, s: s}.restamp(ctx, op.Key), err)
 		case !errors.Is(err, errPromised):
 		case e.Version != blocked:
 			blocked, since = e.Version, time.Now()
 		case time.Since(since) > promisePatience:
-			err = cmp.Or(acceptors{n, s}.restamp(ctx, op.Key), err)
+			err = cmp.Or(acceptors{n: n, s: s}.restamp(ctx, op.Key), err)
 		}
 		if !errors.Is(err, errOvertaken) || !backOff(ctx, attempt) {
 			return n.shown(op, e, receipt, err)
@@ -60,13 +58,28 @@ const promisePatience = 100 * time.Millisecond
 // overtaken returns errOvertaken, with how that showed.
 func overtaken(err error) error { return fmt.Errorf("%w: %s", errOvertaken, err.Error()) }
 
+const (
+	maxOvertaken = 100                    // retries of an operation that concurrent writes overtake
+	backOffStep  = 100 * time.Microsecond // the growth of the pause: a quarter of a second in total
+)
+
+// backOff waits before such a retry, and reports whether to make it. The pause is random, or coordinators
+// would keep overtaking each other like the duelling proposers of Paxos.
+func backOff(ctx context.Context, attempt int) bool {
+	if attempt >= maxOvertaken {
+		return false
+	}
+	time.Sleep(rand.N(1 + time.Duration(attempt)*backOffStep))
+	return ctx.Err() == nil
+}
+
 // shown returns the result of reading a key whose newest entry is e.
 func (n *Node) shown(op *kv.Op, e kv.Entry, receipt kv.Receipt, err error) kv.Result {
 	switch {
 	case err != nil:
 		return kv.Result{Receipt: receipt, Err: err}
-	case n.mayBePurged(op, &e):
-		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: n.purgedBelow(op.Key)}, Deleted: true}
+	case n.evaluator.mayBePurged(op, &e):
+		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: n.evaluator.purgedBelow(op.Key)}, Deleted: true}
 		return kv.Result{Entry: e, Receipt: receipt, Err: kv.ErrNotFound}
 	case seesTombstones(op) && e.Expired(n.clock.Now()):
 		e.Deleted, e.Value = true, nil
@@ -79,13 +92,12 @@ func (n *Node) shown(op *kv.Op, e kv.Entry, receipt kv.Receipt, err error) kv.Re
 	return kv.Result{Entry: e, Receipt: receipt}
 }
 
-// find returns the newest entry of a key, or the zero Entry. Its error is errOvertaken where
-// it is to begin again.
+// find returns the newest entry of a key, or the zero Entry. After errOvertaken it must be retried.
 func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byte) (kv.Entry, kv.Receipt, error) {
 	p := s.Ring.Partition(op.Key)
-	if n.alone(s, p) && op.Need <= 1 {
+	if alone(s, p) && op.Need <= 1 {
 		e, err := n.replica.Get(ctx, op, dst)
-		n.touch(op.Key)
+		n.eviction.Touch(op.Key)
 		return foundAlone(s, e, err)
 	}
 	receipt := kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
@@ -108,7 +120,7 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 	}
 	e := answers[at].Entry
 	firm := !to.Certain() || to.Write.Reached(holders)
-	if !e.Deleted && !answers[at].Full && (!op.Blind || !firm) {
+	if !e.Deleted && !answers[at].Full && (opkind.WantsValue(op) || !firm) {
 		if e, holders, err = n.fetch(ctx, s, &to, &e, holders); err != nil {
 			return kv.Entry{}, receipt, err
 		}
@@ -122,8 +134,7 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 	return e, receipt, err
 }
 
-// foundAlone returns what this node's store has said of a key that nobody else
-// holds: the entry, or the zero Entry.
+// foundAlone converts the only replica's answer to the results of find.
 func foundAlone(s *topology.State, e kv.Entry, err error) (kv.Entry, kv.Receipt, error) {
 	receipt := kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
 	if err == nil || errors.Is(err, kv.ErrNotFound) {
@@ -132,21 +143,10 @@ func foundAlone(s *topology.State, e kv.Entry, err error) (kv.Entry, kv.Receipt,
 	return e, receipt, err
 }
 
-// ask asks any replica. The operation's key may still be read when ctx has ended.
-func (n *Node) ask(ctx context.Context, s *topology.State, m *ring.Member, op kv.Op) kv.Result {
-	call := &peer.Call{Lane: peer.ReplicaReads, Ring: s.Version(), Read: s.Read.Version(), Ops: []kv.Op{op}, Results: make([]kv.Result, 1)}
-	if err := n.callBy(ctx, (*peer.Client).DoWhileResponsive, m, call); err != nil {
-		return kv.Result{Err: err}
-	}
-	return call.Results[0]
-}
-
-// fetchPatience is how long one replica has to give a value that another may
-// have, too.
+// fetchPatience is how long one replica may take to return a value that another may also have.
 const fetchPatience = 2 * time.Second
 
-// fetch returns with its value what replicas hold that have shown e without, or
-// what they hold by now, and who is known to hold it.
+// fetch reads e's value from one of its holders. It returns that entry or a newer one, and its known holders.
 func (n *Node) fetch(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e *kv.Entry, holders quorum.Mask) (kv.Entry, quorum.Mask, error) {
 	var faults []error
 	for at, m := range to.Members {
@@ -154,7 +154,7 @@ func (n *Node) fetch(ctx context.Context, s *topology.State, to *topology.Replic
 			continue
 		}
 		short, cancel := context.WithTimeout(ctx, fetchPatience)
-		r := n.ask(short, s, m, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: e.Key}})
+		r := n.transport.ask(short, s, m, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: e.Key}})
 		cancel()
 		switch {
 		case errors.Is(r.Err, peer.ErrStale):
@@ -174,32 +174,38 @@ func (n *Node) fetch(ctx context.Context, s *topology.State, to *topology.Replic
 	return kv.Entry{}, 0, &tooFew{key: bytes.Clone(e.Key), faults: faults, receipt: kv.Receipt{N: to.N, Need: to.Read.Need}}
 }
 
-// confirm has enough replicas hold what a read is about to return. It returns
-// the entry that they hold then, and to how many of them it was given.
+// confirm repairs an entry onto a write quorum. It returns the entry and the number of repaired replicas.
 func (n *Node) confirm(
 	ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e kv.Entry, holders quorum.Mask,
 ) (kv.Entry, int, error) {
 	held := e
 	held.Key, held.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
-	trace, err := acceptors{n, s}.traceOf(ctx, to, &held, holders)
+	trace, err := acceptors{n: n, s: s}.traceOf(ctx, to, &held, holders)
 	if err != nil {
 		return kv.Entry{}, 0, err
 	}
-	r := n.newRound(s, []kv.Op{{Verb: kv.Apply, Entry: held, Blind: true, Tag: trace}}, []topology.ReplicaPlan{*to}, []quorum.Mask{holders})
-	r.run(ctx)
+	r := n.repairRound(ctx, s, to, held, trace, holders)
 	receipt, err := r.outcome(ctx, 0)
 	repaired := receipt.Answered - (holders & to.Write[len(to.Write)-1].Of).Count()
-	switch {
+	switch said := r.said(0); {
 	case err == nil:
-		n.repaired.Add(int64(repaired))
+		if said.floored != 0 {
+			n.passFloors(ctx, s, held, said.yes)
+		}
+		n.monitor.ReadRepairs.Add(int64(repaired))
 		return e, repaired, nil
 	case errors.Is(err, peer.ErrStale):
 		return kv.Entry{}, 0, err
-	case r.said(0).evicted:
+	case said.evicted:
 		return kv.Entry{}, 0, errEvicted
-	case r.said(0).newer:
+	case said.newer:
 		return kv.Entry{}, 0, overtaken(err)
-	case r.said(0).barred:
+	case said.onlyFloors():
+		if failed := (acceptors{n: n, s: s, holders: said.yes}).rewrite(ctx, &held); failed != nil {
+			err = failed
+		}
+		return kv.Entry{}, 0, overtaken(err)
+	case said.barred:
 		return e, 0, errPromised
 	case to.Write.Reached(n.holders(ctx, s, to, &held, holders)):
 		return e, 0, nil
@@ -207,17 +213,16 @@ func (n *Node) confirm(
 	return kv.Entry{}, 0, fmt.Errorf("read repair: %w", err)
 }
 
-// holders asks all who are not known to hold an entry whether they do, and
-// returns who does. It is for when some could not be given what was read, as
-// their stores are full: a read needs only that enough of them hold it.
+// holders returns the replicas that have an entry, asking all but the known ones. A read falls back on it
+// if its repair fails, as on full stores.
 func (n *Node) holders(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e *kv.Entry, known quorum.Mask) quorum.Mask {
 	found := make([]bool, len(to.Members))
 	inParallel(len(to.Members), func(at int) func() {
-		if known.Has(at) || n.suspects(to.Members[at]) {
+		if known.Has(at) || n.transport.suspects(to.Members[at]) {
 			return nil
 		}
 		return func() {
-			r := n.ask(ctx, s, to.Members[at], kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: e.Key}, Blind: true})
+			r := n.transport.ask(ctx, s, to.Members[at], opkind.NewRead(e.Key, false))
 			found[at] = r.Err == nil && r.Entry.Version == e.Version
 		}
 	})

@@ -9,24 +9,25 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// fewValues is how many keys are read one by one at once where there is a bound for
-// their values: how large these are shows only when they are here.
+// fewValues limits the individual reads of a call with limited memory, because their sizes are unknown.
 const fewValues = 16
 
-// getAll is get of each key, as far as there is room for the values. As many replicas
-// as are needed are asked, each once for all keys; a key of which their answers do not
-// agree, or are too few, is then read by itself.
+// getAll is get for many keys, within a.room. It sends one call to each replica, and reads a key
+// individually if its answers differ or are too few.
 func (n *Node) getAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
-	if n.allAlone(a.s, ops) {
+	if allAlone(a.s, ops) {
 		n.replica.Read(ctx, ops, results, a.room)
 		for i := range results {
-			n.touch(ops[i].Key)
+			n.eviction.Touch(ops[i].Key)
 			e, receipt, err := foundAlone(a.s, results[i].Entry, results[i].Err)
 			results[i] = n.shown(&ops[i], e, receipt, err)
 		}
@@ -84,8 +85,7 @@ func (m *many) answered(i int) bool {
 	return m.to[i].Members != nil && len(m.answers[i]) >= m.to[i].Read.Need
 }
 
-// manyPatience is how long replicas have to answer for many keys; then each key
-// is read by itself, which goes around a replica that is slow.
+// manyPatience is how long those calls may take. Then the keys are read individually, around slow replicas.
 const manyPatience = time.Second
 
 // ask asks all replicas at once, and keeps what they have answered.
@@ -97,7 +97,7 @@ func (m *many) ask(ctx context.Context, room int) {
 	ask := func(c *replicaCall) {
 		c.call.Lane, c.call.Ring, c.call.Read = peer.ReplicaReads, m.s.Version(), m.s.Read.Version()
 		c.call.Room = room
-		if m.n.callBy(ctx, m.n.sender(m.s, c.member), c.member, &c.call) != nil {
+		if m.n.transport.callBy(ctx, m.n.transport.sender(m.s, c.member), c.member, &c.call) != nil {
 			c.at = nil // nothing was answered
 		}
 	}
@@ -119,46 +119,49 @@ func (m *many) ask(ctx context.Context, room int) {
 			case errors.Is(r.Err, peer.ErrLater):
 				m.later[at] = true
 			case r.Err == nil, errors.Is(r.Err, kv.ErrNotFound):
-				m.answers[at] = append(m.answers[at], quorum.Answer{Replica: c.bit[i], Entry: r.Entry, Full: !c.call.Ops[i].Blind})
+				m.answers[at] = append(m.answers[at], replica.AnswerOf(c.bit[i], r, opkind.WantsValue(&c.call.Ops[i])))
 			}
 		}
 		if c.at != nil {
 			c.free()
 		}
 	}
+	for i := range m.ops {
+		m.n.outrank(m.ops[i].Key, m.answers[i])
+	}
 }
 
-// callsByReplica divides the keys among as many replicas as are needed, of which one is asked for the
-// value.
+// callsByReplica assigns each key to a read quorum, of which the first replica is asked for the value.
 func (m *many) callsByReplica() (calls []*replicaCall) {
 	now := time.Now()
 	for i, op := range m.ops {
 		to, err := topology.ReplicasOf(m.s, m.s.Ring.Partition(op.Key), op.Need, m.n.id)
-		order, _ := m.n.inOrder(&to, now)
+		order, _ := m.n.transport.inOrder(&to, now)
 		if err != nil || len(order) < to.Read.Need {
 			continue
 		}
 		m.to[i], m.answers[i] = to, make([]quorum.Answer, 0, to.Read.Need)
-		key := bytes.Clone(op.Key) // who answers late may do so when the caller's bytes are gone
+		key := bytes.Clone(op.Key) // a late call may outlive the caller's bytes
 		for rank, at := range order[:to.Read.Need] {
-			callOf(&calls, to.Members[at]).add(i, at, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key, Version: m.n.replica.Floor(key)}, Blind: op.Blind || rank > 0})
+			read := opkind.NewRead(key, opkind.WantsValue(&op) && rank == 0)
+			read.Version, read.If = m.n.replica.Floor(key), validation(&op)
+			callOf(&calls, to.Members[at]).add(i, at, &read)
 		}
 	}
 	return calls
 }
 
-// agreed returns what a key holds where the answers show that, and that it will
-// be found by later reads too.
+// agreed returns a key's entry if the answers determine it and no repair is needed.
 func (m *many) agreed(i int, now int64) (kv.Entry, kv.Receipt, bool) {
 	to := &m.to[i]
 	if !m.answered(i) {
 		return kv.Entry{}, kv.Receipt{}, false
 	}
 	receipt := kv.Receipt{N: to.N, Need: to.Read.Need, Answered: len(m.answers[i]), Ring: m.s.Version()}
-	if slices.ContainsFunc(m.answers[i], isFloor) {
-		return kv.Entry{}, receipt, m.n.verdictOn(m.ops[i].Key, to, m.answers[i]) == evict.Gone
+	if slices.ContainsFunc(m.answers[i], eviction.IsFloor) {
+		return kv.Entry{}, receipt, m.n.eviction.Verdict(m.ops[i].Key, to, m.answers[i]) == evict.Gone
 	}
-	m.n.shareAccess(m.ops[i].Key, to, m.answers[i])
+	m.n.eviction.ShareAccess(m.ops[i].Key, to, m.answers[i])
 	at, holders := quorum.Newest(m.answers[i], now)
 	if at < 0 {
 		return kv.Entry{}, receipt, true
@@ -168,7 +171,7 @@ func (m *many) agreed(i int, now int64) (kv.Entry, kv.Receipt, bool) {
 	}
 	e := m.answers[i][at].Entry
 	e.Key = m.ops[i].Key
-	if e.Deleted || m.ops[i].Blind {
+	if e.Deleted || !opkind.WantsValue(&m.ops[i]) {
 		return e, receipt, true
 	}
 	for _, answer := range m.answers[i] {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -31,7 +32,7 @@ const (
 	groupBytes    = 256 << 10             // of keys and values
 	groupPatience = 50 * time.Millisecond // with the one before
 	groupHurry    = 20 * groupPatience    // a write with less time left is in one
-	// batchPatience is for dependent writes. They take two fsyncs, and cost far more one by one.
+	// batchPatience is for dependent writes. They take two rounds, and cost far more one by one.
 	batchPatience = 5 * groupPatience
 )
 
@@ -58,15 +59,18 @@ type writeGroup struct {
 	done            chan struct{} // closed when call has its results
 }
 
-// groupable reports whether operations are few and small writes of one kind, which wait for a
-// majority of several replicas.
+// groupable reports whether ops are a few small writes of one kind that wait for a majority of several replicas.
 func groupable(s *topology.State, ops ...kv.Op) bool {
+	if s.Ring.Copies() <= 1 || len(ops) == 0 || len(ops) > groupedOps {
+		return false
+	}
+	kind := opkind.Of(&ops[0])
 	for i := range ops {
-		if op := &ops[i]; !op.Verb.IsWrite() || depends(op) != depends(&ops[0]) || creates(op) || op.Need != 0 || op.Blind != ops[0].Blind {
+		if opkind.Of(&ops[i]) != kind || ops[i].Need != 0 {
 			return false
 		}
 	}
-	return s.Ring.Copies() > 1 && len(ops) <= groupedOps && bytesOf(ops) <= groupBytes/16
+	return (kind.Plain() || kind == opkind.Dependent) && bytesOf(ops) <= groupBytes/16
 }
 
 // bytesOf returns the size of the operations' keys and values.
@@ -160,7 +164,7 @@ func (gs *writeGroups) end(g *writeGroup) {
 }
 
 func (g *writeGroup) suits(call *peer.Call, deadline time.Time) bool {
-	return call.Ring == g.call.Ring && call.Read == g.call.Read && call.Ops[0].Blind == g.call.Ops[0].Blind &&
+	return call.Ring == g.call.Ring && call.Read == g.call.Read && opkind.Of(&call.Ops[0]) == opkind.Of(&g.call.Ops[0]) &&
 		deadline.Sub(g.first).Abs() <= g.spread
 }
 
@@ -176,4 +180,40 @@ func (g *writeGroup) add(ops []kv.Op, deadline time.Time) (at int) {
 	g.bytes += bytesOf(ops)
 	g.open = g.bytes < groupBytes && len(g.call.Ops)+groupedOps <= maxWriting
 	return at
+}
+
+// cloneOp returns a copy that shares no memory with op.
+func cloneOp(op *kv.Op) kv.Op {
+	mine, buf := *op, make([]byte, 0, sizeOf(op))
+	take := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		buf = append(buf, b...)
+		return buf[len(buf)-len(b) : len(buf) : len(buf)]
+	}
+	mine.Key, mine.Value, mine.Tag = take(op.Key), take(op.Value), take(op.Tag)
+	if op.If != nil {
+		condition := *op.If
+		condition.Match, condition.NoneMatch = slices.Clone(condition.Match), slices.Clone(condition.NoneMatch)
+		mine.If = &condition
+	}
+	if op.Change != nil {
+		mine.Change = &kv.Change{Func: op.Change.Func, Args: make([][]byte, len(op.Change.Args))}
+		for i, arg := range op.Change.Args {
+			mine.Change.Args[i] = take(arg)
+		}
+	}
+	return mine
+}
+
+// sizeOf returns the size of an operation's byte strings.
+func sizeOf(op *kv.Op) int {
+	size := len(op.Key) + len(op.Value) + len(op.Tag)
+	if op.Change != nil {
+		for _, arg := range op.Change.Args {
+			size += len(arg)
+		}
+	}
+	return size
 }

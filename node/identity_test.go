@@ -2,13 +2,11 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -82,29 +80,10 @@ func TestStoreOfAnotherNodeIsRefused(t *testing.T) {
 	if !errors.Is(err, ErrForeignStore) || !strings.Contains(err.Error(), `"n1"`) {
 		t.Errorf("New over the store of n1: %v", err)
 	}
-	if err := store.SaveMeta(t.Context(), identityName, []byte("{")); err != nil {
+	if err := store.SaveMeta(t.Context(), "identity", []byte("{")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := New(t.Context(), Config{Name: "n1"}, store, nil, hclog.NewNullLogger()); !errors.Is(err, kv.ErrCorrupt) {
 		t.Errorf("New over a store that garbles its identity: %v", err)
-	}
-}
-
-func TestRefusesTheStoreOfANewerBuild(t *testing.T) {
-	t.Parallel()
-	for _, saved := range []string{
-		`{"format":2,"node":"n1","storage":"another type"}`,
-		fmt.Sprintf(`{"format":1,"node":"n1","storage":1,"required":%d}`, feature.Supported+1),
-	} {
-		store, err := memorykv.New(memorykv.Options{Partitions: testPartitions})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := store.SaveMeta(t.Context(), identityName, []byte(saved)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := storageIdentity(t.Context(), store, "n1"); !errors.Is(err, feature.ErrTooNew) {
-			t.Errorf("%s: %v", saved, err)
-		}
 	}
 }

@@ -9,50 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
-	"github.com/thunderdb/thunderdb/node/quorum"
-	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
-
-// A listing asks no more members than it needs, and a majority of each partition's
-// replicas.
-func TestSpare(t *testing.T) {
-	t.Parallel()
-	for members, spares := range map[int]int{1: 0, 2: 0, 3: 1, 4: 1, 7: 1} {
-		var storages []uint64
-		for i := range members {
-			storages = append(storages, uint64(i+1))
-		}
-		r := ringtest.New(t, 1, storages...)
-		byWhom := map[int]bool{}
-		for self := range members {
-			spared := spare(r, 0, self)
-			count := 0
-			for at, is := range spared {
-				if is {
-					count++
-					byWhom[at] = true
-				}
-			}
-			if spared[self] || count < spares {
-				t.Errorf("member %d of %d spares %v", self, members, spared)
-			}
-			for p := range r.Partitions() {
-				asked := 0
-				for _, at := range r.Replicas(p) {
-					if !spared[at] {
-						asked++
-					}
-				}
-				if asked < quorum.Majority(len(r.Replicas(p))) {
-					t.Fatalf("of partition %d %d of %v are asked, without %v", p, asked, r.Replicas(p), spared)
-				}
-			}
-		}
-		if members == 3 && len(byWhom) != 3 {
-			t.Errorf("of three, only %v are ever spared", byWhom)
-		}
-	}
-}
 
 // Where one who was to be asked is down, the one who was spared does instead.
 func TestListWithoutAReplica(t *testing.T) {

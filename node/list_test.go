@@ -2,6 +2,8 @@ package node
 
 import (
 	"bytes"
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -82,7 +85,7 @@ func TestListHasEachKeyOnce(t *testing.T) {
 func TestCursorsKeepToThePrefix(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	ops := make([]kv.Op, (listRounds+1)*replica.ScanMax)
+	ops := make([]kv.Op, (listing.MaxRounds+1)*replica.ScanMax)
 	for i := range ops {
 		ops[i] = kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: fmt.Appendf(nil, "%c/%d", 'a'+i%2*2, i)}}
 	}
@@ -107,9 +110,9 @@ func TestCursorsKeepToThePrefix(t *testing.T) {
 			}
 			return
 		}
-		at, err := parseCursor(page.Cursor, 1<<20)
-		if err != nil || len(at.key) > 0 && !bytes.HasPrefix(at.key, req.Prefix) {
-			t.Errorf("a cursor at %q, %v", at.key, err)
+		raw, err := base64.RawURLEncoding.DecodeString(page.Cursor)
+		if _, size := binary.Uvarint(raw); err != nil || size <= 0 || len(raw) > size && !bytes.HasPrefix(raw[size:], req.Prefix) {
+			t.Errorf("a cursor at %q, %v", raw, err)
 		}
 		req.Cursor = page.Cursor
 	}
@@ -173,25 +176,6 @@ func TestListPagesAreBoundedByBytes(t *testing.T) {
 	if listed != len(ops) {
 		t.Errorf("%d keys were listed, want %d", listed, len(ops))
 	}
-}
-
-func FuzzCursor(f *testing.F) {
-	f.Add(place{3, []byte("key")}.cursor())
-	f.Add("gICAgICAgICAAQ")
-	f.Fuzz(func(t *testing.T, text string) {
-		const partitions = 8
-		at, err := parseCursor(text, partitions)
-		if err != nil {
-			if !errors.Is(err, ErrBadCursor) {
-				t.Error(err)
-			}
-			return
-		}
-		again, err := parseCursor(at.cursor(), partitions)
-		if err != nil || again.compare(at) != 0 || at.partition < 0 || at.partition > partitions {
-			t.Errorf("%q is %+v, and then %+v, %v", text, at, again, err)
-		}
-	})
 }
 
 // What has changed since a time comes with its deletions, or not at all.

@@ -20,11 +20,17 @@ func (c coordinator) Settle(ctx context.Context, key []byte) error {
 		return err
 	}
 	defer a.release()
-	if !a.s.Holds(c.n.id, a.s.Ring.Partition(key)) {
+	partition := a.s.Ring.Partition(key)
+	if !a.s.Holds(c.n.id, partition) {
 		c.n.replica.Promises.Drop(key) // its vote counts no more, and what it holds is deleted
 		return nil
 	}
-	return acceptors{c.n, a.s}.restamp(ctx, key)
+	err = acceptors{n: c.n, s: a.s}.restamp(ctx, key)
+	// A majority is tried first, because a removed replica may be up.
+	if to, _ := topology.ReplicasOf(a.s, partition, 0, c.n.id); err != nil && ctx.Err() == nil && to.UseSurvivors(a.s) {
+		return acceptors{n: c.n, s: a.s, survivors: true}.restamp(ctx, key)
+	}
+	return err
 }
 
 // Purge implements [maintenance.Coordinator].
@@ -45,4 +51,4 @@ func (c coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref
 }
 
 // TakesPart implements [maintenance.Coordinator].
-func (c coordinator) TakesPart() error { return c.n.takesPart() }
+func (c coordinator) TakesPart() error { return c.n.monitor.TakesPart() }

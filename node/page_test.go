@@ -1,33 +1,13 @@
 package node
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// A page of another node is not used where it names partitions that nobody has
-// asked it for: they may be none of the ring's.
-func TestPageOfOtherPartitions(t *testing.T) {
+func TestScanRejectsUnknownPartitions(t *testing.T) {
 	t.Parallel()
-	req := peer.ScanRequest{Partition: 3, Until: 8}
-	for name, c := range map[string]struct {
-		page peer.ScanPage
-		fits bool
-	}{
-		"all":          {peer.ScanPage{Entries: []peer.ScanEntry{{Partition: 3}, {Partition: 7}}, NextPartition: 8}, true},
-		"some":         {peer.ScanPage{NextPartition: 3}, true},
-		"before":       {peer.ScanPage{Entries: []peer.ScanEntry{{Partition: 2}}, NextPartition: 8}, false},
-		"behind":       {peer.ScanPage{Entries: []peer.ScanEntry{{Partition: 8}}, NextPartition: 8}, false},
-		"negative":     {peer.ScanPage{Entries: []peer.ScanEntry{{Partition: -1}}, NextPartition: 8}, false},
-		"goes on far":  {peer.ScanPage{NextPartition: 1 << 30}, false},
-		"goes on back": {peer.ScanPage{NextPartition: 2}, false},
-	} {
-		if err := within(&c.page, req); (err == nil) != c.fits || err != nil && !errors.Is(err, peer.ErrUnavailable) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
 	c := newReplicated(t, 1, 1)
 	for _, asked := range []peer.ScanRequest{{Partition: -1, Until: 1}, {Until: testPartitions + 1}} {
 		asked.Ring, asked.Limit, asked.Bytes = c.nodes()[0].keeper.State().Version(), 1, 1

@@ -87,7 +87,7 @@ func TestNewStampsAtOnceFailNobody(t *testing.T) {
 	for _, n := range c.nodes()[:2] {
 		others.Go(func() {
 			for restamping.Err() == nil {
-				_ = acceptors{n, n.keeper.State()}.restamp(restamping, []byte("k"))
+				_ = acceptors{n: n, s: n.keeper.State()}.restamp(restamping, []byte("k"))
 			}
 		})
 	}
@@ -123,6 +123,6 @@ func writeWithoutRead(ctx context.Context, n *Node, s *topology.State, op *kv.Op
 	var results [2]kv.Result
 	// A barrier that any version satisfies forces the prepare round.
 	ops := []kv.Op{*op, {Verb: kv.Barrier, Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: 1}}}}
-	n.proposer.Run(ctx, acceptors{n, s}, ops, results[:], func([]byte) kv.Entry { return kv.Entry{} })
+	n.proposer.Run(ctx, acceptors{n: n, s: s}, ops, results[:], func([]byte) kv.Entry { return kv.Entry{} })
 	return results[0]
 }

@@ -49,13 +49,20 @@ func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
 // deliver passes messages to this node's subscribers or to its transaction layer.
 func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 	for i := range call.Ops {
-		switch op := &call.Ops[i]; op.Verb {
-		case kv.Publish:
-			call.Results[i].Receipt.Answered = n.cfg.Deliver(op)
-		case kv.Message:
-			call.Results[i] = n.receive(ctx, op)
+		switch op, r := &call.Ops[i], &call.Results[i]; {
+		case op.Verb == kv.Publish && op.ContentType != "":
+			if n.notifier != nil {
+				n.notifier.Receive(op)
+			}
+		case op.Verb == kv.Publish:
+			r.Receipt.Answered = n.cfg.Deliver(op)
+		case op.Verb != kv.Message:
+			*r = n.unknown(fmt.Sprintf("message %d", op.Verb))
+		case n.layer == nil:
+			*r = n.unknown("transactions")
 		default:
-			call.Results[i] = n.unknown(fmt.Sprintf("message %d", op.Verb))
+			answer, err := n.layer.Receive(ctx, op.Value)
+			*r = kv.Result{Entry: kv.Entry{Value: answer}, Err: err}
 		}
 	}
 }

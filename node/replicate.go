@@ -241,22 +241,13 @@ func (r *round) awaitStragglers(ctx context.Context) {
 	}
 }
 
-// all reports whether there are faults, and all of them are one.
-func all(faults []error, is error) bool {
-	for _, err := range faults {
-		if !errors.Is(err, is) {
-			return false
-		}
-	}
-	return len(faults) > 0
-}
-
 // said returns what the replicas have said so far to an operation.
 func (r *round) said(at int) vote {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.votes[at]
 	v.answers = slices.Clone(v.answers) // who counts them changes them, and more may come
+	r.node.outrank(r.ops[at].Key, v.answers)
 	return v
 }
 
@@ -276,14 +267,14 @@ func (r *round) here(ctx, work context.Context, own *replicaCall, end func()) {
 		began := time.Now()
 		n.replica.Serve(work, &own.call)
 		if time.Since(began) > replica.Patience {
-			n.maybeStale.raise()
+			n.ownCopy.distrust()
 		}
 	})
 	if err == nil {
 		r.took(own, nil)
 		return
 	}
-	n.maybeStale.raise()
+	n.ownCopy.distrust()
 	left := replicaCall{member: own.member, at: slices.Clone(own.at), bit: slices.Clone(own.bit)}
 	left.call.Results = make([]kv.Result, len(own.at))
 	r.took(&left, fmt.Errorf("%s: %w", n.cfg.Name, err))

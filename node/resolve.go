@@ -77,7 +77,7 @@ func (r *resolution) majorityUp(key []byte) bool {
 	to, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, r.n.id) // a majority can always be asked for
 	var up quorum.Mask
 	for at, m := range to.Members {
-		if at == to.Self || !r.n.peers.Away(m.Name) {
+		if r.n.self.Up(m) {
 			up = up.With(at)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -12,19 +13,19 @@ func TestRetryWhileRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	n := c.node("n1")
-	for refusals, want := range map[int]error{0: kv.ErrNotFound, maxRefused: kv.ErrNotFound, maxRefused + 1: peer.ErrUnavailable} {
+	for refusals, want := range map[int]error{0: kv.ErrNotFound, member.MaxRefused: kv.ErrNotFound, member.MaxRefused + 1: peer.ErrUnavailable} {
 		tries := 0
-		err := n.retry(t.Context(), nil, func() error {
+		err := n.self.Retry(t.Context(), nil, func() error {
 			if tries++; tries <= refusals {
-				return &refused{by: "n2", err: peer.ErrStale}
+				return &member.Refused{By: "n2", Err: peer.ErrStale}
 			}
 			return kv.ErrNotFound
 		})
-		if !errors.Is(err, want) || errors.Is(err, peer.ErrStale) || tries != min(refusals, maxRefused)+1 {
+		if !errors.Is(err, want) || errors.Is(err, peer.ErrStale) || tries != min(refusals, member.MaxRefused)+1 {
 			t.Errorf("refused %d times: %d tries, and %v", refusals, tries, err)
 		}
 	}
-	if err := n.retry(t.Context(), nil, func() error { return &refused{by: "n9", err: peer.ErrStale} }); !errors.Is(err, peer.ErrUnavailable) {
+	if err := n.self.Retry(t.Context(), nil, func() error { return &member.Refused{By: "n9", Err: peer.ErrStale} }); !errors.Is(err, peer.ErrUnavailable) {
 		t.Errorf("refused by who is gone: %v", err)
 	}
 }

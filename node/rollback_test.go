@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -109,7 +109,7 @@ func TestRecoveryKeepsFlushesAndEndsIncrementalExports(t *testing.T) {
 
 func TestRecoveryRecordsOfNewerFormatAreRejected(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{quarantineName, seedsName, "recovered"} {
+	for _, name := range []string{"quarantine", "seeds", "recovered"} {
 		c := newCluster(t, 1)
 		n := c.node("n1")
 		c.put(n, "k", "v")

@@ -80,7 +80,7 @@ func TestListLargeValuesWithLittleMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := len(page.Entries) * size; got > listBytes+size {
+		if got := len(page.Entries) * size; got > peer.MaxPage+size {
 			t.Errorf("a page with %d bytes of values", got)
 		}
 		if listed += len(page.Entries); page.Complete {

@@ -3,14 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	requestwork "github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -18,19 +16,29 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Do runs one operation: this node coordinates it, or a node that holds its key
-// does. A value read here is appended to dst[:0]. Reply.Err is nil or one of the
-// errors of [kv.Result], ErrNotReady, peer.ErrLate, ErrBadNeed, or ctx's. Nothing refers to
-// op, its bytes or dst once Do has returned.
+// Reply is the outcome of a client's operation.
+type Reply struct {
+	kv.Result
+	Owner string // the name of the key's owner, or "" if no ring is known
+}
+
+// Do runs one operation, here or on a replica of its key. A value that is read here is appended to dst[:0].
+// Reply.Err is as in [kv.Result], or ErrNotReady, peer.ErrLate, ErrBadNeed or ctx's error. Do does not
+// retain op, its bytes or dst.
 func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
-	defer n.work.done(1, time.Now())
+	if n.mayBeLegacy(op.Key) { // only DoAll handles those
+		reply := n.DoAll(ctx, []kv.Op{*op})[0]
+		reply.Entry.Value = append(dst[:0], reply.Entry.Value...)
+		return reply
+	}
+	defer n.monitor.CountRequests(1, time.Now())
 	if takesSpace(op) {
 		n.retention.Throttle(ctx)
 	}
 	if op.Verb.IsWrite() && kv.Late(ctx) {
 		return Reply{Result: kv.Result{Err: peer.Late(n.cfg.Name)}}
 	}
-	s, err := n.state()
+	s, err := n.self.State()
 	if err == nil {
 		err = n.checkLevel(op)
 	}
@@ -62,7 +70,7 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *callOfOne, dst [
 	if members[at].Storage == n.id {
 		n.coordinateHere(ctx, s, &c.Call, dst)
 	} else {
-		n.forward(ctx, s, &members[at], &c.Call)
+		n.transport.forward(ctx, s, &members[at], &c.Call)
 	}
 	if !final(c.Results[0].Err) {
 		d, parts := dispatch{n: n, s: s, ops: c.Ops, results: c.Results, tickets: t}, make([][]int, len(members))
@@ -73,34 +81,22 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *callOfOne, dst [
 	return s
 }
 
-// checkLevel returns feature.ErrDisabled if some member cannot run an operation yet.
-func (n *Node) checkLevel(op *kv.Op) error {
-	if !n.levels.Enabled(feature.Namespaces) && namespace.Of(op.Key) != 0 {
-		return n.levels.Check(feature.Namespaces, "a database other than 0")
-	}
-	if seesTombstones(op) {
-		return n.levels.Check(feature.TombstoneConditions, "a condition on a deleted key")
-	}
-	return nil
-}
-
 // owner returns the name of the first replica of a key.
 func owner(s *topology.State, key []byte) string {
 	return s.Read.Members()[s.Read.Owner(key)].Name
 }
 
-// rank is how fit a replica is to coordinate an operation.
+// rank is how suitable a replica is as coordinator.
 type rank int
 
 const (
 	fit   rank = iota
-	unfit      // it is believed to be down, is silent, or has a clock that is too far ahead
-	tried      // it could not do it
+	unfit      // down, silent, partitioned, or its clock is too far ahead
+	tried      // it has failed this operation
 )
 
-// coordinatorOf returns which replica of a partition is to coordinate an operation, as an
-// index into the members of s.Read: this node, where it is one and here says that it may; or
-// else the first that is fit, or is not. It returns -1 where all were tried.
+// coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: this node if
+// here is set and it is a replica, and otherwise the first of the best rank. It returns -1 if all were tried.
 func (n *Node) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
 	replicas, members := s.Read.Replicas(p), s.Read.Members()
 	if here {
@@ -131,14 +127,13 @@ func (n *Node) rankOf(m *ring.Member) rank {
 		return unfit
 	}
 	now := time.Now()
-	if client, err := n.peers.To(m); err == nil && client.Silent(now) < replica.Silence && !client.Suspect(now) && !client.Ahead() {
+	if client, err := n.peers.To(m); err == nil && client.Silent(now) < replica.Silence && !client.Suspect(now) && !client.Ahead() && !client.CutOff() {
 		return fit
 	}
 	return unfit
 }
 
-// barred returns why another node should coordinate writes instead of this one, nil where
-// it may: its store hangs, or has no room to save what a stamp needs.
+// barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.
 func (n *Node) barred() error { return cmp.Or(n.stall.Stalled(), n.clock.Full()) }
 
 // callOfOne is a call of one operation, kept for reuse.
@@ -150,7 +145,7 @@ type callOfOne struct {
 
 var callsOfOne = sync.Pool{New: func() any { return new(callOfOne) }}
 
-// newCallOfOne returns a call under a state. Its caller frees it, once nobody refers to it.
+// newCallOfOne returns a pooled call, which the caller must free.
 func newCallOfOne(s *topology.State, op *kv.Op) *callOfOne {
 	c := callsOfOne.Get().(*callOfOne)
 	c.ops[0] = *op
@@ -163,34 +158,35 @@ func (c *callOfOne) free() {
 	callsOfOne.Put(c)
 }
 
-// forward has another node coordinate the operations of a call.
-func (n *Node) forward(ctx context.Context, s *topology.State, m *ring.Member, call *peer.Call) {
-	send := n.sender(s, m)
-	call.Lane = peer.Reads
-	for i := range call.Ops {
-		op := &call.Ops[i]
-		if op.Verb != kv.Get {
-			call.Lane = peer.Writes
-		}
-		if op.Verb.IsWrite() && op.Tag == nil { // its outcome could not be resolved
-			send = (*peer.Client).Do
-		}
-	}
-	if err := n.callBy(ctx, send, m, call); err != nil {
-		for i := range call.Results {
-			call.Results[i] = kv.Result{Err: fmt.Errorf("forward %s to %s: %w", call.Ops[i].Verb, m.Name, err)}
-		}
+// batchBuffer is the temporary memory of DoAll. In the pool it is empty, and zero up to its capacity.
+type batchBuffer struct {
+	ops     []kv.Op
+	results []kv.Result
+}
+
+var batchBuffers = sync.Pool{New: func() any { return new(batchBuffer) }}
+
+func (b *batchBuffer) free() {
+	const maxPooled = 256 // operations
+	if len(b.results) <= maxPooled {
+		clear(b.ops)
+		clear(b.results)
+		b.ops, b.results = b.ops[:0], b.results[:0]
+		batchBuffers.Put(b)
 	}
 }
 
-// DoAll runs operations and returns their replies in the same order. Those on
-// one key run in their order; otherwise none waits for another, and one that
-// fails leaves the others alone. Each coordinator is sent its operations together.
+// DoAll runs operations and returns their replies in order. Those on one key run in order; the others
+// are independent, also in failure. Each coordinator gets its operations in one call.
 func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
-	defer n.work.done(len(ops), time.Now())
-	results := make([]kv.Result, len(ops))
+	defer n.monitor.CountRequests(len(ops), time.Now())
+	b := batchBuffers.Get().(*batchBuffer)
+	defer b.free()
+	b.results = slices.Grow(b.results, len(ops))[:len(ops)]
+	results := b.results
 	if slices.ContainsFunc(ops, func(op kv.Op) bool { return op.Verb.IsWrite() }) {
-		ops = slices.Clone(ops) // for the tickets
+		b.ops = append(b.ops, ops...) // for the tickets
+		ops = b.ops
 	}
 	s, err := n.doAll(ctx, ops, results, tickets{}, n.layer)
 	replies := make([]Reply, len(ops))
@@ -204,9 +200,8 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 	return replies
 }
 
-// doAll fills results, and returns the ring state that was used last. It
-// returns ErrNotReady, and touches nothing, where there is none to begin under, and
-// peer.ErrLate where it is too late.
+// doAll fills results and returns the last ring state that it used. After an error, which is ErrNotReady
+// or peer.ErrLate, nothing has run.
 func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t tickets, layer TransactionLayer) (*topology.State, error) {
 	for i := range ops {
 		if takesSpace(&ops[i]) {
@@ -217,20 +212,27 @@ func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t ti
 	if kv.Late(ctx) {
 		return nil, peer.Late(n.cfg.Name)
 	}
-	s, err := n.state()
+	s, err := n.self.State()
 	if err != nil {
 		return nil, err
 	}
-	todo := make([]int, 0, len(ops))
-	for i := range ops {
-		if results[i].Err = n.checkLevel(&ops[i]); results[i].Err == nil {
-			todo = append(todo, i)
-		}
+	unescaped := n.legacy.Unescape(ops)
+	todo := n.checkLevels(ops, results, unescaped != nil)
+	if unescaped != nil {
+		defer n.legacy.Done()
+		ops = unescaped
+	}
+	room := 0
+	if held := requestwork.HolderOf(ctx); held != nil {
+		room = held.MaxRead
 	}
 	for _, wave := range waves(ops, todo) {
-		d := dispatch{n: n, s: s, ops: ops, results: results, tickets: t}
+		d := dispatch{n: n, s: s, ops: ops, results: results, tickets: t, room: room}
 		d.runWave(ctx, wave, layer)
 		s = d.s
 	}
 	return s, nil
 }
+
+// takesSpace reports whether an operation may store a value.
+func takesSpace(op *kv.Op) bool { return op.Verb == kv.Put || op.Verb == kv.Update }

@@ -72,7 +72,7 @@ func TestSeedLoadedByOlderReleaseKeepsNewerWrites(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.nodes()[0]
-	n.seeds.unrecorded = true
+	n.seeds.Unrecorded = true
 	c.put(n, "changed", "new")
 	seed := seedOf(t, "changed=file rest=file", nil)
 	seed.Modified = c.now().Add(-time.Hour)

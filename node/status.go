@@ -1,13 +1,7 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
@@ -15,36 +9,47 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/replica"
-	"github.com/thunderdb/thunderdb/node/topology"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
-const (
-	// statsQuestion asks a node for its Stats; see peer.Client.Ask.
-	statsQuestion = "stats"
-	statsTimeout  = time.Second
-	// statsAge is for how long the answers are good: status promises 2 s.
-	statsAge = time.Second
-)
+// This file is the API for health and statistics. Packages monitor and member collect them.
 
-// Stats returns what this node's store holds alive, or held when it answered last. Keys and Entries
-// omit live internal entries. Bytes includes them, because they hold the elements of large collections.
-func (n *Node) Stats() kv.Stats {
-	c, ok := n.store.(kv.Counter)
-	if ok && n.stall.Stalled() == nil {
-		held := c.Stats(n.clock.Now())
-		internal := min(n.replica.InternalEntries(), held.Keys)
-		held.Keys, held.Entries = held.Keys-internal, held.Entries-internal
-		n.stats.own.Store(&held)
+// Stopping makes the node report that it is not ready. It keeps serving until Run's context is cancelled.
+func (n *Node) Stopping() { n.self.Stopping.Store(true) }
+
+// Serves returns nil if the node is in the ring and runs operations, using other replicas if its store
+// fails. Otherwise it returns ErrNotReady with the reason.
+func (n *Node) Serves() error { return n.self.Serves() }
+
+// Reaches returns nil if some keys can be read and written through this node at the default
+// consistency. Otherwise only reads from a single replica work, and it returns ErrNotReady.
+func (n *Node) Reaches() error { return n.self.Reaches() }
+
+// Isolated reports whether clients should use another node, because gossip shows that this one reaches
+// no quorum, or fewer than half of the members. It is false before the node has a ring.
+func (n *Node) Isolated() bool { return n.self.Isolated() }
+
+// Ready returns nil if the node serves, its store responds, and it holds its replicas, so that another
+// member may be stopped. Otherwise it returns ErrNotReady with the reason. It ignores the other members
+// (see Reaches), and a store that fills up later, which can still be read (see Stats.Lacks).
+func (n *Node) Ready() error { return n.monitor.Ready() }
+
+// Started returns nil once the node has joined and received its replicas, even if its store or other
+// members fail later: a restart would not help then. Until then it returns the error of Ready.
+func (n *Node) Started() error {
+	if s := n.keeper.State(); s != nil && s.Filled && (s.Confirmed || s.Overtaken != "") {
+		return nil
 	}
-	if last := n.stats.own.Load(); last != nil {
-		return *last
-	}
-	return kv.Stats{}
+	return n.Ready()
 }
 
-// StoreHangs returns for how long the store has not answered, 0 where it does its
-// work.
+// Stats returns the store's latest statistics. Keys and Entries omit live internal entries. Bytes includes
+// them, because they hold the elements of large collections.
+func (n *Node) Stats() kv.Stats { return n.monitor.StoreStats() }
+
+// Room returns the store's free and total capacity in bytes (see [kv.Bounded]), or zeros if unknown.
+func (n *Node) Room() (free, total int64) { return n.monitor.Room() }
+
+// StoreHangs returns how long the store has been unresponsive, or 0.
 func (n *Node) StoreHangs() time.Duration {
 	if silent := n.stall.Silent(); silent >= replica.Silence {
 		return silent
@@ -52,80 +57,76 @@ func (n *Node) StoreHangs() time.Duration {
 	return 0
 }
 
-// Room returns how many bytes the store may still take, and how many in all: see
-// [kv.Bounded]. Both are 0 where the store does not know, or does not answer.
-func (n *Node) Room() (free, total int64) {
-	if store, ok := n.store.(kv.Bounded); ok && n.stall.Stalled() == nil {
-		return store.Room()
-	}
-	return 0, 0
-}
-
 // ClockOffset returns how far this node's clock is ahead of the others': see
 // [clock.Clock.Offset].
 func (n *Node) ClockOffset() time.Duration { return n.clock.Offset() }
 
-func (n *Node) ownStats() health.Stats {
-	held := n.Stats()
-	out := health.Stats{Keys: held.Keys, Bytes: held.Bytes, Hints: n.upkeep.Hints(), Work: n.work.sum()}
-	out.Repaired, out.StoreBytes = n.Upkeep().Repaired, held.Resident
-	out.Tombstones = max(0, held.Entries-held.Keys)
-	if free, total := n.Room(); total > 0 {
-		out.StoreLimit = min(held.Resident+free, total)
-		out.StoreFree, out.StoreSize = free, total
-	}
-	if n.cfg.Process != nil {
-		out.Process = n.cfg.Process()
-	}
-	out.To, out.Coming, out.Moved = n.upkeep.Transfer()
-	if err := n.keeper.Hindrance(); err != nil {
-		out.Hindrance, _, _ = strings.Cut(err.Error(), "\n") // the first of several
-	}
-	if err := n.stall.Stalled(); err != nil {
-		out.Trouble = err.Error()
-	}
-	if err := n.idles(); err != nil {
-		out.Waits = err.Error()
-	}
-	_, out.Evicted = n.Eviction()
-	out.Quarantine = n.quarantineState()
-	out.Unchecked = n.upkeep.Unchecked()
-	if err := cmp.Or(n.clock.Full(), n.lacking()); err != nil {
-		out.Lacks = err.Error()
-	}
-	return out
+// MemberState is one node of the cluster, as the node asked sees it.
+type MemberState struct {
+	Name, HTTP, Peer, Gossip string
+	Status                   string // alive, suspect, down, joining or leaving
+	Weight                   int
+	Zone                     string
+	Partitions               int // that it owns
+	Keys, Bytes              int64
+	Version                  string // of its binary
+	Trouble                  string // why its store is unusable, or ""
+	Lacks                    string // why it is missing writes, or ""
+	Silent                   bool   // it did not answer, so its statistics are unknown
+	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
+	Eviction string
+	Evicted  int64
+	// These are as in health.Work.
+	Requests, RequestMicros, Repaired int64
+	StoreBytes, StoreLimit            int64
+	Tombstones                        int64 // deleted and expired keys that still take space
+	// Deprecated: Use Version, which has the same value.
+	Software string
 }
 
-// statsCache keeps what the other nodes last said that they hold.
-type statsCache struct {
-	own atomic.Pointer[kv.Stats] // what this node's store last said
+// Status is the state of the cluster, as the node asked sees it.
+type Status struct {
+	// State is the worst state among Problems, which are sorted worst first, or OK.
+	State    health.State
+	Problems []health.Problem
 
-	mu       sync.Mutex // guards what follows; held while nodes are asked, so that they are asked once
-	asked    time.Time
-	byNode   map[string]health.Stats
-	progress health.Progress // the last that was shown
+	Cluster string
+	Ring    uint64
+	Change  *health.Change // nil unless a topology change is in progress
+	// Settled means that all replicas are complete and no member is joining or leaving, so a member
+	// may be restarted.
+	Settled bool
+	// Hints counts the hints on the nodes that answered.
+	Hints int64
+	// LastRepair is when anti-entropy last found all of this node's partitions in sync, or zero.
+	LastRepair time.Time
+	// UnderReplicated counts the partitions with an unavailable replica, and Unserved those without a quorum.
+	UnderReplicated, Unserved int
+	// Foreign lists the IDs of the other clusters whose nodes this node has met most recently.
+	Foreign []string
+	Members []MemberState
 }
 
-// Status returns the state of the cluster as this node sees it. Where it knows no ring
-// yet, that says what it waits for. So it has no error; others that tell of a cluster may.
+// Status returns this node's view of the cluster, or what it waits for if it has no ring. The error is
+// always nil; other implementations may return one.
 func (n *Node) Status(ctx context.Context) (Status, error) {
 	view := n.pool.View()
-	held := n.held(ctx, view)
+	held := n.monitor.All(ctx)
 	s := n.keeper.State()
 	if s == nil {
 		return n.outside(view, held), nil
 	}
 	v := health.View{
 		Self: n.cfg.Name, State: s, Pool: view, Stats: held, Down: n.keeper.Absent(), Now: time.Now(),
-		Expects: n.cfg.Others, Change: n.change(s, view, held), Queue: n.keeper.Queue(),
+		Expects: n.cfg.Others, Change: n.monitor.Change(s, view, held), Queue: n.keeper.Queue(),
 	}
 	c := v.Coverage()
 	out := Status{
 		Problems: v.Problems(), Cluster: s.Cluster(), Ring: s.Version(), Foreign: view.Foreign(),
 		Change: v.Change, Settled: v.Settled(), UnderReplicated: c.Lacking, Unserved: c.Unserved,
 	}
-	out.Problems = health.WithDataLoss(out.Problems, s, view, held, nil)
-	out.Problems = append(out.Problems, n.evictionWarnings(view)...)
+	out.Problems = health.SpaceFirst(health.WithDataLoss(out.Problems, s, view, held, nil), held)
+	out.Problems = append(out.Problems, n.eviction.Warnings(view)...)
 	out.State = health.Worst(out.Problems)
 	if repairs, ok := n.upkeep.Repairs(); ok {
 		out.LastRepair = repairs.Alike
@@ -150,7 +151,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	return out, nil
 }
 
-// outside is Status where this node knows no ring.
+// outside is Status for a node that has no ring.
 func (n *Node) outside(view *membership.View, held map[string]health.Stats) Status {
 	out := Status{State: health.Down, Foreign: view.Foreign()}
 	var silent []string
@@ -166,11 +167,11 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 			answered = true
 		}
 	}
-	if answered { // by one that answers it can join
+	if answered { // one is enough to join
 		silent = nil
 	}
-	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.began), n.keeper.Unfounded(), silent)}
-	out.Problems = health.WithDataLoss(out.Problems, nil, view, held, n.formerMembers())
+	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.self.Started), n.keeper.Unfounded(), silent)}
+	out.Problems = health.WithDataLoss(out.Problems, nil, view, held, n.recovery.FormerMembers())
 	out.Problems = append(out.Problems, (&health.View{Stats: held, Now: time.Now()}).Warnings()...)
 	return out
 }
@@ -187,117 +188,14 @@ func memberState(seen membership.Node, held map[string]health.Stats) MemberState
 	}
 }
 
-// held returns what each node that is up says of itself, at most statsAge old. Who does
-// not answer in time is not in it.
-func (n *Node) held(ctx context.Context, view *membership.View) map[string]health.Stats {
-	n.stats.mu.Lock()
-	defer n.stats.mu.Unlock()
-	if n.stats.byNode != nil && time.Since(n.stats.asked) < statsAge {
-		return n.stats.byNode
-	}
-	// What is learned is for others too, also when who asked has gone.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statsTimeout)
-	defer cancel()
-	var mu sync.Mutex // guards held
-	held := map[string]health.Stats{}
-	own := make(chan health.Stats, 1) // the store may be a server that does not answer
-	go func() { own <- n.ownStats() }()
-	var wg sync.WaitGroup
-	wg.Go(func() { // not after the others: where one of them is silent, time is up then
-		select {
-		case has := <-own:
-			mu.Lock()
-			defer mu.Unlock()
-			held[n.cfg.Name] = has
-		case <-ctx.Done():
-		}
-	})
-	for _, node := range view.Nodes() {
-		if node.Name == n.cfg.Name || node.Status == membership.Down {
-			continue
-		}
-		wg.Go(func() {
-			var theirs health.Stats
-			if n.peers.Ask(ctx, node.Name, statsQuestion, struct{}{}, &theirs) != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			held[node.Name] = theirs
-		})
-	}
-	wg.Wait()
-	n.stats.asked, n.stats.byNode = time.Now(), held
-	return held
-}
-
-// What a replica holds of a key.
-const (
-	stateLive    = "live"
-	stateDeleted = "deleted"
-	stateExpired = "expired"
-	stateAbsent  = "absent"
-	stateUnknown = "unknown" // it did not answer
-)
-
-// Explain says where a key lives, and what each of its replicas holds: those
-// that are read first, the owner leading, then those that only another live
-// ring version has. Its error is ErrNotReady.
-func (n *Node) Explain(ctx context.Context, key []byte) (Explanation, error) {
-	s := n.keeper.State()
-	if s == nil {
-		return Explanation{}, n.notReady()
-	}
-	p := s.Ring.Partition(key)
-	to, err := topology.ReplicasOf(s, p, 0, n.id)
-	if err != nil {
-		return Explanation{}, err
-	}
-	out := Explanation{
-		Partition: p, Owner: to.Members[0].Name, Ring: s.Version(),
-		Replicas: make([]ReplicaState, len(to.Members)),
-	}
-	ctx, cancel := context.WithTimeout(ctx, statsTimeout) // who takes longer is unknown
-	defer cancel()
-	key = slices.Clone(key)
-	inParallel(len(to.Members), func(i int) func() {
-		return func() { out.Replicas[i] = n.replicaState(ctx, s, to.Members[i], key) }
-	})
-	return out, nil
-}
-
-func (n *Node) replicaState(ctx context.Context, s *topology.State, m *ring.Member, key []byte) ReplicaState {
-	seen, known := n.pool.View().Find(m.Name)
-	r := ReplicaState{
-		Name: m.Name, HTTP: seen.HTTP, State: stateUnknown,
-		Alive: known && seen.Status != membership.Down,
-	}
-	held := n.ask(ctx, s, m, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
-	switch {
-	case errors.Is(held.Err, kv.ErrNotFound):
-		r.State = stateAbsent
-		return r
-	case held.Err != nil:
-		return r
-	case held.Entry.Expired(n.clock.Now()):
-		r.State = stateExpired
-	case held.Entry.Deleted:
-		r.State = stateDeleted
-	default:
-		r.State = stateLive
-	}
-	r.Version = held.Entry.Version
-	return r
-}
-
-// Upkeep is what the metrics tell of a node's care for its replicas.
+// Upkeep holds the metrics of replica maintenance.
 type Upkeep struct {
-	Changing bool  // a change of the ring is under way
-	Hints    int64 // what this node keeps in mind for members that have missed it
-	Repaired int64 // entries that this node has mended since it began, here or elsewhere
+	Changing bool  // a topology change is in progress
+	Hints    int64 // hints that this node holds for other members
+	Repaired int64 // entries that this node has repaired since it started, on any replica
 	Purged   int64 // tombstones removed from its store since it started
-	// Compares says that this node compares its copies with those of others, and Compared when
-	// it last began to do so with all of them and without an error; zero: never yet.
+	// Compares reports whether this node runs anti-entropy. Compared is when its last complete and
+	// successful round began, or zero.
 	Compares bool
 	Compared time.Time
 	// UnderReplicated counts the partitions with a replica on a member that is down.
@@ -313,37 +211,15 @@ func (n *Node) Upkeep() Upkeep {
 		return Upkeep{}
 	}
 	up := Upkeep{
-		Changing: !s.Settled(), Hints: n.upkeep.Hints(), Repaired: n.repaired.Load(),
+		Changing: !s.Settled(), Hints: n.upkeep.Hints(), Repaired: n.monitor.Repaired(),
 		UnderReplicated: underReplicated(s.Ring, n.pool.View()),
 	}
 	_, up.Purged = n.replica.Collected()
 	if repairs, ok := n.upkeep.Repairs(); ok {
-		up.Repaired += int64(repairs.Entries)
 		up.Compares, up.Compared = s.Ring.Copies() > 1, repairs.Sound
 	}
 	return up
 }
 
-// change says whom a change of the ring waits for, and how far the copies are that it
-// brings to new places; nil where none is under way.
-func (n *Node) change(s *topology.State, view *membership.View, held map[string]health.Stats) *health.Change {
-	if s.Settled() {
-		return nil
-	}
-	c := &health.Change{To: s.Version(), WaitingFor: n.keeper.Waiting(view)}
-	for _, name := range c.WaitingFor {
-		if why := held[name].Hindrance; why != "" {
-			if c.Reasons == nil {
-				c.Reasons = map[string]string{}
-			}
-			c.Reasons[name] = why
-		}
-	}
-	size := health.CopySize(s.Read, held)
-	n.stats.mu.Lock()
-	n.stats.progress = n.stats.progress.Later(health.ProgressOf(s, held, size))
-	p := n.stats.progress
-	n.stats.mu.Unlock()
-	c.BytesMoved, c.BytesToMove = int64(p.Done*size), int64(p.Todo*size)
-	return c
-}
+// Eviction returns the name of this node's eviction policy, and how many keys it has evicted.
+func (n *Node) Eviction() (policy string, evicted int64) { return n.eviction.Stats() }

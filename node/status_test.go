@@ -20,7 +20,7 @@ func TestBytesOfAChange(t *testing.T) {
 	}
 	c.start("n3")
 	c.awaitRing(3)
-	joined, holder := c.node("n3").ownStats(), c.node("n1").ownStats()
+	joined, holder := c.node("n3").monitor.Own(), c.node("n1").monitor.Own()
 	if version := c.node("n3").keeper.State().Version(); joined.To != version || joined.Coming != 0 {
 		t.Errorf("%+v, after a change to %d", joined, version)
 	}
@@ -37,7 +37,7 @@ func TestWorkIsCounted(t *testing.T) {
 	for i := range 20 {
 		c.put(c.node("n1"), fmt.Sprintf("key%d", i), "v")
 	}
-	asked, other := c.node("n1").ownStats(), c.node("n2").ownStats()
+	asked, other := c.node("n1").monitor.Own(), c.node("n2").monitor.Own()
 	if asked.Requests < 20 || asked.Micros == 0 || other.Requests > 0 {
 		t.Errorf("n1 has %+v, n2 %+v", asked.Work, other.Work)
 	}

@@ -8,10 +8,11 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
-	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -42,20 +43,20 @@ type tickets struct {
 func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 	var ticket attempt.Ticket
 	var tags []byte
-	on := !t.off && t.expiries < maxTickets && s.Read.Copies() > 1 && n.levels.Enabled(feature.ExactlyOnce)
+	on := !t.off && t.expiries < maxTickets && s.Read.Copies() > 1 && n.exactlyOnce()
 	for _, i := range which {
 		op := &ops[i]
 		if !op.Verb.IsWrite() {
 			continue
 		}
-		if op.Tag = nil; !on || op.Need != 0 || creates(op) {
+		if op.Tag = nil; !on || op.Need != 0 || opkind.Of(op) == opkind.Create {
 			continue
 		}
 		if tags == nil {
 			t.issued = time.Now()
 			window := min((ticketWindow+time.Duration(len(which))*ticketWindowPerOp)<<t.expiries, maxTicketWindow)
 			now := n.clock.Now()
-			ticket.Floor = kv.Reading(now - (caspaxos.FollowWithin + kv.MaxAhead).Milliseconds())
+			ticket.Floor = kv.Reading(now - skew.WriteLag.Milliseconds())
 			ticket.Limit = max(kv.Reading(now+window.Milliseconds()), n.hlc.Last()+ticketReadings<<t.expiries)
 			tags = make([]byte, 0, len(which)*attempt.TicketSize)
 		}
@@ -80,7 +81,7 @@ func redactFailure(op *kv.Op, r *kv.Result) {
 		return
 	}
 	if r.Entry = (kv.Entry{}); errors.Is(r.Err, attempt.ErrContended) {
-		r.Err = unclear(r.Err)
+		r.Err = member.Unclear(r.Err)
 	}
 }
 
@@ -88,10 +89,10 @@ func redactFailure(op *kv.Op, r *kv.Result) {
 // hold. That may be its coordinator, and if it dies, the repaired copy is all the evidence left.
 func (a acceptors) traceOf(ctx context.Context, to *topology.ReplicaPlan, e *kv.Entry, holders quorum.Mask) ([]byte, error) {
 	at := bits.TrailingZeros64(uint64(holders))
-	if holders.Count() > 1 || at == to.Self || a.n.now().Sub(e.Version.Wall()) > maxTicketWindow || !a.n.levels.Enabled(feature.ExactlyOnce) {
+	if holders.Count() > 1 || at == to.Self || time.UnixMilli(a.n.clock.Now()).Sub(e.Version.Wall()) > maxTicketWindow || !a.n.exactlyOnce() {
 		return nil, nil
 	}
-	r := a.n.ask(ctx, a.s, to.Members[at], kv.Op{Verb: kv.Trace, Entry: kv.Entry{Key: e.Key, Version: e.Version}})
+	r := a.n.transport.ask(ctx, a.s, to.Members[at], kv.Op{Verb: kv.Trace, Entry: kv.Entry{Key: e.Key, Version: e.Version}})
 	if errors.Is(r.Err, peer.ErrUnavailable) {
 		return nil, overtaken(r.Err) // another majority may do without that replica
 	}

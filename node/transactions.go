@@ -5,10 +5,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -45,13 +46,8 @@ func (s Substrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 }
 
 // List is [Node.List] that leaves claims in place. It also lists internal keys, as database 16.
-func (s Substrate) List(ctx context.Context, req ListRequest) (page Page, err error) {
-	req.internal = req.DB == int(namespace.Internal)
-	err = s.n.retry(ctx, nil, func() error {
-		page, err = s.n.page(ctx, req)
-		return err
-	})
-	return page, err
+func (s Substrate) List(ctx context.Context, req ListRequest) (Page, error) {
+	return pageOf(s.n.lister.Stored(ctx, listing.Request(req), true))
 }
 
 // Peek returns what this node's own store holds for a key. It does not count as an access for eviction.
@@ -62,16 +58,22 @@ func (s Substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 // Now returns the time for expiry, in Unix milliseconds.
 func (s Substrate) Now() int64 { return s.n.clock.Now() }
 
+// PinTombstones is [Node.PinTombstones].
+func (s Substrate) PinTombstones() (since int64, release func()) { return s.n.PinTombstones() }
+
 // Name returns the node's name.
 func (s Substrate) Name() string { return s.n.cfg.Name }
 
 // Room is [Node.Room].
 func (s Substrate) Room() (free, total int64) { return s.n.Room() }
 
+// Cache returns the eviction controls of the node's store, or nil if it has no eviction policy.
+func (s Substrate) Cache() evict.Cache { return s.n.eviction.Cache }
+
 // Enabled returns nil if all members support transactions, and otherwise feature.ErrDisabled or
 // ErrNotReady. Unless it is asked to wait, it does not allow for a negotiation in progress.
 func (s Substrate) Enabled(wait bool) error {
-	switch _, err := s.n.state(); {
+	switch _, err := s.n.self.State(); {
 	case err != nil || s.n.levels.Enabled(feature.Transactions):
 		return err
 	case wait:
@@ -82,9 +84,9 @@ func (s Substrate) Enabled(wait bool) error {
 
 // Members returns the names of the members that are up.
 func (s Substrate) Members() (names []string) {
-	if state, err := s.n.state(); err == nil {
+	if state, err := s.n.self.State(); err == nil {
 		for _, m := range state.Read.Members() {
-			if m.Storage == s.n.id || !s.n.peers.Away(m.Name) {
+			if s.n.self.Up(&m) {
 				names = append(names, m.Name)
 			}
 		}
@@ -94,7 +96,7 @@ func (s Substrate) Members() (names []string) {
 
 // Replicas returns the names of a key's replicas, in the order in which they would coordinate it.
 func (s Substrate) Replicas(key []byte) []string {
-	state, err := s.n.state()
+	state, err := s.n.self.State()
 	if err != nil {
 		return nil
 	}
@@ -122,15 +124,6 @@ func (s Substrate) Send(ctx context.Context, name string, urgent bool, message [
 	return call.Results[0].Entry.Value, cmp.Or(err, call.Results[0].Err)
 }
 
-// receive passes a peer's message to the transaction layer.
-func (n *Node) receive(ctx context.Context, op *kv.Op) kv.Result {
-	if n.layer == nil {
-		return n.unknown("transactions")
-	}
-	answer, err := n.layer.Receive(ctx, op.Value)
-	return kv.Result{Entry: kv.Entry{Value: answer}, Err: err}
-}
-
 // runWave dispatches operations, and lets the layer, if any, complete them before the next wave.
 func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLayer) {
 	if layer == nil {
@@ -150,47 +143,4 @@ func (d *dispatch) runWave(ctx context.Context, wave []int, layer TransactionLay
 	}
 	d.run(ctx, plain)
 	layer.Complete(ctx, d.ops, d.results, wave)
-}
-
-// resolveClaims replaces the claims in a page with what their keys hold.
-func (n *Node) resolveClaims(ctx context.Context, req *ListRequest, page *Page) error {
-	const atOnce = 32 // bounds the memory of their values
-	var claimed []int
-	for i := range page.Entries {
-		if n.layer != nil && claim.Is(&page.Entries[i].Entry) {
-			claimed = append(claimed, i)
-		}
-	}
-	for part := range slices.Chunk(claimed, atOnce) {
-		keys := make([][]byte, len(part))
-		for i, at := range part {
-			keys[i] = namespace.ID(page.Entries[at].DB).Key(page.Entries[at].Key)
-		}
-		for i, found := range n.readClaimed(ctx, keys...) {
-			e := &page.Entries[part[i]]
-			if !final(found.Err) {
-				return found.Err
-			}
-			if found.Entry.Key, e.Size = e.Key, len(found.Entry.Value); found.Err != nil {
-				found.Entry = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}
-			}
-			if e.Entry = found.Entry; !req.Values {
-				e.Value = nil
-			}
-		}
-	}
-	if len(claimed) > 0 && req.Since == 0 {
-		page.Entries = slices.DeleteFunc(page.Entries, func(e Listed) bool { return e.Deleted })
-	}
-	return nil
-}
-
-// readClaimed asks the executor for stored keys.
-func (n *Node) readClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
-	ops, results, all := make([]kv.Op, len(keys)), make([]kv.Result, len(keys)), make([]int, len(keys))
-	for i, key := range keys {
-		ops[i], results[i].Err, all[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, claim.ErrClaimed, i
-	}
-	n.layer.Complete(ctx, ops, results, all)
-	return results
 }

@@ -6,85 +6,74 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// When this node may trust its own copy of a key, and need not ask other replicas: as the only
-// replica, or as the owner who has coordinated all writes of late.
+// A coordinator can skip asking other replicas if it is the only one, or if it is the owner and has
+// coordinated all recent writes.
 
-// alone reports whether this node is the only replica of a partition there is.
-// Then there is nobody to agree with, and an operation is its store's alone.
-func (n *Node) alone(s *topology.State, p int) bool {
+// alone reports whether this node is the only replica of a partition under all live rings.
+func alone(s *topology.State, p int) bool {
 	at := s.Ring.Replicas(p)
 	return len(s.Live) == 1 && len(at) == 1 && at[0] == s.Self
 }
 
-// allAlone is alone for the keys of all ops, none of which asks for more.
-func (n *Node) allAlone(s *topology.State, ops []kv.Op) bool {
+// allAlone reports whether alone holds for all ops, and none needs more than one replica.
+func allAlone(s *topology.State, ops []kv.Op) bool {
 	if len(s.Live) > 1 || s.Ring.Copies() > 1 {
 		return false
 	}
 	return !slices.ContainsFunc(ops, func(op kv.Op) bool {
-		return op.Need > 1 || !n.alone(s, s.Ring.Partition(op.Key))
+		return op.Need > 1 || !alone(s, s.Ring.Partition(op.Key))
 	})
 }
 
-// trustsOwnCopy reports whether what this node holds of a partition's keys is what was
-// acknowledged last, as a rule: it is the one who coordinates their writes, and
-// has missed none lately. Where it is wrong a stamp is too low, which the
-// replicas notice.
+// distrustFor is how long a node that may have missed writes does not trust its own copy.
+const distrustFor = 5 * time.Second
+
+// ownCopy tracks whether this node may have missed writes of the keys that it owns: after its start, a
+// stall, or a change of the members that are up, which may have coordinated in its place.
+type ownCopy struct {
+	id    uint64                    // this node's storage ID
+	until atomic.Pointer[time.Time] // the end of the distrust, or nil
+	peers map[string]*peer.Client   // by name, as notePeers last saw them
+}
+
+func (c *ownCopy) distrust() { c.until.Store(new(time.Now().Add(distrustFor))) }
+
+// trusted reports whether this node probably has the last acknowledged write of a partition's keys. If
+// it is wrong, the new version is too low, which the replicas notice.
 //
 // During a rebalance the old owner coordinates until reads move to the new ring. Other nodes can
 // get there a moment earlier. A delete reports whether its key existed, which replicas do not
 // check, so for a delete the owner must be the same in the newer rings too.
-func (n *Node) trustsOwnCopy(s *topology.State, p int, verb kv.Verb) bool {
+func (c *ownCopy) trusted(s *topology.State, p int, verb kv.Verb) bool {
 	for _, r := range s.Live {
 		if verb == kv.Put && r.Version() > s.Read.Version() {
 			break
 		}
-		if s.GaveUp(r) || r.Members()[r.Replicas(p)[0]].Storage != n.id {
+		if s.GaveUp(r) || r.Members()[r.Replicas(p)[0]].Storage != c.id {
 			return false
 		}
 	}
-	return !n.maybeStale.any() || n.alone(s, p)
+	until := c.until.Load()
+	return until == nil || !time.Now().Before(*until) || alone(s, p)
 }
 
-// membersChanged reports whether a member has come up or gone since the last call. Other nodes,
-// such as one that is about to join, have coordinated no writes. Only the peer directory calls it.
-func (n *Node) membersChanged() bool {
-	before, now := n.maybeStale.peers, map[string]*peer.Client{}
-	for _, node := range n.pool.View().Nodes() {
-		now[node.Name], _ = n.peers.Client(node.Name) // nil if it is down
+// notePeers starts a period of distrust if a member has come up or gone since the last call. Other
+// nodes, such as one that is about to join, have coordinated no writes. Only the peer directory calls it.
+func (c *ownCopy) notePeers(me *member.Self) {
+	before, now := c.peers, map[string]*peer.Client{}
+	for _, node := range me.Pool.View().Nodes() {
+		now[node.Name], _ = me.Peers.Client(node.Name) // nil if it is down
 	}
-	n.maybeStale.peers = now
-	s := n.keeper.State()
-	return s == nil || slices.ContainsFunc(s.Live, func(r *ring.Ring) bool {
+	c.peers = now
+	if s := me.Keeper.State(); s == nil || slices.ContainsFunc(s.Live, func(r *ring.Ring) bool {
 		return slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return before[m.Name] != now[m.Name] })
-	})
-}
-
-// doubtful is for how long a node that may have missed writes does not trust
-// what it holds itself.
-const doubtful = 5 * time.Second
-
-// maybeStale says whether this node may have missed writes of keys that it owns:
-// after its start, and after others came or went, for they may have coordinated
-// in its place.
-type maybeStale struct {
-	until atomic.Pointer[time.Time] // nil: there were none
-	peers map[string]*peer.Client   // by name, as membersChanged last saw them
-}
-
-// raise begins a time of doubt.
-func (d *maybeStale) raise() {
-	until := time.Now().Add(doubtful) // with the monotonic clock: setting the other changes nothing
-	d.until.Store(&until)
-}
-
-// any reports whether it is one.
-func (d *maybeStale) any() bool {
-	until := d.until.Load()
-	return until != nil && time.Now().Before(*until)
+	}) {
+		c.distrust()
+	}
 }

@@ -5,9 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -18,11 +22,14 @@ import (
 type vote struct {
 	yes, no quorum.Mask
 	never   quorum.Mask // who has certainly not taken an entry, and will not
+	full    quorum.Mask // who has refused it for lack of space
+	floored quorum.Mask // who has refused an entry because of a promise floor
 	durable int
 	hinted  int
 	newer   bool       // somebody holds a newer version
 	evicted bool       // that version is an eviction floor
 	barred  bool       // somebody has promised to take nothing so old
+	pending bool       // and that is no floor, but a promise for this key or a GC threshold
 	met     kv.Version // the newest that was promised or held where a promise was refused
 	over    bool
 	refused []refusal
@@ -32,6 +39,16 @@ type vote struct {
 
 // contended reports whether a concurrent write of the key has made the operation fail.
 func (v *vote) contended() bool { return v.over && (v.newer || v.barred) }
+
+// onlyFloors reports whether promise floors have refused an entry, and no newer write is in its way.
+func (v *vote) onlyFloors() bool { return v.floored != 0 && !v.pending && !v.newer }
+
+// onlyFull reports whether some replicas are full, and the operation was sent to no other that failed.
+func (v *vote) onlyFull() bool {
+	return v.full != 0 && !slices.ContainsFunc(v.faults, func(err error) bool {
+		return !errors.Is(err, kv.ErrFull) && !errors.Is(err, peer.ErrNotSent)
+	})
+}
 
 // refusal is a replica whose store has not taken an entry, and why.
 type refusal struct {
@@ -45,7 +62,7 @@ func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
 	switch {
 	case result.Err == nil && op.Verb != kv.Apply:
 		v.yes = v.yes.With(bit)
-		v.answers = append(v.answers, quorum.Answer{Replica: bit, Entry: result.Entry})
+		v.answers = append(v.answers, replica.AnswerOf(bit, result, false))
 	case result.Err == nil && result.Entry.Version == op.Version:
 		v.yes = v.yes.With(bit)
 		v.durable += result.Receipt.Durable
@@ -63,10 +80,17 @@ func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
 		}
 		v.faults = append(v.faults, result.Err)
 		switch {
+		case errors.Is(result.Err, kv.ErrFull):
+			v.full = v.full.With(bit)
 		case errors.Is(result.Err, peer.ErrStale):
 			r.stale = m.Name
+		case op.Verb == kv.Apply && replica.RefusedByFloor(result):
+			v.barred, v.floored = true, v.floored.With(bit)
+			if !opkind.IsRepair(op) && m.Storage != r.node.id {
+				v.refused = append(v.refused, refusal{m, result.Err})
+			}
 		case errors.Is(result.Err, kv.ErrConflict):
-			v.barred = true
+			v.barred, v.pending = true, true
 			if v.met.Compare(result.Entry.Version) < 0 {
 				v.met = result.Entry.Version
 			}
@@ -111,7 +135,7 @@ func missed(err error) bool {
 // has taken it is for all to say. mu is held.
 func (r *round) settle(at int) {
 	v, to := &r.votes[at], &r.to[at]
-	full := v.yes == 0 && v.no.Count() < len(to.Members) && all(v.faults, kv.ErrFull)
+	full := v.yes == 0 && v.no.Count() < len(to.Members) && v.onlyFull()
 	if v.over || !to.Write.Reached(v.yes) && (full || !to.Write.Lost(v.no)) {
 		return
 	}
@@ -128,8 +152,8 @@ func (r *round) decide(v *vote) {
 
 // outcome returns nil where enough replicas did an operation, and says who did.
 // Otherwise some may have done it, and the error is peer.ErrStale where it may
-// be tried again under a newer ring, kv.ErrFull where nobody had room, or
-// peer.ErrUnavailable; with it ctx's error where that is why.
+// be tried again under a newer ring, kv.ErrFull where a quorum is up and nobody had room,
+// or peer.ErrUnavailable; with it ctx's error where that is why.
 func (r *round) outcome(ctx context.Context, at int) (kv.Receipt, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,12 +167,58 @@ func (r *round) outcome(ctx context.Context, at int) (kv.Receipt, error) {
 	case to.Write.Reached(v.yes):
 		return receipt, nil
 	case r.stale != "":
-		return receipt, &refused{r.stale, fmt.Errorf("%s knows a newer ring than %d: %w", r.stale, r.s.Version(), peer.ErrStale)}
-	case v.no.Count() == len(to.Members) && (all(v.faults, kv.ErrFull) || all(v.faults, kv.ErrTooLarge)):
+		return receipt, &member.Refused{By: r.stale, Err: fmt.Errorf("%s knows a newer ring than %d: %w", r.stale, r.s.Version(), peer.ErrStale)}
+	case v.no.Count() == len(to.Members) && all(v.faults, kv.ErrTooLarge):
 		return receipt, v.faults[0]
+	case v.no.Count() == len(to.Members) && v.onlyFull() && !to.Write.Lost(v.no&^v.full):
+		return receipt, v.faults[slices.IndexFunc(v.faults, func(err error) bool { return errors.Is(err, kv.ErrFull) })]
 	case !v.over && ctx.Err() != nil:
 		return receipt, fmt.Errorf("%d of %d replicas hold %q, %d are needed: %w",
 			receipt.Answered, to.N, r.ops[at].Key, newest.Need, ctx.Err())
 	}
 	return receipt, &tooFew{receipt: receipt, key: bytes.Clone(r.ops[at].Key), faults: v.faults}
+}
+
+// tooFew is a failed quorum. It wraps only peer.ErrUnavailable, so that no replica's error is mistaken
+// for the result.
+type tooFew struct {
+	receipt kv.Receipt
+	key     []byte
+	faults  []error
+}
+
+// Error states each cause once.
+func (e *tooFew) Error() string {
+	return fmt.Sprintf("%d of %d replicas answered for %q, %d are needed: %s",
+		e.receipt.Answered, e.receipt.N, e.key, e.receipt.Need, summarize(e.faults))
+}
+
+// Unwrap returns peer.ErrUnavailable.
+func (e *tooFew) Unwrap() error { return peer.ErrUnavailable }
+
+// summarize joins the replicas' errors. Of those with the same cause it gives the first, and the count.
+func summarize(faults []error) string {
+	var parts []string
+	for rest := slices.Clone(faults); len(rest) > 0; {
+		first, before := rest[0], len(rest)
+		rest = slices.DeleteFunc(rest, func(err error) bool {
+			return err.Error() == first.Error() || all([]error{err, first}, kv.ErrFull) || all([]error{err, first}, kv.ErrTooLarge)
+		})
+		text := first.Error()
+		if count := before - len(rest); count > 1 {
+			text += fmt.Sprintf(" (on %d replicas)", count)
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// all reports whether faults is not empty, and each of them matches is.
+func all(faults []error, is error) bool {
+	for _, err := range faults {
+		if !errors.Is(err, is) {
+			return false
+		}
+	}
+	return len(faults) > 0
 }

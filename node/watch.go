@@ -3,10 +3,13 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/bulk"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
 
@@ -33,7 +36,7 @@ func (s WatchSubstrate) Now() int64 { return s.clock.Now() }
 
 // Enabled returns nil if the node is serving and all members support watches.
 func (s WatchSubstrate) Enabled() error {
-	if _, err := s.state(); err != nil {
+	if _, err := s.self.State(); err != nil {
 		return err
 	}
 	return s.CheckFeature(feature.Watch, "a watch")
@@ -42,7 +45,7 @@ func (s WatchSubstrate) Enabled() error {
 // Members returns all members, including those that are down, joining or leaving. Without any
 // tolerated of them, every write quorum still has a member.
 func (s WatchSubstrate) Members() (names []string, tolerated int) {
-	state, err := s.state()
+	state, err := s.self.State()
 	if err != nil {
 		return nil, 0
 	}
@@ -55,7 +58,7 @@ func (s WatchSubstrate) Members() (names []string, tolerated int) {
 
 // HasReplica reports whether a member serves reads of a key.
 func (s WatchSubstrate) HasReplica(member string, key []byte) bool {
-	state, err := s.state()
+	state, err := s.self.State()
 	return err == nil && slices.ContainsFunc(state.Read.Replicas(state.Ring.Partition(key)), func(at int) bool {
 		return state.Read.Members()[at].Name == member
 	})
@@ -63,15 +66,34 @@ func (s WatchSubstrate) HasReplica(member string, key []byte) bool {
 
 // Ask calls the watch layer of another member.
 func (s WatchSubstrate) Ask(ctx context.Context, member string, in, out any) error {
-	client, err := s.peers.Client(member)
-	if err != nil {
-		return err
-	}
-	return client.Ask(ctx, watchQuestion, in, out)
+	return s.peers.Ask(ctx, member, watchQuestion, in, out)
 }
 
 // Flushes returns when each database was last flushed.
 func (s WatchSubstrate) Flushes() [namespace.Databases]uint64 { return s.replica.FlushTimes() }
 
+// History returns the cluster's ID, or "" if it is unknown, and whether all members can resume from
+// cursors that identify it.
+func (s WatchSubstrate) History() (cluster string, inCursors bool) {
+	if state := s.keeper.State(); state != nil {
+		cluster = state.Cluster()
+	}
+	return cluster, s.levels.Enabled(feature.CursorHistory)
+}
+
 // Evicts reports whether the node has an eviction policy.
-func (s WatchSubstrate) Evicts() bool { return s.cache != nil }
+func (s WatchSubstrate) Evicts() bool { return s.eviction.Cache != nil }
+
+// LastBackdated returns about when a load last kept old versions, in Unix milliseconds, or 0.
+func (s WatchSubstrate) LastBackdated(ctx context.Context) (int64, error) {
+	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: bulk.BackdatedKey()}}, nil)
+	if errors.Is(reply.Err, kv.ErrNotFound) {
+		return 0, nil
+	}
+	return reply.Entry.Version.Wall().UnixMilli(), reply.Err
+}
+
+// PinTombstones returns a value for [kv.Condition.Since], and asks the cluster to keep the tombstones
+// of later writes until release is called, which must happen once. It keeps them for up to five
+// minutes, space permitting.
+func (n *Node) PinTombstones() (since int64, release func()) { return n.retention.Pin() }

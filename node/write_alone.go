@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -59,8 +60,8 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 		value = nil // what the function answers may refer to it
 	}
 	old, err := n.store.Get(ctx, op.Key, value)
-	if depends(op) {
-		n.touch(op.Key)
+	if opkind.Of(op).Conditional() {
+		n.eviction.Touch(op.Key)
 	}
 	if op.Verb != kv.Update && cap(old.Value) > cap(sc.value) {
 		sc.value = old.Value[:0] // the store made it larger
@@ -72,7 +73,7 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 	if late != nil {
 		return kv.Result{Err: late}
 	}
-	e, result, do := n.decide(op, &old, err, next, n.clock.Now())
+	e, result, do := n.evaluator.decide(op, &old, err, next, n.clock.Now())
 	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
 	if !do {
 		return result

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // mixedCluster is a node whose cluster has a member at feature level 0.
@@ -23,6 +23,8 @@ func TestInadmissibleCommandsChangeNothing(t *testing.T) {
 		{mixed, "HSET a f v", "upgrade n3"},
 		{mixed, "PFADD b x", "upgrade n3"},
 		{mixed, "RESTORE a 0 \x01list", "upgrade n3"},
+		{mixed, "RESTORE-ASKING a 0 \x00string", "upgrade n3"},
+		{mixed, "GEOADD a 1 1 m", "upgrade n3"},
 		{mixed, "LLEN a", "upgrade n3"},
 		{mixed, "RPOPLPUSH a b", "upgrade n3"},
 		{mixed, "BLPOP a 1", "upgrade n3"},

@@ -14,6 +14,7 @@ import (
 // much time as a short command, and its memory is given back.
 func TestLongCommand(t *testing.T) {
 	t.Parallel()
+	const maxAsked = 10_000
 	const keys, size = 2*maxAsked + 1, 64 << 20
 	f, memory := newFake(t), budget.New(size)
 	c := dialRaw(t, "tcp", start(t, f, Config{Memory: memory}))

@@ -5,44 +5,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/resp"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
-// needsExecutor reports whether a call of a command on keys cannot run in a batch.
-func (c *conn) needsExecutor(cmd *command.Command, args [][]byte) bool {
-	if cmd.Timeout != nil && !c.replaying {
-		if _, blocks := cmd.Timeout(args, c.s.cfg.Now().UnixMilli()); blocks {
-			return true
-		}
-	}
-	return cmd.Transactional(args)
-}
-
-// runAtExecutor runs a call for which needsExecutor is true.
-func (c *conn) runAtExecutor(cmd *command.Command, args [][]byte) (err error) {
+// runCommand runs a command on keys that cannot be batched.
+func (c *conn) runCommand(cmd *command.Command, args [][]byte) (err error) {
 	var reply resp.Value
-	var timeout time.Duration
-	blocks := false
-	if cmd.Timeout != nil && !c.replaying {
-		timeout, blocks = cmd.Timeout(args, c.s.cfg.Now().UnixMilli())
-	}
-	switch {
-	case blocks:
-		w := waiter{c: c, timeout: timeout, began: time.Now()}
-		defer w.end()
-		reply, err = c.client().Transact(cmd, args, w.wait)
-		if w.end(); errors.Is(err, txn.ErrUnblocked) {
-			reply, err = resp.NullArray(), w.reason
-		}
-	case cmd.Access == command.MultiKey && errors.Is(c.s.transactions.Enabled(), feature.ErrDisabled):
-		reply = c.planner.RunMultiKey(c.grant, cmd, args, c.performAll)
-		err = reply.Err()
-	default:
-		reply, err = c.client().Transact(cmd, args, nil)
+	job := service.Job{Data: cmd, Args: args, MayBlock: !c.replaying}
+	if route := c.session.Route(&job); route == service.Blocking {
+		reply, err = c.block(&job)
+	} else {
+		reply, err = c.session.Run(route, &job, nil)
 	}
 	if err == nil {
 		c.out.Value(reply)
@@ -50,17 +26,18 @@ func (c *conn) runAtExecutor(cmd *command.Command, args [][]byte) (err error) {
 	return err
 }
 
-// transact sends a request to the executor.
-func (c *conn) transact(req txn.Request) ([]byte, error) {
-	ctx := httpconn.NewTimeout(c.ctx, c.timing.arrival, max(c.s.timeout, req.Timeout()-requestTimeout+c.s.timeout))
-	answer, err := c.s.transactions.Do(ctx, req)
-	if req.Wait == nil {
-		c.release(ctx)
-	} else {
-		ctx.End() // its duration says nothing about a pause of the process
+func (c *conn) block(job *service.Job) (resp.Value, error) {
+	w := waiter{c: c, began: time.Now()}
+	w.timeout, _ = c.session.BlockTime(job)
+	defer w.end()
+	reply, err := c.session.Run(service.Blocking, job, &w)
+	switch w.end(); {
+	case !errors.Is(err, txn.ErrUnblocked):
+		return reply, err
+	case w.left && w.reason == nil:
+		return reply, errHangUp
 	}
-	c.exchange.unrepeatable = c.exchange.unrepeatable || command.MayHaveCommitted(err)
-	return answer, err
+	return resp.NullArray(), w.reason
 }
 
 // waiter is a connection while its command is blocked. It keeps reading, to notice if the client leaves.
@@ -70,21 +47,23 @@ type waiter struct {
 	began   time.Time
 	reason  error // replaces the reply to a timeout; guarded by c.mu while it is waiting
 
-	stop    func() // nil unless it is waiting
-	timer   *time.Timer
-	reading sync.WaitGroup
-	ending  chan struct{}
+	gone, expired chan struct{} // nil until it watches the connection
+	expire        func()
+	left          bool // gone is closed
+	timer         *time.Timer
+	reading       sync.WaitGroup
+	ending        chan struct{}
 }
 
-// wait implements txn.Request.Wait.
-func (w *waiter) wait() <-chan struct{} {
-	c, stopped := w.c, make(chan struct{})
-	c.out.Flush() // the replies to earlier commands
-	w.stop, w.ending = sync.OnceFunc(func() { close(stopped) }), make(chan struct{})
-	if w.timeout > 0 {
-		w.timer = time.AfterFunc(w.timeout-time.Since(w.began), w.stop)
+// Gone implements txn.Waiter.
+func (w *waiter) Gone() <-chan struct{} {
+	if w.gone != nil {
+		return w.gone
 	}
-	c.setWaiting(w)
+	c := w.c
+	c.out.Flush() // the replies to earlier commands
+	w.gone, w.expired, w.ending = make(chan struct{}), make(chan struct{}), make(chan struct{})
+	w.expire = sync.OnceFunc(func() { close(w.expired) })
 	if c.sub != nil {
 		c.sub.turn.Unlock() // messages are written meanwhile
 	}
@@ -97,17 +76,27 @@ func (w *waiter) wait() <-chan struct{} {
 			case <-w.ending:
 			default: // the client has left, or the server is shutting down
 				c.quit.Store(true)
-				w.stop()
+				w.left = true
+				close(w.gone)
 			}
 			return
 		}
 	})
-	return stopped
+	return w.gone
+}
+
+// Expired implements txn.Waiter.
+func (w *waiter) Expired() <-chan struct{} {
+	if w.Gone(); w.timeout > 0 {
+		w.timer = time.AfterFunc(w.timeout-time.Since(w.began), w.expire)
+	}
+	w.c.setWaiting(w)
+	return w.expired
 }
 
 // end returns the connection to its goroutine.
 func (w *waiter) end() {
-	if w.stop == nil {
+	if w.gone == nil {
 		return
 	}
 	c := w.c
@@ -122,7 +111,7 @@ func (w *waiter) end() {
 		c.sub.resume()
 	}
 	c.setWaiting(nil)
-	w.stop, c.timing.blocked = nil, time.Since(w.began)
+	w.gone, c.timing.blocked = nil, time.Since(w.began)
 }
 
 func (c *conn) setWaiting(w *waiter) {
@@ -138,7 +127,7 @@ func (c *conn) stopWaiting(reason error) bool {
 	defer c.mu.Unlock()
 	if c.waiting != nil {
 		c.waiting.reason = reason
-		c.waiting.stop()
+		c.waiting.expire()
 	}
 	return c.waiting != nil
 }

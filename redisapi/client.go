@@ -1,18 +1,23 @@
 package redisapi
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // What clients say of themselves, and may know of each other.
 
 func clientID(c *conn, _ [][]byte) error {
+	c.subscriber() // another connection may redirect its invalidations here
 	c.out.Int(c.about.id)
 	return nil
 }
@@ -74,15 +79,15 @@ func parseClients(words [][]byte) (chosen func(*conn) bool, err error) {
 		}
 		return nil, resp.Error("ERR Unknown client type '" + string(words[1]) + "'")
 	case option == "ID" && len(words) > 1:
-		var ids []int64
+		ids := map[int64]bool{}
 		for _, word := range words[1:] {
 			id, err := command.ParseInt(word)
 			if err != nil {
 				return nil, resp.Error("ERR Invalid client ID")
 			}
-			ids = append(ids, id)
+			ids[id] = true
 		}
-		return func(c *conn) bool { return slices.Contains(ids, c.about.id) }, nil
+		return func(c *conn) bool { return ids[c.about.id] }, nil
 	}
 	return nil, command.ErrSyntax
 }
@@ -94,21 +99,23 @@ func (c *conn) subscribes() bool {
 	return c.about.subscriptions != [kinds]int{}
 }
 
-// clientList is CLIENT LIST [TYPE type | ID id...], of the connections of this node.
+// clientList is CLIENT LIST [TYPE type | ID id...], for all nodes.
 func clientList(c *conn, args [][]byte) error {
-	chosen, err := parseClients(args[2:])
-	if err != nil {
+	if _, err := parseClients(args[2:]); err != nil {
 		return err
 	}
-	all := c.s.clientsWhere(chosen)
-	slices.SortFunc(all, func(a, b *conn) int { return int(a.about.id - b.about.id) })
-	var list strings.Builder
-	for _, other := range all {
-		list.WriteString(other.info())
+	lines, err := c.s.service.Roster.List(c.ctx, roster.Query{Verb: roster.Clients, Args: args[2:]}, c.holdForCommand)
+	if err != nil {
+		return command.Rejection(err)
 	}
-	c.out.Verbatim(list.String())
+	slices.SortFunc(lines, bytes.Compare) // by ID
+	c.out.Verbatim(string(bytes.Join(lines, nil)))
 	return nil
 }
+
+// firstClientID returns a random start for a node's consecutive IDs, so that nodes need not agree on
+// ranges. All IDs have 16 digits, and are exact as doubles.
+func firstClientID() int64 { return 1e15 + rand.Int64N(7e15) }
 
 // info returns the line of a connection in CLIENT LIST.
 func (c *conn) info() string {
@@ -118,14 +125,17 @@ func (c *conn) info() string {
 	if a.resp3 {
 		resp = 3
 	}
-	flags := "N"
+	flags := ""
 	if c.waiting != nil {
 		flags = "b"
 	} else if a.subscriptions != [kinds]int{} {
 		flags = "P"
 	}
+	if a.tracking {
+		flags += "t"
+	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d cmd=%s user=default lib-name=%s lib-ver=%s resp=%d\n",
-		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()), flags, a.db,
+		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()), cmp.Or(flags, "N"), a.db,
 		a.subscriptions[channels], a.subscriptions[patterns], a.subscriptions[shards], a.last, a.lib, a.version, resp)
 }
 

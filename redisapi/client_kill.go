@@ -5,9 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 const errUnblocked = resp.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
@@ -23,36 +24,51 @@ func (s *Server) clientsWhere(filters ...func(*conn) bool) (found []*conn) {
 	return found
 }
 
-// clientUnblock is CLIENT UNBLOCK id [TIMEOUT | ERROR].
+// clientUnblock is CLIENT UNBLOCK id [TIMEOUT | ERROR], for a connection to any node.
 func clientUnblock(c *conn, args [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	var reason error
-	switch {
-	case len(args) > 4:
-		return command.ArityError("client|unblock")
-	case len(args) == 3, strings.EqualFold(string(args[3]), "timeout"):
-	case strings.EqualFold(string(args[3]), "error"):
-		reason = errUnblocked
-	default:
-		return resp.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-	}
-	id, err := command.ParseInt(args[2])
-	if err != nil {
+	if _, _, err := parseUnblock(args[2:]); err != nil {
 		return err
 	}
-	unblocked := int64(0)
-	for _, other := range c.s.clientsWhere(func(other *conn) bool { return other.about.id == id }) {
-		if other.stopWaiting(reason) {
+	unblocked, err := c.countEverywhere(roster.Unblock, args[2:])
+	if err == nil {
+		c.out.Int(unblocked)
+	}
+	return err
+}
+
+func parseUnblock(args [][]byte) (id int64, withError bool, err error) {
+	switch {
+	case len(args) == 0, len(args) > 2:
+		return 0, false, command.ArityError("client|unblock")
+	case len(args) == 1, strings.EqualFold(string(args[1]), "timeout"):
+	case strings.EqualFold(string(args[1]), "error"):
+		withError = true
+	default:
+		return 0, false, resp.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+	}
+	id, err = command.ParseInt(args[0])
+	return id, withError, err
+}
+
+// unblock is this node's part of CLIENT UNBLOCK.
+func (s *Server) unblock(args [][]byte) (unblocked int) {
+	var reason error
+	id, withError, err := parseUnblock(args)
+	if withError {
+		reason = errUnblocked
+	}
+	for _, c := range s.clientsWhere(func(c *conn) bool { return err == nil && c.about.id == id }) {
+		if c.stopWaiting(reason) {
 			unblocked++
 		}
 	}
-	c.out.Int(unblocked)
-	return nil
+	return unblocked
 }
 
-// clientKill is CLIENT KILL address, or CLIENT KILL filter value [filter value...].
+// clientKill is CLIENT KILL address, or CLIENT KILL filter value [filter value...], for all nodes.
 func clientKill(c *conn, args [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
@@ -61,18 +77,15 @@ func clientKill(c *conn, args [][]byte) error {
 	if byAddress {
 		options = [][]byte{[]byte("addr"), args[2], []byte("skipme"), []byte("no")}
 	}
-	filters, err := c.parseKillFilters(options)
-	if err != nil {
+	if _, err := parseKillFilters(options, c.about.id); err != nil {
 		return err
 	}
-	victims := c.s.clientsWhere(filters...)
-	for _, victim := range victims {
-		victim.disconnect()
-	}
-	switch {
+	switch killed, err := c.countEverywhere(roster.Kill, options); {
+	case err != nil:
+		return err
 	case !byAddress:
-		c.out.Int(int64(len(victims)))
-	case len(victims) == 0:
+		c.out.Int(killed)
+	case killed == 0:
 		return resp.Error("ERR No such client")
 	default:
 		c.out.OK()
@@ -80,7 +93,20 @@ func clientKill(c *conn, args [][]byte) error {
 	return nil
 }
 
-func (c *conn) parseKillFilters(options [][]byte) (filters []func(*conn) bool, err error) {
+// kill is this node's part of CLIENT KILL.
+func (s *Server) kill(options [][]byte, caller int64) int {
+	filters, err := parseKillFilters(options, caller)
+	if err != nil {
+		return 0
+	}
+	victims := s.clientsWhere(filters...)
+	for _, victim := range victims {
+		victim.disconnect()
+	}
+	return len(victims)
+}
+
+func parseKillFilters(options [][]byte, caller int64) (filters []func(*conn) bool, err error) {
 	if len(options)%2 != 0 {
 		return nil, command.ErrSyntax
 	}
@@ -113,7 +139,7 @@ func (c *conn) parseKillFilters(options [][]byte) (filters []func(*conn) bool, e
 		}
 		filters = append(filters, filter)
 	}
-	return append(filters, func(other *conn) bool { return other != c || !skipMe }), nil
+	return append(filters, func(other *conn) bool { return other.about.id != caller || !skipMe }), nil
 }
 
 // disconnect closes the connection after the reply to its current command, so an element that is

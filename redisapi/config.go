@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/glob"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	"github.com/thunderdb/thunderdb/internal/resp"
-	keywatch "github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // eviction returns maxmemory_policy and evicted_keys.
@@ -34,11 +34,12 @@ func (s *Server) settings() []setting {
 	return []setting{
 		{"appendonly", "no"},
 		{"databases", strconv.Itoa(namespace.Databases)},
+		{latencySetting, fmt.Sprint(s.stats.latency.threshold.Load())},
 		{"maxclients", strconv.Itoa(s.cfg.Connections)},
 		{"maxmemory", fmt.Sprint(maxMemory)},
 		{"maxmemory-policy", policy},
-		{notifySetting, string(*s.notifier.flags.Load())},
-		{"proto-max-bulk-len", strconv.Itoa(s.cfg.Value)},
+		{notifySetting, s.notifier.flags.Load().String()},
+		{"proto-max-bulk-len", strconv.Itoa(s.service.MaxValue())},
 		{"save", ""},
 		{"slowlog-log-slower-than", fmt.Sprint(s.slowLog.micros.Load())},
 		{"slowlog-max-len", fmt.Sprint(s.slowLog.maxLen.Load())},
@@ -55,7 +56,7 @@ func configGet(c *conn, args [][]byte) error {
 	c.out.Map(len(found))
 	for _, s := range found {
 		if s.name == notifySetting {
-			s.value = string(c.s.notifier.setting(c.ctx))
+			s.value = c.s.notifier.setting(c.ctx).String()
 		}
 		c.out.String(s.name)
 		c.out.String(s.value)
@@ -72,20 +73,22 @@ func configSet(c *conn, args [][]byte) error {
 		return command.ArityError("config|set")
 	}
 	changes := map[*atomic.Int64]int64{}
-	var notify *keywatch.NotifyFlags
+	var events *notify.Flags
 	for pair := range slices.Chunk(args[2:], 2) {
 		var target *atomic.Int64
 		var low, high int64
 		switch strings.ToLower(string(pair[0])) {
 		case notifySetting:
-			flags, err := keywatch.ParseNotifyFlags(string(pair[1]))
+			flags, err := notify.ParseFlags(string(pair[1]))
 			if err != nil {
 				return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s': %v", notifySetting, err))
 			}
-			notify = &flags
+			events = &flags
 			continue
 		case "slowlog-log-slower-than":
 			target, low, high = &c.s.slowLog.micros, -1, math.MaxInt64
+		case latencySetting:
+			target, low, high = &c.s.stats.latency.threshold, 0, math.MaxInt64
 		case "slowlog-max-len":
 			target, low, high = &c.s.slowLog.maxLen, 0, maxSlowLen
 		default:
@@ -97,8 +100,8 @@ func configSet(c *conn, args [][]byte) error {
 		}
 		changes[target] = n
 	}
-	if notify != nil {
-		if err := c.s.notifier.set(c.ctx, *notify); err != nil {
+	if events != nil {
+		if err := c.s.notifier.set(c.ctx, *events); err != nil {
 			return resp.Error(fmt.Sprintf("ERR CONFIG SET failed: '%s': %v", notifySetting, err))
 		}
 	}

@@ -4,29 +4,27 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // conn is a client's connection, served by one goroutine.
 type conn struct {
 	*httpconn.Conn
 	s       *Server
-	ctx     context.Context // of all requests to the node
+	ctx     context.Context
 	in      resp.Reader
 	out     resp.Writer
-	planner *command.Planner
+	session *service.Session
 
 	batch    batch
-	fetch    fetch
 	exchange exchange
 	overflow overflow
 	timing   timing
@@ -34,12 +32,15 @@ type conn struct {
 
 	tx        *transaction // nil outside of MULTI
 	replaying bool         // EXEC is running its commands, which must not block
-	watches   map[string]watched
-	pin       pin
-	sub       *subscriber // nil before the first subscription
+	discovery discovery
+	sub       *subscriber                // nil until it can receive messages
+	receiver  atomic.Pointer[subscriber] // sub, for other goroutines
+	tracked   *tracked                   // nil while tracking is off
 
-	repliesOff, skipReply bool        // set by CLIENT REPLY
-	quit                  atomic.Bool // start no more commands
+	repliesOff, skipReply bool         // set by CLIENT REPLY
+	quit                  atomic.Bool  // start no more commands
+	evicted               atomic.Bool  // it is closing because of the connection limit
+	idleSince             atomic.Int64 // in Unix nanoseconds; 0 until it waits for the next command
 
 	mu      sync.Mutex // guards what follows; the serving goroutine reads without it
 	about   about
@@ -55,17 +56,18 @@ type about struct {
 	last               string // command
 	since, active      time.Time
 	db                 namespace.ID
-	resp3              bool
+	resp3, tracking    bool
 	subscriptions      [kinds]int
 }
 
 func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
 	c := &conn{Conn: from, s: s, ctx: ctx, in: resp.NewReader(s.limits, small)}
 	c.room.Conn, c.out.Send = from, c.send
-	c.planner = command.NewPlanner(s.cfg.Now, c.reserve)
+	c.session = s.service.Open(ctx, &c.room, nil)
+	c.session.AfterCall = c.afterCall
 	c.admit("")
 	now := time.Now()
-	c.about = about{id: s.lastID.Add(1), since: now, active: now}
+	c.about = about{id: s.idBase + s.lastID.Add(1), since: now, active: now}
 	return c
 }
 
@@ -83,9 +85,9 @@ func (c *conn) serve() {
 		c.rejectDiscarded()
 		args, err := c.in.Next()
 		switch {
-		case len(args) > 0 || errors.Is(err, resp.ErrTooLarge):
-			c.exchange.commands++
-			c.receive(args, err)
+		case len(args) > 0 || resp.Skipped(err):
+			c.idleSince.Store(0)
+			c.receive(c.parse(args, err))
 		case err != nil:
 			c.closeWith(err)
 		case c.catchUp() && c.fill() != nil:
@@ -97,15 +99,21 @@ func (c *conn) serve() {
 }
 
 func (c *conn) cleanUp() {
-	c.clearWatches()
+	c.session.Unwatch()
 	if p := recover(); p != nil {
-		c.logPanic(p)
+		c.session.LogPanic(p)
+	}
+	if c.evicted.Load() {
+		_ = c.send([]byte(tooManyClients)) // it closes either way
+		c.evicted.Store(false)
 	}
 	_ = c.Close()
+	c.stopTracking()
 	if c.sub != nil {
 		c.sub.end()
 	}
-	_ = c.hold(0) // releasing cannot fail
+	c.session.Close()
+	c.s.memory.Free(&c.room)
 }
 
 // closeWith sends a last error and stops serving.
@@ -117,19 +125,41 @@ func (c *conn) closeWith(err error) {
 	c.quit.Store(true)
 }
 
-// receive handles one request, or the error that it was skipped with.
-func (c *conn) receive(args [][]byte, err error) {
-	if c.overflow.active {
-		c.overflow.discarded++
-		return
-	}
-	var r *row
+// request is a command as it was received.
+type request struct {
+	row     *row
+	args    [][]byte
+	err     error // why it cannot run
+	skipped bool  // the reader has dropped it
+}
+
+// parse takes a request, or the error that it was skipped with.
+func (c *conn) parse(args [][]byte, err error) request {
+	c.exchange.commands++
+	req := request{args: args, err: err, skipped: err != nil}
 	if err == nil {
-		r, err = c.s.commands.Find(args)
+		req.row, req.err = c.s.commands.Find(args)
 	}
-	if err == nil && r.data != nil && !c.in.Unauthenticated {
-		err = r.data.Admit(c.s.node, args)
+	if req.err == nil && req.row.data != nil && !c.in.Unauthenticated {
+		req.err = c.s.service.Admit(req.row.data, args)
 	}
+	return req
+}
+
+func (c *conn) receive(req request) {
+	switch {
+	case c.overflow.active:
+		c.overflow.discarded++
+	case c.mayStartSequence(&req):
+		c.runPipeline(req)
+	default:
+		c.handle(&req)
+	}
+}
+
+func (c *conn) handle(req *request) {
+	r, args, err := req.row, req.args, req.err
+	c.exchange.watchFailed = c.exchange.watchFailed || req.skipped && c.tx == nil // it may have been a WATCH
 	switch {
 	case c.tx != nil && (err != nil || r.flags&notQueued == 0):
 		c.queue(r, args, err)
@@ -144,12 +174,15 @@ func (c *conn) receive(args [][]byte, err error) {
 
 // dispatch runs a command, or adds it to the batch.
 func (c *conn) dispatch(r *row, args [][]byte) {
+	if c.tracked != nil {
+		c.noteReads(r, args)
+	}
 	switch {
 	case c.in.Unauthenticated && r.flags&noAuth == 0:
 		c.reject(errNoAuth)
 	case r.flags&whileSubscribed == 0 && c.listens():
 		c.reject(errListens(r.Name))
-	case r.run == nil, r.data != nil && !c.needsExecutor(r.data, args):
+	case r.run == nil, r.data != nil && c.session.Route(&service.Job{Data: r.data, Args: args, MayBlock: !c.replaying}) == service.PerKey:
 		c.enqueue(r, args)
 	default:
 		c.barrier()
@@ -161,11 +194,14 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 // runAlone runs a command that cannot be batched.
 func (c *conn) runAlone(r *row, args [][]byte) {
 	began := c.begin(r.Name)
+	if c.tracked != nil && (r.script != nil || r.Name == "exec") {
+		defer c.trace(r, args)()
+	}
 	err := c.weigh(args)
 	if err == nil {
 		before := c.exchange.sent + c.out.Buffered()
-		err = c.guard(func() error { return r.run(c, args) })
-		if errors.Is(err, errInternal) && c.exchange.sent+c.out.Buffered() != before {
+		err = c.session.Guard(func() error { return r.run(c, args) })
+		if errors.Is(err, service.ErrInternal) && c.exchange.sent+c.out.Buffered() != before {
 			c.quit.Store(true) // half a reply cannot be taken back
 		}
 	}
@@ -184,24 +220,6 @@ func (c *conn) runAlone(r *row, args [][]byte) {
 
 // beginReply applies CLIENT REPLY to the next reply.
 func (c *conn) beginReply() { c.out.Mute, c.skipReply = c.repliesOff || c.skipReply, false }
-
-// errInternal is not a resp.Error, so a write that fails with it has an unknown outcome.
-var errInternal = errors.New("ERR internal error; see the node's log")
-
-// guard turns a panic in f into errInternal, so that it fails only the current request.
-func (c *conn) guard(f func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			c.logPanic(p)
-			err = errInternal
-		}
-	}()
-	return f()
-}
-
-func (c *conn) logPanic(p any) {
-	c.s.logger.Error("command panicked", "client", c.RemoteAddr(), "panic", p, "stack", string(debug.Stack()))
-}
 
 // isBrowser reports whether a line starts like HTTP or TLS. A web page must not be able to smuggle
 // commands in a request body or a TLS session ticket.

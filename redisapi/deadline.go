@@ -1,10 +1,10 @@
 package redisapi
 
 import (
+	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
 // Each request to the node gets the full timeout, however long its command waited behind earlier
@@ -16,7 +16,6 @@ const stallThreshold = time.Second
 
 type timing struct {
 	served  time.Time     // when the connection last made progress
-	arrival time.Time     // what the next write's timeout counts from; zero means its start
 	expired bool          // the input is too old for any write
 	blocked time.Duration // of the current command
 	silence time.Duration // spent on commands since replies were last sent
@@ -28,13 +27,14 @@ func (c *conn) begin(name string) time.Time {
 	c.mu.Lock()
 	c.about.last, c.about.active = name, now
 	c.mu.Unlock()
+	c.trackPending()
 	return now
 }
 
 // progress records that the connection is being served, and returns the time.
 func (c *conn) progress() time.Time {
 	now, t := time.Now(), &c.timing
-	if t.arrival = (time.Time{}); t.expired || now.Sub(t.served) >= stallThreshold {
+	if c.session.Arrival = (time.Time{}); t.expired || now.Sub(t.served) >= stallThreshold {
 		c.checkAge()
 	}
 	t.served = now
@@ -53,28 +53,17 @@ func (c *conn) end(began time.Time) time.Duration {
 func (c *conn) checkAge() {
 	t := &c.timing
 	if c.repliesOff { // closing the connection is then no sign of giving up
-		t.arrival = time.Now().Add(-socket.Of(c.Conn.Conn).Waited)
+		c.session.Arrival = time.Now().Add(-socket.Of(c.Conn.Conn).Waited)
 	} else {
-		t.arrival = c.Arrival(c.s.timeout / 100)
+		c.session.Arrival = c.Arrival(c.s.service.Timeout / 100)
 	}
-	t.expired = time.Since(t.arrival) >= c.s.timeout
+	t.expired = time.Since(c.session.Arrival) >= c.s.service.Timeout
 }
 
-// deadline returns the context for one request to the node. The caller passes it to release.
-func (c *conn) deadline(writes bool) *httpconn.Timeout {
-	var from time.Time
-	if writes {
-		from = c.timing.arrival
-	}
-	return httpconn.NewTimeout(c.ctx, from, c.s.timeout)
-}
-
-// release ends a context from deadline. A request that overran it by far shows that the process was
-// paused.
-func (c *conn) release(ctx *httpconn.Timeout) {
-	ctx.End()
+// afterCall follows each call to the node. One that overran its deadline by far shows that the process was paused.
+func (c *conn) afterCall(ctx context.Context) {
 	if !c.timing.expired {
-		c.timing.arrival = time.Time{}
+		c.session.Arrival = time.Time{}
 	}
 	if time.Since(c.timing.served) < stallThreshold {
 		return

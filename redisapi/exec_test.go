@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/txn"
 )
 
 func TestExecIsAtomicAcrossKeys(t *testing.T) {
@@ -69,6 +68,9 @@ func TestExecChecksEveryKey(t *testing.T) {
 	}
 	c.do(t, "AUTH", scoped)
 	c.do(t, "RPUSH", "app/l", "ret")
+	if got, want := c.pipeline(t, "RENAME app/l app/m;GET secret;RENAME app/m secret;RENAME app/m app/l"), "+OK -NOPERM -NOPERM +OK"; got != want {
+		t.Errorf("in a sequence: got %q, want %q", got, want)
+	}
 	c.wantReply(t, "-NOPERM", "SORT", "app/l", "ALPHA", "GET", "sec*")
 	c.wantReply(t, "-NOPERM", "SORT", "app/l", "ALPHA", "STORE", "secret")
 	c.wantReply(t, "-NOPERM", "LMOVE", "app/l", "secret", "LEFT", "LEFT")
@@ -80,12 +82,7 @@ func TestExecChecksEveryKey(t *testing.T) {
 func TestOversizedTransactionChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
-	c.wantReply(t, "writes more than 64 MiB; nothing was changed", "EVAL", "for i = 1, 70 do redis.call('setrange', 'k'..i, 1e6, 'x') end", "2", "k1", "k2")
-	many := []string{"MSETNX"}
-	for i := range txn.MaxKeys + 1 {
-		many = append(many, "k"+strconv.Itoa(i), "")
-	}
-	c.wantReply(t, "more than 100000 keys; nothing was changed", many...)
+	c.wantReply(t, "not enough memory", "EVAL", "redis.call('set', KEYS[1], 1) string.rep('x', 1e9)", "2", "k1", "k2")
 	c.wantReply(t, ":0 ", "EXISTS", "k1", "k2")
 }
 

@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -46,6 +47,8 @@ func newFake(t testing.TB) *fake {
 	}
 	return &fake{functions: Functions(), ring: r, entries: map[string]kv.Entry{}, deleted: map[string]kv.Version{}}
 }
+
+func (*fake) CheckFeature(feature.Level, string) error { return nil }
 
 func (f *fake) Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply {
 	f.mu.Lock()

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
 // grantAge is how long a connection may go on after its token was taken away.
@@ -20,7 +20,7 @@ func (c *conn) admit(token string) {
 	grant := c.s.authorize(token)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.token, c.grant, c.in.Unauthenticated = token, grant, grant == nil
+	c.token, c.grant, c.session.Grant, c.in.Unauthenticated = token, grant, grant, grant == nil
 }
 
 // expel ends connections whose tokens give something else than they did, until ctx ends. Clients

@@ -3,7 +3,6 @@ package redisapi
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"runtime"
 	"slices"
@@ -11,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // What clients ask of the server itself before they work, or to show it to somebody.
@@ -55,10 +54,10 @@ func sections() []section {
 	return []section{
 		{"Server", func(c *conn) []string {
 			up := int(time.Since(c.s.started).Seconds())
-			_, port, _ := net.SplitHostPort(c.LocalAddr().String())
 			return []string{
 				"redis_version:" + protocolVersion, "server_name:thunderdb", "thunderdb_version:" + c.s.cfg.Software, "redis_mode:standalone",
-				"os:" + runtime.GOOS, "arch_bits:" + strconv.Itoa(strconv.IntSize), fmt.Sprint("process_id:", os.Getpid()), "tcp_port:" + port,
+				"os:" + runtime.GOOS, "arch_bits:" + strconv.Itoa(strconv.IntSize), fmt.Sprint("process_id:", os.Getpid()), fmt.Sprint("tcp_port:", c.s.port.Load()),
+				"run_id:" + processID(), fmt.Sprint("server_time_usec:", c.s.cfg.Now().UnixMicro()),
 				fmt.Sprint("uptime_in_seconds:", up), fmt.Sprint("uptime_in_days:", up/86_400),
 			}
 		}},
@@ -67,9 +66,10 @@ func sections() []section {
 			for range c.s.conns.All() {
 				count++
 			}
-			waiting := c.s.transactions.Stats()
+			waiting := c.s.service.Transactions.Stats()
 			return []string{fmt.Sprint("connected_clients:", count), fmt.Sprint("maxclients:", c.s.cfg.Connections),
-				fmt.Sprint("blocked_clients:", waiting.Blocked), fmt.Sprint("total_blocking_keys:", waiting.BlockedKeys)}
+				fmt.Sprint("blocked_clients:", waiting.Blocked), fmt.Sprint("total_blocking_keys:", waiting.BlockedKeys),
+				fmt.Sprint("tracking_clients:", c.s.tracker.Stats().Clients)}
 		}},
 		{"Memory", infoMemory},
 		{"Persistence", func(c *conn) []string {
@@ -79,22 +79,37 @@ func sections() []section {
 			return []string{"loading:0"}
 		}},
 		{"Stats", infoStats},
-		{"Replication", func(*conn) []string { return []string{"role:master", "connected_slaves:0"} }},
+		{"Replication", infoReplication},
+		{"CPU", infoCPU},
+		{"Modules", func(*conn) []string { return nil }},
 		{"Commandstats", infoCommandStats},
 		{"Errorstats", infoErrorStats},
 		{"Cluster", func(*conn) []string { return []string{"cluster_enabled:0"} }},
-		{"Keyspace", infoKeyspace},
+		{"Sentinel", infoSentinel},
+		{"Keyspace", func(c *conn) []string {
+			if c.grant.CheckAllKeys() != nil {
+				return nil
+			}
+			return infoKeyspace(c)
+		}},
 	}
 }
 
 // info is INFO [section...].
 func info(c *conn, args [][]byte) error {
+	c.out.Verbatim(infoText(c, args[1:]))
+	return nil
+}
+
+// infoText also serves scripts, so the sections may use only the server, context and grant of c.
+func infoText(c *conn, names [][]byte) string {
 	var text strings.Builder
 	for _, s := range sections() {
-		byDefault := s.name != "Commandstats"
-		wanted := len(args) == 1 && byDefault || slices.ContainsFunc(args[1:], func(arg []byte) bool {
+		inAll := s.name != "Sentinel" // with it, monitoring tools would take the node for a mere Sentinel
+		byDefault := inAll && s.name != "Commandstats"
+		wanted := len(names) == 0 && byDefault || slices.ContainsFunc(names, func(arg []byte) bool {
 			word := strings.ToLower(string(arg))
-			return word == strings.ToLower(s.name) || word == "all" || word == "default" && byDefault || word == "everything"
+			return word == strings.ToLower(s.name) || word == "default" && byDefault || (word == "all" || word == "everything") && inAll
 		})
 		if !wanted {
 			continue
@@ -107,13 +122,12 @@ func info(c *conn, args [][]byte) error {
 			text.WriteString(line + "\r\n")
 		}
 	}
-	c.out.Verbatim(text.String())
-	return nil
+	return text.String()
 }
 
 // keysAbout returns how many keys the cluster has, where all their copies are there.
 func (c *conn) keysAbout() int64 {
-	ctx, cancel := context.WithTimeout(c.ctx, c.s.timeout)
+	ctx, cancel := context.WithTimeout(c.ctx, c.s.service.Timeout)
 	defer cancel()
 	status, err := c.s.node.Status(ctx)
 	r := c.s.node.Ring()

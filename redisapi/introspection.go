@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/glob"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // What COMMAND answers comes from the table.
@@ -179,6 +179,11 @@ func commandGetKeys(c *conn, args [][]byte) error {
 		return resp.Error("ERR The command has no key arguments")
 	}
 	found := slices.Collect(r.Keys.Of(args[2:]))
+	if r.data != nil {
+		if _, store := r.data.SortKeys(args[2:]); store != nil {
+			found = append(found, store)
+		}
+	}
 	c.out.Array(len(found))
 	for _, key := range found {
 		c.out.Bulk(key)

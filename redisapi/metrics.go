@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // metrics tell what a server does. No label ever holds a key, or a word of a client.
@@ -43,10 +43,18 @@ type tally struct {
 }
 
 // callCounts is a line of INFO commandstats.
-type callCounts struct{ calls, nanoseconds, denied, failed uint64 }
+type callCounts struct {
+	calls, nanoseconds, denied, failed uint64
+	took                               [buckets + 1]uint64
+}
 
 func (t *tally) counts() callCounts {
-	return callCounts{t.calls(), t.nanoseconds.Load(), t.denied.Load(), t.failed.Load()}
+	n := callCounts{nanoseconds: t.nanoseconds.Load(), denied: t.denied.Load(), failed: t.failed.Load()}
+	for i := range t.took {
+		n.took[i] = t.took[i].Load()
+		n.calls += n.took[i]
+	}
+	return n
 }
 
 func (t *tally) sinceReset() callCounts {
@@ -54,20 +62,17 @@ func (t *tally) sinceReset() callCounts {
 	if old == nil {
 		return now
 	}
-	return callCounts{now.calls - old.calls, now.nanoseconds - old.nanoseconds, now.denied - old.denied, now.failed - old.failed}
-}
-
-func (t *tally) calls() (n uint64) {
-	for i := range t.took {
-		n += t.took[i].Load()
+	for i := range now.took {
+		now.took[i] -= old.took[i]
 	}
-	return n
+	return callCounts{now.calls - old.calls, now.nanoseconds - old.nanoseconds, now.denied - old.denied, now.failed - old.failed, now.took}
 }
 
 // count records a command that was answered.
 func (s *Server) count(r *row, took time.Duration, err error) {
 	r.tally.took[min(buckets, bits.Len64(uint64(took)>>shortest))].Add(1)
 	r.tally.nanoseconds.Add(uint64(took))
+	s.stats.latency.observe(took)
 	if err == nil {
 		return
 	}

@@ -10,47 +10,48 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/glob"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	keywatch "github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	keywatch "github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
 	notifySetting = "notify-keyspace-events"
-	notifyRefresh = time.Second // how soon other nodes follow a CONFIG SET
+	notifyPrefix  = "__key"     // of all channels of notifications
+	notifyRefresh = time.Second // how soon a node follows a CONFIG SET that it has missed
 	notifyTimeout = 4 * time.Second
-	// notifyMaxAge keeps the repair of an old write from being announced again.
-	notifyMaxAge = 30 * time.Second
-	// notifyBackdate is how much older than a subscription the version of a later write can be.
-	notifyBackdate = 3 * time.Second
 )
 
 // notifyKey holds the cluster's setting, once CONFIG SET has been used.
 func notifyKey() []byte { return namespace.Internal.Key([]byte("config/" + notifySetting)) }
 
-// notifier publishes keyspace notifications to this node's subscribers. It watches a database only
-// while a subscription can match its channels.
+// notifier publishes keyspace notifications to this node's subscribers. It asks for events only while a
+// subscription can match their channels.
 type notifier struct {
 	s     *Server
 	hub   *keywatch.Hub // nil if the node has none
-	flags atomic.Pointer[keywatch.NotifyFlags]
+	flags atomic.Pointer[notify.Flags]
 	syncs chan chan struct{} // see sync
 
+	// Of the watches in compat.go:
 	stops   [namespace.Databases]context.CancelFunc // only run uses them
 	failed  [namespace.Databases]atomic.Bool
 	running sync.WaitGroup
 }
 
 // setting returns the flags, from the cluster if possible.
-func (n *notifier) setting(ctx context.Context) keywatch.NotifyFlags {
-	if n.hub != nil && feature.Check(n.s.node, feature.Watch, notifySetting) == nil {
+func (n *notifier) setting(ctx context.Context) notify.Flags {
+	if n.hub != nil && n.s.service.CheckFeature(feature.Watch, notifySetting) == nil {
 		ctx, cancel := context.WithTimeout(ctx, notifyRefresh)
 		defer cancel()
+		before := n.flags.Load() // a CONFIG SET during the read is newer
 		if reply := n.s.node.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: notifyKey()}}, nil); reply.Err == nil {
-			if flags, err := keywatch.ParseNotifyFlags(string(reply.Entry.Value)); err == nil {
-				n.flags.Store(&flags)
+			if flags, err := notify.ParseFlags(string(reply.Entry.Value)); err == nil {
+				n.flags.CompareAndSwap(before, &flags)
 			}
 		}
 	}
@@ -58,24 +59,26 @@ func (n *notifier) setting(ctx context.Context) keywatch.NotifyFlags {
 }
 
 // set stores the flags for all nodes.
-func (n *notifier) set(ctx context.Context, flags keywatch.NotifyFlags) error {
+func (n *notifier) set(ctx context.Context, flags notify.Flags) error {
 	if n.hub == nil {
 		return errors.New("this node does not serve watches")
 	}
-	if err := feature.Check(n.s.node, feature.Watch, notifySetting); err != nil {
+	if err := n.s.service.CheckFeature(feature.Watch, notifySetting); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := n.s.node.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: notifyKey(), Value: []byte(flags)}}, nil).Err; err != nil {
+	if err := n.s.node.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: notifyKey(), Value: []byte(flags.String())}}, nil).Err; err != nil {
 		return err
 	}
-	n.flags.Store(&flags)
+	if n.flags.Store(&flags); n.s.service.Notifications != nil && n.s.service.CheckFeature(feature.Notifications, notifySetting) == nil {
+		n.s.service.Notifications.Configure(flags)
+	}
 	n.sync(ctx)
 	return nil
 }
 
-// sync waits until the watches match the subscriptions, so that a client is notified of its next write.
+// sync waits until the members know of the subscriptions, so that a client is notified of its next write.
 func (n *notifier) sync(ctx context.Context) {
 	if n.hub == nil {
 		return
@@ -121,7 +124,7 @@ func notifiedDatabases(k kind, name []byte) (databases uint) {
 	overlaps := func(head string) bool {
 		return bytes.HasPrefix(name, []byte(head)) || k == patterns && strings.HasPrefix(head, string(name))
 	}
-	if k == shards || !overlaps("__key") {
+	if k == shards || !overlaps(notifyPrefix) {
 		return 0
 	}
 	for db := range namespace.Databases {
@@ -132,67 +135,94 @@ func notifiedDatabases(k kind, name []byte) (databases uint) {
 	return databases
 }
 
-// update starts and stops watches.
+// mayBeNotified reports whether a client may subscribe to a channel or pattern outside its prefix,
+// because it can match notifications of the client's keys. Deliveries on such channels are filtered:
+// notifications by key, and published messages by channel.
+func mayBeNotified(g *auth.Grant, k kind, name []byte) bool {
+	if g.Check(auth.Read) != nil || !bytes.HasPrefix(name, []byte(notifyPrefix)) || notifiedDatabases(k, name) == 0 {
+		return false
+	}
+	if k == patterns {
+		name = glob.Prefix(name)
+	}
+	head, key, _ := bytes.Cut(name, []byte(":"))
+	return !bytes.HasPrefix(head, []byte("__keyspace@")) || g.CheckKey(key) == nil || k == patterns && bytes.HasPrefix(g.Prefix, key)
+}
+
+// grant returns what the subscriber may do, or nil.
+func (who *subscriber) grant() *auth.Grant {
+	who.c.mu.Lock()
+	defer who.c.mu.Unlock()
+	return who.c.grant
+}
+
+// update tells the other members which events this node's subscribers can receive.
 func (n *notifier) update(ctx context.Context) {
+	var classes notify.Flags
 	databases := n.s.subscribers.databases()
-	if databases != 0 && !n.setting(ctx).Active() {
+	if databases != 0 {
+		classes = n.setting(ctx).Classes()
+	}
+	if classes == 0 {
 		databases = 0
 	}
-	for db, stop := range n.stops {
-		wanted := databases&(1<<db) != 0
-		if failed := n.failed[db].Swap(false); stop != nil && (!wanted || failed) {
-			stop()
-			n.stops[db] = nil
-		}
-		if !wanted || n.stops[db] != nil {
-			continue
-		}
-		began := n.s.cfg.Now()
-		watcher, err := n.hub.Watch(ctx, keywatch.Options{Scope: keywatch.Scope{DB: namespace.ID(db), Prefix: true}, Lossy: true})
-		if err != nil {
-			n.s.logger.Debug("cannot start keyspace notifications; retrying", "db", db, "error", err)
-			continue
-		}
-		ctx, stop := context.WithCancel(ctx)
-		n.stops[db] = stop
-		n.running.Go(func() { n.forward(ctx, watcher, began) })
+	if bus := n.s.service.Notifications; bus != nil && (classes == 0 || n.s.service.CheckFeature(feature.Notifications, notifySetting) == nil) {
+		n.watch(ctx, 0)
+		bus.Listen(classes, n)
+	} else {
+		n.watch(ctx, databases)
 	}
 }
 
-func (n *notifier) forward(ctx context.Context, watcher *keywatch.Watcher, began time.Time) {
-	defer watcher.Close()
-	for {
-		events, err := watcher.Next(ctx, nil)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			n.failed[watcher.DB].Store(true)
-			return
-		}
-		oldest := max(began.Add(-notifyBackdate).UnixMilli(), n.s.cfg.Now().Add(-notifyMaxAge).UnixMilli())
-		for _, e := range events {
-			// An expired or evicted key keeps its old version.
-			if c := e.Change; c != nil && (c.Version.Wall().UnixMilli() >= oldest || c.Deleted && c.Cause != keywatch.CauseDeleted) {
-				n.publish(watcher.DB, c)
+// Configured implements notify.Listener.
+func (n *notifier) Configured(flags notify.Flags) { n.flags.Store(&flags) }
+
+// Notify implements notify.Listener.
+func (n *notifier) Notify(e notify.Event) {
+	if e.Name != notify.Change {
+		n.publish(e)
+		return
+	}
+	// Redis has no such event, so it only goes to the subscriptions that name it.
+	if flags := *n.flags.Load(); flags&e.Class != 0 && flags&notify.Keyevent != 0 {
+		db, key := namespace.Split(e.Key)
+		n.s.subscribers.deliverNamed(mayRead(key), fmt.Appendf(nil, "__keyevent@%d__:%s", db, e.Name), e.Name, key)
+	}
+}
+
+func (n *notifier) publish(e notify.Event) {
+	flags := *n.flags.Load()
+	db, key := namespace.Split(e.Key)
+	if flags&e.Class != 0 && flags&notify.Keyspace != 0 {
+		n.s.subscribers.deliverIf(mayRead(key), channels, fmt.Appendf(nil, "__keyspace@%d__:%s", db, key), []byte(e.Name))
+	}
+	if flags&e.Class != 0 && flags&notify.Keyevent != 0 {
+		n.s.subscribers.deliverIf(mayRead(key), channels, fmt.Appendf(nil, "__keyevent@%d__:%s", db, e.Name), key)
+	}
+}
+
+func mayRead(key []byte) func(*subscriber) bool {
+	return func(who *subscriber) bool {
+		grant := who.grant()
+		return grant != nil && grant.CheckKey(key) == nil
+	}
+}
+
+// deliverNamed is deliverIf without the patterns that lack a suffix.
+func (s *subscribers) deliverNamed(permitted func(*subscriber) bool, channel []byte, suffix string, message []byte) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	give := func(to map[*subscriber]struct{}, words ...[]byte) {
+		for who := range to {
+			if permitted(who) {
+				who.push(words...)
 			}
 		}
 	}
-}
-
-func (n *notifier) publish(db namespace.ID, c *keywatch.Change) {
-	flags := *n.flags.Load()
-	mayRead := func(who *subscriber) bool {
-		who.c.mu.Lock()
-		defer who.c.mu.Unlock()
-		return who.c.grant != nil && who.c.grant.CheckKey(c.Key) == nil
-	}
-	for class, event := range c.Notifications() {
-		if flags.Has(class) && flags.Has('K') {
-			n.s.subscribers.deliverIf(mayRead, channels, fmt.Appendf(nil, "__keyspace@%d__:%s", db, c.Key), []byte(event))
-		}
-		if flags.Has(class) && flags.Has('E') {
-			n.s.subscribers.deliverIf(mayRead, channels, fmt.Appendf(nil, "__keyevent@%d__:%s", db, event), c.Key)
+	give(s.byName[channels][string(channel)], []byte("message"), channel, message)
+	for pattern, to := range s.byName[patterns] {
+		if strings.HasSuffix(pattern, suffix) && glob.Match([]byte(pattern), channel) {
+			give(to, []byte("pmessage"), []byte(pattern), channel, message)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -87,7 +87,7 @@ func (c *conn) enqueue(r *row, args [][]byte) {
 	b.calls = append(b.calls, call{})
 	next, before := &b.calls[len(b.calls)-1], len(b.ops)
 	next.row, next.args = r, args
-	next.err = c.guard(func() error { return c.plan(next) })
+	next.err = c.session.Guard(func() error { return c.plan(next) })
 	next.ops = len(b.ops) - before
 	if next.err == nil && !b.admit(next, c.s.cfg.StrictOrder) {
 		*next, b.calls, b.ops = call{}, b.calls[:len(b.calls)-1], slices.Delete(b.ops, before, len(b.ops))
@@ -95,7 +95,7 @@ func (c *conn) enqueue(r *row, args [][]byte) {
 		c.enqueue(r, args) // plan again, because a time to live counts from now
 		return
 	}
-	if next.err != nil || before > 0 && b.key != nil && c.planner.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
+	if next.err != nil || before > 0 && b.key != nil && c.session.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
 		b.ops, next.ops = slices.Delete(b.ops, before, len(b.ops)), 0
 	}
 	c.runIfFull()
@@ -107,7 +107,7 @@ func (c *conn) plan(next *call) (err error) {
 		return c.planPublish(next.row, next.args)
 	}
 	if err = c.weigh(next.args); err == nil {
-		err = c.planner.Plan(&next.plan, c.grant, next.row.data, next.args, &c.batch.ops)
+		err = c.session.Plan(&next.plan, next.row.data, next.args, &c.batch.ops)
 	}
 	return err
 }
@@ -160,45 +160,28 @@ func (c *conn) runBatch() {
 	c.rest()
 }
 
-// performBatch runs the batch's operations in parts that fit into memory, and answers each command
-// as soon as its results are complete.
+// performBatch answers each command as soon as its results are complete.
 func (c *conn) performBatch() {
-	var replies []node.Reply // not yet answered
-	held := 0                // bytes of their values
-	var lastErr error        // of the last call with operations
-	unanswered, unsent := c.batch.ops, c.batch.ops
+	c.tracked.holdInvalidations()
+	defer c.tracked.releaseInvalidations()
+	results := c.session.Start(c.batch.ops)
+	var lastErr error // of the last call with operations
 	for i := range c.batch.calls {
 		call := &c.batch.calls[i]
-		for call.ops > len(replies) {
-			part := unsent[:c.part(unsent)]
-			unsent = unsent[len(part):]
-			more, size := c.perform(part, held)
-			if len(part) < call.ops {
-				c.fetch.value = nil // it may hold one of the reply's values
-			}
-			if len(replies) == 0 && len(more) >= call.ops {
-				replies = more
-			} else {
-				replies = append(replies, more...)
-			}
-			held += size
-		}
-		if call.plan.Folded {
+		ops, replies := results.Next(call.ops)
+		c.s.tracker.Wrote(ops, replies)
+		if c.tracked.wrote(ops, replies); call.plan.Folded {
 			call.err = lastErr
 		}
-		if c.answer(call, unanswered[:call.ops], replies[:call.ops]); call.ops > 0 {
+		if c.answer(call, ops, replies); call.ops > 0 {
 			lastErr = call.err
-		}
-		clear(replies[:call.ops]) // frees the values early
-		if unanswered, replies = unanswered[call.ops:], replies[call.ops:]; len(replies) == 0 {
-			held = 0
 		}
 	}
 }
 
 func (c *conn) answer(call *call, ops []kv.Op, replies []node.Reply) {
 	if call.err == nil {
-		call.err = c.guard(func() error { return c.planner.Finish(&call.plan, call.args, ops, replies) })
+		call.err = c.session.Guard(func() error { return c.session.Finish(&call.plan, call.args, ops, replies) })
 	}
 	if call.plan.Access == command.Read && call.err == nil {
 		if call.plan.Folded {

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -121,7 +121,7 @@ func TestEachBatchGetsTheFullTimeout(t *testing.T) {
 func TestOversizedPipelineGetsAnErrorPerCommand(t *testing.T) {
 	t.Parallel()
 	s := New(Config{Memory: budget.New(8 << 20)}, newFake(t), hclog.NewNullLogger())
-	s.timeout = 200 * time.Millisecond
+	s.service.Timeout = 200 * time.Millisecond
 	c := dialRaw(t, "tcp", serve(t, s))
 	const count = 6000 // 60 MB, more than kernels buffer
 	for range count {

@@ -6,25 +6,32 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/glob"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // Who subscribes at any node gets what is published at any other: the node carries messages to all
 // others, and Deliver gives them to the subscribers here.
 
-const errChannelLength = resp.Error("ERR the channel is longer than 1024 bytes")
-
 // Deliver passes a message to this node's subscribers and returns how many received it. It is
 // meant for node.Config.Deliver.
 func (s *Server) Deliver(message *kv.Op) int {
 	k := channels
-	if message.Blind {
+	if opkind.IsSharded(message) {
 		k = shards
 	}
-	return s.subscribers.deliver(k, message.Key, message.Value)
+	var permitted func(*subscriber) bool
+	// Clients can subscribe to these without the permission, for the node's own events.
+	if bytes.HasPrefix(message.Key, []byte(notifyPrefix)) || isSentinelChannel(k, message.Key) || string(message.Key) == invalidationChannel {
+		permitted = func(who *subscriber) bool {
+			grant := who.grant()
+			return grant != nil && grant.CheckSubscribe(message.Key) == nil
+		}
+	}
+	return s.subscribers.deliverIf(permitted, k, message.Key, message.Value)
 }
 
 // planPublish adds the message of a PUBLISH or SPUBLISH to the batch.
@@ -32,22 +39,18 @@ func (c *conn) planPublish(r *row, args [][]byte) error {
 	if err := c.s.loading(); err != nil {
 		return err
 	}
-	if len(args[1]) > command.MaxKey {
-		return errChannelLength
+	if err := c.session.CheckPublish(args[1]); err != nil {
+		return err
 	}
-	if err := c.grant.CheckPublish(args[1]); err != nil {
-		return command.Rejection(err)
-	}
-	c.batch.ops = append(c.batch.ops, kv.Op{Verb: kv.Publish, Entry: kv.Entry{Key: args[1], Value: args[2]}, Blind: r.Name == "spublish"})
+	c.batch.ops = append(c.batch.ops, opkind.NewPublish(args[1], args[2], r.Name == "spublish"))
 	return nil
 }
 
 // publishBatch runs and answers a batch of messages.
 func (c *conn) publishBatch() {
-	c.exchange.unrepeatable = true
 	var receivers []int
-	err := c.guard(func() error {
-		receivers = c.s.node.Publish(c.ctx, c.batch.ops)
+	err := c.session.Guard(func() error {
+		receivers = c.session.Publish(c.batch.ops)
 		return nil
 	})
 	for i := range c.batch.calls {
@@ -67,12 +70,21 @@ func subscribe(k kind) func(*conn, [][]byte) error {
 		}
 		for _, name := range args[1:] {
 			if len(name) > command.MaxKey {
-				return errChannelLength
+				return command.ErrChannelLength
 			}
-			if err := c.permitSubscribe(k, name); err != nil {
-				return err
+			switch {
+			case isSentinelChannel(k, name):
+				c.lookUp() // starts the heartbeats
+			case c.in.Unauthenticated:
+				return errNoAuth
+			case k == channels && string(name) == invalidationChannel:
+			default:
+				if err := c.permitSubscribe(k, name); err != nil && !mayBeNotified(c.grant, k, name) {
+					return err
+				}
 			}
 		}
+		defer c.s.service.Roster.Announce(c.ctx, k, args[1:])
 		var watched uint
 		for _, name := range args[1:] {
 			if err := c.subscriber().add(k, string(name)); err != nil {
@@ -118,6 +130,8 @@ func unsubscribe(k kind) func(*conn, [][]byte) error {
 		}
 		if len(names) == 0 {
 			c.confirm(args[0], nil, k)
+		} else if c.sub != nil {
+			c.s.service.Roster.Announce(c.ctx, k, names)
 		}
 		return nil
 	}
@@ -167,45 +181,11 @@ func errListens(command string) error {
 	return resp.Error("ERR Can't execute '" + command + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
-// pubsubChannels is PUBSUB CHANNELS and SHARDCHANNELS, of this node.
-func pubsubChannels(k kind) func(*conn, [][]byte) error {
-	return func(c *conn, args [][]byte) error {
-		pattern := []byte("*")
-		if len(args) == 3 {
-			pattern = args[2]
-		} else if len(args) > 3 {
-			return resp.Error("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try PUBSUB HELP.")
-		}
-		if err := c.permitSubscribe(patterns, pattern); err != nil {
-			return err
-		}
-		found := c.s.subscribers.names(k, pattern)
-		c.out.Array(len(found))
-		for _, name := range found {
-			c.out.String(name)
-		}
-		return nil
+// pubsub runs the subcommands of PUBSUB.
+func pubsub(c *conn, args [][]byte) error {
+	reply, err := command.PubSub(c.ctx, c.s.service.Roster, c.grant, args, c.holdForCommand)
+	if err == nil {
+		c.out.Value(reply)
 	}
-}
-
-// pubsubNumSub is PUBSUB NUMSUB and SHARDNUMSUB, of this node.
-func pubsubNumSub(k kind) func(*conn, [][]byte) error {
-	return func(c *conn, args [][]byte) error {
-		for _, name := range args[2:] {
-			if err := c.permitSubscribe(k, name); err != nil {
-				return err
-			}
-		}
-		c.out.Array(2 * len(args[2:]))
-		for _, name := range args[2:] {
-			c.out.Bulk(name)
-			c.out.Int(int64(c.s.subscribers.count(k, name)))
-		}
-		return nil
-	}
-}
-
-func pubsubNumPat(c *conn, _ [][]byte) error {
-	c.out.Int(int64(c.s.subscribers.sizes()[patterns]))
-	return nil
+	return err
 }

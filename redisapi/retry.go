@@ -2,10 +2,11 @@ package redisapi
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
 )
 
 // Clients react to a retryable error by resending the whole pipeline, including the commands that
@@ -27,7 +28,6 @@ const (
 type exchange struct {
 	commands       int
 	received, sent int   // bytes
-	unrepeatable   bool  // running its commands again could change the outcome
 	watchFailed    bool  // a WATCH in it is not in effect
 	drained        bool  // all complete commands have run
 	retryable      []int // offsets of retryable errors in the output buffer
@@ -37,6 +37,10 @@ type exchange struct {
 
 // fail writes an error reply.
 func (c *conn) fail(err error) {
+	c.s.service.Sizes.Note("redis", err)
+	if errors.Is(err, errHangUp) || c.failsOver(err) {
+		c.hangUp()
+	}
 	if !c.out.Mute && command.Retryable(err) {
 		c.exchange.retryable = append(c.exchange.retryable, c.out.Buffered())
 	}
@@ -58,10 +62,10 @@ func (c *conn) catchUp() bool {
 		return false
 	}
 	if c.in.Buffered() == 0 {
-		if x.unrepeatable {
+		if c.session.Unrepeatable {
 			x.lastWrite = c.timing.served
 		}
-		*x = exchange{lastWrite: x.lastWrite}
+		*x, c.session.Unrepeatable = exchange{lastWrite: x.lastWrite}, false
 	}
 	return true
 }
@@ -81,7 +85,7 @@ func (c *conn) withSafeErrors(out []byte) []byte {
 		end := at + bytes.IndexByte(out[at:], ' ')
 		code := string(out[at:end])
 		switch {
-		case !complete || x.unrepeatable:
+		case !complete || c.session.Unrepeatable:
 			code = "-UNAVAILABLE"
 		case code == "-LOADING" && time.Since(x.lastWrite) < pipelineGap:
 			// This may be the tail of a pipeline. redis-py resends after LOADING in any position;

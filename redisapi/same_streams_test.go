@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/collection/pagestest"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/data/collection/pagestest"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // streamSyntax is like collectionSyntax. $KEY is a key, $NEW an ID above most earlier ones, and $OLD
@@ -64,6 +64,19 @@ var streamNoise = regexp.MustCompile(`\$\d+ (radix-tree-\w+|idle|inactive|seen-t
 // deliveryTime matches the time in a pending entry, which precedes the number of deliveries.
 var deliveryTime = regexp.MustCompile(`(\d-\d+ (?:\$\d \w+ )?):\d+ :`)
 
+// groupProgress matches the counters of a group.
+var groupProgress = regexp.MustCompile(`entries-read\r\n\S+\r\n\$3\r\nlag\r\n\S+`)
+
+// miscounts reports whether Redis 7.0 may have wrong counters for the groups of a stream after a command:
+// it adjusts them for neither removed entries nor positions that a client has set. The tests of package
+// command check those cases against the entries themselves.
+func miscounts(args []string, reply string) bool {
+	has := func(options ...string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return slices.Contains(options, arg) })
+	}
+	return reply[0] != '-' && reply != ":0\r\n" && has("XDEL", "MAXLEN", "MINID", "XSETID", "ENTRIESREAD", "LASTID")
+}
+
 func normalizeStreamReply(reply string) string {
 	reply = streamNoise.ReplaceAllString(strings.ReplaceAll(reply, "\r\n", " "), "")
 	reply = strings.Replace(reply, "ERR timeout is out of range", "ERR timeout is negative", 1) // 7.0 overflows
@@ -105,9 +118,16 @@ func compareStreams(t *testing.T, protocol string, keys []string, ours func(args
 	theirs.do(t, "SET", "text", "v")
 	ours("SET", "text", "v")
 	draw, newest := rand.New(rand.NewPCG(*drawSeed, uint64(crc32.ChecksumIEEE([]byte(t.Name()))))), 0
+	miscounted := map[string]bool{} // by key
 	for i := range 4_000 {
 		args := drawStreamCommand(draw, &newest, keys)
 		want, got := theirs.do(t, args...), ours(args...)
+		if at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(keys, arg) }); at >= 0 {
+			key := args[at]
+			if miscounted[key] = args[0] != "DEL" && (miscounted[key] || miscounts(args, want)); miscounted[key] {
+				want, got = groupProgress.ReplaceAllString(want, ""), groupProgress.ReplaceAllString(got, "")
+			}
+		}
 		if normalizeStreamReply(got) != normalizeStreamReply(want) {
 			t.Fatalf("seed %d, command %d, %q:\n got %q\nwant %q", *drawSeed, i, args, got, want)
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
 )
 
 // A SCAN gives every key once, whatever the size of its pages, and leaves out what does not fit.

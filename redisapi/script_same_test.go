@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -95,6 +96,51 @@ func TestRandomScriptsMatchRedis(t *testing.T) {
 		for a, b in s:gmatch(p) do out[#out + 1] = show(a, b) end return out`
 	for i := 0; i < 1000 && !t.Failed(); i++ {
 		compareScript(t, ours, theirs, show+expandLua(r, program, 2+i%4))
+		if i%10 == 0 { // its variables do not fit into the registers
+			crowded := strings.Replace(program, "S S S", strings.Repeat("local z ", 143+i/10%8)+"local a, b, c = a, b, c S S S", 1)
+			compareScript(t, ours, theirs, show+expandLua(r, crowded, 4))
+		}
 		compareScript(t, ours, theirs, show+expandLua(r, patterns, 3))
+	}
+}
+
+// series joins n copies of text, in which # stands for their number.
+func series(text, separator string, n int) string {
+	parts := make([]string, n)
+	for i := range parts {
+		parts[i] = strings.ReplaceAll(text, "#", strconv.Itoa(i+1))
+	}
+	return strings.Join(parts, separator)
+}
+
+func TestUnusualLuaMatchesRedis(t *testing.T) {
+	t.Parallel()
+	ours, theirs := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{})), dialRaw(t, "unix", redisServer(t))
+	for _, source := range []string{
+		`local goto = {goto = 1} function goto:goto() return 'goto' end return {goto:goto(), (next(goto)), "\"goto", [[goto]]} -- goto '`,
+		`local t = {} function t.goto(goto) for goto = goto, 3 do return goto end end return t['goto'](2)`,
+		`return show(pcall(function() return goto end))`,
+		"local\fa\v= 1 --[= not long\n--[==[ ]] goto\n ]==] --[\nreturn a .. [=[\f--]]]=] .. '--\\\n' --[=",
+		`return show(0x1p4, 0XAP1, 0x1p9999, 1e999, -1e999, 5., .5, 3e0, 007, 1 - -1, 2^-1, -2^2)`,
+		"local f = function(a)\n(show)(a) end f(1); (f)(2) return 1;",
+		"return redis.call('rpush', 'k', " + series("#", ",", 240) + ") + redis.call('del', 'k')",
+		"return show((function(...) return " + series("#", ",", 200) + ", nil, ... end)(1, nil))",
+		"return ('%d'):rep(220):format(" + series("#", ",", 220) + ")",
+		"return show(" + series("#", ",", 80) + ", show(" + series("#", ",", 80) + ", (show(" + series("#", ",", 80) + "))))",
+		"return " + series("#", " .. ", 190),
+		series("local v# = #", " ", 198) + " local function f() v198 = v198 + v1 return f end f()() return show(v1, v150, v198)",
+		"local " + series("v#", ",", 190) + " = 1, 2 v190 = 3 return show(v1, v2, v3, v189, v190)",
+		"local " + series("v#", ",", 100) + " " + series("v#", ",", 100) + " = " + series("#", ",", 99) + " return show(v1, v99, v100)",
+		"local t = {} " + series("t[#]", ",", 100) + " = " + series("-#", ",", 100) + " return t",
+		series("local v# = #", " ", 180) + " local fs = {} for i = 1, 3 do local x, y = i fs[i] = function() x = x + 1 return show(x, y) end end " +
+			"repeat local done = true until done return {fs[1](), fs[1](), fs[3]()}",
+		"return cjson.encode(" + strings.Repeat("#{"+series("#", ",", 11)+",", 20) + "1" + strings.Repeat("}", 20) + ")",
+		"local t = " + strings.Repeat("{"+series("f# = #", ",", 11)+", t = ", 20) + "1" + strings.Repeat("}", 20) + " return t" + strings.Repeat(".t", 20),
+		"local x = 600 if x == 0 then " + series("elseif x == # then return #", " ", 900) + " end",
+	} {
+		if reply := theirs.do(t, "EVAL", show+source, "0"); strings.HasPrefix(reply, "-") {
+			t.Errorf("%.100s: Redis replies %s", source, reply)
+		}
+		compareScript(t, ours, theirs, show+source)
 	}
 }

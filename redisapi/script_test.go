@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // slowLua exceeds the coordinator's budget, so what follows runs at the client's node.
@@ -39,9 +39,9 @@ func TestScriptUsesAnyKeys(t *testing.T) {
 		c.wantReply(t, ":2 ", "EVAL", incr+"return n", "3", "a", "b", "c")
 		c.wantReply(t, ":3 ", "EVAL", incr+"redis.call('rename', 'b', 'a') return n", "1", "b")
 		c.wantReply(t, ":2 ", "EVAL", incr+"redis.call('del', 'a') redis.call('select', 1) redis.call('del', 'b') redis.call('select', 0) return redis.call('incr', 'b')", "1", "b")
-		c.wantReply(t, "memory limit", "EVAL", incr+"redis.call('set', 'a', 1) pcall(string.rep, 'x', 1e9)", "1", "b")
+		c.wantReply(t, "not enough memory", "EVAL", incr+"redis.call('set', 'a', 1) pcall(string.rep, 'x', 1e9)", "1", "b")
 		c.wantReply(t, ":0 ", "EXISTS", "a")
-		c.wantReply(t, "memory limit", "EVAL", incr+"pcall(string.rep, 'x', 1e9)", "1", "b")
+		c.wantReply(t, "not enough memory", "EVAL", incr+"pcall(string.rep, 'x', 1e9)", "1", "b")
 		c.wantReply(t, "read-only", "EVAL_RO", incr, "1", "b")
 		c.wantReply(t, ":1 ", "EVAL", "redis.call('select', 1) "+incr+"return n", "1", "b")
 		c.wantReply(t, "$1 2 ", "GET", "b")

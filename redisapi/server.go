@@ -1,8 +1,8 @@
 // Package redisapi serves a node to Redis clients over RESP2 and RESP3. It owns connections,
-// pipelines, transactions and Pub/Sub. Commands on keys are in internal/command.
+// pipelines and Pub/Sub, and leaves everything on keys to package service.
 //
-// A request passes through conn.go (dispatch), pipeline.go (ordering), perform.go (calls to the
-// node) and retry.go (which errors clients may retry). table.go lists the server's own commands.
+// A request passes through conn.go (dispatch), pipeline.go and sequence.go (ordering), the connection's
+// service.Session and retry.go (which errors clients may retry). table.go lists the server's own commands.
 package redisapi
 
 import (
@@ -18,14 +18,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/connlimit"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/clientmem"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/connlimit"
-	"github.com/thunderdb/thunderdb/internal/httpconn"
-	"github.com/thunderdb/thunderdb/internal/resp"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	keywatch "github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/engine/tracking"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -74,6 +76,8 @@ type Config struct {
 	Eviction func() (policy string, evicted int64)
 	// NotifyKeyspaceEvents is the default of notify-keyspace-events. An invalid value selects no events.
 	NotifyKeyspaceEvents string
+	// PublicSentinel lets clients without a token look up addresses with SENTINEL commands.
+	PublicSentinel bool
 }
 
 const (
@@ -86,22 +90,24 @@ const (
 type Server struct {
 	cfg      Config
 	node     Node
+	service  *service.Service
 	logger   hclog.Logger
 	commands table
 	metrics  metrics
 	limits   resp.Limits
 	started  time.Time
-	timeout  time.Duration
 
-	scripts      *command.Scripts
-	transactions *txn.Layer // nil if the node has none
-	subscribers  subscribers
-	notifier     notifier
-	stats        stats
-	slowLog      slowLog
+	sentinel    *sentinel.Sentinel // nil if the node has none
+	subscribers subscribers
+	notifier    notifier
+	tracker     *tracking.Tracker
+	stats       stats
+	slowLog     slowLog
 
 	conns  connlimit.Conns
-	lastID atomic.Int64 // of a connection
+	idBase int64
+	lastID atomic.Int64 // of a connection, above idBase
+	port   atomic.Int64 // of the listener
 	memory *clientmem.Memory
 }
 
@@ -123,15 +129,22 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		cfg.Drain = 10 * time.Second
 	}
 	s := &Server{
-		cfg: cfg, node: n, logger: logger, commands: newTable(), metrics: newMetrics(), started: time.Now(), timeout: requestTimeout,
-		limits: resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: max(16<<20, 2*cfg.Value), Exempt: command.IsPayload},
+		cfg: cfg, node: n, logger: logger, commands: newTable(), metrics: newMetrics(), started: time.Now(), idBase: firstClientID(),
 		memory: clientmem.New(cfg.Memory, requestTimeout),
 		stats:  stats{errors: map[string]int64{}},
 	}
-	s.scripts, s.transactions = command.ScriptsOf(n, cfg.Now), txn.Of(n)
-	flags, _ := keywatch.ParseNotifyFlags(cfg.NotifyKeyspaceEvents)
-	s.notifier.s, s.notifier.hub, s.notifier.syncs = s, keywatch.Of(n), make(chan chan struct{})
+	s.service = service.New(service.Config{
+		Limits: service.Limits{Key: command.MaxKey, Value: cfg.Value}, Memory: s.memory, Timeout: requestTimeout, Now: cfg.Now, Logger: logger,
+	}, n)
+	s.limits = resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: s.service.MaxCommandBytes(), Exempt: command.IsPayload}
+	if s.sentinel = s.service.Sentinel; cfg.PublicSentinel {
+		s.commands.allowPublicDiscovery()
+	}
+	flags, _ := notify.ParseFlags(cfg.NotifyKeyspaceEvents)
+	s.notifier.s, s.notifier.hub, s.notifier.syncs = s, s.service.Watches, make(chan chan struct{})
 	s.notifier.flags.Store(&flags)
+	s.service.Roster.Local = localClients{s}
+	s.tracker = s.newTracker()
 	s.slowLog.micros.Store(defaultSlowMicros)
 	s.slowLog.maxLen.Store(defaultSlowLen)
 	return s
@@ -140,6 +153,9 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 // Serve answers the connections of l until ctx ends. Then it closes l, answers what it has read
 // by then, for Config.Drain at most, and closes the connections. It returns when all are closed.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	if addr, ok := l.Addr().(*net.TCPAddr); ok {
+		s.port.Store(int64(addr.Port))
+	}
 	// Commands outlive ctx: they are drained. stop is for those that are cut off.
 	commands, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -147,6 +163,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	beside.Go(func() { s.memory.Relieve(commands, &s.conns, func() bool { return false }) })
 	beside.Go(func() { s.notifier.run(commands) })
 	beside.Go(func() { s.expel(commands) })
+	beside.Go(func() { s.shedClients(commands) })
 	beside.Go(func() { s.sampleRate(commands) })
 	served := make(chan error, 1)
 	go func() { served <- s.accept(commands, httpconn.Listener{Listener: l}, &connections) }()
@@ -161,7 +178,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	for c := range s.conns.All() {
 		c.(*conn).finish()
-		c.(*conn).stopWaiting(nil)
+		c.(*conn).stopWaiting(errHangUp)
 	}
 	late := time.AfterFunc(s.cfg.Drain, func() {
 		stop()
@@ -170,6 +187,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		}
 	})
 	connections.Wait()
+	s.tracker.Wait()
 	late.Stop()
 	stop()
 	beside.Wait()

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // protocolVersion is the version of Redis whose commands are spoken: clients choose by it what
@@ -115,7 +115,7 @@ func hello(c *conn, args [][]byte) error {
 			return resp.Error("ERR Syntax error in HELLO option '" + string(rest[0]) + "'")
 		}
 	}
-	if c.in.Unauthenticated {
+	if c.in.Unauthenticated && !c.s.cfg.PublicSentinel {
 		return resp.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 	}
 	c.mu.Lock()
@@ -164,6 +164,7 @@ func printableName(name []byte) bool {
 }
 
 func reset(c *conn, _ [][]byte) error {
+	c.stopTracking()
 	c.admit("")
 	c.endTransaction()
 	c.use(0)

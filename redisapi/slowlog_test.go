@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
 func TestSlowLogKeepsTheNewestCommands(t *testing.T) {
@@ -46,7 +46,8 @@ func TestSlowLogRevealsNoSecrets(t *testing.T) {
 	if got := c.do(t, "SLOWLOG", "GET"); strings.Contains(got, "private") || !strings.Contains(got, "SET") {
 		t.Errorf("with a prefix: %q", got)
 	}
-	if got := c.pipeline(t, "AUTH "+app+";SLOWLOG GET;SLOWLOG RESET;CONFIG SET slowlog-max-len 0"); got != "+OK -NOPERM -NOPERM -NOPERM" {
+	if got := c.pipeline(t, "AUTH "+app+";SLOWLOG GET;SLOWLOG RESET;CONFIG SET slowlog-max-len 0;LATENCY RESET"); got != "+OK -NOPERM -NOPERM -NOPERM -NOPERM" {
 		t.Errorf("without the admin permission: %s", got)
 	}
+	expectReplies(t, c, [2]string{"ACL WHOAMI", `\$3~app~`})
 }

@@ -6,15 +6,15 @@ import (
 	"maps"
 	"math"
 	"math/bits"
-	"runtime"
 	"runtime/debug"
+	runtimemetrics "runtime/metrics"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -23,6 +23,8 @@ type stats struct {
 	hits, misses   atomic.Int64 // keys that read commands found and did not find
 	received, sent atomic.Int64 // bytes
 	perSecond      atomic.Int64 // commands in the last second
+	peak           atomic.Int64 // the most used_memory that was seen
+	latency        latencyMonitor
 
 	mu     sync.Mutex       // guards errors
 	errors map[string]int64 // by code
@@ -67,7 +69,7 @@ func configResetStat(c *conn, _ [][]byte) error {
 		r.tally.atReset.Store(new(r.tally.counts()))
 	}
 	s := &c.s.stats
-	for _, counter := range []*atomic.Int64{&s.hits, &s.misses, &s.received, &s.sent} {
+	for _, counter := range []*atomic.Int64{&s.hits, &s.misses, &s.received, &s.sent, &s.peak} {
 		counter.Store(0)
 	}
 	s.mu.Lock()
@@ -77,7 +79,7 @@ func configResetStat(c *conn, _ [][]byte) error {
 	return nil
 }
 
-// sampleRate updates stats.perSecond until ctx is done.
+// sampleRate updates stats.perSecond and stats.peak until ctx is done.
 func (s *Server) sampleRate(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -87,31 +89,49 @@ func (s *Server) sampleRate(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			s.memoryUsage()
 			s.stats.perSecond.Store(int64(math.Round(float64(max(s.processed(), before)-before) / time.Since(began).Seconds())))
 		}
 	}
 }
 
-// memoryUsage returns used_memory and maxmemory in bytes. A limit of 0 means none.
+// memoryUsage returns used_memory and maxmemory in bytes. A limit of 0 means none. It also raises stats.peak.
 func (s *Server) memoryUsage() (used, limit int64) {
-	if s.cfg.MemoryUsage != nil {
-		return s.cfg.MemoryUsage()
+	measure := s.cfg.MemoryUsage
+	if measure == nil {
+		measure = heapUsage
 	}
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
+	used, limit = measure()
+	for peak := s.stats.peak.Load(); used > peak && !s.stats.peak.CompareAndSwap(peak, used); {
+		peak = s.stats.peak.Load()
+	}
+	return used, limit
+}
+
+func heapUsage() (used, limit int64) {
+	objects := []runtimemetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}} // unlike ReadMemStats, it pauses nothing
+	runtimemetrics.Read(objects)
 	if limit = debug.SetMemoryLimit(-1); limit == math.MaxInt64 {
 		limit = 0
 	}
-	return int64(m.HeapAlloc), limit
+	return int64(objects[0].Value.Uint64()), limit
 }
 
 func infoMemory(c *conn) []string {
 	used, limit := c.s.memoryUsage()
 	policy, _ := c.s.eviction()
-	return []string{
-		fmt.Sprint("used_memory:", used), "used_memory_human:" + humanBytes(used),
-		fmt.Sprint("maxmemory:", limit), "maxmemory_human:" + humanBytes(limit), "maxmemory_policy:" + policy,
+	lines := sizeLines("used_memory", used)
+	if resident := residentBytes(); resident > 0 {
+		lines = append(lines, sizeLines("used_memory_rss", resident)...)
 	}
+	return slices.Concat(lines, sizeLines("used_memory_peak", max(used, c.s.stats.peak.Load())), sizeLines("maxmemory", limit), []string{
+		"maxmemory_policy:" + policy,
+		fmt.Sprint("max_value_bytes:", c.s.service.MaxValue()),
+	})
+}
+
+func sizeLines(name string, bytes int64) []string {
+	return []string{fmt.Sprint(name, ":", bytes), name + "_human:" + humanBytes(bytes)}
 }
 
 // humanBytes formats a size as INFO does, such as 1.50M.
@@ -128,21 +148,29 @@ func infoStats(c *conn) []string {
 	for _, n := range s.errorCounts() {
 		failed += n
 	}
-	_, evicted := c.s.eviction()
-	return []string{
+	tracked := c.s.tracker.Stats()
+	tooLarge, _ := c.s.service.Sizes.Refusals()
+	lines := []string{
 		fmt.Sprint("total_connections_received:", c.s.lastID.Load()),
 		fmt.Sprint("total_commands_processed:", c.s.processed()),
 		fmt.Sprint("instantaneous_ops_per_sec:", s.perSecond.Load()),
 		fmt.Sprint("total_net_input_bytes:", s.received.Load()),
 		fmt.Sprint("total_net_output_bytes:", s.sent.Load()),
-		fmt.Sprint("evicted_keys:", evicted),
 		fmt.Sprint("keyspace_hits:", s.hits.Load()),
 		fmt.Sprint("keyspace_misses:", s.misses.Load()),
 		fmt.Sprint("pubsub_channels:", subscribed[channels]),
 		fmt.Sprint("pubsub_patterns:", subscribed[patterns]),
 		fmt.Sprint("pubsubshard_channels:", subscribed[shards]),
+		fmt.Sprint("tracking_total_keys:", tracked.Keys),
+		fmt.Sprint("tracking_total_items:", tracked.Items),
+		fmt.Sprint("tracking_total_prefixes:", tracked.Prefixes),
 		fmt.Sprint("total_error_replies:", failed),
+		fmt.Sprint("total_size_refusals:", tooLarge),
 	}
+	if _, evicted := c.s.eviction(); c.grant.CheckAllKeys() == nil {
+		lines = append(lines, fmt.Sprint("evicted_keys:", evicted))
+	}
+	return lines
 }
 
 func infoCommandStats(c *conn) (lines []string) {

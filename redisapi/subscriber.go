@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/clientmem"
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 type subscriber struct {
 	c       *conn
 	names   [kinds]map[string]struct{} // what it has subscribed to; for who has the turn
-	turn    sync.Mutex
+	turn    turn
 	wake    chan struct{} // something is in the queue; capacity 1
 	writing sync.WaitGroup
 
@@ -39,15 +39,22 @@ type subscriber struct {
 	cut   bool           // for it has not read them
 }
 
+// turn is a lock that may be held across I/O. Unlike a mutex, it lets simulated time pass meanwhile.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }
+
 // subscriber returns the connection's, which it makes when it is first wanted.
 func (c *conn) subscriber() *subscriber {
 	if c.sub == nil {
-		c.sub = &subscriber{c: c, wake: make(chan struct{}, 1), resp3: c.out.RESP3}
+		c.sub = &subscriber{c: c, turn: make(turn, 1), wake: make(chan struct{}, 1), resp3: c.out.RESP3}
 		for k := range c.sub.names {
 			c.sub.names[k] = map[string]struct{}{}
 		}
 		c.sub.turn.Lock()
 		c.sub.writing.Go(c.sub.write)
+		c.receiver.Store(c.sub)
 	}
 	return c.sub
 }
@@ -86,6 +93,10 @@ func (s *subscriber) removeAll() {
 
 // push takes a message in, and reports whether it did.
 func (s *subscriber) push(words ...[]byte) bool {
+	return s.pushEncoded(func(dst []byte, resp3 bool) []byte { return appendMessage(dst, resp3, words) })
+}
+
+func (s *subscriber) pushEncoded(appendTo func(dst []byte, resp3 bool) []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.gone {
@@ -94,7 +105,7 @@ func (s *subscriber) push(words ...[]byte) bool {
 	before := len(s.queue)
 	fits := int64(before) <= min(maxUnread, s.c.s.memory.Size()/8)
 	if fits {
-		s.queue = appendMessage(s.queue, s.resp3, words)
+		s.queue = appendTo(s.queue, s.resp3)
 		fits = s.holdLocked(len(s.queue) - before)
 	}
 	if !fits {
@@ -171,7 +182,7 @@ func (s *subscriber) written(messages []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.holdLocked(-len(messages))
-	if s.queue == nil && cap(messages) <= keptBytes {
+	if s.queue == nil && cap(messages) <= small {
 		s.queue = messages[:0]
 	}
 }

@@ -1,21 +1,15 @@
 package redisapi
 
 import (
-	"slices"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/glob"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
 )
 
-// kind is how a client listens.
-type kind int
+type kind = roster.Kind
 
-const (
-	channels kind = iota
-	patterns      // of channels
-	shards        // channels of SPUBLISH, which are apart from the others
-	kinds    = 3
-)
+const channels, patterns, shards, kinds = roster.Channels, roster.Patterns, roster.Shards, roster.Kinds
 
 // subscribers says who listens at this node. It is safe for concurrent use.
 type subscribers struct {
@@ -46,13 +40,9 @@ func (s *subscribers) remove(k kind, name string, who *subscriber) {
 	}
 }
 
-// deliver gives a message to who listens, and returns how many took it. A client gets it, and
-// counts, once for the channel and once for each pattern that fits.
-func (s *subscribers) deliver(k kind, channel, message []byte) (taken int) {
-	return s.deliverIf(nil, k, channel, message)
-}
-
-// deliverIf is deliver to the subscribers that permitted accepts, or to all if it is nil.
+// deliverIf gives a message to the subscribers that permitted accepts, or to all if it is nil, and
+// returns how many took it. A client gets it, and counts, once for the channel and once for each
+// matching pattern.
 func (s *subscribers) deliverIf(permitted func(*subscriber) bool, k kind, channel, message []byte) (taken int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -76,24 +66,30 @@ func (s *subscribers) deliverIf(permitted func(*subscriber) bool, k kind, channe
 	return taken
 }
 
-// names returns the channels that somebody listens to and that fit a pattern, in order.
-func (s *subscribers) names(k kind, pattern []byte) (found []string) {
+// names calls add for the channels or patterns with subscribers that a query selects.
+func (s *subscribers) names(q *roster.Query, add func(string)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for name := range s.byName[k] {
-		if glob.Match(pattern, []byte(name)) {
-			found = append(found, name)
+	for name := range s.byName[q.Kind] {
+		if roster.Covers(q, name) && glob.Match(q.Args[0], []byte(name)) {
+			add(name)
 		}
 	}
-	slices.Sort(found)
-	return found
 }
 
-// count returns how many listen to a channel.
-func (s *subscribers) count(k kind, name []byte) int {
+// count returns the number of subscriptions to a channel, and optionally to the patterns that match it.
+func (s *subscribers) count(k kind, channel []byte, withPatterns bool) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return len(s.byName[k][string(name)])
+	n := len(s.byName[k][string(channel)])
+	if withPatterns {
+		for pattern, to := range s.byName[patterns] {
+			if glob.Match([]byte(pattern), channel) {
+				n += len(to)
+			}
+		}
+	}
+	return n
 }
 
 // sizes returns how many channels, patterns and shard channels somebody listens to.

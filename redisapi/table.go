@@ -4,7 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/command"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -13,6 +14,8 @@ type row struct {
 	command.Spec
 	// data is set for a command on keys.
 	data *command.Command
+	// script is set for EVAL and its variants.
+	script *service.ScriptCommand
 	// run runs the command by itself, and writes its reply unless it returns an error. PUBLISH and
 	// SPUBLISH have none, and commands on keys need it only for the executor. Those run in batches.
 	run   func(c *conn, args [][]byte) error
@@ -28,7 +31,6 @@ const (
 	notQueued                         // runs immediately inside MULTI
 	whileSubscribed                   // allowed for a RESP2 subscriber
 	secret                            // its arguments may contain a password
-	evaluates                         // runs a script
 	wholeDatabase                     // depends on more than its keys; see exec.go
 )
 
@@ -56,7 +58,7 @@ func serverCommands() []*row {
 		define("flushdb", -1, flushDB, write|wholeDatabase, "Deletes all keys of the selected database."),
 		define("flushall", -1, flushAll, write|wholeDatabase, "Deletes all keys of all databases."),
 
-		// Transactions: transaction.go, exec.go, watch.go.
+		// Transactions: transaction.go, exec.go.
 		define("multi", 1, multi, notQueued, "Starts a transaction."),
 		define("exec", 1, execTransaction, notQueued, "Runs a transaction."),
 		define("discard", 1, discard, notQueued, "Discards a transaction."),
@@ -72,11 +74,11 @@ func serverCommands() []*row {
 		define("spublish", 3, nil, 0, "Publishes a message to a shard channel."),
 		define("ssubscribe", -2, subscribe(shards), whileSubscribed, "Subscribes to shard channels."),
 		define("sunsubscribe", -1, unsubscribe(shards), whileSubscribed, "Unsubscribes from shard channels."),
-		define("pubsub|channels", -2, pubsubChannels(channels), 0, "Lists the channels with subscribers on this node."),
-		define("pubsub|numsub", -2, pubsubNumSub(channels), 0, "Counts the subscribers of channels on this node."),
-		define("pubsub|numpat", 2, pubsubNumPat, 0, "Counts the patterns with subscribers on this node."),
-		define("pubsub|shardchannels", -2, pubsubChannels(shards), 0, "Lists the shard channels with subscribers on this node."),
-		define("pubsub|shardnumsub", -2, pubsubNumSub(shards), 0, "Counts the subscribers of shard channels on this node."),
+		define("pubsub|channels", -2, pubsub, 0, "Lists the channels with subscribers on any node."),
+		define("pubsub|numsub", -2, pubsub, 0, "Counts the subscribers of channels on any node."),
+		define("pubsub|numpat", 2, pubsub, 0, "Counts the patterns with subscribers on any node."),
+		define("pubsub|shardchannels", -2, pubsub, 0, "Lists the shard channels with subscribers on any node."),
+		define("pubsub|shardnumsub", -2, pubsub, 0, "Counts the subscribers of shard channels on any node."),
 
 		// Connections: session.go, client.go, client_kill.go.
 		define("ping", -1, ping, whileSubscribed, "Returns PONG or its argument if the node can serve requests."),
@@ -91,19 +93,25 @@ func serverCommands() []*row {
 		define("client|setname", 3, clientSetName, 0, "Sets the connection's name."),
 		define("client|setinfo", 4, clientSetInfo, 0, "Sets the name or version of the client library."),
 		define("client|info", 2, clientInfo, 0, "Describes the connection."),
-		define("client|list", -2, clientList, 0, "Lists the connections to this node."),
-		define("client|kill", -3, clientKill, 0, "Closes connections to this node."),
-		define("client|unblock", -3, clientUnblock, 0, "Ends the blocked command of a connection to this node."),
+		define("client|list", -2, clientList, 0, "Lists the connections to all nodes."),
+		define("client|kill", -3, clientKill, 0, "Closes connections to any node."),
+		define("client|unblock", -3, clientUnblock, 0, "Ends the blocked command of a connection to any node."),
 		define("client|no-evict", 3, onOrOff, 0, "Accepted for compatibility; has no effect."),
 		define("client|no-touch", 3, onOrOff, 0, "Accepted for compatibility; has no effect."),
 		define("client|reply", 3, clientReply, 0, "Turns replies on or off."),
+
+		// Client-side caching: tracking.go.
+		define("client|tracking", -3, clientTracking, 0, "Turns invalidation messages on or off."),
+		define("client|caching", 3, clientCaching, 0, "Decides whether the keys of the next command are tracked."),
+		define("client|trackinginfo", 2, clientTrackingInfo, 0, "Describes the connection's tracking."),
+		define("client|getredir", 2, clientGetRedirect, 0, "Returns the ID of the connection that gets the invalidations."),
 
 		// The server: info.go, config.go, slowlog.go, introspection.go.
 		define("time", 1, timeNow, 0, "Returns the server time."),
 		define("info", -1, info, 0, "Returns information and statistics about the node."),
 		define("wait", 3, wait, 0, "Returns how many additional replicas acknowledge each write."),
 		define("config|get", -3, configGet, 0, "Returns configuration parameters."),
-		define("config|set", -4, configSet, secret, "Sets the slow log parameters of this node."),
+		define("config|set", -4, configSet, secret, "Sets the monitoring parameters of this node."),
 		define("config|resetstat", 2, configResetStat, 0, "Resets the counters in this node's INFO."),
 		define("slowlog|get", -2, slowLogGet, 0, "Returns the newest entries of this node's slow log."),
 		define("slowlog|len", 2, slowLogLen, 0, "Counts the entries of this node's slow log."),
@@ -129,7 +137,7 @@ func newTable() table {
 	for _, cmd := range command.All() {
 		rows = append(rows, dataRow(&cmd))
 	}
-	rows = slices.Concat(rows, scriptRows(), serverCommands())
+	rows = slices.Concat(rows, scriptRows(), serverCommands(), sentinelRows(), probeRows())
 	for _, container := range slices.Sorted(maps.Keys(command.NewIndex(rows).Subcommands)) {
 		rows = append(rows, define(container+"|help", 2, help, 0, "Returns this text."))
 	}
@@ -141,7 +149,7 @@ func dataRow(cmd *command.Command) *row {
 	if cmd.Access != command.Read {
 		r.flags = write
 	}
-	r.run = func(c *conn, args [][]byte) error { return c.runAtExecutor(cmd, args) }
+	r.run = func(c *conn, args [][]byte) error { return c.runCommand(cmd, args) }
 	return r
 }
 

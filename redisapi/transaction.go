@@ -6,7 +6,10 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/thunderdb/thunderdb/internal/resp"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // This file queues the commands of a transaction, and exec.go runs them.
@@ -20,9 +23,10 @@ const (
 
 // transaction holds the commands queued since MULTI.
 type transaction struct {
-	commands [][][]byte
-	rows     []*row
-	aborted  error // the reply to EXEC, if a command could not be queued
+	calls   []service.Call
+	rows    []*row       // of the calls
+	db      namespace.ID // after the last of them
+	aborted error        // the reply to EXEC, if a command could not be queued
 }
 
 // maxTransaction returns how many bytes of commands may be queued.
@@ -32,7 +36,7 @@ func multi(c *conn, _ [][]byte) error {
 	if c.tx != nil {
 		return resp.Error("ERR MULTI calls can not be nested")
 	}
-	c.tx = &transaction{}
+	c.tx = &transaction{db: c.session.DB}
 	c.out.OK()
 	return nil
 }
@@ -44,6 +48,29 @@ func discard(c *conn, _ [][]byte) error {
 	c.endTransaction()
 	c.out.OK()
 	return nil
+}
+
+func watch(c *conn, args [][]byte) error {
+	if c.tx != nil {
+		return resp.Error("ERR WATCH inside MULTI is not allowed")
+	}
+	if err := c.session.Watch(args[1:]); err != nil {
+		c.exchange.watchFailed = true // an EXEC that was already sent must not run unguarded
+		return err
+	}
+	c.out.OK()
+	return nil
+}
+
+func unwatch(c *conn, _ [][]byte) error {
+	c.clearWatches()
+	c.out.OK()
+	return nil
+}
+
+func (c *conn) clearWatches() {
+	c.session.Unwatch()
+	c.exchange.watchFailed = false
 }
 
 // endTransaction drops the queued commands and the watched keys.
@@ -81,8 +108,14 @@ func (c *conn) keep(r *row, args [][]byte) error {
 	for i, arg := range args {
 		kept[i], contents = contents[:len(arg):len(arg)], contents[len(arg):]
 	}
-	c.tx.commands, c.tx.rows = append(c.tx.commands, kept), append(c.tx.rows, r)
-	return c.work(0)
+	tx := c.tx
+	tx.calls, tx.rows = append(tx.calls, service.Call{Data: r.data, Script: r.script, DB: tx.db, Args: kept}), append(tx.rows, r)
+	if r.Name == "select" {
+		if db, err := command.ParseDB(args[1]); err == nil {
+			tx.db = db
+		}
+	}
+	return c.hold(0)
 }
 
 func errTransactionSize(limit int) error {

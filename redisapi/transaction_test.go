@@ -84,7 +84,7 @@ func TestWatch(t *testing.T) {
 	for _, args := range [][]string{{"WATCH", "n"}, {"MULTI"}, {"SET", "other", "1"}} {
 		c.do(t, args...)
 	}
-	if got := c.do(t, "EXEC"); got != "-"+string(errCrossSlot)+"\r\n" {
+	if got := c.do(t, "EXEC"); got != "-"+"CROSSSLOT Keys in request don't hash to the same slot: until all nodes are upgraded, a transaction with WATCH can use only one key"+"\r\n" {
 		t.Errorf("with another key: %q", got)
 	}
 	if got := c.do(t, "EXISTS", "other"); got != ":0\r\n" {
@@ -134,7 +134,7 @@ func TestLargeTransactionRunsOrNamesTheLimit(t *testing.T) {
 		{64 << 20, 20_000, 200, 1, ""},
 		{1 << 30, 20, 1 << 20, 20, ""},
 		{1 << 30, 20, 1 << 20, 1, ""},
-		{1 << 30, 33, 1 << 20, 20, "its arguments exceed the limit of 32 MiB"},
+		{1 << 30, 61, 1 << 20, 20, "its arguments exceed the limit of 60 MiB"},
 		{64 << 20, 20, 1 << 20, 20, "the transaction exceeds the size limit of 16 MiB"},
 	} {
 		c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{Memory: budget.New(test.memory)}))

@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -24,12 +25,14 @@ type transactional struct {
 // newTransactional returns a node whose collections move into pages above inline bytes, or 8 KiB if that is 0.
 func newTransactional(t *testing.T, inline int) transactional {
 	t.Helper()
+	return newTransactionalWith(t, txn.Config{Inline: collection.Limits{Soft: inline}}, command.Cluster{})
+}
+
+func newTransactionalWith(t *testing.T, cfg txn.Config, cluster command.Cluster) transactional {
+	t.Helper()
 	f := newFake(t)
-	cfg := txn.Config{
-		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{},
-		Functions: f.functions, Inline: collection.Limits{Soft: inline},
-	}
-	command.AddTo(&cfg)
+	cfg.Programs, cfg.Changes, cfg.Shrinks, cfg.Functions = map[string]txn.Program{}, map[string]txn.Change{}, map[string]bool{}, f.functions
+	*command.AddNotifying(&cfg, nil) = cluster
 	layer := txn.New(cfg)
 	f.functions = layer.Functions()
 	layer.Attach(substrate{f})
@@ -43,7 +46,7 @@ func newTransactional(t *testing.T, inline int) transactional {
 	return transactional{f, layer}
 }
 
-func (n transactional) Transactions() *txn.Layer { return n.layer }
+func (n transactional) Engines() service.Engines { return service.Engines{Transactions: n.layer} }
 
 func (n transactional) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
 	results := substrate{n.fake}.DoAll(ctx, []kv.Op{*op})
@@ -67,6 +70,8 @@ func (s substrate) DoAll(ctx context.Context, ops []kv.Op) (results []kv.Result)
 	}
 	return results
 }
+
+func (substrate) PinTombstones() (int64, func()) { return 0, func() {} }
 
 func (s substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 	reply := s.Do(ctx, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, nil)

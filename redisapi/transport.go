@@ -9,8 +9,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/thunderdb/thunderdb/internal/resp"
-	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // Many clients send a whole pipeline before they read a reply. So while sending is blocked, the
@@ -53,24 +53,33 @@ func (c *conn) Write(p []byte) (int, error) {
 
 // fill waits for more input.
 func (c *conn) fill() error {
+	defer func() { c.in.ArgBytes = c.s.service.MaxValue() }() // it may change while the connection is idle
 	size := c.in.Size()
 	switch wants := c.in.Wants(); {
 	case wants > size:
-		size = max(wants, 2*size)
+		size = max(wants+small, 2*size) // with room for options after a large value, which must not wait for memory again
 	case wants <= small:
 		size = small
 	}
 	if size != c.in.Size() {
-		if err := c.resize(size); err != nil {
+		c.idleSince.Store(0) // it may wait for memory
+		if err := c.resize(size); err != nil && c.in.Skip(err) {
+			return nil
+		} else if err != nil {
 			c.closeWith(err)
 			return err
 		}
 	}
-	if c.sub != nil {
-		c.sub.turn.Unlock() // messages are written meanwhile
-		defer c.sub.resume()
+	c.idleSince.CompareAndSwap(0, time.Now().UnixNano())
+	if c.sub == nil {
+		return c.in.Fill(c)
 	}
-	return c.in.Fill(c)
+	c.sub.turn.Unlock() // messages are written meanwhile
+	err := c.in.Fill(c)
+	if c.sub.resume(); err != nil {
+		c.out.Flush() // the last messages
+	}
+	return err
 }
 
 // send writes replies to the client.
@@ -80,6 +89,7 @@ func (c *conn) send(b []byte) error {
 	}
 	c.exchange.sent += len(b)
 	c.timing.silence = 0
+	c.Hold(0) // a stall counts from here: the client had nothing to read before
 	b = c.withSafeErrors(b)
 	if c.ByTLS() { // a TLS connection cannot write again after a timeout
 		return c.sendWhileReading(b, readPatience)
@@ -143,7 +153,7 @@ func (c *conn) readAhead(sent <-chan struct{}) {
 		select {
 		case <-sent: // the client was only slow
 			return
-		case <-time.After(c.s.timeout):
+		case <-time.After(c.s.service.Timeout):
 			c.overflow.active = true
 		}
 	}
@@ -165,7 +175,7 @@ func (c *conn) grow(limit int) bool {
 func (c *conn) discardInput() {
 	for {
 		switch args, err := c.in.Next(); {
-		case len(args) > 0 || errors.Is(err, resp.ErrTooLarge):
+		case len(args) > 0 || resp.Skipped(err):
 			c.overflow.discarded++
 		case err != nil:
 			c.quit.Store(true)

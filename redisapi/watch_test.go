@@ -3,7 +3,7 @@ package redisapi
 import (
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -1,24 +1,28 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
-	"unicode/utf8"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -26,47 +30,46 @@ import (
 
 // Client reads and writes any key of the cluster through the embedded node, without HTTP or
 // authentication. Its methods have the same options, results and errors as those of
-// [client.Client], except that it does not retry and leaves receipts empty. Operations time out
-// after 10 seconds at most. It is safe for concurrent use.
+// [client.Client], except that it does not retry and leaves receipts empty. Each call to the cluster
+// times out after 10 seconds, or a little more for a large transaction. It is safe for concurrent use.
 type Client struct {
-	mu           sync.RWMutex // held for reading by each call, so that the node's end waits for it
-	node         *node.Node   // nil while it does not run
-	scripts      *command.Scripts
-	transactions *txn.Layer
-	watches      *watch.Hub
-	maxValue     int
+	mu      sync.RWMutex // held for reading by each call, so that the node's shutdown waits for it
+	node    *node.Node   // nil while it does not run
+	service *service.Service
 }
 
-const (
-	maxKey     = 1024             // bytes
-	maxTimeout = 10 * time.Second // of an operation, whatever its context allows
-	pageKeys   = 1000             // of a listing
+// maxTimeout limits a call to the node, whatever its context allows.
+const maxTimeout = skew.Timeout
 
-	typeBinary = "application/octet-stream" // of values that were stored without a type
-)
+// newLocalService returns the service of the node's own process, whose memory is the application's concern.
+func newLocalService(n served, maxValue int, logger hclog.Logger) *service.Service {
+	return service.New(service.Config{
+		Limits: service.Limits{Key: validate.MaxKey, Value: maxValue, Keys: 10_000, Reply: 512 << 20},
+		Memory: clientmem.New(budget.New(math.MaxInt), maxTimeout), Timeout: maxTimeout, Now: n.Now, Logger: logger,
+	}, n)
+}
 
-// serve has calls go to a node until ctx ends, and returns when all have.
-func (c *Client) serve(ctx context.Context, n served, maxValue int) error {
-	c.set(n, maxValue)
+// serve directs calls to a node until ctx ends, and returns when all have.
+func (c *Client) serve(ctx context.Context, n *node.Node, s *service.Service) error {
+	c.set(n, s)
 	<-ctx.Done()
-	c.set(served{}, 0)
+	c.set(nil, nil)
 	return nil
 }
 
-func (c *Client) set(n served, maxValue int) {
+func (c *Client) set(n *node.Node, s *service.Service) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.node, c.scripts, c.transactions, c.maxValue = n.Node, n.scripts, n.transactions, maxValue
-	c.watches = n.watches
+	c.node, c.service = n, s
 }
 
-// ready returns nil where the node serves and holds its part of the data, else what it waits for.
+// ready returns nil if the node serves and holds its part of the data, and otherwise what it waits for.
 func (c *Client) ready() error {
-	return c.with(context.Background(), func(_ context.Context, n *node.Node) error { return n.Ready() })
+	return c.with(context.Background(), func(*service.Session) error { return c.node.Ready() })
 }
 
-// with calls do with the node that runs.
-func (c *Client) with(ctx context.Context, do func(context.Context, *node.Node) error) error {
+// with calls do with a session of the running node.
+func (c *Client) with(ctx context.Context, do func(*service.Session) error) error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if ctx.Err() != nil {
@@ -75,12 +78,11 @@ func (c *Client) with(ctx context.Context, do func(context.Context, *node.Node) 
 	if c.node == nil {
 		return fmt.Errorf("%w: the node is not running", node.ErrNotReady)
 	}
-	if end, ok := ctx.Deadline(); ok && time.Until(end) > maxTimeout { // without any, the node has its own
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, maxTimeout)
-		defer cancel()
-	}
-	return do(ctx, c.node)
+	session := c.service.Open(ctx, new(clientmem.Room), auth.Cluster)
+	defer session.Close()
+	err := do(session)
+	c.service.Sizes.Note("embedded", err)
+	return err
 }
 
 // Get returns the value of key, or [client.ErrNotFound]. See [client.Client.Get].
@@ -95,8 +97,8 @@ func (c *Client) Get(ctx context.Context, key string, opts ...client.Option) (*c
 		return nil, fmt.Errorf("get %q: %w", key, told(ctx, err, false, false))
 	}
 	item := &client.Item{
-		Value: slices.Clip(e.Value), Size: int64(len(e.Value)), ContentType: cmp.Or(e.ContentType, typeBinary),
-		ETag: etag(e.Version), Modified: e.Version.Wall().Truncate(time.Second), Owner: reply.Owner, Type: typeName,
+		Value: e.Value, Size: int64(len(e.Value)), ContentType: cmp.Or(e.ContentType, service.BinaryType),
+		ETag: service.ETag(e.Version), Modified: e.Version.Wall().Truncate(time.Second), Owner: reply.Owner, Type: typeName,
 	}
 	if e.Expires != 0 {
 		item.Expires = time.UnixMilli(e.Expires)
@@ -110,7 +112,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...clie
 	if err != nil {
 		return nil, err
 	}
-	return &client.PutResult{ETag: etag(reply.Entry.Version), Created: !reply.Existed, Owner: reply.Owner}, nil
+	return &client.PutResult{ETag: service.ETag(reply.Entry.Version), Created: !reply.Existed, Owner: reply.Owner}, nil
 }
 
 // Add atomically adds n to the integer at key and returns the sum. See [client.Client.Add].
@@ -147,69 +149,54 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...client.Option) 
 // Keys lists the cluster's live keys that begin with prefix. See [client.Client.Keys].
 func (c *Client) Keys(ctx context.Context, prefix string) iter.Seq2[client.KeyInfo, error] {
 	return func(yield func(client.KeyInfo, error) bool) {
-		ask := node.ListRequest{Prefix: []byte(prefix), Limit: pageKeys}
-		for {
-			var page node.Page
-			err := c.with(ctx, func(ctx context.Context, n *node.Node) (err error) {
-				if page, err = n.List(ctx, ask); err != nil {
-					return err
-				}
-				return c.transactions.Measure(ctx, page.Entries)
+		for page := (node.Page{}); !page.Complete; {
+			err := c.with(ctx, func(s *service.Session) (err error) {
+				page, err = s.Describe(node.ListRequest{Prefix: []byte(prefix), Limit: service.PageKeys, Cursor: page.Cursor})
+				return err
 			})
 			if err != nil {
 				yield(client.KeyInfo{}, fmt.Errorf("list keys %q: %w", prefix, told(ctx, err, false, false)))
 				return
 			}
 			for i := range page.Entries {
-				if !yield(keyInfo(&page.Entries[i]), nil) {
+				if !yield(service.KeyInfo(&page.Entries[i]), nil) {
 					return
 				}
 			}
-			if page.Complete {
-				return
-			}
-			ask.Cursor = page.Cursor
 		}
 	}
 }
 
-func keyInfo(e *node.Listed) client.KeyInfo {
-	info := client.KeyInfo{ETag: etag(e.Version), Size: e.Size}
-	if t := collection.TypeOf(e.ContentType); t != collection.String {
-		info.Type = t.String()
-	}
-	if utf8.Valid(e.Key) {
-		info.Key = string(e.Key)
-	} else {
-		info.KeyB64 = e.Key
-	}
-	if e.Expires != 0 {
-		expires := time.UnixMilli(e.Expires)
-		info.Expires = &expires
-	}
-	return info
-}
-
-// do carries out op as opts ask for.
+// do performs op with the given options.
 func (c *Client) do(ctx context.Context, op *kv.Op, opts []client.Option) (reply node.Reply, err error) {
 	asked := settings(opts)
-	failed := c.with(ctx, func(ctx context.Context, n *node.Node) error {
-		if err = c.ask(op, &asked, n); err != nil {
-			return nil
+	var selector *kv.Condition
+	err = c.with(ctx, func(s *service.Session) error {
+		if err := apply(s, op, &asked); err != nil {
+			return err
 		}
-		c.transactions.Inline(op)
-		reply = n.Do(ctx, namespace.ID(0).Op(op), nil)
-		txn.Inlined(op, &reply.Result)
-		if reply.Err == nil && op.Verb == kv.Get && op.If != nil {
-			err = selects(op.If, &reply.Entry)
+		if op.Verb == kv.Get {
+			selector, op.If = op.If, nil
 		}
+		reply = *s.Do(op)
+		reply.Entry.Value = detached(reply.Entry.Value)
 		return reply.Err
 	})
-	if failed != nil {
-		err = told(ctx, failed, op.Verb.IsWrite(), reply.Receipt.Answered > 0)
+	if err != nil {
+		err = told(ctx, err, op.Verb.IsWrite(), reply.Receipt.Answered > 0)
+	} else if selector != nil {
+		err = selects(selector, &reply.Entry)
 	}
 	if err != nil {
 		return reply, fmt.Errorf("%s %q: %w", op.Verb, op.Key, err)
 	}
 	return reply, nil
+}
+
+// detached returns a value that stays valid when its session is closed.
+func detached(value []byte) []byte {
+	if len(value) <= service.ReusedBytes {
+		return bytes.Clone(value)
+	}
+	return slices.Clip(value)
 }

@@ -1,18 +1,17 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
-
-	"golang.org/x/net/http/httpguts"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 // What options and ETags mean for a node, and what its errors mean for a client.
@@ -25,54 +24,39 @@ func settings(opts []client.Option) (s client.Settings) {
 	return s
 }
 
-// ask has op ask for what s says, and checks it as the HTTP API does: what this process
-// stores, others read by HTTP.
-func (c *Client) ask(op *kv.Op, s *client.Settings, n *node.Node) error {
-	if len(op.Key) == 0 || len(op.Key) > maxKey {
-		return fmt.Errorf("%w: the key has %d bytes, want 1 to %d", client.ErrBadRequest, len(op.Key), maxKey)
-	}
-	if len(op.Value) > c.maxValue {
-		return fmt.Errorf("%w: the value has %d bytes, the limit is %d", client.ErrTooLarge, len(op.Value), c.maxValue)
-	}
-	if len(s.ContentType) > maxContentType || !httpguts.ValidHeaderFieldValue(s.ContentType) {
-		return fmt.Errorf("%w: invalid content type %q", client.ErrBadRequest, s.ContentType)
-	}
-	op.ContentType = s.ContentType
+// apply gives an operation and its session what the options ask for.
+func apply(session *service.Session, op *kv.Op, s *client.Settings) (err error) {
+	op.ContentType = cmp.Or(op.ContentType, s.ContentType)
 	if s.TTL != nil {
-		if *s.TTL <= 0 || op.Verb != kv.Put && op.Verb != kv.Update {
-			return fmt.Errorf("%w: invalid TTL %s for %s: want a positive TTL on a put or update", client.ErrBadRequest, *s.TTL, op.Verb)
+		if op.Verb != kv.Put && op.Verb != kv.Update {
+			return validate.Invalid("a TTL does not apply to %s", op.Verb)
 		}
-		op.Expires = n.Now().Add(max(*s.TTL, time.Millisecond)).UnixMilli()
+		if op.Expires, err = session.Expiry(s.TTL.String()); err != nil {
+			return err
+		}
 	}
-	var err error
-	if op.Need, err = need(op.Verb, s); err == nil {
+	if op.Verb.IsWrite() {
+		session.Needs.Write, err = need(s.WriteReplicas, s.Consistency)
+	} else {
+		session.Needs.Read, err = need(s.ReadReplicas, s.Consistency)
+	}
+	if err == nil {
 		op.If, err = precondition(s)
 	}
 	return err
 }
 
-// maxContentType is how long a stored media type may be, in bytes.
-const maxContentType = 255
-
-// need returns how many replicas must take part.
-func need(verb kv.Verb, s *client.Settings) (int, error) {
-	count := s.ReadReplicas
-	if verb.IsWrite() {
-		count = s.WriteReplicas
-	}
-	switch {
+// need returns the kv.Op.Need for a count of replicas or, if that is nil, a consistency level.
+func need(count *int, level client.Consistency) (int, error) {
+	switch n, known := service.NeedOf(cmp.Or(level, client.Quorum)); {
 	case count != nil && *count < 1:
-		return 0, fmt.Errorf("%w: %d replicas, want at least 1", client.ErrBadRequest, *count)
+		return 0, validate.Invalid("%d replicas, want at least 1", *count)
 	case count != nil:
 		return *count, nil
-	case s.Consistency == client.One:
-		return 1, nil
-	case s.Consistency == client.All:
-		return kv.All, nil
-	case s.Consistency == client.Quorum || s.Consistency == "":
-		return 0, nil
+	case known:
+		return n, nil
 	}
-	return 0, fmt.Errorf("%w: unknown consistency level %q", client.ErrBadRequest, s.Consistency)
+	return 0, validate.Invalid("unknown consistency level %q", level)
 }
 
 // precondition returns the precondition that options ask for, nil where there is none.
@@ -104,8 +88,6 @@ func versions(etags []string) (found []kv.Version, any bool, err error) {
 	}
 	return found, any, nil
 }
-
-func etag(v kv.Version) string { return `"` + v.String() + `"` }
 
 // selects judges the condition of a read by what was found.
 func selects(c *kv.Condition, e *kv.Entry) error {

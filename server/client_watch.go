@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/watch"
-	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/service"
 )
 
 const rewatchPause = 250 * time.Millisecond
@@ -18,7 +19,8 @@ const rewatchPause = 250 * time.Millisecond
 // resumes automatically after a network partition, and ends with an error when the server stops.
 func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2[client.Event, error] {
 	return func(yield func(client.Event, error) bool) {
-		opts, err := watch.NewOptions(asked, maxKey)
+		var err error
+		opts := asked
 		for started := false; err == nil; {
 			err = c.watch(ctx, opts, func(e watch.Event) bool {
 				var doc client.Event
@@ -26,7 +28,7 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 					doc = e.Change.Document(!asked.NoValues)
 				}
 				doc.Kind, doc.Cursor = e.Kind, e.Cursor.String()
-				opts.Resume, opts.Cursor, started = true, e.Cursor, true
+				opts.Cursor, started = doc.Cursor, true
 				return yield(doc, nil)
 			})
 			if err == nil {
@@ -35,12 +37,8 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 			stopped := errors.Is(err, watch.ErrStopped)
 			err = told(ctx, err, false, false)
 			if started && !stopped && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrOverloaded)) {
-				select {
-				case <-time.After(rewatchPause):
-					err = nil
-				case <-ctx.Done():
-					err = ctx.Err()
-				}
+				sleep.For(ctx, rewatchPause)
+				err = ctx.Err()
 			}
 		}
 		yield(client.Event{}, fmt.Errorf("watch %q: %w", asked.Key+asked.Prefix, err))
@@ -48,14 +46,14 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 }
 
 // watch emits the events of one watcher. It returns nil if emit returns false.
-func (c *Client) watch(ctx context.Context, opts watch.Options, emit func(watch.Event) bool) error {
+func (c *Client) watch(ctx context.Context, opts client.WatchOptions, emit func(watch.Event) bool) error {
 	var watcher *watch.Watcher
-	err := c.with(ctx, func(ctx context.Context, _ *node.Node) (err error) {
-		watcher, err = c.watches.Watch(ctx, opts)
+	err := c.with(ctx, func(s *service.Session) (err error) {
+		watcher, err = s.WatchChanges(ctx, s.Grant, opts)
 		return err
 	})
 	if err != nil {
-		if c.with(context.Background(), func(context.Context, *node.Node) error { return nil }) != nil {
+		if c.with(context.Background(), func(*service.Session) error { return nil }) != nil {
 			return watch.ErrStopped
 		}
 		return err

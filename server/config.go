@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -45,6 +46,8 @@ type Config struct {
 	Cluster Cluster
 	Store   Store
 	Limits  Limits
+
+	Sentinel Sentinel
 
 	// Metrics is an optional collector of additional metrics for GET /metrics.
 	Metrics prometheus.Collector
@@ -112,6 +115,9 @@ type Store struct {
 	// MaxMemory is the capacity of the memory store in bytes. When it is full, writes fail with
 	// client.ErrFull. The default is half of Limits.Memory.
 	MaxMemory int64
+	// DiskCache is the size of the disk store's read cache in bytes. The default is an eighth of
+	// Limits.Memory.
+	DiskCache int64
 	// Eviction makes a full memory store evict keys instead: allkeys-lru, allkeys-lfu, volatile-lru
 	// or volatile-ttl. The default is noeviction. Use the same policy on all members.
 	Eviction string
@@ -124,7 +130,8 @@ type Limits struct {
 	// Memory is the node's total memory budget. The default is the memory of the container or
 	// machine, so set it if the node shares its process with other nodes or a large application.
 	Memory int64
-	// Value is the maximum size of a value: 1 MiB by default, and at most 64 MiB.
+	// Value is the maximum size of a value, at most 64 MiB. The default is from 1 to 16 MiB, as much as
+	// the memory and store of every node in the cluster allow.
 	Value int64
 	// Transfer limits the bytes per second fetched for rebalancing and repair. 0 is unlimited.
 	Transfer int64
@@ -155,20 +162,13 @@ func (c Config) withDefaults() (Config, error) {
 		c.Logger = hclog.NewNullLogger()
 	}
 	for _, addr := range []*string{&c.Listen.HTTP, &c.Listen.Gossip, &c.Listen.Peer} {
-		setDefault(addr, "127.0.0.1:0")
+		*addr = cmp.Or(*addr, "127.0.0.1:0")
 	}
-	setDefault(&c.Store.URL, storeMemory)
-	setDefault(&c.Cluster.Weight, 1)
-	setDefault(&c.Cluster.ForgetAfter, time.Hour)
-	setDefault(&c.Cluster.ReplaceAfter, time.Minute) // longer than a restart takes
-	setDefault(&c.Limits.Value, 1<<20)
+	c.Store.URL = cmp.Or(c.Store.URL, storeMemory)
+	c.Cluster.Weight = cmp.Or(c.Cluster.Weight, 1)
+	c.Cluster.ForgetAfter = cmp.Or(c.Cluster.ForgetAfter, time.Hour)
+	c.Cluster.ReplaceAfter = cmp.Or(c.Cluster.ReplaceAfter, time.Minute) // longer than a restart takes
 	return c, c.check()
-}
-
-func setDefault[T comparable](field *T, value T) {
-	if *field == *new(T) {
-		*field = value
-	}
 }
 
 // check returns what is wrong with a configuration whose defaults are filled.
@@ -184,7 +184,7 @@ func (c *Config) check() error {
 	if c.Tokens != "" && c.Token == "" {
 		return fmt.Errorf("%s needs %s: without a cluster token, clients are not authenticated", c.setting("Tokens"), c.setting("Token"))
 	}
-	if _, err := watch.ParseNotifyFlags(c.NotifyKeyspaceEvents); err != nil {
+	if _, err := notify.ParseFlags(c.NotifyKeyspaceEvents); err != nil {
 		return fmt.Errorf("%s: %w", c.setting("NotifyKeyspaceEvents"), err)
 	}
 	if err := c.TLS.check(c.Token, c.setting); err != nil {
@@ -196,6 +196,9 @@ func (c *Config) check() error {
 	if err := c.Listen.check(c.setting); err != nil {
 		return err
 	}
+	if err := c.Sentinel.check(c.setting); err != nil {
+		return err
+	}
 	if c.Token == "" {
 		if err := c.checkOpen(); err != nil {
 			return err
@@ -204,8 +207,8 @@ func (c *Config) check() error {
 	if err := c.Cluster.check(c.setting); err != nil {
 		return err
 	}
-	if min(c.Limits.Memory, c.Limits.Value, c.Limits.Transfer, c.Store.MaxMemory) < 0 {
-		return errors.New("Config.Limits and Config.Store.MaxMemory: sizes must not be negative")
+	if min(c.Limits.Memory, c.Limits.Value, c.Limits.Transfer, c.Store.MaxMemory, c.Store.DiskCache) < 0 {
+		return errors.New("Config.Limits, Config.Store.MaxMemory and Config.Store.DiskCache: sizes must not be negative")
 	}
 	if c.Limits.Value > maxValue {
 		return fmt.Errorf("%s %s: want at most 64MiB", c.setting("Limits.Value"), humanize.IBytes(uint64(c.Limits.Value)))

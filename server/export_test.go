@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/collection"
-	"github.com/thunderdb/thunderdb/internal/jsonvalue"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -50,7 +50,7 @@ func openExport(t *testing.T, s *Server, since int64) *steppedExport {
 	x := &steppedExport{node: s.client.node, found: map[string]string{}}
 	x.req = node.ListRequest{DB: node.AllDatabases, Limit: 7, Values: true, Since: since}
 	var err error
-	if x.Snapshot, err = s.client.transactions.Snapshot(t.Context(), &x.req, x.node.Ring().Partitions()); err != nil {
+	if x.Snapshot, err = s.client.service.Transactions.Snapshot(t.Context(), &x.req, x.node.Ring().Partitions()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { x.Close(t.Context()) })
@@ -193,7 +193,7 @@ func runWithExecutor(t *testing.T) (other *Server, stopExecutor func()) {
 		}
 	}
 	mustCommand(t, nodes[0], append([]string{"RPUSH", "list"}, numbered("item", 3000)...)...)
-	at := slices.IndexFunc(nodes, func(s *Server) bool { return s.client.transactions.Stats().Executor })
+	at := slices.IndexFunc(nodes, func(s *Server) bool { return s.client.service.Transactions.Stats().Executor })
 	return nodes[(at+1)%3], stops[at]
 }
 

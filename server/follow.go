@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/filewatch"
+	"github.com/thunderdb/thunderdb/internal/base/filewatch"
 )
 
 // follow has set take what the file of a setting holds whenever that changes, until ctx ends. At

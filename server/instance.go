@@ -12,10 +12,12 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/tlsconn"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -53,7 +55,9 @@ type instance struct {
 	// Those are there once it is open.
 	store  nodeStore
 	node   *node.Node
+	fields *fieldexpiry.Sweeper
 	served served
+	local  *service.Service // of the embedded client and --data
 	api    *httpapi.Server
 	resp   *redisapi.Server
 }
@@ -116,7 +120,7 @@ func (i *instance) facts() (membership.NodeMeta, error) {
 	}
 	facts := membership.NodeMeta{
 		Boot: i.boot, HTTP: httpAddr, Peer: peerAddr,
-		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(),
+		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
 	}
 	if i.rejoins != "" {
 		facts.Cluster = membership.Newcomer(i.rejoins)
@@ -158,8 +162,12 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.known.meta = i.store
-	watches := watch.New()
-	transactions := i.newTransactions(watches.Committed)
+	if err := i.announceValue(); err != nil {
+		return err
+	}
+	valueLimit := i.valueLimit()
+	watches, bus := watch.New(), notify.NewBus(i.Logger.Named("notify"))
+	transactions, cluster := i.newTransactions(watches.Committed, valueLimit, bus)
 	i.node, err = node.New(ctx, node.Config{
 		Name: i.Name, Boot: i.boot, Quarantine: true,
 		Ring: topology.Config{
@@ -171,25 +179,34 @@ func (i *instance) open(ctx context.Context) error {
 		Secrets: i.secret.peerSecrets, Dial: i.dialPeer,
 		KnownHost: i.knownHost(i.secret.open),
 		Memory:    budgetOf(i.memory.Peers),
-		Functions: transactions.Functions(), MaxValue: i.largestValue(), Process: i.processHealth,
+		Functions: transactions.Functions(), ValueLimit: valueLimit, Process: i.processHealth,
 		Deliver: func(message *kv.Op) int { return i.resp.Deliver(message) }, // it is there before the node runs
 	}, i.store, i.pool, i.Logger.Named("node"))
 	if err != nil {
 		return i.Store.fault(err, i.setting)
 	}
 	clients := i.memory.ofClients(i.redis != nil)
-	transactions.Attach(i.node.Attach(transactions))
-	watches.Attach(i.node.AttachWatches(watches))
-	i.served = served{Node: i.node, transactions: transactions, watches: watches}
-	i.served.scripts = command.NewScripts(i.served, i.node.Now)
+	substrate := i.node.Attach(transactions)
+	transactions.Attach(substrate)
+	i.fields = fieldexpiry.New(i.node, substrate, i.store, int(i.memory.Requests/32))
+	watches.Attach(i.node.AttachWatches(i.fields.Observing(watches)))
+	bus.Attach(i.node.AttachNotifications(bus))
+	i.fields.Notifications = bus
+	cluster.Keys, cluster.Roster = i.node, roster.New()
+	cluster.Roster.Peers = i.node.AttachRoster(cluster.Roster.Answer)
+	i.served = served{i.node, service.Engines{
+		Transactions: transactions, Watches: watches, Notifications: bus, Sentinel: i.newSentinel(), Roster: cluster.Roster,
+		Scripts: service.NewScripts(i.node, bus), Sizes: i.newSizes(valueLimit),
+	}}
+	i.local = newLocalService(i.served, i.largestValue(), i.Logger.Named("client"))
 	i.resp = redisapi.New(redisapi.Config{
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
 		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
-		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents,
+		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents, PublicSentinel: i.Sentinel.Public,
 	}, i.served, i.Logger.Named("redis"))
-	registry := newRegistry(i.node, i.served.transactions, i.served.watches, i.Metrics)
-	registry.MustRegister(certificateExpiry(i.tls))
+	registry := newRegistry(i.node, transactions, watches, i.Metrics)
+	registry.MustRegister(certificateExpiry(i.tls), sizeMetrics(i.local))
 	if i.redis != nil {
 		registry.MustRegister(i.resp)
 	}
@@ -214,19 +231,11 @@ func functions() map[string]kv.Func {
 // served is a node as the client protocols need it.
 type served struct {
 	*node.Node
-	scripts      *command.Scripts
-	transactions *txn.Layer
-	watches      *watch.Hub
+	engines service.Engines
 }
 
-// Watches is for watch.Of.
-func (n served) Watches() *watch.Hub { return n.watches }
-
-// Transactions is for txn.Of.
-func (n served) Transactions() *txn.Layer { return n.transactions }
-
-// Scripts is for command.ScriptsOf.
-func (n served) Scripts() *command.Scripts { return n.scripts }
+// Engines implements service.Assembled.
+func (n served) Engines() service.Engines { return n.engines }
 
 // Load implements httpapi.Node.
 func (n served) Load(ctx context.Context, report func(node.Failure)) httpapi.Load {
@@ -282,15 +291,18 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 	parts := []part{
 		{"membership", i.pool.Run},
 		{"node", func(ctx context.Context) error { return i.node.Run(ctx, i.peers()) }},
-		{"transactions", i.served.transactions.Run},
-		{"watch", i.served.watches.Run},
+		{"transactions", i.local.Transactions.Run},
+		{"watch", i.local.Watches.Run},
+		{"notifications", i.local.Notifications.Run},
+		{"field expiry", i.fields.Run},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
 		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
-		{"client", func(ctx context.Context) error { return local.serve(ctx, i.served, i.largestValue()) }},
+		{"client", func(ctx context.Context) error { return local.serve(ctx, i.node, i.local) }},
 	}
 	if i.redis != nil {
 		parts = append(parts, part{"redis", func(ctx context.Context) error { return i.resp.Serve(ctx, i.tls.Clients(i.redis)) }})
 	}
+	parts = append(parts, part{"sentinel", i.resp.RunSentinel}) // stops first, so that clients learn where to go
 	for _, part := range parts {
 		partCtx, end := context.WithCancel(ctx)
 		done := make(chan error, 1)

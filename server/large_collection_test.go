@@ -153,7 +153,7 @@ func TestImportDryRunChecksPartsAndStoresNothing(t *testing.T) {
 	t.Parallel()
 	input := `{"key":"plain","value":"v"}` + "\n" + partLine("k", `["a"]`, 1, true) + partLine("k", `["b"]`, 2, false) +
 		partLine("wide", `["a"]`, 1, true) + partLine("wide", `["`+strings.Repeat("x", 1<<20+1)+`"]`, 2, false) + partLine("cut", `["a"]`, 1, true)
-	s := run(t, Config{})
+	s := run(t, Config{Limits: Limits{Value: 1 << 20}})
 	for name, addr := range map[string]string{"direct": s.HTTPAddr(), "proxied": oneLineProxy(t, s)} {
 		problems := ""
 		totals, err := httpClient(t, addr).Import(t.Context(), client.NDJSON, strings.NewReader(input),

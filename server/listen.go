@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
 // check returns what is wrong with addresses, and takes the brackets from an IPv6 address.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"runtime/debug"
@@ -10,7 +11,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
 
 const (
@@ -29,6 +32,7 @@ type memoryPlan struct {
 	Store       int64 // entries in memory; the cache of a store on disk
 	MemTable    int64 // what a store on disk gathers before it writes a table, of which it has several
 	Requests    int64 // what requests of clients hold
+	Work        int64 // what scripts, transactions and their replies hold; see workMemory
 	Peers       int64 // what requests of other nodes hold
 	Connections int   // of clients
 	OpenTables  int   // of a store on disk
@@ -60,12 +64,19 @@ func planMemory(limit, heap int64, store *Store) (memoryPlan, error) {
 		}
 		taken = p.Store
 	case storeDisk:
-		p.Store = min(192*mib, limit/8)
 		p.MemTable = min(32*mib, limit/64)
-		taken = p.Store + 6*p.MemTable // those that fill, wait and are written
+		tables := 6 * p.MemTable                      // those that fill, wait and are written
+		usual := min(limit/8, max(192*mib, p.Heap/6)) // less than an eighth only under a low GOMEMLIMIT
+		p.Store = cmp.Or(store.DiskCache, usual)
+		if most := max(usual, p.Heap-tables-max(80*mib, p.Heap/4)); p.Store > most {
+			return p, fmt.Errorf("with %s of memory in this container or machine, the cache can use at most %s",
+				humanize.IBytes(uint64(limit)), humanize.IBytes(uint64(most)))
+		}
+		taken = p.Store + tables
 	}
 	p.Requests = min(gib, max(least, (p.Heap-taken-fixed)/4))
 	p.Peers = p.Requests
+	p.Work = max(2*least, (p.Heap-taken-fixed)/10*7)
 	p.Connections = int(min(1<<16, max(256, limit/(512<<10))))
 	return p, nil
 }
@@ -80,11 +91,15 @@ func (c *Config) plan() (memoryPlan, error) {
 		}
 	}
 	if limit == 0 {
-		return memoryPlan{}, nil // nothing is known of this system's memory
+		return memoryPlan{Store: c.Store.DiskCache}, nil // nothing is known of this system's memory
 	}
 	p, err := planMemory(limit, heap, &c.Store)
 	if err != nil {
-		return p, fmt.Errorf("%s %s: %w", c.setting("Store.MaxMemory"), humanize.IBytes(uint64(c.Store.MaxMemory)), err)
+		field := "Store.MaxMemory"
+		if c.Store.kind() == storeDisk {
+			field = "Store.DiskCache"
+		}
+		return p, fmt.Errorf("%s %s: %w", c.setting(field), humanize.IBytes(uint64(p.Store)), err)
 	}
 	// What is left is for other nodes. So however many clients come, and however large the
 	// store is, each can open what it needs.
@@ -155,7 +170,21 @@ func budgetOf(bytes int64) *budget.Budget {
 func (p *memoryPlan) log(logger hclog.Logger) {
 	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
 	logger.Info("memory", "limit", size(p.Limit), "heap", size(p.Heap), "store", size(p.Store),
-		"requests", size(p.Requests), "peers", size(p.Peers), "connections", p.Connections)
+		"requests", size(p.Requests), "peers", size(p.Peers), "work", size(p.Work), "connections", p.Connections)
+}
+
+// workMemory returns the node's pool, or nil if there is no plan. It borrows a third of what the memory
+// store does not use. The rest is for the journal's and the store's copies of what a transaction writes.
+func (i *instance) workMemory() *work.Pool {
+	planned := int(i.memory.Work)
+	store, inMemory := i.store.(*memorykv.Store)
+	switch {
+	case planned == 0:
+		return nil
+	case !inMemory:
+		return work.Fixed(planned)
+	}
+	return work.NewPool(func() int { return planned + int(max(0, i.memory.Store-store.Resident())/3) })
 }
 
 // storeMemoryUsage returns a function that reports the size and limit of the memory store, or nil

@@ -18,6 +18,10 @@ func TestPlanMemory(t *testing.T) {
 		{"as asked for", 256, 0, Store{URL: storeMemory, MaxMemory: 64 * mib}, memoryPlan{Heap: 208, Store: 64, Requests: 26, Peers: 26, Connections: 512}, false},
 		{"too much asked for", 256, 0, Store{URL: storeMemory, MaxMemory: 200 * mib}, memoryPlan{}, true},
 		{"disk", 256, 0, Store{URL: "disk:data"}, memoryPlan{Heap: 208, Store: 32, MemTable: 4, Requests: 28, Peers: 28, Connections: 512}, false},
+		{"large disk", 16 << 10, 0, Store{URL: "disk:data"}, memoryPlan{Heap: 15344, Store: 2048, MemTable: 32, Requests: 1024, Peers: 1024, Connections: 1 << 15}, false},
+		{"disk under a low GOMEMLIMIT", 16 << 10, 1536, Store{URL: "disk:data"}, memoryPlan{Heap: 1536, Store: 256, MemTable: 32, Requests: 262, Peers: 262, Connections: 1 << 15}, false},
+		{"largest cache", 256, 0, Store{URL: "disk:data", DiskCache: 104 * mib}, memoryPlan{Heap: 208, Store: 104, MemTable: 4, Requests: 10, Peers: 10, Connections: 512}, false},
+		{"too large a cache", 256, 0, Store{URL: "disk:data", DiskCache: 105 * mib}, memoryPlan{}, true},
 		{"tiny", 64, 0, Store{URL: storeMemory}, memoryPlan{Heap: 40, Store: 16, Requests: 8, Peers: 8, Connections: 256}, false},
 		{"the user's GOMEMLIMIT", 512, 256, Store{URL: storeMemory}, memoryPlan{Heap: 256, Store: 176, Requests: 10, Peers: 10, Connections: 1024}, false},
 		{"large", 64 << 10, 0, Store{URL: storeMemory}, memoryPlan{Heap: 64496, Store: 32 << 10, Requests: 1024, Peers: 1024, Connections: 1 << 16}, false},
@@ -33,6 +37,15 @@ func TestPlanMemory(t *testing.T) {
 		}
 		if !test.refused && got != test.want {
 			t.Errorf("%s: got %+v, want %+v", test.name, got, test.want)
+		}
+	}
+}
+
+func TestWorkMemoryOfSmallDiskNodes(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[int64]int64{256: 78, 1024: 431, 1536: 666} {
+		if p, err := planMemory(limit*mib, 0, &Store{URL: "disk:data"}); err != nil || p.Work/mib != want {
+			t.Errorf("%d MiB: %d MiB of work memory, want %d: %v", limit, p.Work/mib, want, err)
 		}
 	}
 }

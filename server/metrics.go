@@ -7,8 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -20,7 +21,7 @@ func newRegistry(n *node.Node, layer *txn.Layer, watches *watch.Hub, further pro
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), transactionMetrics(layer.Stats),
+		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), transactionMetrics(layer.Stats), workMetrics(layer.Memory().Stats),
 		watchMetrics(watches.Stats),
 	)
 	if further != nil {
@@ -126,15 +127,11 @@ func readiness(n *node.Node) *metrics {
 
 // upkeep is a node's care for its replicas.
 func upkeep(told func() node.Upkeep) *metrics {
-	repaired := gauge("thunderdb_repaired_entries_total", "Entries that this node has repaired, locally or on other replicas.")
-	repaired.kind = prometheus.CounterValue
-	purged := gauge("thunderdb_purged_tombstones_total", "Tombstones removed from this node's store.")
-	purged.kind = prometheus.CounterValue
 	return &metrics{[]metric{
 		gauge("thunderdb_ring_changing", "1 while a rebalance is in progress, else 0."),
 		gauge("thunderdb_hints", "Writes queued on this node for hinted handoff."),
-		repaired,
-		purged,
+		counter("thunderdb_repaired_entries_total", "Entries that this node has repaired, locally or on other replicas."),
+		counter("thunderdb_purged_tombstones_total", "Tombstones removed from this node's store."),
 		gauge("thunderdb_last_comparison_timestamp_seconds",
 			"Unix start time of this node's last successful anti-entropy round; 0 if there was none."),
 	}, func() ([]float64, error) {
@@ -158,6 +155,7 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 		counter("thunderdb_txn_requests_total", "Requests that this node has run as the transaction executor."),
 		counter("thunderdb_txn_commits_total", "Batches of transactions that this node has committed to the journal."),
 		counter("thunderdb_txn_retries_total", "Batches of transactions that this node executed again after a conflict."),
+		counter("thunderdb_txn_background_total", "Requests that this node has run in the background as the executor, because they were long."),
 		gauge("thunderdb_txn_claimed_keys", "Keys that this node holds as the transaction executor."),
 		gauge("thunderdb_txn_journal_bytes", "Size of the transaction journal; 0 unless this node is the executor."),
 		gauge("thunderdb_txn_blocked_requests", "Blocking commands of this node's clients that are waiting for a key."),
@@ -165,16 +163,29 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 	}, func() ([]float64, error) {
 		s := stats()
 		return []float64{
-			oneIf(s.Executor), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries),
+			oneIf(s.Executor), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries), float64(s.Background),
 			float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
 		}, nil
+	}}
+}
+
+// workMetrics describes a node's memory for scripts, transactions and large replies.
+func workMetrics(stats func() work.Stats) *metrics {
+	return &metrics{[]metric{
+		gauge("thunderdb_work_memory_limit_bytes", "Memory for scripts, transactions and large replies."),
+		gauge("thunderdb_work_memory_used_bytes", "How much of that memory requests hold."),
+		gauge("thunderdb_work_memory_waiting_requests", "Requests that are waiting for that memory."),
+		counter("thunderdb_work_memory_refusals_total", "Requests that needed too much of that memory, or waited for it in vain."),
+	}, func() ([]float64, error) {
+		s := stats()
+		return []float64{float64(s.Size), float64(s.Used), float64(s.Waiting), float64(s.Refused)}, nil
 	}}
 }
 
 // watchMetrics describes a node's watches.
 func watchMetrics(stats func() watch.Stats) *metrics {
 	return &metrics{[]metric{
-		gauge("thunderdb_watches", "Open watches on this node, including one per database with keyspace notifications."),
+		gauge("thunderdb_watches", "Open watches on this node."),
 		counter("thunderdb_watch_events_total", "Put and delete events that this node has sent to watchers."),
 		counter("thunderdb_watch_resyncs_total", "Times that a watcher on this node had to start again from the full state."),
 	}, func() ([]float64, error) {

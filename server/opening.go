@@ -11,8 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/socket"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -43,7 +44,7 @@ func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 	giveBack := []func() error{i.lend(serving, i.http, api.Serve)}
 	if i.redis != nil {
 		resp := redisapi.New(redisapi.Config{
-			Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Drain: drain,
+			Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Drain: drain, PublicSentinel: i.Sentinel.Public,
 		}, b, i.Logger.Named("redis"))
 		giveBack = append(giveBack, i.lend(serving, i.redis, resp.Serve))
 	}
@@ -146,12 +147,12 @@ func (o opening) HTTPAddr(string) string { return "" }
 
 func (o opening) Load(context.Context, func(node.Failure)) httpapi.Load { return noLoad{} }
 
-// Transactions returns a layer that is not ready. Without one, clients would be told that the cluster
+// Engines has a transaction layer that is not ready. Without one, clients would be told that the cluster
 // does not support transactions, and would not try another node.
-func (o opening) Transactions() *txn.Layer {
+func (o opening) Engines() service.Engines {
 	layer := txn.New(txn.Config{})
 	layer.Attach(noSubstrate{})
-	return layer
+	return service.Engines{Transactions: layer}
 }
 
 // noSubstrate is never enabled, so a layer that does not run calls none of its other methods.

@@ -11,14 +11,15 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/service"
 )
 
 // What a Redis client stores others read, and the reverse, and both change the same number.
 func TestOneValueTwoDoors(t *testing.T) {
 	t.Parallel()
 	const token = "0123456789abcdef"
-	ctx, s := t.Context(), run(t, Config{Token: token, Listen: Listen{Redis: "127.0.0.1:0"}})
+	ctx, s := t.Context(), run(t, Config{Token: token, Limits: Limits{Value: 1 << 20}, Listen: Listen{Redis: "127.0.0.1:0"}})
 	theirs, ours := redis.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token}), s.Client()
 	defer theirs.Close()
 	if _, err := ours.Put(ctx, "n", []byte("40"), client.ContentType("text/x-number")); err != nil {
@@ -36,7 +37,7 @@ func TestOneValueTwoDoors(t *testing.T) {
 	if err := theirs.Set(ctx, "n", "new", 0).Err(); err != nil {
 		t.Fatal(err)
 	}
-	if item, err := ours.Get(ctx, "n"); err != nil || string(item.Value) != "new" || item.ContentType != typeBinary {
+	if item, err := ours.Get(ctx, "n"); err != nil || string(item.Value) != "new" || item.ContentType != service.BinaryType {
 		t.Errorf("%+v, %v", item, err)
 	}
 	listener := theirs.Subscribe(ctx, "news")

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -55,10 +56,8 @@ func (i *instance) openStore(ctx context.Context) (err error) {
 			i.store = nil
 		}
 		i.Logger.Error("cannot reopen the store; retrying", "error", err)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return err
-		case <-time.After(pause):
 		}
 	}
 }
@@ -79,10 +78,8 @@ func nextInstance(ctx context.Context, from start) (*instance, error) {
 		if !told {
 			from.Logger.Warn("a listen port is in use by another process; waiting for it", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return nil, err
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

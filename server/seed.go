@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/service/records"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -102,6 +103,7 @@ func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, e
 
 func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
 	report := func(f node.Failure) {
+		i.local.Sizes.Note("data", f.Err)
 		if seed.Report != nil && ctx.Err() == nil {
 			seed.Report(f.Line, f.Err)
 		}
@@ -124,10 +126,10 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 			return err
 		}
 		valid, passes = 0, passes+1
-		err = i.api.ReadRecords(in, func(rec node.Record) error {
+		err = records.Read(i.local, in, records.Options{Format: in.Format, Layout: in.Layout, Warn: warn}, func(rec node.Record) error {
 			valid++
 			return add(rec)
-		}, reject, warn)
+		}, reject)
 		return errors.Join(err, in.Close())
 	}
 	done, err := i.node.LoadOnce(ctx, node.Seed{ID: id, Modified: seed.Modified, Read: read, Report: report})

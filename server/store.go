@@ -64,6 +64,12 @@ func (s *Store) check(setting settingNames) error {
 	if s.NoSync && s.kind() != storeDisk {
 		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.shown())
 	}
+	if s.DiskCache != 0 && s.kind() != storeDisk {
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.DiskCache"), setting("Store.URL"), s.shown())
+	}
+	if s.DiskCache > 0 && s.DiskCache < mib {
+		return fmt.Errorf("%s %s: want at least 1MiB", setting("Store.DiskCache"), humanize.IBytes(uint64(s.DiskCache)))
+	}
 	if err := s.checkEviction(setting); err != nil {
 		return err
 	}
@@ -162,15 +168,6 @@ func (s *Store) shown() string {
 		return s.URL
 	}
 	return s.kind() + "***" + s.URL[at:] // also where it is misspelt
-}
-
-// largestValue returns how many bytes a value may have: what is allowed, or less where the
-// store cannot hold that.
-func (i *instance) largestValue() int {
-	if limited, ok := i.store.(interface{ MaxValue() int }); ok {
-		return min(int(i.Limits.Value), limited.MaxValue())
-	}
-	return int(i.Limits.Value)
 }
 
 // peersName is what the addresses of known nodes are saved under.

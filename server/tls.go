@@ -5,8 +5,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/certs"
-	"github.com/thunderdb/thunderdb/internal/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
 )
 
 // TLS configures TLS for clients and between nodes, and requires Config.Token. The zero value

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/charset"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/membership"
 )
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 const (
@@ -24,10 +26,8 @@ func (w *waiting) note(err error) { w.why.Store(&err) }
 // tell tells the log what is waited for, until ctx ends.
 func (w *waiting) tell(ctx context.Context, logger hclog.Logger, store string) {
 	for began, next := time.Now(), firstWait; ; next = nextWait {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, next) {
 			return
-		case <-time.After(next):
 		}
 		facts := []any{"store", store, "for", time.Since(began).Round(time.Second)}
 		if why := w.why.Load(); why != nil {

@@ -3,14 +3,16 @@ package server
 import (
 	"math"
 
-	"github.com/thunderdb/thunderdb/internal/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
-// processHealth collects the input for the certificate and backup warnings in status.
+// processHealth collects the input for the warnings in status.
 func (i *instance) processHealth() health.Process {
 	var p health.Process
 	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
+	p.SizeRefusals, p.LastSizeRefusal = i.local.Sizes.Refusals()
+	p.MaxValue = i.local.MaxValue()
 	if i.BackupErr != nil {
 		if err := i.BackupErr(); err != nil {
 			p.BackupError = err.Error()

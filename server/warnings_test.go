@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
 )
 
 func TestWarningsReachOtherNodesAndMetrics(t *testing.T) {

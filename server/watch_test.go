@@ -172,19 +172,17 @@ func TestKeyspaceNotificationsThroughAnyNode(t *testing.T) {
 	expect := expectMessages(t, &redis.Options{Addr: second.RedisAddr()}, "__keyevent@2__:*")
 	byKey := expectMessages(t, &redis.Options{Addr: first.RedisAddr()}, "__keyspace@2__:k")
 	send("SELECT 2", "OK")
-	for _, step := range [][3]string{{"SET k v", "set", "OK"}, {"DEL k", "del", "1"}, {"SADD k m", "change", "1"}} {
+	for _, step := range [][3]string{{"SET k v", "set", "OK"}, {"DEL k", "del", "1"}, {"SADD k m", "sadd", "1"}} {
 		send(step[0], step[2])
 		expect("__keyevent@2__:" + step[1] + " k")
 		byKey("__keyspace@2__:k " + step[1])
 	}
 	send("CONFIG SET notify-keyspace-events Egx", "OK")
-	other("CONFIG SET notify-keyspace-events Egx", "OK")
 	send("SET session v EX 1000", "OK")
 	expect("__keyevent@2__:expire session")
 	send("PERSIST session", "1")
 	expect("__keyevent@2__:persist session")
 	send("CONFIG SET notify-keyspace-events Ex", "OK")
-	other("CONFIG SET notify-keyspace-events Ex", "OK")
 	send("PEXPIRE session 300", "1")
 	expect("__keyevent@2__:expired session")
 }

@@ -26,17 +26,14 @@ func newAddCommand() *cobra.Command {
 					return usageError{fmt.Errorf("%q: want a 64-bit integer", args[1])}
 				}
 			}
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				sum, err := c.Add(cmd.Context(), args[0], n, consistency()...)
+				if err != nil {
+					return err
+				}
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), sum)
 				return err
-			}
-			defer c.Close()
-			sum, err := c.Add(cmd.Context(), args[0], n, consistency()...)
-			if err != nil {
-				return err
-			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), sum)
-			return err
+			})
 		},
 	}
 	consistency = addConsistency(cmd)

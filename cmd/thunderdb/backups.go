@@ -69,7 +69,10 @@ func backupRows(all []*backup.Backup) [][]string {
 func reportVerification(cmd *cobra.Command, target string, all []*backup.Backup) error {
 	var intact, damaged int
 	for _, b := range all {
-		if b.Fault == "" {
+		if b.Invalid > 0 {
+			cmd.PrintErrf("backup %s has %s; a restore loads all others\n", b.Name, english.Plural(int(b.Invalid), "invalid record", ""))
+		}
+		if b.Fault == "" && b.Invalid == 0 {
 			intact++
 		} else if !b.Unfinished() {
 			damaged++

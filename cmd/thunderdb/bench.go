@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/loadgen"
+	"github.com/thunderdb/thunderdb/internal/tool/loadgen"
 )
 
 func newBenchCommand() *cobra.Command {
@@ -42,12 +42,9 @@ key counts as a miss. Press Ctrl-C to print the results so far.`,
 			return usageError{err}
 		}
 		// One try each: a repetition would hide an error in a latency.
-		c, err := newClient(cmd, client.Options{Tries: 1})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		return bench(cmd, &w, c, asJSON())
+		return withClient(cmd, client.Options{Tries: 1}, func(c *client.Client) error {
+			return bench(cmd, &w, c, asJSON())
+		})
 	}
 	return cmd
 }

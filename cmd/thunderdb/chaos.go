@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/chaos"
+	"github.com/thunderdb/thunderdb/internal/tool/chaos"
 )
 
 // trial is what thunderdb chaos was told to do.
@@ -75,27 +75,24 @@ The exit code is 0 if no write was lost, 7 if any was, and 1 if the check was in
 		if err := t.validate(kill, pause, cut); err != nil {
 			return usageError{err}
 		}
-		c, err := newClient(cmd, client.Options{})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if t.cfg.Addrs, err = cmd.Flags().GetStringSlice("addr"); err != nil {
-			return err
-		}
-		if t.cfg.Client, err = withSecrets(cmd, client.Options{}); err != nil {
-			return err
-		}
-		v, err := t.run(cmd.Context(), c, newLiveLine(cmd.ErrOrStderr()))
-		if err != nil {
-			return err
-		}
-		if asJSON() {
-			err = writeJSON(cmd.OutOrStdout(), v)
-		} else {
-			err = v.Print(cmd.OutOrStdout())
-		}
-		return errors.Join(err, exitBy(v))
+		return withClient(cmd, client.Options{}, func(c *client.Client) (err error) {
+			if t.cfg.Addrs, err = cmd.Flags().GetStringSlice("addr"); err != nil {
+				return err
+			}
+			if t.cfg.Client, err = withSecrets(cmd, client.Options{}); err != nil {
+				return err
+			}
+			v, err := t.run(cmd.Context(), c, newLiveLine(cmd.ErrOrStderr()))
+			if err != nil {
+				return err
+			}
+			if asJSON() {
+				err = writeJSON(cmd.OutOrStdout(), v)
+			} else {
+				err = v.Print(cmd.OutOrStdout())
+			}
+			return errors.Join(err, exitBy(v))
+		})
 	}
 	return cmd
 }

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/chaos"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/tool/chaos"
 )
 
 // harm is what is done to a node, and undone, by commands in which {} is its name.
@@ -71,12 +72,7 @@ func (h *hurter) run(ctx context.Context) error {
 
 // sleep waits for half of d to one and a half of it, and reports whether ctx lasted.
 func (h *hurter) sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d/2 + time.Duration(h.dice.Int64N(int64(d)))):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return sleep.For(ctx, d/2+time.Duration(h.dice.Int64N(int64(d))))
 }
 
 // plain is what a name may be made of that goes into a command.

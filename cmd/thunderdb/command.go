@@ -28,24 +28,21 @@ Flags must come before NAME: everything after it is passed to the command.`,
 			if err := checkNoLateFlags(cmd, args); err != nil {
 				return err
 			}
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			if fromStdin {
-				last, err := io.ReadAll(cmd.InOrStdin())
-				if err != nil {
-					return fmt.Errorf("read standard input: %w", err)
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				if fromStdin {
+					last, err := io.ReadAll(cmd.InOrStdin())
+					if err != nil {
+						return fmt.Errorf("read standard input: %w", err)
+					}
+					args = append(args, string(last))
 				}
-				args = append(args, string(last))
-			}
-			reply, err := c.Command(cmd.Context(), db, args, consistency()...)
-			if err != nil {
+				reply, err := c.Command(cmd.Context(), db, args, consistency()...)
+				if err != nil {
+					return err
+				}
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n", reply)
 				return err
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\n", reply)
-			return err
+			})
 		},
 	}
 	cmd.Flags().SetInterspersed(false) // -inf is an argument

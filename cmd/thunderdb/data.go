@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
 	"github.com/thunderdb/thunderdb/server"
 )
 

@@ -45,15 +45,12 @@ all matching keys, one by one, and prints their number.`,
 		case many && len(consistency()) > 0:
 			return usageError{errors.New("ranges are always deleted at quorum; remove the consistency flags")}
 		}
-		c, err := newClient(cmd, client.Options{})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if len(args) == 1 {
-			return c.Delete(cmd.Context(), args[0], consistency()...)
-		}
-		return deleteRange(cmd, c, *selected, *dryRun)
+		return withClient(cmd, client.Options{}, func(c *client.Client) error {
+			if len(args) == 1 {
+				return c.Delete(cmd.Context(), args[0], consistency()...)
+			}
+			return deleteRange(cmd, c, *selected, *dryRun)
+		})
 	}
 	return cmd
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"github.com/thunderdb/thunderdb/internal/demo"
-	"github.com/thunderdb/thunderdb/internal/heaptune"
+	"github.com/thunderdb/thunderdb/internal/base/heaptune"
+	"github.com/thunderdb/thunderdb/internal/tool/demo"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -67,7 +67,7 @@ func chaosCommand(cmd *cobra.Command, cfg server.Config, nodes int) error {
 	if nodes < 3 {
 		return usageError{fmt.Errorf("--nodes %d: with --chaos want at least 3, so that one can fail", nodes)}
 	}
-	v, err := demo.RunChaos(cmd.Context(), cfg, nodes, cmd.InOrStdin(), cmd.OutOrStdout())
+	v, err := demo.RunChaos(cmd.Context(), cfg, nodes, cmd.InOrStdin(), unescaped(cmd.OutOrStdout()))
 	if errors.Is(err, context.Canceled) {
 		return nil // it was stopped before it began
 	}

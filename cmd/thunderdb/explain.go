@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -21,19 +22,16 @@ func newExplainCommand() *cobra.Command {
 	}
 	asJSON := addOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := newClient(cmd, client.Options{})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		e, err := c.Explain(cmd.Context(), args[0])
-		if err != nil {
-			return err
-		}
-		if asJSON() {
-			return writeJSON(cmd.OutOrStdout(), e)
-		}
-		return writeExplanation(cmd.OutOrStdout(), e)
+		return withClient(cmd, client.Options{}, func(c *client.Client) error {
+			e, err := c.Explain(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if asJSON() {
+				return writeJSON(cmd.OutOrStdout(), e)
+			}
+			return writeExplanation(cmd.OutOrStdout(), e)
+		})
 	}
 	return cmd
 }
@@ -59,9 +57,4 @@ func writeExplanation(w io.Writer, e *client.Explanation) error {
 }
 
 // dash stands in for a cell that would be empty.
-func dash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func dash(s string) string { return cmp.Or(s, "-") }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/migrate"
+	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 )
 
 func newExportCommand() *cobra.Command {
@@ -44,16 +44,13 @@ databases, types and expiry times, but no content types.`,
 			case format.value == "" && strings.HasSuffix(prefixOf(args), ".rdb"):
 				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is taken as a key prefix; to write a file, use --file\n", args[0])
 			}
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			to := func(out io.Writer) error { return write(cmd.Context(), c, prefixOf(args), out, cmd.ErrOrStderr()) }
-			if file == "" || file == "-" {
-				return to(cmd.OutOrStdout())
-			}
-			return replaceFile(file, to)
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				to := func(out io.Writer) error { return write(cmd.Context(), c, prefixOf(args), out, cmd.ErrOrStderr()) }
+				if file == "" || file == "-" {
+					return to(cmd.OutOrStdout())
+				}
+				return replaceFile(file, to)
+			})
 		},
 	}
 	cmd.Flags().Var(format, "format", "output format (default: rdb for a --file named *.rdb, otherwise ndjson)")

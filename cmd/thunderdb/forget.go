@@ -10,11 +10,10 @@ import (
 )
 
 // forceWarning is shown before a forced removal. %s is the member's name.
-const forceWarning = `Force-removing %s works even if a majority of the members is down, or too few
-replicas are left to have every write. In that case:
+const forceWarning = `Force-removing %s also removes all other members that are down. If they are a
+majority, or too few replicas are left to have every write:
 
-  - all members that are down are removed, and writes that only they
-    acknowledged are lost;
+  - writes that only they acknowledged are lost;
   - the remaining members start a new generation of the cluster, which a removed
     node can join only with an empty store.
 
@@ -31,8 +30,9 @@ func newForgetCommand() *cobra.Command {
 the other members then rebuild its replicas, as thunderdb status shows. To
 decommission a member that is up, use thunderdb leave.
 
-The removal is refused if it could lose acknowledged writes, or if a majority of
-the members is down. --force overrides this after asking for confirmation.`,
+The removal is refused unless the members that are up are a majority and have
+every acknowledged write. --force overrides this and removes all members that
+are down, after asking for confirmation.`,
 		Example: `  thunderdb forget n3
   thunderdb forget n3 --force`,
 		Args:              cobra.ExactArgs(1),
@@ -46,15 +46,12 @@ the members is down. --force overrides this after asking for confirmation.`,
 					return err
 				}
 			}
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			return c.Forget(cmd.Context(), args[0], force)
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				return c.Forget(cmd.Context(), args[0], force)
+			})
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "remove it even if acknowledged writes may be lost or a majority is down")
+	cmd.Flags().BoolVar(&force, "force", false, "remove all members that are down, even if acknowledged writes may be lost")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }

@@ -23,25 +23,22 @@ To check the whole cluster before restarting a node, use thunderdb status.`,
 		Example: "  thunderdb health --addr 127.0.0.1:8080 && echo started",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := newClient(cmd, client.Options{Timeout: 3 * time.Second})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			switch probe.value {
-			case "ready":
-				return c.Ready(cmd.Context())
-			case "live":
-				_, err := c.Document(cmd.Context(), "/livez")
-				return err
-			}
-			if err := c.Started(cmd.Context()); err != nil {
-				return err
-			}
-			if err := c.Ready(cmd.Context()); err != nil {
-				cmd.PrintErrf("thunderdb: the node needs no restart, but is %v\n", err)
-			}
-			return nil
+			return withClient(cmd, client.Options{Timeout: 3 * time.Second}, func(c *client.Client) error {
+				switch probe.value {
+				case "ready":
+					return c.Ready(cmd.Context())
+				case "live":
+					_, err := c.Document(cmd.Context(), "/livez")
+					return err
+				}
+				if err := c.Started(cmd.Context()); err != nil {
+					return err
+				}
+				if err := c.Ready(cmd.Context()); err != nil {
+					cmd.PrintErrf("thunderdb: the node needs no restart, but is %v\n", err)
+				}
+				return nil
+			})
 		},
 	}
 	cmd.Flags().Var(probe, "probe", "check /startupz, /readyz or /livez, for probes that cannot present a client certificate themselves")

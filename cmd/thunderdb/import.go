@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/certs"
-	"github.com/thunderdb/thunderdb/internal/migrate"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 )
 
 func newImportCommand() *cobra.Command {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -11,35 +10,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/certs"
-	"github.com/thunderdb/thunderdb/internal/migrate"
-	"github.com/thunderdb/thunderdb/internal/rdb"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 )
 
 // formatRDB is the format of an input that package migrate converts. No node accepts it.
 const formatRDB client.Format = "application/x-redis-rdb"
-
-// sniffRedis reports whether the input is an RDB file. It returns an error for Redis's other files.
-func sniffRedis(r *bufio.Reader, name string) (bool, error) {
-	const aofStart, manifestStart = "*2\r\n$6\r\nSELECT\r\n", "file appendonly.aof."
-	// Peek at more only after a match, because a pipe may be slow. The next Read returns any error again.
-	startsWith := func(text string) bool {
-		for n := 1; n <= len(text); n++ {
-			if head, _ := r.Peek(n); string(head) != text[:n] {
-				return false
-			}
-		}
-		return true
-	}
-	if startsWith("REDIS") || startsWith("VALKEY") {
-		head, _ := r.Peek(rdb.SniffSize)
-		return rdb.IsFile(head), nil
-	}
-	if startsWith(aofStart) || startsWith(manifestStart) {
-		return false, fmt.Errorf("%s is part of a Redis append-only file (AOF); import the running server, or an RDB file from redis-cli --rdb", name)
-	}
-	return false, nil
-}
 
 // addSourceTLSFlags defines the flags for a rediss:// source.
 func addSourceTLSFlags(f *pflag.FlagSet) *certs.Files {

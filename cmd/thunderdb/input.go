@@ -15,8 +15,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/charset"
-	"github.com/thunderdb/thunderdb/internal/ingest"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
 )
 
 // input is what import reads: the records of a file, unpacked.
@@ -44,6 +44,9 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 		in.file = f
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			in.size = info.Size()
+		} else if err == nil && info.IsDir() {
+			entries, _ := f.Readdirnames(0) // they only improve the message
+			return nil, errors.Join(directoryError(name, entries), f.Close())
 		}
 		raw = f
 	}
@@ -54,7 +57,7 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	}
 	r := bufio.NewReader(in.Reader)
 	in.Reader = r
-	isRDB, err := sniffRedis(r, name)
+	isRDB, err := sniff(r, name)
 	switch {
 	case err != nil && format != "text":
 	case isRDB && format != "" && format != "rdb":
@@ -75,11 +78,11 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 func (in *input) check(name string, guessed bool) error {
 	r := bufio.NewReaderSize(charset.NewReader(in.Reader), 64<<10)
 	in.Reader = r
-	sniff := len(`{"key`) // a pipe may be slow to give more
+	enough := len(`{"key`) // a pipe may be slow to give more
 	if in.size >= 0 {
-		sniff = r.Size()
+		enough = r.Size()
 	}
-	_, _ = r.Peek(sniff) // the next Read returns any error again
+	_, _ = r.Peek(enough) // the next Read returns any error again
 	head, _ := r.Peek(r.Buffered())
 	head = bytes.TrimLeft(head, charset.Mark)
 	line := head
@@ -97,6 +100,8 @@ func (in *input) check(name string, guessed bool) error {
 	switch {
 	case guessed && format != "":
 		return usageError{fmt.Errorf("%s looks like %s; use --format %s, or --format text to import the lines as they are", name, looks, format)}
+	case guessed && inlineCommands.Match(head):
+		return usageError{fmt.Errorf("%s looks like Redis commands; pipe it to redis-cli, or use --format text to import the lines as they are", name)}
 	case document && in.format == client.NDJSON:
 		_, _ = r.Discard(r.Buffered() - len(head)) // byte order marks, which are buffered
 		in.Reader, in.unit = ingest.FlattenJSON(r), "record"

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -40,6 +41,16 @@ func TestOpenInput(t *testing.T) {
 		{"packed.TXT.GZ", "", packed.String(), client.Text, "a 1\n"},
 		{"no-mark.txt", "", utf16[2:], "", "is not text"},
 		{"book.csv", "", "PK\x03\x04\x14\x00", "", "is not text"},
+		{"dump.rdb.xz", "", "\xfd7zXZ\x00\x00\n", "", "compressed with xz; unpack it"},
+		{"dump.rdb", "", "BZh91AY&SY\n", "", "compressed with bzip2; unpack it"},
+		{"dump.tar", "", "dump.rdb" + strings.Repeat("\x00", 249) + "ustar  \x00", "", "a tar archive; unpack it"},
+		{"stamped", "", "#TS:1798248000\r\n*2\r\n$6\r\nSELECT\r\n", "", "(AOF)"},
+		{"commands", "", "*1\r\n$5\r\nMULTI\r\n", "", "(AOF)"},
+		{"manifest", "", "file my.aof.1.base.rdb seq 1 type b\n", "", "(AOF)"},
+		{"stamped", "text", "#TS:1\r\n", client.Text, "#TS:1\r\n"},
+		{"script", "", "SET a 1\r\nhset b f v\r\n", "", "looks like Redis commands"},
+		{"words", "", "set a group\nsetting a value\n", client.Text, "set a group\nsetting a value\n"},
+		{"stars", "", "*1 one\r\nfile x\r\n", client.Text, "*1 one\r\nfile x\r\n"},
 		{"export", "", "\xef\xbb\xbf" + `{"key":"a b"}`, "", "use --format ndjson"},
 		{"object", "", `{ "id": 1 }`, "", "use --format ndjson"},
 		{"export", "text", `{"key":"a b"}`, client.Text, `{"key":"a b"}`},
@@ -66,6 +77,22 @@ func TestOpenInput(t *testing.T) {
 		}
 		if err := in.Close(); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestRecognizesAnAOFInAPipeOrDirectory(t *testing.T) {
+	t.Parallel()
+	if _, err := openInput("-", "", iotest.OneByteReader(strings.NewReader("#TS:1\r\n"))); err == nil || !strings.Contains(err.Error(), "(AOF)") {
+		t.Errorf("a slow pipe: %v", err)
+	}
+	for file, want := range map[string]string{"appendonly.aof.1.incr.aof": "(AOF)", "other": "is a directory; name a file"} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := openInput(dir, "", nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("a directory with %s: %v", file, err)
 		}
 	}
 }

@@ -39,22 +39,19 @@ Keys are written byte for byte; use -o json if they may contain line breaks.`,
 		if limit < 0 {
 			return usageError{errors.New("--limit must not be negative")}
 		}
-		c, err := newClient(cmd, client.Options{})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		// The other commands' outputs are small: only this one needs a buffer.
-		out := bufio.NewWriter(cmd.OutOrStdout())
-		selected.Prefix = prefixOf(args)
-		keys := c.Keys(cmd.Context(), selected.Prefix)
-		switch {
-		case limit > 0 || selected.Start != "" || selected.End != "":
-			keys = c.SortedKeys(cmd.Context(), *selected, limit)
-		case sorted: // faster than sorted pages if all keys are wanted, and works with older nodes
-			keys = sortKeys(keys)
-		}
-		return errors.Join(printKeys(keys, keyPrinter(out, asJSON())), out.Flush())
+		return withClient(cmd, client.Options{}, func(c *client.Client) error {
+			// The other commands' outputs are small: only this one needs a buffer.
+			out := bufio.NewWriter(cmd.OutOrStdout())
+			selected.Prefix = prefixOf(args)
+			keys := c.Keys(cmd.Context(), selected.Prefix)
+			switch {
+			case limit > 0 || selected.Start != "" || selected.End != "":
+				keys = c.SortedKeys(cmd.Context(), *selected, limit)
+			case sorted: // faster than sorted pages if all keys are wanted, and works with older nodes
+				keys = sortKeys(keys)
+			}
+			return errors.Join(printKeys(keys, keyPrinter(out, asJSON(), isTerminal(cmd.OutOrStdout()))), out.Flush())
+		})
 	}
 	return cmd
 }
@@ -101,13 +98,17 @@ func sortKeys(keys iter.Seq2[client.KeyInfo, error]) iter.Seq2[client.KeyInfo, e
 	}
 }
 
-func keyPrinter(w io.Writer, asJSON bool) func(*client.KeyInfo) error {
+func keyPrinter(w io.Writer, asJSON, terminal bool) func(*client.KeyInfo) error {
 	if asJSON {
 		enc := json.NewEncoder(w)
 		return func(k *client.KeyInfo) error { return enc.Encode(k) }
 	}
 	return func(k *client.KeyInfo) error {
-		_, err := io.WriteString(w, k.RawKey()+"\n")
+		key := k.RawKey()
+		if terminal { // one line is one key
+			key = strings.ReplaceAll(key, "\n", `\n`)
+		}
+		_, err := io.WriteString(w, key+"\n")
 		return err
 	}
 }

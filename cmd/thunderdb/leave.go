@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 func newLeaveCommand() *cobra.Command {
@@ -36,13 +37,10 @@ the command fails immediately and says what to do.`,
 			if err != nil {
 				return err
 			}
-			c, err := newClient(cmd, opts)
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			d := &departure{db: c, opts: opts, out: cmd.ErrOrStderr(), every: 300 * time.Millisecond, patience: 30 * time.Second}
-			return d.run(cmd.Context())
+			return withClient(cmd, opts, func(c *client.Client) error {
+				d := &departure{db: c, opts: opts, out: cmd.ErrOrStderr(), every: 300 * time.Millisecond, patience: 30 * time.Second}
+				return d.run(cmd.Context())
+			})
 		},
 	}
 }
@@ -71,8 +69,6 @@ func (d *departure) run(ctx context.Context) error {
 	if err := d.begin(ctx); err != nil {
 		return err
 	}
-	tick := time.NewTicker(d.every)
-	defer tick.Stop()
 	for {
 		gone, err := d.look(ctx)
 		if gone {
@@ -81,19 +77,15 @@ func (d *departure) run(ctx context.Context) error {
 		if gone || err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, d.every) {
 			d.say(d.node + " continues to drain in the background")
 			return ctx.Err()
-		case <-tick.C:
 		}
 	}
 }
 
 // begin asks the node to leave, until no other change is under way.
 func (d *departure) begin(ctx context.Context) error {
-	tick := time.NewTicker(d.every)
-	defer tick.Stop()
 	for {
 		node, err := d.db.Leave(ctx)
 		if !errors.Is(err, client.ErrBusy) {
@@ -101,10 +93,8 @@ func (d *departure) begin(ctx context.Context) error {
 			return err
 		}
 		d.say(waitingFor(err))
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, d.every) {
 			return ctx.Err()
-		case <-tick.C:
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"sync"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/schollz/progressbar/v3"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // progress shows how far a bulk load or an export is, where w is a terminal,
@@ -29,7 +32,7 @@ func newProgress(w io.Writer, total int64) *progress {
 	p := &progress{w: w, began: time.Now()}
 	if isTerminal(w) {
 		p.bar = progressbar.NewOptions64(total,
-			progressbar.OptionSetWriter(w),
+			progressbar.OptionSetWriter(unescaped(w)),
 			progressbar.OptionSetDescription("0 records"),
 			progressbar.OptionSetPredictTime(true),
 			progressbar.OptionSetWidth(20),
@@ -98,29 +101,22 @@ func (l *liveLine) follow(line func() string) (stop func()) {
 	if !l.terminal {
 		return func() {}
 	}
-	done := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
 	var drawing sync.WaitGroup
 	drawing.Go(func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				l.draw(line())
-			case <-done:
-				l.draw("")
-				return
-			}
+		for range sleep.Ticks(ctx, time.Second) {
+			l.draw(line())
 		}
+		l.draw("")
 	})
-	return func() { close(done); drawing.Wait() }
+	return func() { cancel(); drawing.Wait() }
 }
 
 func (l *liveLine) draw(line string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.line = line
-	_, _ = io.WriteString(l.w, home+line)
+	_, _ = io.WriteString(unescaped(l.w), home+escapeFor(l.w, line))
 }
 
 // Write prints whole lines as messages.
@@ -130,7 +126,7 @@ func (l *liveLine) Write(p []byte) (int, error) {
 	if l.line == "" {
 		return l.w.Write(p)
 	}
-	_, err := fmt.Fprint(l.w, home, string(p), l.line)
+	_, err := io.WriteString(unescaped(l.w), home+escapeFor(l.w, string(p)+l.line))
 	return len(p), err
 }
 

@@ -47,13 +47,10 @@ as application/octet-stream.`,
 			if ttl > 0 {
 				opts = append(opts, client.TTL(ttl))
 			}
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				_, err := c.Put(cmd.Context(), args[0], value, opts...)
 				return err
-			}
-			defer c.Close()
-			_, err = c.Put(cmd.Context(), args[0], value, opts...)
-			return err
+			})
 		},
 	}
 	cmd.Flags().Var((*duration)(&ttl), "ttl", "time to live, a `duration` such as 90s or 12h; a plain number is seconds")

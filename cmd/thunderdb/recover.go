@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 const (
@@ -34,17 +35,14 @@ cluster. It returns when the replicas are reconciled.`,
 		Example: `  thunderdb recover`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				state, err := runRecovery(cmd, c, force)
+				if err != nil {
+					return err
+				}
+				_, err = fmt.Fprint(cmd.OutOrStdout(), headline(state))
 				return err
-			}
-			defer c.Close()
-			state, err := runRecovery(cmd, c, force)
-			if err != nil {
-				return err
-			}
-			_, err = fmt.Fprint(cmd.OutOrStdout(), headline(state))
-			return err
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "continue without members that are down; data that only they hold may be lost")
@@ -72,10 +70,8 @@ func runRecovery(cmd *cobra.Command, c *client.Client, force bool) (*client.Clus
 		case time.Since(progressed) > recoverGrace:
 			return state, err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, recoverPoll) {
 			return nil, ctx.Err()
-		case <-time.After(recoverPoll):
 		}
 	}
 }

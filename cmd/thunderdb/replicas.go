@@ -31,19 +31,16 @@ thunderdb status.`, server.MaxReplicas),
 			if err != nil || n < 1 || n > server.MaxReplicas {
 				return usageError{fmt.Errorf("%q replicas: want 1 to %d", args[0], server.MaxReplicas)}
 			}
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			plan, err := c.PlanReplicas(cmd.Context(), n)
-			if err != nil {
-				return err
-			}
-			if err := confirmReplicas(cmd, plan, yes); err != nil || plan.From == plan.To {
-				return err
-			}
-			return c.SetReplicas(cmd.Context(), n)
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				plan, err := c.PlanReplicas(cmd.Context(), n)
+				if err != nil {
+					return err
+				}
+				if err := confirmReplicas(cmd, plan, yes); err != nil || plan.From == plan.To {
+					return err
+				}
+				return c.SetReplicas(cmd.Context(), n)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")

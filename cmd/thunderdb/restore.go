@@ -109,6 +109,9 @@ func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode b
 	if has.Expired > 0 {
 		expired = fmt.Sprintf(" %s more have expired and will be skipped.", humanize.Comma(has.Expired))
 	}
+	if has.Invalid > 0 {
+		expired += fmt.Sprintf(" %s more are invalid, and will be reported and skipped.", humanize.Comma(has.Invalid))
+	}
 	return fmt.Sprintf("Backup %s of cluster %s completed at %s.\nIt has %s%s to restore.%s\n%s\n",
 		b.Name, b.Cluster, b.Ended.UTC().Format(time.RFC3339), recordsOf(has.Records), which, expired, others)
 }
@@ -162,7 +165,9 @@ func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.
 	_, printErr := fmt.Fprintf(cmd.OutOrStdout(), "%s restored, %s left unchanged, %s failed in %.2f s\n",
 		humanize.Comma(totals.Stored), humanize.Comma(totals.Existing), humanize.Comma(totals.Failed), time.Since(began).Seconds())
 	if err == nil && totals.Failed > 0 {
-		err = fmt.Errorf("%d of %d records were not restored: try again", totals.Failed, totals.Read)
+		if err = fmt.Errorf("%d of %d records were not restored", totals.Failed, totals.Read); totals.Failed > has.Invalid {
+			err = fmt.Errorf("%w: try again", err)
+		}
 	}
 	return errors.Join(err, printErr)
 }

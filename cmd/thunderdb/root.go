@@ -16,6 +16,10 @@ import (
 // the exit code of the process. It reads the environment for flags that args
 // do not set, and returns soon after ctx has ended.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	stdout, flushOut := protect(stdout)
+	defer flushOut()
+	stderr, flushErr := protect(stderr)
+	defer flushErr()
 	root := newRootCommand()
 	root.SetArgs(markNumbers(args))
 	root.SetIn(stdin)
@@ -33,7 +37,8 @@ func newRootCommand() *cobra.Command {
 and routes it to the replicas of the key.
 
 Each flag has an environment variable, such as THUNDERDB_ADDR for --addr; the flag takes
-precedence. Results go to standard output and messages to standard error.
+precedence. Results go to standard output and messages to standard error. On a terminal,
+control characters are shown as escapes; output to a pipe or file is unchanged.
 
 ` + exitCodeHelp(),
 		Example: `  thunderdb put greeting 'good morning'
@@ -95,4 +100,14 @@ func newClient(cmd *cobra.Command, opts client.Options) (*client.Client, error) 
 		return nil, usageError{err}
 	}
 	return c, nil
+}
+
+// withClient calls use with a client of the nodes in --addr, and then closes it.
+func withClient(cmd *cobra.Command, opts client.Options, use func(*client.Client) error) error {
+	c, err := newClient(cmd, opts)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return use(c)
 }

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/demo"
+	"github.com/thunderdb/thunderdb/internal/tool/demo"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -65,7 +65,7 @@ func scriptCluster(ts *testscript.TestScript, _ bool, args []string) {
 		count, err = strconv.Atoi(args[0])
 		ts.Check(err)
 	}
-	cfg := server.Config{}
+	cfg := server.Config{Limits: server.Limits{Value: 1 << 20}}
 	if len(args) > 1 {
 		cfg.Tokens, cfg.Token = ts.MkAbs(args[1]), "0123456789abcdef"
 		ts.Setenv("THUNDERDB_TOKEN", cfg.Token)

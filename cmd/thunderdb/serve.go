@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/internal/heaptune"
+	"github.com/thunderdb/thunderdb/internal/base/heaptune"
 	"github.com/thunderdb/thunderdb/server"
 )
 

@@ -21,6 +21,7 @@ type serveOptions struct {
 
 func (o *serveOptions) addFlags(cmd *cobra.Command) {
 	addFlagGroup(cmd, "Network", o.networkFlags)
+	addFlagGroup(cmd, "Redis Sentinel", o.sentinelFlags)
 	addFlagGroup(cmd, "Cluster", o.clusterFlags)
 	addFlagGroup(cmd, "Failed nodes", o.failureFlags)
 	addFlagGroup(cmd, "Storage", o.storageFlags)
@@ -39,6 +40,13 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	f.StringVar(&l.Gossip, "gossip", "127.0.0.1:7946", "`HOST:PORT` for gossip, UDP and TCP")
 	f.StringVar(&l.Peer, "peer", "127.0.0.1:7947", "`HOST:PORT` for replication between nodes")
 	f.StringVar(&l.Advertise, "advertise", "", "`HOST` at which others reach this node (default: the listen address)")
+}
+
+func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {
+	s := &o.cfg.Sentinel
+	f.StringVar(&s.Advertise, "sentinel-advertise", "", "`HOST:PORT` at which Sentinel clients reach this node, or none (default: the port of --redis at --advertise)")
+	f.StringSliceVar(&s.Names, "sentinel-name", nil, "master `NAME` to list besides mymaster, for redis-py and Celery; repeatable")
+	f.BoolVar(&s.Public, "sentinel-public", false, "let Sentinel clients look up the nodes' addresses without a token")
 }
 
 func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
@@ -65,9 +73,9 @@ func (o *serveOptions) storageFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.cfg.Store.URL, "store", "memory", "storage backend `URL`: memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or memcached://HOST:PORT[,HOST:PORT...]")
 	f.BoolVar(&o.sync, "sync", true, "on the disk store, fsync before acknowledging a write; with --sync=false a process or machine crash loses the latest acknowledged writes")
 	f.Var((*byteSize)(&o.cfg.Store.MaxMemory), "max-memory", "capacity of the memory store; when it is full and --eviction frees nothing, writes get 507 while reads and deletes continue (default: half of the container's or machine's memory)")
+	f.Var((*byteSize)(&o.cfg.Store.DiskCache), "disk-cache", "size of the disk store's read cache; a larger one leaves less memory for requests (default: an eighth of the container's or machine's memory)")
 	f.StringVar(&o.cfg.Store.Eviction, "eviction", "noeviction", "`POLICY` by which a full memory store evicts keys: noeviction, allkeys-lru, allkeys-lfu, volatile-lru or volatile-ttl; use the same on all members")
-	o.cfg.Limits.Value = 1 << 20
-	f.Var((*byteSize)(&o.cfg.Limits.Value), "max-value", "maximum size of a value")
+	f.Var((*byteSize)(&o.cfg.Limits.Value), "max-value", "maximum size of a value, up to 64MiB (default: 16MiB, or down to 1MiB if a node of the cluster has little memory)")
 	f.StringVar(&o.data, "data", "", "load `FILE` in the background, as thunderdb import does")
 }
 

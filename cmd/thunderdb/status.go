@@ -48,28 +48,25 @@ it before you restart, replace or remove the next node.`,
 		if timeout != 0 && !*wait || timeout < 0 {
 			return usageError{errors.New("--timeout requires --wait and must be positive")}
 		}
-		c, err := newClient(cmd, client.Options{})
-		if err != nil {
+		return withClient(cmd, client.Options{}, func(c *client.Client) error {
+			look := func(ctx context.Context) (*look, error) { return lookAt(ctx, c) }
+			seen, err := look(cmd.Context())
+			if *wait {
+				seen, err = awaitWell(cmd.Context(), timeout, cmd.ErrOrStderr(), look)
+			}
+			if err != nil {
+				return err
+			}
+			if asJSON() {
+				_, err = cmd.OutOrStdout().Write(seen.doc)
+			} else {
+				err = writeStatus(cmd.OutOrStdout(), &seen.state, time.Now())
+			}
+			if code := seen.exit(*wait); err == nil && code != exitDone {
+				err = exitCode(code)
+			}
 			return err
-		}
-		defer c.Close()
-		look := func(ctx context.Context) (*look, error) { return lookAt(ctx, c) }
-		seen, err := look(cmd.Context())
-		if *wait {
-			seen, err = awaitWell(cmd.Context(), timeout, cmd.ErrOrStderr(), look)
-		}
-		if err != nil {
-			return err
-		}
-		if asJSON() {
-			_, err = cmd.OutOrStdout().Write(seen.doc)
-		} else {
-			err = writeStatus(cmd.OutOrStdout(), &seen.state, time.Now())
-		}
-		if code := seen.exit(*wait); err == nil && code != exitDone {
-			err = exitCode(code)
-		}
-		return err
+		})
 	}
 	return cmd
 }

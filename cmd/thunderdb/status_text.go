@@ -31,10 +31,10 @@ func writeStatus(w io.Writer, s *client.Cluster, now time.Time) error {
 	}
 	// The first word is coloured last, for colours have no width.
 	word, rest, _ := strings.Cut(fit(w, text), ":")
-	if _, err := fmt.Fprintln(w, paint(word, colorOf(s.State), color.Bold)+":"+rest); err != nil {
+	if _, err := fmt.Fprintln(unescaped(w), paint(word, colorOf(s.State), color.Bold)+":"+rest); err != nil {
 		return err
 	}
-	if err := writeMembers(w, s.Members); err != nil {
+	if err := writeMembers(w, s.Members, s.CountsHidden); err != nil {
 		return err
 	}
 	if more := details(s, now); more != "" {
@@ -57,12 +57,18 @@ func colorOf(state string) color.Attribute {
 }
 
 // writeMembers prints the table of members. Those that somebody may have to look after stand out.
-func writeMembers(w io.Writer, members []client.Member) error {
+func writeMembers(w io.Writer, members []client.Member, countsHidden bool) error {
 	if len(members) == 0 {
 		return nil
 	}
 	var text strings.Builder
-	if err := table(&text, memberRows(members)); err != nil {
+	rows := memberRows(members, countsHidden)
+	for _, row := range rows {
+		for i := range row {
+			row[i] = escapeFor(w, row[i])
+		}
+	}
+	if err := table(&text, rows); err != nil {
 		return err
 	}
 	lines := strings.Split(text.String(), "\n")
@@ -71,7 +77,7 @@ func writeMembers(w io.Writer, members []client.Member) error {
 			lines[i+1] = paint(lines[i+1], color.FgYellow)
 		}
 	}
-	_, err := io.WriteString(w, strings.Join(lines, "\n"))
+	_, err := io.WriteString(unescaped(w), strings.Join(lines, "\n"))
 	return err
 }
 
@@ -94,11 +100,11 @@ func headline(s *client.Cluster) string {
 // untagged is the version of a program that was built between two releases. The commit is enough.
 var untagged = regexp.MustCompile(`^v.*[-.][0-9]{14}-([0-9a-f]{12})`)
 
-func memberRows(members []client.Member) [][]string {
+func memberRows(members []client.Member, countsHidden bool) [][]string {
 	rows := [][]string{{"NAME", "STATUS", "HTTP", "PARTITIONS", "KEYS", "BYTES", "WEIGHT", "ZONE", "VERSION"}}
 	for _, m := range members {
 		keys, bytes := humanize.Comma(m.Keys), bytesOf(m.Bytes)
-		if m.Silent {
+		if m.Silent || countsHidden {
 			keys, bytes = "-", "-"
 		}
 		rows = append(rows, []string{

@@ -20,6 +20,9 @@ const maxColumns = 100
 
 // isTerminal reports whether a reader or writer is a terminal.
 func isTerminal(rw any) bool {
+	if _, ok := rw.(*screen); ok {
+		return true
+	}
 	f, ok := rw.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
@@ -30,10 +33,10 @@ func fit(w io.Writer, text string) string {
 		return text
 	}
 	columns := maxColumns
-	if width, _, err := term.GetSize(int(w.(*os.File).Fd())); err == nil && width > 0 {
+	if width, _, err := term.GetSize(int(unescaped(w).(*os.File).Fd())); err == nil && width > 0 {
 		columns = min(columns, width)
 	}
-	lines := strings.Split(text, "\n")
+	lines := strings.Split(escapeControls(text), "\n")
 	for i, line := range lines {
 		lines[i] = wrap(line, columns)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
 	"github.com/thunderdb/thunderdb/server"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/certs"
+	"github.com/thunderdb/thunderdb/internal/base/certs"
 )
 
 // What three commands make is enough for a cluster with mutual TLS, and for its clients. Whoever

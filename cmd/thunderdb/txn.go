@@ -23,25 +23,22 @@ and the exit code is 8. If an operation fails, nothing is changed. See docs/api.
   echo '{"if":[{"key":"a","at_least":5}],"then":[{"op":"add","key":"a","by":-5}]}' | thunderdb txn`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := newClient(cmd, client.Options{})
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			doc, err := readTxn(cmd.InOrStdin(), args)
-			if err != nil {
-				return fmt.Errorf("read the transaction: %w", err)
-			}
-			result, err := c.TxnJSON(cmd.Context(), doc)
-			if err != nil {
-				return err
-			}
-			out := json.NewEncoder(cmd.OutOrStdout())
-			out.SetEscapeHTML(false)
-			if err := out.Encode(result); err != nil || result.Succeeded {
-				return err
-			}
-			return exitCode(exitConditionFailed)
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				doc, err := readTxn(cmd.InOrStdin(), args)
+				if err != nil {
+					return fmt.Errorf("read the transaction: %w", err)
+				}
+				result, err := c.TxnJSON(cmd.Context(), doc)
+				if err != nil {
+					return err
+				}
+				out := json.NewEncoder(cmd.OutOrStdout())
+				out.SetEscapeHTML(false)
+				if err := out.Encode(result); err != nil || result.Succeeded {
+					return err
+				}
+				return exitCode(exitConditionFailed)
+			})
 		},
 	}
 }

@@ -40,28 +40,25 @@ may be merged. Keys and values are quoted; -o json adds versions, cursors and he
 		case cmd.Flags().Changed("key") && (opts.Key == "" || len(args) > 0):
 			return usageError{errors.New("--key needs a key, and cannot be combined with PREFIX")}
 		}
-		c, err := newClient(cmd, client.Options{})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		for e, err := range c.Watch(cmd.Context(), opts) {
-			if err != nil && cmd.Context().Err() != nil && limit <= 0 {
-				return nil // an interrupt is the normal end
-			}
-			if err == nil {
-				err = printEvent(cmd.OutOrStdout(), &e, asJSON())
-			}
-			if err != nil {
-				return err
-			}
-			if e.Kind == client.EventPut || e.Kind == client.EventDelete {
-				if limit--; limit == 0 {
-					break
+		return withClient(cmd, client.Options{}, func(c *client.Client) error {
+			for e, err := range c.Watch(cmd.Context(), opts) {
+				if err != nil && cmd.Context().Err() != nil && limit <= 0 {
+					return nil // an interrupt is the normal end
+				}
+				if err == nil {
+					err = printEvent(cmd.OutOrStdout(), &e, asJSON())
+				}
+				if err != nil {
+					return err
+				}
+				if e.Kind == client.EventPut || e.Kind == client.EventDelete {
+					if limit--; limit == 0 {
+						break
+					}
 				}
 			}
-		}
-		return nil
+			return nil
+		})
 	}
 	return cmd
 }

@@ -1,6 +1,10 @@
 package evict
 
-import "github.com/thunderdb/thunderdb/kv"
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
 
 // Cache controls eviction in a store. It is safe for concurrent use.
 //
@@ -14,6 +18,10 @@ type Cache interface {
 	Scope() Scope
 	// Evicted returns the number of live keys evicted to free memory.
 	Evicted() int64
+	// CountEviction adds to Evicted a key that was deleted to free memory.
+	CountEviction()
+	// Coldness ranks a key for eviction at a Unix millisecond. The highest goes first.
+	Coldness(key []byte, now int64) (coldness float64, evictable bool)
 	// Touch records an access to a key.
 	Touch(key []byte)
 
@@ -25,15 +33,16 @@ type Cache interface {
 	Floors(partition int) Floors
 	RaiseFloors(partition int, to *Floors)
 	// Admit is the store's Apply without the floors.
-	Admit(entries []kv.Entry, done []kv.Applied) error
+	Admit(ctx context.Context, entries []kv.Entry, done []kv.Applied) error
 }
 
 // Owner is what a store needs from its node in order to evict.
 type Owner struct {
 	// Now returns the time for expiry, in Unix milliseconds.
 	Now func() int64
-	// Removed is called for each evicted entry. It must not call the store or keep the key.
-	Removed func(partition int, key []byte, version kv.Version)
+	// Removed is called for each evicted entry, without its value and content type. It must not call the
+	// store or keep the key.
+	Removed func(partition int, e kv.Entry)
 }
 
 // CacheOf returns a store's Cache, or nil if it has no eviction policy.

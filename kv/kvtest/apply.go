@@ -128,8 +128,6 @@ func (s *suite) testKeepsNoReference(t *testing.T) {
 		}
 		apply(t, store, batch...)
 		scribble(batch)
-		for i := range want {
-			expect(t, store, &want[i])
-		}
+		expectEach(t, store, want)
 	}
 }

@@ -92,9 +92,7 @@ func (s *suite) testContentTypes(t *testing.T) {
 			entries = append(entries, e)
 		}
 		applyAll(t, store, entries)
-		for i := range entries {
-			expect(t, store, &entries[i])
-		}
+		expectEach(t, store, entries)
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,12 +17,9 @@ import (
 
 // misblames reports whether err is not one that an ended context explains.
 func misblames(err error) bool {
-	for _, other := range []error{kv.ErrNotFound, kv.ErrFull, kv.ErrTooLarge, kv.ErrClosed, kv.ErrCorrupt} {
-		if errors.Is(err, other) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]error{kv.ErrNotFound, kv.ErrFull, kv.ErrTooLarge, kv.ErrClosed, kv.ErrCorrupt}, func(other error) bool {
+		return errors.Is(err, other)
+	})
 }
 
 // testCancelled calls every method with a context that has ended.
@@ -50,9 +47,7 @@ func (s *suite) testCancelled(t *testing.T) {
 		}
 		checkDone(t, store, batch, done, err)
 		applyAll(t, store, batch) // what was not done can be done now
-		for i := range batch {
-			expect(t, store, &batch[i])
-		}
+		expectEach(t, store, batch)
 	}
 	expect(t, store, &before)
 	cancelledAbilities(ctx, t, store)
@@ -147,15 +142,7 @@ func checkDone(t tester, store kv.Store, batch []kv.Entry, done []kv.Applied, er
 // acknowledged stays, and no later call is answered with what another asked.
 func (s *suite) testCancelledMidway(t *testing.T) {
 	store := s.opened(t)
-	var group sync.WaitGroup
-	for w := range 4 {
-		group.Go(func() {
-			if err := cancelOften(store, [2][]byte{key(w), key(w + 100)}, s.effort(300, 100)); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	group.Wait()
+	inParallel(t, 4, func(w int) error { return cancelOften(store, [2][]byte{key(w), key(w + 100)}, s.effort(300, 100)) })
 }
 
 // cancelOften writes and reads two keys so many times, for random moments each.

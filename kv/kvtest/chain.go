@@ -61,15 +61,7 @@ func (s *suite) testChain(t *testing.T) {
 	rounds := s.effort(60, 15)
 	store := s.opened(t)
 	var h history
-	var group sync.WaitGroup
-	for w := range writers {
-		group.Go(func() {
-			if err := writeChain(store, &h, uint64(w), rounds, keys); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	group.Wait()
+	inParallel(t, writers, func(w int) error { return writeChain(store, &h, uint64(w), rounds, keys) })
 	for k := range keys {
 		newest := write(key(k), rounds*chainRound)
 		expect(t, store, &newest)

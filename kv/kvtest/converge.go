@@ -67,12 +67,7 @@ func writeShuffled(store kv.Store, seed, writes, keys int) error {
 // readForward reads a key until done is closed.
 func readForward(store kv.Store, k []byte, done <-chan struct{}) error {
 	var seen kv.Version
-	for {
-		select {
-		case <-done:
-			return nil
-		default:
-		}
+	for !isDone(done) {
 		e, err := store.Get(context.Background(), k, nil)
 		if seen.IsZero() && errors.Is(err, kv.ErrNotFound) {
 			continue // not written yet
@@ -85,6 +80,7 @@ func readForward(store kv.Store, k []byte, done <-chan struct{}) error {
 		}
 		seen = e.Version
 	}
+	return nil
 }
 
 // testOppositeOrders lets several write the same keys at once, some in batches
@@ -94,15 +90,7 @@ func (s *suite) testOppositeOrders(t *testing.T) {
 	const writers, keys = 6, 40
 	rounds := s.effort(100, 20)
 	store := s.opened(t)
-	var group sync.WaitGroup
-	for w := range writers {
-		group.Go(func() {
-			if err := writeOrdered(store, w, rounds, keys); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	group.Wait()
+	inParallel(t, writers, func(w int) error { return writeOrdered(store, w, rounds, keys) })
 	for k := range keys {
 		newest := write(key(k), rounds)
 		expect(t, store, &newest)

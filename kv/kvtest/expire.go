@@ -62,9 +62,7 @@ func (s *suite) testExpireGoesOn(t *testing.T) {
 	if expired != 0 {
 		t.Errorf("%d expired entries were not said to become tombstones", expired)
 	}
-	for i := range want {
-		expect(t, store, &want[i])
-	}
+	expectEach(t, store, want)
 }
 
 // testExpireDuringWrites: a sweep does not undo a write that comes meanwhile.
@@ -74,12 +72,7 @@ func (s *suite) testExpireDuringWrites(t *testing.T) {
 	var sweeps atomic.Int64 // those that found something
 	done := make(chan struct{})
 	group.Go(func() {
-		for {
-			select {
-			case <-done:
-				return
-			default:
-			}
+		for !isDone(done) {
 			n, err := store.(kv.Expirer).Expire(context.Background(), start, 5)
 			if err != nil {
 				t.Error(err)

@@ -6,6 +6,7 @@ package kvtest
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -50,9 +51,7 @@ func Run(t *testing.T, open Open) {
 // Run is like the function [Run], for stores that c describes.
 func (c Config) Run(t *testing.T, open Open) {
 	t.Helper()
-	if c.Partitions == 0 {
-		c.Partitions = kv.DefaultPartitions
-	}
+	c.Partitions = cmp.Or(c.Partitions, kv.DefaultPartitions)
 	s := &suite{Config: c, open: open}
 	s.neighbours = sync.OnceValue(s.findNeighbours)
 	for _, test := range s.tests(t) {

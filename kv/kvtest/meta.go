@@ -112,12 +112,7 @@ func (s *suite) testMetadataWhole(t *testing.T) {
 func uniform(b byte) []byte { return bytes.Repeat([]byte{b}, 1+37*int(b)) }
 
 func loadWhole(meta kv.Metadata, done <-chan struct{}) error {
-	for {
-		select {
-		case <-done:
-			return nil
-		default:
-		}
+	for !isDone(done) {
 		data, err := meta.LoadMeta(context.Background(), "fact")
 		if errors.Is(err, kv.ErrNotFound) {
 			continue // not saved yet
@@ -129,4 +124,5 @@ func loadWhole(meta kv.Metadata, done <-chan struct{}) error {
 			return fmt.Errorf("LoadMeta = %s, which nobody saved", shorten(data))
 		}
 	}
+	return nil
 }

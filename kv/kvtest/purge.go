@@ -160,9 +160,7 @@ func (s *suite) testPurgeMany(t *testing.T) {
 		expectNone(t, store, entries[i].Key)
 	}
 	applyAll(t, store, entries)
-	for i := range entries {
-		expect(t, store, &entries[i])
-	}
+	expectEach(t, store, entries)
 }
 
 // purgeVisited scans partition 0, which holds exactly what refs say, and purges
@@ -222,12 +220,7 @@ func (s *suite) testPurgeDuringWrites(t *testing.T) {
 			}
 		})
 		purging.Go(func() {
-			for !t.Failed() {
-				select {
-				case <-done:
-					return
-				default:
-				}
+			for !t.Failed() && !isDone(done) {
 				n, err := purgeNewest(store, &h, key(w), at(int(newest[w].Load())))
 				if err != nil {
 					t.Error(err)

@@ -100,10 +100,8 @@ func (s *suite) testScanAmongWriters(t *testing.T) {
 // third round, so many at a time. It reports whether it came to the end.
 func writeRound(t *testing.T, store kv.Store, keys [][]byte, n, size int, done <-chan struct{}) bool {
 	for from := 0; from < len(keys); from += size {
-		select {
-		case <-done:
+		if isDone(done) {
 			return false
-		default:
 		}
 		var batch []kv.Entry
 		for _, k := range keys[from:min(from+size, len(keys))] {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
+	"testing"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -166,5 +168,36 @@ func applyAll(t tester, store kv.Store, entries []kv.Entry) {
 	t.Helper()
 	for batch := range slices.Chunk(entries, 300) {
 		apply(t, store, batch...)
+	}
+}
+
+// expectEach checks that the store holds each entry.
+func expectEach(t tester, store kv.Store, want []kv.Entry) {
+	t.Helper()
+	for i := range want {
+		expect(t, store, &want[i])
+	}
+}
+
+// inParallel runs n workers, reports their errors, and waits for them.
+func inParallel(t *testing.T, n int, work func(worker int) error) {
+	var group sync.WaitGroup
+	for w := range n {
+		group.Go(func() {
+			if err := work(w); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// isDone reports whether done is closed.
+func isDone(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -111,10 +112,10 @@ func (b *batch) apply(ctx context.Context, changes []*change) error {
 			return err
 		})
 		if err == nil && len(changes) > 0 {
-			if err = pause(ctx, rand.N(time.Millisecond<<min(round, 5))); err == nil {
+			if sleep.For(ctx, rand.N(time.Millisecond<<min(round, 5))) {
 				continue
 			}
-			err = fmt.Errorf("%w: memcached %s: %d concurrent writes of one key: %w", kv.ErrUnavailable, b.srv.addr, round, err)
+			err = fmt.Errorf("%w: memcached %s: %d concurrent writes of one key: %w", kv.ErrUnavailable, b.srv.addr, round, ctx.Err())
 		}
 		for _, ch := range changes {
 			b.forget(ch)

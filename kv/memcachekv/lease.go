@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -57,7 +58,7 @@ func (srv *server) acquire(ctx context.Context) error {
 			}
 			last = found
 		}
-		if pause(ctx, 100*time.Millisecond) != nil {
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}
@@ -78,15 +79,8 @@ func (srv *server) release(ctx context.Context) error {
 // watch renews the lease of a server and looks after its mark, until ctx ends
 // or the namespace is lost.
 func (srv *server) watch(ctx context.Context) {
-	ticker := time.NewTicker(renewEvery)
-	defer ticker.Stop()
 	away := false
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range sleep.Ticks(ctx, renewEvery) {
 		err := srv.checkNow(ctx)
 		switch {
 		case ctx.Err() != nil || srv.store.lost.Load() != nil:

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // settings is what a store wants to know of a server.
@@ -39,7 +41,7 @@ func (srv *server) probe(ctx context.Context) error {
 			return last
 		}
 		srv.store.opts.Waits(last)
-		if pause(ctx, 100*time.Millisecond) != nil {
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return last
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -75,7 +76,7 @@ func (srv *server) retry(ctx context.Context, fn func(*conn) error) error {
 	for attempt := range maxAttempts {
 		if attempt > 1 { // a connection that was left idle may have ended long ago
 			half := firstPause << (attempt - 2) / 2
-			if pause(ctx, half+rand.N(half)) != nil {
+			if !sleep.For(ctx, half+rand.N(half)) {
 				break
 			}
 		}
@@ -105,18 +106,6 @@ func (srv *server) read(ctx context.Context, name string) (found item, err error
 // final reports whether an error is no matter of the connection.
 func final(err error) bool {
 	return errors.Is(err, kv.ErrUnavailable) || errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrTooLarge)
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // once calls fn with a connection that nobody else uses, and that ends with ctx.

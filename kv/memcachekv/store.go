@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/gate"
+	"github.com/thunderdb/thunderdb/internal/base/gate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/thunderdb/thunderdb/internal/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -25,13 +25,24 @@ const (
 // Apply implements [kv.Store]. It ignores cancellation, for it never waits long. A value
 // that there is no room for does not keep it from the entries behind.
 func (m *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
-	return m.applyAll(entries, done, applyMode{joining: m.cache == nil && headroom.Allowed(ctx)})
+	return m.applyAll(entries, done, applyMode{excess: m.excess(ctx)})
+}
+
+// excess returns by how many bytes the writes under ctx may exceed the limit.
+func (m *Store) excess(ctx context.Context) int64 {
+	switch {
+	case !headroom.Allowed(ctx):
+		return 0
+	case headroom.Required(ctx):
+		return m.maxBytes
+	}
+	return m.maxBytes / joinShare
 }
 
 // applyMode lifts restrictions for entries that a rebalance moves.
 type applyMode struct {
-	ignoreFloors bool // see cache.Admit
-	joining      bool // see package headroom
+	ignoreFloors bool  // see cache.Admit
+	excess       int64 // see Store.excess
 }
 
 func (m *Store) applyAll(entries []kv.Entry, done []kv.Applied, mode applyMode) error {
@@ -166,9 +177,9 @@ func (m *Store) applyRun(b *batch, n int) (next, lacking int, err error) {
 	if s.closed {
 		return n, 0, kv.ErrClosed
 	}
-	if b.joining {
-		s.joining = true
-		defer func() { s.joining = false }()
+	if b.excess > 0 {
+		s.excess = b.excess
+		defer func() { s.excess = 0 }()
 	}
 	if b.order != nil {
 		b.warm(s, n)
@@ -241,6 +252,8 @@ func (m *Store) insert(s *shard, at place, d *draft) (lacking int) {
 	t.used++
 	s.entries++
 	m.cache.account(footprint(d.flags, d.size))
+	m.cache.ageBy(d)
+	m.notify(nil, d.Entry)
 	m.count(s, at.table, d.Entry)
 	return 0
 }
@@ -261,6 +274,7 @@ func (m *Store) replace(s *shard, table uint32, sl *slot, old *record, d *draft)
 	}
 	old.key = d.Key // the old record may be overwritten
 	m.cache.account(footprint(d.flags, d.size) - footprint(old.flags, old.size))
+	m.notify(old, d.Entry)
 	m.uncount(s, table, old)
 	m.count(s, table, d.Entry)
 	return 0
@@ -300,8 +314,8 @@ const graveShare = 16
 // of the shard for it.
 func (m *Store) lack(s *shard, d *draft, extra int) int {
 	a, limit := &s.arena, m.maxBytes
-	if s.joining {
-		limit += limit / joinShare
+	if s.excess > 0 {
+		limit += s.excess
 	} else if d.Deleted {
 		limit += limit / graveShare
 	}
@@ -327,9 +341,6 @@ func (m *Store) above(growth int, limit int64) bool {
 
 // count adds an entry to what its shard counts; uncount takes it back.
 func (m *Store) count(s *shard, table uint32, e *kv.Entry) {
-	if !e.Deleted {
-		m.notify(e.Key, e.Version, e.Expires, 1)
-	}
 	c := counts{1, int64(len(e.Key) + len(e.Value))}
 	switch {
 	case e.Deleted:
@@ -342,9 +353,6 @@ func (m *Store) count(s *shard, table uint32, e *kv.Entry) {
 }
 
 func (m *Store) uncount(s *shard, table uint32, r *record) {
-	if r.flags&flagDeleted == 0 {
-		m.notify(r.key, r.version, r.expires, -1)
-	}
 	switch c := r.live(); {
 	case c.keys == 0:
 	case r.expires == 0:

@@ -1,6 +1,7 @@
 package memorykv
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 
@@ -51,6 +52,8 @@ func (c *cache) Policy() evict.Policy      { return c.policy }
 func (c *cache) Enable(owner *evict.Owner) { c.owner.Store(owner) }
 func (c *cache) Evicted() int64            { return c.evicted.Load() }
 
+func (c *cache) CountEviction() { c.evicted.Add(1) }
+
 func (c *cache) Scope() evict.Scope {
 	if c.owner.Load() == nil {
 		return evict.NoKeys
@@ -91,8 +94,8 @@ func raise(floor *atomic.Uint64, to uint64) {
 	}
 }
 
-func (c *cache) Admit(entries []kv.Entry, done []kv.Applied) error {
-	return c.m.applyAll(entries, done, applyMode{ignoreFloors: true})
+func (c *cache) Admit(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
+	return c.m.applyAll(entries, done, applyMode{ignoreFloors: true, excess: c.m.excess(ctx)})
 }
 
 func (c *cache) Touch(key []byte) {
@@ -106,6 +109,21 @@ func (c *cache) Touch(key []byte) {
 	if _, u, _ := c.lookup(s, at, key); u != nil {
 		u.touch(c.tick())
 	}
+}
+
+func (c *cache) Coldness(key []byte, now int64) (coldness float64, evictable bool) {
+	at := c.m.place(key)
+	s := &c.m.shards[at.shard]
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.closed {
+		return 0, false
+	}
+	l, u, _ := c.lookup(s, at, key)
+	if u == nil {
+		return 0, false
+	}
+	return c.coldness(new(c.m.dict.parse(s.arena.at(l))), u, now), true
 }
 
 // lookup finds a key in its locked shard. The usage is nil unless the record is evictable.
@@ -154,6 +172,13 @@ func (c *cache) account(change int64) {
 	if change != 0 {
 		c.bytes.Add(change)
 		c.added.Add(max(0, change))
+	}
+}
+
+// ageBy lets a new record that is not evictable, such as a collection's page, age the others too. c may be nil.
+func (c *cache) ageBy(d *draft) {
+	if c != nil && d.flags&flagUsage == 0 {
+		c.added.Add(int64(d.size))
 	}
 }
 

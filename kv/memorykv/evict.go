@@ -35,8 +35,8 @@ type hand struct {
 	shard  int
 	next   [maxShards]int // block, by shard
 	cutoff float64
-	steps  int      // left until the next sample
-	cold   []kv.Ref // reused buffer
+	steps  int        // left until the next sample
+	cold   []kv.Entry // reused buffer
 }
 
 // keepHeadroom evicts ahead of demand, so that writes do not compact a full store for a few bytes.
@@ -95,16 +95,15 @@ func (c *cache) step(owner *evict.Owner, now int64) bool {
 			warm = true
 			return
 		}
-		h.cold = append(h.cold, kv.Ref{Key: r.key, Version: r.version})
+		h.cold = append(h.cold, kv.Entry{Key: r.key, Version: r.version, Expires: r.expires, Deleted: r.flags&flagDeleted != 0})
 		if !math.IsInf(coldness, 1) {
 			live += r.live().keys
 		}
 	})
-	for i := range h.cold {
-		ref := &h.cold[i]
-		c.RaiseFloor(ref.Key, ref.Version.Time)
-		owner.Removed(kv.Partition(ref.Key, m.partitions), ref.Key, ref.Version)
-		m.remove(s, m.place(ref.Key), ref)
+	for _, e := range h.cold {
+		c.RaiseFloor(e.Key, e.Version.Time)
+		owner.Removed(kv.Partition(e.Key, m.partitions), e)
+		m.remove(s, m.place(e.Key), &kv.Ref{Key: e.Key, Version: e.Version})
 	}
 	c.evicted.Add(live)
 	h.cold = slices.Delete(h.cold, 0, len(h.cold))

@@ -1,6 +1,7 @@
 package memorykv
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -27,12 +28,12 @@ func newTestCache(t *testing.T, policy evict.Policy) *testCache {
 		t.Fatal(err)
 	}
 	c := &testCache{Store: m, t: t}
-	m.cache.Enable(&evict.Owner{Now: func() int64 { return 1 }, Removed: func(int, []byte, kv.Version) { c.removed.Add(1) }})
+	m.cache.Enable(&evict.Owner{Now: func() int64 { return 1 }, Removed: func(int, kv.Entry) { c.removed.Add(1) }})
 	return c
 }
 
 func (c *testCache) put(key string, size int, expires int64) error {
-	return c.cache.Admit([]kv.Entry{{Key: []byte(key), Value: make([]byte, size), Expires: expires, Version: kv.Version{Time: c.clock.Add(1)}}}, nil)
+	return c.cache.Admit(context.Background(), []kv.Entry{{Key: []byte(key), Value: make([]byte, size), Expires: expires, Version: kv.Version{Time: c.clock.Add(1)}}}, nil)
 }
 
 func (c *testCache) fill(prefix string, keys, size int, expires int64) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

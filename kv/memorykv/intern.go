@@ -7,8 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 )
 
 const (

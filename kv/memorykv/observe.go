@@ -4,12 +4,28 @@ import "github.com/thunderdb/thunderdb/kv"
 
 var _ kv.Observable = (*Store)(nil)
 
-// Observe implements [kv.Observable].
-func (m *Store) Observe(o kv.Observer) { m.observer.Store(&o) }
+type observer struct {
+	kv.Observer
+	overwrites kv.OverwriteObserver // the same one, or nil
+}
 
-// notify reports a change of an entry that is not a tombstone. Its shard is locked.
-func (m *Store) notify(key []byte, version kv.Version, expires int64, delta int) {
-	if o := m.observer.Load(); o != nil {
-		(*o).Changed(key, version, expires, delta)
+// Observe implements [kv.Observable].
+func (m *Store) Observe(o kv.Observer) {
+	overwrites, _ := o.(kv.OverwriteObserver)
+	m.observer.Store(&observer{o, overwrites})
+}
+
+// notify reports that now replaces old. Either may be nil. Their shard is locked.
+func (m *Store) notify(old *record, now *kv.Entry) {
+	o := m.observer.Load()
+	removed, added := old != nil && old.flags&flagDeleted == 0, now != nil && !now.Deleted
+	if o == nil || removed && added && old.expires == now.Expires && o.overwrites != nil && o.overwrites.IgnoresOverwrite(old.key, old.version) {
+		return
+	}
+	if removed {
+		o.Changed(old.key, old.version, old.expires, -1)
+	}
+	if added {
+		o.Changed(now.Key, now.Version, now.Expires, 1)
 	}
 }

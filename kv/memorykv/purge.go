@@ -65,6 +65,7 @@ func (m *Store) remove(s *shard, at place, ref *kv.Ref) bool {
 	if old.version != ref.Version {
 		return false
 	}
+	m.notify(&old, nil)
 	m.uncount(s, at.table, &old)
 	s.entries--
 	m.cache.account(-footprint(old.flags, old.size))

@@ -25,6 +25,6 @@ type shard struct {
 	expiring []uint32
 	lasting  counts // live entries that have no expiry
 	entries  int64  // live, expired and tombstones
-	joining  bool   // the batch that holds the lock may use the headroom for joins
+	excess   int64  // by how much the batch that holds the lock may exceed the limit
 	_        [64]byte
 }

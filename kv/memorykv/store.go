@@ -2,6 +2,7 @@
 package memorykv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"hash/maphash"
@@ -65,7 +66,7 @@ type Store struct {
 	sweep      sweeper
 	reclaimed  atomic.Uint32 // counts the shards that reclaim looks at
 	meta       metadata
-	observer   atomic.Pointer[kv.Observer]
+	observer   atomic.Pointer[observer]
 	cache      *cache // nil without an eviction policy
 }
 
@@ -76,9 +77,7 @@ func New(opts Options) (*Store, error) {
 		return nil, fmt.Errorf("memory store: negative option: partitions %d, max bytes %d",
 			opts.Partitions, opts.MaxBytes)
 	}
-	if opts.Partitions == 0 {
-		opts.Partitions = kv.DefaultPartitions
-	}
+	opts.Partitions = cmp.Or(opts.Partitions, kv.DefaultPartitions)
 	m := &Store{
 		partitions: opts.Partitions,
 		maxBytes:   opts.MaxBytes,
@@ -163,6 +162,9 @@ func (m *Store) Stats(now int64) kv.Stats {
 	st.Resident = m.resident.Load()
 	return st
 }
+
+// Resident returns kv.Stats.Resident without taking any lock.
+func (m *Store) Resident() int64 { return m.resident.Load() }
 
 // Room implements [kv.Bounded]. Memory that eviction can reclaim counts as free.
 func (m *Store) Room() (free, total int64) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -40,7 +39,7 @@ func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	defer e.users.leave()
 	b := works.Get().(*work)
 	defer b.release()
-	b.engine, b.entries, b.done, b.headroom = e, entries, done, headroom.Allowed(ctx)
+	b.engine, b.entries, b.done, b.purpose = e, entries, done, purposeIn(ctx)
 	return b.apply(ctx)
 }
 
@@ -52,7 +51,7 @@ type work struct {
 	done    []kv.Applied // of an Apply; may be nil
 	purged  []bool       // of a Purge; may be nil
 
-	headroom bool // values may use the headroom for joins
+	purpose purpose // of its values
 
 	places []place
 	locks  []uint32         // the stripes of a piece, sorted

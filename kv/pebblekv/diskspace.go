@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/dustin/go-humanize"
 
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -56,10 +59,18 @@ func (w *work) purposeOf(e *kv.Entry) purpose {
 	if e.Deleted {
 		return forDeletion
 	}
-	if w.headroom {
-		return forJoin
+	return max(w.purpose, forValue)
+}
+
+// purposeIn returns the purpose of the values that are written under ctx.
+func purposeIn(ctx context.Context) purpose {
+	switch {
+	case !headroom.Allowed(ctx):
+		return forValue
+	case headroom.Required(ctx):
+		return forDeletion
 	}
-	return forValue
+	return forJoin
 }
 
 // room is what is free on the store's file system. It is safe for concurrent
@@ -147,10 +158,7 @@ func (r *room) admit(what purpose, size int64, at time.Time) error {
 	}
 	left := int64(usage.AvailBytes) - written*size
 	if left < r.kept(forValue, usage) || short {
-		select {
-		case r.wanted <- struct{}{}:
-		default:
-		}
+		sleep.Wake(r.wanted)
 	}
 	if left >= r.kept(what, usage) && (what != forValue || !short) {
 		return nil

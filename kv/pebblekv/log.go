@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
 
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
 // pebbleLog implements [pebble.Logger].

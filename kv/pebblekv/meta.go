@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 
@@ -24,10 +25,7 @@ func (e *engine) loadMeta(name string) ([]byte, error) {
 	defer e.metaMu.RUnlock()
 	data, closer, err := e.db.Get(metaKey(name))
 	if errors.Is(err, pebble.ErrNotFound) {
-		if err := e.trusted(); err != nil {
-			return nil, err
-		}
-		return nil, kv.ErrNotFound
+		return nil, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
 	if err != nil {
 		return nil, e.mapError("load "+name, err)

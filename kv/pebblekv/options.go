@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
@@ -105,15 +106,9 @@ func (o Options) config(dir string) (config, error) {
 		}
 		c.dir = abs
 	}
-	if c.partitions == 0 {
-		c.partitions = kv.DefaultPartitions
-	}
-	if c.cache == 0 {
-		c.cache = defaultCache
-	}
-	if c.memTable == 0 {
-		c.memTable = defaultMemTable
-	}
+	c.partitions = cmp.Or(c.partitions, kv.DefaultPartitions)
+	c.cache = cmp.Or(c.cache, defaultCache)
+	c.memTable = cmp.Or(c.memTable, defaultMemTable)
 	if c.log == nil {
 		c.log = hclog.NewNullLogger()
 	}

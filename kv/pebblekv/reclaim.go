@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // Deletes free space only when the SSTables with the old values are compacted. Once writes reach
@@ -136,10 +138,8 @@ func (e *engine) awaitReclaim(ctx context.Context) {
 		if usage, known := e.room.ask(); !known || int64(usage.AvailBytes) >= reserve(usage)/2 {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, e.pace.roomCheck) {
 			return
-		case <-time.After(e.pace.roomCheck):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -169,7 +170,7 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 // keep renews the lease until ctx ends, or the namespace is lost.
 func (s *Store) keep(ctx context.Context) {
 	every, away := s.lease.lasts/3, false
-	for wait(ctx, every) && s.lease.lost.Load() == nil {
+	for sleep.For(ctx, every) && s.lease.lost.Load() == nil {
 		if !s.watchPolicy(ctx, every) {
 			continue
 		}

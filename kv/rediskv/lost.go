@@ -83,11 +83,7 @@ func (s *Store) guarded(reply any, err error) error {
 	return err
 }
 
-// missing returns redis.ErrNil, for what was just found missing in a group, where
-// that was not lost.
-func (s *Store) missing(ctx context.Context, group int) error {
-	if err := s.guarded(s.client.do(ctx, "GET", s.guard(group))); err != nil {
-		return err
-	}
-	return redis.ErrNil
+// checkGuard returns nil if a group's guard is in place, so that a missing entry can be believed.
+func (s *Store) checkGuard(ctx context.Context, group int) error {
+	return s.guarded(s.client.do(ctx, "GET", s.guard(group)))
 }

@@ -1,6 +1,7 @@
 package rediskv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -55,21 +57,11 @@ func (o *Options) complete() error {
 	if o.Namespace == "" {
 		return errors.New("redis store: no namespace")
 	}
-	if o.Partitions == 0 {
-		o.Partitions = kv.DefaultPartitions
-	}
-	if o.Patience == 0 {
-		o.Patience = defaultPatience
-	}
-	if o.Timeout == 0 {
-		o.Timeout = defaultTimeout
-	}
-	if o.lease == 0 {
-		o.lease = defaultLease
-	}
-	if o.counting == 0 {
-		o.counting = defaultCounting
-	}
+	o.Partitions = cmp.Or(o.Partitions, kv.DefaultPartitions)
+	o.Patience = cmp.Or(o.Patience, defaultPatience)
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	o.lease = cmp.Or(o.lease, defaultLease)
+	o.counting = cmp.Or(o.counting, defaultCounting)
 	if o.Waits == nil {
 		o.Waits = func(error) {}
 	}
@@ -155,10 +147,8 @@ func (s *Store) await(ctx context.Context, waits func(error), op func(context.Co
 			last = err // that says more
 		}
 		waits(last)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return last
-		case <-time.After(pause):
 		}
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -28,7 +30,7 @@ func (s *Store) retry(ctx context.Context, op func(context.Context) error) error
 	pause := firstPause
 	for try := 1; ; try++ {
 		err := op(ctx)
-		if err == nil || try == tries || !passes(err) || !wait(ctx, jitter(pause)) {
+		if err == nil || try == tries || !passes(err) || !sleep.BeforeRetry(ctx, jitter(pause)) {
 			return err
 		}
 		pause *= 2
@@ -36,21 +38,6 @@ func (s *Store) retry(ctx context.Context, op func(context.Context) error) error
 }
 
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
-
-// wait waits for d, and reports whether ctx goes on until then and after.
-func wait(ctx context.Context, d time.Duration) bool {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
-		return false
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
-}
 
 // passing is how the errors begin with which a server says that it cannot do
 // now what it was asked to.
@@ -65,16 +52,10 @@ var errUnguarded = errors.New("the namespace lease is missing")
 
 // passes reports whether it may help to try again.
 func passes(err error) bool {
-	var answer redis.Error
-	if !errors.As(err, &answer) {
+	if _, answered := errors.AsType[redis.Error](err); !answered {
 		return errors.Is(err, errUnguarded) || isNetwork(err)
 	}
-	for _, prefix := range passing {
-		if says(err, prefix) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(passing[:], func(prefix string) bool { return says(err, prefix) })
 }
 
 // isNetwork reports whether a connection failed, rather than what came over it.

@@ -2,7 +2,6 @@ package rediskv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -31,7 +30,7 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 	err := s.do(ctx, "scan", func(ctx context.Context) (err error) {
 		keys, err = redis.Strings(s.client.do(ctx, "HKEYS", w.hash))
 		if err == nil && len(keys) == 0 {
-			err = w.checkGuard(ctx)
+			err = s.checkGuard(ctx, w.group)
 		}
 		return err
 	})
@@ -68,7 +67,7 @@ func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more
 	err = s.do(ctx, "scan", func(ctx context.Context) (err error) {
 		page, err = redis.Values(s.client.do(ctx, "HMGET", w.hash, redis.Args{}.AddFlat(keys)...))
 		if err == nil && slices.Contains(page, nil) {
-			err = w.checkGuard(ctx)
+			err = s.checkGuard(ctx, w.group)
 		}
 		return err
 	})
@@ -91,13 +90,4 @@ func (w *scanning) visitPage(ctx context.Context, keys []string) (size int, more
 		}
 	}
 	return size, true, nil
-}
-
-// checkGuard returns an error where what is missing was lost: it must not look
-// as if it had been purged, nor as the end of the partition.
-func (w *scanning) checkGuard(ctx context.Context) error {
-	if err := w.store.missing(ctx, w.group); !errors.Is(err, redis.ErrNil) {
-		return err
-	}
-	return nil
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // What tests that do it no harm share: one server, and one Cluster of three.
@@ -140,7 +142,7 @@ func eventually(check func() error) error {
 	defer cancel()
 	for {
 		err := check()
-		if err == nil || !wait(ctx, 10*time.Millisecond) {
+		if err == nil || !sleep.BeforeRetry(ctx, 10*time.Millisecond) {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package rediskv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -8,7 +9,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/gate"
+	"github.com/thunderdb/thunderdb/internal/base/gate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -54,7 +55,7 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	err := s.do(ctx, "get", func(ctx context.Context) (err error) {
 		data, err = redis.Bytes(s.client.do(ctx, "HGET", s.layout.hash(partition), key))
 		if errors.Is(err, redis.ErrNil) {
-			err = s.missing(ctx, group)
+			err = cmp.Or(s.checkGuard(ctx, group), err)
 		}
 		return err
 	})

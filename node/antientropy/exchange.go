@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -79,22 +80,17 @@ func (x *exchange) run(ctx context.Context, partitions []int) (Moved, error) {
 	if x.more > 0 {
 		x.errs = append(x.errs, fmt.Errorf("%d more errors", x.more))
 	}
-	for p := range x.changed {
-		x.moved.Changed = append(x.moved.Changed, p)
-	}
-	slices.Sort(x.moved.Changed)
+	x.moved.Changed = slices.Sorted(maps.Keys(x.changed))
 	return x.moved, errors.Join(x.errs...)
 }
 
 // compare exchanges a chunk of partitions.
 func (x *exchange) compare(ctx context.Context, chunk []int) {
+	var ofB []Digest
 	ofA, err := digests(ctx, x.a, chunk)
-	if err != nil {
-		x.failing++
-		x.fail(err, chunk...)
-		return
+	if err == nil {
+		ofB, err = digests(ctx, x.b, chunk)
 	}
-	ofB, err := digests(ctx, x.b, chunk)
 	if err != nil {
 		x.failing++
 		x.fail(err, chunk...)

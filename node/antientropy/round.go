@@ -10,7 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -33,6 +34,10 @@ const (
 type Pair struct {
 	Remote     Replica
 	Partitions []int
+	// Local, if not nil, replaces the Repairer's local replica in exchanges with Remote.
+	Local Replica
+	// Exchanged, if not nil, is called after each exchange with the partitions that are done.
+	Exchanged func(ctx context.Context, partitions []int)
 }
 
 // Work is what a Repairer has to do. Its methods are called at each round.
@@ -135,10 +140,7 @@ func (r *Repairer) Poke(partitions ...int) {
 	}
 	r.again = r.again || len(partitions) == 0
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	sleep.Wake(r.wake)
 }
 
 // Stats returns what was done so far.
@@ -187,7 +189,7 @@ func (r *Repairer) round(ctx context.Context) {
 	for _, pair := range pairs {
 		for chunk := range slices.Chunk(pair.Partitions, digestsAtOnce) {
 			r.urgent(ctx)
-			same, err := r.repair(ctx, pair.Remote, chunk)
+			same, err := r.repair(ctx, pair, chunk)
 			if ctx.Err() != nil {
 				return
 			}
@@ -275,17 +277,24 @@ func (r *Repairer) urgent(ctx context.Context) {
 			}
 		}
 		if len(both) > 0 && ctx.Err() == nil {
-			_, _ = r.repair(ctx, pair.Remote, both) // an error was logged, and the next round does it again
+			_, _ = r.repair(ctx, pair, both) // an error was logged, and the next round does it again
 		}
 	}
 }
 
 // repair exchanges partitions with a replica until they are found alike, which
 // it reports. Its error was logged.
-func (r *Repairer) repair(ctx context.Context, remote Replica, partitions []int) (alike bool, err error) {
+func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int) (alike bool, err error) {
+	local, remote := pair.Local, pair.Remote
+	if local == nil {
+		local = r.local.Replica
+	}
 	var refused [][]byte
 	for range exchanges {
-		moved, err := Exchange(ctx, r.local.Replica, remote, partitions, r.cfg.Options)
+		moved, err := Exchange(ctx, local, remote, partitions, r.cfg.Options)
+		if pair.Exchanged != nil {
+			pair.Exchanged(ctx, moved.Done)
+		}
 		r.count(func(s *Stats) {
 			s.Entries += uint64(moved.Entries)
 			s.Bytes += uint64(moved.Bytes)

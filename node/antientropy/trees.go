@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -127,8 +129,8 @@ func (t *Trees) Rebuild(
 	wait := rebuildWait
 	for try := range rebuildTries {
 		if try > 0 {
-			if err := pause(ctx, wait); err != nil {
-				return err
+			if !sleep.For(ctx, wait) {
+				return ctx.Err()
 			}
 			wait *= 2
 		}
@@ -181,10 +183,7 @@ func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.
 		found[bucketOf(hash)] += share(hash, version)
 		return ctx.Err() == nil && a.undisturbed()
 	})
-	if err := ctx.Err(); err != nil {
-		return false, err
-	}
-	if err != nil {
+	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return false, err
 	}
 	return a.succeed(&found), nil
@@ -230,16 +229,4 @@ func (a *attempt) succeed(found *[Buckets]uint64) bool {
 	a.tree.early.Store(a.early)
 	a.tree.built.Store(a.doubts + 1)
 	return true
-}
-
-// pause waits, and returns ctx's error where that ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -221,11 +222,7 @@ func (l *Log) Replay(ctx context.Context, target uint64, send func(ctx context.C
 func (l *Log) Run(ctx context.Context) error {
 	var saved uint64
 	for failing, last := false, false; !last; {
-		select {
-		case <-ctx.Done():
-			last = true
-		case <-time.After(l.cfg.SyncEvery):
-		}
+		last = !sleep.For(ctx, l.cfg.SyncEvery)
 		if changes := l.expire(); l.cfg.Dir != "" && changes != saved {
 			err := l.save()
 			if err == nil {

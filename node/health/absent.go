@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +47,12 @@ func (v *View) lapseOf(m *ring.Member) lapse {
 	return present
 }
 
+// isDown reports whether no node of that name is up.
+func isDown(pool *membership.View, name string) bool {
+	seen, known := pool.Find(name)
+	return !known || seen.Status == membership.Down
+}
+
 // away returns the members of live ring versions that do not do their part, each once.
 func (v *View) away() []*ring.Member {
 	var out []*ring.Member
@@ -69,7 +76,18 @@ func (v *View) Coverage() Coverage {
 	if len(v.away()) == 0 {
 		return Coverage{copies: v.State.Read.Copies()}
 	}
-	return Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present })
+	c := Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present })
+	if c.Unserved > 0 {
+		c.Unserved = Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present || v.returned(m) }).Unserved
+	}
+	return c
+}
+
+// returned reports whether a removed member is up with its store. It serves as a replica of the
+// older ring versions until the rebalance is complete, but is about to discard its data.
+func (v *View) returned(m *ring.Member) bool {
+	st, answered := v.Stats[m.Name]
+	return v.lapseOf(m) == forgotten && UpIn(v.Pool)(m) && answered && st.Trouble == ""
 }
 
 // absences finds members that do not do their part, and whether all keys are served
@@ -107,22 +125,29 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 			there++
 		}
 	}
-	var how, lost []string
+	var how, lost, stopped []string
+	advice := ""
 	for _, m := range away {
 		if v.lapseOf(m) == gone {
 			lost = append(lost, m.Name)
 		}
+		if isDown(v.Pool, m.Name) { // a removed member still has its data
+			stopped = append(stopped, m.Name)
+		}
+		advice = cmp.Or(advice, v.remedy(m))
 		if m.Name != v.Self || v.lapseOf(m) != starting || len(away) == 1 { // else it waits for the others
 			how = append(how, m.Name+" "+v.how(m))
 		}
 	}
 	p := Problem{State: Down, What: fmt.Sprintf("%s: %s; %s sees %d of %d members", share, strings.Join(how, ", "), v.Self, there, len(members))}
 	if len(lost) == 0 {
-		p.Do = v.remedy(away[0])
+		p.Do = advice
 		return p
 	}
+	slices.Sort(stopped)
+	stopped = slices.Compact(stopped)
 	p.Do = fmt.Sprintf("Start %s. If %s, %s is in a network partition: ask another node with --addr. "+
-		"If the data is permanently lost, run `thunderdb forget %s --force`.", list(lost), english.PluralWord(len(lost), "it is running", "they are running"), v.Self, lost[0])
+		"If the data is permanently lost, run `thunderdb forget %s --force`.", list(stopped), english.PluralWord(len(stopped), "it is running", "they are running"), v.Self, lost[0])
 	return p
 }
 
@@ -135,6 +160,9 @@ func (v *View) how(m *ring.Member) string {
 		}
 		return "is down"
 	case emptied:
+		if !v.State.Forgotten(m.Storage) {
+			return "restarted with an empty store"
+		}
 		return "restarted with an empty store and is receiving its replicas" + v.Change.moved()
 	case forgotten:
 		return "was removed and its data is being re-replicated" + v.Change.moved()
@@ -161,6 +189,9 @@ func (v *View) remedy(m *ring.Member) string {
 
 // revive says what to do about a member that is down.
 func (v *View) revive(m *ring.Member) string {
+	if !v.State.Intact(UpIn(v.Pool)) {
+		return fmt.Sprintf("Start it. If it is permanently lost, run `thunderdb forget %s --force`.", m.Name)
+	}
 	forget := fmt.Sprintf("`thunderdb forget %s`", m.Name)
 	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) {
 		if q.Why == nil {
@@ -176,7 +207,7 @@ func (v *View) revive(m *ring.Member) string {
 		return fmt.Sprintf("Start it, or run %s: %s cannot finish joining until then.", forget, list(joining))
 	}
 	a := v.Down[m.Storage]
-	if a.Forgotten.IsZero() {
+	if a.Forgotten.IsZero() || v.State.Settled() && len(ShortOfSpace(v.State.Ring, v.Pool, v.Stats)) > 0 {
 		return fmt.Sprintf("Start it. If it is permanently lost, start a replacement: `thunderdb serve --replace %s ...`", m.Name)
 	}
 	return fmt.Sprintf("Start it, or run %s. It will be removed automatically in %s.", forget, inWords(a.Forgotten.Sub(v.Now)))

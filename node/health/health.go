@@ -68,16 +68,32 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).absences, (*View).tooFew, (*View).lacks, (*View).missed,
+		(*View).overtaken, (*View).fullDuringOutage, (*View).absences, (*View).lacks, (*View).tooFew, (*View).missed,
 		(*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)
 	}
-	return append(worstFirst(out), v.Warnings()...)
+	return append(withAdvice(worstFirst(out)), v.Warnings()...)
 }
 
 func worstFirst(problems []Problem) []Problem {
 	slices.SortStableFunc(problems, func(a, b Problem) int { return cmp.Compare(b.State.Severity(), a.State.Severity()) })
+	return problems
+}
+
+// withAdvice makes sure that the first problem has advice if any fault needs action, because it is
+// the headline, and a headline without advice says that the cluster recovers automatically. Such a
+// problem usually waits for a rebalance, which the other fault blocks.
+func withAdvice(problems []Problem) []Problem {
+	switch at := slices.IndexFunc(problems, func(p Problem) bool { return p.Do != "" && p.State != OK }); {
+	case at <= 0:
+	case problems[at].State == problems[0].State:
+		urgent := problems[at]
+		copy(problems[1:], problems[:at])
+		problems[0] = urgent
+	default:
+		problems[0].Do = problems[at].Do
+	}
 	return problems
 }
 
@@ -141,6 +157,19 @@ func (v *View) lacks() []Problem {
 				Do: v.Stats[m.Name].spaceAdvice(fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", m.Name)),
 			})
 		}
+	}
+	if v.Change != nil {
+		// Repair pauses during a rebalance, so the other members may have been given space already.
+		rank := func(p Problem) int {
+			switch {
+			case v.Change.Reasons[p.Node] != "":
+				return 0
+			case slices.Contains(v.Change.WaitingFor, p.Node):
+				return 1
+			}
+			return 2
+		}
+		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
 	if len(out) == 1 && len(v.away()) == 0 {
 		out[0].Do += fmt.Sprintf(" Or stop it and start a larger replacement: `thunderdb serve --replace %s ...`", out[0].Node)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // Quarantine is the state of a node whose store has lost data. It is "" for any other node.
@@ -26,9 +27,9 @@ func Irreplaceable(s *topology.State, view *membership.View) (names []string) {
 	if s == nil {
 		return nil
 	}
-	for _, m := range s.Ring.Members() {
+	for _, m := range holders(s) {
 		seen, known := view.Find(m.Name)
-		if known && seen.Status != membership.Down && seen.Storage != 0 && seen.Storage != m.Storage {
+		if known && seen.Status != membership.Down && !s.Forgotten(m.Storage) && seen.Storage != 0 && seen.Storage != m.Storage {
 			names = append(names, m.Name)
 		}
 	}
@@ -38,6 +39,22 @@ func Irreplaceable(s *topology.State, view *membership.View) (names []string) {
 	return names
 }
 
+// holders returns the members of all live ring versions, except force-removed ones. Some appear
+// more than once. s may be nil.
+func holders(s *topology.State) (members []ring.Member) {
+	if s == nil {
+		return nil
+	}
+	for _, r := range s.Live {
+		for _, m := range r.Members() {
+			if !s.GaveUp(r) || !s.Forgotten(m.Storage) {
+				members = append(members, m)
+			}
+		}
+	}
+	return members
+}
+
 // WithDataLoss adds to problems what is known about stores that have lost data, or may lose it
 // unnoticed. s is nil if the node knows no ring. former names the members of its ring before its own
 // store failed. The worst problem comes first.
@@ -45,7 +62,6 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	if s != nil && s.Ring.Record().Cache {
 		problems = append(problems, Problem{State: OK, What: "the nodes store keys in Memcached, which can evict them: replicas cannot be verified"})
 	}
-	names := Irreplaceable(s, view)
 	state := Degraded
 	if s == nil || Worst(problems) == Down {
 		state = Down
@@ -54,18 +70,30 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		_, known := view.Find(name)
 		return known || s != nil
 	})
+	awaited := false // whether a member is down that has not been removed
+	for _, m := range holders(s) {
+		if isDown(view, m.Name) {
+			down, awaited = append(down, m.Name), awaited || !s.Forgotten(m.Storage)
+		}
+	}
+	var names []string
 	for _, seen := range view.Nodes() {
 		if q := stats[seen.Name].Quarantine; q == Held || q == Checking && s == nil {
 			names = append(names, seen.Name)
-		} else if seen.Status == membership.Down && (s == nil || s.Ring.Index(seen.Name) >= 0) {
+		} else if seen.Status == membership.Down && s == nil {
 			down = append(down, seen.Name)
 		}
+	}
+	// An empty store has nothing to recover. While members are down, the advice is to start or remove them.
+	if len(names) > 0 || !awaited {
+		names = append(names, Irreplaceable(s, view)...)
 	}
 	if len(names) == 0 {
 		return problems
 	}
 	slices.Sort(names)
-	names = slices.Compact(names)
+	slices.Sort(down)
+	names, down = slices.Compact(names), slices.Compact(down)
 	p := Problem{
 		State: state,
 		What: fmt.Sprintf("the %s of %s lost data that no healthy majority can rebuild; the remaining keys are kept",

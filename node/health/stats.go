@@ -15,6 +15,8 @@ type Stats struct {
 	Trouble string `json:"trouble,omitempty"`
 	// Lacks is why it does not hold all that it is a replica of; "" where it does.
 	Lacks string `json:"lacks,omitempty"`
+	// Unwritable says that its store has no space even for the node's own state.
+	Unwritable bool `json:"unwritable,omitempty"`
 	// Waits is why it does not serve; "" where it does.
 	Waits string `json:"waits,omitempty"`
 	// Quarantine is set from when its store lost data until it is a member again.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 )
 
 // Process describes the parts of a node's process that can need attention apart from its data.
@@ -17,12 +18,18 @@ type Process struct {
 	CAExpiry   time.Time `json:"ca_expiry,omitzero"`
 	// BackupError describes a failing or overdue backup schedule.
 	BackupError string `json:"backup_error,omitempty"`
+	// SizeRefusals counts the requests that exceeded a size limit, the last of them at LastSizeRefusal.
+	SizeRefusals    int64     `json:"size_refusals,omitempty"`
+	LastSizeRefusal time.Time `json:"last_size_refusal,omitzero"`
+	// MaxValue is the value limit in effect, in bytes.
+	MaxValue int `json:"max_value,omitempty"`
 }
 
 // The alerts in deploy/prometheus use the same thresholds.
 const (
-	expiryNotice = 30 * 24 * time.Hour
-	minFreeShare = 0.15
+	expiryNotice  = 30 * 24 * time.Hour
+	minFreeShare  = 0.15
+	refusalNotice = time.Hour
 )
 
 // Warnings returns the problems that need action but do not affect availability yet. They leave
@@ -37,6 +44,7 @@ func (v *View) Warnings() []Problem {
 		v.expiring(nodes, func(p Process) time.Time { return p.CertExpiry }, "the TLS certificate",
 			"Issue a new one with `thunderdb certs node` and replace the --tls-cert and --tls-key files; no restart is needed."),
 		v.backupFailure(nodes),
+		v.sizeRefusals(nodes),
 	)
 }
 
@@ -62,8 +70,8 @@ func (st Stats) spaceAdvice(usual string) string {
 	if st.Tombstones <= st.Keys || st.Bytes > st.StoreBytes/2 || st.StoreBytes < st.StoreSize/4 {
 		return usual
 	}
-	return fmt.Sprintf("It holds %s tombstones, which are purged only while all replicas are up and no rebalance or upgrade is in progress. "+
-		"Start or remove members that are down, or give the store more space.", humanize.Comma(st.Tombstones))
+	return fmt.Sprintf("It holds %s tombstones, which are purged within seconds if a majority of the replicas is up and no upgrade is in progress. "+
+		"If they stay, start the members that are down, or give the store more space.", humanize.Comma(st.Tombstones))
 }
 
 // expiring reports each expiry time once, because nodes often share a certificate.
@@ -100,4 +108,19 @@ func (v *View) backupFailure(nodes []string) []Problem {
 		}
 	}
 	return nil
+}
+
+// sizeRefusals reports the nodes that have recently refused a request by size.
+func (v *View) sizeRefusals(nodes []string) (out []Problem) {
+	for _, name := range nodes {
+		if st := v.Stats[name]; st.SizeRefusals > 0 && v.Now.Sub(st.LastSizeRefusal) < refusalNotice {
+			out = append(out, Problem{
+				State: OK, Warning: "size", Node: name,
+				What: fmt.Sprintf("%s has refused %s as too large, the last %s ago; its value limit is %s", name,
+					english.Plural(int(st.SizeRefusals), "request", ""), v.since(st.LastSizeRefusal), humanize.IBytes(uint64(st.MaxValue))),
+				Do: "Clients may hide this error. That node's log names the limit; for values, raise --max-value on all nodes.",
+			})
+		}
+	}
+	return out
 }

@@ -13,11 +13,13 @@ func TestWarningsLeaveClusterOKAndSettled(t *testing.T) {
 		stats Stats // of s2 and s3
 		want  []string
 	}{
-		"healthy":     {Stats{StoreFree: 20, StoreSize: 100, Process: Process{CertExpiry: days(31), CAExpiry: days(31)}}, nil},
-		"certificate": {Stats{Process: Process{CertExpiry: days(29)}}, []string{"TLS certificate of s2 and s3 expires in 29 days"}},
-		"expired CA":  {Stats{Process: Process{CAExpiry: days(-3)}}, []string{"CA certificate of s2 and s3 expired 3 days ago"}},
-		"store":       {Stats{StoreFree: 9, StoreSize: 100}, []string{"s2 is nearly full: 9 B of 100 B", "s3 is nearly full"}},
-		"backup":      {Stats{Process: Process{BackupError: "overdue"}}, []string{"overdue"}},
+		"healthy":      {Stats{StoreFree: 20, StoreSize: 100, Process: Process{CertExpiry: days(31), CAExpiry: days(31)}}, nil},
+		"certificate":  {Stats{Process: Process{CertExpiry: days(29)}}, []string{"TLS certificate of s2 and s3 expires in 29 days"}},
+		"expired CA":   {Stats{Process: Process{CAExpiry: days(-3)}}, []string{"CA certificate of s2 and s3 expired 3 days ago"}},
+		"store":        {Stats{StoreFree: 9, StoreSize: 100}, []string{"s2 is nearly full: 9 B of 100 B", "s3 is nearly full"}},
+		"refusals":     {Stats{Process: Process{SizeRefusals: 2, LastSizeRefusal: days(0), MaxValue: 16 << 20}}, []string{"s2 has refused 2 requests", "its value limit is 16 MiB"}},
+		"old refusals": {Stats{Process: Process{SizeRefusals: 2, LastSizeRefusal: days(-1)}}, nil},
+		"backup":       {Stats{Process: Process{BackupError: "overdue"}}, []string{"overdue"}},
 	} {
 		v := sightOf(t, 1, 2, 3)
 		v.Stats["s2"], v.Stats["s3"] = c.stats, c.stats

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/hints"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -160,7 +162,7 @@ func (m *Maintenance) giveHinted(ctx context.Context, s *topology.State, to *rin
 			case err != nil:
 				return err
 			}
-			given, ops = append(given, batch[i]), append(ops, kv.Op{Verb: kv.Apply, Entry: e, Blind: true})
+			given, ops = append(given, batch[i]), append(ops, opkind.NewRepair(e))
 			size += len(e.Key) + len(e.Value)
 		}
 		if err := m.give(ctx, s, to, client, given, ops); err != nil {
@@ -180,9 +182,13 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 	}
 	var fault error
 	var rejected []rejection
+	var floored [][]byte
 	for i, r := range call.Results {
 		if r.Err == nil && evict.IsFloor(r.Entry.Version) {
 			rejected = append(rejected, rejection{ops[i].Entry, r.Entry.Version})
+		}
+		if replica.RefusedByFloor(&r) {
+			floored, r.Err = append(floored, ops[i].Key), nil // anti-entropy finds what Spread leaves
 		}
 		// What is too large for it is so for ever. It knows now that it lacks that.
 		if r.Err == nil || errors.Is(r.Err, kv.ErrTooLarge) {
@@ -191,5 +197,6 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 			fault = fmt.Errorf("send %q to %s: %w", ops[i].Key, to.Name, r.Err)
 		}
 	}
+	m.spread(ctx, floored, false)
 	return errors.Join(fault, m.followEvictions(ctx, rejected))
 }

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -50,6 +50,15 @@ type Coordinator interface {
 	TakesPart() error
 }
 
+// Spreader repairs entries that replicas refuse because of their promise floors.
+type Spreader interface {
+	// Spread copies a key's newest entry to all replicas. It restamps the entry only if floors keep
+	// it from a majority and no newer write is in progress. Unless urgent is set, all replicas must
+	// also have answered, since an absent one may complete the majority. settle reports that a GC
+	// threshold or an eviction is in the way, which takes [Coordinator.Settle].
+	Spread(ctx context.Context, key []byte, urgent bool) (settle bool, err error)
+}
+
 // Config says how much maintenance may cost, and what it is of. Durations and rates are as in
 // the node's Config.
 type Config struct {
@@ -57,6 +66,7 @@ type Config struct {
 	TransferRate   int64
 	RepairEvery    time.Duration
 	TombstoneGrace time.Duration
+	OutageGrace    time.Duration
 	Partitions     int
 	OldHints       string // directory in which earlier versions kept hints; "" is none
 }
@@ -64,6 +74,7 @@ type Config struct {
 // Parts are the parts of a node that maintenance works with.
 type Parts struct {
 	Coordinator Coordinator
+	Spreader    Spreader // nil: refused entries are restamped
 	Ring        *topology.Keeper
 	Replica     *replica.Replica
 	Store       kv.Store
@@ -130,7 +141,11 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	switch policy := m.Retention; {
 	case !m.Replica.DropsTombstones():
 	case policy == nil:
-		every(m.cfg.TombstoneGrace/graceParts, collectionFailed, func(ctx context.Context) error { return m.DropTombstones(ctx, m.Clock.Passed()) })
+		every(m.cfg.TombstoneGrace/graceParts, collectionFailed, func(ctx context.Context) error {
+			now, grace := m.Clock.Passed(), m.cfg.TombstoneGrace
+			_, err := m.collect(ctx, retention.Plan{Cutoff: now - grace.Milliseconds(), PartialCutoff: now - max(grace, m.cfg.OutageGrace).Milliseconds()})
+			return err
+		})
 	default:
 		every(retention.Interval, collectionFailed, func(ctx context.Context) error { return policy.Step(ctx, m.collect) })
 		measureEvery := time.Second

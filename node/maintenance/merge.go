@@ -26,6 +26,7 @@ func (m *Maintenance) merge(ctx context.Context, s *topology.State) error {
 		local, remote := m.Replica.Local(false), replica.NewHeir(m.Peers, s, with.member)
 		for _, way := range [][2]antientropy.Replica{{local, remote}, {remote, local}} {
 			moved, err := antientropy.Pull(ctx, way[0], way[1], with.partitions, m.options)
+			m.spread(ctx, moved.Refused, true)
 			if err == nil && len(moved.Done) < len(with.partitions) {
 				err = fmt.Errorf("merged %d of %d partitions with %s", len(moved.Done), len(with.partitions), with.member.Name)
 			}

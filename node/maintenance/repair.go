@@ -70,18 +70,48 @@ func (m *Maintenance) Pairs() []antientropy.Pair {
 	var pairs []antientropy.Pair
 	for at, partitions := range shared {
 		if len(partitions) > 0 {
+			local, remote := m.Replica.Local(false), replica.NewRemote(m.Peers, s, &members[at])
+			remote.Thresholds = map[int]uint64{}
 			pairs = append(pairs, antientropy.Pair{
-				Remote:     repairTarget{replica.NewRemote(m.Peers, s, &members[at]), m},
+				Local:      m.screen(local, local, remote),
+				Remote:     m.screen(repairTarget{remote, m}, remote, local),
 				Partitions: partitions,
+				Exchanged:  func(ctx context.Context, done []int) { m.catchUp(ctx, s, remote, done) },
 			})
 		}
 	}
 	return pairs
 }
 
-// Refused implements antientropy.Work: what some hold and others refuse is given
-// a new stamp, as reads do.
+// Refused implements antientropy.Work.
 func (m *Maintenance) Refused(ctx context.Context, keys [][]byte) {
+	m.settleAll(ctx, m.spread(ctx, keys, false))
+}
+
+// spread calls [Spreader.Spread] for each key, and returns those that need settling.
+func (m *Maintenance) spread(ctx context.Context, keys [][]byte, urgent bool) (unsettled [][]byte) {
+	if m.Spreader == nil {
+		return keys
+	}
+	unsettled = make([][]byte, len(keys))
+	var group errgroup.Group
+	group.SetLimit(restampsAtOnce)
+	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
+		group.Go(func() error {
+			settle, err := m.Spreader.Spread(ctx, keys[i], urgent)
+			if settle {
+				unsettled[i] = keys[i]
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil && ctx.Err() == nil {
+		m.Logger.Debug("cannot repair a key; will retry", "error", err)
+	}
+	return slices.DeleteFunc(unsettled, func(key []byte) bool { return key == nil })
+}
+
+func (m *Maintenance) settleAll(ctx context.Context, keys [][]byte) {
 	for _, key := range keys {
 		if err := m.Coordinator.Settle(ctx, key); err != nil && ctx.Err() == nil {
 			m.Logger.Debug("cannot repair a key; will retry", "key", string(key), "error", err)

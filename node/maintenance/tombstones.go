@@ -7,29 +7,30 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
+	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
-// The owner of a partition purges its tombstones and expired entries while the ring is settled and
-// all replicas are up. Package retention chooses the cutoff; safety does not depend on it.
+// The first replica of a partition that is up purges its tombstones and expired entries. Package
+// retention chooses the cutoff; safety does not depend on it.
 //
 //  1. Find the entries that were dead before the cutoff.
 //  2. Repair entries older than the cutoff, which the GC threshold would block later. Newer ones
 //     may differ, so concurrent writes do not prevent collection.
-//  3. Confirm that every replica holds each tombstone, and hence no older value.
-//  4. Have every replica save the cutoff as its GC threshold. It then rejects older values of keys
-//     that it does not hold, however long they were delayed.
-//  5. Purge exactly the confirmed versions. After a partial failure, repair spreads the tombstones
-//     again, and a later pass purges them.
+//  3. Mark the replicas and purge (majority.go).
+//  4. If that is not possible, as when too many stores are full or feature.MajorityCollection is not
+//     enabled, purge the tombstones that every replica holds (unanimous.go).
 
 const (
 	// DefaultGrace is the default of Config.TombstoneGrace.
@@ -50,48 +51,93 @@ const (
 )
 
 // DropTombstones purges the tombstones of this node's partitions that are older than the grace
-// period at now, in Unix milliseconds. It returns only errors of the local store.
+// period at now, in Unix milliseconds, if all replicas are up. It returns only errors of the local store.
 func (m *Maintenance) DropTombstones(ctx context.Context, now int64) error {
 	_, err := m.collect(ctx, retention.Plan{Cutoff: now - m.cfg.TombstoneGrace.Milliseconds()})
 	return err
 }
 
-// collection is one pass over the partitions that this node owns.
+// collection is one pass over the partitions that this node leads.
 type collection struct {
 	*Maintenance
-	s      *topology.State
-	plan   retention.Plan
-	report retention.Report
+	s       *topology.State
+	plan    retention.Plan
+	partial bool // a majority of the replicas is enough
+	report  retention.Report
 
-	batch           map[int][]kv.Ref // by partition
-	count, keyBytes int              // of batch
+	batch           map[int][]kv.Ref             // by partition
+	count, keyBytes int                          // of batch
+	plans           map[int]topology.ReplicaPlan // of batch
+	up              replicaSets                  // of batch
 }
+
+// replicaSets holds some of the other replicas of each partition, by their places in its plan.
+type replicaSets map[int]quorum.Mask
 
 func (m *Maintenance) collect(ctx context.Context, plan retention.Plan) (retention.Report, error) {
 	c := collection{Maintenance: m, s: m.Ring.State(), plan: plan, batch: map[int][]kv.Ref{}}
-	if c.s == nil || m.Coordinator.TakesPart() != nil || !c.s.Settled() {
+	if c.s == nil || m.Coordinator.TakesPart() != nil {
 		return c.report, nil
 	}
+	var err error
+	partial := plan.PartialCutoff > 0 && m.Replica.UsesMarks()
+	if c.s.Settled() && (!partial || plan.PartialCutoff < plan.Cutoff) {
+		err = c.pass(ctx)
+	}
+	if partial {
+		c.plan.Cutoff, c.partial = plan.PartialCutoff, true
+		err = errors.Join(err, c.pass(ctx))
+	}
+	return c.report, err
+}
+
+func (c *collection) pass(ctx context.Context) error {
 	var errs []error
-	for p := range m.cfg.Partitions {
-		if ctx.Err() != nil || m.Ring.State().Version() != c.s.Version() || plan.Revoked() {
-			return c.report, errors.Join(errs...)
+	for p := range c.cfg.Partitions {
+		if ctx.Err() != nil || c.outdated() || c.plan.Revoked() {
+			clear(c.batch)
+			return errors.Join(errs...)
 		}
-		if m.Replica.Due.Before(p, plan.Cutoff) && c.collectable(p) {
+		if !c.Replica.Due.Before(p, c.plan.Cutoff) {
+			continue
+		}
+		if _, _, leads := c.replicas(p); leads {
 			errs = append(errs, c.partition(ctx, p))
 		}
 	}
-	errs = append(errs, c.flush(ctx))
-	return c.report, errors.Join(errs...)
+	return errors.Join(append(errs, c.flush(ctx))...)
 }
 
-// collectable reports whether this node owns a partition and can reach all its replicas.
-func (c *collection) collectable(p int) bool {
-	replicas, members := c.s.Ring.Replicas(p), c.s.Ring.Members()
-	return replicas[0] == c.s.Self && !slices.ContainsFunc(replicas[1:], func(at int) bool {
-		client, err := c.Peers.To(&members[at])
-		return err != nil || client.Suspect(time.Now())
-	})
+// outdated reports whether a rebalance has begun or ended since the collection did.
+func (c *collection) outdated() bool {
+	s := c.Ring.State()
+	return s.Version() != c.s.Version() || s.Oldest() != c.s.Oldest()
+}
+
+// replicas returns a partition's replicas and the others among them that are up. leads reports
+// whether this node is the first that is up, and has enough others.
+func (c *collection) replicas(p int) (to topology.ReplicaPlan, up quorum.Mask, leads bool) {
+	if !c.s.Reads(c.cfg.Storage, p) {
+		return to, 0, false
+	}
+	to, _ = topology.ReplicasOf(c.s, p, 0, c.cfg.Storage) // a majority can always be asked for
+	for at, m := range to.Members {
+		if at == to.Self {
+			continue
+		}
+		if client, err := c.Peers.To(m); err == nil && !client.Suspect(time.Now()) {
+			if at < to.Self {
+				return to, 0, false
+			}
+			up = up.With(at)
+		}
+	}
+	return to, up, up.Count() == len(to.Members)-1 || c.partial && to.Write.Reached(up.With(to.Self))
+}
+
+// all reports whether a set has all the other replicas of a partition.
+func (c *collection) all(p int, set quorum.Mask) bool {
+	return set.Count() == len(c.plans[p].Members)-1
 }
 
 func (c *collection) full() bool {
@@ -141,38 +187,37 @@ func (c *collection) scan(ctx context.Context, p int, from []byte) (next []byte,
 	return next, nil
 }
 
-// flush runs steps 2 to 5 on the batch, and empties it.
+// flush runs steps 2 to 4 on the batch, and empties it.
 func (c *collection) flush(ctx context.Context) error {
 	defer func() { c.batch, c.count, c.keyBytes = map[int][]kv.Ref{}, 0, 0 }()
-	c.filter(ctx, c.catchUp)
-	c.filter(ctx, c.confirm)
+	c.plans, c.up = map[int]topology.ReplicaPlan{}, replicaSets{}
+	for p := range c.batch {
+		if to, up, leads := c.replicas(p); leads {
+			c.plans[p], c.up[p] = to, up
+		}
+	}
+	if !c.s.Settled() { // cleanup must not empty a partition that is being repaired here
+		pinned := c.Ring.Acquire()
+		defer pinned.Release()
+		if pinned.Oldest() != c.s.Oldest() {
+			return nil
+		}
+	}
+	repaired, unmarkable := c.repairAll(ctx)
 	pinned := c.Ring.Acquire() // no rebalance can complete meanwhile
 	defer pinned.Release()
-	if pinned.Version() != c.s.Version() || !pinned.Settled() || c.plan.Revoked() {
+	if pinned.Version() != c.s.Version() || c.plan.Revoked() {
 		return nil
 	}
-	threshold := kv.Reading(c.plan.Cutoff)
-	c.filter(ctx, func(ctx context.Context, to *replica.Remote, partitions []int) veto {
-		if to.RaiseThresholds(ctx, threshold, partitions) != nil {
-			return veto{partitions: partitions}
-		}
-		return veto{}
-	})
-	if len(c.batch) == 0 {
-		return nil
+	usable := replicaSets{}
+	for p, set := range repaired {
+		usable[p] = set | unmarkable[p]
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	partitions := slices.Sorted(maps.Keys(c.batch))
-	if err := c.Replica.RaiseThresholds(ctx, c.s.Version(), threshold, partitions); err != nil {
+	if err := c.purgeMarked(ctx, repaired); err != nil {
 		return err
 	}
-	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
-		if c.Coordinator.Purge(ctx, c.s, refs) == 0 {
-			break
-		}
-	}
-	return nil
+	maps.DeleteFunc(usable, func(p int, set quorum.Mask) bool { return !c.all(p, set) || c.batch[p] == nil })
+	return c.purgeUnanimous(ctx, usable)
 }
 
 func (c *collection) refs(partitions []int) (all []kv.Ref) {
@@ -182,69 +227,105 @@ func (c *collection) refs(partitions []int) (all []kv.Ref) {
 	return all
 }
 
-// veto is the part of a batch that has to wait for a later pass.
-type veto struct {
-	partitions []int
-	keys       map[string]bool
-}
-
-// filter runs a step with each other replica of the batch's partitions, and applies their vetoes.
-func (c *collection) filter(ctx context.Context, step func(context.Context, *replica.Remote, []int) veto) {
+// each runs a step with each replica in the sets, and returns those for which it succeeded. The step
+// returns its successful partitions.
+func (c *collection) each(ctx context.Context, sets replicaSets, step func(context.Context, *replica.Remote, []int) []int) replicaSets {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	members := c.s.Ring.Members()
-	shared, vetoes := make([][]int, len(members)), make([]veto, len(members))
-	for p := range c.batch {
-		for _, at := range c.s.Ring.Replicas(p)[1:] {
-			shared[at] = append(shared[at], p)
+	peers, succeeded := map[uint64]*source{}, make(replicaSets, len(sets))
+	for _, p := range slices.Sorted(maps.Keys(sets)) {
+		succeeded[p] = 0
+		for at, m := range c.plans[p].Members {
+			if sets[p].Has(at) {
+				add(peers, m, p)
+			}
 		}
 	}
+	var mu sync.Mutex // guards succeeded
 	var asking errgroup.Group
 	asking.SetLimit(askedAtOnce)
-	for at, partitions := range shared {
-		if len(partitions) > 0 {
-			asking.Go(func() error {
-				vetoes[at] = step(ctx, replica.NewRemote(c.Peers, c.s, &members[at]), partitions)
-				return nil
-			})
-		}
+	for _, with := range peers {
+		asking.Go(func() error {
+			remote := replica.NewRemote(c.Peers, c.s, with.member)
+			partitions := step(ctx, remote, with.partitions)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, p := range partitions {
+				succeeded[p] = succeeded[p].With(c.place(p, remote))
+			}
+			return nil
+		})
 	}
 	_ = asking.Wait()
-	for at, v := range vetoes {
-		for _, p := range shared[at] {
-			c.batch[p] = slices.DeleteFunc(c.batch[p], func(ref kv.Ref) bool { return v.keys[string(ref.Key)] })
-			if len(c.batch[p]) == 0 || slices.Contains(v.partitions, p) {
-				delete(c.batch, p)
+	return succeeded
+}
+
+// repairAll is step 2. It returns the replicas that can be marked, and those that cannot because a
+// store is full or does not use marks. If this node was repaired, a third replica may need the same
+// entries, so the step is repeated once. A partition that changes again waits for a later pass.
+func (c *collection) repairAll(ctx context.Context) (repaired, unmarkable replicaSets) {
+	repaired, unmarkable = replicaSets{}, replicaSets{}
+	pending := c.up
+	for range 2 {
+		var mu sync.Mutex // guards changed, unmarkable
+		changed := replicaSets{}
+		done := c.each(ctx, pending, func(ctx context.Context, with *replica.Remote, partitions []int) []int {
+			done, err := c.repair(ctx, with, partitions, func(p int) {
+				mu.Lock()
+				defer mu.Unlock()
+				changed[p] = c.up[p]
+			})
+			if errors.Is(err, kv.ErrFull) || !with.UsesMarks() {
+				mu.Lock()
+				defer mu.Unlock()
+				c.addTo(unmarkable, with, partitions, done, err)
+			}
+			if !with.UsesMarks() {
+				return nil
+			}
+			return done
+		})
+		for p, set := range done {
+			if _, again := changed[p]; !again {
+				repaired[p] = set
 			}
 		}
+		pending = changed
+	}
+	return repaired, unmarkable
+}
+
+// addTo adds a replica to the sets of the partitions that were repaired, or of all if a store was full.
+func (c *collection) addTo(sets replicaSets, with *replica.Remote, partitions, done []int, err error) {
+	if errors.Is(err, kv.ErrFull) {
+		done = partitions
+	}
+	for _, p := range done {
+		sets[p] = sets[p].With(c.place(p, with))
 	}
 }
 
-// catchUp is step 2. A partition that needed repair waits, because a third replica may need the same
-// entries. If a store is too full to be repaired, collection goes ahead to make room.
-func (c *collection) catchUp(ctx context.Context, with *replica.Remote, partitions []int) veto {
-	repaired := map[int]bool{}
-	local := oldEntries{c.Replica.Local(false), kv.Reading(c.plan.Cutoff), func(key []byte) { repaired[c.s.Ring.Partition(key)] = true }}
-	remote := local
-	remote.Replica = with
+// place returns where a replica stands in a partition's plan.
+func (c *collection) place(p int, r *replica.Remote) int {
+	return slices.IndexFunc(c.plans[p].Members, func(m *ring.Member) bool { return m.Storage == r.Storage() })
+}
+
+// repair exchanges old entries with a replica, and returns the partitions for which nothing is left
+// to send. It calls changed with the partitions of the entries that this node has taken.
+func (c *collection) repair(ctx context.Context, with *replica.Remote, partitions []int, changed func(p int)) ([]int, error) {
+	if c.Replica.Disabled == gcrule.Compare {
+		_, err := with.Digests(ctx, partitions)
+		return partitions, err
+	}
+	ctx, own, below := c.withHeadroom(ctx, with), c.Replica.Local(false), kv.Reading(c.plan.Cutoff)
+	local := oldEntries{c.screen(own, own, with), below, func(key []byte) { changed(c.partitionOf(key)) }}
+	remote := oldEntries{c.screen(with, with, own), below, func([]byte) {}}
 	moved, err := antientropy.Exchange(ctx, local, remote, partitions, c.options)
-	return veto{partitions: slices.DeleteFunc(slices.Clone(partitions), func(p int) bool {
-		return !repaired[p] && (err == nil || errors.Is(err, kv.ErrFull) || slices.Contains(moved.Done, p))
-	})}
-}
-
-// confirm is step 3.
-func (c *collection) confirm(ctx context.Context, with *replica.Remote, partitions []int) veto {
-	v := veto{keys: map[string]bool{}}
-	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
-		for i, held := range with.Versions(ctx, refs) {
-			evicted := evict.IsFloor(held.Entry.Version) && held.Entry.Version.Time >= refs[i].Version.Time
-			if !evicted && (held.Err != nil || held.Entry.Version != refs[i].Version) {
-				v.keys[string(refs[i].Key)] = true
-			}
-		}
+	c.spread(ctx, moved.Refused, false) // before the GC threshold would force new versions
+	if err == nil {                     // what is still refused is rewritten later
+		return partitions, nil
 	}
-	return v
+	return moved.Done, err
 }
 
 // oldEntries limits an exchange to the entries below a Version.Time.

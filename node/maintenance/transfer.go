@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -23,11 +23,12 @@ type transfer struct {
 	pacer   pacer
 	emptied sync.Map // the set of partitions that were emptied to be received, and not requested since
 
-	mu         sync.Mutex              // guards what follows
-	version    uint64                  // of the ring that the rest is about
-	coming     map[int]bool            // the partitions that are new here: whether each is yet to come
-	compared   map[int]map[uint64]bool // by partition, the identities it was compared with
-	thresholds map[int]uint64          // GC thresholds by partition, the highest of theirs
+	mu         sync.Mutex                // guards what follows
+	version    uint64                    // of the ring that the rest is about
+	coming     map[int]bool              // the partitions that are new here: whether each is yet to come
+	compared   map[int]map[uint64]bool   // by partition, the identities it was compared with
+	thresholds map[int]uint64            // GC thresholds by partition, the highest of theirs
+	marks      map[uint64]map[int]uint64 // of the sources that use marks, by partition, until inherited
 }
 
 // expect says whether a partition is yet to come, if it is new here. mu is held.
@@ -46,7 +47,7 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 		return nil // a cache lists nothing: what moves here is a miss
 	}
 	m.begin(version, tasks)
-	failed := map[uint64]error{}
+	failed, began := map[uint64]error{}, m.Ring.State()
 	for full := false; ; {
 		work, lacking := m.sources(tasks, failed)
 		if len(work) == 0 {
@@ -56,7 +57,10 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 			if err := m.inheritFloors(ctx, version); err != nil {
 				return err
 			}
-			return m.takeThresholds(ctx)
+			if err := m.takeThresholds(ctx); err != nil {
+				return err
+			}
+			return m.inheritMarks(ctx, began, version, tasks)
 		}
 		if !m.pull(ctx, version, work, failed) {
 			return errors.Join(ctx.Err(), errors.Join(slices.Collect(maps.Values(failed))...))
@@ -83,6 +87,7 @@ func (m *Maintenance) begin(version uint64, tasks []topology.Task) {
 	}
 	m.transfer.version, m.transfer.compared = version, map[int]map[uint64]bool{}
 	m.transfer.thresholds, m.transfer.coming = map[int]uint64{}, map[int]bool{}
+	m.transfer.marks = map[uint64]map[int]uint64{}
 	m.transfer.moved.Store(0)
 	read := m.Ring.State().Read
 	self := read.IndexOf(m.cfg.Storage)
@@ -201,12 +206,15 @@ func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]
 	for id, from := range work {
 		pulling.Go(func() {
 			other := replica.NewSource(m.Peers, s, from.member, version)
-			local := receiver{transferTarget{m.Replica.Local(true), m}, m.transfer.takeEmptied(from.partitions)}
+			local := receiver{m.syncTarget(s, other), m.transfer.takeEmptied(from.partitions)}
 			moved, err := m.copyPaced(ctx, local, other, from, options)
 			if failed := m.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
 				moved.Done, err = nil, failed
 			}
 			m.keep(moved.Done, id, other.Thresholds)
+			m.keepMarks(moved.Done, other)
+			m.spread(ctx, moved.Refused, true)
+			m.settleAll(ctx, m.stranded(s, moved.Refused))
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && len(local.emptied) > 0 {
@@ -223,6 +231,15 @@ func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]
 	}
 	pulling.Wait()
 	return progress && ctx.Err() == nil
+}
+
+// stranded returns the keys whose old replicas have no majority without removed members. Their
+// writers keep failing and renewing their promises, which thus neither end nor become overdue.
+func (m *Maintenance) stranded(s *topology.State, keys [][]byte) [][]byte {
+	return slices.DeleteFunc(keys, func(key []byte) bool {
+		to, _ := topology.ReplicasOf(s, m.partitionOf(key), 0, m.cfg.Storage) // a majority can always be asked for
+		return !to.UseSurvivors(s)
+	})
 }
 
 // keep keeps in mind which partitions were compared with an identity, and what GC thresholds

@@ -49,11 +49,7 @@ func (c *Cluster) await(every time.Duration, holds func() error) error {
 }
 
 // Pass lets time pass.
-func (c *Cluster) Pass(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	<-t.C
-}
+func (c *Cluster) Pass(d time.Duration) { time.Sleep(d) }
 
 // AwaitSettled waits until all live nodes agree on a settled ring of exactly
 // [Cluster.Members], are ready, and see each other up.

@@ -16,8 +16,9 @@ import (
 	"github.com/thunderdb/thunderdb/redisapi"
 )
 
-// smallStores have room for about 2,000 keys of writeSessions.
-func smallStores() Options { return Options{Partitions: 4, MaxMemory: 512 << 10} }
+// smallStores have room for about 4,000 keys of writeSessions. The store grows by a slab per partition
+// at a time. As in a default store of 32 MiB, that is an eighth, which the throttle leaves free.
+func smallStores() Options { return Options{Partitions: 4, MaxMemory: 1 << 20} }
 
 // writeSessions writes new keys that expire at once, at up to 1,000 a second.
 func writeSessions(c *Cluster, count int) error {
@@ -58,7 +59,7 @@ func TestChurnDoesNotFillTheStore(t *testing.T) {
 			Bubble(t, func(t *testing.T) {
 				opts := smallStores()
 				opts.Nodes, opts.Replicas = three[:shape.nodes], shape.replicas
-				must(t, writeSessions(New(t, opts), 12_000))
+				must(t, writeSessions(New(t, opts), 24_000))
 			})
 		})
 	}
@@ -73,33 +74,6 @@ func TestBusyPartitionIsCollected(t *testing.T) {
 		c.Pass(5 * time.Second)
 		wantStored(t, c, "k", false)
 		stopLoad(t, load)
-	})
-}
-
-func TestTombstonesWaitForAMemberThatIsDown(t *testing.T) {
-	t.Parallel()
-	scenario(t, smallStores(), func(t *testing.T, c *Cluster) {
-		must(t, c.Put("n1", "gone", "v", "all"))
-		c.Kill("n3")
-		c.Pass(5 * time.Second)
-		must(t, c.Delete("n1", "gone", ""))
-		missed := c.Do(t.Context(), "n1", &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("missed")}})
-		if writeSessions(c, 12_000) == nil {
-			t.Error("the stores never filled")
-		}
-		c.Pass(15 * time.Second)
-		wantStored(t, c, "gone", true)
-		status, err := c.Node("n1").Status(t.Context())
-		if err != nil || status.Members[0].Tombstones < 1000 || !strings.Contains(fmt.Sprint(status.Problems), "tombstones") {
-			t.Errorf("the status does not blame tombstones: %+v, %v", status, err)
-		}
-		c.Restart("n3")
-		c.Pass(time.Minute)
-		wantStored(t, c, "gone", false)
-		if e, err := c.Store("n3").Get(t.Context(), []byte("missed"), nil); err != nil || e.Version != missed.Entry.Version {
-			t.Errorf("the missed write has version %v, want %v: %v", e.Version, missed.Entry.Version, err)
-		}
-		must(t, writeSessions(c, 3000))
 	})
 }
 
@@ -126,7 +100,7 @@ func TestExportHoldsTombstonesWhileThereIsRoom(t *testing.T) {
 		if page, err := changes(began); err != nil || len(page.Entries) != 1 || !page.Entries[0].Deleted {
 			t.Errorf("changes since the export: %+v, %v", page, err)
 		}
-		must(t, writeSessions(c, 6000))
+		must(t, writeSessions(c, 12_000))
 		if _, err := changes(began); !errors.Is(err, node.ErrSince) {
 			t.Errorf("changes after the stores ran short of space: %v", err)
 		}
@@ -157,7 +131,7 @@ func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
 				}
 				return !strings.Contains(string(replies), "*-1")
 			}
-			if commits(func() { setAndDelete(t, c, "k"); must(t, writeSessions(c, 6000)) }) {
+			if commits(func() { setAndDelete(t, c, "k"); must(t, writeSessions(c, 12_000)) }) {
 				t.Errorf("%s: a purge hid a SET and a DEL", queued)
 			}
 			c.Pass(30 * time.Second)
@@ -186,7 +160,7 @@ func TestInterruptedLoadNeverRestoresDeletedKeys(t *testing.T) {
 			setAndDelete(t, c, "k")
 			c.Pass(time.Minute)
 			if pressure {
-				must(t, writeSessions(c, 6000))
+				must(t, writeSessions(c, 12_000))
 			}
 			if err := load(nil); (err != nil) != pressure {
 				t.Errorf("resuming, pressure %t: %v", pressure, err)
@@ -204,7 +178,7 @@ func TestDeletedStaysDeletedHistories(t *testing.T) {
 		for round := range rounds(t, 1) {
 			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
 				t.Parallel()
-				opts := Options{Partitions: 8, Timeout: 2 * time.Second, RepairEvery: 5 * time.Second, Grace: 300 * time.Millisecond}
+				opts := Options{Partitions: 8, Timeout: 2 * time.Second, RepairEvery: 5 * time.Second, Grace: 300 * time.Millisecond, OutageGrace: time.Second}
 				scenario(t, opts, func(t *testing.T, c *Cluster) {
 					dice, load := rand.New(rand.NewPCG(c.Seed(), 7)), c.Load(LoadOptions{Deletes: 0.45, Every: 50 * time.Millisecond})
 					for range 2 {

@@ -78,30 +78,18 @@ func (n *Network) awaitRunning(ctx context.Context, name string) error {
 
 // Put puts a value through a node. need is "", "one" or "all".
 func (c *Cluster) Put(name, key, value, need string) error {
-	op := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(key), Value: []byte(value)}}
-	if err := require(&op, need); err != nil {
-		return err
-	}
-	return c.Do(c.t.Context(), name, &op).Err
+	return c.doAt(name, need, kv.Put, key, []byte(value)).Err
 }
 
 // Get gets a value through a node. need is as for Put.
 func (c *Cluster) Get(name, key, need string) (string, error) {
-	op := kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}}
-	if err := require(&op, need); err != nil {
-		return "", err
-	}
-	r := c.Do(c.t.Context(), name, &op)
+	r := c.doAt(name, need, kv.Get, key, nil)
 	return string(r.Entry.Value), r.Err
 }
 
 // Delete deletes a key through a node. need is as for Put.
 func (c *Cluster) Delete(name, key, need string) error {
-	op := kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(key)}}
-	if err := require(&op, need); err != nil {
-		return err
-	}
-	return c.Do(c.t.Context(), name, &op).Err
+	return c.doAt(name, need, kv.Delete, key, nil).Err
 }
 
 // List returns all live keys with their values, listed through a node.
@@ -140,4 +128,13 @@ func ErrorText(err error) string {
 		}
 	}
 	return err.Error()
+}
+
+// doAt runs an operation through a node at a consistency level: one, quorum (also "") or all.
+func (c *Cluster) doAt(name, level string, verb kv.Verb, key string, value []byte) kv.Result {
+	need, known := map[string]int{"": 0, "quorum": 0, "one": 1, "all": kv.All}[level]
+	if !known {
+		return kv.Result{Err: fmt.Errorf("no such consistency: %q", level)}
+	}
+	return c.Do(c.t.Context(), name, &kv.Op{Verb: verb, Entry: kv.Entry{Key: []byte(key), Value: value}, Need: need}).Result
 }

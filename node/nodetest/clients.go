@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // clients is what clients in the background have in common.
@@ -38,17 +40,10 @@ func (cs *clients) start(dice *rand.Rand, step func(context.Context)) {
 	cs.working.Add(1)
 	cs.c.running.Go(func() {
 		defer cs.working.Done()
-		pause := time.NewTimer(0)
-		defer pause.Stop()
-		for {
-			select {
-			case <-cs.ctx.Done():
-				return
-			case <-pause.C:
-			}
+		for pause := time.Duration(0); sleep.For(cs.ctx, pause); {
 			// What is under way when clients are stopped has its time.
 			step(context.WithoutCancel(cs.ctx))
-			pause.Reset(time.Duration(dice.Int64N(2 * int64(cs.every))))
+			pause = time.Duration(dice.Int64N(2 * int64(cs.every)))
 		}
 	})
 }

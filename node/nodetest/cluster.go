@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 )
 
 // SeedVariable is the environment variable that gives the seed of runs that
@@ -38,6 +39,8 @@ type Options struct {
 	RepairEvery time.Duration
 	// Grace is how long tombstones are kept: the node's default.
 	Grace time.Duration
+	// OutageGrace is how long they are kept for a replica that is down: the node's default.
+	OutageGrace time.Duration
 	// TransferRate bounds what a node fetches, in bytes a second: no bound.
 	TransferRate int64
 	// ReplaceAfter is how long who is new waits for members that are down, before it
@@ -62,8 +65,12 @@ type Options struct {
 	// verbose.
 	Log bool
 
+	// disabled is a rule of tombstone collection that all nodes ignore.
+	disabled gcrule.Rule
 	// extend adds a layer to each process. It may change the node's configuration.
 	extend func(*life, *node.Config) layer
+	// redisConnections limits those of each process that extend gives a Redis port.
+	redisConnections int
 }
 
 func (o Options) withDefaults() Options {

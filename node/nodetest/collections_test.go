@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	rediscmd "github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/feature"
+	rediscmd "github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 

@@ -1,9 +1,11 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +22,9 @@ func (s *script) run(cmd command) (string, error) {
 	if s.c == nil {
 		return "", fmt.Errorf("%w: the first one is nodes", errUsage)
 	}
+	if n, fixed := arity[cmd.name]; fixed && len(cmd.args) != n {
+		return "", cmd.takes(n)
+	}
 	for _, group := range []func(command) (string, bool, error){s.asks, s.harms, s.changes, s.checks} {
 		if said, known, err := group(cmd); known {
 			return said, err
@@ -33,19 +38,12 @@ func (s *script) nodes(cmd command) error {
 		return fmt.Errorf("%w: a second cluster", errUsage)
 	}
 	opts := Options{Forgetful: cmd.flag("forgetful"), Nodes: cmd.args, Log: true}
-	for name, into := range map[string]*time.Duration{"repair": &opts.RepairEvery, "grace": &opts.Grace} {
-		if d, ok := cmd.options[name]; ok {
-			var err error
-			if *into, err = time.ParseDuration(d); err != nil {
-				return fmt.Errorf("%w: %s: %w", errUsage, name, err)
-			}
-		}
-	}
-	if n, ok := cmd.options["replicas"]; ok {
-		var err error
-		if opts.Replicas, err = strconv.Atoi(n); err != nil {
-			return fmt.Errorf("%w: replicas: %w", errUsage, err)
-		}
+	if err := cmp.Or(
+		option(cmd, "repair", &opts.RepairEvery, time.ParseDuration),
+		option(cmd, "grace", &opts.Grace, time.ParseDuration),
+		option(cmd, "replicas", &opts.Replicas, strconv.Atoi),
+	); err != nil {
+		return err
 	}
 	s.c = New(s.t, opts)
 	return nil
@@ -54,12 +52,6 @@ func (s *script) nodes(cmd command) error {
 // asks runs what clients do.
 func (s *script) asks(cmd command) (said string, known bool, err error) {
 	need := cmd.options["w"] + cmd.options["r"]
-	arity := map[string]int{"put": 3, "get": 2, "delete": 2, "list": 1}
-	if n, ok := arity[cmd.name]; ok {
-		if err := cmd.takes(n); err != nil {
-			return "", true, err
-		}
-	}
 	switch cmd.name {
 	case "put":
 		return "", true, s.c.Put(cmd.args[0], cmd.args[1], cmd.args[2], need)
@@ -148,11 +140,8 @@ func (s *script) background(cmd command) (string, error) {
 	switch {
 	case len(cmd.args) == 1 && cmd.args[0] == "start" && s.clients == nil:
 		opts := LoadOptions{Every: 60 * time.Millisecond}
-		if n, ok := cmd.options["retries"]; ok {
-			var err error
-			if opts.Retries, err = strconv.Atoi(n); err != nil {
-				return "", fmt.Errorf("%w: retries: %w", errUsage, err)
-			}
+		if err := option(cmd, "retries", &opts.Retries, strconv.Atoi); err != nil {
+			return "", err
 		}
 		s.steady = opts.Retries > 0
 		s.clients = s.c.Load(opts)
@@ -210,23 +199,14 @@ func (s *script) harms(cmd command) (said string, known bool, err error) {
 }
 
 func (s *script) delay(cmd command) error {
-	if err := cmd.takes(1); err != nil {
-		return err
-	}
 	var t Transit
 	var err error
 	if t.Delay, err = time.ParseDuration(cmd.args[0]); err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
-	if text, ok := cmd.options["jitter"]; ok {
-		if t.Jitter, err = time.ParseDuration(text); err != nil {
-			return fmt.Errorf("%w: %w", errUsage, err)
-		}
-	}
-	if text, ok := cmd.options["loss"]; ok {
-		if t.Loss, err = strconv.ParseFloat(text, 64); err != nil {
-			return fmt.Errorf("%w: %w", errUsage, err)
-		}
+	parseFloat := func(text string) (float64, error) { return strconv.ParseFloat(text, 64) }
+	if err := cmp.Or(option(cmd, "jitter", &t.Jitter, time.ParseDuration), option(cmd, "loss", &t.Loss, parseFloat)); err != nil {
+		return err
 	}
 	s.c.Network().TransitAll(t)
 	return nil
@@ -234,13 +214,6 @@ func (s *script) delay(cmd command) error {
 
 // machine runs what happens to one machine, or to time.
 func (s *script) machine(cmd command) error {
-	arity, at := 1, 0
-	if cmd.name == "clock" {
-		arity, at = 2, 1
-	}
-	if err := cmd.takes(arity); err != nil {
-		return err
-	}
 	switch cmd.name {
 	case "full":
 		s.c.FailStore(cmd.args[0], kv.ErrFull)
@@ -255,7 +228,7 @@ func (s *script) machine(cmd command) error {
 		s.c.Alter(cmd.args[0])
 		return nil
 	}
-	d, err := time.ParseDuration(cmd.args[at])
+	d, err := time.ParseDuration(cmd.args[len(cmd.args)-1])
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", errUsage, err)
@@ -317,14 +290,8 @@ func (s *script) checks(cmd command) (said string, known bool, err error) {
 	case "converge":
 		return "", true, s.converge(cmd)
 	case "end":
-		if err := cmd.takes(1); err != nil {
-			return "", true, err
-		}
 		return "", true, s.c.AwaitEnd(cmd.args[0])
 	case "check":
-		if err := cmd.takes(1); err != nil {
-			return "", true, err
-		}
 		through := s.c.Live()
 		if name, ok := cmd.options["through"]; ok {
 			through = []string{name}
@@ -351,9 +318,6 @@ func (s *script) checks(cmd command) (said string, known bool, err error) {
 		}
 		return said, true, nil
 	case "status":
-		if err := cmd.takes(1); err != nil {
-			return "", true, err
-		}
 		said, err = s.status(cmd.args[0])
 		return said, true, err
 	}
@@ -365,13 +329,9 @@ func (s *script) checks(cmd command) (said string, known bool, err error) {
 func (s *script) converge(cmd command) error {
 	begun := time.Now()
 	s.c.Converge()
-	text, ok := cmd.options["within"]
-	if !ok {
-		return nil
-	}
-	within, err := time.ParseDuration(text)
-	if err != nil {
-		return fmt.Errorf("%w: within: %w", errUsage, err)
+	within := time.Duration(math.MaxInt64)
+	if err := option(cmd, "within", &within, time.ParseDuration); err != nil {
+		return err
 	}
 	if took := time.Since(begun); took > within {
 		return fmt.Errorf("it took %v", took)
@@ -394,4 +354,10 @@ func (s *script) status(name string) (string, error) {
 		said += "a change waits for " + strings.Join(st.Change.WaitingFor, " ") + "\n"
 	}
 	return said, nil
+}
+
+// arity is the number of arguments of the commands that take a fixed number and no flags.
+var arity = map[string]int{
+	"put": 3, "get": 2, "delete": 2, "list": 1, "delay": 1, "clock": 2, "full": 1, "room": 1, "pass": 1,
+	"lose": 1, "alter": 1, "end": 1, "check": 1, "status": 1,
 }

@@ -34,6 +34,7 @@ type conn struct {
 // half is one direction of a pipe.
 type half struct {
 	link   *link
+	dialed *link // the direction in which the connection was opened
 	from   string
 	queue  []packet
 	size   int       // bytes in queue
@@ -42,6 +43,8 @@ type half struct {
 	unread bool      // nobody will read it any more
 	wake   signal    // rung when anything of this changes
 }
+
+func (h *half) stalled() bool { return h.link.cut == Stall || h.dialed.dropped }
 
 // packet is bytes that were written together.
 type packet struct {
@@ -56,8 +59,8 @@ type packet struct {
 func newPipe(n *Network, from, to *Host) *pipe {
 	p := &pipe{}
 	p.halves = [2]half{
-		{link: n.link(from.name, to.name), from: from.name},
-		{link: n.link(to.name, from.name), from: to.name},
+		{link: n.link(from.name, to.name), dialed: n.link(from.name, to.name), from: from.name},
+		{link: n.link(to.name, from.name), dialed: n.link(from.name, to.name), from: to.name},
 	}
 	p.ends = [2]conn{
 		{pipe: p, net: n, host: from, peer: to.name, in: &p.halves[1], out: &p.halves[0]},
@@ -127,9 +130,9 @@ func (c *conn) read(b []byte, now time.Time) (int, time.Time, error) {
 		return 0, never, nil
 	case over(c.readBy, now):
 		return 0, never, os.ErrDeadlineExceeded
-	case c.host.gone, h.broken && h.link.cut != Stall:
+	case c.host.gone, h.broken && !h.stalled():
 		return 0, never, syscall.ECONNRESET
-	case h.link.cut == Stall, len(h.queue) == 0:
+	case h.stalled(), len(h.queue) == 0:
 		return 0, c.readBy, nil
 	}
 	p := &h.queue[0]
@@ -162,7 +165,7 @@ func (c *conn) write(b []byte, now time.Time) (int, time.Time, error) {
 		return 0, never, net.ErrClosed
 	case over(c.writeBy, now):
 		return 0, never, os.ErrDeadlineExceeded
-	case c.host.gone, h.broken && c.in.link.cut != Stall, h.unread && c.hears():
+	case c.host.gone, h.broken && !c.in.stalled(), h.unread && c.hears():
 		return 0, never, syscall.ECONNRESET
 	case h.broken: // and nothing has told us
 		return 0, c.writeBy, nil
@@ -177,7 +180,7 @@ func (c *conn) write(b []byte, now time.Time) (int, time.Time, error) {
 // hears reports whether the other host can say that it does not want what
 // comes.
 func (c *conn) hears() bool {
-	return c.out.link.cut == Open && c.in.link.cut == Open && !c.net.paused[c.peer]
+	return c.out.link.cut == Open && c.in.link.cut == Open && !c.in.stalled() && !c.net.paused[c.peer]
 }
 
 // send puts a packet on its way.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -39,15 +40,9 @@ func newGossip(net *Network, detect time.Duration, seed uint64) *gossip {
 
 // run lets the nodes talk until ctx ends.
 func (g *gossip) run(ctx context.Context) {
-	tick := time.NewTicker(gossipTick)
-	defer tick.Stop()
-	for {
+	g.talk(time.Now())
+	for range sleep.Ticks(ctx, gossipTick) {
 		g.talk(time.Now())
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
 	}
 }
 

@@ -47,6 +47,16 @@ var faults = map[string]func(c *Cluster, dice *rand.Rand){
 			c.Pass(within(dice, 200*time.Millisecond))
 		}
 	},
+	// Nodes are back before their clocks have passed their promise floors.
+	"crash loop": func(c *Cluster, dice *rand.Rand) {
+		for range 6 {
+			name := three[dice.IntN(3)]
+			c.Kill(name)
+			c.Pass(within(dice, 50*time.Millisecond))
+			c.Restart(name)
+			c.Pass(within(dice, 500*time.Millisecond))
+		}
+	},
 	"partition": func(c *Cluster, dice *rand.Rand) {
 		at := dice.IntN(3)
 		kind := []Cut{Stall, Break}[dice.IntN(2)]
@@ -158,7 +168,7 @@ func history(t *testing.T, which ...string) {
 	t.Helper()
 	var h *History
 	var seed uint64
-	opts := Options{Timeout: 2 * time.Second, RepairEvery: 5 * time.Second, Grace: 300 * time.Millisecond}
+	opts := Options{Timeout: 2 * time.Second, RepairEvery: 5 * time.Second, Grace: 300 * time.Millisecond, OutageGrace: time.Second}
 	scenario(t, opts, func(t *testing.T, c *Cluster) {
 		seed = c.Seed()
 		dice := rand.New(rand.NewPCG(seed, 7))

@@ -108,7 +108,7 @@ func (h *Host) handshake(ctx context.Context, to string) error {
 		case there.cut == Break, back.cut == Break:
 			n.mu.Unlock()
 			return syscall.EHOSTUNREACH
-		case n.paused[h.name], there.cut == Stall, back.cut == Stall:
+		case n.paused[h.name], there.dropped, there.cut == Stall, back.cut == Stall:
 			arrives = time.Time{}
 		case arrives.IsZero():
 			d1, lost1 := n.underway(there)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -94,9 +96,7 @@ func (c *Cluster) Start(name string) *node.Node {
 }
 
 func (c *Cluster) start(name string) (*life, error) {
-	if c.founder == "" {
-		c.founder = name
-	}
+	c.founder = cmp.Or(c.founder, name)
 	memory, boot, err := c.prepare(name)
 	if err != nil {
 		return nil, err
@@ -198,14 +198,7 @@ func (c *Cluster) Stop(name string) {
 	l.node.Stopping()
 	l.close()
 	l.stop()
-	c.Await(name+" to end", func() error {
-		select {
-		case <-l.done:
-			return nil
-		default:
-			return fmt.Errorf("it still runs")
-		}
-	})
+	c.Await(name+" to end", l.ended)
 	c.gossip.goodbye(l.pool, time.Now())
 	c.Kill(name)
 }
@@ -229,18 +222,21 @@ func (c *Cluster) Wipe(name string) *node.Node {
 	return c.Start(name)
 }
 
+// ended returns nil once the node's Run has returned.
+func (l *life) ended() error {
+	select {
+	case <-l.done:
+		return nil
+	default:
+		return errors.New("it still runs")
+	}
+}
+
 // AwaitEnd waits until a node has ended by itself, and returns why.
 func (c *Cluster) AwaitEnd(name string) error {
 	c.t.Helper()
 	l := c.life(name)
-	c.Await(name+" to end by itself", func() error {
-		select {
-		case <-l.done:
-			return nil
-		default:
-			return errors.New("it still runs")
-		}
-	})
+	c.Await(name+" to end by itself", l.ended)
 	return l.err
 }
 
@@ -312,10 +308,7 @@ func (c *Cluster) Heal() { c.net.Heal() }
 // end ends all nodes.
 func (c *Cluster) end() {
 	c.mu.Lock()
-	names := make([]string, 0, len(c.lives))
-	for name := range c.lives {
-		names = append(names, name)
-	}
+	names := slices.Collect(maps.Keys(c.lives))
 	c.mu.Unlock()
 	for _, name := range names {
 		c.Kill(name)

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,18 +59,10 @@ const maxFaults = 5
 
 // Load starts clients, which go on until Stop or the test's end.
 func (c *Cluster) Load(opts LoadOptions) *Load {
-	if opts.Writers == 0 {
-		opts.Writers = 4
-	}
-	if opts.Readers == 0 {
-		opts.Readers = 2
-	}
-	if opts.Deletes == 0 {
-		opts.Deletes = 0.2
-	}
-	if opts.Every == 0 {
-		opts.Every = 10 * time.Millisecond
-	}
+	opts.Writers = cmp.Or(opts.Writers, 4)
+	opts.Readers = cmp.Or(opts.Readers, 2)
+	opts.Deletes = cmp.Or(opts.Deletes, 0.2)
+	opts.Every = cmp.Or(opts.Every, 10*time.Millisecond)
 	l := &Load{
 		clients: c.newClients(opts.Nodes, opts.Every), deletes: opts.Deletes, retries: opts.Retries,
 		report: Report{Outage: map[string]time.Duration{}},

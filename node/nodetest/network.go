@@ -60,6 +60,7 @@ type direction struct{ from, to string }
 type link struct {
 	cut     Cut
 	refused bool // see RefuseDials
+	dropped bool // see StallDials
 	own     bool // transit is this link's own
 	transit Transit
 }
@@ -109,6 +110,14 @@ func (n *Network) RefuseDials(from, to string) {
 	n.ring()
 }
 
+// StallDials is RefuseDials for a firewall that drops the packets, so that nobody is told.
+func (n *Network) StallDials(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).dropped = true
+	n.ring()
+}
+
 // Partition cuts both directions between hosts of different groups. What is
 // cut already stays so.
 func (n *Network) Partition(kind Cut, groups ...[]string) {
@@ -130,7 +139,7 @@ func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.links {
-		l.cut, l.refused = Open, false
+		l.cut, l.refused, l.dropped = Open, false, false
 	}
 	n.ring()
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -113,10 +114,7 @@ func (p *pool) publish(now time.Time) {
 	}
 	p.view = next
 	for ch := range p.watches {
-		select {
-		case ch <- struct{}{}:
-		default:
-		}
+		sleep.Wake(ch)
 	}
 }
 

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type HistoryOptions struct {
 	// Appends is the share of the others that append to what the key holds: 0.5. Less than 0
 	// means none.
 	Appends float64
+	// Deletes is the share of all operations that delete, up to 0.5: 0.05.
+	Deletes float64
 }
 
 // Recorder is clients in the background that make a history.
@@ -38,24 +41,13 @@ type Recorder struct {
 
 // Record starts clients, which go on until Stop or the test's end.
 func (c *Cluster) Record(opts HistoryOptions) *Recorder {
-	if opts.Keys == 0 {
-		opts.Keys = 3
-	}
-	if opts.PerKey == 0 {
-		opts.PerKey = 60
-	}
-	if opts.Clients == 0 {
-		opts.Clients = 5
-	}
-	if opts.Every == 0 {
-		opts.Every = 20 * time.Millisecond
-	}
-	if opts.Swaps == 0 {
-		opts.Swaps = 0.5
-	}
-	if opts.Appends == 0 {
-		opts.Appends = 0.5
-	}
+	opts.Keys = cmp.Or(opts.Keys, 3)
+	opts.PerKey = cmp.Or(opts.PerKey, 60)
+	opts.Clients = cmp.Or(opts.Clients, 5)
+	opts.Every = cmp.Or(opts.Every, 20*time.Millisecond)
+	opts.Swaps = cmp.Or(opts.Swaps, 0.5)
+	opts.Appends = cmp.Or(opts.Appends, 0.5)
+	opts.Deletes = cmp.Or(opts.Deletes, 0.05)
 	r := &Recorder{
 		History: &History{}, clients: c.newClients(nil, opts.Every),
 		used: make([]atomic.Int64, opts.Keys),
@@ -96,7 +88,7 @@ func (cl *client) step(ctx context.Context) {
 	switch what := cl.dice.Float64(); {
 	case what < 0.5:
 		cl.run(ctx, name, input{key: key, do: reading}, kv.Op{Verb: kv.Get})
-	case what < 0.55:
+	case what < 0.5+cl.opts.Deletes:
 		cl.run(ctx, name, input{key: key, do: setting}, kv.Op{Verb: kv.Delete})
 	case cl.dice.Float64() < cl.opts.Swaps:
 		old := cl.seen[key]

@@ -173,3 +173,13 @@ func (cmd *command) flag(word string) bool {
 	}
 	return at >= 0
 }
+
+// option parses the value of a command's option into a variable, if the option is given.
+func option[T any](cmd command, name string, into *T, parse func(string) (T, error)) (err error) {
+	if text, ok := cmd.options[name]; ok {
+		if *into, err = parse(text); err != nil {
+			return fmt.Errorf("%w: %s: %w", errUsage, name, err)
+		}
+	}
+	return nil
+}

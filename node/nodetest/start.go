@@ -5,15 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -30,13 +32,13 @@ func (c *Cluster) newNode(ctx context.Context, l *life, logger hclog.Logger) (*n
 			Partitions: c.opts.Partitions, Replicas: c.opts.Replicas, ReplaceAfter: c.opts.ReplaceAfter,
 		},
 		TransferRate: c.opts.TransferRate, RepairEvery: c.opts.RepairEvery, TombstoneGrace: c.opts.Grace, Timeout: c.opts.Timeout,
-		Wall: c.Clock(l.name).Now, Functions: c.opts.Functions,
+		OutageGrace: c.opts.OutageGrace, Wall: c.Clock(l.name).Now, Functions: c.opts.Functions,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return l.host.Dial(ctx, addr) },
 	}
 	if c.opts.extend != nil {
 		l.layer = c.opts.extend(l, &cfg)
 	}
-	return node.New(ctx, cfg, l.store, l.pool, logger)
+	return node.New(gcrule.Disable(ctx, c.opts.disabled), cfg, l.store, l.pool, logger)
 }
 
 // facts is what a node says of itself when it starts.
@@ -45,22 +47,6 @@ func (c *Cluster) facts(l *life) membership.NodeMeta {
 		Boot: l.boot, Peer: Addr(l.name), HTTP: "http." + l.name,
 		Founding: l.name == c.founder, Lasts: !c.opts.Forgetful, Weight: 1, Software: "nodetest",
 	}
-}
-
-// require sets how many replicas must answer an operation: "one", "all", or
-// "quorum" or "" for the default.
-func require(op *kv.Op, need string) error {
-	switch need {
-	case "", "quorum":
-		op.Need = 0
-	case "one":
-		op.Need = 1
-	case "all":
-		op.Need = kv.All
-	default:
-		return fmt.Errorf("no such consistency: %q", need)
-	}
-	return nil
 }
 
 // words are what scripts call errors, the first that fits.
@@ -85,12 +71,9 @@ var words = []struct {
 // NotApplied reports whether an operation that returned err has left the key
 // as it was, for certain.
 func NotApplied(err error) bool {
-	for _, certain := range []error{ErrGone, node.ErrNotReady, peer.ErrNotSent, kv.ErrPrecondition, kv.ErrConflict} {
-		if errors.Is(err, certain) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]error{ErrGone, node.ErrNotReady, peer.ErrNotSent, kv.ErrPrecondition, kv.ErrConflict}, func(certain error) bool {
+		return errors.Is(err, certain)
+	})
 }
 
 // store is what one life of a node sees of a store, which outlives it.
@@ -122,20 +105,12 @@ func (s *store) kill() {
 
 // alive returns the error of a call that comes now.
 func (s *store) alive() error {
-	if err := s.pass(true); err != nil {
-		return err
-	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.dead {
-		return kv.ErrClosed
-	}
-	return nil
+	return s.unlessDead(true, func() error { return nil })
 }
 
-// write does what writes, unless the life is over.
-func (s *store) write(do func() error) error {
-	if err := s.pass(false); err != nil {
+// unlessDead runs a read or a write once the store does not hang, unless it was killed.
+func (s *store) unlessDead(reads bool, do func() error) error {
+	if err := s.pass(reads); err != nil {
 		return err
 	}
 	s.mu.RLock()
@@ -170,7 +145,7 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
-	return s.write(func() error {
+	return s.unlessDead(false, func() error {
 		if err := s.fail(); err != nil && (!errors.Is(err, errOnlyHeadroom) || !headroom.Allowed(ctx)) {
 			return err
 		}
@@ -180,7 +155,7 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 
 // Purge implements kv.Purger.
 func (s *store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
-	return s.write(func() error { return s.Store.Purge(ctx, refs, purged) })
+	return s.unlessDead(false, func() error { return s.Store.Purge(ctx, refs, purged) })
 }
 
 // ScanRange implements kv.RangeScanner.
@@ -203,7 +178,7 @@ func (s *store) Scan(ctx context.Context, partition int, from []byte, visit func
 
 // Expire implements kv.Expirer.
 func (s *store) Expire(ctx context.Context, now int64, budget int) (n int, err error) {
-	err = s.write(func() error {
+	err = s.unlessDead(false, func() error {
 		n, err = s.Store.Expire(ctx, now, budget)
 		return err
 	})
@@ -220,7 +195,7 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 
 // SaveMeta implements kv.Metadata.
 func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
-	return s.write(func() error {
+	return s.unlessDead(false, func() error {
 		if err := s.fail(); errors.Is(err, ErrBrimful) {
 			return err
 		}

@@ -134,10 +134,12 @@ func (r *redisConn) read() (string, error) {
 	switch {
 	case kind == '-':
 		return "-" + text, nil
-	case kind != '$' && kind != '*':
-		return text, nil
-	case n < 0:
+	case n < 0 && (kind == '$' || kind == '*'), kind == '_':
 		return "nil", nil
+	case !strings.ContainsRune("$*>%~", rune(kind)):
+		return text, nil
+	case kind == '%':
+		n *= 2
 	case kind == '$':
 		data := make([]byte, n+2)
 		_, err := io.ReadFull(r.in, data)

@@ -2,19 +2,26 @@ package nodetest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
-	"github.com/thunderdb/thunderdb/internal/collection"
-	rediscommand "github.com/thunderdb/thunderdb/internal/command"
-	"github.com/thunderdb/thunderdb/internal/condtxn"
-	"github.com/thunderdb/thunderdb/internal/namespace"
-	"github.com/thunderdb/thunderdb/internal/txn"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	rediscommand "github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/redisapi"
@@ -29,6 +36,16 @@ const inlineBytes, elementBytes = 2048, 500
 type txnCluster struct {
 	*Cluster
 	trap trap
+	// Of the attempts to run a batch, every longEvery-th moves all its requests to the background.
+	longEvery, attempts atomic.Int64
+	memory              atomic.Int64           // the size of each node's pool
+	upgrading           atomic.Bool            // feature.LargeAnswers is not enabled
+	atLevel1            atomic.Bool            // Redis clients see no feature of level 2
+	stall               atomic.Int64           // how long the executor's next validation takes
+	spilled             atomic.Int64           // bytes written to segments
+	claimSteps, fetches atomic.Int64           // round trips of executors that claim keys, and that read their values
+	gate                chan string            // see gatedProgram
+	whileFrozen         atomic.Pointer[func()] // called by the next run that validates beside the batches
 }
 
 // txnScenario runs a txnCluster in a bubble. It has three nodes unless opts names others.
@@ -42,7 +59,8 @@ func txnScenario(t *testing.T, opts Options, run func(t *testing.T, c *txnCluste
 		opts.Partitions = 16
 	}
 	Bubble(t, func(t *testing.T) {
-		c := &txnCluster{}
+		c := &txnCluster{gate: make(chan string)}
+		c.memory.Store(512 << 20)
 		opts.extend = c.newProcess
 		c.Cluster = New(t, opts)
 		for _, name := range names {
@@ -74,38 +92,57 @@ type process struct {
 	life      *life
 	layer     *txn.Layer
 	watches   *watch.Hub
+	bus       *notify.Bus
 	substrate node.Substrate
 	port      *redisPort
+	requests  *budget.Budget
+	memory    atomic.Int64 // unless it is 0, replaces that of the cluster
 	done      chan struct{}
 }
 
 func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
-	p := &process{c: c, life: l, port: &redisPort{clients: make(chan net.Conn)}, done: make(chan struct{})}
+	p := &process{c: c, life: l, requests: budget.New(1 << 30), port: &redisPort{clients: make(chan net.Conn)}, done: make(chan struct{})}
 	layerCfg := txn.Config{
 		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: redisapi.Functions(),
-		Inline: collection.Limits{Soft: inlineBytes, Hard: inlineBytes}, Cache: 256 << 10, Logger: c.logger(l.name), Step: p.step,
+		Inline: collection.Limits{Soft: inlineBytes, Hard: inlineBytes}, Cache: 256 << 10, StageBytes: 2 * elementBytes, Logger: c.logger(l.name), Step: p.step,
 	}
+	layerCfg.Memory = work.NewPool(func() int { return int(cmp.Or(p.memory.Load(), c.memory.Load())) })
+	layerCfg.Upgraded = func() bool { return !c.upgrading.Load() }
+	layerCfg.ShortBytes = func() int {
+		if every := c.longEvery.Load(); every > 0 && c.attempts.Add(1)%every == 0 {
+			return 0
+		}
+		return layerCfg.Memory.SmallBytes()
+	}
+	layerCfg.Programs["gated"] = c.gatedProgram
 	p.watches = watch.New()
 	layerCfg.Committed, layerCfg.Programs[condtxn.Name] = p.watches.Committed, condtxn.Program
-	rediscommand.AddTo(&layerCfg)
+	p.bus = notify.NewBus(c.logger(l.name))
+	rediscommand.AddNotifying(&layerCfg, p.bus)
 	p.layer = txn.New(layerCfg)
 	cfg.Functions = p.layer.Functions()
 	return p
 }
 
-// Transactions is for txn.Of.
-func (p *process) Transactions() *txn.Layer { return p.layer }
+// Engines implements service.Assembled.
+func (p *process) Engines() service.Engines {
+	return service.Engines{Watches: p.watches, Notifications: p.bus, Transactions: p.layer}
+}
 
 func (p *process) start() {
 	p.Node = p.life.node
 	p.substrate = p.Attach(p.layer)
 	p.layer.Attach(trappedSubstrate{p.substrate, p})
 	p.watches.Attach(p.AttachWatches(p.watches))
+	p.bus.Attach(p.AttachNotifications(p.bus))
 	p.port.closed, p.port.close = context.WithCancel(p.life.clients)
-	server := redisapi.New(redisapi.Config{Now: p.Now, Drain: time.Second}, p, p.c.logger(p.life.name))
+	server := redisapi.New(redisapi.Config{Memory: p.requests, Now: p.Now, Drain: time.Second, Connections: p.c.opts.redisConnections}, p, p.c.logger(p.life.name))
 	ctx, stopLayer := context.WithCancel(p.life.clients)
 	p.c.running.Go(func() {
 		defer close(p.done)
+		var notifying sync.WaitGroup
+		defer notifying.Wait()
+		notifying.Go(func() { _ = p.bus.Run(ctx) })
 		served := make(chan error, 1)
 		go func() {
 			defer stopLayer()

@@ -64,7 +64,7 @@ func TestTransactionHistories(t *testing.T) {
 			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
 				t.Parallel()
 				var load *txnLoad
-				txnScenario(t, Options{Nodes: five, Grace: 2 * time.Second, RepairEvery: 5 * time.Second}, func(t *testing.T, c *txnCluster) {
+				txnScenario(t, Options{Nodes: five, Grace: 2 * time.Second, OutageGrace: 2 * time.Second, RepairEvery: 5 * time.Second}, func(t *testing.T, c *txnCluster) {
 					dice := rand.New(rand.NewPCG(c.Seed(), 7))
 					load = c.startLoad()
 					defer load.stop()

@@ -38,6 +38,7 @@ type txnLoad struct {
 }
 
 func (c *txnCluster) startLoad() *txnLoad {
+	c.longEvery.Store(3)
 	l := &txnLoad{clients: c.newClients(nil, 50*time.Millisecond), c: c, groups: map[string][]porcupine.Operation{}, uncertain: map[string][]string{}}
 	for id := range txnClients {
 		dice := l.dice(id)
@@ -77,7 +78,7 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 	defer s.conn.close()
 	one, other := s.pair("abc")
 	list, second := s.pair("de")
-	switch dice.IntN(12) {
+	switch dice.IntN(14) {
 	case 0:
 		s.atomically([]string{"INCRBY", one, "-3"}, []string{"INCRBY", other, "3"})
 	case 1:
@@ -96,6 +97,9 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 		s.plain(s.onInteger(one), s.onInteger(one), s.onInteger(one), s.onInteger(one))
 	case 9:
 		s.plain(s.push(list), s.onList(list), s.push(list), s.onList(list))
+	case 10, 11:
+		s.pipelined([][]string{s.push(list), s.onInteger(one)}, [][]string{{"GET", one}, {"LRANGE", list, "0", "-1"}},
+			[][]string{s.onInteger(other), s.onList(second)})
 	default:
 		s.bank()
 	}
@@ -141,6 +145,12 @@ func (s *txnSession) transact(lua bool, commands ...[]string) (reply string) {
 	} else {
 		reply = s.conn.multi(commands...)
 	}
+	s.note(reply)
+	return reply
+}
+
+// note counts the outcome of a transaction.
+func (s *txnSession) note(reply string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if name := s.conn.p.life.name; hasCode(reply, "UNCERTAIN") {
@@ -148,7 +158,6 @@ func (s *txnSession) transact(lua bool, commands ...[]string) (reply string) {
 	} else if reply[0] == '[' {
 		s.committed++
 	}
-	return reply
 }
 
 func (s *txnSession) atomically(commands ...[]string) string {
@@ -169,6 +178,25 @@ func (s *txnSession) plain(commands ...[]string) []string {
 		}
 	}
 	return replies
+}
+
+// pipelined sends transactions on several keys at once, so that they travel as a sequence.
+func (s *txnSession) pipelined(transactions ...[][]string) {
+	var commands [][]string
+	for _, transaction := range transactions {
+		commands = slices.Concat(commands, [][]string{{"MULTI"}}, transaction, [][]string{{"EXEC"}})
+	}
+	from, call, after := time.Now().UnixMilli(), s.tick(), int64(0)
+	replies := s.conn.pipeline(commands...)
+	for _, transaction := range transactions {
+		reply := replies[len(transaction)+1]
+		replies = replies[len(transaction)+2:]
+		s.note(reply)
+		in := txnInput{commands: transaction, from: from, id: s.tick(), after: after}
+		if s.record(in, call, reply); !failed(reply) {
+			after = in.id
+		}
+	}
 }
 
 // moveOne returns the commands that move one unit between accounts whose balances were read.

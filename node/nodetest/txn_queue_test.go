@@ -46,6 +46,7 @@ func TestQueueServesWaitersInArrivalOrder(t *testing.T) {
 	t.Parallel()
 	for name, event := range map[string]func(*txnCluster, string){
 		"no fault":       func(*txnCluster, string) {},
+		"long requests":  func(c *txnCluster, _ string) { c.longEvery.Store(1) },
 		"killed":         func(c *txnCluster, executor string) { c.Kill(executor); c.Pass(5 * time.Second) },
 		"just killed":    func(c *txnCluster, executor string) { c.Kill(executor) },
 		"just shut down": func(c *txnCluster, executor string) { c.Stop(executor) },
@@ -154,6 +155,7 @@ func TestQueueDeliversExactlyOnce(t *testing.T) {
 	txnRounds(t, "", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
 		dice := rand.New(rand.NewPCG(c.Seed(), 7))
+		c.longEvery.Store(5)
 		dice.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		q := &queueLoad{clients: c.newClients(others[:2], 10*time.Millisecond), c: c, popped: map[string]int{}}
 		defer q.stop()

@@ -12,8 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
-	"github.com/thunderdb/thunderdb/internal/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -71,6 +72,17 @@ func (p *process) step(step txn.Step) {
 	if p.life.clients.Err() == nil {
 		p.c.trap.pass(step, p.life.name)
 	}
+	if step == txn.StepClaim {
+		p.c.claimSteps.Add(1)
+	}
+	if step == txn.StepValidate {
+		time.Sleep(time.Duration(p.c.stall.Swap(0)))
+	}
+	if step == txn.StepValidateAside {
+		if hook := p.c.whileFrozen.Swap(nil); hook != nil {
+			(*hook)()
+		}
+	}
 	_ = p.c.net.awaitRunning(p.life.clients, p.life.name) // fails if it is killed, and then it can do nothing
 }
 
@@ -95,8 +107,14 @@ type trappedSubstrate struct {
 
 func (s trappedSubstrate) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	step := s.p.c.trap.armed()
+	if len(ops) > 0 && ops[0].Verb == kv.Get && ops[0].If != nil && opkind.WantsValue(&ops[0]) {
+		s.p.c.fetches.Add(1)
+	}
 	var matching []int
 	for i := range ops {
+		if bytes.Contains(ops[i].Key, []byte("txn/log/")) {
+			s.p.c.spilled.Add(int64(len(ops[i].Value)))
+		}
 		if matches := midSteps[step]; matches != nil && matches(&ops[i]) {
 			matching = append(matching, i)
 		}

@@ -20,6 +20,7 @@ func TestVersionsOfAKeyOnlyIncrease(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.Clock(c.executor()).Set(300 * time.Millisecond)
+			c.longEvery.Store(3)
 			c.startMirror(0, "n2")
 			var clients sync.WaitGroup
 			for i, name := range three {

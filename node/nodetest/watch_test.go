@@ -12,9 +12,10 @@ import (
 	"time"
 
 	thunder "github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/auth"
-	"github.com/thunderdb/thunderdb/internal/condtxn"
-	"github.com/thunderdb/thunderdb/internal/watch"
+	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -113,13 +114,17 @@ func (c *txnCluster) awaitEqual(m *mirror, via string) {
 }
 
 func (c *txnCluster) runCondTxn(via, doc string) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), c.opts.Timeout)
+	defer cancel()
+	return c.runCondTxnIn(ctx, via, doc)
+}
+
+func (c *txnCluster) runCondTxnIn(ctx context.Context, via, doc string) error {
 	request, err := condtxn.Parse([]byte(doc), condtxn.Limits{Key: 1024, Value: 1024, Steps: 10, Read: 1024}, auth.Anonymous)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), c.opts.Timeout)
-	defer cancel()
-	_, err = request.Run(ctx, c.process(via).layer)
+	_, err = request.Run(func(req txn.Request) ([]byte, error) { return c.process(via).layer.Do(ctx, req) })
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -193,12 +194,24 @@ func (t *session) fits(size int) bool {
 // flush sends the reply frame that was built and begins another. After the
 // last one the peer may ask again.
 func (t *session) flush(last bool) error {
-	endReply(t.out, t.server.cfg.Clock.Last(), t.server.cfg.Clock.Now(), last)
+	t.endReply(t.out, last)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.said = time.Now()
 	_, err := t.w.Write(t.out)
 	t.out = beginReply(t.out)
+	if size := t.server.cfg.Memory.of(t.lane).Size(); last && size > 0 && t.held > size/8 {
+		t.release() // others would wait for it until the session counts as idle
+	}
 	t.at.done = last
 	return err
+}
+
+// endReply completes a reply frame with this node's state.
+func (t *session) endReply(frame []byte, last bool) {
+	cfg := &t.server.cfg
+	endReply(frame, cfg.Clock.Last(), cfg.Clock.Now(), last)
+	if cfg.CutOff != nil && t.level >= feature.CutOffReplies && cfg.CutOff() {
+		frame[lengthSize+replyHeader-1] |= replyCutOff
+	}
 }

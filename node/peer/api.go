@@ -130,6 +130,8 @@ type ScanPage struct {
 	Bound []byte
 	// Flushed has the replica's flush time of each database. It is empty if there was no flush.
 	Flushed []uint64
+	// Mark is the replica's highest collection mark after a scan of Ranges, or 0.
+	Mark uint64
 }
 
 // ScanEntry is an entry of a ScanPage.

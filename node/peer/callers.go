@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/connlimit"
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/connlimit"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
 
 // maxStrangers is how many connections may be open of those who have not shown yet that

@@ -34,6 +34,8 @@ type Client struct {
 	full    error       // of a call that there is no room for
 
 	suspected atomic.Int64 // the client's age when the peer was last found unresponsive; see Suspect
+	failed    atomic.Int64 // its age when a connection last failed
+	reports   cutOffReports
 
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc

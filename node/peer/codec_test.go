@@ -72,6 +72,17 @@ func samplePage() ScanPage {
 	}
 }
 
+func TestScanPageCarriesItsMark(t *testing.T) {
+	t.Parallel()
+	for _, flushed := range [][]uint64{nil, {3}} {
+		page := samplePage()
+		page.Flushed, page.Mark = flushed, 1<<60
+		if got, err := decodeScanPage(encodeScanPage(&page)); err != nil || got.Mark != page.Mark || len(got.Flushed) != len(flushed) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	}
+}
+
 func sampleRequest() []byte {
 	body := appendRequestHeader(nil, 42, 1700, time.Minute)
 	body = appendCall(body, 1500*time.Microsecond, 17, 16, 1<<20, sampleOps())

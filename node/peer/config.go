@@ -3,11 +3,12 @@ package peer
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 )
@@ -82,6 +83,8 @@ type ClientConfig struct {
 	Stall time.Duration
 	// Handshake bounds dialling and the handshake; 0 means 2 s.
 	Handshake time.Duration
+
+	cutOff *atomic.Bool // of the node's Directory, if any
 }
 
 // withDefaults returns cfg with its zero fields filled.
@@ -126,6 +129,8 @@ type ServerConfig struct {
 	// connection that has waited for it is closed, for its lane would be blocked.
 	// nil: it never is.
 	Hangs func() bool
+	// CutOff is [Directory.CutOff], which every reply passes on; nil means false.
+	CutOff func() bool
 	// Stall is how long a peer may take nothing of a reply before its
 	// connection is closed; 0 means 3 s. See also ClientConfig.
 	Stall time.Duration

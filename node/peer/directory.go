@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
@@ -23,7 +24,8 @@ type Directory struct {
 	// changed is called when a node has come up or gone.
 	changed func()
 	// links is replaced whole whenever the pool changes: nobody locks to route.
-	links atomic.Pointer[map[string]*link]
+	links  atomic.Pointer[map[string]*link]
+	cutOff atomic.Bool
 }
 
 // link is the way to one node.
@@ -33,27 +35,34 @@ type link struct {
 	boot    uint64 // of the node's process
 	storage uint64 // of the node's store
 	down    bool   // the pool says that nobody is there
+	member  bool   // of the ring
 }
 
 // NewDirectory returns a directory that Run fills. It calls changed when a node has come up or
 // gone.
 func NewDirectory(cfg ClientConfig, pool Pool, changed func()) *Directory {
 	d := &Directory{cfg: cfg, pool: pool, changed: changed}
+	d.cfg.cutOff = &d.cutOff
 	d.links.Store(&map[string]*link{})
 	return d
 }
 
-// Run follows the pool until ctx ends, then closes all connections.
+// Run follows the pool and checks whether this node is cut off until ctx ends, then closes all connections.
 func (d *Directory) Run(ctx context.Context) error {
 	changed, stop := d.pool.Watch()
 	defer stop()
 	defer d.follow(nil)
+	tick, reach := time.NewTicker(probeEvery), reachability{members: map[*Client]*observed{}}
+	defer tick.Stop()
+	d.follow(d.pool.View().Nodes())
 	for {
-		d.follow(d.pool.View().Nodes())
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+			d.follow(d.pool.View().Nodes())
+		case <-tick.C:
+			d.setCutOff(reach.check(*d.links.Load(), time.Now()))
 		}
 	}
 }
@@ -68,7 +77,7 @@ func (d *Directory) follow(nodes []membership.Node) {
 		if n.Name == d.cfg.Self.Name || n.Peer == "" {
 			continue
 		}
-		l := &link{addr: n.Peer, boot: n.Boot, storage: n.Storage, down: n.Status == membership.Down}
+		l := &link{addr: n.Peer, boot: n.Boot, storage: n.Storage, down: n.Status == membership.Down, member: n.Member}
 		was := old[n.Name]
 		if was != nil && was.addr == l.addr && was.boot == l.boot && was.storage == l.storage {
 			l.Client = was.Client

@@ -35,6 +35,7 @@ const (
 	codeRefused      code = 16
 	codeExpired      code = 17
 	codeContended    code = 18
+	codeReplaced     code = 19 // codeOK, and kv.Result.Expired follows; see feature.Notifications
 	codeOther        code = 255
 )
 

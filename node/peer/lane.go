@@ -44,7 +44,11 @@ func (l *lane) enter(p *pending) (*stream, error) {
 	if err := l.admits(now); err != nil {
 		return nil, err
 	}
-	if l.bytes > 0 && (len(l.door) > 0 || l.bytes+p.size > l.c.cfg.QueueBytes) {
+	limit := l.c.cfg.QueueBytes
+	if l.id.ofReplicas() && p.size <= limit/64 {
+		limit *= 2 // it cannot wait, and must not fail because of other clients' large values
+	}
+	if l.bytes > 0 && (len(l.door) > 0 || l.bytes+p.size > limit) {
 		if l.id.ofReplicas() {
 			return nil, l.c.full
 		}
@@ -268,6 +272,7 @@ func (l *lane) ended(s *stream, err error) {
 	}
 	if s == nil || s.flight || len(failed) > 0 {
 		l.circuit.failed(time.Now(), fresh, rand.Float64())
+		l.c.failed.Store(l.c.age(time.Now()))
 	}
 	l.queue, l.door, l.bytes, l.running = nil, nil, 0, false
 	l.settle()

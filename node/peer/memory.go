@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -78,14 +79,28 @@ func (t *session) reserve(ctx context.Context, size int) error {
 		return nil
 	}
 	t.release()
-	t.need = 2 * int64(size)
+	return t.acquire(ctx, 2*int64(size))
+}
+
+// acquire waits for memory. The session must hold none.
+func (t *session) acquire(ctx context.Context, bytes int64) error {
 	ctx, cancel := context.WithTimeout(ctx, t.server.cfg.Timeout)
 	defer cancel()
-	if err := memory.Acquire(ctx, t.need); err != nil {
+	if err := t.server.cfg.Memory.of(t.lane).Acquire(ctx, bytes); err != nil {
 		return fmt.Errorf("%w: %w", ErrOverloaded, err)
 	}
-	t.held = t.need
+	t.held, t.need = bytes, bytes
 	return nil
+}
+
+// await is more for a frame that has to wait. To avoid a deadlock, the session first releases its memory
+// and the decoded operations. Meanwhile it keeps only the frame's bytes, outside the budget.
+func (t *session) await(ctx context.Context, bytes int64) error {
+	frame, need := t.in, 2*int64(len(t.in))+bytes
+	t.release()
+	err := t.acquire(ctx, need)
+	t.in = frame
+	return cmp.Or(decodeRequest(frame, &t.req), err)
 }
 
 // more takes memory for that many bytes more of the frame that is served, where there is

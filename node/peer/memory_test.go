@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -180,22 +181,46 @@ func TestBusySessionGivesBack(t *testing.T) {
 	})
 }
 
-// Operations take more memory than they have bytes in a frame.
-func TestManySmallOperations(t *testing.T) {
+// Operations take more memory than they have bytes in a frame. They wait for it, and if that is in
+// vain, the error says that nothing was applied.
+func TestManySmallOperationsWaitForMemory(t *testing.T) {
 	t.Parallel()
-	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{Memory: NewMemory(budget.New(1 << 20))}, &fakeNode{}, nil))
-	for n, want := range map[int]error{1000: nil, maxFrameOps: ErrOverloaded} {
-		call := &Call{Lane: Writes, Results: make([]kv.Result, n)}
-		for range n {
-			call.Ops = append(call.Ops, kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte("k")}})
-		}
-		if err := c.Do(within(t, time.Minute), call); err != nil {
-			t.Fatal(err)
-		}
-		for _, r := range call.Results {
-			if !errors.Is(r.Err, want) {
-				t.Fatalf("%d operations: %v, want %v", n, r.Err, want)
-			}
-		}
+	for name, tc := range map[string]struct {
+		ops  int
+		busy time.Duration // for which others hold most of the memory
+		want error
+	}{
+		"free":           {maxFrameOps, 0, nil},
+		"busy":           {1000, 5 * time.Second, nil},
+		"busy, many":     {maxFrameOps, 5 * time.Second, nil},
+		"busy, too long": {1000, 2 * defaultTimeout, ErrNotSent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				p, memory := newPipes(), NewMemory(budget.New(1<<20))
+				t.Cleanup(serveOn(t, p, ServerConfig{Memory: memory}, &fakeNode{}, nil))
+				const taken = 300_000
+				memory.Coordinator.TryAcquire(taken)
+				defer time.AfterFunc(tc.busy, func() { memory.Coordinator.Release(taken) }).Stop()
+				synctest.Wait()
+				call := callOf(Writes, slices.Repeat([]kv.Op{{Verb: kv.Delete, Entry: kv.Entry{Key: []byte("k")}}}, tc.ops)...)
+				began := time.Now()
+				if err := dialled(t, ClientConfig{Dial: p.dial}, "server:1").Do(within(t, time.Minute), call); err != nil {
+					t.Fatal(err)
+				}
+				for _, r := range call.Results {
+					if !errors.Is(r.Err, tc.want) {
+						t.Fatalf("got %v, want %v", r.Err, tc.want)
+					}
+				}
+				if took := time.Since(began); tc.want == nil && took != tc.busy {
+					t.Errorf("the call took %v, want %v", took, tc.busy)
+				}
+				if synctest.Wait(); tc.want == nil && !memory.Coordinator.TryAcquire(taken) {
+					t.Error("the idle session keeps memory that the next frame would wait for")
+				}
+			})
+		})
 	}
 }

@@ -22,6 +22,7 @@ import (
 const (
 	replyLast    byte = 1 // the last frame that answers a request
 	replyGoodbye byte = 2
+	replyCutOff  byte = 4 // see cutoff.go; only to a peer that supports feature.CutOffReplies
 )
 
 // replyHeader is the size in bytes of what stands before the results.
@@ -44,6 +45,7 @@ type reply struct {
 	clock   uint64
 	wall    int64 // Unix ms
 	last    bool
+	cutOff  bool
 	results []kv.Result
 }
 
@@ -82,7 +84,11 @@ func appendResult(dst []byte, r *kv.Result) []byte {
 	c, text := codeOf(r.Err)
 	flags := flag(r.Existed, resExisted) | flag(r.Receipt != kv.Receipt{}, resReceipt) |
 		flag(text != "", resText) | entryFlags(&r.Entry)
-	dst = append(dst, byte(c), flags)
+	if c == codeOK && r.Expired != 0 {
+		dst = binary.AppendUvarint(append(dst, byte(codeReplaced), flags), uint64(r.Expired))
+	} else {
+		dst = append(dst, byte(c), flags)
+	}
 	dst = appendEntry(dst, &r.Entry, flags)
 	if flags&resText != 0 {
 		dst = appendString(dst, text)
@@ -155,8 +161,8 @@ func decodeReply(body []byte, rep *reply) error {
 	rep.results = rep.results[:0]
 	rep.clock, rep.wall = d.uint64(), int64(d.uint64())
 	flags := d.byte()
-	d.known(flags, replyLast)
-	rep.last = flags&replyLast != 0
+	d.known(flags, replyLast|replyCutOff)
+	rep.last, rep.cutOff = flags&replyLast != 0, flags&replyCutOff != 0
 	for len(d.b) > 0 {
 		if len(rep.results) == maxFrameOps {
 			return errMalformed
@@ -170,6 +176,9 @@ func decodeReply(body []byte, rep *reply) error {
 func (d *decoder) result(r *kv.Result) {
 	c := code(d.byte())
 	flags := d.byte()
+	if c == codeReplaced {
+		c, r.Expired = codeOK, int64(d.uvarint())
+	}
 	r.Existed = flags&resExisted != 0
 	d.entry(&r.Entry, flags)
 	text := ""

@@ -93,11 +93,14 @@ func encodeScanPage(page *ScanPage) []byte {
 		dst = appendBytes(dst, e.Key)
 		dst = appendEntry(dst, &e.Entry, flags)
 	}
-	if len(page.Bound)+len(page.Flushed) > 0 {
+	if len(page.Bound)+len(page.Flushed) > 0 || page.Mark > 0 {
 		dst = appendInt(appendBytes(dst, page.Bound), len(page.Flushed))
 		for _, at := range page.Flushed {
 			dst = binary.AppendUvarint(dst, at)
 		}
+	}
+	if page.Mark > 0 {
+		dst = binary.AppendUvarint(dst, page.Mark)
 	}
 	return dst
 }
@@ -125,7 +128,11 @@ func decodeScanPage(body []byte) (ScanPage, error) {
 		for range min(d.count(1), maxScanList) {
 			page.Flushed = append(page.Flushed, d.uvarint())
 		}
-		if len(page.Bound)+len(page.Flushed) == 0 {
+		if len(d.b) > 0 {
+			if page.Mark = d.uvarint(); page.Mark == 0 {
+				d.fail()
+			}
+		} else if len(page.Bound)+len(page.Flushed) == 0 {
 			d.fail()
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/socket"
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -199,7 +199,9 @@ func (t *session) frame(ctx context.Context) error {
 		return err
 	}
 	if n := int64(len(t.req.ops)) * opMemory; n > unasked && !t.more(n) {
-		return t.refuse(fmt.Errorf("%s: %w", t.server.cfg.Self.Name, ErrOverloaded))
+		if err := t.await(ctx, n); err != nil {
+			return t.refuse(NotSent(fmt.Errorf("%s: %w: %w", t.server.cfg.Self.Name, ErrUnavailable, err)))
+		}
 	}
 	if err := t.objects(); err != nil {
 		return t.refuse(err)
@@ -291,7 +293,7 @@ func (t *session) beat(seen progress) progress {
 		_ = t.conn.Close()
 	default:
 		frame := beginReply(nil)
-		endReply(frame, t.server.cfg.Clock.Last(), t.server.cfg.Clock.Now(), false)
+		t.endReply(frame, false)
 		if _, err := t.w.Write(frame); err != nil {
 			_ = t.conn.Close() // or a reply would follow a torn frame
 		}

@@ -206,6 +206,7 @@ func (s *stream) receive() (last bool, err error) {
 	}
 	observe(s.lane.c.cfg.Clock, s.rep.clock, s.rep.wall)
 	s.lane.c.ahead.Store(isAhead(s.rep.wall, s.lane.c.cfg.Clock.Now()))
+	s.lane.c.reports.note(s.rep.cutOff, s.lane.c.age(s.heard))
 	switch n := len(s.rep.results); {
 	case n > s.frame.want:
 		return false, errUnasked

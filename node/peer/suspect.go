@@ -10,7 +10,8 @@ import (
 
 // A paused process keeps its connections open, and gossip takes seconds to notice it. A caller
 // that can use another replica gives up much sooner, but must tell a paused peer from a busy one.
-// So it probes the peer with a small read, on a lane that waits for no fsync and no third node.
+// So it probes the peer with a small read, on a lane that waits for no fsync and no third node. If
+// that lane is busy, it uses the lane of messages, which does not wait for the store at all.
 const (
 	probeEvery = 100 * time.Millisecond
 	// suspectAfter is how long a probed peer may send nothing on any lane.
@@ -22,8 +23,12 @@ const (
 var errUnresponsive = errors.New("no response for " + suspectAfter.String())
 
 // DoWhileResponsive is [Client.Do], but fails with ErrUnavailable once the peer has sent nothing
-// at all for half a second. The peer may still perform the call.
+// at all for half a second, or is cut off from the nodes that the call needs. The peer may still
+// perform the call.
 func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
+	if c.cannotServe(call.Lane) {
+		return &unsent{c.failure(errCutOff)}
+	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(c.cfg.Timeout)
@@ -41,6 +46,9 @@ func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
 		if ctx.Err() != nil {
 			return c.abandon(ctx, l, p)
 		}
+		if c.cannotServe(call.Lane) {
+			return c.giveUp(l, p, errCutOff)
+		}
 		if silent += probeEvery; c.lastHeard() != heard {
 			heard, silent = c.lastHeard(), 0
 		} else {
@@ -48,17 +56,52 @@ func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
 		}
 	}
 	c.suspected.Store(c.age(time.Now()))
+	return c.giveUp(l, p, errUnresponsive)
+}
+
+// AskWhileResponsive is [Client.Ask], but fails with ErrUnavailable once the peer has sent nothing at all
+// for half a second, and at once while it is suspected of that.
+func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, out any) error {
+	if c.Suspect(time.Now()) {
+		c.probe()
+		return &unsent{c.failure(errUnresponsive)}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- c.Ask(ctx, question, in, out) }()
+	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter; {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(probeEvery):
+		}
+		if silent += probeEvery; c.lastHeard() != heard {
+			heard, silent = c.lastHeard(), 0
+		} else {
+			c.probe()
+		}
+	}
+	if cancel(); <-done == nil {
+		return nil
+	}
+	c.suspected.Store(c.age(time.Now()))
+	return c.failure(errUnresponsive)
+}
+
+// giveUp takes p out of l, and returns the call's error.
+func (c *Client) giveUp(l *lane, p *pending, cause error) error {
 	switch why, left := l.leave(p); {
 	case !left:
 		<-p.done
 		return c.calls.put(p)
 	case why != nil:
-		return &unsent{c.failure(errUnresponsive)}
+		return &unsent{c.failure(cause)}
 	}
-	return c.failure(errUnresponsive)
+	return c.failure(cause)
 }
 
-// Suspect reports whether DoWhileResponsive gave up on the peer recently, and nothing has come since.
+// Suspect reports whether a call gave up on the peer recently, and nothing has come since.
 func (c *Client) Suspect(now time.Time) bool {
 	since := c.suspected.Load()
 	return since != 0 && c.age(now)-since < int64(suspectFor) && c.lastHeard() < since
@@ -74,8 +117,11 @@ func (c *Client) lastHeard() (age int64) {
 
 // probe makes a running peer send something. Nobody waits for the reply, which may be a refusal.
 func (c *Client) probe() {
-	if c.lanes[ReplicaReads].asked.Load() == 0 {
-		call := &Call{Lane: ReplicaReads, Ops: []kv.Op{{Verb: kv.Get, Blind: true}}, Results: make([]kv.Result, 1)}
-		_, _ = c.begin(c.ctx, call, time.Now().Add(c.cfg.Stall))
+	for _, lane := range [...]Lane{ReplicaReads, Messages} {
+		if c.lanes[lane].asked.Load() == 0 {
+			call := &Call{Lane: lane, Ops: []kv.Op{{Verb: kv.Get, Blind: true}}, Results: make([]kv.Result, 1)}
+			_, _ = c.begin(c.ctx, call, time.Now().Add(c.cfg.Stall))
+			return
+		}
 	}
 }

@@ -74,7 +74,8 @@ func (g Joint) Lost(no Mask) bool {
 type Answer struct {
 	Replica int
 	Entry   kv.Entry
-	Full    bool // the entry has its value
+	Full    bool   // the entry has its value
+	Mark    uint64 // the Version.Time below which the replica is complete, or 0
 }
 
 // Newest returns the answer that supersedes the others, and which replicas hold

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -18,8 +19,14 @@ func (r *Replica) ServeCached(call *peer.Call) bool {
 	}
 	s := r.keeper.Acquire()
 	defer s.Release()
+	before := r.marks.changes.Load()
 	if !knows(s, call.Ring, call.Read) || s.RefusesRead(call.Ring, call.Read) || !r.readCached(call.Ops, call.Results, call.Room) {
 		return false
+	}
+	for i := range call.Ops {
+		if !r.addMark(&call.Ops[i], &call.Results[i], before) {
+			return false
+		}
 	}
 	r.Served.Add(1)
 	return true
@@ -27,7 +34,7 @@ func (r *Replica) ServeCached(call *peer.Call) bool {
 
 // readCached is Read, if all keys are cached and their values fit. Otherwise it returns false.
 func (r *Replica) readCached(ops []kv.Op, results []kv.Result, room int) bool {
-	if r.cached == nil {
+	if r.cached == nil || r.pausesReads(ops...) {
 		return false
 	}
 	left := newSpace(room)
@@ -36,7 +43,7 @@ func (r *Replica) readCached(ops []kv.Op, results []kv.Result, room int) bool {
 		if !found || left.full() {
 			return false
 		}
-		if ops[i].Blind {
+		if !opkind.WantsValue(&ops[i]) {
 			e.Value = nil
 		}
 		results[i] = kv.Result{Entry: e}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -80,11 +81,49 @@ func (l *Local) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Result
 		l.r.Read(ctx, ops, results, pageBytes)
 		return results
 	}
+	if len(ops) > 0 && ops[0].Verb == kv.Purge {
+		l.r.drop(ctx, l.r.keeper.State().Version(), ops, results)
+		return results
+	}
 	held := l.r.latch.shared(ops)
 	defer l.r.latch.release(held)
 	l.r.applyLatched(ctx, ops, results, l.incoming)
 	return results
 }
+
+// Versions returns the replica's entries for the keys of refs, without values, and with marks.
+func (l *Local) Versions(ctx context.Context, refs []kv.Ref) []kv.Result {
+	results := make([]kv.Result, len(refs))
+	l.r.readMarked(ctx, opsFor(refs, readVersion), results, 0)
+	return results
+}
+
+// Threshold returns the GC threshold of a partition.
+func (l *Local) Threshold(partition int) uint64 {
+	if l.r.thresholds == nil {
+		return 0
+	}
+	return l.r.thresholds.of(partition)
+}
+
+// ActiveMark returns the active mark of a partition.
+func (l *Local) ActiveMark(partition int) uint64 { return l.r.marks.of[partition].active.Load() }
+
+// Mark saves a mark for partitions, or activates it.
+func (l *Local) Mark(ctx context.Context, ring, time uint64, partitions []int, activate bool) error {
+	return l.r.mark(ctx, markRequest{ring, time, partitions, activate})
+}
+
+// opsFor returns one operation for each ref.
+func opsFor(refs []kv.Ref, op func(kv.Ref) kv.Op) []kv.Op {
+	ops := make([]kv.Op, len(refs))
+	for i, ref := range refs {
+		ops[i] = op(ref)
+	}
+	return ops
+}
+
+func readVersion(ref kv.Ref) kv.Op { return opkind.NewRead(ref.Key, false) }
 
 // side does by what a replica can be asked for what a comparison needs of it.
 type side struct {
@@ -129,7 +168,7 @@ func (s *side) Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error) {
 func (s *side) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
 	ops := make([]kv.Op, len(entries))
 	for i := range entries {
-		ops[i] = kv.Op{Verb: kv.Apply, Entry: entries[i], Blind: true}
+		ops[i] = opkind.NewRepair(entries[i])
 	}
 	held := make([]kv.Version, len(ops))
 	var promised error
@@ -144,6 +183,16 @@ func (s *side) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, err
 		}
 	}
 	return held, promised
+}
+
+// Discard removes exactly these versions, which a mark has made obsolete.
+func (s *side) Discard(ctx context.Context, refs []kv.Ref) error {
+	for _, r := range s.do(ctx, peer.ReplicaWrites, opsFor(refs, opkind.NewDiscard)) {
+		if r.Err != nil {
+			return r.Err
+		}
+	}
+	return nil
 }
 
 // digestQuestion asks a node for digests; takes a digestRequest and gives a digestAnswer.
@@ -161,13 +210,16 @@ type digestAnswer struct {
 	Digests    []antientropy.Digest `json:"digests"`
 	Thresholds []uint64             `json:"horizons,omitempty"`
 	Flushed    FlushTimes           `json:"flushed,omitzero"`
+	// Marks has the active marks from before the digests were taken, if the replica uses marks.
+	Marks []uint64 `json:"marks,omitempty"`
 }
 
 // Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
 func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
-		floorsQuestion: r.answerFloors, PurgesQuestion: r.purges.answer,
+		floorsQuestion: r.answerFloors, markQuestion: r.answerMark, PurgesQuestion: r.purges.answer,
 		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
+		FloorQuestion: func(context.Context, json.RawMessage) (any, error) { return r.floor.time, nil },
 	}
 }
 
@@ -182,6 +234,11 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 	}
 	defer s.Release()
 	out := digestAnswer{Flushed: r.FlushTimes()}
+	if r.UsesMarks() {
+		for _, p := range in.Partitions {
+			out.Marks = append(out.Marks, r.marks.of[p].active.Load())
+		}
+	}
 	if out.Digests, err = r.Local(false).Digests(ctx, in.Partitions); in.Thresholds && r.thresholds != nil {
 		for _, p := range in.Partitions {
 			out.Thresholds = append(out.Thresholds, r.thresholds.of(p))

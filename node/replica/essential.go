@@ -4,18 +4,34 @@ import (
 	"context"
 	"errors"
 
-	"github.com/thunderdb/thunderdb/internal/claim"
-	"github.com/thunderdb/thunderdb/internal/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// applyEssential offers a full store the entries of transactions again, now with its headroom.
-// Its caller holds latch.
+// applyEssential offers a full store essential entries again, now with its headroom. The
+// journal's head is accepted even if those have used it up. Its caller holds latch.
 func (r *Replica) applyEssential(ctx context.Context, ops []kv.Op, results []kv.Result) {
+	r.applyRefused(ctx, headroom.Allow, func(op *kv.Op) bool { return r.essential(ctx, op) }, ops, results)
+	r.applyRefused(ctx, headroom.Require, isJournalHead, ops, results)
+}
+
+func isJournalHead(op *kv.Op) bool {
+	id, name := namespace.Split(op.Key)
+	return id == namespace.Internal && string(name) == claim.HeadName
+}
+
+// applyRefused repeats, under a marked context, the selected operations that lacked space.
+func (r *Replica) applyRefused(
+	ctx context.Context, mark func(context.Context) context.Context, selected func(*kv.Op) bool, ops []kv.Op, results []kv.Result,
+) {
 	var again []kv.Op
 	var at []int
 	for i := range results {
-		if results[i].Err != nil && errors.Is(results[i].Err, kv.ErrFull) && claim.Essential(&ops[i].Entry) {
+		if results[i].Err != nil && errors.Is(results[i].Err, kv.ErrFull) && selected(&ops[i]) {
 			again, at = append(again, ops[i]), append(at, i)
 		}
 	}
@@ -23,8 +39,32 @@ func (r *Replica) applyEssential(ctx context.Context, ops []kv.Op, results []kv.
 		return
 	}
 	applied := make([]kv.Result, len(again))
-	r.applyLatched(headroom.Allow(ctx), again, applied, false)
+	r.applyLatched(mark(ctx), again, applied, false)
 	for i, result := range applied {
 		results[at[i]] = result
 	}
+}
+
+// essential reports whether an entry belongs to a transaction or an urgent collection, or is an update
+// that shrinks its value. If only one store refused a pop, no other replica might make up for it.
+func (r *Replica) essential(ctx context.Context, op *kv.Op) bool {
+	if claim.Essential(&op.Entry) || string(op.Tag) == attempt.Headroom {
+		return true
+	}
+	if len(op.Tag) == 0 || attempt.Kind(op.Tag[0]) != attempt.Derived {
+		return false
+	}
+	old, err := r.store.Get(ctx, op.Key, nil)
+	return err == nil && len(op.Value) < len(old.Value)
+}
+
+// refills reports whether a collection that began during a rebalance is repairing a partition that
+// has since moved away.
+func refills(s *topology.State, ops []kv.Op) bool {
+	for i := range ops {
+		if string(ops[i].Tag) == attempt.Headroom && s.Settled() && (s.Self < 0 || !s.Ring.Holds(s.Ring.Partition(ops[i].Key), s.Self)) {
+			return true
+		}
+	}
+	return false
 }

@@ -11,23 +11,35 @@ import (
 
 // This file is a replica's part in eviction; package evict has the rules.
 
+// Notifier is told of the entries that can expire, and of evictions. Its methods must not block or retain
+// their arguments.
+type Notifier interface {
+	// Stored follows each write to the store, including a failed one.
+	Stored(entries []kv.Entry)
+	// Evicted gets an entry's key, version, expiry and whether it was a tombstone.
+	Evicted(e kv.Entry)
+}
+
 // AllowEviction lets the store evict, or stops it. The store must have an eviction policy.
 func (r *Replica) AllowEviction(allow bool) {
 	if !allow {
 		r.cache.Enable(nil)
 		return
 	}
-	r.cache.Enable(&evict.Owner{Now: r.clock.Now, Removed: func(p int, key []byte, v kv.Version) {
+	r.cache.Enable(&evict.Owner{Now: r.clock.Now, Removed: func(p int, e kv.Entry) {
 		r.trees.Begin(p)
-		r.trees.Update(p, key, v, kv.Version{})
+		r.trees.Update(p, e.Key, e.Version, kv.Version{})
 		r.trees.End(p)
-		r.evicted(key)
+		r.evicted(e)
 	}})
 }
 
-func (r *Replica) evicted(key []byte) {
+func (r *Replica) evicted(e kv.Entry) {
 	if r.Observer != nil {
-		r.Observer.Evicted(key)
+		r.Observer.Evicted(e.Key)
+	}
+	if r.Notifier != nil {
+		r.Notifier.Evicted(e)
 	}
 }
 
@@ -75,7 +87,7 @@ func (r *Replica) finishCacheReads(ops []kv.Op, results []kv.Result) {
 func (r *Replica) applyToStore(ctx context.Context, a *applying, fromClient bool) error {
 	if r.cache != nil && fromClient {
 		if s := r.keeper.State(); len(s.Live) == 1 && s.Ring.Copies() == 1 {
-			return r.cache.Admit(a.entries, a.applied)
+			return r.cache.Admit(ctx, a.entries, a.applied)
 		}
 	}
 	return r.store.Apply(ctx, a.entries, a.applied)
@@ -84,7 +96,7 @@ func (r *Replica) applyToStore(ctx context.Context, a *applying, fromClient bool
 // Readmit stores entries that the store's eviction floors have rejected.
 func (r *Replica) Readmit(entries []kv.Entry) error {
 	applied := make([]kv.Applied, len(entries))
-	return r.change(entries, func() error { return r.cache.Admit(entries, applied) }, applied)
+	return r.change(entries, func() error { return r.cache.Admit(context.Background(), entries, applied) }, applied)
 }
 
 // Evict removes exactly this version of a key, because another replica has evicted the key. The
@@ -94,11 +106,12 @@ func (r *Replica) Evict(ctx context.Context, ref kv.Ref) error {
 	p := kv.Partition(ref.Key, r.partitions)
 	r.trees.Begin(p)
 	defer r.trees.End(p)
+	e, _ := r.store.Get(ctx, ref.Key, nil) // it only counts if the purge finds that version
 	var purged [1]bool
 	err := r.store.(kv.Purger).Purge(ctx, []kv.Ref{ref}, purged[:])
 	if purged[0] {
 		r.trees.Update(p, ref.Key, ref.Version, kv.Version{})
-		r.evicted(ref.Key)
+		r.evicted(kv.Entry{Key: ref.Key, Version: ref.Version, Expires: e.Expires, Deleted: e.Deleted})
 	}
 	return err
 }

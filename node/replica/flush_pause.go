@@ -8,12 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // A write that reads its key before a flush must not get a version above the flush time, or an INCR
 // would carry its counter across. So replicas pause such reads from when they report their clocks
-// until they know the flush time. Plain reads and writes continue.
+// until they know the flush time. They also pause the reads that validate a transaction, which would
+// otherwise find some of its keys flushed and others not. Plain reads and writes continue.
 
 // maxPause ends the pause of a flush whose coordinator has failed.
 const maxPause = 2 * time.Second
@@ -79,6 +81,12 @@ func (r *Replica) AwaitFlush() {
 	for _, done := range pending {
 		<-done
 	}
+}
+
+// pausesReads reports whether reads must wait for a flush.
+func (r *Replica) pausesReads(ops ...kv.Op) bool {
+	return r.flushes.pause.active.Load() &&
+		slices.ContainsFunc(ops, func(op kv.Op) bool { return opkind.Validates(&op) })
 }
 
 // PrepareFlush starts a pause and reports this replica's clock.

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
-	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -47,7 +49,7 @@ type thresholds struct {
 func newThresholds(ctx context.Context, cfg *Config) (*thresholds, error) {
 	meta, partitions, grace := cfg.Meta, cfg.Partitions, cfg.TombstoneGrace
 	if cfg.EarlyCollection {
-		grace = retention.MinGrace
+		grace = skew.MinGrace
 	}
 	h := &thresholds{meta: meta, clock: cfg.HLC, grace: grace.Milliseconds(), times: make([]atomic.Uint64, partitions)}
 	var saved []uint64
@@ -159,33 +161,38 @@ func (r *Replica) maybeLate(ops []kv.Op) bool {
 	return false
 }
 
-// refuseLate completes the results of those entries that must not be applied, for
-// they may have been deleted before they came: they are older than the threshold,
-// and there is nothing here that they would replace but what is dead.
-// Repairs of tombstones, and of entries that expired before the threshold, are accepted, because
-// they resurrect nothing. A client's delete is not: it may have lost to a write that is purged by now.
+// refuseLate completes the results of the entries below the GC threshold that must not be applied.
+// A replica that uses marks applies none that would change it, and ignores the tombstones that it
+// may have purged. Otherwise an entry may replace a value, and repair may store a tombstone; a
+// client's delete may have lost to a write that is purged by now.
 // The caller holds thresholds.dropping, shared.
 func (r *Replica) refuseLate(ctx context.Context, ops []kv.Op, results []kv.Result) {
 	var at []int
 	var asked []kv.Op
-	now := r.clock.Now()
+	now, frozen := r.clock.Now(), r.UsesMarks()
+	deadRepair := func(op *kv.Op, before uint64) bool {
+		fromClient := !opkind.IsRepair(op) && len(op.Tag) > 0
+		return op.Version.Time < before && !op.Live(kv.Version{Time: before}.Wall().UnixMilli()) && !fromClient
+	}
 	for i := range ops {
 		op := &ops[i]
 		threshold := r.Threshold(op.Key)
-		dead, fromClient := !op.Live(kv.Version{Time: threshold}.Wall().UnixMilli()), !op.Blind && len(op.Tag) > 0
-		if op.Version.Time < threshold && (!dead || fromClient) && string(op.Tag) != attempt.Recovered {
-			at, asked = append(at, i), append(asked, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}, Blind: true})
+		if op.Version.Time < threshold && (frozen || !deadRepair(op, threshold)) && string(op.Tag) != attempt.Recovered {
+			at, asked = append(at, i), append(asked, opkind.NewRead(op.Key, false))
 		}
 	}
 	held := make([]kv.Result, len(asked))
 	r.Read(ctx, asked, held, 0)
 	for i := range held {
 		op, found := &ops[at[i]], &held[i]
+		mark := r.marks.of[kv.Partition(op.Key, r.partitions)].active.Load()
 		switch {
 		case found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound):
 			results[at[i]] = kv.Result{Err: found.Err}
-		case found.Err == nil && (found.Entry.Live(now) || found.Entry.Version.Compare(op.Version) >= 0):
+		case found.Err == nil && (!frozen && found.Entry.Live(now) || found.Entry.Version.Compare(op.Version) >= 0):
 		case found.Err != nil && r.Floor(op.Key).Compare(op.Version) > 0: // the store rejects it as evicted
+		case Missing(&found.Entry) && deadRepair(op, mark):
+			results[at[i]] = kv.Result{Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: mark}}, Existed: true}
 		default:
 			results[at[i]] = r.late(op.Key)
 		}
@@ -268,8 +275,8 @@ func (r *Replica) TakeThresholds(ctx context.Context, to map[int]uint64) error {
 	return r.thresholds.save(ctx)
 }
 
-// drop drops entries, each where it is exactly of its operation's version, for a
-// coordinator that knows a ring version.
+// drop purges the entries that have exactly their operation's version, for a coordinator that knows
+// a ring version. Unless an operation is a discard, its version must be below the GC threshold.
 func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	purger, ok := r.store.(kv.Purger)
 	if r.thresholds == nil || !ok {
@@ -284,14 +291,18 @@ func (r *Replica) drop(ctx context.Context, ring uint64, ops []kv.Op, results []
 	refs := make([]kv.Ref, len(ops))
 	for i := range ops {
 		refs[i] = kv.Ref{Key: ops[i].Key, Version: ops[i].Version}
-		if ops[i].Version.Time >= r.thresholds.of(s.Ring.Partition(ops[i].Key)) {
+		if !opkind.IsDiscard(&ops[i]) && ops[i].Version.Time >= r.thresholds.of(s.Ring.Partition(ops[i].Key)) {
 			kv.FailAll(results, fmt.Errorf("%s: the tombstone of %q is not older than the GC threshold", r.name, ops[i].Key))
 			return
 		}
 	}
-	r.purges.note(ring, r.partitions, refs)
 	r.thresholds.dropping.Lock()
 	defer r.thresholds.dropping.Unlock()
+	if slices.ContainsFunc(ops, func(op kv.Op) bool { return opkind.IsDiscard(&op) }) {
+		kv.FailAll(results, r.discard(ctx, purger, refs))
+		return
+	}
+	r.purges.note(ring, r.partitions, refs)
 	count, err := r.purgeRefs(ctx, purger, refs)
 	r.thresholds.purged.Add(count)
 	kv.FailAll(results, err)

@@ -36,8 +36,12 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 	if len(partitions) == 0 {
 		return nil
 	}
+	r.floor.lift(partitions)
 	if r.trees == nil {
 		return r.forgetOutdated(ctx, partitions)
+	}
+	if err := r.marks.reset(ctx, partitions); err != nil {
+		return err
 	}
 	for _, p := range partitions {
 		r.trees.Begin(p)

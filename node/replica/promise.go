@@ -6,30 +6,29 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// Promises are what this replica has promised to conditional writes: to take
-// no entry of a key that is older than a version. One is over when something
-// at least as new is held. They are saved before they are given, for a replica
-// that forgot one could take an older write after all, and have a condition
-// that was judged without it come true too late.
+// Promises are this replica's CASPaxos promises: for each key, a version below which it stores no
+// entry. A promise ends when the replica holds that version or a newer one. It must be honored after
+// a restart too, or an older write could take effect that a condition was evaluated without.
 type Promises struct {
-	meta  kv.Metadata // nil: they last as long as the process
-	paged func() bool // reports whether feature.PromisePages is enabled; nil: it is not
+	meta    kv.Metadata   // nil: they last as long as the process
+	ceiling atomic.Uint64 // as saved; see promise_store.go
 
 	mu     sync.RWMutex // guards what follows
 	byKey  map[string]promise
-	number uint64 // counts the changes that have to be saved
+	number uint64 // counts the promises given
 
 	saving sync.Mutex // held while the store saves; guards what follows
-	saved  uint64     // number that was saved
-	page   int        // written last
-	dirty  bool       // that write has failed
-	listed bool       // the store's JSON list may hold promises
+	saved  uint64     // number when the list was saved
+	listed bool       // the saved list may hold promises
+	paged  bool       // so may the pages; see compat.go
 }
 
 // promise is a version, and when it was promised. Under is what was promised
@@ -38,7 +37,7 @@ type Promises struct {
 type promise struct {
 	version, under kv.Version
 	given          time.Time
-	page           int // that holds this version or a higher one, or unpaged
+	single         bool // no floor would cover it, or one below it, so it is saved in the list
 }
 
 // refuse reports whether an entry is older than what was promised.
@@ -60,14 +59,14 @@ func (p *Promises) of(key []byte) kv.Version {
 
 // give promises. It counts once save has returned. A promise that is given twice, as where its
 // answer was left for later, is one.
-func (p *Promises) give(key []byte, v kv.Version) {
+func (p *Promises) give(key []byte, v kv.Version, single bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	made := p.byKey[string(key)]
 	if made.version != v {
 		made.version, made.under = v, made.version
 	}
-	made.given, made.page = time.Now(), unpaged
+	made.given, made.single = time.Now(), single || made.single
 	p.byKey[string(key)] = made
 	p.number++
 }
@@ -83,7 +82,7 @@ func (p *Promises) withdraw(key []byte, v kv.Version) {
 	case made.under.IsZero():
 		delete(p.byKey, string(key))
 	default:
-		p.byKey[string(key)] = promise{version: made.under, under: made.under, given: made.given, page: made.page}
+		p.byKey[string(key)] = promise{version: made.under, under: made.under, given: made.given, single: made.single}
 	}
 }
 
@@ -152,22 +151,30 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 	for i := range ops {
 		hashes[i] = attempt.KeyHash(ops[i].Key)
 	}
+	covered, single := uint64(0), false // see Promises.save
 	r.latch.exclusive(hashes, func() {
+		s := r.keeper.State()
 		for i := range ops {
-			if results[i] = r.give(ring, &ops[i]); results[i].Err == nil {
-				gets = append(gets, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: ops[i].Key}})
+			op := &ops[i]
+			if results[i] = r.mayPromise(s, ring, op); results[i].Err != nil {
+				continue
 			}
+			cover := r.coveredByCeiling(s, op)
+			if single = single || !cover; cover {
+				covered = max(covered, op.Version.Time)
+			}
+			r.Promises.give(op.Key, op.Version, !cover)
+			gets = append(gets, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}})
 		}
 	})
 	if len(gets) == 0 {
 		return
 	}
 	held := make([]kv.Result, len(gets))
-	if err := r.Promises.save(ctx); err != nil {
+	if err := r.Promises.save(ctx, covered, single); err != nil {
 		kv.FailAll(held, err)
 	} else {
-		r.Read(ctx, gets, held, room) // a promise that is left for later is given again
-		r.finishCacheReads(gets, held)
+		r.readMarked(ctx, gets, held, room) // a promise that is left for later is given again
 	}
 	for i := range ops {
 		if results[i].Err == nil {
@@ -176,24 +183,25 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 	}
 }
 
-// give gives one promise unless something is in its way. The key's latch is held.
-func (r *Replica) give(ring uint64, op *kv.Op) kv.Result {
-	switch s, made := r.keeper.State(), r.Promises.of(op.Key); {
+// mayPromise returns a result with an error if a promise cannot be given. The key's latch is held.
+func (r *Replica) mayPromise(s *topology.State, ring uint64, op *kv.Op) kv.Result {
+	switch made := r.Promises.of(op.Key); {
 	case s.RefusesWrite(ring):
 		return kv.Result{Err: Stale(r.name, s)}
 	case op.Version.Time <= r.Threshold(op.Key):
 		return r.late(op.Key)
 	case op.Version.Compare(made) < 0:
 		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: made}, Err: errPromised(r.name, op.Key)}
+	case r.belowFloor(op):
+		return r.refusedByFloor(op.Key)
 	}
-	r.Promises.give(op.Key, op.Version)
 	return kv.Result{}
 }
 
 // promised returns the answer to a promise, given what the store holds of its key.
 func (r *Replica) promised(op *kv.Op, held *kv.Result) kv.Result {
 	if errors.Is(held.Err, kv.ErrNotFound) {
-		held = &kv.Result{Entry: kv.Entry{Version: held.Entry.Version}} // the eviction floor, if any
+		held = &kv.Result{Entry: kv.Entry{Version: held.Entry.Version}, Receipt: held.Receipt} // the eviction floor, if any
 	}
 	if v := held.Entry.Version; held.Err == nil && v.Compare(op.Version) >= 0 {
 		r.Promises.met(op.Key, v)

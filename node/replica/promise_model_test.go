@@ -1,159 +1,235 @@
 package replica
 
 import (
-	"fmt"
+	"errors"
+	"math/bits"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/model/search"
 )
 
-// This is a model of conditional writes (docs/design/replication.md): all states of one key on
-// three replicas, of which two are enough, when
+// This is a model of conditional writes (docs/design/replication.md). It visits all states of one
+// key on three replicas:
 //
-//   - two replicas hold version 5, which is acknowledged, and one has missed it,
-//   - an unconditional writer stamps 7, reaches some replicas, sooner or later,
-//     and dies,
-//   - a conditional writer stamps 9, to take the place of 5: it asks for promises,
-//     judges by what two replicas answer, and reaches some,
-//   - the node that wrote 5 changes it again, and asks for no promises (node/follow.go),
-//   - each replica may restart once,
-//   - reads meet any two replicas, and return the newer version once two hold it.
+//   - Two replicas hold version 5, which is acknowledged, and one has missed it.
+//   - An unconditional writer sends version 7 to some replicas, at any time.
+//   - A conditional writer prepares ballot 9, and sends it if a majority reports nothing above 5.
+//   - The node that wrote 5 changes it again without a prepare (node/internal/caspaxos/follow.go).
+//   - Replicas restart any number of times, and lose the promises that are only in memory.
+//   - Reads ask any two replicas, and return the newer version once two hold it.
+//   - Repair offers any replica's entry to all, one message at a time (node/spread.go).
 //
-// Once 7 was returned, 9 must not be: it would have taken the place of 7. Nor may the change
-// be where its stamp is above 7; and once it was acknowledged, 9 must not be returned.
+// Once 7 was returned, 9 must not be, because its condition was false. Nor may the change of 5 be,
+// if its version is above 7. Once that change is acknowledged, 9 must not be returned. And repair
+// must not restamp a key because of an entry that was acknowledged or replaced.
 
-// modelRule is what becomes of a promise when its replica restarts, and how 5 is changed again.
-type modelRule struct {
-	saved bool
-	// ceiling has a replica that has restarted refuse writers whose stamps are not
-	// above what it may have promised; repairs are taken.
-	ceiling bool
-	// follow is the stamp of the change: 6 is right behind 5, and 8 is not. 0: there is none.
-	follow int
-	// unheeded has replicas take the change whatever they have promised.
-	unheeded bool
+var (
+	errStaleCondition = errors.New("a read returns a write whose condition was false")
+	errChangedETag    = errors.New("repair changes the ETag of an acknowledged write")
+)
+
+// modelRules selects a scenario, and the rule that it weakens.
+type modelRules struct {
+	follow   uint8 // the version of the change of 5: 6 is its successor, and 8 is not; 0 for none
+	repair   bool
+	far      bool // ballot 9 is too far ahead of the clock to raise the ceiling
+	incoming bool // the replicas are still receiving the partition, so they get no floor for it
+
+	noFloor         bool // a restart ignores the ceiling
+	lateCeiling     bool // a promise is answered before the ceiling is saved
+	unlisted        bool // a promise that no floor will cover is not saved singly
+	repairsPass     bool // every repair or transfer passes the floor
+	minorityPasses  bool // an entry passes the floor although only one replica holds it
+	nothingPasses   bool // repair restamps whatever a floor refuses
+	restampsPromise bool // repair restamps what a write in progress blocks
+	restampsNewer   bool // repair restamps a key that was written since the refusal
+	unheeded        bool // replicas accept the change of 5 whatever they have promised
 }
 
-// model is one state. It is comparable.
+const modelCeiling = 10 // above ballot 9
+
+type modelReplica struct {
+	held, ceiling, floor uint8
+	promised, listed     bool  // ballot 9: in memory, and saved singly
+	answered             uint8 // what it reported to the conditional writer; 0 for nothing yet
+}
+
+// modelRepair is a repair in progress. Its masks are sets of replicas.
+type modelRepair struct{ version, asked, holders, floored uint8 }
+
 type model struct {
-	held      [3]int
-	promised  [3]bool // to take nothing below 9
-	restarted [3]bool
-	answered  [3]int // what the conditional writer was told; 0: nothing yet
-	judged    bool   // it applies 9
+	replicas  [3]modelReplica
+	stored    [modelCeiling]uint8 // by version: the replicas that ever held it
+	repair    modelRepair
+	proposed  bool // the conditional writer sends 9
 	returned7 bool
-	followed  [3]bool // who has taken the change of 5
 }
 
-// changed reports whether the change of 5 is acknowledged.
-func (m *model) changed() bool {
-	return m.followed[0] && m.followed[1] || m.followed[0] && m.followed[2] || m.followed[1] && m.followed[2]
+type modelStep struct {
+	What    string
+	Replica int
 }
 
-// next calls visit for each state that can follow, with what happened. It reports whether a
-// read can return what it must not.
-func (m model) next(rule modelRule, visit func(event string, then model)) (broken bool) {
-	for i := range 3 {
-		then := m
-		if m.held[i] < 7 && !m.promised[i] && (!rule.ceiling || !m.restarted[i]) {
-			then.held[i] = 7
-			visit(fmt.Sprintf("7 reaches %d", i), then)
-		}
-		then = m
-		if m.held[i] < rule.follow && (!m.promised[i] || rule.unheeded) {
-			then.held[i], then.followed[i] = rule.follow, true
-			visit(fmt.Sprintf("%d reaches %d", rule.follow, i), then)
-		}
-		then = m
-		if m.answered[i] == 0 {
-			then.promised[i], then.answered[i] = true, m.held[i]
-			visit(fmt.Sprintf("%d promises, holds %d", i, m.held[i]), then)
-		}
-		then = m
-		if m.judged && m.held[i] < 9 {
-			then.held[i], then.promised[i] = 9, false // it is kept
-			visit(fmt.Sprintf("9 reaches %d", i), then)
-		}
-		then = m
-		if !m.restarted[i] {
-			then.restarted[i] = true
-			then.promised[i] = m.promised[i] && rule.saved
-			visit(fmt.Sprintf("%d restarts", i), then)
-		}
-	}
-	for _, two := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
-		a, b := two[0], two[1]
-		if told := max(m.answered[a], m.answered[b]); !m.judged && min(m.answered[a], m.answered[b]) > 0 && told == 5 {
-			then := m
-			then.judged = true
-			visit(fmt.Sprintf("the condition holds for %d and %d", a, b), then)
-		}
-		newest := max(m.held[a], m.held[b])
-		for i := range 3 { // which is given it, where only one of the two has it
-			then := m
-			switch {
-			case m.held[a] == m.held[b]:
-			case m.held[i] < newest && (newest == 9 || !m.promised[i]):
-				then.held[i] = newest
-			default:
-				continue // refused, so nothing is returned
-			}
-			if newest > 7 && m.returned7 || newest == 9 && m.changed() {
-				return true
-			}
-			then.returned7 = m.returned7 || newest == 7
-			visit(fmt.Sprintf("a read of %d and %d gives it to %d and returns %d", a, b, i, newest), then)
-		}
-	}
-	return false
+func majority(replicas uint8) bool { return bits.OnesCount8(replicas) >= 2 }
+
+// accepts reports whether a replica would store a version, if it has no floor.
+func (r *modelReplica) accepts(v uint8) bool { return v > r.held && (v == 9 || !r.promised) }
+
+func (m model) store(i int, v uint8) *model {
+	r := &m.replicas[i]
+	r.held, r.promised = v, r.promised && v < 9
+	m.stored[v] |= 1 << i
+	return &m
 }
 
-// modelStart is where everything begins.
-var modelStart = model{held: [3]int{5, 5, 3}}
-
-// explore visits all states, and returns the shortest way to a broken one, nil
-// where there is none.
-func explore(rule modelRule) (way []string, states int) {
-	type step struct {
-		from  model
-		event string
+func (rules modelRules) expand(m *model, emit func(*model, modelStep)) error {
+	for i := range m.replicas {
+		step := func(what string, next *model) { emit(next, modelStep{what, i}) }
+		rules.write(*m, i, step)
+		rules.promise(*m, i, step)
+		if rules.repair {
+			rules.offer(*m, i, step)
+		}
 	}
-	came := map[model]step{modelStart: {}}
-	for queue := []model{modelStart}; len(queue) > 0; queue = queue[1:] {
-		m := queue[0]
-		broken := m.next(rule, func(event string, then model) {
-			if _, known := came[then]; !known {
-				came[then] = step{m, event}
-				queue = append(queue, then)
+	return errors.Join(rules.read(*m, emit), rules.endRepair(*m, emit))
+}
+
+func (rules modelRules) write(m model, i int, step func(string, *model)) {
+	r := m.replicas[i]
+	if r.accepts(7) && r.floor <= 7 {
+		step("7 arrives", m.store(i, 7))
+	}
+	if v := rules.follow; r.accepts(v) && r.floor <= v || rules.unheeded && v > r.held {
+		step("the change of 5 arrives", m.store(i, v))
+	}
+	if m.proposed && r.accepts(9) && r.floor <= 9 {
+		step("9 arrives", m.store(i, 9))
+	}
+}
+
+func (rules modelRules) promise(m model, i int, step func(string, *model)) {
+	change := func(what string, do func(r *modelReplica)) {
+		next := m
+		do(&next.replicas[i])
+		step(what, &next)
+	}
+	if r := m.replicas[i]; r.answered == 0 && r.floor <= 9 {
+		change("promises", func(r *modelReplica) {
+			r.promised, r.answered, r.listed = true, r.held, (rules.far || rules.incoming) && !rules.unlisted
+			if !rules.far && !rules.lateCeiling {
+				r.ceiling = modelCeiling
 			}
 		})
-		if broken {
-			way = []string{"a read returns what it must not"}
-			for ; m != modelStart; m = came[m].from {
-				way = append([]string{came[m].event}, way...)
+	}
+	change("saves a ceiling for another key", func(r *modelReplica) { r.ceiling = max(r.ceiling, 8) })
+	change("restarts", func(r *modelReplica) {
+		if r.promised = r.listed && r.held < 9; !rules.noFloor && !rules.incoming {
+			r.floor = r.ceiling
+		}
+	})
+}
+
+func (rules modelRules) read(m model, emit func(*model, modelStep)) error {
+	for left := range m.replicas {
+		a, b := m.replicas[(left+1)%3], m.replicas[(left+2)%3]
+		if min(a.answered, b.answered) > 0 && max(a.answered, b.answered) == 5 {
+			next := m
+			next.proposed = true
+			emit(&next, modelStep{"the condition holds without", left})
+		}
+		newest := max(a.held, b.held)
+		for i, r := range m.replicas { // receives the read repair
+			next := new(m)
+			switch {
+			case a.held == b.held, i == left && r.held == newest:
+			case r.accepts(newest) && (r.floor <= newest || rules.repairsPass):
+				next = m.store(i, newest)
+			default:
+				continue
 			}
-			return way, len(came)
+			if newest > 7 && m.returned7 || newest == 9 && majority(m.stored[rules.follow]) {
+				return errStaleCondition
+			}
+			next.returned7 = m.returned7 || newest == 7
+			emit(next, modelStep{"a read returns after a repair of", i})
 		}
 	}
-	return nil, len(came)
+	return nil
+}
+
+// offer starts a repair of replica i's entry, or delivers the current repair's entry to it.
+func (rules modelRules) offer(m model, i int, step func(string, *model)) {
+	r, v, bit := m.replicas[i], m.repair.version, uint8(1)<<i
+	switch {
+	case v == 0:
+		m.repair = modelRepair{version: r.held, asked: bit, holders: bit}
+		step("repair reads", &m)
+	case m.repair.asked&bit == 0:
+		switch m.repair.asked |= bit; {
+		case r.held == v || r.accepts(v) && r.floor <= v:
+			m.repair.holders |= bit
+			m = *m.store(i, v)
+		case r.accepts(v):
+			m.repair.floored |= bit
+		}
+		step("repair offers its entry", &m)
+	case r.accepts(v) && !rules.nothingPasses && (majority(m.repair.holders) || rules.minorityPasses):
+		step("repair passes the floor", m.store(i, v))
+	}
+}
+
+// endRepair checks the decision to restamp. The restamp itself is a conditional write like 9.
+func (rules modelRules) endRepair(m model, emit func(*model, modelStep)) error {
+	const all = 0b111
+	r := m.repair
+	if r.asked != all {
+		return nil
+	}
+	inProgress := r.holders|r.floored != all // a replica has promised or stored a newer version
+	restamps := r.floored != 0 && !inProgress && (!majority(r.holders) || rules.nothingPasses) ||
+		inProgress && rules.restampsPromise
+	// With minorityPasses, only the stale condition that follows is of interest.
+	for v := r.version; restamps && !rules.minorityPasses && v < modelCeiling; v++ {
+		if majority(m.stored[v]) && (v == r.version || rules.restampsNewer) {
+			return errChangedETag
+		}
+	}
+	m.repair = modelRepair{}
+	emit(&m, modelStep{What: "repair ends"})
+	return nil
 }
 
 func TestRulesOfPromises(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		rule modelRule
-		safe bool
+		rules modelRules
+		want  error
 	}{
-		"saved":                        {modelRule{saved: true}, true},
-		"in memory":                    {modelRule{}, false},
-		"in memory, and a clock saved": {modelRule{ceiling: true}, false},
-
-		"followed":                  {modelRule{saved: true, follow: 6}, true},
-		"followed by a fresh stamp": {modelRule{saved: true, follow: 8}, false},
-		"followed in spite of all":  {modelRule{saved: true, follow: 6, unheeded: true}, false},
+		"ceiling":                     {modelRules{repair: true}, nil},
+		"no floor":                    {modelRules{noFloor: true}, errStaleCondition},
+		"ceiling saved late":          {modelRules{lateCeiling: true}, errStaleCondition},
+		"every repair passes":         {modelRules{repairsPass: true}, errStaleCondition},
+		"a minority's entry passes":   {modelRules{repair: true, minorityPasses: true}, errStaleCondition},
+		"no entry passes":             {modelRules{repair: true, nothingPasses: true}, errChangedETag},
+		"restamp during a write":      {modelRules{repair: true, restampsPromise: true}, errChangedETag},
+		"restamp after a write":       {modelRules{repair: true, restampsNewer: true}, errChangedETag},
+		"far ballot":                  {modelRules{far: true}, nil},
+		"far ballot, unlisted":        {modelRules{far: true, unlisted: true}, errStaleCondition},
+		"incoming partition":          {modelRules{incoming: true}, nil},
+		"incoming, unlisted":          {modelRules{incoming: true, unlisted: true}, errStaleCondition},
+		"followed":                    {modelRules{follow: 6}, nil},
+		"followed by a fresh version": {modelRules{follow: 8}, errStaleCondition},
+		"followed despite promises":   {modelRules{follow: 6, unheeded: true}, errStaleCondition},
 	} {
-		way, states := explore(c.rule)
-		t.Logf("%s: %d states, broken by %q", name, states, way)
-		if (way == nil) != c.safe {
-			t.Errorf("%s: is safe: %t", name, way == nil)
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			start := model{replicas: [3]modelReplica{{held: 5}, {held: 5}, {held: 3}}}
+			start.stored[5] = 0b011
+			space := search.Space[model, model, modelStep]{Initial: []model{start}, Key: func(m *model) model { return *m }, Expand: c.rules.expand}
+			states, err := space.Check()
+			if t.Logf("%d states: %v", states, err); !errors.Is(err, c.want) {
+				t.Errorf("got %v, want %v", err, c.want)
+			}
+		})
 	}
 }

@@ -24,7 +24,7 @@ func promisedIn(t *testing.T, meta kv.Metadata) *Promises {
 func TestPromiseRefusesWhatIsOlder(t *testing.T) {
 	t.Parallel()
 	p, key := promisedIn(t, nil), []byte("k")
-	p.give(key, at(5))
+	p.give(key, at(5), true)
 	for time, refused := range map[uint64]bool{4: true, 5: false, 6: false} {
 		if got := p.refuse(key, at(time)); got != refused {
 			t.Errorf("version %d is refused: %t", time, got)
@@ -48,10 +48,10 @@ func TestPromiseRefusesWhatIsOlder(t *testing.T) {
 func TestWithdrawnPromiseUncoversTheOneBelow(t *testing.T) {
 	t.Parallel()
 	p, key := promisedIn(t, nil), []byte("k")
-	p.give(key, at(5))
-	p.give(key, at(9))
-	p.give(key, at(9))     // again, for its answer was left for later
-	p.withdraw(key, at(5)) // not the last
+	p.give(key, at(5), true)
+	p.give(key, at(9), true)
+	p.give(key, at(9), true) // again, for its answer was left for later
+	p.withdraw(key, at(5))   // not the last
 	if !p.refuse(key, at(8)) {
 		t.Error("the last promise went with another's")
 	}
@@ -64,7 +64,7 @@ func TestWithdrawnPromiseUncoversTheOneBelow(t *testing.T) {
 		t.Error("it cannot be told any more whose this was, and it is gone")
 	}
 	alone := []byte("alone")
-	p.give(alone, at(3))
+	p.give(alone, at(3), true)
 	p.withdraw(alone, at(3))
 	if p.refuse(alone, at(1)) {
 		t.Error("a promise that was taken back refuses")
@@ -80,8 +80,8 @@ func TestPromiseOutlivesItsProcess(t *testing.T) {
 	}
 	key := []byte("k")
 	p := promisedIn(t, store)
-	p.give(key, at(5))
-	if err := p.save(t.Context()); err != nil {
+	p.give(key, at(5), true)
+	if err := p.save(t.Context(), 0, true); err != nil {
 		t.Fatal(err)
 	}
 	later := promisedIn(t, store)

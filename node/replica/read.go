@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -26,6 +27,9 @@ func (s *space) take(n int) { s.left -= n }
 
 // Read reads exactly what this node holds, as far as there is room: see peer.Call.
 func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, room int) {
+	if r.pausesReads(ops...) {
+		r.AwaitFlush()
+	}
 	left := newSpace(room)
 	if r.batches != nil && len(ops) > 1 {
 		first := len(ops)
@@ -41,7 +45,7 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 			kv.FailAll(results[i:], peer.ErrLater)
 			return
 		}
-		if !ops[i].Blind {
+		if opkind.WantsValue(&ops[i]) {
 			results[i].Entry, results[i].Err = r.store.Get(ctx, ops[i].Key, results[i].Entry.Value)
 			r.MaskFlushed(ops[i].Key, &results[i].Entry, &results[i].Err)
 			left.take(len(results[i].Entry.Value))
@@ -83,7 +87,7 @@ func (r *Replica) readBatches(ctx context.Context, ops []kv.Op, results []kv.Res
 		for i := range found {
 			size += len(found[i].Value)
 			r.MaskFlushed(keys[i], &found[i], &errs[i])
-			if ops[i].Blind {
+			if !opkind.WantsValue(&ops[i]) {
 				found[i].Value = nil
 			}
 			left.take(len(found[i].Value))
@@ -101,9 +105,12 @@ func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, err
 		r.Recall(ctx, []kv.Op{*op}, results[:])
 		return results[0].Entry, results[0].Err
 	}
+	if op.If != nil && r.pausesReads(*op) {
+		r.AwaitFlush()
+	}
 	e, err := r.store.Get(ctx, op.Key, dst)
 	r.MaskFlushed(op.Key, &e, &err)
-	if op.Blind {
+	if !opkind.WantsValue(op) {
 		e.Value = nil
 	}
 	return e, err

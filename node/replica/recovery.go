@@ -5,7 +5,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -26,13 +26,11 @@ type recoveryRecord struct {
 
 // recovery is a replica's state for continuing from a store that has lost data.
 type recovery struct {
-	meta   kv.Metadata  // nil if the store has none
-	tagged func() bool  // whether all members understand attempt.Recovered
-	last   atomic.Int64 // Unix milliseconds
+	meta kv.Metadata  // nil if the store has none
+	last atomic.Int64 // Unix milliseconds
 }
 
 func (r *recovery) load(ctx context.Context, cfg *Config) error {
-	r.tagged = func() bool { return cfg.Levels != nil && cfg.Levels.Enabled(feature.RecoveredEntries) }
 	if r.meta = cfg.Meta; r.meta == nil {
 		return nil
 	}
@@ -65,7 +63,7 @@ func (r *Replica) MarkRecovered(ctx context.Context) error {
 // from the member's GC thresholds, and a rejected entry never counts as delivered.
 func (r *Replica) RecoveryTarget(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 	target := NewRemote(peers, s, m)
-	if r.recovery.tagged() {
+	if r.enabled(feature.RecoveredEntries) {
 		target.tag = []byte(attempt.Recovered)
 	}
 	return target

@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -22,7 +23,8 @@ type Remote struct {
 	peers   *peer.Directory
 	compare uint64 // the ring version that this is a comparison for; 0: it is in force
 	leaving bool
-	tag     []byte // of every write
+	tag     []byte         // of every write
+	marks   map[int]uint64 // as in digestAnswer, by partition
 	// Thresholds are those of the partitions whose digests were asked for; nil where nobody
 	// wants to know.
 	Thresholds map[int]uint64
@@ -32,7 +34,7 @@ type Remote struct {
 
 // NewRemote returns a member's replica under a state of the ring.
 func NewRemote(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
-	r := &Remote{member: m, state: s, peers: peers}
+	r := &Remote{member: m, state: s, peers: peers, marks: map[int]uint64{}}
 	r.side = side{scan: r.scan, do: r.do}
 	return r
 }
@@ -46,7 +48,7 @@ func NewSource(peers *peer.Directory, s *topology.State, m *ring.Member, version
 }
 
 // NewHeir returns a member's replica that is given what this node holds no more. What it
-// refuses behind its threshold, be it for that or for a promise, is done with as far as this
+// refuses below its GC threshold or its promise floor is done with as far as this
 // node is concerned: all that was acknowledged came there when the partition did.
 func NewHeir(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 	r := NewRemote(peers, s, m)
@@ -56,6 +58,9 @@ func NewHeir(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 
 // Name implements [antientropy.Replica].
 func (r *Remote) Name() string { return r.member.Name }
+
+// Storage returns the replica's storage ID.
+func (r *Remote) Storage() uint64 { return r.member.Storage }
 
 // Digests implements [antientropy.Replica].
 func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.Digest, error) {
@@ -68,6 +73,9 @@ func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.D
 		Ring: r.state.Version(), Read: r.state.Read.Version(), Compare: r.compare, Partitions: partitions,
 		Thresholds: r.Thresholds != nil,
 	}, &out)
+	for i := range min(len(out.Marks), len(partitions)) {
+		r.marks[partitions[i]] = out.Marks[i]
+	}
 	if r.Thresholds != nil {
 		r.Flushed.Merge(out.Flushed[:])
 		for i := range min(len(out.Thresholds), len(partitions)) {
@@ -75,6 +83,27 @@ func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.D
 		}
 	}
 	return out.Digests, err
+}
+
+// Threshold returns the GC threshold of a partition, as in Thresholds.
+func (r *Remote) Threshold(partition int) uint64 { return r.Thresholds[partition] }
+
+// ActiveMark returns the active mark of a partition as of the last call of Digests.
+func (r *Remote) ActiveMark(partition int) uint64 { return r.marks[partition] }
+
+// UsesMarks reports whether Digests has shown [Replica.UsesMarks].
+func (r *Remote) UsesMarks() bool { return len(r.marks) > 0 }
+
+// UseHeadroom lets the replica store further entries in the reserve of a full store. It must use marks.
+func (r *Remote) UseHeadroom() { r.tag = []byte(attempt.Headroom) }
+
+// Mark has the replica save a mark for partitions, or activate it.
+func (r *Remote) Mark(ctx context.Context, time uint64, partitions []int, activate bool) error {
+	client, err := r.peers.To(r.member)
+	if err != nil {
+		return err
+	}
+	return client.Ask(ctx, markQuestion, markRequest{r.state.Version(), time, partitions, activate}, nil)
 }
 
 // RaiseThresholds has the replica raise its GC thresholds, see [Replica.RaiseThresholds].
@@ -86,13 +115,9 @@ func (r *Remote) RaiseThresholds(ctx context.Context, time uint64, partitions []
 	return client.Ask(ctx, thresholdQuestion, thresholdRequest{Ring: r.state.Version(), Time: time, Partitions: partitions}, nil)
 }
 
-// Versions returns the replica's entries for the keys of refs, without values.
+// Versions returns the replica's entries for the keys of refs, without values, and with marks.
 func (r *Remote) Versions(ctx context.Context, refs []kv.Ref) []kv.Result {
-	ops := make([]kv.Op, len(refs))
-	for i := range refs {
-		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: refs[i].Key}, Blind: true}
-	}
-	return r.do(ctx, peer.ReplicaReads, ops)
+	return r.do(ctx, peer.ReplicaReads, opsFor(refs, readVersion))
 }
 
 func (r *Remote) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
@@ -129,7 +154,9 @@ func (r *Remote) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Resul
 	}
 	for i := range call.Results {
 		threshold := r.Thresholds[r.state.Ring.Partition(ops[i].Key)]
-		if errors.Is(call.Results[i].Err, kv.ErrConflict) && ops[i].Version.Time < threshold {
+		if RefusedByFloor(&call.Results[i]) {
+			call.Results[i].Err = nil // the floor counts as a newer version
+		} else if errors.Is(call.Results[i].Err, kv.ErrConflict) && ops[i].Version.Time < threshold {
 			call.Results[i] = kv.Result{Entry: kv.Entry{Version: kv.Version{Time: threshold}}}
 		}
 	}

@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/census"
+	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -29,8 +30,8 @@ import (
 //  1. A call whose sender does not know the newest ring version that this node
 //     was compared for is refused, and so is one under versions that are over:
 //     see [topology.State.RefusesRead] and RefusesWrite.
-//  2. No entry older than what was promised for its key is applied, and none that
-//     may have been deleted and forgotten before it came; see [thresholds].
+//  2. No entry older than what was promised for its key is applied (see also [promiseFloor]),
+//     and none that may have been deleted and forgotten before it came; see [thresholds].
 //  3. The digests follow what is applied.
 //
 // It knows nothing of quorums.
@@ -58,11 +59,16 @@ type Replica struct {
 	recovery   *recovery
 	census     *census.Census // nil if the store cannot be scanned
 	Observer   Observer       // may be nil; set before the first operation
+	Notifier   Notifier       // likewise
 	Lacks      Lacks
 	Promises   *Promises
+	floor      *promiseFloor
 	Log        *attempt.Log   // of recent applies, unless this is the only replica
 	Due        *retention.Due // which partitions have tombstones to collect
 	thresholds *thresholds    // nil: the store cannot drop tombstones, or drops entries by itself
+	marks      *marks
+	levels     interface{ Enabled(level uint32) bool } // may be nil
+	Disabled   gcrule.Rule                             // only in tests
 }
 
 // Observer is told of changes to the store. Its methods must not block or retain their arguments.
@@ -96,7 +102,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
 		name: cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
 		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: retention.NewDue(cfg.Partitions),
-		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery),
+		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery), levels: cfg.Levels, Disabled: gcrule.Disabled(ctx),
 	}
 	durable, _ := cfg.Store.(kv.Durable)
 	r.lasts = durable != nil && durable.Durable()
@@ -119,14 +125,14 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	if err := r.loadFlushes(ctx, &cfg); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(r.Lacks.load(ctx), r.recovery.load(ctx, &cfg)); err != nil {
+	if err := errors.Join(r.Lacks.load(ctx), r.recovery.load(ctx, &cfg), r.loadMarks(ctx, &cfg)); err != nil {
 		return nil, err
 	}
 	r.Lacks.Note(cfg.Clock.Full())
 	if r.Promises, err = loadPromises(ctx, cfg.Meta, time.Now()); err != nil {
 		return nil, err
 	}
-	r.Promises.paged = func() bool { return cfg.Levels != nil && cfg.Levels.Enabled(feature.PromisePages) }
+	r.loadFloor(cfg.HLC)
 	for _, key := range r.Promises.Overdue(time.Now().Add(time.Hour)) {
 		if e, err := r.store.Get(ctx, key, nil); err == nil {
 			r.Promises.met(key, e.Version) // it was kept, and that was not saved
@@ -137,7 +143,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 
 // Reset has a store forget what its node has promised as a replica.
 func Reset(ctx context.Context, meta kv.Metadata) error {
-	return errors.Join(resetPromises(ctx, meta), meta.SaveMeta(ctx, thresholdsName, []byte("[]")))
+	return errors.Join(resetMarks(ctx, meta), resetPromises(ctx, meta), meta.SaveMeta(ctx, thresholdsName, []byte("[]")))
 }
 
 // learnPatience is for how long the requests of other nodes wait at one that
@@ -168,8 +174,7 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 			r.traces(call.Ops, call.Results)
 			return
 		}
-		r.Read(ctx, call.Ops, call.Results, call.Room)
-		r.finishCacheReads(call.Ops, call.Results)
+		r.readMarked(ctx, call.Ops, call.Results, call.Room)
 		return
 	}
 	for i := 0; i < len(call.Ops); {
@@ -249,7 +254,7 @@ func (a *applying) free() {
 func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
 	held := r.latch.shared(ops)
 	defer r.latch.release(held)
-	if s := r.keeper.State(); s.RefusesWrite(ring) {
+	if s := r.keeper.State(); s.RefusesWrite(ring) || refills(s, ops) {
 		kv.FailAll(results, Stale(r.name, s))
 		return
 	}
@@ -267,7 +272,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	a := applyings.Get().(*applying)
 	defer a.free()
 	r.flushes.pause.observe(ops)
-	late := !withPartition && r.maybeLate(ops)
+	late := !withPartition && r.maybeLate(ops) && r.Disabled != gcrule.Threshold
 	if late {
 		r.thresholds.dropping.RLock()
 		defer r.thresholds.dropping.RUnlock()
@@ -285,8 +290,13 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 			results[i] = r.ignoreFlushed(op)
 			continue
 		}
-		if late && results[i].Err != nil {
+		if late && (results[i].Err != nil || results[i].Existed) {
 			continue
+		}
+		if op.Version.Time < r.floor.time {
+			if results[i] = r.checkFloor(ctx, op); results[i].Err != nil {
+				continue
+			}
 		}
 		a.at = append(a.at, i)
 		a.entries = append(a.entries, op.Entry)
@@ -296,12 +306,12 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	}
 	a.applied = slices.Grow(a.applied[:0], len(a.entries))[:len(a.entries)]
 	clear(a.applied)
-	err := r.change(a.entries, func() error { return r.applyToStore(ctx, a, !ops[0].Blind) }, a.applied)
+	err := r.change(a.entries, func() error { return r.applyToStore(ctx, a, !opkind.IsRepair(&ops[0])) }, a.applied)
 	for i, at := range a.at {
 		held := a.applied[i].Held
 		if held.IsZero() { // it was not considered
 			results[at] = kv.Result{Err: err}
-			if ops[at].Blind {
+			if opkind.IsRepair(&ops[at]) {
 				r.Lacks.Note(err)
 			}
 			continue
@@ -323,6 +333,9 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Applied) error {
 	if r.Observer != nil {
 		defer r.Observer.Applied(entries, applied)
+	}
+	if r.Notifier != nil {
+		defer r.Notifier.Stored(entries)
 	}
 	if r.trees == nil {
 		return do()

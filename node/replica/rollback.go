@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A tombstone is purged only after every replica in that ring version has durably saved a higher GC
+// The log has the purges for which every replica in that ring version had durably saved a higher GC
 // threshold. So a replica at the same ring version without such a threshold was rolled back.
 // Comparing thresholds would prove nothing: they also differ after a rebalance or a failed pass.
 

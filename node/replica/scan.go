@@ -53,6 +53,9 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if times := r.flushes.times.Load(); times != nil && len(req.Ranges) > 0 { // also those purged meanwhile
 		c.page.Flushed = slices.Clone(times[:])
 	}
+	if len(req.Ranges) > 0 {
+		c.page.Mark = r.marks.highest.Load()
+	}
 	return c.page, nil
 }
 

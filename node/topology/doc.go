@@ -55,8 +55,8 @@
 //  5. Intersecting quorums (sync.go). To synchronize v, a replica compares each of its
 //     partitions with N-W+1 replicas under every version since the one that is read. So it
 //     meets every acknowledged write. Versions are synchronized in order. All members of v
-//     have to, and none of them may be forgotten, before v is read. A full node may skip
-//     partitions that it already holds ([Task.Optional]).
+//     have to, and none of them may be forgotten, before v is read. Once one node reads v,
+//     the others follow. A full node may skip partitions that it already holds ([Task.Optional]).
 //
 //  6. The fence ([State.RefusesWrite], [State.RefusesRead]). A replica that has compared a
 //     partition for v, or was compared with, refuses requests of nodes that do not know v.
@@ -68,12 +68,13 @@
 //     be the last copy are merged instead (leftovers.go).
 //
 //  8. Forgetting (forget.go, force.go). A member can be forgotten if every partition keeps
-//     enough replicas for rule 5. Otherwise it takes force. Then a new generation of the
+//     enough replicas for rule 5. They must also be up, unless an operator has named a
+//     replacement. Otherwise it takes force. Then a new generation of the
 //     cluster begins, without all members that are down. For nodes of the old generation it
 //     is another cluster. Reads, writes and comparisons under older versions do with the
 //     replicas that are left ([ring.Left]). These versions stay live until one of the new
 //     generation is read. A forgotten node keeps its entries until one version is live. If it
-//     is up, others compare with it.
+//     is up, it is still a replica under the older versions, and others compare with it.
 //
 //  9. Hard state, as in raft (hardstate.go, update.go). A node saves what it knows, has
 //     promised and has voted before anybody can see it. It is lost only with the entries. Only

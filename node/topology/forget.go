@@ -13,9 +13,9 @@ import (
 // Forget removes the member called name from the ring. It is down for good, or on its way
 // out, and nobody waits for it any more.
 //
-// If a majority of the members is gone, or too few replicas of a partition are left, it takes
-// force. Then all members that are down are given up, with the writes that only they have,
-// and the others begin a new generation of the cluster.
+// Without force, the members that are up must be a majority and have every acknowledged write.
+// With force, all members that are down are removed. If that condition does not hold, the writes
+// that only they have are lost, and the others begin a new generation of the cluster.
 //
 // The error is ErrNoRing, ErrNoMember, ErrMemberUp, ErrTooFew without force, ErrBusy if other
 // changes keep coming first, or that of ctx.
@@ -36,20 +36,31 @@ func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force boo
 	known := false
 	err := k.proposeUntil(ctx, func(s *State) (ring.Record, error) {
 		m, ok := find(s, name)
+		view := k.pool.View()
 		switch {
 		case !ok && known:
 			return ring.Record{}, errNothing // another has
 		case !ok:
 			return ring.Record{}, ErrNoMember
-		case k.isUp(k.pool.View(), m):
+		case k.isUp(view, m):
 			return ring.Record{}, fmt.Errorf("run thunderdb leave on it, or stop it and wait a few seconds: %w", ErrMemberUp)
 		}
 		known = true
+		// A replacement starts copying at once, even if it needs another member to finish.
+		if heir == 0 && !k.intact(s, view) {
+			return ring.Record{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, k.missing(s, view))
+		}
 		joins, err := k.heir(ctx, s, heir)
 		if err != nil {
 			return ring.Record{}, err
 		}
-		return next(s.Live, change{join: joins, forget: []uint64{m.Storage}})
+		c := change{join: joins, forget: []uint64{m.Storage}}
+		for other := range s.members() {
+			if force && !k.isUp(view, other) {
+				c.forget = append(c.forget, other.Storage)
+			}
+		}
+		return next(s.Live, c)
 	})
 	if force && errors.Is(err, ErrTooFew) {
 		err = k.forceByFirst(ctx, name)
@@ -58,6 +69,23 @@ func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force boo
 		return fmt.Errorf("forget %s: %w", name, err)
 	}
 	return nil
+}
+
+// intact reports whether the members that are up are a majority and have every acknowledged write.
+// Otherwise a removal could not complete, and the removed member may be the one that returns.
+func (k *Keeper) intact(s *State, view *membership.View) bool {
+	return s.Intact(func(m *ring.Member) bool { return k.isUp(view, *m) })
+}
+
+// missing names the members of live versions that are down or forgotten.
+func (k *Keeper) missing(s *State, view *membership.View) string {
+	var out []string
+	for m := range s.members() {
+		if !k.isUp(view, m) || s.Forgotten(m.Storage) {
+			out = append(out, m.Name)
+		}
+	}
+	return names(out)
 }
 
 // find returns the member called name of the newest live version that has one, if it is not
@@ -70,6 +98,24 @@ func find(s *State, name string) (ring.Member, bool) {
 		}
 	}
 	return ring.Member{}, false
+}
+
+// BeforeShrinking sets a check that runs before a member is removed automatically with no node to
+// take its place. An error postpones that by another [Config.ForgetAfter]. It is called before Run.
+func (k *Keeper) BeforeShrinking(check func(context.Context) error) { k.mayShrink = check }
+
+// postpones reports whether the check of BeforeShrinking rejects a change, and then restarts the
+// timers. It does not apply during a rebalance, which may be waiting for the removal.
+func (d *driver) postpones(ctx context.Context, s *State, c change) bool {
+	if d.mayShrink == nil || !s.Settled() || len(c.forget) == 0 || len(c.join) > 0 {
+		return false
+	}
+	err := d.mayShrink(ctx)
+	if err != nil {
+		d.logger.Warn("a member is still down but is not removed; start it or a replacement", "reason", err)
+		d.counted = time.Now()
+	}
+	return err != nil
 }
 
 // Absence is a member that is down.
@@ -102,8 +148,10 @@ func (d *driver) watchDown(s *State, view *membership.View) {
 			up++
 		}
 	}
-	if d.counted.IsZero() || !d.majorityUp(view, s.hardState.newest()) {
-		d.counted = now // who is cut off does not know who is down
+	// The timers restart after an outage, because its members tend to return one shortly after another.
+	d.removes = up == len(s.Ring.Members()) && s.Settled() || d.intact(s, view)
+	if d.counted.IsZero() || !d.removes {
+		d.counted = now
 	}
 	before, absent := d.Absent(), map[uint64]Absence{}
 	for m := range s.members() {
@@ -117,7 +165,7 @@ func (d *driver) watchDown(s *State, view *membership.View) {
 		a.Forgotten, a.replaced = time.Time{}, false
 		// Others can take over its copies if as many are up as each partition needs. A member
 		// on its way out has been replaced already.
-		if spared := s.Ring.IndexOf(m.Storage) < 0 || up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared {
+		if spared := s.Ring.IndexOf(m.Storage) < 0 || up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared && d.removes {
 			a.Forgotten = latest(a.Since, d.counted).Add(d.cfg.ForgetAfter)
 		} else if d.cfg.ForgetAfter > 0 && !a.said && now.Sub(a.Since) >= d.cfg.ForgetAfter {
 			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement",

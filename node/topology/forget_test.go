@@ -169,12 +169,54 @@ func TestTooFewReplicas(t *testing.T) {
 		forget := func(name string) error {
 			return w.in(func(ctx context.Context) error { return k.Forget(ctx, name, false) })
 		}
+		for _, name := range []string{"n4", "n5"} { // some partition is held by both
+			if err := forget(name); !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "without n4, n5") {
+				t.Errorf("%v, want ErrTooFew that names both", err)
+			}
+		}
+		w.restart("n5")
+		w.await(5, "n1", "n2", "n3", "n5")
 		if err := forget("n4"); err != nil {
 			t.Fatal(err)
 		}
-		// Some partition is held by both, under the ring of which both are.
-		if err := forget("n5"); !errors.Is(err, ErrTooFew) {
-			t.Errorf("%v, want ErrTooFew", err)
+		w.await(4, "n1", "n2", "n3", "n5")
+	})
+}
+
+// Nobody is removed automatically during an outage, and the timer starts over when it ends.
+func TestForgetAfterPausesDuringAnOutage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.change = func(c *Config) { c.ForgetAfter = time.Minute }
+		w.founded("n1", "n2", "n3", "n4", "n5")
+		version, n4 := w.state("n1").Version(), w.places["n4"].storage
+		w.kill("n4")
+		w.kill("n5")
+		w.pass(3 * time.Minute)
+		if a := w.places["n1"].keeper.Absent()[n4]; a.Since.IsZero() || !a.Forgotten.IsZero() {
+			t.Errorf("absence = %+v, want no time of removal", a)
 		}
+		w.restart("n5")
+		w.pass(50 * time.Second)
+		if got := w.state("n1").Version(); got != version {
+			t.Fatalf("ring version = %d, want %d", got, version)
+		}
+		w.await(4, "n1", "n2", "n3", "n5")
+	})
+}
+
+// During an outage, a node that starts with an empty store does not displace its former store.
+func TestEmptyStoreWaitsDuringAnOutage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.founded("n1", "n2", "n3", "n4", "n5")
+		former := w.places["n4"].storage
+		w.kill("n4")
+		w.kill("n5")
+		w.start("n4", false)
+		w.pass(time.Minute)
+		if w.state("n1").Ring.IndexOf(former) < 0 {
+			t.Fatal("the former store was removed")
+		}
+		w.restart("n5")
+		w.await(5, "n1", "n2", "n3", "n4", "n5")
 	})
 }

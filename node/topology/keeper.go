@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -10,7 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -33,6 +35,7 @@ type Keeper struct {
 	syncing   atomic.Pointer[error] // how the last attempt to sync ended; see Hindrance
 	absent    atomic.Pointer[map[uint64]Absence]
 	verify    func(context.Context) error // see BeforeServing; may be nil
+	mayShrink func(context.Context) error // see BeforeShrinking; may be nil
 	leftovers atomic.Int32                // a Leftovers
 	queue     atomic.Pointer[Queue]
 
@@ -47,12 +50,8 @@ type Keeper struct {
 // New returns a keeper that knows no ring. It saves what it learns in meta, unless that is
 // nil. Load makes it remember, and Run learn; Manage comes before Run.
 func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, logger hclog.Logger) *Keeper {
-	if cfg.Partitions == 0 {
-		cfg.Partitions = kv.DefaultPartitions
-	}
-	if cfg.Replicas == 0 {
-		cfg.Replicas = DefaultReplicas
-	}
+	cfg.Partitions = cmp.Or(cfg.Partitions, kv.DefaultPartitions)
+	cfg.Replicas = cmp.Or(cfg.Replicas, DefaultReplicas)
 	left := make(chan struct{})
 	return &Keeper{
 		cfg: cfg, meta: meta, pool: pool, asker: asker, clock: clock, logger: logger,
@@ -81,10 +80,7 @@ func (k *Keeper) hardState() *hardState {
 
 // Behind tells the keeper that somebody knows a newer ring version. It looks for it at once.
 func (k *Keeper) Behind() {
-	select {
-	case k.poke <- struct{}{}:
-	default:
-	}
+	sleep.Wake(k.poke)
 }
 
 // Fence puts up the fence for version v: from now on this node refuses requests of nodes that
@@ -139,10 +135,7 @@ func (k *Keeper) retry(ctx context.Context, what string, asked func(*State) bool
 func (k *Keeper) pause(ctx context.Context, failures *int) {
 	d := min(k.cfg.tick()<<min(*failures, 8), maxPause)
 	*failures++
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
+	sleep.For(ctx, d)
 }
 
 // complain logs an error that may pass, at most once a minute for each kind.

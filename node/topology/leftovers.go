@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -46,23 +45,6 @@ func (k *Keeper) Leftovers() Leftovers {
 func (k *Keeper) AwaitCluster() { k.cfg.Founder, k.cfg.FoundingWait = false, 0 }
 
 var errHeld = errors.New("its store is quarantined: see thunderdb status")
-
-// answerUnlessHeld keeps members of release 5c5d0bd from admitting a held node. They ignore
-// Knowledge.Held, but admit only nodes that answer. A held node still learns the ring by asking.
-func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge, error) {
-	out, err := k.answerExchange(ctx, in)
-	if !out.Held {
-		return out, err
-	}
-	// Without a majority nobody is admitted, and a forced removal needs every node's answer.
-	s, view := k.State(), k.pool.View()
-	if (s == nil || k.majorityUp(view, s.hardState.newest())) && !slices.ContainsFunc(view.Nodes(), func(n membership.Node) bool {
-		return n.Storage == in.Storage && n.Levels.Supported > 0
-	}) {
-		return Knowledge{}, errHeld
-	}
-	return out, err
-}
 
 // toEmpty returns the partitions to empty before next takes effect, given those that this node
 // gains. It schedules a merge in next if the node is admitted with entries that it must keep.
@@ -108,10 +90,12 @@ func (s *State) Merging() bool { return s.hardState.Merge }
 // have every acknowledged write.
 func (s *State) Intact(healthy func(*ring.Member) bool) bool {
 	usable := map[uint64]bool{}
-	for m := range s.members() {
-		usable[m.Storage] = healthy(&m) && !s.Forgotten(m.Storage)
+	for _, r := range s.Live {
+		for _, m := range r.Members() {
+			usable[m.Storage] = healthy(&m) && !s.Forgotten(m.Storage)
+		}
 	}
-	return majority(s.hardState.newest(), func(m ring.Member) bool { return usable[m.Storage] }) &&
+	return majority(&ring.Record{Members: s.Ring.Members()}, func(m ring.Member) bool { return usable[m.Storage] }) &&
 		enough(s.Live, func(storage uint64) bool { return !usable[storage] })
 }
 

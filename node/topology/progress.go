@@ -114,6 +114,13 @@ func (h *hardState) advance() {
 			h.Read = v
 		}
 	}
+	// Another member may have moved before one of that version's members was forgotten. This node
+	// has to follow, because two nodes that read different versions cannot sync with each other.
+	for _, p := range h.Progress {
+		if p.Done <= h.hi() {
+			h.Read = max(h.Read, p.Done)
+		}
+	}
 	if h.takesPart() {
 		h.raise(Progress{Done: h.Read})
 	}

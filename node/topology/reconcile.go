@@ -41,6 +41,9 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	if c.join = d.answering(ctx, s, c.join); len(c.join) < asked { // who does not answer takes no place
 		c.forget = slices.DeleteFunc(c.forget, d.onlyReplaced)
 	}
+	if d.postpones(ctx, s, c) {
+		return
+	}
 	record, err := d.possible(s, c)
 	if err == nil && record.Version > 0 {
 		err = d.propose(ctx, s, record)
@@ -62,7 +65,7 @@ func (d *driver) wants(s *State, view *membership.View) change {
 		// Who comes back to a place in the newest ring replaces itself.
 		n, _ := view.Find(m.Name)
 		lost := s.Ring.IndexOf(m.Storage) < 0 && up(n) && n.Storage != 0 && n.Storage != m.Storage
-		if down && (overdue || lost) && !slices.Contains(c.forget, m.Storage) {
+		if d.removes && down && (overdue || lost) && !slices.Contains(c.forget, m.Storage) {
 			c.forget = append(c.forget, m.Storage)
 		}
 	}
@@ -70,8 +73,12 @@ func (d *driver) wants(s *State, view *membership.View) change {
 	open := d.opens(s, view, c.forget)
 	self, _ := view.Find(d.cfg.Name)
 	for _, n := range view.Nodes() {
+		admit := open
+		if s.Ring.Index(n.Name) >= 0 { // this removes its former store, which may only be unmounted
+			admit = d.removes
+		}
 		// A node gets no data before it has closed its store to older builds.
-		if n.Levels.Required >= self.Levels.Required && s.awaits(&n) && (open || s.Ring.Index(n.Name) >= 0) {
+		if n.Levels.Required >= self.Levels.Required && s.awaits(&n) && admit {
 			c.join = append(c.join, asMember(&n))
 		}
 	}

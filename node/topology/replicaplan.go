@@ -75,6 +75,25 @@ func (r *ReplicaPlan) place(m *ring.Member) int {
 	return len(r.Members) - 1
 }
 
+// UseSurvivors changes the write quorum of each ring that has lost exactly half of its replicas to
+// all of the other half, and reports whether there is such a ring. These survivors intersect every
+// majority, so they can rewrite a key's current value (internal/model/ringmodel/survivors.go). They must
+// not acknowledge new values. r must be a plan of s.
+func (r *ReplicaPlan) UseSurvivors(s *State) (changed bool) {
+	var survivors quorum.Mask
+	for i, m := range r.Members {
+		if !s.Forgotten(m.Storage) {
+			survivors = survivors.With(i)
+		}
+	}
+	for i, g := range r.Write {
+		if left := g.Of & survivors; left != 0 && 2*left.Count() == g.Of.Count() {
+			r.Write[i], changed = quorum.Group{Of: left, Need: left.Count()}, true
+		}
+	}
+	return changed
+}
+
 // Certain reports whether those who answer are enough that a read meets every
 // acknowledged write.
 func (r *ReplicaPlan) Certain() bool { return r.Read.Need >= quorum.Majority(r.Read.Of.Count()) }

@@ -54,3 +54,31 @@ func TestReachOfAChange(t *testing.T) {
 		t.Errorf("four of three: %v", err)
 	}
 }
+
+func TestSurvivorsReplaceOnlyALostMajority(t *testing.T) {
+	t.Parallel()
+	older, newer := ringtest.New(t, 1, 1, 2), ringtest.New(t, 2, 3, 4)
+	for removed, want := range []bool{false, true, false} {
+		s := &State{Ring: newer, Read: older, Live: []*ring.Ring{older, newer}}
+		s.gone = func(storage uint64) bool { return storage <= uint64(removed) }
+		to, err := ReplicasOf(s, 0, 0, 3)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var up quorum.Mask
+		for at, m := range to.Members {
+			if !s.Forgotten(m.Storage) {
+				up = up.With(at)
+			}
+		}
+		if got := to.UseSurvivors(s); got != want {
+			t.Errorf("%d removed: changed = %t, want %t", removed, got, want)
+		}
+		if got := to.Write.Reached(up); got != (removed < 2) {
+			t.Errorf("%d removed: the others are a quorum: %t", removed, got)
+		}
+		if to.Write.Reached(up&^to.Read.Of) || to.Write.Reached(up&to.Read.Of) {
+			t.Errorf("%d removed: one ring alone is a quorum", removed)
+		}
+	}
+}

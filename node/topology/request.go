@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -122,10 +122,8 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 		if err = k.propose(ctx, s, record); !errors.Is(err, errOvertaken) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, rand.N(rankDelay)) {
 			return ctx.Err()
-		case <-time.After(rand.N(rankDelay)):
 		}
 	}
 	return fmt.Errorf("%w: %w", ErrBusy, err)

@@ -55,7 +55,8 @@ type driver struct {
 	founding time.Time     // since when it is about to found a cluster; zero: it is not
 	lonely   time.Time     // since when it has met no member, though it is none itself; zero: it has
 	wanted   time.Time     // since when there is something to propose; zero: there is not
-	counted  time.Time     // since when a majority of the members is up, for absences to count
+	counted  time.Time     // since when removes has held, for absences to count
+	removes  bool          // whether members may be removed automatically; see Keeper.intact
 	stalled  time.Time     // since when a change waits only for members that are down; zero: it does not
 	altering []ring.Member // see altered
 	steady   time.Time     // since when that and the members have been as they are

@@ -103,6 +103,12 @@ func (s *State) Reads(storage uint64, partition int) bool {
 	return isReplica(s.Read, storage, partition)
 }
 
+// Established reports whether this node is a replica of a partition under the oldest live version,
+// and so is not in the process of gaining it.
+func (s *State) Established(partition int) bool {
+	return isReplica(s.Live[0], s.hardState.Storage, partition)
+}
+
 func isReplica(r *ring.Ring, storage uint64, partition int) bool {
 	at := r.IndexOf(storage)
 	return at >= 0 && r.Holds(partition, at)

@@ -89,6 +89,14 @@ func (c *compose) checkKeys() {
 	if got, err := theirs.Get(c.t.Context(), "key-1").Result(); got != "value-1" {
 		c.t.Errorf("get key 1 by Redis's protocol: %q, %v", got, err)
 	}
+	sentinel := redis.NewSentinelClient(theirs.Options())
+	defer sentinel.Close()
+	for i := range 20 {
+		got, err := sentinel.GetMasterAddrByName(c.t.Context(), fmt.Sprint("app", i)).Result()
+		if err != nil || got[0] != "127.0.0.1" || !slices.Contains(c.redis[:], got[1]) {
+			c.t.Errorf("Sentinel names %q, %v, want a published port", got, err)
+		}
+	}
 }
 
 // compose runs docker-compose, v1 or v2, on the project's own file, but for the
@@ -141,6 +149,7 @@ func (c *compose) publish(path string) string {
 				c.t.Fatalf("the compose file does not publish %s", was)
 			}
 			out = strings.Replace(out, was, fmt.Sprintf(`"127.0.0.1:%s:%d"`, ports[i], first), 1)
+			out = strings.Replace(out, fmt.Sprintf("ADVERTISE-127.0.0.1:%d}", first+i), "ADVERTISE-127.0.0.1:"+ports[i]+"}", 1)
 		}
 	}
 	return out

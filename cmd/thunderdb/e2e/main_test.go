@@ -17,6 +17,9 @@ var binary string
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	if library := os.Getenv(sentinelClientVar); library != "" {
+		runSentinelClient(library)
+	}
 	if addr := os.Getenv(muxAddress); addr != "" {
 		fmt.Fprintln(os.Stderr, serveBareMux(addr))
 		return 1

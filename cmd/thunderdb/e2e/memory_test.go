@@ -24,13 +24,13 @@ import (
 func TestMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		name string
-		mib  int
-		args []string
+		name          string
+		mib, valueMiB int
+		args          []string
 	}{
-		{"256 MiB in memory", 256, []string{"--max-memory", "128MiB"}},
-		{"512 MiB in memory", 512, nil},
-		{"256 MiB on disk", 256, []string{"--store", "disk:" + t.TempDir()}},
+		{"256 MiB in memory", 256, 1, []string{"--max-memory", "128MiB"}},
+		{"512 MiB in memory", 512, 2, nil},
+		{"256 MiB on disk", 256, 2, []string{"--store", "disk:" + t.TempDir()}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -39,7 +39,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			n.inside = []string{"sh", "-c", `echo $$ > "$0"/cgroup.procs && exec "$@"`, memoryGroup(t, test.mib<<20)}
 			n.start()
 			awaitMembers(t, []*node{n}, 1)
-			besiege(t, n)
+			besiege(t, n, test.valueMiB)
 			peak := n.peakMemory()
 			t.Logf("at most %d MiB were resident", peak>>20)
 			if peak > test.mib<<20 {
@@ -95,15 +95,18 @@ func (n *node) peakMemory() int {
 const largeValues = 40
 
 // besiege has hostile clients use a node until honest ones have got what they want of it.
-func besiege(t *testing.T, n *node) {
+func besiege(t *testing.T, n *node, valueMiB int) {
 	ctx, end := context.WithTimeout(t.Context(), time.Minute)
 	defer end()
 	c, err := client.New(n.base)
 	if err != nil {
 		t.Fatal(err)
 	}
-	large := []byte(strings.Repeat("v", 1<<20))
-	for i := range largeValues {
+	large := []byte(strings.Repeat("v", valueMiB<<20))
+	if _, err := c.Put(ctx, "larger", append(large, 'v')); !errors.Is(err, client.ErrTooLarge) {
+		t.Errorf("the default limit is not %d MiB: %v", valueMiB, err)
+	}
+	for i := range largeValues / valueMiB {
 		if _, err := c.Put(ctx, fmt.Sprint("large", i), large); err != nil {
 			t.Fatal(err)
 		}

@@ -137,11 +137,11 @@ func (n *node) succeed(args ...string) string {
 }
 
 // startWithRedisPort starts a cluster whose first node serves Redis clients.
-func startWithRedisPort(t *testing.T, count int) (n *node, addr string) {
+func startWithRedisPort(t *testing.T, count int, flags ...string) (n *node, addr string) {
 	t.Helper()
 	nodes := newNodes(t, count)
 	addr = nodes[0].ip + ":6379"
-	nodes[0].args = append(nodes[0].args, "--redis", addr)
+	nodes[0].args = append(append(nodes[0].args, "--redis", addr), flags...)
 	for i, n := range nodes {
 		if i > 0 {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
@@ -226,16 +226,16 @@ func TestImportReportsKeysThatCannotBeStored(t *testing.T) {
 
 	for _, args := range [][]string{{file, "--dry-run"}, {"redis://" + source.addr, "--dry-run"}, {file}, {"redis://" + source.addr}} {
 		stdout, stderr, code := n.try(append([]string{"import"}, args...)...)
-		want, wantKeys := "8 read, 1 stored, 7 failed", "good\n"
+		want, wantKeys := "8 read, 2 stored, 6 failed", "eternal\ngood\n"
 		if len(args) > 1 {
-			want, wantKeys = "dry run: 8 read, 1 can be stored, 7 cannot", ""
+			want, wantKeys = "dry run: 8 read, 2 can be stored, 6 cannot", ""
 		}
-		if keys := n.succeed("keys"); code != 1 || !strings.HasPrefix(stdout, want) || keys != wantKeys {
+		if keys := n.succeed("keys", "--sort"); code != 1 || !strings.HasPrefix(stdout, want) || keys != wantKeys {
 			t.Errorf("%q: exit code %d, printed %q, stored %q", args, code, stdout, keys)
 		}
 		for _, report := range []string{
 			`db 0, key "": the key is empty`, `db 0, key "large\x1b[2J": the value of 70000 bytes`, `kkk"...: the key has 1025 bytes`,
-			`key "eternal": it expires after`, `function library "mylib": `, `db 0, key "wide": `, `db 17, key "far": `,
+			`function library "mylib": `, `db 0, key "wide": `, `db 17, key "far": `,
 		} {
 			if strings.Count(stderr, report) != 1 {
 				t.Errorf("%q: want %s once in:\n%s", args, report, stderr)
@@ -256,7 +256,7 @@ func TestImportOfADamagedSnapshotStoresNothing(t *testing.T) {
 	for want, data := range map[string][]byte{
 		"at byte 3000: the data is truncated": good[:3000],
 		"wrong checksum":                      bytes.Replace(good, []byte("value"), []byte("VALUE"), 1),
-		"RDB version 99 is not supported":     append([]byte("REDIS0099"), good[9:]...),
+		`key "k" has type 99`:                 append([]byte("REDIS0099\xfe\x00\x63\x01k"), good[9:]...),
 		"this is an append-only file":         append(bytes.Clone(good), "*1\r\n$5\r\nMULTI\r\n"...),
 		"part of a Redis append-only file":    []byte("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"),
 	} {
@@ -314,7 +314,7 @@ func TestImportReadsEveryMasterOfARedisCluster(t *testing.T) {
 		m.do("CLUSTER", "ADDSLOTSRANGE", i*8192, i*8192+8191)
 		masters, bus = append(masters, m), port
 	}
-	n := startCluster(t, 1)[0]
+	n, _ := startWithRedisPort(t, 1)
 	if _, stderr, code := n.try("import", "redis://"+masters[0].addr); code != 1 || !strings.Contains(stderr, "only 8192 of") {
 		t.Errorf("half a cluster: exit code %d, printed %q", code, stderr)
 	}
@@ -329,6 +329,11 @@ func TestImportReadsEveryMasterOfARedisCluster(t *testing.T) {
 	if keys := n.succeed("keys", "--sort"); keys != "a\nb\n" {
 		t.Errorf("stored %q", keys)
 	}
+	masters[0].do("HSET", "b", "field", "migrated")
+	masters[0].do("MIGRATE", n.ip, 6379, "b", 0, 60_000, "REPLACE") // sends RESTORE-ASKING
+	if got := n.succeed("command", "HGET", "b", "field"); !strings.Contains(got, "migrated") {
+		t.Errorf("after MIGRATE the field is %s", got)
+	}
 }
 
 func TestMigrationGuide(t *testing.T) {
@@ -339,7 +344,7 @@ func TestMigrationGuide(t *testing.T) {
 	source.do("HSET", "user:1", "name", "Ada")
 	source.do("SELECT", 2)
 	source.do("SET", "session:1", "x", "EX", 3999)
-	n, _ := startWithRedisPort(t, 1)
+	n, _ := startWithRedisPort(t, 1, "--max-value", "1MiB")
 	steps := tour(strings.NewReplacer("old:6379", source.addr, "node1", n.ip).Replace(read(t, "../../../docs/migrating.md")))
 	if len(steps) < 8 {
 		t.Fatalf("the guide has %d commands", len(steps))

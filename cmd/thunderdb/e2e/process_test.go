@@ -6,18 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
 // node is a process that serves. Each has an IP of its own on loopback, and so
@@ -57,10 +58,10 @@ func startCluster(t testing.TB, count int, args ...string) []*node {
 
 // newNodes returns nodes n1 to n<count> that are not started.
 func newNodes(t testing.TB, count int) []*node {
-	subnet := fmt.Sprintf("127.%d.%d", 1+rand.IntN(254), rand.IntN(256))
+	subnet := launch.NewSubnet()
 	var nodes []*node
 	for i := range count {
-		nodes = append(nodes, newNode(t, fmt.Sprintf("n%d", i+1), fmt.Sprintf("%s.%d", subnet, i+1)))
+		nodes = append(nodes, newNode(t, fmt.Sprintf("n%d", i+1), subnet.Host(i)))
 	}
 	return nodes
 }
@@ -87,27 +88,34 @@ func newNode(t testing.TB, name, ip string) *node {
 // start starts the process.
 func (n *node) start() {
 	n.t.Helper()
-	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer log.Close()
 	line := append(append(append([]string{}, n.inside...), n.program), n.args...)
 	n.cmd = exec.Command(line[0], line[1:]...)
-	n.cmd.Stdout, n.cmd.Stderr = log, log
-	if err := n.cmd.Start(); err != nil {
+	if err := launch.Start(n.cmd, n.log); err != nil {
+		n.cmd = nil
 		n.t.Fatal(err)
 	}
 }
 
-// kill ends the process as a power cut does.
+// kill sends SIGKILL to the process, if it has one, and waits for it.
 func (n *node) kill() {
-	if n.cmd == nil {
-		return
+	if n.cmd != nil {
+		launch.Kill(n.cmd)
+		n.cmd = nil
 	}
-	_ = n.cmd.Process.Kill() // it may have ended
-	_ = n.cmd.Wait()         // "signal: killed", as meant
-	n.cmd = nil
+}
+
+// startUntilCleanup starts a process other than a node, and kills it when the test ends.
+func startUntilCleanup(t testing.TB, cmd *exec.Cmd) {
+	t.Helper()
+	log := filepath.Join(t.TempDir(), "log")
+	if err := launch.Start(cmd, log); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if launch.Kill(cmd); t.Failed() {
+			t.Logf("the output of %s:\n%s", cmd.Path, read(t, log))
+		}
+	})
 }
 
 // stop asks the process to end, and returns how it did.
@@ -245,19 +253,9 @@ func awaitMembers(t testing.TB, nodes []*node, members int) {
 // await waits until check returns nil.
 func await(t testing.TB, most time.Duration, check func() error) {
 	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	late := time.After(most)
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("after %v: %v", most, err)
-		}
+	// Not t.Context, which is done during cleanups.
+	if err := launch.Await(context.Background(), 50*time.Millisecond, most, check); err != nil {
+		t.Fatalf("after %v: %v", most, err)
 	}
 }
 
@@ -273,4 +271,23 @@ func ownedBy(t testing.TB, asked *node, owner string) string {
 	}
 	t.Fatalf("no key of %s found", owner)
 	return ""
+}
+
+// peakMemory returns the peak resident bytes of a process, or 0 if it has exited.
+func peakMemory(pid int) int64 { return memoryOf(pid, "VmHWM:") }
+
+// residentMemory returns the resident bytes of a process, or 0 if it has exited.
+func residentMemory(pid int) int64 { return memoryOf(pid, "VmRSS:") }
+
+func memoryOf(pid int, field string) int64 {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0
+	}
+	_, after, _ := strings.Cut(string(text), field)
+	kilobytes, err := strconv.ParseInt(strings.TrimSpace(strings.SplitN(after, "kB", 2)[0]), 10, 64)
+	if err != nil {
+		return 0 // a zombie has no memory
+	}
+	return kilobytes << 10
 }

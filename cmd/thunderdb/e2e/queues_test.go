@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
 // jobQueue is an application with running workers. Its jobs are numbered from 0.
@@ -243,26 +245,22 @@ func startProgramQueue(t *testing.T, run queueRun, producer []string, workers ..
 	return q
 }
 
-// start runs a program until the test ends, and returns a channel for its exit status.
 func (q *programQueue) start(line []string, input io.Reader) chan error {
-	log, err := os.OpenFile(q.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		q.t.Fatal(err)
-	}
-	defer log.Close()
+	return startProgram(q.t, line, "testdata/queues", q.log, input, "REDIS_URL="+redisURL(q.run.home), "LEDGER="+q.ledger, fmt.Sprint("JOBS=", q.run.jobs))
+}
+
+// startProgram runs a program until the test ends, and returns a channel for its exit status.
+func startProgram(t *testing.T, line []string, dir, logFile string, input io.Reader, env ...string) chan error {
 	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = "testdata/queues", input, log, log
-	cmd.Env = []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + filepath.Dir(q.log), "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1",
-		"REDIS_URL=" + redisURL(q.run.home), "LEDGER=" + q.ledger, fmt.Sprint("JOBS=", q.run.jobs),
-	}
+	cmd.Dir, cmd.Stdin = dir, input
+	cmd.Env = append(env, "PATH="+os.Getenv("PATH"), "HOME="+filepath.Dir(logFile), "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // workers fork
-	if err := cmd.Start(); err != nil {
-		q.t.Fatal(err)
+	if err := launch.Start(cmd, logFile); err != nil {
+		t.Fatal(err)
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait(); close(exited) }()
-	q.t.Cleanup(func() {
+	t.Cleanup(func() {
 		select {
 		case <-exited:
 		default:

@@ -3,7 +3,6 @@ package e2e
 import (
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -68,19 +67,8 @@ func startServer(t testing.TB, kind serverKind) *server {
 	t.Helper()
 	need(t, kind.program)
 	port := freePort(t)
-	dir, err := os.MkdirTemp("", kind.program)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(kind.program, kind.args(port, dir)...)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // "signal: killed", as meant
-		_ = os.RemoveAll(dir)
-	})
+	cmd := exec.Command(kind.program, kind.args(port, t.TempDir())...)
+	startUntilCleanup(t, cmd)
 	s := &server{net.JoinHostPort("127.0.0.1", port), port, cmd.Process.Pid}
 	await(t, time.Minute, func() error { return ping(s.addr, kind) })
 	return s
@@ -104,4 +92,18 @@ func ping(addr string, kind serverKind) error {
 		err = io.ErrUnexpectedEOF
 	}
 	return err
+}
+
+func freePort(t testing.TB) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, port, err := net.SplitHostPort(l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return port
 }

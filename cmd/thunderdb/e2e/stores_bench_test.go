@@ -1,17 +1,10 @@
 package e2e
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
-	"os"
 	"path/filepath"
-	"runtime"
-	"runtime/debug"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -128,99 +121,4 @@ func callStore(
 	}
 	working.Wait()
 	return float64(time.Since(began).Nanoseconds()) / float64(calls.Load())
-}
-
-// BenchmarkBytesARecord holds a million records in memory, in each way, and
-// prints what each takes, and how long a forced garbage collection does.
-func BenchmarkBytesARecord(b *testing.B) {
-	for b.Loop() {
-		b.ReportMetric(0, "ns/op")
-		ours, gc := heapOf(b, func() any {
-			m, err := memorykv.New(memorykv.Options{})
-			if err != nil {
-				b.Fatal(err)
-			}
-			for i := range million {
-				if err := m.Apply(b.Context(), []kv.Entry{storeEntry(i, 1)}, nil); err != nil {
-					b.Fatal(err)
-				}
-			}
-			return m
-		})
-		plain, mapGC := heapOf(b, func() any {
-			m := map[string]string{}
-			for i := range million {
-				m[key36(i)] = string([]byte(value36))
-			}
-			return m
-		})
-		redis := grown(startServer(b, redisServer()), func(s *server) { s.pipeIntoRedis(b, million) })
-		memcached := grown(startServer(b, memcachedServer()), func(s *server) { s.pipeIntoMemcached(b, million) })
-		b.ReportMetric(ours/million, "B/record")
-		b.ReportMetric(plain/million, "B/map-record")
-		b.ReportMetric(redis/million, "B/redis-record")
-		b.ReportMetric(memcached/million, "B/memcached-record")
-		b.ReportMetric(ours/redis, "of-redis")
-		b.ReportMetric(gc, "ms-gc")
-		b.ReportMetric(mapGC, "ms-map-gc")
-	}
-}
-
-// heapOf returns the bytes of memory that what make makes takes of this process,
-// and how many milliseconds a forced garbage collection then lasts, in the
-// median of five.
-func heapOf(b *testing.B, make func() any) (size, gc float64) {
-	b.Helper()
-	before := settledMemory()
-	made := make()
-	after := settledMemory()
-	var took []float64
-	for range 5 {
-		began := time.Now()
-		runtime.GC()
-		took = append(took, time.Since(began).Seconds()*1e3)
-	}
-	runtime.KeepAlive(made)
-	if closer, ok := made.(io.Closer); ok {
-		if err := closer.Close(); err != nil {
-			b.Fatal(err)
-		}
-	}
-	slices.Sort(took)
-	return after - before, took[len(took)/2]
-}
-
-// settledMemory returns the resident memory of this process, in bytes, without
-// what is garbage.
-func settledMemory() float64 {
-	debug.FreeOSMemory()
-	return float64(residentMemory(os.Getpid()))
-}
-
-// grown returns by how many bytes a server's resident memory grows.
-func grown(s *server, fill func(*server)) float64 {
-	before := residentMemory(s.pid)
-	fill(s)
-	return float64(residentMemory(s.pid) - before)
-}
-
-// pipeIntoMemcached sets so many records.
-func (s *server) pipeIntoMemcached(b *testing.B, count int) {
-	b.Helper()
-	c, err := net.Dial("tcp", s.addr)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer c.Close()
-	w := bufio.NewWriterSize(c, 1<<20)
-	for i := range count {
-		fmt.Fprintf(w, "set %s 0 0 %d noreply\r\n%s\r\n", key36(i), len(value36), value36)
-	}
-	fmt.Fprintf(w, "version\r\n")
-	if err := w.Flush(); err != nil {
-		b.Fatal(err)
-	}
-	if _, err := c.Read(make([]byte, 64)); err != nil { // all before it is done
-		b.Fatal(err)
-	}
 }

@@ -16,7 +16,7 @@ func TestEveryStore(t *testing.T) {
 		t.Run(b.name, func(t *testing.T) {
 			t.Parallel()
 			n := newNodes(t, 1)[0]
-			n.args = append(n.args, b.flags(t)...)
+			n.args = append(append(n.args, "--max-value", "1MiB"), b.flags(t)...)
 			n.start()
 			awaitMembers(t, []*node{n}, 1)
 			values(t, n)

@@ -11,17 +11,21 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 const (
 	firstRelease   = "87364f8" // cannot share a cluster with later ones, and has no backups
 	rollingRelease = "5c5d0bd" // the oldest that upgrades node by node
+	latestRelease  = "85f0f7e" // the first with transactions, collections and databases
 )
 
 // releases builds each release from git history on first use. Add every new release.
 var releases = map[string]func() (string, error){
 	firstRelease:   builder(firstRelease),
 	rollingRelease: builder(rollingRelease),
+	latestRelease:  builder(latestRelease),
 }
 
 func builder(commit string) func() (string, error) {
@@ -58,6 +62,9 @@ func startReleased(t *testing.T, commit string, store backing) []*node {
 	for _, n := range nodes {
 		n.program = released(t, commit)
 		n.args = append(append(n.args, "--bootstrap", "--join", seeds), store.flags(t)...)
+		if commit != firstRelease {
+			n.args = append(n.args, "--redis", n.ip+":6379")
+		}
 		n.start()
 	}
 	awaitMembers(t, nodes, 3)
@@ -79,6 +86,12 @@ func (n *node) awaitLogged(text string) {
 	await(n.t, time.Minute, func() error { return mentions(n.logText(), text) })
 }
 
+// awaitLevel waits until the node has enabled the feature level of the build under test.
+func (n *node) awaitLevel() {
+	n.t.Helper()
+	n.awaitLogged(fmt.Sprint("feature level enabled: level=", feature.Supported))
+}
+
 func (n *node) awaitStatusSays(texts ...string) {
 	n.t.Helper()
 	await(n.t, time.Minute, func() error {
@@ -98,58 +111,87 @@ func mentions(output string, texts ...string) error {
 
 func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 	t.Parallel()
-	for _, store := range backings()[:2] {
-		t.Run(store.name, func(t *testing.T) {
-			t.Parallel()
-			nodes, old := startReleased(t, rollingRelease, store), released(t, rollingRelease)
-			bulk(t, nodes[0], 2000)
-			load := startTraffic(t, seeded(t), true, nodes...)
-			counted, counters := 0, []string{ownedBy(t, nodes[0], "n1"), ownedBy(t, nodes[0], "n2"), ownedBy(t, nodes[0], "n3")}
-			roll := func(n *node, program string) {
-				n.restartAs(program)
-				awaitReady(t, n)
-				awaitMembers(t, nodes, 3)
-				load.more(100)
-				for _, through := range nodes { // read-modify-write between any two versions
-					counted++
-					for _, key := range counters {
-						if r := send(http.MethodPatch, through.key(key), `{"add":1}`); strings.TrimSpace(r.body) != fmt.Sprint(counted) {
-							t.Fatalf("add to %s through %s: %d %s, want %d", key, through.name, r.status, r.body, counted)
-						}
-					}
+	for _, commit := range []string{rollingRelease, latestRelease} {
+		for _, store := range backings()[:2] {
+			t.Run(commit+"/"+store.name, func(t *testing.T) {
+				t.Parallel()
+				nodes := startReleased(t, commit, store)
+				bulk(t, nodes[0], 2000)
+				upgradeUnderLoad(t, nodes, commit)
+				checkDowngradeIsRefused(t, nodes, released(t, commit), store)
+				checkBulk(t, nodes, 2000)
+			})
+		}
+	}
+}
+
+func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
+	progress, check := func() {}, func() {}
+	if commit == latestRelease {
+		checkCollections, orders := writeCollections(t, nodes[0]), startOrders(t, nodes)
+		progress, check = orders.more, func() {
+			orders.check(nodes[0])
+			checkCollections(nodes[1])
+		}
+	}
+	writeMarked(t, nodes[0], markedKeys, "0-")
+	load := startTraffic(t, seeded(t), true, nodes...)
+	counted, counters := 0, []string{ownedBy(t, nodes[0], "n1"), ownedBy(t, nodes[0], "n2"), ownedBy(t, nodes[0], "n3")}
+	roll := func(n *node, program string) {
+		n.restartAs(program)
+		awaitReady(t, n)
+		awaitMembers(t, nodes, 3)
+		awaitUpgradedSentinels(t, nodes)
+		load.more(100)
+		progress()
+		for _, through := range nodes { // read-modify-write between any two versions
+			checkMarked(t, through, markedKeys, fmt.Sprint(counted, "-"))
+			counted++
+			writeMarked(t, through, markedKeys, fmt.Sprint(counted, "-"))
+			for _, key := range counters {
+				if r := send(http.MethodPatch, through.key(key), `{"add":1}`); strings.TrimSpace(r.body) != fmt.Sprint(counted) {
+					t.Fatalf("add to %s through %s: %d %s, want %d", key, through.name, r.status, r.body, counted)
 				}
 			}
-			roll(nodes[0], binary)
-			nodes[0].awaitStatusSays("OK", "Upgrade n2 and n3")
-			roll(nodes[0], old) // a rollback works until the last member is upgraded
-			for _, n := range nodes {
-				roll(n, binary)
-			}
-			for _, n := range nodes {
-				n.awaitLogged("feature level enabled")
-			}
-			load.more(100)
-			load.check(nodes...)
-
-			args := nodes[2].args
-			if store.lasts {
-				nodes[2].restartAs(old)
-				nodes[2].awaitLogged("needs a newer version of ThunderDB")
-			} else {
-				// Under its previous name, 5c5d0bd can lose the metadata update that makes it visible:
-				// see TestLostMetadataUpdateIsRepeated in membership.
-				nodes[2].args = append(slices.Clone(args), "--name", "n4")
-				nodes[2].restartAs(old)
-				nodes[0].awaitStatusSays("n4 is refused", "Upgrade it")
-				expect(t, 503, http.MethodGet, nodes[2].key(bulkKey(0)), "")
-			}
-			nodes[2].kill()
-			nodes[2].program, nodes[2].args = binary, args
-			nodes[2].start()
-			awaitMembers(t, nodes, 3)
-			checkBulk(t, nodes, 2000)
-		})
+		}
 	}
+	roll(nodes[0], binary)
+	nodes[0].awaitStatusSays("OK", "Upgrade n2 and n3")
+	roll(nodes[0], released(t, commit)) // a rollback works until the last member is upgraded
+	for _, n := range nodes {
+		roll(n, binary)
+	}
+	for _, n := range nodes {
+		n.awaitLevel()
+	}
+	load.more(100)
+	progress()
+	load.check(nodes...)
+	checkMarked(t, nodes[0], markedKeys, fmt.Sprint(counted, "-"))
+	check()
+}
+
+func checkDowngradeIsRefused(t *testing.T, nodes []*node, old string, store backing) {
+	args := nodes[2].args
+	if store.lasts {
+		nodes[2].restartAs(old)
+		nodes[2].awaitLogged("a newer version of ThunderDB")
+	} else {
+		// Under its previous name, 5c5d0bd can lose the metadata update that makes it visible:
+		// see TestLostMetadataUpdateIsRepeated in membership.
+		nodes[2].args = append(slices.Clone(args), "--name", "n4")
+		nodes[2].restartAs(old)
+		if old == released(t, latestRelease) { // it knows about levels, and exits
+			nodes[2].awaitLogged("the cluster requires feature level")
+		} else {
+			nodes[0].awaitStatusSays("n4 is refused", "Upgrade it")
+			expect(t, 503, http.MethodGet, nodes[2].key(bulkKey(0)), "")
+		}
+	}
+	nodes[2].kill()
+	nodes[2].program, nodes[2].args = binary, args
+	nodes[2].start()
+	awaitMembers(t, nodes, 3)
 }
 
 func TestNeverBootstrapsBesideTheFirstRelease(t *testing.T) {
@@ -177,9 +219,13 @@ func TestNeverBootstrapsBesideTheFirstRelease(t *testing.T) {
 	awaitMembers(t, nodes, 3)
 }
 
-// writeSamples stores each kind of entry, and returns a check that a node serves them unchanged.
-func writeSamples(t *testing.T, n *node) func(*node) {
+// writeSamples stores each kind of entry that a release has, and returns a check that a node serves them unchanged.
+func writeSamples(t *testing.T, n *node, commit string) func(*node) {
 	t.Helper()
+	checkCollections := func(*node) {}
+	if commit == latestRelease && !strings.Contains(fmt.Sprint(n.args), "memcached:") { // which has no large collections
+		checkCollections = writeCollections(t, n)
+	}
 	bulk(t, n, 2000)
 	expect(t, 201, http.MethodPut, n.key("typed"), `{"a":1}`, "Content-Type", "application/json")
 	expect(t, 201, http.MethodPut, n.key("\x00\xff"), strings.Repeat("\xfe\x00", 100_000))
@@ -204,6 +250,7 @@ func writeSamples(t *testing.T, n *node) func(*node) {
 		}
 		expect(t, 404, http.MethodGet, n.key("deleted"), "")
 		checkBulk(t, []*node{n}, 2000)
+		checkCollections(n)
 	}
 }
 
@@ -214,21 +261,43 @@ func TestOpensTheStoresOfEachRelease(t *testing.T) {
 			t.Run(commit+"/"+store.name, func(t *testing.T) {
 				t.Parallel()
 				nodes := startReleased(t, commit, store)
-				check := writeSamples(t, nodes[0])
+				check := writeSamples(t, nodes[0], commit)
+				writeMarked(t, nodes[0], markedKeys, "v")
+				var interrupted *orders
+				if commit == latestRelease && store.name == "disk" { // a crash leaves claims, and a journal to replay
+					interrupted = startOrders(t, nodes)
+					interrupted.more()
+					awaitJournal(t, nodes)
+				}
 				for _, n := range nodes {
-					if err := n.stop(); err != nil {
+					if interrupted != nil {
+						_ = n.cmd.Process.Kill() // all at once, so that none takes over
+					} else if err := n.stop(); err != nil {
 						t.Fatal(err)
 					}
 				}
 				for _, n := range nodes {
-					n.program = binary
+					n.kill()
+					if n.program = binary; commit == firstRelease {
+						n.args = append(n.args, "--redis", n.ip+":6379")
+					}
 					n.start()
 				}
 				awaitMembers(t, nodes, 3)
+				if interrupted != nil {
+					interrupted.more()
+					interrupted.check(nodes[2])
+				}
 				check(nodes[1])
-				nodes[0].awaitLogged("feature level enabled")
+				nodes[0].awaitLevel()
+				if store.name != "memcached" { // which cannot list the keys to move
+					checkMarked(t, nodes[0], markedKeys, "v")
+				}
+				if commit == firstRelease {
+					nodes[0].args = nodes[0].args[:len(nodes[0].args)-2]
+				}
 				nodes[0].restartAs(released(t, commit))
-				nodes[0].awaitLogged("needs a newer version of ThunderDB")
+				nodes[0].awaitLogged("a newer version of ThunderDB")
 			})
 		}
 	}
@@ -242,6 +311,9 @@ func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 			nodes, target := newNodes(t, 2), t.TempDir()
 			nodes[0].program = released(t, commit)
 			for _, n := range nodes {
+				if commit != firstRelease {
+					n.args = append(n.args, "--redis", n.ip+":6379")
+				}
 				n.start()
 				awaitReady(t, n)
 			}
@@ -263,7 +335,8 @@ func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 				return
 			}
 			expect(t, 201, http.MethodPut, nodes[0].key("old"), "v")
-			check := writeSamples(t, nodes[0])
+			check := writeSamples(t, nodes[0], commit)
+			writeMarked(t, nodes[0], markedKeys, "v")
 			run(nodes[0], "backup", target)
 			expect(t, 204, http.MethodDelete, nodes[0].key("old"), "")
 			run(nodes[0], "backup", target)
@@ -271,6 +344,7 @@ func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 			run(nodes[1], "status", "--wait")
 			run(nodes[1], "restore", "--yes", "--keep-versions", target)
 			check(nodes[1])
+			checkMarked(t, nodes[1], markedKeys, "v")
 			expect(t, 404, http.MethodGet, nodes[1].key("old"), "")
 		})
 	}

@@ -39,8 +39,6 @@ local body = %s
 function request() return wrk.format("%s", "/v1/kv/" .. keys[math.random(#keys)], nil, body) end
 `
 
-const value36 = "123456789012345678901234567890123456"
-
 // wrk runs a load against an address for two seconds, with further args. Answers that are no
 // success end the benchmark.
 func wrk(b *testing.B, address string, l load, args ...string) measured {

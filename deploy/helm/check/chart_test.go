@@ -201,6 +201,19 @@ func TestOptions(t *testing.T) {
 			t.Errorf("no %s in %q", want, node.Args)
 		}
 	}
+	for values, want := range map[string]string{
+		everything: "$(POD_NAME).db-thunderdb-nodes.shop.svc:6379", everything + "sentinelAdvertise: $(POD_IP):7000": "$(POD_IP):7000",
+	} {
+		got, with := "", read(t, values)
+		for _, env := range with.node().Env {
+			if env.Name == "THUNDERDB_SENTINEL_ADVERTISE" {
+				got = env.Value
+			}
+		}
+		if got != want {
+			t.Errorf("Sentinel advertises %q, want %q", got, want)
+		}
+	}
 	if read(t, "").monitor != "" {
 		t.Error("by default a ServiceMonitor is made, which most clusters do not know")
 	}

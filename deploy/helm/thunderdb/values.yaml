@@ -20,6 +20,9 @@ tls:
 
 # Serve the Redis protocol on port 6379.
 redis: false
+# The HOST:PORT of each pod for Sentinel clients, such as "$(POD_NAME).db.example.org:6379" for clients
+# outside of Kubernetes. The default is the pod's name in the headless service.
+sentinelAdvertise: ""
 
 # Scheduled backups; see README.md.
 backup:

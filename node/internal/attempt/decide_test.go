@@ -25,7 +25,7 @@ func other(kind Kind, version, base uint64) Record {
 }
 
 func own(kind Kind, version, base uint64) Record {
-	r, trace := Record{Version: at(version), Stored: true}, AppendPlain(nil, kind, &ticketed, false)
+	r, trace := Record{Version: at(version), Stored: true}, AppendPlain(nil, kind, &ticketed, &kv.Result{})
 	if kind == Derived {
 		trace = AppendOutcome(NewTrace(kind, at(base)), &ticketed, &kv.Result{})
 	}
@@ -164,11 +164,24 @@ func TestLogIsBoundedAndSaysWhatItCovers(t *testing.T) {
 }
 
 func FuzzTrace(f *testing.F) {
-	f.Add(AppendPlain(nil, Plain, &ticketed, true))
+	f.Add(AppendPlain(nil, Plain, &ticketed, &kv.Result{Existed: true}))
 	f.Add(AppendOutcome(NewTrace(Derived, at(5)), &ticketed, &kv.Result{Entry: kv.Entry{Value: []byte("v")}}))
 	f.Fuzz(func(t *testing.T, trace []byte) {
 		if verdict, _ := logged(trace); verdict == NotApplied {
 			t.Error("not applied, without a barrier")
 		}
 	})
+}
+
+func TestOutcomeKeepsTheReplacedExpiry(t *testing.T) {
+	t.Parallel()
+	ticket, _ := TicketOf(&ticketed)
+	want := kv.Result{Expired: 1_800_000_000_000}
+	for _, trace := range [][]byte{AppendPlain(nil, Plain, &ticketed, &want), AppendOutcome(NewTrace(Derived, at(1)), &ticketed, &want)} {
+		var r Record
+		r.parseTrace(trace, map[uint64]bool{ticket.ID: true})
+		if got, ok := r.result(&ticketed, ticket.ID); !ok || got.Expired != want.Expired {
+			t.Errorf("kind %d: got %+v, %t", r.Kind, got, ok)
+		}
+	}
 }

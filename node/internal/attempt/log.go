@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/base/wire"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -154,7 +155,7 @@ func (l *Log) Trace(key []byte, v kv.Version) (found []byte) {
 	wanted, now := KeyHash(key), time.Now()
 	for i := len(segments) - 1; i >= 0 && found == nil; i-- {
 		segments[i].scan(v.Time, now, func(key uint64, record Record, trace []byte) {
-			if key == wanted && record.Version == v && len(trace) > 0 && string(trace) != Recovered {
+			if key == wanted && record.Version == v && len(trace) > 0 && Kind(trace[0]) <= Restamp {
 				found = trace
 			}
 		})
@@ -165,8 +166,8 @@ func (l *Log) Trace(key []byte, v kv.Version) (found []byte) {
 // scan visits the records whose Version.Time is at least floor.
 func (s *segment) scan(floor uint64, now time.Time, visit func(key uint64, record Record, trace []byte)) {
 	age := now.Sub(s.created)
-	for in := (reader{rest: s.data}); s.highest >= floor && len(in.rest) > 0; {
-		key, version, at, stored, trace := in.uint64(), in.version(), time.Duration(in.uvarint())*time.Microsecond, in.byte() == 1, in.bytes()
+	for in := (wire.Reader{Rest: s.data}); s.highest >= floor && len(in.Rest) > 0; {
+		key, version, at, stored, trace := in.Uint64(), readVersion(&in), time.Duration(in.Uvarint())*time.Microsecond, in.Byte() == 1, in.Bytes()
 		if version.Time >= floor {
 			visit(key, Record{Version: version, Age: age - at, Stored: stored}, trace)
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/thunderdb/thunderdb/internal/base/wire"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -12,8 +13,8 @@ import (
 //	kind (1 byte), and for Derived and Restamp the base version (16 bytes)
 //	for each operation with a ticket: its ID (8 bytes), the outcome's length (uvarint), the outcome
 //
-// An outcome is a byte of flags. Unless the write is plain, the result's version (16 bytes),
-// expiry (uvarint), content type (after its length) and value follow.
+// An outcome is a byte of flags, and kv.Result.Expired (8 bytes) if they say so. Unless the write is
+// plain, the result's version (16 bytes), expiry (uvarint), content type (after its length) and value follow.
 
 // Kind says how an entry came about. The numbers are part of the peer protocol.
 type Kind uint8
@@ -35,6 +36,14 @@ const (
 // It is not a trace: the entry counts as a Copy.
 const Recovered = "\xff"
 
+// Headroom is the Tag of a repair for an urgent collection. A full store takes it into its reserve,
+// and a former replica refuses it. It is no trace either.
+const Headroom = "\xfe"
+
+// Chosen is the Tag of a repair whose entry a majority holds, which promise floors do not reject.
+// It is no trace either.
+const Chosen = "\xfd"
+
 func (k Kind) hasBase() bool { return k == Derived || k == Restamp }
 
 const (
@@ -43,21 +52,30 @@ const (
 	outcomePrecondition
 	outcomeRefused // the value is the refusal's text
 	outcomeOmitted // the result did not fit
+	outcomeExpired // see feature.Notifications
 )
 
 // maxTrace is the size in bytes above which a trace omits results.
 const maxTrace = 64 << 10
 
 // MaxPlainTrace is the most bytes that AppendPlain appends.
-const MaxPlainTrace = 11
+const MaxPlainTrace = 19
 
 // AppendPlain appends the trace of a plain write to dst.
-func AppendPlain(dst []byte, kind Kind, op *kv.Op, existed bool) []byte {
+func AppendPlain(dst []byte, kind Kind, op *kv.Op, r *kv.Result) []byte {
 	dst = append(dst, byte(kind))
 	if t, ok := TicketOf(op); ok {
-		dst = append(binary.BigEndian.AppendUint64(dst, t.ID), 1, flag(existed, outcomeExisted))
+		dst = append(binary.BigEndian.AppendUint64(dst, t.ID), 1+flag(r.Expired != 0, 8))
+		dst = appendFlags(dst, flag(r.Existed, outcomeExisted), r)
 	}
 	return dst
+}
+
+func appendFlags(dst []byte, flags byte, r *kv.Result) []byte {
+	if r.Expired == 0 {
+		return append(dst, flags)
+	}
+	return binary.BigEndian.AppendUint64(append(dst, flags|outcomeExpired), uint64(r.Expired))
 }
 
 // NewTrace starts the trace of an entry of kind Derived or Restamp.
@@ -84,7 +102,7 @@ func AppendOutcome(trace []byte, op *kv.Op, r *kv.Result) []byte {
 	if len(trace)+len(value) > maxTrace {
 		flags, value = outcomeOmitted, nil
 	}
-	head := appendVersion(append(make([]byte, 0, 64), flags), r.Entry.Version)
+	head := appendVersion(appendFlags(make([]byte, 0, 64), flags, r), r.Entry.Version)
 	head = binary.AppendUvarint(head, uint64(r.Entry.Expires))
 	head = append(binary.AppendUvarint(head, uint64(len(r.Entry.ContentType))), r.Entry.ContentType...)
 	trace = binary.AppendUvarint(binary.BigEndian.AppendUint64(trace, t.ID), uint64(len(head)+len(value)))
@@ -94,33 +112,36 @@ func AppendOutcome(trace []byte, op *kv.Op, r *kv.Result) []byte {
 // parseTrace fills a record from a trace, with the outcomes of the wanted tickets only. A
 // malformed trace counts as none.
 func (r *Record) parseTrace(trace []byte, wanted map[uint64]bool) {
-	in := reader{rest: trace}
+	in := wire.Reader{Rest: trace}
 	parsed := *r
-	if parsed.Kind = Kind(in.byte()); parsed.Kind.hasBase() {
-		parsed.Base = in.version()
+	if parsed.Kind = Kind(in.Byte()); parsed.Kind.hasBase() {
+		parsed.Base = readVersion(&in)
 	}
-	for len(in.rest) > 0 {
-		if id, outcome := in.uint64(), in.bytes(); wanted[id] {
+	for len(in.Rest) > 0 {
+		if id, outcome := in.Uint64(), in.Bytes(); wanted[id] {
 			if parsed.Outcomes == nil {
 				parsed.Outcomes = map[uint64][]byte{}
 			}
 			parsed.Outcomes[id] = outcome
 		}
 	}
-	if !in.failed && parsed.Kind <= Restamp {
+	if !in.Failed && parsed.Kind <= Restamp {
 		*r = parsed
 	}
 }
 
 // result decodes the result that an operation had in this record, and reports whether it is there.
 func (r *Record) result(op *kv.Op, id uint64) (kv.Result, bool) {
-	in := reader{rest: r.Outcomes[id]}
-	flags := in.byte()
+	in := wire.Reader{Rest: r.Outcomes[id]}
+	flags := in.Byte()
 	result := kv.Result{Existed: flags&outcomeExisted != 0, Entry: kv.Entry{Key: op.Key, Version: r.Version}}
+	if flags&outcomeExpired != 0 {
+		result.Expired = int64(in.Uint64())
+	}
 	switch e := &result.Entry; {
 	case r.Kind.hasBase():
-		e.Version, e.Expires, e.ContentType = in.version(), int64(in.uvarint()), string(in.bytes())
-		e.Deleted, e.Value = flags&outcomeDeleted != 0, in.rest
+		e.Version, e.Expires, e.ContentType = readVersion(&in), int64(in.Uvarint()), string(in.Bytes())
+		e.Deleted, e.Value = flags&outcomeDeleted != 0, in.Rest
 	case op.Verb == kv.Delete:
 		e.Deleted = true
 	default:
@@ -129,9 +150,9 @@ func (r *Record) result(op *kv.Op, id uint64) (kv.Result, bool) {
 	if flags&outcomePrecondition != 0 {
 		result.Err = kv.ErrPrecondition
 	} else if flags&outcomeRefused != 0 {
-		result = kv.Result{Err: kv.Refusal(in.rest)}
+		result = kv.Result{Err: kv.Refusal(in.Rest)}
 	}
-	return result, !in.failed && flags&outcomeOmitted == 0
+	return result, !in.Failed && flags&outcomeOmitted == 0
 }
 
 func flag(set bool, bit byte) byte {
@@ -145,44 +166,4 @@ func appendVersion(dst []byte, v kv.Version) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, v.Time), v.Node)
 }
 
-// reader consumes a buffer. After a failure its methods return zero values.
-type reader struct {
-	rest   []byte
-	failed bool
-}
-
-func (r *reader) take(n uint64) (taken []byte) {
-	if n > uint64(len(r.rest)) {
-		*r = reader{failed: true}
-		return nil
-	}
-	taken, r.rest = r.rest[:n], r.rest[n:]
-	return taken
-}
-
-func (r *reader) byte() byte {
-	if b := r.take(1); !r.failed {
-		return b[0]
-	}
-	return 0
-}
-
-func (r *reader) uint64() uint64 {
-	if b := r.take(8); !r.failed {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *reader) uvarint() uint64 {
-	n, size := binary.Uvarint(r.rest)
-	if size <= 0 {
-		*r = reader{failed: true}
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
-
-func (r *reader) bytes() []byte       { return r.take(r.uvarint()) }
-func (r *reader) version() kv.Version { return kv.Version{Time: r.uint64(), Node: r.uint64()} }
+func readVersion(in *wire.Reader) kv.Version { return kv.Version{Time: in.Uint64(), Node: in.Uint64()} }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -16,14 +17,9 @@ import (
 // version between v and its successor, which has the same time and a slightly higher node number.
 // So that majority has in effect promised the successor. Only v's proposer uses it, and only once.
 
-const (
-	// maxFollows is how many rounds in a row need no promises. Each has a Version.Node of its
-	// own, and the memory store abbreviates only 256 of them.
-	maxFollows = 7
-	// FollowWithin is for how long they may go on. Their versions have the time of the first,
-	// which clients see as the time of the write.
-	FollowWithin = time.Second
-)
+// maxFollows is how many rounds in a row need no promises. Each has a Version.Node of its own, and the
+// memory store abbreviates only 256 of them. All have the time of the first, so skew.Backdate limits them too.
+const maxFollows = 7
 
 // recentWrites remembers the last accepted ballot of recently written keys, by hash.
 type recentWrites struct {
@@ -49,7 +45,7 @@ func (w *recentWrites) follow(r *register, under Replicas, now int64) bool {
 	next := kv.Version{Time: last.version.Time, Node: last.version.Node + MaxBatch}
 	switch {
 	case last.version != r.base.Version, last.under != under, last.follows == maxFollows, next.Node < MaxBatch:
-	case time.UnixMilli(now).Sub(next.Wall()) > FollowWithin:
+	case time.UnixMilli(now).Sub(next.Wall()) > skew.Backdate:
 	case r.base.Deleted && r.base.Expires != 0: // it has expired by one clock only
 	case slices.ContainsFunc(r.requests, func(q request) bool { return !attempt.Allows(q.Op, next) }):
 	case slices.ContainsFunc(r.requests, func(q request) bool { return q.Version.Time > next.Time }): // a claim needs a later time

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -126,7 +127,8 @@ func (b *batch) read(ctx context.Context) {
 	}
 	ops, raw := make([]kv.Op, len(registers)), &kv.Condition{Tombstones: true}
 	for i, r := range registers {
-		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: r.key}, If: raw, Blind: !r.needsValue()}
+		ops[i] = opkind.NewRead(r.key, r.needsValue())
+		ops[i].If = raw
 	}
 	for i, found := range b.replicas.Read(ctx, ops) {
 		r := registers[i]

@@ -14,8 +14,9 @@ import (
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
+	"golang.org/x/sync/errgroup"
 
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -107,6 +108,12 @@ func (c *Census) Changed(key []byte, v kv.Version, expires int64, delta int) {
 	})
 }
 
+var _ kv.OverwriteObserver = (*Census)(nil)
+
+// IgnoresOverwrite implements [kv.OverwriteObserver]. A key that is counted stays so, and a scan finds it
+// either way. Not locking its partition saves the write a cache miss.
+func (c *Census) IgnoresOverwrite(key []byte, old kv.Version) bool { return !c.flushed(key, old) }
+
 // Begin implements [kv.Observer].
 func (c *Census) Begin(index int) { c.update(index, func(p *partition) { p.writing++ }) }
 
@@ -145,20 +152,34 @@ func (c *Census) inexact(a accuracy) accuracy {
 	return min(a, estimated)
 }
 
-// scanBudget is about how many entries Count examines to improve estimates.
-const scanBudget = 100_000
+const (
+	// scanBudget is about how many entries Count examines to improve estimates.
+	scanBudget = 100_000
+	// remoteScans is how many partitions of a store that is not observable are scanned at once.
+	remoteScans = 16
+)
 
 // Count returns the tallies of each partition at now, in Unix milliseconds. Beyond scanBudget, they
 // include expired keys that the store has not removed yet. Scans completed before an error are kept.
 func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
 	all, budget := make([]Tallies, len(c.partitions)), scanBudget
+	if err := c.skipEmpty(ctx, func(p *partition) bool { return p.accuracy == unknown }); err != nil {
+		return nil, err
+	}
+	var remote errgroup.Group // a store that is not observable is across a network
+	remote.SetLimit(remoteScans)
 	for i := range all {
 		p := &c.partitions[i]
 		p.mu.Lock()
 		all[i] = slices.Clone(p.tallies)
 		again := p.accuracy == unknown || (p.accuracy == estimated || p.soonest <= now) && (budget > 0 || !c.observes)
 		p.mu.Unlock()
-		if again {
+		if again && !c.observes {
+			remote.Go(func() (err error) {
+				all[i], _, err = c.scan(ctx, i, now)
+				return err
+			})
+		} else if again {
 			live, examined, err := c.scan(ctx, i, now)
 			if err != nil {
 				return nil, err
@@ -166,7 +187,42 @@ func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
 			all[i], budget = live, budget-examined
 		}
 	}
+	if err := remote.Wait(); err != nil {
+		return nil, err
+	}
 	return all, nil
+}
+
+// skipEmpty asks a [kv.Surveyor] which of the wanted partitions are empty, and makes their counts exact.
+func (c *Census) skipEmpty(ctx context.Context, wanted func(*partition) bool) error {
+	surveyor, ok := c.store.(kv.Surveyor)
+	if !ok {
+		return nil
+	}
+	var asked []int
+	changes := map[int]uint32{}
+	for i := range c.partitions {
+		p := &c.partitions[i]
+		if p.mu.Lock(); wanted(p) {
+			asked, changes[i] = append(asked, i), p.changes
+		}
+		p.mu.Unlock()
+	}
+	occupied, err := surveyor.Occupied(ctx, asked)
+	if err != nil {
+		return fmt.Errorf("find the empty partitions: %w", err)
+	}
+	for _, i := range occupied {
+		delete(changes, i)
+	}
+	for i, before := range changes {
+		p := &c.partitions[i]
+		if p.mu.Lock(); p.changes == before && p.writing == 0 {
+			p.tallies, p.soonest, p.accuracy, p.internal, p.internalKnown = nil, math.MaxInt64, exact, 0, true
+		}
+		p.mu.Unlock()
+	}
+	return nil
 }
 
 // Refresh scans the partitions whose counts are not exact, so that Count does not have to.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/thunderdb/thunderdb/internal/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -34,6 +34,9 @@ func (c *Census) WrittenKey(index int, key []byte) {
 
 // refreshInternal counts the internal entries that have changed in a store that is not observable.
 func (c *Census) refreshInternal(ctx context.Context) error {
+	if err := c.skipEmpty(ctx, func(p *partition) bool { return !p.internalKnown }); err != nil {
+		return err
+	}
 	from := namespace.Internal.Key(nil)
 	for i := range c.partitions {
 		p := &c.partitions[i]

@@ -33,7 +33,7 @@ func (d *Due) Clear(partition int) { d.since[partition].Store(never) }
 
 // Lower records an entry's DeadSince. Call it after the entry is in the store.
 func (d *Due) Lower(partition int, to int64) {
-	for {
+	for to != never { // most writes skip the load, which would miss the CPU's cache
 		if was := d.since[partition].Load(); was <= to || d.since[partition].CompareAndSwap(was, to) {
 			return
 		}

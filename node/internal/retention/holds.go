@@ -2,19 +2,16 @@ package retention
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
-	// Question is the name of the control call that takes and returns a State.
-	Question = "retention"
-
+	question   = "retention"  // the control call that takes and returns a State
 	exportName = "lastexport" // in the store's metadata
 	exportWhat = "the time of the last export"
 
@@ -88,7 +85,7 @@ func (p *Policy) HoldForRestore() { p.holds.restore.Store(p.cfg.Now()) }
 // Pin keeps the tombstones of all writes from now on, until release is called, which must happen
 // once. None of these writes has a version before since.
 func (p *Policy) Pin() (since int64, release func()) {
-	since = p.cfg.Now() - Backdating.Milliseconds()
+	since = p.cfg.Now() - skew.WriteLag.Milliseconds()
 	p.holds.addPin(since, 1)
 	return since, func() { p.holds.addPin(since, -1) }
 }
@@ -100,10 +97,6 @@ func (h *holds) addPin(since int64, n int) {
 		delete(h.pins, since)
 	}
 }
-
-// Cluster returns the merged state of the members: no tombstone after its Threshold has been purged.
-// Unless complete is true, some partitions are not covered.
-func (p *Policy) Cluster(ctx context.Context) (cluster State, complete bool) { return p.share(ctx) }
 
 // heldFrom returns the time from which the holds need tombstones. One that the GC threshold has
 // already passed is of no use, and is ignored.
@@ -124,49 +117,4 @@ func earliest(a, b int64) int64 {
 		return a + b
 	}
 	return min(a, b)
-}
-
-func (p *Policy) state() State {
-	own := State{Export: p.holds.export.Load(), Grace: time.Duration(p.pressure.own.Load())}
-	own.Threshold, _ = p.cfg.Progress()
-	if p.cfg.Recovered != nil {
-		own.Recovered = p.cfg.Recovered()
-	}
-	abandoned := p.cfg.Now() - maxPin.Milliseconds()
-	p.holds.mu.Lock()
-	defer p.holds.mu.Unlock()
-	for since := range p.holds.pins {
-		if since > abandoned {
-			own.Pin = earliest(own.Pin, since)
-		}
-	}
-	return own
-}
-
-// share exchanges states with the other members, and merges them.
-func (p *Policy) share(ctx context.Context) (cluster State, complete bool) {
-	cluster = p.state()
-	answers, complete := p.cfg.Share(ctx, cluster)
-	for _, other := range answers {
-		p.hear(other)
-		cluster.Recovered = max(cluster.Recovered, other.Recovered)
-		cluster.Pin, cluster.Threshold = earliest(cluster.Pin, other.Pin), max(cluster.Threshold, other.Threshold)
-	}
-	cluster.Export = p.holds.export.Load()
-	return cluster, complete
-}
-
-func (p *Policy) hear(other State) {
-	p.noteExport(other.Export)
-	p.pressure.request(other.Grace)
-}
-
-// Answer answers a [Question].
-func (p *Policy) Answer(_ context.Context, raw json.RawMessage) (any, error) {
-	var other State
-	if err := json.Unmarshal(raw, &other); err != nil {
-		return nil, fmt.Errorf("decode %s: %w", Question, err)
-	}
-	p.hear(other)
-	return p.state(), nil
 }

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 	maxDelay  = time.Second
 	delayStep = 10 * time.Millisecond
 	// maxStall is how long writes are delayed for a collection that purges nothing.
-	maxStall = 3 * MinGrace
+	maxStall = 3 * skew.MinGrace
 )
 
 // pressure is how urgently the members need the space that tombstones take.
@@ -31,7 +33,7 @@ type pressure struct {
 	backlog  atomic.Bool  // collection is about to free a significant part of the store
 
 	mu            sync.Mutex // guards what follows
-	short, urgent time.Time  // when a member last requested shortGrace and MinGrace
+	short, urgent time.Time  // when a member last requested shortGrace and skew.MinGrace
 	purged        int64
 	progressed    time.Time // when purged last changed, or there was no urgency
 }
@@ -39,7 +41,7 @@ type pressure struct {
 func (p *pressure) request(grace time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if grace > MinGrace {
+	if grace > skew.MinGrace {
 		p.short = time.Now()
 	} else if grace > 0 {
 		p.urgent = time.Now()
@@ -52,7 +54,7 @@ func (p *pressure) grace() time.Duration {
 	defer p.mu.Unlock()
 	switch {
 	case time.Since(p.urgent) < requestLifetime:
-		return MinGrace
+		return skew.MinGrace
 	case time.Since(p.short) < requestLifetime:
 		return shortGrace
 	}
@@ -79,23 +81,23 @@ func (p *Policy) deadAt(now int64) int64 {
 func (p *Policy) Measure() {
 	var dead int64
 	free, total := p.cfg.Room()
-	if free < total-total/4 && p.cfg.Counter != nil && p.cfg.Adaptive() {
+	if free < total-total/4 && p.cfg.Counter != nil && p.adaptive() {
 		// A burst can fill a small store before its first keys expire, so those count already.
-		dead = p.deadAt(p.cfg.Now()+MinGrace.Milliseconds()) * (p.pressure.deadSize.Load() + entryOverhead)
+		dead = p.deadAt(p.cfg.Now()+skew.MinGrace.Milliseconds()) * (p.pressure.deadSize.Load() + entryOverhead)
 	}
 	var grace time.Duration
 	significant := dead > total/throttleDead
 	switch {
 	case dead > free, significant && free < total/throttleFree:
-		grace = MinGrace
+		grace = skew.MinGrace
 	case dead > free/2:
 		grace = shortGrace
 	}
 	p.pressure.own.Store(int64(grace))
 	p.pressure.request(grace)
-	_, purged := p.cfg.Progress()
-	stalled := p.pressure.stalled(grace == MinGrace, purged)
-	p.pressure.backlog.Store(significant && !stalled && !p.cfg.Blocked())
+	_, purged := p.cfg.Replica.Collected()
+	stalled := p.pressure.stalled(grace == skew.MinGrace, purged)
+	p.pressure.backlog.Store(significant && !stalled && !p.blocked())
 }
 
 // Throttle delays a write for up to a second while the local store is nearly full and collection is

@@ -3,6 +3,7 @@
 //  1. Normally for 30 seconds.
 //  2. Longer while an export, a load, a restore or a WATCH depends on them (holds.go).
 //  3. For a few seconds, despite any hold, while they crowd a member's store (pressure.go).
+//  4. For OutageGrace while a replica is missing, unless they crowd a store.
 //
 // Holds are best effort. Code that must not miss a deletion checks the GC threshold afterwards.
 package retention
@@ -12,19 +13,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
 )
 
 const (
 	normalGrace = 30 * time.Second
-	// shortGrace still covers a write that takes the whole default timeout.
-	shortGrace = 12 * time.Second
-	// MinGrace is the lowest age at which a tombstone is purged. It exceeds Backdating, so that
-	// the GC threshold rejects only delayed writes.
-	MinGrace = 2 * time.Second
-	// Backdating is how old a new write's version can be: one second for one-round updates and
-	// create-only loads, plus clock skew.
-	Backdating = time.Second + kv.MaxAhead
+	shortGrace  = skew.CommitLag
 	// ExportMargin is how far the GC threshold must be behind the start of an export for a later
 	// one to build on it. It lies between shortGrace and normalGrace: a normal pass before the
 	// export stays behind it, and a pass under pressure after the export does not.
@@ -40,26 +37,20 @@ const (
 
 // Config holds a Policy's collaborators. Times are in Unix milliseconds.
 type Config struct {
-	// MaxGrace is how long tombstones are kept during a hold, or while Adaptive returns false.
+	// MaxGrace is how long tombstones are kept during a hold, or below feature.EarlyCollection.
 	MaxGrace time.Duration
-	Adaptive func() bool
-	Meta     kv.Metadata // may be nil
+	// OutageGrace is how long they are kept for a replica that is missing.
+	OutageGrace time.Duration
+	Self        *member.Self
+	Replica     Replica
+	Meta        kv.Metadata // may be nil
 	// Now is the current time, and Passed a time that a majority of the clocks has reached.
 	Now, Passed func() int64
 	// Room and Counter describe the local store. Room is as in kv.Bounded; Counter may be nil.
 	Room    func() (free, total int64)
 	Counter kv.Counter
-	// Progress returns the local replica's highest GC threshold and its count of purged entries.
-	Progress func() (threshold, purged int64)
-	// Recovered returns State.Recovered. It may be nil.
-	Recovered func() int64
-	// Blocked reports whether a member that is down, or a rebalance, prevents collection.
-	Blocked func() bool
 	// Loading returns when the latest unfinished load of a seed file started, or 0.
 	Loading func() int64
-	// Share sends a Question to the other members. complete reports whether every partition has
-	// a replica among this node and those that answered.
-	Share func(ctx context.Context, own State) (answers []State, complete bool)
 }
 
 // Policy is one node's part in the decision. It is safe for concurrent use.
@@ -80,11 +71,20 @@ func New(ctx context.Context, cfg Config) (*Policy, error) {
 	return p, p.loadHolds(ctx)
 }
 
+// adaptive reports whether all members can purge tombstones before MaxGrace.
+func (p *Policy) adaptive() bool { return p.cfg.Self.Levels.Enabled(feature.EarlyCollection) }
+
 // Plan tells a collection what to purge.
 type Plan struct {
 	// Cutoff selects the entries whose DeadSince is lower.
-	Cutoff  int64
-	revoked func() bool
+	Cutoff int64
+	// PartialCutoff replaces Cutoff if only a majority of the replicas takes part; 0 forbids that.
+	// Such a pass loses older writes that only the other replicas hold.
+	PartialCutoff int64
+	// Recovering says that a member is handing out recovered entries, which a mark could outrank
+	// before all replicas have them.
+	Recovering bool
+	revoked    func() bool
 }
 
 // Revoked reports whether a new hold requires the collection to stop.
@@ -101,7 +101,7 @@ type Report struct {
 func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (Report, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	grace, adaptive := p.cfg.MaxGrace, p.cfg.Adaptive()
+	grace, adaptive := p.cfg.MaxGrace, p.adaptive()
 	if adaptive {
 		grace = p.pressure.grace()
 	}
@@ -116,6 +116,7 @@ func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (
 	plan := Plan{Cutoff: p.cfg.Passed() - grace.Milliseconds()}
 	if adaptive {
 		cluster, _ := p.share(ctx)
+		plan.Recovering = cluster.Recovered > p.cfg.Now()-skew.MinGrace.Milliseconds()
 		if grace == normalGrace {
 			plan.Cutoff = min(plan.Cutoff, p.heldFrom(cluster))
 			plan.revoked = func() bool {
@@ -123,6 +124,9 @@ func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (
 				return p.heldFrom(cluster) < plan.Cutoff
 			}
 		}
+	}
+	if plan.PartialCutoff = plan.Cutoff; grace >= normalGrace {
+		plan.PartialCutoff = min(plan.Cutoff, p.cfg.Passed()-p.cfg.OutageGrace.Milliseconds())
 	}
 	var report Report
 	report, p.failure = collect(ctx, plan)

@@ -20,8 +20,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
-	"github.com/thunderdb/thunderdb/internal/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -33,8 +33,11 @@ type Config struct {
 	// State returns the node's ring state, or nil if it has none.
 	State func() *topology.State
 	// Save makes new levels durable.
-	Save   func(context.Context, membership.Levels) error
-	Logger hclog.Logger
+	Save func(context.Context, membership.Levels) error
+	// Convert, if set, converts the data of older builds. While [Negotiator.Upgrading], a member
+	// requires a level that is not enabled yet only after Convert has succeeded.
+	Convert func(context.Context) error
+	Logger  hclog.Logger
 }
 
 // Negotiator holds one node's levels. It is safe for concurrent use.
@@ -42,6 +45,7 @@ type Negotiator struct {
 	cfg     Config
 	levels  atomic.Pointer[membership.Levels]
 	waitEnd atomic.Pointer[time.Time] // set by the first call of await
+	older   atomic.Bool               // see Upgrading
 }
 
 // New returns a Negotiator that starts from the saved levels, and announces them to the pool.
@@ -55,6 +59,23 @@ func (n *Negotiator) Levels() membership.Levels { return *n.levels.Load() }
 
 // Enabled reports whether the features of a level may be used.
 func (n *Negotiator) Enabled(level feature.Level) bool { return n.levels.Load().Enabled >= level }
+
+// Lacks reports whether a level is not required, and some node is not known to support it. The
+// caller may then write data as that node would.
+func (n *Negotiator) Lacks(level feature.Level) bool {
+	lacks := n.Levels().Required < level && len(behind(level, n.members(), n.cfg.Pool.View())) > 0
+	if lacks {
+		n.AssumeOlderData()
+	}
+	return lacks
+}
+
+// AssumeOlderData notes that an older build may have written to the cluster.
+func (n *Negotiator) AssumeOlderData() { n.older.Store(true) }
+
+// Upgrading reports whether the supported level is not enabled, and the cluster may hold data of an
+// older build. It is false in a new cluster.
+func (n *Negotiator) Upgrading() bool { return n.older.Load() && !n.Enabled(n.Levels().Supported) }
 
 // Check returns nil if a level is enabled. Otherwise the error is feature.ErrDisabled, and names
 // the operation, what, and the members to upgrade.
@@ -92,15 +113,18 @@ func (n *Negotiator) Run(ctx context.Context) error {
 	defer tick.Stop()
 	var warned logthrottle.Throttle
 	for {
-		own := n.Levels()
-		want := next(own, n.members(), n.cfg.Pool.View())
+		own, view := n.Levels(), n.cfg.Pool.View()
+		if len(behind(own.Supported, nil, view)) > 0 {
+			n.AssumeOlderData()
+		}
+		want := next(own, n.members(), view)
 		if want.Required > own.Supported {
 			return fmt.Errorf("%w: the cluster requires feature level %d, and this build supports %d (see docs/upgrading.md)",
 				feature.ErrTooNew, want.Required, own.Supported)
 		}
 		if want != own {
-			if err := n.raise(ctx, want); err != nil && ctx.Err() == nil && warned.Allow("") {
-				n.cfg.Logger.Warn("cannot save the feature level; retrying", "error", err)
+			if err := n.advance(ctx, own, want); err != nil && ctx.Err() == nil && warned.Allow("") {
+				n.cfg.Logger.Warn("cannot raise the feature level; retrying", "error", err)
 			}
 		}
 		select {
@@ -110,6 +134,22 @@ func (n *Negotiator) Run(ctx context.Context) error {
 		case <-tick.C:
 		}
 	}
+}
+
+// advance raises the levels, and converts data before it requires a level that nobody has enabled.
+func (n *Negotiator) advance(ctx context.Context, own, want membership.Levels) error {
+	if want.Required > max(own.Required, want.Enabled) && n.cfg.Convert != nil && n.Upgrading() && len(n.members()) > 0 {
+		if want.Enabled > own.Enabled { // Convert must know what the others may be writing
+			own.Required, own.Enabled = max(own.Required, want.Enabled), want.Enabled
+			if err := n.raise(ctx, own); err != nil {
+				return err
+			}
+		}
+		if err := n.cfg.Convert(ctx); err != nil {
+			return err
+		}
+	}
+	return n.raise(ctx, want)
 }
 
 func (n *Negotiator) raise(ctx context.Context, to membership.Levels) error {

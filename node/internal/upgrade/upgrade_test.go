@@ -1,14 +1,18 @@
 package upgrade
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/feature"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
 func levels(supported, required, enabled feature.Level) membership.Levels {
@@ -80,5 +84,33 @@ func TestRefusesANewerCluster(t *testing.T) {
 	t.Parallel()
 	if err := negotiator(t, node("b", membership.Alive, levels(2, 2, 0))).Run(t.Context()); !errors.Is(err, feature.ErrTooNew) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestConvertsBeforeItRequiresALevel(t *testing.T) {
+	t.Parallel()
+	r := ringtest.New(t, 1, 'a')
+	failure := errors.New("no quorum")
+	for name, c := range map[string]struct {
+		older      bool
+		want, gets membership.Levels
+	}{
+		"a new cluster has nothing to convert":   {false, levels(2, 2, 0), levels(2, 2, 0)},
+		"a failure holds the level back":         {true, levels(2, 2, 0), levels(2, 0, 0)},
+		"an enabled level is adopted":            {true, levels(2, 2, 2), levels(2, 2, 2)},
+		"a lower enabled level is adopted first": {true, levels(2, 2, 1), levels(2, 1, 1)},
+	} {
+		n, _ := New(Config{
+			Pool: fixedPool{}, Logger: hclog.NewNullLogger(),
+			State:   func() *topology.State { return &topology.State{Confirmed: true, Live: []*ring.Ring{r}} },
+			Save:    func(context.Context, membership.Levels) error { return nil },
+			Convert: func(context.Context) error { return failure },
+		}, levels(2, 0, 0))
+		if c.older {
+			n.AssumeOlderData()
+		}
+		if err := n.advance(t.Context(), n.Levels(), c.want); n.Levels() != c.gets || errors.Is(err, failure) != (c.gets != c.want) {
+			t.Errorf("%s: got %+v, %v", name, n.Levels(), err)
+		}
 	}
 }

@@ -80,6 +80,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: THUNDERDB_TOKEN
               value: "@/etc/thunderdb/secret/token"
+            {{- if .Values.redis }}
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: THUNDERDB_SENTINEL_ADVERTISE # a name, because a certificate cannot list pod IPs
+              value: {{ .Values.sentinelAdvertise | default (printf "$(POD_NAME).%s-nodes.%s.svc:6379" $name .Release.Namespace) | quote }}
+            {{- end }}
             {{- if .Values.tls.secret }}
             - name: THUNDERDB_TLS_CA
               value: /etc/thunderdb/tls/ca.crt

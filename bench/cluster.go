@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/procfs"
+	etcdv3 "go.etcd.io/etcd/client/v3"
+
+	thunder "github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
+)
+
+// cluster is the running processes of a system. Each has its own loopback address.
+type cluster struct {
+	*system
+	launch.Subnet
+	dir       string
+	processes []*exec.Cmd
+	ring      *thunder.Ring            // cached by atOwner
+	etcd      map[int][]*etcdv3.Client // by node; see dialEtcd
+}
+
+// run starts a cluster, calls use once all nodes serve, and then removes the cluster.
+func (s *system) run(ctx context.Context, use func(*cluster) error) (err error) {
+	c := &cluster{system: s, Subnet: launch.NewSubnet(), etcd: map[int][]*etcdv3.Client{}}
+	if c.dir, err = os.MkdirTemp("", "bench"); err != nil {
+		return err
+	}
+	defer c.close()
+	if err := c.start(ctx); err != nil {
+		output, _ := os.ReadFile(c.path("log", 0)) // there may be none
+		return fmt.Errorf("start %s: %w\n%s", s.name, err, output)
+	}
+	if err := use(c); err != nil {
+		return fmt.Errorf("%s: %w", s.name, err)
+	}
+	return nil
+}
+
+// runAll is run for several systems at once.
+func runAll(ctx context.Context, systems []*system, use func([]*cluster) error) error {
+	if len(systems) == 0 {
+		return use(nil)
+	}
+	last := len(systems) - 1
+	return runAll(ctx, systems[:last], func(others []*cluster) error {
+		return systems[last].run(ctx, func(c *cluster) error { return use(append(others, c)) })
+	})
+}
+
+func (c *cluster) start(ctx context.Context) error {
+	for range c.nodes {
+		if err := c.addNode(); err != nil {
+			return err
+		}
+		time.Sleep(300 * time.Millisecond) // Olric exits if its seed is not its oldest node
+	}
+	if c.form != nil {
+		if err := await(ctx, func() error { return c.form(ctx, c) }); err != nil {
+			return err
+		}
+		time.Sleep(4 * time.Second) // most systems have work left after a membership change
+	}
+	if c.staysEmpty {
+		return nil
+	}
+	return await(ctx, func() error {
+		return c.eachClient(c.nodes, c.nodes, func(_ int, to client) error { return to.put(ctx, to.choose(keys(100))[:1]) })
+	})
+}
+
+func (c *cluster) addNode() error {
+	i := len(c.processes)
+	args, err := c.args(c, i)
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(c.program, args...)
+	if err := launch.Start(cmd, c.path("log", i)); err != nil {
+		return err
+	}
+	c.processes = append(c.processes, cmd)
+	return nil
+}
+
+func (c *cluster) close() {
+	for _, clients := range c.etcd {
+		closeAll(clients)
+	}
+	launch.Kill(c.processes...)
+	_ = os.RemoveAll(c.dir)
+}
+
+func (c *cluster) addr(node, port int) string { return fmt.Sprintf("%s:%d", c.Host(node), port) }
+
+func (c *cluster) path(name string, node int) string {
+	return filepath.Join(c.dir, fmt.Sprint(name, node))
+}
+
+// usage returns the CPU seconds that all nodes have used, and the resident bytes of the largest.
+func (c *cluster) usage() (cpu float64, resident int, err error) {
+	for _, cmd := range c.processes {
+		p, err := procfs.NewProc(cmd.Process.Pid)
+		if err != nil {
+			return 0, 0, err
+		}
+		stat, err := p.Stat()
+		if err != nil {
+			return 0, 0, err
+		}
+		cpu, resident = cpu+stat.CPUTime(), max(resident, stat.ResidentMemory())
+	}
+	return cpu, resident, nil
+}
+
+// cpuDuring returns the CPU seconds that all nodes use while do runs.
+func (c *cluster) cpuDuring(do func() error) (float64, error) {
+	before, _, err := c.usage()
+	if err == nil {
+		err = do()
+	}
+	if err != nil {
+		return 0, err
+	}
+	after, _, err := c.usage()
+	return after - before, err
+}
+
+// awaitIdle waits until the nodes use under a tenth of a core, so that compactions and checkpoints do
+// not slow the next measurement.
+func (c *cluster) awaitIdle(ctx context.Context) error {
+	const window = 700 * time.Millisecond // longer than the period of write-backs
+	return launch.Await(ctx, 0, 3*time.Minute, func() error {
+		cpu, err := c.cpuDuring(func() error { return launch.Sleep(ctx, window) })
+		if cpu > window.Seconds()/10 {
+			return fmt.Errorf("%s is still busy", c.name)
+		}
+		return err
+	})
+}
+
+// await calls check until it succeeds, for at most a minute.
+func await(ctx context.Context, check func() error) error {
+	return launch.Await(ctx, 100*time.Millisecond, time.Minute, check)
+}
+
+// awaitStatus polls a ThunderDB node until its status is as wanted. A failed request ends the wait.
+func awaitStatus(ctx context.Context, addr string, interval time.Duration, wanted func(*thunder.Cluster) bool) error {
+	db, err := thunder.New(addr)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	timedOut := launch.Await(ctx, interval, 10*time.Minute, func() error {
+		var status *thunder.Cluster
+		if status, err = db.Cluster(ctx); err != nil || wanted(status) {
+			return nil
+		}
+		return fmt.Errorf("%s still reports %s: %v", addr, status.State, status.Problems)
+	})
+	return cmp.Or(timedOut, err)
+}
+
+// command runs a program. Its error includes the output.
+func command(ctx context.Context, program string, args ...string) error {
+	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", program, err, out)
+	}
+	return nil
+}

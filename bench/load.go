@@ -1,0 +1,213 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	connections = 100
+	million     = 1_000_000
+)
+
+// keys returns keys of 36 bytes that look like random UUIDs. They are the same in each run.
+func keys(count int) []string {
+	all, rnd := make([]string, count), rand.New(rand.NewPCG(1, 2))
+	for i := range all {
+		all[i] = fmt.Sprintf("%08x-%04x-%04x-%04x-%012x", rnd.Uint32(), rnd.IntN(1<<16), rnd.IntN(1<<16), rnd.IntN(1<<16), rnd.Int64N(1<<48))
+	}
+	return all
+}
+
+// valueOf returns a key's value: the key reversed, which compression does not detect.
+func valueOf(key string) string {
+	value := []byte(key)
+	slices.Reverse(value)
+	return string(value)
+}
+
+func pick(keys []string) string { return keys[rand.IntN(len(keys))] }
+
+// parallel runs do in count goroutines, and returns the first error.
+func parallel(count int, do func(i int) error) error {
+	var group errgroup.Group
+	for i := range count {
+		group.Go(func() error { return do(i) })
+	}
+	return group.Wait()
+}
+
+// repeat calls do back to back in each of several goroutines, and returns the calls per second and their number.
+func repeat(ctx context.Context, callers int, length time.Duration, do func(caller int) error) (rate, calls float64, err error) {
+	var count atomic.Int64
+	began := time.Now()
+	err = parallel(callers, func(i int) (err error) {
+		for ; err == nil && time.Since(began) < length; count.Add(1) {
+			err = cmp.Or(do(i), ctx.Err())
+		}
+		return err
+	})
+	return float64(count.Load()) / time.Since(began).Seconds(), float64(count.Load()), err
+}
+
+// withConnections opens connections for use. Connection i goes to node i modulo nodes.
+func withConnections[C io.Closer](c *cluster, count, nodes int, dial func(*cluster, int) (C, error), use func([]C) error) error {
+	var all []C
+	defer func() { closeAll(all) }()
+	for i := range count {
+		conn, err := dial(c, i%nodes)
+		if err != nil {
+			return err
+		}
+		all = append(all, conn)
+	}
+	return use(all)
+}
+
+func closeAll[C io.Closer](all []C) {
+	for _, conn := range all {
+		_ = conn.Close()
+	}
+}
+
+// eachClient connects clients to the first nodes, and runs them in parallel.
+func (c *cluster) eachClient(count, nodes int, do func(i int, to client) error) error {
+	return withConnections(c, count, nodes, c.dial, func(all []client) error {
+		return parallel(count, func(i int) error { return do(i, all[i]) })
+	})
+}
+
+// share returns the keys that each node may be asked for.
+func (c *cluster) share(keys []string) ([][]string, error) {
+	shares := make([][]string, c.nodes)
+	return shares, c.eachClient(c.nodes, c.nodes, func(i int, to client) error {
+		shares[i] = to.choose(keys)
+		return nil
+	})
+}
+
+// operation is client.get or client.put.
+type operation func(client, context.Context, []string) error
+
+// sweep applies an operation to each node's keys, in pipelines of 1,000.
+func (c *cluster) sweep(ctx context.Context, shares [][]string, do operation) error {
+	return c.eachClient(c.nodes, c.nodes, func(i int, to client) error {
+		for part := range slices.Chunk(shares[i], 1000) {
+			if err := cmp.Or(do(to, ctx, part), ctx.Err()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// loadByPipeline is a system's load function.
+func loadByPipeline(ctx context.Context, c *cluster, keys []string) (time.Duration, error) {
+	shares, err := c.share(keys)
+	began := time.Now()
+	if err == nil {
+		err = c.sweep(ctx, shares, client.put)
+	}
+	return time.Since(began), err
+}
+
+// fill stores records, one by one if the system has no bulk load.
+func (c *cluster) fill(ctx context.Context, keys []string) error {
+	if c.load != nil {
+		_, err := c.load(ctx, c, keys)
+		return err
+	}
+	return c.eachClient(connections, c.nodes, func(i int, to client) (err error) {
+		for ; i < len(keys) && err == nil; i += connections {
+			err = cmp.Or(to.put(ctx, keys[i:i+1]), ctx.Err())
+		}
+		return err
+	})
+}
+
+// prepare stores records, and returns their shares. It reads them after a bulk load, which may leave
+// caches empty, because a measurement is too short to fill those.
+func (c *cluster) prepare(ctx context.Context, keys []string) ([][]string, error) {
+	if err := c.fill(ctx, keys); err != nil {
+		return nil, err
+	}
+	shares, err := c.share(keys)
+	if err == nil && !c.cold && c.load != nil {
+		err = c.sweep(ctx, shares, client.get)
+	}
+	return shares, err
+}
+
+// workload is an operation on random keys.
+type workload struct {
+	name           string
+	do             operation
+	clients, depth int // depth is the length of a pipeline
+}
+
+// throughput is the results of several runs of a workload.
+type throughput struct {
+	rates  samples // thousands of requests per second
+	micros samples // CPU time of all nodes per request
+}
+
+// saturate runs a workload as fast as possible, and adds the result to t.
+func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, length time.Duration, t *throughput) error {
+	return withConnections(c, w.clients, c.nodes, c.dial, func(all []client) error {
+		// Some clients connect at their first request.
+		if err := parallel(w.clients, func(i int) error { return all[i].get(ctx, shares[i%c.nodes][i:i+1]) }); err != nil {
+			return err
+		}
+		var rate, calls float64
+		buffers, depth := make([]string, w.clients*w.depth), float64(w.depth)
+		cpu, err := c.cpuDuring(func() (err error) {
+			rate, calls, err = repeat(ctx, w.clients, length, func(i int) error {
+				asked := buffers[i*w.depth:][:w.depth]
+				for k := range asked {
+					asked[k] = pick(shares[i%c.nodes])
+				}
+				return w.do(all[i], ctx, asked)
+			})
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", w.name, err)
+		}
+		t.rates, t.micros = append(t.rates, rate*depth/1000), append(t.micros, cpu*1e6/calls/depth)
+		return nil
+	})
+}
+
+// connectTime is how long clients have to connect before pace's first write is due.
+const connectTime = 200 * time.Millisecond
+
+// pace writes at a fixed rate through all nodes but the last, and returns the latencies in
+// milliseconds. They count from when a write was due, to avoid coordinated omission (Tene, "How NOT to
+// Measure Latency"). A write that fails is retried.
+func (c *cluster) pace(ctx context.Context, keys []string, rate float64, length time.Duration) (took samples, retries int64, err error) {
+	took = make(samples, int(rate*length.Seconds()))
+	var next, failures atomic.Int64
+	began := time.Now().Add(connectTime)
+	err = c.eachClient(connections, c.nodes-1, func(_ int, to client) error {
+		for i := int(next.Add(1)) - 1; i < len(took) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+			due, key := began.Add(time.Duration(float64(i)/rate*float64(time.Second))), []string{pick(keys)}
+			time.Sleep(time.Until(due))
+			for err := to.put(ctx, key); err != nil; err = to.put(ctx, key) {
+				if failures.Add(1); time.Since(due) > time.Minute || ctx.Err() != nil {
+					return err
+				}
+			}
+			took[i] = time.Since(due).Seconds() * 1000
+		}
+		return ctx.Err()
+	})
+	return took, failures.Load(), err
+}

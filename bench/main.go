@@ -1,0 +1,45 @@
+// Command bench measures ThunderDB, and regenerates the figures in its documentation. It needs Linux.
+//
+//	go run . peers|pairs|scale|keyspace|cache [flags]
+//
+// Each subcommand is in the files of its name. They share the systems (systems.go), their processes
+// (cluster.go), clients (clients.go) and load (load.go), and the output (report.go).
+package main
+
+import (
+	"context"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/pflag"
+)
+
+// A subcommand defines its flags, and returns the function that runs once they are parsed.
+type subcommand func(*pflag.FlagSet) func(context.Context, *report) error
+
+func main() {
+	subcommands := map[string]subcommand{"peers": peersCommand, "pairs": pairsCommand, "scale": scaleCommand, "keyspace": keyspaceCommand, "cache": cacheCommand}
+	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
+		log.Fatal("usage: bench peers|pairs|scale|keyspace|cache [flags]")
+	}
+	flags := pflag.NewFlagSet(os.Args[1], pflag.ExitOnError)
+	run := subcommands[os.Args[1]](flags)
+	if _ = flags.Parse(os.Args[2:]); flags.NArg() > 0 { // it exits after an error
+		log.Fatalf("unexpected argument %q", flags.Arg(0))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, &report{images: map[string]string{}})
+	if stop(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func programFlag(flags *pflag.FlagSet) *string {
+	return flags.String("thunderdb", "../bin/thunderdb", "the `binary` to measure")
+}
+
+func docsFlag(flags *pflag.FlagSet) *string {
+	return flags.String("docs", "", "the documentation `directory` to update; without it, results are only printed")
+}

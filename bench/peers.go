@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+)
+
+// peers compares ThunderDB with whichever of Redis, Redis Cluster, etcd, Memcached and Olric are
+// installed. All get the same load from this program, through a client library of their protocol.
+// They take turns, so that other work on the machine affects them equally.
+type peers struct {
+	*report
+	program, before string // builds of thunderdb; before may be empty
+	only            *regexp.Regexp
+	rounds          int
+	length          time.Duration // of one measurement
+
+	measured []*requestRow // by the table of requests
+}
+
+func peersCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
+	var p peers
+	all := []string{"requests", "ratios", "commands", "transactions", "watch", "memory", "latency"}
+	measure := []func(context.Context) error{p.requests, p.ratios, p.commands, p.transactions, p.watches, p.memory, p.latency}
+	program, docs := programFlag(flags), docsFlag(flags)
+	tables := flags.StringSlice("tables", all, "the tables to measure; latency needs requests")
+	only := flags.String("only", "", "a `regexp` that selects systems, or \"system: row\" in ratios, commands and transactions")
+	flags.StringVar(&p.before, "before", "", "an earlier `binary` to compare with, in requests, ratios and watch")
+	flags.IntVar(&p.rounds, "rounds", 3, "measurements per figure")
+	flags.DurationVar(&p.length, "time", 2*time.Second, "the length of one measurement")
+	return func(ctx context.Context, r *report) (err error) {
+		p.report, p.program = r, *program
+		switch p.only, err = regexp.Compile(*only); {
+		case err != nil:
+			return fmt.Errorf("--only: %w", err)
+		case p.rounds < 1 || p.length <= 0:
+			return errors.New("--rounds and --time must be above 0")
+		case slices.ContainsFunc(*tables, func(name string) bool { return !slices.Contains(all, name) }):
+			return fmt.Errorf("--tables: want some of %v", all)
+		case *docs != "" && (flags.Changed("tables") || *only != "" || p.before != ""):
+			return errors.New("--docs needs a full run, without --tables, --only or --before")
+		}
+		for i, name := range all {
+			if !slices.Contains(*tables, name) {
+				continue
+			}
+			if err := measure[i](ctx); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		return r.save(*docs, "benchmarks.md")
+	}
+}
+
+// systems returns the rows of the main tables that are selected and installed.
+func (p *peers) systems() (chosen []*system) {
+	earlier := comparedSystems(p.before)
+	for i, s := range comparedSystems(p.program) {
+		if p.only.MatchString(s.name) {
+			if chosen = append(chosen, s); s.ours() && p.before != "" {
+				chosen = append(chosen, earlier[i].variant(", before", nil))
+			}
+		}
+	}
+	return installed(chosen...)
+}
+
+// comparedSystems lists systems with the same guarantees next to each other.
+func comparedSystems(program string) []*system {
+	cold := onDisk(program).variant(", 3M keys", nil)
+	cold.cold = true
+	return []*system{
+		thunderdb(program, "one node", 1, 1), redisServer("one node"), memcached(),
+		thunderdb(program, "RF=1", 3, 1), ownerRouted(program), redisCluster(), olric(1),
+		thunderdb(program, "RF=3", 3, 3), olric(3),
+		onDisk(program), cold, overHTTP(program), etcd(),
+	}
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+)
+
+// comparison is ThunderDB and a peer, with the workloads in which they are compared.
+type comparison struct {
+	ours, theirs *system
+	keys         int
+	workloads    []workload
+}
+
+func comparisons(program string) []comparison {
+	value := make([]byte, 100_000)                 // incompressible
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it never fails
+	largeWrites := workload{"writes of 100 KB", func(to client, _ context.Context, keys []string) error {
+		_, err := to.(*respClient).Do("SET", "large"+keys[0], value[rand.IntN(1000):]) // neighboring values differ
+		return err
+	}, commandClients, 1}
+	oneNode := func(c *cluster, _ int) (client, error) { return dialHTTP(c, 0) }
+	return []comparison{
+		{thunderdb(program, "RF=1", 3, 1), redisCluster(), keyCount, workloads[:4]},
+		{ownerRouted(program), redisCluster(), keyCount, workloads[:2]},
+		{overHTTP(program).variant(", one node", oneNode), etcd(), len(commandKeys), workloads[:2]},
+		{overHTTP(program).variant(", owner-routed", atOwner(dialHTTP)), etcd(), len(commandKeys), workloads[:2]},
+		{onDisk(program), syncedRedis(), 2000, []workload{largeWrites}},
+	}
+}
+
+// ratios measures ThunderDB against one peer at a time, or against its earlier build. Both run at
+// once and take turns, so each ratio is of two consecutive measurements.
+func (p *peers) ratios(ctx context.Context) error {
+	p.table("Side by side (thousands of requests/s)", "", "workload", "rate", "CPU (µs)", "peer", "its rate", "its CPU (µs)", "ratio")
+	for i, pair := range comparisons(p.program) {
+		pair.workloads = slices.DeleteFunc(slices.Clone(pair.workloads), func(w workload) bool {
+			return !p.only.MatchString(pair.ours.name + ": " + w.name)
+		})
+		if p.before != "" {
+			pair.theirs = comparisons(p.before)[i].ours.variant(", before", nil)
+		}
+		if len(pair.workloads) == 0 || len(installed(pair.theirs)) == 0 {
+			continue
+		}
+		if err := runAll(ctx, []*system{pair.ours, pair.theirs}, func(sides []*cluster) error { return p.compare(ctx, pair, sides) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *peers) compare(ctx context.Context, pair comparison, sides []*cluster) (err error) {
+	var shares [2][][]string
+	for i, c := range sides {
+		if shares[i], err = c.prepare(ctx, keys(pair.keys)); err != nil {
+			return err
+		}
+	}
+	for _, w := range pair.workloads {
+		var results [2]throughput
+		var ratios samples
+		for round := range p.rounds {
+			for i, c := range sides {
+				if err := cmp.Or(c.saturate(ctx, shares[i], w, p.length, &results[i]), c.awaitIdle(ctx)); err != nil {
+					return fmt.Errorf("%s: %w", c.name, err)
+				}
+			}
+			ratios = append(ratios, results[0].rates[round]/results[1].rates[round])
+		}
+		cells := each(results[:], func(t throughput) string { return fmt.Sprintf("%.1f | %.1f", t.rates.median(), t.micros.median()) })
+		p.row(pair.ours.name, w.name, cells[0], pair.theirs.name, cells[1], ratios.ratio())
+	}
+	return nil
+}

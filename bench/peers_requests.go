@@ -1,0 +1,174 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
+)
+
+// The tables of plain reads and writes: throughput, CPU time, loading, memory and latency.
+
+const (
+	keyCount     = 100_000
+	coldKeyCount = 3 * million // more than a disk cache of 192 MiB holds
+)
+
+// The indexes of single reads and writes in workloads.
+const reads, writes = 0, 1
+
+var workloads = [...]workload{
+	reads:  {"reads", client.get, connections, 1},
+	writes: {"writes", client.put, connections, 1},
+	{"reads, pipeline 16", client.get, connections, 16},
+	{"writes, pipeline 16", client.put, connections, 16},
+	{"writes, 1 client", client.put, 1, 1},
+	{"writes, 1,000 clients", client.put, 1000, 1},
+}
+
+type requestRow struct {
+	*system
+	results [len(workloads)]throughput
+	loads   samples // seconds for a million records
+}
+
+func (p *peers) requests(ctx context.Context) error {
+	var names, versions []string
+	for _, s := range p.systems() {
+		p.measured, names = append(p.measured, &requestRow{system: s}), append(names, s.name)
+		if v := filepath.Base(s.program) + " " + s.version; !slices.Contains(versions, v) {
+			versions = append(versions, v)
+		}
+	}
+	if len(names) == 0 {
+		return errors.New("--only matches no installed system")
+	}
+	for round := range p.rounds {
+		for _, row := range p.measured {
+			log.Printf("round %d of %d: %s", round+1, p.rounds, row.name)
+			if err := row.run(ctx, func(c *cluster) error { return row.measure(ctx, c, p.length) }); err != nil {
+				return err
+			}
+		}
+	}
+	p.printf("Figures are medians of %d runs of %s, with minimum and maximum.\n%s.\n", p.rounds, p.length, strings.Join(versions, ", "))
+	p.workloadTable("Throughput (thousands of requests/s)", func(t throughput) samples { return t.rates })
+	p.printf("\n![Reads per second](images/reads.svg)\n![Writes per second](images/writes.svg)\n")
+	for _, w := range []int{reads, writes} {
+		rates := each(p.measured, func(row *requestRow) float64 { return row.results[w].rates.median() })
+		p.images[workloads[w].name+".svg"] = barChart("thousands of "+workloads[w].name+" per second", names, rates)
+	}
+	p.workloadTable("CPU per request, all nodes (µs)", func(t throughput) samples { return t.micros })
+	p.table("Loading a million records", "", "seconds")
+	for _, row := range p.measured {
+		if row.loads != nil {
+			p.row(row.name, row.loads.spread())
+		}
+	}
+	return nil
+}
+
+func (p *peers) workloadTable(title string, of func(throughput) samples) {
+	p.table(title, "", each(workloads[:], func(w workload) string { return w.name })...)
+	for _, row := range p.measured {
+		p.row(row.name, each(row.results[:], func(t throughput) string { return of(t).spread() })...)
+	}
+}
+
+// measure adds one sample of each workload, and one of a bulk load.
+func (r *requestRow) measure(ctx context.Context, c *cluster, length time.Duration) error {
+	count := keyCount
+	if r.cold {
+		count = coldKeyCount
+	}
+	all := keys(count + million)
+	shares, err := c.prepare(ctx, all[:count])
+	for i, w := range workloads {
+		if err == nil && (w.depth == 1 || r.pipelines) && (w.clients <= connections || !r.fewClients) {
+			err = c.saturate(ctx, shares, w, length, &r.results[i])
+		}
+	}
+	if err != nil || r.load == nil || r.cold {
+		return err
+	}
+	took, err := r.load(ctx, c, all[count:])
+	r.loads = append(r.loads, took.Seconds())
+	return err
+}
+
+// memory loads a million records into each single node, and measures it a minute later.
+func (p *peers) memory(ctx context.Context) error {
+	single, all := slices.DeleteFunc(p.systems(), func(s *system) bool { return s.nodes > 1 }), keys(million)
+	p.table("Resident memory, one minute after loading", "", "MB, empty", "MB, a million records", "bytes per record")
+	return runAll(ctx, single, func(clusters []*cluster) (err error) {
+		empty := make([]int, len(clusters))
+		for i, c := range clusters {
+			_, empty[i], err = c.usage()
+			if err := cmp.Or(err, c.fill(ctx, all)); err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			}
+		}
+		err = launch.Sleep(ctx, time.Minute)
+		for i := 0; i < len(clusters) && err == nil; i++ {
+			var full int
+			_, full, err = clusters[i].usage()
+			p.row(clusters[i].name, fmt.Sprintf("%d | %d | %d", empty[i]/1e6, full/1e6, (full-empty[i])/million))
+		}
+		return err
+	})
+}
+
+// latency writes at fractions of each system's peak rate, with a new cluster for each fraction.
+func (p *peers) latency(ctx context.Context) error {
+	if p.measured == nil {
+		return errors.New("--tables must include requests, which finds the peak rates")
+	}
+	p.table("Write latency at a fixed rate, one run (ms)", "", "writes per second", "event", "p50", "p99", "max", "retries")
+	for _, row := range p.measured {
+		for _, percent := range []float64{50, 80} {
+			if row.join == nil {
+				continue
+			}
+			rate := percent / 100 * 1000 * row.results[writes].rates.median()
+			if err := row.run(ctx, func(c *cluster) error { return p.latencyAt(ctx, c, rate, percent) }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (p *peers) latencyAt(ctx context.Context, c *cluster, rate, percent float64) error {
+	all := keys(keyCount)
+	if err := c.fill(ctx, all); err != nil {
+		return err
+	}
+	for _, event := range []struct {
+		name  string
+		cause func() error
+	}{
+		{"steady", func() error { return nil }},
+		{"join", func() error { return c.join(ctx, c) }},
+		{"crash", c.processes[c.nodes-1].Process.Kill},
+	} {
+		if err := await(ctx, func() error { return c.form(ctx, c) }); err != nil { // the last event is over
+			return err
+		}
+		caused := make(chan error, 1)
+		time.AfterFunc(2*connectTime, func() { caused <- event.cause() })
+		took, retries, err := c.pace(ctx, all, rate, 2*p.length)
+		if err := errors.Join(err, <-caused); err != nil {
+			return fmt.Errorf("%s: %w", event.name, err)
+		}
+		p.row(c.name, fmt.Sprintf("%.0f (%.0f %%) | %s | %.1f | %.0f | %.0f | %d",
+			rate, percent, event.name, took.median(), took.quantile(0.99), took.quantile(1), retries))
+	}
+	return nil
+}

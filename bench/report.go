@@ -1,0 +1,104 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+)
+
+// samples are repeated measurements of one quantity.
+type samples []float64
+
+func (s samples) quantile(q float64) float64 {
+	return slices.Sorted(slices.Values(s))[min(len(s)-1, int(q*float64(len(s))))]
+}
+
+func (s samples) median() float64 { return s.quantile(0.5) }
+
+// spread formats the median and the range.
+func (s samples) spread() string {
+	if len(s) == 0 {
+		return "–"
+	}
+	digits := 0
+	if s.median() < 20 {
+		digits = 1
+	}
+	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, s.median(), digits, s.quantile(0), digits, s.quantile(1))
+}
+
+// ratio is spread for ratios.
+func (s samples) ratio() string {
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", s.median(), s.quantile(0), s.quantile(1))
+}
+
+// report is the Markdown that a subcommand has printed, and its charts.
+type report struct {
+	text    strings.Builder
+	images  map[string]string // SVG by file name
+	section string            // tells apart the marked parts of one page
+}
+
+func (r *report) printf(format string, args ...any) {
+	fmt.Printf(format, args...)
+	fmt.Fprintf(&r.text, format, args...)
+}
+
+// table starts a table, under a heading unless title is empty.
+func (r *report) table(title, corner string, columns ...string) {
+	if title != "" {
+		r.printf("\n### %s\n\n", title)
+	}
+	r.row(corner, columns...)
+	r.row("---", slices.Repeat([]string{"---:"}, len(columns))...)
+}
+
+func (r *report) row(name string, cells ...string) {
+	r.printf("| %s | %s |\n", name, strings.Join(cells, " | "))
+}
+
+// save writes the charts, and replaces the marked part of a page. It does nothing if docs is empty.
+func (r *report) save(docs, page string) error {
+	begin, end := "<!-- a run"+r.section+" writes from here -->\n", "<!-- to here -->\n"
+	if docs == "" {
+		return nil
+	}
+	path := filepath.Join(docs, page)
+	old, err := os.ReadFile(path)
+	before, rest, _ := strings.Cut(string(old), begin)
+	_, after, found := strings.Cut(rest, end)
+	if !found {
+		return errors.Join(err, fmt.Errorf("%s: want the lines %q and %q", path, begin, end))
+	}
+	for name, svg := range r.images {
+		err = errors.Join(err, os.WriteFile(filepath.Join(docs, "images", name), []byte(svg), 0o644))
+	}
+	text := fmt.Sprintf("\nMeasured on %s: %d cores of %s, Linux, %s.\n\n%s\n",
+		time.Now().Format(time.DateOnly), runtime.NumCPU(), cpuModel(), runtime.Version(), &r.text)
+	return errors.Join(err, os.WriteFile(path, []byte(before+begin+text+end+after), 0o644))
+}
+
+// cpuModel returns the architecture if the kernel reports no model.
+func cpuModel() string {
+	if fs, err := procfs.NewDefaultFS(); err == nil {
+		if all, err := fs.CPUInfo(); err == nil && len(all) > 0 && all[0].ModelName != "" {
+			return all[0].ModelName
+		}
+	}
+	return runtime.GOARCH
+}
+
+// each maps a slice, such as the columns of a table to the cells of a row.
+func each[T, R any](all []T, f func(T) R) (results []R) {
+	for _, v := range all {
+		results = append(results, f(v))
+	}
+	return results
+}

@@ -1,0 +1,269 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	thunder "github.com/thunderdb/thunderdb/client"
+)
+
+// The ports of each node, which differ from the defaults of installed servers.
+const (
+	clientPort = 4101
+	httpPort   = 4102
+	peerPort   = 4103
+	gossipPort = 4104
+)
+
+// system is a program with its settings.
+type system struct {
+	name, program string
+	version       string // set by installed
+	nodes         int
+	cold          bool // it holds coldKeyCount keys, and caches are not warmed
+	pipelines     bool
+	fewClients    bool // it is not measured with 1,000 clients
+	staysEmpty    bool // startup is not checked with a write
+
+	args func(c *cluster, node int) ([]string, error)
+	dial dialer
+
+	// The rest may be nil.
+
+	// form joins the nodes into one cluster, or returns an error if they are not one yet.
+	form func(ctx context.Context, c *cluster) error
+	// load stores records in the fastest way, and returns how long that took.
+	load func(ctx context.Context, c *cluster, keys []string) (time.Duration, error)
+	// join adds a node. Latency is measured for the systems that have it.
+	join func(ctx context.Context, c *cluster) error
+}
+
+func (s *system) ours() bool { return strings.HasPrefix(s.name, "ThunderDB") }
+
+// variant returns a copy with a longer name and no latency rows, and other clients unless dial is nil.
+func (s system) variant(suffix string, dial dialer) *system {
+	if s.name, s.join = s.name+suffix, nil; dial != nil {
+		s.dial = dial
+	}
+	return &s
+}
+
+// installed returns the systems whose programs run, and sets their versions.
+func installed(systems ...*system) []*system {
+	return slices.DeleteFunc(systems, func(s *system) bool {
+		ask := "--version"
+		if s.ours() {
+			ask = "version"
+		}
+		out, err := exec.Command(s.program, ask).CombinedOutput()
+		if s.version = string(regexp.MustCompile(`devel|\d+\.\d+\S*`).Find(out)); err != nil {
+			log.Printf("skipping %s: %v", s.name, err)
+		}
+		return err != nil
+	})
+}
+
+// thunderdb returns ThunderDB with further flags, in which DIR stands for a directory of each node.
+func thunderdb(program, name string, nodes, replicas int, flags ...string) *system {
+	return &system{
+		name: "ThunderDB, " + name, program: program, nodes: nodes, pipelines: true, dial: dialRedis, load: importFile,
+		args: func(c *cluster, i int) ([]string, error) {
+			args := []string{
+				"serve", "--name", fmt.Sprint("n", i), "--replicas", strconv.Itoa(replicas), "--redis", c.addr(i, clientPort),
+				"--http", c.addr(i, httpPort), "--peer", c.addr(i, peerPort), "--gossip", c.addr(i, gossipPort),
+			}
+			if i > 0 {
+				args = append(args, "--join", c.addr(0, gossipPort))
+			}
+			return append(args, each(flags, func(flag string) string { return strings.ReplaceAll(flag, "DIR", c.path("data", i)) })...), nil
+		},
+		form: func(ctx context.Context, c *cluster) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+			return awaitStatus(ctx, c.addr(0, httpPort), 100*time.Millisecond, func(s *thunder.Cluster) bool {
+				return s.Settled && len(s.Members) >= len(c.processes)
+			})
+		},
+	}
+}
+
+func onDisk(program string) *system {
+	s := thunderdb(program, "RF=3, disk", 3, 3, "--store", "disk:DIR")
+	s.join = func(_ context.Context, c *cluster) error { return c.addNode() }
+	return s
+}
+
+func overHTTP(program string) *system {
+	s := onDisk(program).variant(", HTTP", dialHTTP)
+	s.pipelines, s.load = false, nil
+	return s
+}
+
+func ownerRouted(program string) *system {
+	s := thunderdb(program, "RF=1, owner-routed", 3, 1)
+	s.dial, s.load = atOwner(dialRedis), loadByPipeline
+	return s
+}
+
+// importFile loads records with `thunderdb import`.
+func importFile(ctx context.Context, c *cluster, keys []string) (time.Duration, error) {
+	var text bytes.Buffer
+	for _, key := range keys {
+		text.WriteString(key + " " + valueOf(key) + "\n")
+	}
+	if err := os.WriteFile(c.path("records", 0), text.Bytes(), 0o600); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	err := command(ctx, c.program, "import", "--addr", c.addr(0, httpPort), c.path("records", 0))
+	return time.Since(began), err
+}
+
+// redisServer returns one Redis with further flags.
+func redisServer(name string, flags ...string) *system {
+	return &system{
+		name: "Redis, " + name, program: "redis-server", nodes: 1, pipelines: true, dial: dialRedis, load: loadByPipeline,
+		args: func(c *cluster, i int) ([]string, error) { return redisArgs(c, i, flags...), nil },
+	}
+}
+
+func redisArgs(c *cluster, i int, flags ...string) []string {
+	return append([]string{"--bind", c.Host(i), "--port", strconv.Itoa(clientPort), "--dir", c.dir, "--save", ""}, flags...)
+}
+
+func syncedRedis() *system {
+	return redisServer("one node, fsync", "--appendonly", "yes", "--appendfsync", "always")
+}
+
+// replicatedRedis is a primary with two replicas, all of which fsync every write.
+func replicatedRedis() *system {
+	return &system{
+		name: "Redis, 2 replicas, fsync, WAIT", program: "redis-server", nodes: 3,
+		dial: func(c *cluster, _ int) (client, error) { return dialRedis(c, 0) },
+		args: func(c *cluster, i int) ([]string, error) {
+			args := redisArgs(c, i, "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0",
+				"--appenddirname", fmt.Sprint("aof", i), "--dbfilename", fmt.Sprint("rdb", i))
+			if i > 0 {
+				args = append(args, "--replicaof", c.Host(0), strconv.Itoa(clientPort))
+			}
+			return args, nil
+		},
+	}
+}
+
+func redisCluster() *system {
+	return &system{
+		name: "Redis Cluster, RF=1", program: "redis-server", nodes: 3, pipelines: true, dial: dialRedisCluster, load: loadByPipeline,
+		args: func(c *cluster, i int) ([]string, error) {
+			return redisArgs(c, i, "--cluster-enabled", "yes", "--cluster-config-file", c.path("nodes", i),
+				"--cluster-announce-ip", c.Host(i), "--bind-source-addr", c.Host(i)), nil
+		},
+		form: func(ctx context.Context, c *cluster) error {
+			return command(ctx, "redis-cli", "--cluster", "create",
+				c.addr(0, clientPort), c.addr(1, clientPort), c.addr(2, clientPort), "--cluster-yes")
+		},
+	}
+}
+
+func memcached() *system {
+	return &system{
+		name: "Memcached, one node", program: "memcached", nodes: 1, dial: dialMemcached,
+		args: func(c *cluster, i int) ([]string, error) {
+			return []string{"--listen", c.addr(i, clientPort), "--user", "nobody", "--memory-limit", "1024", "--conn-limit", "2048"}, nil
+		},
+	}
+}
+
+// olricConfig makes writes wait for a majority. Reads use one replica.
+const olricConfig = `
+server: {bindAddr: %[1]s, bindPort: %[2]d, replicaCount: %[3]d, writeQuorum: %[4]d, readQuorum: 1, replicationMode: 0, memberCountQuorum: 1}
+logging: {level: WARN, output: stderr}
+memberlist: {environment: local, bindAddr: %[1]s, bindPort: %[5]d, joinRetryInterval: 100ms, maxJoinAttempts: 20, peers: [%[6]s]}
+`
+
+func olric(replicas int) *system {
+	return &system{
+		name: fmt.Sprint("Olric, RF=", replicas), program: "olric-server", nodes: 3, pipelines: true, dial: dialOlric,
+		fewClients: replicas > 1, // with 1,000 it did not answer within 10 s
+		args: func(c *cluster, i int) ([]string, error) {
+			seed := ""
+			if i > 0 {
+				seed = strconv.Quote(c.addr(0, gossipPort))
+			}
+			config := fmt.Appendf(nil, olricConfig, c.Host(i), clientPort, replicas, replicas/2+1, gossipPort, seed)
+			return []string{"-c", c.path("config", i)}, os.WriteFile(c.path("config", i), config, 0o600)
+		},
+		form: func(_ context.Context, c *cluster) error {
+			return c.withRESP(func(conn *respClient) error {
+				members, err := length(conn.Do("CLUSTER.MEMBERS"))
+				if err == nil && members < c.nodes {
+					err = fmt.Errorf("there are %d members", members)
+				}
+				return err
+			})
+		},
+	}
+}
+
+func etcd() *system {
+	url := func(c *cluster, i, port int) string { return "http://" + c.addr(i, port) }
+	return &system{
+		name: "etcd, RF=3, disk", program: "etcd", nodes: 3, dial: dialEtcd,
+		args: func(c *cluster, i int) ([]string, error) {
+			var members []string
+			for m := range max(c.nodes, i+1) {
+				members = append(members, fmt.Sprintf("n%d=%s", m, url(c, m, peerPort)))
+			}
+			state := "new"
+			if i >= c.nodes {
+				state = "existing"
+			}
+			return []string{
+				"--name", fmt.Sprint("n", i), "--data-dir", c.path("data", i),
+				"--listen-client-urls", url(c, i, clientPort), "--advertise-client-urls", url(c, i, clientPort),
+				"--listen-peer-urls", url(c, i, peerPort), "--initial-advertise-peer-urls", url(c, i, peerPort),
+				"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state,
+			}, nil
+		},
+		form: leadByLast,
+		join: func(ctx context.Context, c *cluster) error {
+			to, err := connectEtcd(c, 0)
+			if err != nil {
+				return err
+			}
+			defer to.Close()
+			if _, err := to.MemberAdd(ctx, []string{url(c, c.nodes, peerPort)}); err != nil {
+				return err
+			}
+			return c.addNode()
+		},
+	}
+}
+
+// leadByLast makes etcd's last node its leader, because that node is killed when latency is measured.
+func leadByLast(ctx context.Context, c *cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for i := range c.nodes {
+		to, err := connectEtcd(c, i)
+		if err != nil {
+			return err
+		}
+		defer to.Close()
+		last, err := to.Status(ctx, c.addr(c.nodes-1, clientPort))
+		if err != nil || last.Leader == last.Header.MemberId {
+			return err
+		}
+		_, _ = to.MoveLeader(ctx, last.Header.MemberId) // only the leader can
+	}
+	return fmt.Errorf("node %d does not lead", c.nodes-1)
+}

@@ -1,0 +1,45 @@
+// Package filewatch tells when a file holds something else than before.
+package filewatch
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// interval is how often a file is read.
+const interval = time.Second
+
+// Follow calls changed with what a file holds, or why it cannot be read, whenever that is
+// another than before, until ctx ends. At first, before is last.
+//
+// It reads the file again and again: that works on any file system, and also where a link
+// is changed, as Kubernetes does. What is to count has to be there twice in a row, for a file
+// may be half written.
+func Follow(ctx context.Context, name string, last []byte, changed func(text []byte, err error)) {
+	told := state{text: last}
+	before := told
+	for range sleep.Ticks(ctx, interval) {
+		var now state
+		now.text, now.err = os.ReadFile(name)
+		if now.is(before) && !now.is(told) {
+			changed(now.text, now.err)
+			told = now
+		}
+		before = now
+	}
+}
+
+// state is what reading a file has come to.
+type state struct {
+	text []byte
+	err  error
+}
+
+// is reports whether s is as good as other: one error is like another.
+func (s state) is(other state) bool {
+	return (s.err == nil) == (other.err == nil) && bytes.Equal(s.text, other.text)
+}

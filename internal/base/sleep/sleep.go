@@ -1,0 +1,52 @@
+// Package sleep has the waits of retry and background loops. All of them end when a context is done.
+package sleep
+
+import (
+	"context"
+	"iter"
+	"time"
+)
+
+// For reports whether it waited for all of d.
+func For(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// BeforeRetry is For, except that it fails at once if the deadline of ctx would pass during the wait.
+func BeforeRetry(ctx context.Context, d time.Duration) bool {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
+		return false
+	}
+	return For(ctx, d)
+}
+
+// Ticks yields the ticks of a [time.Ticker] until ctx is done.
+func Ticks(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case now := <-ticker.C:
+				if !yield(now) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Wake signals a loop that waits on c, unless a signal is already pending. It never blocks.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,136 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// compute stands for CPU time in a task.
+func compute(t *Task, d time.Duration) (waited time.Duration, err error) {
+	for ; d > 0 && err == nil; d -= time.Millisecond {
+		time.Sleep(time.Millisecond)
+		var more time.Duration
+		more, err = t.Yield()
+		waited += more
+	}
+	return waited, err
+}
+
+// Each needs most of the pool, and learns that only as it runs.
+func TestGrowingTasksAllFinishWithinThePool(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		var tasks sync.WaitGroup
+		for range 8 {
+			tasks.Go(func() {
+				lease, err := p.Run(t.Context(), 0, func(task *Task) (err error) {
+					for size := mib; size <= 10*mib && err == nil; size += mib {
+						if err = task.Use(Heap, size); err == nil {
+							_, err = compute(task, 20*time.Millisecond)
+						}
+						if stats := p.Stats(); stats.Used > stats.Size {
+							t.Errorf("overdrawn: %+v", stats)
+						}
+					}
+					return err
+				})
+				if err != nil || lease.Bytes() < 10*mib {
+					t.Errorf("got %d bytes and %v", lease.Bytes(), err)
+				}
+				lease.Release()
+			})
+		}
+		tasks.Wait()
+	})
+}
+
+func TestShortTaskOvertakesEndlessOnes(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		for range 20 { // they need more memory than there is
+			go p.Run(ctx, 0, func(task *Task) error {
+				err := task.Use(Heap, mib)
+				if err == nil {
+					_, err = compute(task, time.Hour)
+				}
+				return err
+			})
+		}
+		time.Sleep(3 * time.Second)
+		began := time.Now()
+		lease, err := p.Run(ctx, 0, func(task *Task) error {
+			_, err := compute(task, 10*time.Millisecond)
+			return errors.Join(err, task.Use(Heap, mib))
+		})
+		if lease.Release(); err != nil || time.Since(began) > 20*time.Millisecond {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+		stop()
+		time.Sleep(time.Second)
+	})
+}
+
+func TestTasksOfALevelFinishInOrderAndLearnTheirWaits(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		const each = 500 * time.Millisecond
+		var finished []int
+		var tasks sync.WaitGroup
+		for i := range 3 {
+			tasks.Go(func() {
+				lease, _ := p.Run(t.Context(), 0, func(task *Task) error {
+					began := time.Now()
+					waited, err := compute(task, each)
+					if finished = append(finished, i); time.Since(began)-waited != each || waited == 0 {
+						t.Errorf("task %d took %v, and waited for %v", i, time.Since(began), waited)
+					}
+					return err
+				})
+				lease.Release()
+			})
+			time.Sleep(time.Millisecond)
+		}
+		if tasks.Wait(); !slices.IsSorted(finished) {
+			t.Errorf("they finished in the order %v", finished)
+		}
+	})
+}
+
+func TestUrgentTaskIsNotPreempted(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		lease, _ := p.Run(t.Context(), 0, func(task *Task) error {
+			task.SetUrgent(true)
+			go p.Run(t.Context(), 0, func(*Task) error { return ErrBusy })
+			if waited, _ := compute(task, time.Second); waited != 0 || len(p.cpu.waiting) != 1 {
+				t.Errorf("it waited for %v", waited)
+			}
+			return nil
+		})
+		lease.Release()
+	})
+}
+
+func TestTaskEndsWithItsContextOrAnInterrupt(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := p.Run(ctx, 0, func(task *Task) error {
+			_, err := compute(task, time.Hour)
+			return err
+		})
+		if !errors.Is(err, ErrDeadline) || p.Interrupt() {
+			t.Errorf("got %v", err)
+		}
+		go p.Run(t.Context(), 0, func(task *Task) error {
+			<-task.Interrupted()
+			return ErrDeadline
+		})
+		if synctest.Wait(); !p.Interrupt() {
+			t.Error("no task was interrupted")
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package command
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/script"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const (
+	// jobProgram takes an encoded job.
+	jobProgram = "redis job"
+	// readFunction takes a whole command that reads one key. It only exists at the executor.
+	readFunction = "redis read"
+
+	// timePerStep extends MaxScriptTime for long transactions.
+	timePerStep = 100 * time.Microsecond
+)
+
+// AddTo adds to a configuration what runs commands at the executor.
+func AddTo(cfg *txn.Config) { AddNotifying(cfg, nil) }
+
+// AddNotifying is AddTo for commands that return the keyspace events which a bus wants. The caller fills
+// in the result before the first job.
+func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
+	engine, reclaim := NewEngine(), reclaimCommand()
+	engine.Upgraded, cfg.Bounded = cfg.Upgraded, functionsWithin(bus, coordinatorLimit, cfg.Upgraded)
+	cfg.Changes[reclaim.function], cfg.Shrinks[reclaim.function] = reclaim.change(bus), true
+	engine.Notifications = bus
+	cfg.Bounded[scriptFunction] = func(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
+		return engine.apply(coordinatorLimit, old, args, now)
+	}
+	cfg.Programs[jobProgram] = engine.runProgram
+	cfg.Changes[scriptFunction] = func(tx *txn.Tx, _ []byte, args [][]byte) ([]byte, error) {
+		answer, err := engine.runProgram(tx, args)
+		tx.Abort(err) // discards its writes
+		return answer, nil
+	}
+	exec := newKeyExecutor()
+	cfg.Changes[execFunction] = func(tx *txn.Tx, key []byte, args [][]byte) ([]byte, error) {
+		v := &view{tx: tx, db: namespace.Of(key), log: newEventLog(bus, 0)}
+		answer, err := exec.run(v, tx, args, func() bool { return tx.Err() != nil })
+		tx.Abort(err)
+		return v.log.answer(answer), nil
+	}
+	cfg.Changes[readFunction] = func(tx *txn.Tx, key []byte, args [][]byte) ([]byte, error) {
+		cmd, err := exec.commands.Find(args)
+		if err != nil || cmd.Access != Read {
+			return nil, errJobFormat
+		}
+		return cmd.answer(&view{tx: tx, db: namespace.Of(key)}, tx, args)
+	}
+	for _, cmd := range exec.commands.ByName {
+		if cmd.Access != Read {
+			cfg.Changes[cmd.function] = cmd.change(bus)
+		}
+	}
+	for _, name := range [...]string{"lpop", "rpop", "lmpop", "lrem", "ltrim", "hdel", "srem", "spop", "zrem", "zpopmin", "zpopmax", "zmpop",
+		"zremrangebyrank", "zremrangebyscore", "zremrangebylex", "xdel", "xtrim", "xack", "xreadgroup",
+		"hgetdel", "hgetex", "hpersist", "hexpire", "hpexpire", "hexpireat", "hpexpireat"} {
+		cfg.Shrinks[exec.commands.ByName[name].function] = true
+	}
+	cfg.Shrinks[execFunction], cfg.Shrinks[scriptFunction] = true, true
+	return &engine.cluster
+}
+
+// change returns apply for the executor.
+func (c *Command) change(bus *notify.Bus) txn.Change {
+	return func(tx *txn.Tx, stored []byte, rest [][]byte) ([]byte, error) {
+		db, key := namespace.Split(stored)
+		v := &view{tx: tx, db: db, log: newEventLog(bus, db)}
+		answer, err := c.answer(v, tx, slices.Concat([][]byte{nil, key}[:c.omitted()], rest))
+		return v.log.answer(answer), err
+	}
+}
+
+// runProgram is jobProgram.
+func (e *Engine) runProgram(tx *txn.Tx, args [][]byte) ([]byte, error) {
+	j, err := decodeJob(args)
+	if err != nil {
+		return nil, err
+	}
+	scripts := e.prefetch(tx, j)
+	for _, w := range j.Watches {
+		if !tx.Holds(w.Key, w.Unchanged) {
+			return nil, kv.ErrPrecondition
+		}
+	}
+	run := func(budget script.Budget, limit time.Duration) ([]byte, error) {
+		budget.Deadline, budget.Meter = time.Now().Add(limit), tx
+		for {
+			h := &host{engine: e, job: j, view: &view{tx: tx, grant: j.Grant}}
+			if answer, err := h.run(&budget); err != nil || !h.contradicted() {
+				return answer, err
+			}
+			tx.Reset()
+			budget.Deadline = time.Now().Add(limit)
+		}
+	}
+	var full script.Budget
+	if scripts { // most fit the quick budget, whose interpreters are pooled
+		if answer, err := run(script.Budget{Quick: true}, MaxScriptTime); tx.Err() != nil || !errors.As(err, new(script.LimitError)) {
+			return answer, err
+		}
+		tx.Reset()
+		full.Cancel = tx.Interrupted()
+	}
+	return run(full, MaxScriptTime+time.Duration(len(j.Steps))*timePerStep)
+}
+
+// prefetch announces the keys that a job declares, and reports whether it has scripts.
+func (e *Engine) prefetch(tx *txn.Tx, j *Job) (scripts bool) {
+	announce := func(db namespace.ID, key []byte) {
+		if len(key) > 0 && len(key) <= MaxKey {
+			tx.Prefetch(db.Key(key))
+		}
+	}
+	for _, w := range j.Watches {
+		tx.Prefetch(w.Key)
+	}
+	for _, s := range j.Steps {
+		switch s.Kind {
+		case StepCommand:
+			if cmd, err := e.commands.Find(s.Args); err == nil {
+				for key := range cmd.Keys.Of(s.Args) {
+					announce(s.DB, key)
+				}
+			}
+		case StepScript, StepReadOnlyScript:
+			keys, _, _ := SplitScriptArgs(s.Args[1:])
+			for _, key := range keys {
+				announce(s.DB, key)
+			}
+			scripts = true
+		case StepError:
+		}
+	}
+	return scripts
+}

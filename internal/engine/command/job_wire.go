@@ -1,0 +1,295 @@
+package command
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/script"
+	"github.com/thunderdb/thunderdb/internal/engine/scriptstore"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// These functions and their formats are part of the peer protocol.
+const (
+	// scriptFunction takes an encoded job: a header, and then each step's arguments.
+	scriptFunction = "redis script"
+	// commitFunction takes the digest of the expected entry, and then nothing to keep it, one empty
+	// argument to delete it, or the new value, content type and expiry.
+	commitFunction = "redis script commit"
+
+	errJobFormat = kv.Refusal("ERR the nodes disagree about the format of scripts and transactions; upgrade all nodes")
+)
+
+// The first byte of the answers of both functions and of jobProgram.
+const (
+	answerDone      = 'd' // then the replies, and any messages
+	answerRunAgain  = 'a'
+	answerWrongKey  = 'k' // then the stored key
+	answerSecondKey = '2'
+)
+
+// The items that follow the replies of an answer start with whether they are a sharded message, or with one of these.
+const (
+	eventsMessage = 2 // keyspace events
+	useItem       = 3 // a Use and a stored key
+)
+
+// tracedMark stands among the steps of a traced job.
+const tracedMark = 't'
+
+func scriptFunctions(bus *notify.Bus, l limit, upgraded func() bool) map[string]kv.Func {
+	e := NewEngine()
+	e.Notifications = bus
+	e.Upgraded = upgraded
+	apply := func(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
+		return e.apply(l, old, args, now)
+	}
+	return map[string]kv.Func{scriptFunction: apply, commitFunction: applyCommit, scriptstore.IndexFunction: scriptstore.UpdateIndex}
+}
+
+// Request returns the request that runs the job at the executor. Its answer is for DecodeAnswer.
+func (j *Job) Request() txn.Request { return txn.Request{Program: jobProgram, Args: j.encode()} }
+
+// Sequence returns the request that runs jobs in order; see txn.Sequence.
+func Sequence(jobs []Job) txn.Request {
+	parts := make([][][]byte, len(jobs))
+	for i := range jobs {
+		parts[i] = jobs[i].encode()
+	}
+	return txn.Sequence(jobProgram, parts)
+}
+
+// Update returns the operation that runs the job at the coordinator of j.Key. Its answer is for DecodeAnswer.
+func (j *Job) Update() kv.Op { return updateOp(j.Key, scriptFunction, j.encode()) }
+
+// Commit returns the operation that replaces a key's entry if that is still old. Its answer is for
+// DecodeAnswer, and has no replies.
+func Commit(key []byte, old, next *kv.Entry) kv.Op {
+	return updateOp(key, commitFunction, encodeCommit(old, next))
+}
+
+func updateOp(key []byte, function string, args [][]byte) kv.Op {
+	return kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: key}, Change: &kv.Change{Func: function, Args: args}}
+}
+
+// Declined reports whether an operation is an Update or Commit that has left its key unchanged, because
+// the job must run again or elsewhere.
+func Declined(op *kv.Op, r *kv.Result) bool {
+	ofJob := op.Change != nil && (op.Change.Func == scriptFunction || op.Change.Func == commitFunction)
+	return ofJob && r.Err == nil && !bytes.HasPrefix(r.Entry.Value, []byte{answerDone})
+}
+
+func (j *Job) encode() [][]byte {
+	header := make(txn.Encoder, 0, 64)
+	header.Bytes(j.Key)
+	header.Bool(j.Quick)
+	header.Bool(j.Waits)
+	header.Uint(uint64(j.Seed))
+	header.Text(j.Grant.Client)
+	header.Uint(uint64(j.Grant.Permissions))
+	header.Bytes(j.Grant.Prefix)
+	header.Int(len(j.Watches))
+	for _, w := range j.Watches {
+		header.Bytes(w.Key)
+		header.Condition(w.Unchanged)
+	}
+	if j.Traced {
+		header.Uint(tracedMark)
+	}
+	count := 1
+	for _, s := range j.Steps {
+		header.Uint(uint64(s.Kind))
+		header.Uint(uint64(s.DB))
+		header.Int(len(s.Args))
+		count += len(s.Args)
+	}
+	args := append(make([][]byte, 0, count), header)
+	for _, s := range j.Steps {
+		args = append(args, s.Args...)
+	}
+	return args
+}
+
+func decodeJob(args [][]byte) (*Job, error) {
+	if len(args) == 0 {
+		return nil, errJobFormat
+	}
+	d := txn.Decode(args[0])
+	j := &Job{
+		Key: d.Bytes(), Quick: d.Bool(), Waits: d.Bool(), Seed: uint32(d.Uint()),
+		Grant: &auth.Grant{Client: d.Text(), Permissions: auth.Permission(d.Uint()), Prefix: d.Bytes()},
+	}
+	if len(j.Grant.Prefix) == 0 {
+		j.Grant.Prefix = nil // which permits requests on all keys
+	}
+	for n := d.Count(); n > 0; n-- {
+		w := Watch{d.Bytes(), d.Condition()}
+		if j.Watches = append(j.Watches, w); w.Unchanged == nil {
+			return nil, errJobFormat
+		}
+	}
+	for args = args[1:]; d.More(); {
+		kind := StepKind(d.Uint())
+		if kind == tracedMark {
+			j.Traced = true
+			continue
+		}
+		db, n := d.Uint(), d.Int()
+		known := (kind == StepScript || kind == StepReadOnlyScript) && n >= 2 || (kind == StepCommand || kind == StepError) && n >= 1
+		if !known || n > len(args) || db >= namespace.Databases {
+			return nil, errJobFormat
+		}
+		j.Steps, args = append(j.Steps, Step{kind, namespace.ID(db), args[:n:n]}), args[n:]
+	}
+	if d.Err() != nil {
+		return nil, errJobFormat
+	}
+	return j, nil
+}
+
+// apply is scriptFunction. Two evaluations can differ in the result of TIME and in whether they time
+// out. That is safe, because a coordinator takes the entry and the answer from the same evaluation.
+func (e *Engine) apply(l limit, old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
+	j, err := decodeJob(args)
+	if err != nil {
+		return nil, nil, err
+	}
+	allowed := LockedScriptTime
+	if j.Quick {
+		allowed = QuickScriptTime
+	}
+	if l = l.beside(old, args); !j.Quick { // few of these run at once
+		l.bytes += 8 << 20
+	}
+	next, answer, err := e.RunOnKey(j, old, now, &script.Budget{Quick: j.Quick, Deadline: time.Now().Add(allowed), Meter: &l})
+	if err == nil {
+		return next, answer, nil
+	}
+	if key, wrong := errors.AsType[WrongKeyError](err); wrong {
+		return old, append([]byte{answerWrongKey}, key...), nil
+	}
+	if errors.Is(err, ErrSecondKey) || errors.Is(err, txn.ErrOutgrown) {
+		return old, []byte{answerSecondKey}, nil
+	}
+	return old, []byte{answerRunAgain}, nil
+}
+
+// encodeAnswer is the inverse of DecodeAnswer. It allocates once, because an answer can be large.
+func encodeAnswer(replies []resp.Value, messages []kv.Op) []byte {
+	const lengths = 2 * binary.MaxVarintLen32
+	size := lengths
+	for i := range replies {
+		size += replies[i].Size() + lengths/2
+	}
+	for i := range messages {
+		size += len(messages[i].Key) + len(messages[i].Value) + lengths
+	}
+	answer := append(make(txn.Encoder, 0, size), answerDone)
+	answer.Int(len(replies))
+	for i := range replies {
+		answer.Int(replies[i].Size())
+		answer = replies[i].Append(answer)
+	}
+	for i := range messages {
+		m := &messages[i]
+		if notify.HasEvents(m) {
+			answer.Uint(eventsMessage)
+			answer.Bytes(m.Value)
+			continue
+		}
+		answer.Bool(opkind.IsSharded(m))
+		answer.Bytes(m.Key)
+		answer.Bytes(m.Value)
+	}
+	return answer
+}
+
+func appendUses(answer txn.Encoder, uses map[string]Use) []byte {
+	for key, use := range uses {
+		answer.Uint(useItem)
+		answer.Uint(uint64(use))
+		answer.Text(key)
+	}
+	return answer
+}
+
+// DecodeAnswer returns an outcome with the given number of replies.
+func DecodeAnswer(answer []byte, replies int) (o Outcome, err error) {
+	if len(answer) == 0 {
+		return o, resp.Error(errJobFormat)
+	}
+	switch answer[0] {
+	case answerRunAgain:
+		return o, ErrRunAgain
+	case answerWrongKey:
+		return o, WrongKeyError(answer[1:])
+	case answerSecondKey:
+		return o, ErrSecondKey
+	}
+	d := txn.Decode(answer[1:])
+	for o.Replies = d.List(); d.More(); {
+		switch kind := d.Uint(); kind {
+		case eventsMessage:
+			o.Messages = append(o.Messages, notify.Message(d.Bytes()))
+		case useItem:
+			if o.Uses == nil {
+				o.Uses = map[string]Use{}
+			}
+			use := Use(d.Uint())
+			o.Uses[d.Text()] = use
+		default:
+			o.Messages = append(o.Messages, opkind.NewPublish(d.Bytes(), d.Bytes(), kind != 0))
+		}
+	}
+	if answer[0] != answerDone || d.Err() != nil || len(o.Replies) != replies {
+		return Outcome{}, resp.Error(errJobFormat)
+	}
+	return o, nil
+}
+
+// entryDigest covers all that a script can observe. Unlike a version, it survives a repair.
+func entryDigest(e *kv.Entry) []byte {
+	if e == nil {
+		return nil
+	}
+	h := sha256.New()
+	fmt.Fprintf(h, "%d %q ", e.Expires, e.ContentType)
+	h.Write(e.Value)
+	return h.Sum(nil)
+}
+
+func encodeCommit(old, next *kv.Entry) [][]byte {
+	switch next {
+	case old:
+		return [][]byte{entryDigest(old)}
+	case nil:
+		return [][]byte{entryDigest(old), nil}
+	}
+	return [][]byte{entryDigest(old), next.Value, []byte(next.ContentType), binary.BigEndian.AppendUint64(nil, uint64(next.Expires))}
+}
+
+// applyCommit is commitFunction.
+func applyCommit(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, answer []byte, err error) {
+	switch {
+	case len(args) == 1:
+		next = old
+	case len(args) == 4 && len(args[3]) == 8:
+		next = &kv.Entry{Value: args[1], ContentType: string(args[2]), Expires: int64(binary.BigEndian.Uint64(args[3]))}
+	case len(args) != 2:
+		return nil, nil, errJobFormat
+	}
+	if !bytes.Equal(args[0], entryDigest(old)) {
+		return old, []byte{answerRunAgain}, nil
+	}
+	return next, encodeAnswer(nil, nil), nil
+}

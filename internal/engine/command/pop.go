@@ -1,0 +1,110 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// side is an end of a list or sorted set. A sorted set has its lowest score at the head.
+type side bool
+
+const head, tail side = false, true
+
+// parseSide parses the name of either end.
+func parseSide(arg []byte, headName, tailName string) (side, error) {
+	if !isOption(arg, headName) && !isOption(arg, tailName) {
+		return head, ErrSyntax
+	}
+	return side(isOption(arg, tailName)), nil
+}
+
+// pop removes up to count elements, and returns them outermost first.
+func (o *object) pop(end side, count int64) []collection.Element {
+	from, to := 0, atMost(count, o.Len())
+	if end == tail {
+		from, to = o.Len()-to, o.Len()
+	}
+	elements := o.Slice(from, to)
+	o.Splice(from, to)
+	if end == tail {
+		slices.Reverse(elements)
+	}
+	return elements
+}
+
+// parsePopCount parses the optional count after the key.
+func parsePopCount(args [][]byte) (count int64, given bool, err error) {
+	switch len(args) {
+	case 2:
+		return 1, false, nil
+	case 3:
+		count, err = parseAtLeast(args[2], 0, errNegative)
+		return count, true, err
+	}
+	return 0, false, ErrSyntax
+}
+
+// multiPop holds the arguments of LMPOP and its relatives.
+type multiPop struct {
+	keys  [][]byte
+	end   side
+	count int64
+}
+
+// parseMultiPop parses numkeys key... side [COUNT count].
+func parseMultiPop(args [][]byte, headName, tailName string) (m multiPop, err error) {
+	n, err := parseAtLeast(args[0], 1, errNumKeys)
+	if err != nil {
+		return m, err
+	}
+	if n >= int64(len(args)-1) {
+		return m, ErrSyntax
+	}
+	m.keys, m.count = slices.Clip(args[1:1+n]), 1
+	if m.end, err = parseSide(args[1+n], headName, tailName); err != nil {
+		return m, err
+	}
+	options := args[2+n:]
+	if len(options) >= 2 && isOption(options[0], "COUNT") {
+		if m.count, err = parseAtLeast(options[1], 1, "ERR count should be greater than 0"); err != nil {
+			return m, err
+		}
+		options = options[2:]
+	}
+	if len(options) > 0 {
+		return m, ErrSyntax
+	}
+	return m, nil
+}
+
+// take pops from a collection that is not empty.
+func (m *multiPop) take(ks Keyspace, source *object, show projection) resp.Value {
+	if err := reserve(ks, min(m.count, int64(source.Len())), 0); err != nil {
+		return resp.Fail(err)
+	}
+	popped := source.pop(m.end, m.count)
+	source.save(ks)
+	return resp.Array(resp.Bulk(source.key), resp.Array(project(popped, show)...))
+}
+
+// popFirst returns the handler of LMPOP or ZMPOP.
+func popFirst(t collection.Type, headName, tailName string, show projection) Handler {
+	return func(ks Keyspace, args [][]byte) resp.Value {
+		m, err := parseMultiPop(args[1:], headName, tailName)
+		if err != nil {
+			return resp.Fail(err)
+		}
+		for _, key := range m.keys {
+			o, err := open(ks, key, t)
+			if err != nil {
+				return resp.Fail(err)
+			}
+			if o.Len() > 0 {
+				return m.take(ks, &o, show)
+			}
+		}
+		return resp.NullArray()
+	}
+}

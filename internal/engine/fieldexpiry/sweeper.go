@@ -1,0 +1,214 @@
+// Package fieldexpiry frees the space of expired hash fields. Commands hide such fields themselves, so
+// nothing else depends on it.
+//
+// Each node learns of its replicas' hashes from the writes to its store, and from a scan after it starts.
+// When a field is due, the hash's coordinator removes it with an ordinary update. The other replicas
+// wait their turn, in case that node has missed a write.
+package fieldexpiry
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	tick    = 100 * time.Millisecond
+	timeout = 10 * time.Second
+	// batchKeys is the number of hashes that are updated together.
+	batchKeys = 64
+	// scanRest is how much longer a scan pauses than it works.
+	scanRest = 9
+
+	// In milliseconds:
+	turnDelay    = 5000 // between the turns of two replicas
+	recheckDelay = 1000 // after an attempt, by when the local store should show it
+	passedLag    = 2000 // of Substrate.Passed, unless the clocks have jumped
+)
+
+// Node performs operations as a client would; see [node.Node].
+type Node interface {
+	DoAll(ctx context.Context, ops []kv.Op) []node.Reply
+	Ring() *ring.Ring
+}
+
+// Substrate is the node's own state; see [node.Substrate].
+type Substrate interface {
+	Peek(ctx context.Context, key []byte) (kv.Entry, error)
+	Now() int64
+	Passed() int64
+	Name() string
+	Replicas(key []byte) []string
+}
+
+// Sweeper is one node's part. It is safe for concurrent use.
+type Sweeper struct {
+	// Notifications, unless it is nil, gets the keyspace events of removals. It must be set before Run.
+	Notifications *notify.Bus
+
+	node     Node
+	local    Substrate
+	store    kv.Scanner // nil if the store cannot be scanned
+	schedule *schedule
+
+	// Only for Run:
+	unscanned []int // partitions
+	scanAfter time.Time
+}
+
+// New returns a sweeper whose schedule takes at most about scheduleBytes.
+func New(n Node, local Substrate, store kv.Store, scheduleBytes int) *Sweeper {
+	scanner, _ := store.(kv.Scanner)
+	return &Sweeper{node: n, local: local, store: scanner, schedule: newSchedule(scheduleBytes)}
+}
+
+// Observing returns a watch layer that also tells the sweeper of the writes to the store.
+func (s *Sweeper) Observing(layer node.WatchLayer) node.WatchLayer { return observer{layer, s} }
+
+type observer struct {
+	node.WatchLayer
+	sweeper *Sweeper
+}
+
+// Applied implements node.WatchLayer.
+func (o observer) Applied(entries []kv.Entry, applied []kv.Applied) {
+	for i := range entries {
+		o.sweeper.note(&entries[i])
+	}
+	o.WatchLayer.Applied(entries, applied)
+}
+
+// note schedules a stored entry if it has field TTLs.
+func (s *Sweeper) note(e *kv.Entry) {
+	if at := dueTime(e); at != 0 {
+		s.schedule.add(e.Key, at)
+	}
+}
+
+// dueTime returns when a stored entry will have a field to remove, or 0.
+func dueTime(stored *kv.Entry) int64 {
+	if stored.Deleted || collection.TypeOf(stored.ContentType) == collection.String {
+		return 0
+	}
+	e := *stored
+	if c, claimed := claim.Parse(&e); claimed {
+		e = c.Entry
+	}
+	claim.Unwrap(&e)
+	// An import builds its hash under an internal key, which must keep its version.
+	if at := collection.FirstFieldExpiry(&e); at != 0 && e.Live(at) && namespace.Of(e.Key) != namespace.Internal {
+		return at
+	}
+	return 0
+}
+
+// now holds back after the clocks have jumped, as the removal of expired keys does.
+func (s *Sweeper) now() int64 { return min(s.local.Now(), s.local.Passed()+passedLag) }
+
+// Run sweeps until ctx is cancelled.
+func (s *Sweeper) Run(ctx context.Context) error {
+	for wait := tick; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(wait):
+		}
+		r := s.node.Ring()
+		if r == nil {
+			continue
+		}
+		s.scan(ctx, r.Partitions())
+		began, more := time.Now(), false
+		for keys := range slices.Chunk(s.schedule.take(s.now()), batchKeys) {
+			more = ctx.Err() == nil && s.reclaim(ctx, keys) || more
+		}
+		if wait = tick; more {
+			wait = min(tick, time.Millisecond+time.Since(began)/2) // leaves time to clients
+		}
+	}
+}
+
+// scan continues to read the store if the schedule may lack a key that is due.
+func (s *Sweeper) scan(ctx context.Context, partitions int) {
+	began := time.Now()
+	if began.Before(s.scanAfter) {
+		return
+	}
+	if len(s.unscanned) == 0 && s.schedule.refill(s.now()) && s.store != nil {
+		for p := range partitions {
+			s.unscanned = append(s.unscanned, p)
+		}
+		if occupied, err := kv.Occupied(ctx, s.store, s.unscanned); err == nil {
+			s.unscanned = occupied
+		}
+	}
+	for len(s.unscanned) > 0 && time.Since(began) < tick/scanRest {
+		p := s.unscanned[0]
+		err := s.store.Scan(ctx, p, nil, func(e *kv.Entry) bool {
+			s.note(e)
+			return ctx.Err() == nil
+		})
+		if s.unscanned = s.unscanned[1:]; err != nil { // the node reports the faults of its store
+			s.schedule.lacks(s.now() + time.Minute.Milliseconds())
+		}
+	}
+	s.scanAfter = began.Add((1 + scanRest) * time.Since(began))
+}
+
+// reclaim updates the hashes whose turn it is, schedules the others again, and reports whether any has
+// expired fields left.
+func (s *Sweeper) reclaim(ctx context.Context, keys [][]byte) (more bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var ops []kv.Op
+	now := s.now()
+	for _, key := range keys {
+		if at := s.turn(ctx, key, now); at > now {
+			s.schedule.add(key, at)
+		} else if at != 0 {
+			ops = append(ops, command.Reclaim(key))
+		}
+	}
+	if len(ops) == 0 {
+		return false
+	}
+	replies := s.node.DoAll(ctx, ops)
+	s.Notifications.Report(ops, func(i int) *kv.Result { return &replies[i].Result })
+	for i, reply := range replies {
+		at := s.now() + recheckDelay
+		if command.ReclaimsMore(&reply.Result) {
+			at, more = now, true
+		} else if reply.Err != nil {
+			at += turnDelay
+		}
+		s.schedule.add(ops[i].Key, at)
+	}
+	return more
+}
+
+// turn returns when this node should update a key, or 0 if its store shows no need.
+func (s *Sweeper) turn(ctx context.Context, key []byte, now int64) int64 {
+	e, err := s.local.Peek(ctx, key)
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return now + turnDelay
+	}
+	at := dueTime(&e)
+	if err != nil || at == 0 || !e.Live(now) {
+		return 0
+	}
+	rank := slices.Index(s.local.Replicas(key), s.local.Name())
+	if rank < 0 { // it is about to become a replica, or to drop the key
+		return max(at, now) + 2*turnDelay
+	}
+	return at + int64(rank)*turnDelay
+}

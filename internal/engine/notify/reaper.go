@@ -1,0 +1,160 @@
+package notify
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const (
+	reapKeys    = 512 // at once
+	reapTimeout = 10 * time.Second
+	// scanTime is how long each tick may scan without finding a full batch.
+	scanTime = tickEvery / 5
+
+	// In milliseconds:
+	retryAfter = 1000
+	// backupDelay is how long the other replicas leave a key to its coordinator.
+	backupDelay = 3000
+	// maxAhead is how far a reap, which cannot be undone, may be ahead of a majority of the clocks.
+	maxAhead = 3000
+)
+
+// reaper replaces the expired entries of this node's store, so that their expiries are reported. A reap does
+// nothing if another write has come first, so timers may be early, repeated, or set on several replicas.
+type reaper struct {
+	*Bus
+	ops       []kv.Op
+	fields    []int64 // of each operation's expiry
+	partition int     // that was scanned last
+	unpin     func()  // set while there is a backlog, whose tombstones must not be purged
+}
+
+// Stored implements node.NotificationLayer.
+func (b *Bus) Stored(entries []kv.Entry) {
+	for i := 0; i < len(entries) && b.since.Load() != 0; i++ {
+		if x := b.expiryOf(entries[i]); x.at != 0 {
+			b.timers.add(entries[i].Key, x, b.node.Now())
+		}
+	}
+}
+
+// expiryOf returns the expiry of a stored entry if that is to be reported, and otherwise zero.
+func (b *Bus) expiryOf(e kv.Entry) expiry {
+	if c, claimed := claim.Parse(&e); claimed {
+		e = c.Entry
+	}
+	switch claim.Unwrap(&e); {
+	case !b.Reports(e.Expires) || namespace.Of(e.Key) == namespace.Internal:
+		return expiry{}
+	case !e.Deleted && collection.KeyExpiry(&e) != e.Expires:
+		return expiry{e.Expires, e.Expires}
+	}
+	return expiry{at: e.Expires}
+}
+
+func (r *reaper) now() int64 { return min(r.node.Now(), r.node.Passed()+maxAhead) }
+
+func (r *reaper) run(ctx context.Context, wake <-chan struct{}) {
+	defer r.setBacklog(false)
+	r.partition = rand.IntN(r.node.Partitions()) // so that the replicas do not scan in step
+	for {
+		select {
+		case <-wake:
+		case <-ctx.Done():
+			return
+		}
+		r.setBacklog(r.step(ctx))
+	}
+}
+
+func (r *reaper) setBacklog(backlog bool) {
+	if backlog && r.unpin == nil {
+		_, r.unpin = r.node.PinTombstones()
+	} else if !backlog && r.unpin != nil {
+		r.unpin()
+		r.unpin = nil
+	}
+}
+
+// step handles the timers that are due, and some scans. It reports whether more scans are due.
+func (r *reaper) step(ctx context.Context) (more bool) {
+	for key, timer := range r.timers.takeKeys(r.now()) {
+		switch e, err := r.node.Peek(ctx, []byte(key)); {
+		case err == nil:
+			e.Key = []byte(key)
+			r.consider(ctx, &e, timer.fields)
+		case !errors.Is(err, kv.ErrNotFound):
+			r.timers.add([]byte(key), expiry{r.now() + retryAfter, timer.fields}, r.now())
+		}
+	}
+	r.reap(ctx)
+	for began := time.Now(); ctx.Err() == nil; {
+		if r.partition, more = r.timers.takeScan(r.partition, r.now()); !more {
+			break
+		}
+		if r.node.ScanStore(ctx, r.partition, func(e *kv.Entry) bool { return r.consider(ctx, e, 0) }) != nil {
+			r.timers.rescan(r.partition, r.now()+retryAfter)
+		}
+		if time.Since(began) > scanTime {
+			break
+		}
+	}
+	r.reap(ctx)
+	return more
+}
+
+// consider reaps an entry or sets its timer, and reports whether to go on. fields is from its last timer.
+func (r *reaper) consider(ctx context.Context, e *kv.Entry, fields int64) bool {
+	x := r.expiryOf(*e)
+	if x.at == 0 {
+		return true
+	}
+	now := r.now()
+	if x.fields = cmp.Or(x.fields, fields); x.at <= now && x.at+backupDelay > now && !r.node.Coordinates(e.Key) {
+		x.at += backupDelay
+	}
+	if x.at > now {
+		r.timers.add(e.Key, x, now)
+	} else if r.ops, r.fields = append(r.ops, opkind.NewReap(bytes.Clone(e.Key))), append(r.fields, x.fields); len(r.ops) == reapKeys {
+		r.setBacklog(true)
+		r.reap(ctx)
+	}
+	return ctx.Err() == nil
+}
+
+// reap sends the operations that have been collected.
+func (r *reaper) reap(ctx context.Context) {
+	if len(r.ops) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reapTimeout)
+	defer cancel()
+	replies := r.node.DoAll(ctx, r.ops)
+	now, log := r.now(), Log{Wanted: r.Wanted()}
+	for i := range replies {
+		switch key, reply := r.ops[i].Key, &replies[i]; {
+		case reply.Err != nil:
+			r.timers.add(key, expiry{now + retryAfter, r.fields[i]}, now)
+		case reply.Existed && reply.Entry.Expires != 0: // by another clock, or by a later write
+			r.timers.add(key, expiry{reply.Entry.Expires, r.fields[i]}, now)
+		case reply.Expired == 0:
+		case reply.Expired == r.fields[i]:
+			log.Add(Event{Class: Hash, Name: "hexpired", Key: key})
+			log.Add(Event{Class: Generic, Name: "del", Key: key})
+		default:
+			log.Add(Expiry(key, reply.Expired))
+		}
+	}
+	r.Send(log.Messages)
+	r.ops, r.fields = nil, nil
+}

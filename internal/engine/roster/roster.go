@@ -1,0 +1,220 @@
+// Package roster answers questions about the Redis clients of all nodes: their connections and
+// subscriptions. Each node knows only its own, so a question goes to every member. One that is down,
+// unresponsive or of an older release is left out. receivers.go caches the counts that scripts need.
+package roster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+)
+
+// Kind is a kind of subscription. The values are part of the peer protocol.
+type Kind uint8
+
+// The kinds. Shards are the channels of SPUBLISH.
+const (
+	Channels Kind = iota
+	Patterns
+	Shards
+	Kinds = 3
+)
+
+// Verb says what a Query asks for.
+type Verb string
+
+// The verbs for [Roster.Count].
+const (
+	Subscribers Verb = "subscribers" // of each channel in Args
+	Receivers   Verb = "receivers"   // of a message to the channel Args[0], including patterns
+	Kill        Verb = "kill"        // Args are those of CLIENT KILL
+	Unblock     Verb = "unblock"     // Args are those of CLIENT UNBLOCK
+)
+
+// The verbs for [Roster.List].
+const (
+	Names   Verb = "names"   // the channels or patterns that match Args[0]
+	Clients Verb = "clients" // the lines of CLIENT LIST with Args
+)
+
+// Query is a question to one node.
+type Query struct {
+	Verb   Verb
+	Kind   Kind     `json:",omitempty"`
+	Args   [][]byte `json:",omitempty"`
+	Caller int64    `json:",omitempty"` // the ID of the client that asks
+
+	// The roster sets these.
+	Part, Parts uint64   `json:",omitempty"`
+	Slots       []uint16 `json:",omitempty"`
+}
+
+var partSeed = maphash.MakeSeed()
+
+// Covers reports whether a list includes the item with this identity. A long list is fetched in parts.
+func Covers[T comparable](q *Query, id T) bool {
+	return q.Parts == 0 || maphash.Comparable(partSeed, id)%q.Parts == q.Part
+}
+
+type answer struct {
+	Counts []int    `json:",omitempty"`
+	Items  [][]byte `json:",omitempty"`
+	Bytes  int      `json:",omitempty"` // the memory for the items, even if they were left out
+}
+
+// Local is this node's Redis server. It must be safe for concurrent use.
+type Local interface {
+	Count(q *Query) []int
+	// List calls add for each item that q covers.
+	List(q *Query, add func(item string))
+	// Info returns the reply to INFO with these sections.
+	Info(ctx context.Context, grant *auth.Grant, sections [][]byte) string
+}
+
+// Peers reaches the other members; see node.RosterSubstrate.
+type Peers interface {
+	Members() []string
+	Ask(ctx context.Context, member string, in, out any) error
+}
+
+const (
+	timeout = 10 * time.Second
+	// A node sends a list above smallBytes only after the asking client has reserved the memory, and
+	// then in parts of about partBytes. An item takes itemBytes and three copies of its text.
+	smallBytes, partBytes, itemBytes = 32 << 10, 2 << 20, 96
+)
+
+var errTimeout = fmt.Errorf("%w: other nodes did not report their clients within %s", client.ErrOverloaded, timeout)
+
+// Roster is safe for concurrent use once its fields are set.
+type Roster struct {
+	Local Local
+	Peers Peers // nil without a cluster
+
+	// These semaphores bound the connections to each peer. Counts do not wait behind lists.
+	counting, listing chan struct{}
+	cache             receiverCache
+}
+
+// New returns a roster. Its Local must be set before use.
+func New() *Roster {
+	return &Roster{counting: make(chan struct{}, 8), listing: make(chan struct{}, 2), cache: receiverCache{started: time.Now()}}
+}
+
+// Answer answers another member's query.
+func (r *Roster) Answer(_ context.Context, request json.RawMessage) (any, error) {
+	var q Query
+	if err := json.Unmarshal(request, &q); err != nil {
+		return nil, fmt.Errorf("decode a query about clients: %w", err)
+	}
+	if q.Kind >= Kinds || (q.Verb == Receivers || q.Verb == Names) && len(q.Args) != 1 {
+		return nil, fmt.Errorf("invalid query %q about clients", q.Verb)
+	}
+	if q.Verb == Receivers {
+		r.cache.lend(channelHash(q.Kind, q.Args[0])) // before counting; see Announce
+	}
+	return r.answer(&q), nil
+}
+
+func (r *Roster) answer(q *Query) (a answer) {
+	switch q.Verb {
+	case invalidate:
+		r.cache.invalidate(q.Slots)
+	case Names, Clients:
+		r.Local.List(q, func(item string) {
+			if a.Bytes += itemBytes + 3*len(item); q.Parts > 0 || a.Bytes <= smallBytes {
+				a.Items = append(a.Items, []byte(item))
+			} else {
+				a.Items = nil
+			}
+		})
+	default:
+		a.Counts = r.Local.Count(q)
+	}
+	return a
+}
+
+// self stands for this node among the names of members.
+const self = ""
+
+func (r *Roster) members() []string {
+	if r.Peers == nil {
+		return nil
+	}
+	return r.Peers.Members()
+}
+
+// ask returns each member's answer, which is empty for one that cannot be reached.
+func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string, q *Query) ([]answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	select {
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
+	case <-ctx.Done():
+		return nil, errTimeout
+	}
+	answers := make([]answer, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		if member == self { // it comes last
+			answers[i] = r.answer(q)
+			continue
+		}
+		asking.Go(func() {
+			if r.Peers.Ask(ctx, member, q, &answers[i]) != nil {
+				answers[i] = answer{}
+			}
+		})
+	}
+	if asking.Wait(); ctx.Err() != nil {
+		return nil, errTimeout
+	}
+	return answers, nil
+}
+
+// Count returns n sums over all nodes.
+func (r *Roster) Count(ctx context.Context, q Query, n int) ([]int, error) {
+	return r.sum(ctx, append(r.members(), self), &q, n)
+}
+
+func (r *Roster) sum(ctx context.Context, members []string, q *Query, n int) ([]int, error) {
+	answers, err := r.ask(ctx, r.counting, members, q)
+	sums := make([]int, n)
+	for _, a := range answers {
+		for i := range min(n, len(a.Counts)) {
+			sums[i] += a.Counts[i]
+		}
+	}
+	return sums, err
+}
+
+// List returns the items of all nodes, in no order. If they need much memory, it first calls reserve
+// with the total, which allows for building a reply.
+func (r *Roster) List(ctx context.Context, q Query, reserve func(bytes int) error) (items [][]byte, err error) {
+	members := append(r.members(), self)
+	answers, err := r.ask(ctx, r.listing, members, &q)
+	total := 0
+	for _, a := range answers {
+		items, total = append(items, a.Items...), total+a.Bytes
+	}
+	if err == nil && total > smallBytes {
+		err = reserve(total)
+	}
+	for i, a := range answers {
+		q.Parts = uint64(a.Bytes/partBytes + 1)
+		for q.Part = 0; q.Part < q.Parts && a.Bytes > smallBytes && err == nil; q.Part++ {
+			var part []answer
+			if part, err = r.ask(ctx, r.listing, members[i:i+1], &q); err == nil {
+				items = append(items, part[0].Items...)
+			}
+		}
+	}
+	return items, err
+}

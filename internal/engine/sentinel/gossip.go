@@ -1,0 +1,95 @@
+package sentinel
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+)
+
+// fanout is how many members a node calls with each heartbeat.
+const fanout = 3
+
+// message is both a call and its answer. It relays all heartbeats, so one broken link fails no node.
+type message struct {
+	Beats map[string]beat    `json:"beats"`
+	Slots map[int]assignment `json:"slots,omitempty"`
+	Names map[string]int64   `json:"names,omitempty"`
+}
+
+func (s *state) message(now time.Time) *message {
+	m := &message{Beats: map[string]beat{}, Slots: map[int]assignment{}, Names: maps.Clone(s.names)}
+	for node, b := range s.beats {
+		b.Age = now.Sub(b.heard)
+		m.Beats[node] = b
+	}
+	for slot, a := range s.slots {
+		if a.Node != "" {
+			m.Slots[slot] = a
+		}
+	}
+	return m
+}
+
+func (s *state) merge(m *message, now time.Time) {
+	for node, b := range m.Beats {
+		old := s.beats[node]
+		b.heard = now.Add(-max(0, b.Age))
+		if node != s.self && (b.Boot == old.Boot && b.Seq > old.Seq || b.Boot != old.Boot && b.heard.After(old.heard)) {
+			s.beats[node] = b
+		}
+	}
+	for slot := range s.slots {
+		a, old := m.Slots[slot], s.slots[slot]
+		if a.Epoch > old.Epoch || a.Epoch == old.Epoch && a.Node != old.Node && score(slot, a.Node) > score(slot, old.Node) {
+			s.slots[slot] = a
+		}
+	}
+	for name, at := range m.Names {
+		s.learn(name, at)
+	}
+	s.checkMajority(now)
+}
+
+// Answer answers another member's call.
+func (s *Sentinel) Answer(_ context.Context, request json.RawMessage) (any, error) {
+	var m message
+	if err := json.Unmarshal(request, &m); err != nil {
+		return nil, fmt.Errorf("decode Sentinel heartbeats: %w", err)
+	}
+	s.activate()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.merge(&m, now)
+	s.update(now)
+	return s.message(now), nil
+}
+
+// exchange starts calls to some members.
+func (s *Sentinel) exchange(ctx context.Context, calls *sync.WaitGroup) {
+	s.mu.Lock()
+	others := slices.DeleteFunc(slices.Clone(s.members), func(m Member) bool { return m.Name == s.self || !m.Up || m.Legacy })
+	out, timeout := s.message(time.Now()), s.timeout()
+	s.mu.Unlock()
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	for _, m := range others[:min(fanout, len(others))] {
+		calls.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			var in message
+			if s.cfg.Ask(ctx, m.Name, out, &in) != nil {
+				return // it shows as silence
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.answered = time.Now()
+			s.merge(&in, s.answered)
+			s.update(s.answered)
+		})
+	}
+}

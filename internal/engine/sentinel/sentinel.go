@@ -1,0 +1,173 @@
+// Package sentinel chooses the node that Redis Sentinel clients use for a master name. Any node can serve
+// any key, so the choice affects availability but never consistency, and needs no consensus. Nodes
+// exchange heartbeats and their choices (gossip.go), and move names away from a failed node (state.go).
+// See docs/design/sentinel.md.
+package sentinel
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// DefaultName is always among the listed names.
+const DefaultName = "mymaster"
+
+// Member is a member of the ring.
+type Member struct {
+	Name   string
+	Up     bool // according to the cluster's membership protocol, which is slower than heartbeats
+	Legacy bool // it runs a release that sends no heartbeats
+}
+
+// Config describes a node.
+type Config struct {
+	Name string
+	Boot uint64 // differs at each start
+	// Addr is the host:port for Redis clients. A node without one is never named.
+	Addr string
+	// Names are listed even if no client has asked for them.
+	Names []string
+	// Members returns the members of the ring, or none if it is unknown.
+	Members func() []Member
+	// Available reports whether the node serves requests.
+	Available func() bool
+	// Ask calls [Sentinel.Answer] at another member.
+	Ask func(ctx context.Context, member string, in, out any) error
+}
+
+// Listener receives events from [Sentinel.Run]. Its methods must not block.
+type Listener interface {
+	// Switched reports that a name has a new address.
+	Switched(name, from, to string)
+	// Demoted reports that this node has lost a name to another node, or is isolated while it has one.
+	Demoted(isolated bool)
+}
+
+// Sentinel is one node's part. It sends nothing until a client has used Sentinel on some node. It is safe
+// for concurrent use.
+type Sentinel struct {
+	cfg  Config
+	wake chan struct{} // capacity 1: there may be events
+	news chan struct{} // capacity 1: the others should hear from this node now
+
+	mu sync.Mutex // guards what follows
+	state
+	changed chan struct{} // closed and replaced at each update
+}
+
+// New returns a Sentinel that is idle.
+func New(cfg Config) *Sentinel {
+	cfg.Names = append([]string{DefaultName}, cfg.Names...)
+	return &Sentinel{
+		cfg: cfg, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), changed: make(chan struct{}),
+		state: state{self: cfg.Name, beats: map[string]beat{}, names: map[string]int64{}},
+	}
+}
+
+// Run exchanges heartbeats and calls l, until ctx ends. Then it hands this node's names to the others.
+func (s *Sentinel) Run(ctx context.Context, l Listener) error {
+	asking, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	defer stop()
+	var ticks <-chan time.Time // nil while idle
+	for {
+		select {
+		case <-ctx.Done():
+			if ticks != nil {
+				s.resign(asking, l)
+			}
+			return nil
+		case <-s.wake:
+			s.announce(l)
+			continue
+		case <-s.news:
+		case <-ticks:
+		}
+		ticks = time.After(interval)
+		s.beat(s.cfg.Available())
+		s.exchange(asking, &calls)
+	}
+}
+
+func (s *Sentinel) resign(ctx context.Context, l Listener) {
+	ctx, cancel := context.WithTimeout(ctx, interval)
+	defer cancel()
+	s.beat(false)
+	var calls sync.WaitGroup
+	s.exchange(ctx, &calls)
+	calls.Wait()
+	s.announce(l)
+}
+
+// beat renews this node's heartbeat.
+func (s *Sentinel) beat(available bool) {
+	members := s.cfg.Members()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.members = members
+	s.checkPause(now)
+	s.checkMajority(now)
+	s.beats[s.self] = beat{
+		Boot: s.cfg.Boot, Seq: s.beats[s.self].Seq + 1, Addr: s.cfg.Addr, Serving: available && s.isolatedAt.IsZero(), heard: now,
+	}
+	for _, name := range s.cfg.Names {
+		s.learn(name, now.UnixMilli())
+	}
+	s.forgetNodes(now)
+	s.update(now)
+}
+
+// update acts on a change of the state. The caller holds mu.
+func (s *Sentinel) update(now time.Time) {
+	if s.reassign(now) {
+		sleep.Wake(s.news)
+	}
+	s.recordFirstAssignments()
+	close(s.changed)
+	s.changed = make(chan struct{})
+	sleep.Wake(s.wake)
+}
+
+// activate starts the heartbeats if this is the first use.
+func (s *Sentinel) activate() {
+	s.mu.Lock()
+	idle := s.lastBeat.IsZero()
+	s.mu.Unlock()
+	if idle {
+		s.beat(s.cfg.Available())
+		sleep.Wake(s.news)
+	}
+}
+
+func (s *Sentinel) announce(l Listener) {
+	s.mu.Lock()
+	switches, demoted := s.events()
+	isolated := !s.isolatedAt.IsZero()
+	s.mu.Unlock()
+	for _, sw := range switches {
+		l.Switched(sw.name, sw.from, sw.to)
+	}
+	if demoted {
+		l.Demoted(isolated)
+	}
+}
+
+// await returns once done holds, or after patience. The caller holds mu, which is released meanwhile.
+func (s *Sentinel) await(ctx context.Context, patience time.Duration, done func(now time.Time) bool) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for !done(time.Now()) && ctx.Err() == nil {
+		changed := s.changed
+		s.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		s.mu.Lock()
+	}
+}

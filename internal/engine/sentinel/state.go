@@ -1,0 +1,207 @@
+package sentinel
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The rules:
+//
+//  1. A name hashes to a slot. A slot gets a node when it is first looked up, and keeps it while that is serving.
+//  2. A node that hears no majority of the members is isolated. It is not serving, and assigns nothing.
+//  3. Any other node reassigns a slot under the next epoch, if its node is not serving or has been silent.
+//     Silence counts only if the observer has heard a majority throughout, because the fault may be its own.
+//  4. The higher epoch wins, and then the higher score.
+const (
+	interval = 200 * time.Millisecond // between heartbeats
+	slots    = 64
+	maxNames = 256
+	maxName  = 128 // bytes
+	// forgetAfter is when the heartbeat of a former member is dropped.
+	forgetAfter = time.Minute
+)
+
+// beat is a node's latest heartbeat.
+type beat struct {
+	Boot    uint64 `json:"boot"`
+	Seq     uint64 `json:"seq"`
+	Addr    string `json:"addr,omitempty"`
+	Serving bool   `json:"serving"`
+	// Age replaces heard in a message, so that clocks need not agree.
+	Age   time.Duration `json:"age"`
+	heard time.Time
+}
+
+// assignment is the node of a slot. The zero value means none.
+type assignment struct {
+	Epoch uint64 `json:"epoch"`
+	Node  string `json:"node"`
+}
+
+// state is what a node knows. Its methods take the time, and do no I/O.
+type state struct {
+	self    string
+	members []Member
+	beats   map[string]beat
+	slots   [slots]assignment
+	names   map[string]int64 // when each was last looked up, in Unix milliseconds
+
+	lastBeat   time.Time // zero while idle
+	began      time.Time // of the first heartbeat, or the first after a pause of the process
+	answered   time.Time // when a call to another member last succeeded
+	majorityAt time.Time // since when it has heard a majority; zero if it does not
+	isolatedAt time.Time // zero unless it is isolated
+
+	announced struct {
+		nodes, addrs [slots]string
+		isolated     bool
+	}
+}
+
+func hash(text string) uint64 {
+	sum := sha256.Sum256([]byte(text))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+func slotOf(name string) int { return int(hash(name) % slots) }
+
+// score ranks the nodes of a slot, by rendezvous hashing.
+func score(slot int, node string) uint64 { return hash(fmt.Sprint(slot, " ", node)) }
+
+// ValidName reports whether a name can be listed. Clients split +switch-master messages at spaces.
+func ValidName(name string) bool {
+	return name != "" && len(name) <= maxName && !strings.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' })
+}
+
+// timeout is the silence that counts as a failure. Heartbeats need more hops in a larger cluster.
+func (s *state) timeout() time.Duration {
+	return time.Second + interval*time.Duration(bits.Len(uint(max(0, len(s.members)-1)/(fanout+1))))
+}
+
+// hearsMajority reports whether a majority has sent heartbeats after a time, and this node's own calls succeed.
+func (s *state) hearsMajority(after time.Time) bool {
+	heard, direct := 0, len(s.members) == 1 || s.answered.After(after)
+	for _, m := range s.members {
+		if m.Name == s.self || s.beats[m.Name].heard.After(after) {
+			heard++
+		} else if m.Legacy && m.Up {
+			heard, direct = heard+1, true
+		}
+	}
+	return direct && 2*heard > len(s.members)
+}
+
+// checkPause starts over after a pause of this process, which explains any silence.
+func (s *state) checkPause(now time.Time) {
+	if now.Sub(s.lastBeat) > s.timeout()/2+interval {
+		s.began, s.majorityAt = now, time.Time{}
+	}
+	s.lastBeat = now
+}
+
+func (s *state) checkMajority(now time.Time) {
+	switch {
+	case s.hearsMajority(now.Add(-s.timeout())):
+		s.majorityAt, s.isolatedAt = cmp.Or(s.majorityAt, now), time.Time{}
+	case now.Sub(s.began) > s.timeout():
+		s.majorityAt, s.isolatedAt = time.Time{}, cmp.Or(s.isolatedAt, now)
+	default:
+		s.majorityAt = time.Time{}
+	}
+}
+
+// serves reports whether a node can be named, by a heartbeat after a time.
+func (s *state) serves(node string, after time.Time) bool {
+	b := s.beats[node]
+	return b.Serving && b.Addr != "" && b.heard.After(after)
+}
+
+// reassign applies rule 3, and reports whether a slot has moved.
+func (s *state) reassign(now time.Time) (moved bool) {
+	if s.majorityAt.IsZero() || now.Sub(s.lastBeat) > s.timeout()/2+interval {
+		return false
+	}
+	after := now.Add(-s.timeout())
+	silenceCounts := s.majorityAt.Before(after) && s.hearsMajority(now.Add(-s.timeout()/2))
+	for slot, a := range s.slots {
+		if a.Node != "" && !s.serves(a.Node, after) && (silenceCounts || s.beats[a.Node].heard.After(after)) {
+			moved = s.move(slot, now) || moved
+		}
+	}
+	return moved
+}
+
+// move gives a slot to the best other node, if there is one.
+func (s *state) move(slot int, now time.Time) bool {
+	best := ""
+	for node := range s.beats {
+		if node != s.slots[slot].Node && s.serves(node, now.Add(-s.timeout())) && (best == "" || score(slot, node) > score(slot, best)) {
+			best = node
+		}
+	}
+	if best != "" {
+		s.slots[slot] = assignment{s.slots[slot].Epoch + 1, best}
+	}
+	return best != ""
+}
+
+// learn notes a lookup, and reports whether the name is new. The least recently used name makes space.
+func (s *state) learn(name string, at int64) bool {
+	if !ValidName(name) {
+		return false
+	}
+	last, known := s.names[name]
+	if s.names[name] = max(last, at); len(s.names) > maxNames {
+		delete(s.names, slices.MinFunc(slices.Collect(maps.Keys(s.names)), func(a, b string) int {
+			return cmp.Or(cmp.Compare(s.names[a], s.names[b]), cmp.Compare(a, b))
+		}))
+	}
+	return !known
+}
+
+func (s *state) forgetNodes(now time.Time) {
+	maps.DeleteFunc(s.beats, func(node string, b beat) bool {
+		return now.Sub(b.heard) > forgetAfter && !slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == node })
+	})
+}
+
+func (s *state) hasSlot() bool {
+	return slices.ContainsFunc(s.slots[:], func(a assignment) bool { return a.Node == s.self })
+}
+
+type switchover struct{ name, from, to string }
+
+// events returns what has happened since its last call.
+func (s *state) events() (switches []switchover, demoted bool) {
+	was, now := s.announced, &s.announced
+	for slot, a := range s.slots {
+		now.nodes[slot], now.addrs[slot] = a.Node, cmp.Or(s.beats[a.Node].Addr, was.addrs[slot])
+		demoted = demoted || was.nodes[slot] == s.self && a.Node != s.self
+	}
+	if now.addrs != was.addrs {
+		for _, name := range slices.Sorted(maps.Keys(s.names)) {
+			if slot := slotOf(name); was.addrs[slot] != "" && was.addrs[slot] != now.addrs[slot] {
+				switches = append(switches, switchover{name, was.addrs[slot], now.addrs[slot]})
+			}
+		}
+	}
+	now.isolated = !s.isolatedAt.IsZero()
+	return switches, demoted || now.isolated && !was.isolated && s.hasSlot()
+}
+
+// recordFirstAssignments makes each slot's first assignment the baseline for events. A client can
+// look it up before the announcer runs, and must still be told when it changes.
+func (s *state) recordFirstAssignments() {
+	for slot, a := range s.slots {
+		if s.announced.addrs[slot] == "" && s.announced.nodes[slot] != s.self {
+			s.announced.nodes[slot], s.announced.addrs[slot] = a.Node, s.beats[a.Node].Addr
+		}
+	}
+}

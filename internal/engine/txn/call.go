@@ -1,0 +1,145 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/work"
+)
+
+// A call is a request as its caller waits for it. origin.go sends the calls.
+
+// call is a request in progress.
+type call struct {
+	wireRequest
+	size      int
+	deadline  time.Time
+	firstSent time.Time
+	// sends counts the frames that may have brought it to an executor.
+	sends    int
+	blocked  bool
+	download *download
+	events   chan result // at most statusBlocked and then a final result
+	err      error       // replaces the final result
+}
+
+// wait returns the answer of a call, and leaves its lease with the context's holder. caller may be nil.
+func (o *origin) wait(ctx context.Context, c *call, caller Waiter) ([]byte, error) {
+	r := o.first(ctx, c, caller)
+	if r.status == statusBlocked {
+		r = o.await(c, caller)
+	}
+	if r.lease != nil {
+		work.HolderOf(ctx).Keep(r.lease)
+	}
+	if err := cmp.Or(c.err, errorOf(r.status, r.data)); err != nil {
+		return nil, err
+	}
+	return r.data, nil
+}
+
+// first returns a call's first event. If that takes long, it stops the call once its caller has gone.
+func (o *origin) first(ctx context.Context, c *call, caller Waiter) result {
+	var slow <-chan time.Time
+	var gone <-chan struct{}
+	if caller != nil {
+		timer := time.NewTimer(slowAfter)
+		defer timer.Stop()
+		slow = timer.C
+	}
+	for {
+		select {
+		case r := <-c.events:
+			return r
+		case <-ctx.Done():
+			return o.abandon(c, ctx.Err())
+		case <-slow:
+			gone = caller.Gone()
+		case <-gone:
+			o.stop(c)
+			gone = nil
+		}
+	}
+}
+
+// stop asks the executor to end a call.
+func (o *origin) stop(c *call) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.calls[c.id] != nil && !o.stopped[c.id] {
+		o.stopped[c.id], o.cancels = true, append(o.cancels, c.id)
+		o.signal()
+	}
+}
+
+// await returns the result of a blocked call. Only the executor can end the wait, because it may be
+// serving the call at that moment.
+func (o *origin) await(c *call, caller Waiter) result {
+	o.l.stats.blocked.Add(1)
+	defer o.l.stats.blocked.Add(-1)
+	if caller != nil {
+		select {
+		case r := <-c.events:
+			return r
+		case <-caller.Gone():
+		case <-caller.Expired():
+		}
+	}
+	o.stop(c)
+	select {
+	case r := <-c.events:
+		return r
+	case <-time.After(requestTimeout):
+		return o.abandon(c, context.DeadlineExceeded)
+	}
+}
+
+// abandon returns a call's final result, which is a failure unless one has just arrived.
+func (o *origin) abandon(c *call, cause error) result {
+	o.mu.Lock()
+	if o.calls[c.id] != nil {
+		o.fail(c, cause)
+	}
+	o.mu.Unlock()
+	for {
+		if r := <-c.events; r.status != statusBlocked {
+			return r
+		}
+	}
+}
+
+// fail ends a call without a result. The caller holds mu.
+func (o *origin) fail(c *call, cause error) {
+	silence := fmt.Errorf("no answer from the transaction executor: %w", cmp.Or(o.lastErr, cause))
+	if c.err = notApplied(silence); c.sends > 0 {
+		c.err, o.abandoned = uncertain(silence), append(o.abandoned, c.id)
+		o.signal()
+	}
+	if c.download != nil {
+		c.err = c.download.failure(cause)
+	}
+	o.end(c, result{})
+}
+
+// finish passes a final result to its caller, and acknowledges it. The caller holds mu.
+func (o *origin) finish(c *call, r result) {
+	if o.acks = append(o.acks, c.id); len(r.data) > work.Free {
+		if r.lease = r.lease.Share(); r.lease == nil { // an older executor has sent it unasked
+			r.lease = o.l.cfg.Memory.Force(len(r.data))
+		}
+		o.frees = true
+		o.signal()
+	} else {
+		r.lease = nil
+	}
+	o.end(c, r)
+}
+
+func (o *origin) end(c *call, r result) {
+	o.endDownload(c)
+	delete(o.calls, c.id)
+	delete(o.stopped, c.id)
+	c.events <- r
+}

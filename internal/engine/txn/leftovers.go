@@ -1,0 +1,218 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// An executor that stops abruptly leaves claims and segments that no journal refers to. One that is
+// deposed can write more of them late, and can even restore the pages of a deleted tree. They only
+// cost space. Its successor scans for them after the takeover, and again when the deposed one asks.
+// It repeats the scan at growing intervals, because a write that reached only a minority of its
+// replicas appears once they are repaired.
+
+const (
+	// touchAtOnce bounds the keys of a touch, which reads their values.
+	touchAtOnce = 32
+	// The pause between scans doubles within these bounds, but is at least rescanRest times their duration.
+	minRescan, maxRescan, rescanRest = 4 * time.Second, 6 * time.Hour, 100
+)
+
+// leftovers is the cleanup that an executor has yet to do. It is safe for concurrent use.
+type leftovers struct {
+	inherited []span       // set by the takeover
+	scans     atomic.Int64 // requested and not finished
+
+	mu      sync.Mutex      // guards doubted
+	doubted map[string]bool // keys that may have a claim of this executor that it does not hold
+}
+
+func (o *leftovers) none() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.scans.Load() == 0 && len(o.doubted) == 0
+}
+
+// doubt records whether a key may have a claim that the executor does not hold.
+func (o *leftovers) doubt(key []byte, may bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !may {
+		delete(o.doubted, string(key))
+		return
+	}
+	if o.doubted == nil {
+		o.doubted = map[string]bool{}
+	}
+	o.doubted[string(key)] = true
+}
+
+// removeLeftovers runs until ctx ends.
+func (e *executor) removeLeftovers(ctx context.Context) {
+	o := &e.leftovers
+	interval, next := maxRescan, time.Now().Add(maxRescan)
+	for live := true; live; live = pause(ctx, standByEvery) {
+		requested, began := o.scans.Load(), time.Now()
+		if requested > 0 {
+			interval, next = minRescan, began
+		}
+		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx) && e.removePages(ctx) {
+			o.scans.Add(-requested)
+			next, interval = time.Now().Add(max(interval, min(rescanRest*time.Since(began), maxRescan))), min(2*interval, maxRescan)
+		}
+		o.mu.Lock()
+		doubted := slices.Collect(maps.Keys(o.doubted))
+		o.mu.Unlock()
+		for part := range slices.Chunk(doubted, touchAtOnce) {
+			keys := make([][]byte, len(part))
+			for i, key := range part {
+				keys[i] = []byte(key)
+			}
+			_, _ = e.l.Do(ctx, Request{Program: reclaimProgram, Args: keys}) // a key stays doubted until it is claimed
+		}
+	}
+}
+
+// requestScan is the program by which a deposed executor reports that it has stopped writing.
+func requestScan(tx *Tx, _ [][]byte) ([]byte, error) {
+	tx.b.e.leftovers.scans.Add(1)
+	return nil, nil
+}
+
+// removeSegments deletes the segments of earlier executors that the journal did not refer to.
+func (e *executor) removeSegments(ctx context.Context) bool {
+	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(segmentPrefix), false, func(segments []node.Listed) error {
+		var ops []kv.Op
+		for i := range segments {
+			name := segments[i].Key[len(segmentPrefix):]
+			if len(name) != 16 {
+				continue
+			}
+			epoch, number := binary.BigEndian.Uint64(name), binary.BigEndian.Uint64(name[8:])
+			kept := slices.ContainsFunc(e.leftovers.inherited, func(s span) bool { return s.epoch == epoch && number-s.first < s.count })
+			if epoch < e.sweeper.epoch && !kept {
+				ops = append(ops, opkind.NewBlind(kv.Delete, kv.Entry{Key: segments[i].Key}))
+			}
+		}
+		return firstError(e.l.doAll(ctx, ops))
+	})
+}
+
+// releaseClaims touches the keys that earlier executors have claimed.
+func (e *executor) releaseClaims(ctx context.Context) bool {
+	return e.l.scan(ctx, node.AllDatabases, nil, false, func(entries []node.Listed) error {
+		var keys [][]byte
+		for i := range entries {
+			if c, claimed := claim.Parse(&entries[i].Entry); claimed && c.ID.Epoch < e.sweeper.epoch {
+				keys = append(keys, entries[i].Key)
+			}
+		}
+		for part := range slices.Chunk(keys, touchAtOnce) {
+			if _, err := e.l.Do(ctx, Request{Program: touchProgram, Args: part}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// touchKeys reads keys, which makes the executor adopt and then release any claims on them.
+func touchKeys(tx *Tx, keys [][]byte) ([]byte, error) {
+	for _, key := range keys {
+		tx.Prefetch(key)
+	}
+	for _, key := range keys {
+		tx.Get(key)
+	}
+	return nil, nil
+}
+
+// reclaimKeys claims keys, which also defeats any earlier claim that is still in flight.
+func reclaimKeys(tx *Tx, keys [][]byte) ([]byte, error) {
+	for _, key := range keys {
+		tx.Prefetch(key)
+	}
+	for _, key := range keys {
+		if s := tx.key(key); s != nil {
+			s.wantClaim = true
+		}
+	}
+	return nil, nil
+}
+
+// removePages deletes the pages that belong to no tree.
+func (e *executor) removePages(ctx context.Context) bool {
+	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(pagePrefix), false, func(entries []node.Listed) (err error) {
+		keys := make([][]byte, len(entries))
+		for i := range entries {
+			keys[i] = entries[i].Key
+		}
+		if len(keys) > 0 {
+			_, err = e.l.Do(ctx, Request{Program: strayProgram, Args: keys})
+		}
+		return err
+	})
+}
+
+// deleteStrayPages deletes those of the given pages that their tree's header does not cover.
+func deleteStrayPages(tx *Tx, keys [][]byte) ([]byte, error) {
+	p := (*pages)(tx)
+	for _, key := range keys {
+		name, ok := bytes.CutPrefix(key, pagePrefix)
+		if !ok || len(name) != 12 {
+			continue
+		}
+		tree, id := collection.TreeID(binary.BigEndian.Uint64(name)), collection.PageID(binary.BigEndian.Uint32(name[8:]))
+		stored := p.read(tree, 0)
+		if stored == nil {
+			continue // the other headers are fetched with this one
+		}
+		if h, err := decodeHeader(stored.Value); stored.Deleted || err == nil && id > h.last {
+			p.set(tree, id, nil)
+		}
+	}
+	return nil, nil
+}
+
+// scan visits the stored entries with a prefix at a gentle pace, a page at a time, and repeats a page
+// after an error. It reports whether it has finished.
+func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, visit func([]node.Listed) error) bool {
+	req := node.ListRequest{DB: db, Prefix: prefix, Values: values, Limit: 1000}
+	for wait := time.Duration(0); pause(ctx, wait); {
+		began := time.Now()
+		listing, cancel := context.WithTimeout(ctx, storageTimeout)
+		page, err := l.node.List(listing, req)
+		cancel()
+		wait = 3 * time.Since(began)
+		for i := range page.Entries {
+			e := &page.Entries[i]
+			e.Key = namespace.ID(e.DB).Key(e.Key)
+		}
+		if err == nil {
+			err = visit(page.Entries)
+		}
+		switch {
+		case errors.Is(err, kv.ErrNoScan), err == nil && page.Complete:
+			return true
+		case err != nil:
+			wait = time.Second
+		default:
+			req.Cursor = page.Cursor
+		}
+	}
+	return false
+}

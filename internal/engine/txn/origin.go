@@ -1,0 +1,295 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+const (
+	// heartbeat is how often an origin with blocked requests checks that the executor still has them.
+	heartbeat = 250 * time.Millisecond
+	// slowAfter is how long a request that can block may take before its node watches its caller. The
+	// executor asks about the callers of older requests before it commits for them.
+	slowAfter = 50 * time.Millisecond
+	// A frame is full at this many requests or bytes.
+	frameRequests, frameBytes = 1024, 1 << 20
+)
+
+// origin sends the requests of a node's clients to the executor, and sends them again until it has
+// their results. The journal keeps a committed result until the origin acknowledges it.
+type origin struct {
+	l       *Layer
+	session uint64
+	wake    chan struct{}
+	route   route          // of the goroutine in run
+	waiting sync.WaitGroup // downloads, for memory
+
+	mu             sync.Mutex // guards what follows, and the calls
+	lastID, frames uint64
+	token          uint64
+	calls          map[uint64]*call // without a final result
+	downloads      map[uint64]*call // those with a download
+	stopped        map[uint64]bool  // those that are stopping
+	queue          []*call          // to send, in order
+	postponed      []*call          // to send with the next heartbeat
+	acks, cancels  []uint64
+	frees          bool      // an acknowledgement frees memory at the executor
+	abandoned      []uint64  // cancelled in every frame until one is answered
+	linger         linger    // for the callers that the last reply has answered
+	gathering      bool      // the sender waits for them
+	accepted       time.Time // when the last frame that an executor took was sent
+	resending      bool      // no executor has taken a frame since resendAll
+	lastErr        error     // of the last frame
+	exchanged      time.Time // when that ended
+	closed         bool
+}
+
+func newOrigin(l *Layer) *origin {
+	return &origin{l: l, session: rand.Uint64(), wake: make(chan struct{}, 1), calls: map[uint64]*call{}, downloads: map[uint64]*call{}, stopped: map[uint64]bool{}}
+}
+
+var errStopped = errors.New("the node is shutting down")
+
+func (o *origin) signal() {
+	select {
+	case o.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (o *origin) enqueue(ctx context.Context, req *Request) (*call, error) {
+	c := &call{wireRequest: wireRequest{program: req.Program, args: req.Args, watched: req.Waiter != nil, extensible: req.Extensible}, events: make(chan result, 2)}
+	c.deadline, _ = ctx.Deadline()
+	if h := work.HolderOf(ctx); h != nil {
+		if c.brief, c.maxReply = h.Brief, h.MaxReply; h.Queued != nil {
+			h.Queued()
+		}
+	}
+	for _, arg := range req.Args {
+		c.size += len(arg) + 2
+	}
+	if err := o.l.checkArgs(ctx, c.size); err != nil {
+		return nil, err
+	}
+	if kv.Late(ctx) {
+		return nil, peer.Late(o.l.node.Name())
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closed {
+		return nil, notApplied(errStopped)
+	}
+	o.lastID++
+	c.id = o.lastID
+	o.calls[c.id], o.queue = c, append(o.queue, c)
+	if !o.gathering || len(o.queue) >= o.linger.expected {
+		o.signal()
+	}
+	return c, nil
+}
+
+func (o *origin) run(ctx context.Context) {
+	tick := time.NewTicker(heartbeat)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		due := false
+		select {
+		case <-ctx.Done():
+		case <-o.wake:
+		case <-tick.C:
+			due = true
+		}
+		for ctx.Err() == nil && o.exchange(ctx, due) {
+			due = false
+		}
+	}
+	defer o.waiting.Wait()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
+	for _, c := range o.calls {
+		o.fail(c, errStopped)
+	}
+}
+
+// exchange sends one frame if there is a reason to, and reports whether it did.
+func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
+	o.gather()
+	o.mu.Lock()
+	o.gathering = false
+	f, sent, deadline := o.nextFrame(heartbeatDue)
+	abandoned := len(o.abandoned)
+	var message []byte
+	if f != nil {
+		message = f.encode() // a caller that gives up may reuse its arguments
+	}
+	o.mu.Unlock()
+	if f == nil {
+		return false
+	}
+	began := time.Now()
+	sending, cancel := context.WithDeadline(ctx, deadline)
+	r, err := o.route.send(sending, o.l, message)
+	cancel()
+
+	o.mu.Lock()
+	o.lastErr, o.exchanged = err, time.Now()
+	if errors.Is(err, peer.ErrNotSent) || err == nil && r.ignored {
+		for _, c := range sent {
+			c.sends--
+		}
+	}
+	switch {
+	case err != nil:
+		o.resendAll()
+	case r.ignored, r.token != o.token:
+		o.token = r.token
+		o.resendAll()
+	default:
+		o.abandoned, o.accepted, o.resending = o.abandoned[abandoned:], began, false
+		waiting := len(o.calls)
+		o.receive(r)
+		o.linger.start(len(o.queue)+waiting-len(o.calls), time.Since(began))
+	}
+	o.mu.Unlock()
+	if err != nil {
+		pause(ctx, o.route.backOff())
+	}
+	return err != nil || !r.more || o.exchange(ctx, true)
+}
+
+// nextFrame returns the frame to send, or nil, with its calls and its deadline. The caller holds mu.
+func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline time.Time) {
+	now := time.Now()
+	if o.resending {
+		o.failSilent(now)
+	}
+	if heartbeatDue {
+		o.queue, o.postponed = append(o.queue, o.postponed...), nil
+	}
+	parts := o.wantedParts()
+	if len(o.queue)+len(o.cancels)+len(o.abandoned)+len(parts) == 0 && !o.frees && (!heartbeatDue || len(o.calls)+len(o.acks) == 0) {
+		return nil, nil, now
+	}
+	o.frames++
+	f = &frame{
+		session: o.session, member: o.l.node.Name(), token: o.token, number: o.frames,
+		acks: o.acks, cancels: append(o.cancels, o.abandoned...), capacity: o.l.cfg.Memory.Capacity(), parts: parts,
+	}
+	o.acks, o.cancels, o.frees = nil, nil, false
+	taken := 0
+	for size := 0; taken < len(o.queue) && size < frameBytes && len(sent) < frameRequests; taken++ {
+		c := o.queue[taken]
+		if o.calls[c.id] == nil || o.stopped[c.id] {
+			continue
+		}
+		if c.left = c.deadline.Sub(now); c.blocked {
+			c.left = requestTimeout
+		}
+		if c.sends++; c.sends == 1 {
+			c.firstSent = now
+		}
+		f.requests, sent, size = append(f.requests, c.wireRequest), append(sent, c), size+c.size
+	}
+	o.queue = slices.Delete(o.queue, 0, taken)
+	return f, sent, now.Add(f.timeout())
+}
+
+// failSilent ends the calls that the executor may have forgotten, because it drops the results of
+// silent sessions. Sending one again could run it twice. The caller holds mu.
+func (o *origin) failSilent(now time.Time) {
+	if now.Sub(o.accepted) < sessionTimeout/2 {
+		return
+	}
+	for _, c := range o.calls {
+		if c.sends > 0 && now.Sub(c.firstSent) >= sessionTimeout/2 {
+			o.fail(c, peer.ErrUnavailable)
+		}
+	}
+}
+
+// resendAll queues all calls again. The caller holds mu.
+func (o *origin) resendAll() {
+	o.queue, o.postponed, o.cancels, o.resending = o.queue[:0], nil, nil, true
+	for _, id := range slices.Sorted(maps.Keys(o.calls)) {
+		c := o.calls[id]
+		if o.endDownload(c); o.stopped[id] { // another executor may give another answer
+			o.cancels = append(o.cancels, id)
+		} else {
+			o.queue = append(o.queue, c)
+		}
+	}
+}
+
+// resendWaiters sends the blocked calls again without waiting for a heartbeat. It returns the session,
+// or 0 if there are none.
+func (o *origin) resendWaiters() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, c := range o.calls {
+		if c.blocked {
+			o.resendAll()
+			o.signal()
+			return o.session
+		}
+	}
+	return 0
+}
+
+// receive passes results to their callers. The caller holds mu.
+func (o *origin) receive(r *reply) {
+	for _, result := range r.results {
+		switch c := o.calls[result.id]; {
+		case c == nil && result.status == statusBlocked:
+			o.cancels = append(o.cancels, result.id)
+		case c == nil:
+			o.acks, o.frees = append(o.acks, result.id), o.frees || result.status == statusPart
+		case result.status == statusPart:
+			o.receivePart(c, &result)
+		case c.blocked && result.status.transient():
+			o.postpone(c)
+		case result.status != statusBlocked:
+			o.finish(c, result)
+		case !c.blocked:
+			d := Decode(result.data)
+			c.blocked, c.ticket, c.args = true, d.Uint(), d.List()
+			c.events <- result
+		}
+	}
+}
+
+// postpone keeps a waiter that a new executor could not register. It becomes a new request with the same
+// ticket, unless its caller has stopped waiting. The caller holds mu.
+func (o *origin) postpone(c *call) {
+	if o.stopped[c.id] {
+		c.err = ErrUnblocked
+		o.finish(c, result{})
+		return
+	}
+	o.acks = append(o.acks, c.id)
+	delete(o.calls, c.id)
+	o.lastID++
+	c.id, c.sends = o.lastID, 0
+	o.calls[c.id], o.postponed = c, append(o.postponed, c)
+}
+
+// deliver takes results that the executor has sent unasked.
+func (o *origin) deliver(session uint64, r *reply) presence {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if session != o.session || r.token != o.token {
+		return presence{}
+	}
+	o.receive(r)
+	// Release 85f0f7e does not read the list, and may be about to serve an abandoned call.
+	return presence{!o.closed && len(o.abandoned) == 0, append(slices.Collect(maps.Keys(o.stopped)), o.abandoned...)}
+}

@@ -1,0 +1,62 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// remote is the Substrate of a node whose executor is a function.
+type remote struct {
+	Substrate
+	executor func(*frame) reply
+}
+
+func (remote) Name() string             { return "origin" }
+func (remote) Enabled(bool) error       { return nil }
+func (remote) Replicas([]byte) []string { return []string{"executor"} }
+
+func (r remote) Send(_ context.Context, _ string, _ bool, message []byte) ([]byte, error) {
+	f, err := decodeFrame(message[1:])
+	var answer Encoder
+	answer.reply(new(r.executor(f)))
+	return answer, err
+}
+
+// While its node is paused, the executor may serve a waiter and then forget the result.
+func TestBlockedRequestIsNotResentAfterALongPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, token, runs := New(Config{}), uint64(1), 0
+		l.Attach(remote{executor: func(f *frame) reply {
+			r := reply{executor: "executor", token: token, ignored: f.token != token}
+			switch {
+			case r.ignored:
+			case len(f.requests) > 0:
+				runs++
+				r.results = []result{(&request{wireRequest: f.requests[0]}).notice()}
+			case token == 1: // the reply to this heartbeat waits for the paused node
+				time.Sleep(2 * sessionTimeout)
+				token++
+			}
+			return r
+		}})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		go l.origin.run(ctx)
+		_, err := l.Do(t.Context(), Request{Program: "pop", Waiter: patient{}})
+		if !errors.Is(err, peer.ErrUnavailable) || errors.Is(err, peer.ErrNotSent) || runs != 1 {
+			t.Errorf("after %d runs: %v; want one run and an unknown outcome", runs, err)
+		}
+	})
+}
+
+// patient is a Waiter that never stops waiting.
+type patient struct{}
+
+func (patient) Gone() <-chan struct{}    { return nil }
+func (patient) Expired() <-chan struct{} { return nil }

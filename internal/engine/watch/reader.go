@@ -1,0 +1,273 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+const (
+	maxDirtyBytes  = 8 << 20
+	maxRecentBytes = 4 << 20 // of each generation
+	readTimeout    = 3 * time.Second
+	readBytes      = 4 << 20 // the target for one batch
+	minBatch       = 4
+	maxBatch       = 256
+	// rereads is how often a key is read again while it is older than its hint. The pauses double
+	// from one tick, and add up to more than the operation timeout.
+	rereads = 7
+)
+
+// tombstones makes the read of an expired key return its version and expiry.
+var tombstones = &kv.Condition{Tombstones: true}
+
+// dirty is a key that must be read.
+type dirty struct {
+	key     string
+	since   int64      // when it was first hinted
+	version kv.Version // the highest that was hinted
+	deleted bool       // of that hint
+	force   bool       // read it even if the version is known
+	cause   string     // of a deletion, if the hint knows
+	tries   int
+	due     int64    // when to retry; 0 while it is in the queue
+	fetch   *Watcher // set if only this watcher asked for it
+	silent  bool     // that watcher needs no event
+}
+
+// reader is the state of a session's only reading goroutine. Its reads are linearizable and
+// sequential, so no watcher sees a key go back.
+type reader struct {
+	wake       chan struct{} // capacity 1
+	dirty      map[string]*dirty
+	dirtyBytes int
+	queue      []*dirty // the keys of dirty that are due
+	fetches    []*dirty
+	reading    []*dirty
+	seen       recent
+}
+
+func newReader() reader { return reader{wake: make(chan struct{}, 1), dirty: map[string]*dirty{}} }
+
+// state is what was last published of a key.
+type state struct {
+	version kv.Version
+	deleted bool
+	digest  uint64 // of the value and content type; 0 if unknown
+	expires int64
+	joined  uint64 // session.joined at the time
+}
+
+// recent holds the states of the most recently changed keys.
+type recent struct {
+	young, old map[string]state
+	bytes      int
+}
+
+func (r *recent) get(key string) (s state, ok bool) {
+	if s, ok = r.young[key]; !ok {
+		s, ok = r.old[key]
+	}
+	return s, ok
+}
+
+func (r *recent) set(key string, s state) {
+	if r.young == nil || r.bytes > maxRecentBytes {
+		r.young, r.old, r.bytes = map[string]state{}, r.young, 0
+	}
+	if _, ok := r.young[key]; !ok {
+		r.bytes += len(key) + hintOverhead
+	}
+	r.young[key] = s
+}
+
+func (s *session) hinted(h *hint, now int64) {
+	if !s.passToTaps(h) {
+		return
+	}
+	d := &dirty{key: string(h.Key), since: now, version: h.Version, deleted: h.Deleted, force: h.Version.IsZero()}
+	if h.Evicted {
+		d.cause = causeEvicted
+	}
+	if h.Unchanged && s.reported(d) {
+		// Remember the state before the claim, so that its release is not taken for a change.
+		s.seen.set(d.key, state{version: h.Version, deleted: h.Deleted, joined: s.joined})
+		return
+	}
+	s.mark(d)
+}
+
+// reported reports whether watchers already have a hinted state that is not in seen.
+func (s *session) reported(d *dirty) bool {
+	_, known := s.seen.get(d.key)
+	if known || d.version.Wall().UnixMilli() >= s.progress || d.deleted && s.node.Evicts() {
+		return false
+	}
+	return s.dirty[d.key] == nil && !slices.ContainsFunc(s.reading, func(other *dirty) bool { return other.key == d.key })
+}
+
+// mark adds a key to the dirty set.
+func (s *session) mark(d *dirty) {
+	old := s.dirty[d.key]
+	switch {
+	case old == nil && s.dirtyBytes > maxDirtyBytes:
+		s.behind = true
+		return
+	case old == nil:
+		s.dirty[d.key], s.dirtyBytes = d, s.dirtyBytes+len(d.key)+hintOverhead
+		if d.due == 0 {
+			s.queue = append(s.queue, d)
+		}
+	default:
+		old.since, old.force = min(old.since, d.since), old.force || d.force || old.version != d.version
+		if d.version.Compare(old.version) > 0 {
+			old.version, old.deleted, old.cause, old.tries = d.version, d.deleted, d.cause, d.tries
+		}
+		if old.due != 0 && d.due == 0 {
+			old.due, s.queue = 0, append(s.queue, old)
+		}
+	}
+	sleep.Wake(s.wake)
+}
+
+// retry queues the keys whose pause is over, and returns when the oldest unread key was hinted.
+func (s *session) retry(now int64) (oldest int64) {
+	oldest = now
+	for _, d := range s.reading {
+		oldest = min(oldest, d.since)
+	}
+	for _, d := range s.dirty {
+		if oldest = min(oldest, d.since); d.due != 0 && d.due <= now {
+			d.due, s.queue = 0, append(s.queue, d)
+			sleep.Wake(s.wake)
+		}
+	}
+	return oldest
+}
+
+// nextBatch takes up to limit hinted keys, and as many that watchers have asked for.
+func (s *session) nextBatch(limit int) []*dirty {
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	var batch []*dirty
+	for ; len(s.queue) > 0 && len(batch) < limit; s.queue = s.queue[1:] {
+		d := s.queue[0]
+		delete(s.dirty, d.key)
+		s.dirtyBytes -= len(d.key) + hintOverhead
+		if last, known := s.seen.get(d.key); d.force || !known || last.version != d.version || last.deleted != d.deleted {
+			batch = append(batch, d)
+		}
+	}
+	n := min(limit, len(s.fetches))
+	s.reading, s.fetches = append(batch, s.fetches[:n]...), s.fetches[n:]
+	return s.reading
+}
+
+func (s *session) read(ctx context.Context) {
+	for limit := minBatch; ctx.Err() == nil; {
+		batch := s.nextBatch(limit)
+		if len(batch) > 0 {
+			largest := s.readBatch(ctx, batch)
+			limit = max(minBatch, min(2*len(batch), maxBatch, readBytes/(largest+1)))
+			continue
+		}
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// readBatch reads and publishes keys, and returns the size of the largest value.
+func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	var ops []kv.Op
+	at := make(map[string]int, len(batch)) // each key is read once
+	for _, d := range batch {
+		if _, ok := at[d.key]; !ok {
+			at[d.key], ops = len(ops), append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(d.key)}, If: tombstones})
+		}
+	}
+	replies := s.node.DoAll(ctx, ops)
+	now := s.node.Now()
+	changes := make([]*Change, len(ops))
+	for _, d := range batch {
+		i := at[d.key]
+		if r := &replies[i]; changes[i] == nil && (r.Err == nil || errors.Is(r.Err, kv.ErrNotFound)) {
+			changes[i], largest = newChange(d, r.Entry, r.Err != nil), max(largest, len(r.Entry.Value))
+		}
+	}
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
+	for _, d := range batch {
+		s.settle(d, changes[at[d.key]], replies[at[d.key]].Err, now)
+	}
+	s.reading = nil
+	return largest
+}
+
+// settle handles the result of a read. c is nil if it failed.
+func (s *session) settle(d *dirty, c *Change, err error, now int64) {
+	if c != nil {
+		s.publish(c, d.fetch)
+		s.expiries.set(d.key, &c.Entry, now)
+	}
+	switch {
+	case d.fetch != nil:
+		d.fetch.fetched(c, d.silent, err)
+	case c == nil, c.Version.Compare(d.version) < 0 && d.tries < rereads:
+		// A hint can precede its commit, and the replica that completes the majority may never send one.
+		d.due, d.force = now+tickEvery.Milliseconds()<<min(d.tries, rereads-1), true
+		if c == nil {
+			d.due = min(d.due, now+time.Second.Milliseconds())
+		}
+		d.tries++
+		s.mark(d)
+	}
+}
+
+// publish queues a key's state for the watchers that lack it. asker is the watcher that fetched it, if any.
+func (s *session) publish(c *Change, asker *Watcher) {
+	last, known := s.seen.get(c.stored)
+	if known && last.deleted == c.Deleted && last.version == c.Version && c.Version.Written() {
+		return
+	}
+	groups := slices.Collect(s.watchers.match([]byte(c.stored)))
+	if !known && asker != nil && (len(groups) > 1 || len(groups) == 1 && len(groups[0]) > 1) {
+		return // whether the others have it is unknown; if not, a hint follows
+	}
+	sameValue := c.digest != 0 && c.digest == last.digest
+	equal := known && last.deleted == c.Deleted && (c.Deleted || sameValue && c.Expires == last.expires)
+	switch {
+	case c.Expires == last.expires:
+	case c.Expires != 0:
+		c.ttlEvent = "expire"
+	case sameValue:
+		c.ttlEvent = "persist"
+	}
+	s.seen.set(c.stored, state{c.Version, c.Deleted, c.digest, c.Expires, s.joined})
+	for _, same := range groups {
+		for w := range same {
+			if w != asker && w.tap == nil && (!equal || w.Invalidations || w.number > last.joined) {
+				w.push(c)
+			}
+		}
+	}
+}
+
+// digest identifies an entry's value and content type. The stub of a large collection does not.
+func digest(e *kv.Entry) uint64 {
+	if collection.TreeOf(e) != 0 {
+		return 0
+	}
+	const prime = 1099511628211
+	return xxhash.Sum64(e.Value)*prime + xxhash.Sum64String(e.ContentType)
+}

@@ -1,0 +1,165 @@
+package ringmodel
+
+import "slices"
+
+// agree reports whether a comparison below a threshold finds nothing left to repair.
+func (c *collector) agree(a, b nodeID, threshold uint8) bool {
+	x, y := c.from.copies[a], c.from.copies[b]
+	switch {
+	case x.entry == y.entry, x.version >= threshold && y.version >= threshold:
+		return true
+	case c.Weaken == CompareOnlyOld:
+		return x.version == 0 && y.version >= threshold || y.version == 0 && x.version >= threshold
+	}
+	// A digest does not show a loss.
+	return c.Weaken == NoCompare || c.from.lost && !c.from.rewrote
+}
+
+type passStep struct {
+	text string
+	node nodeID
+}
+
+const (
+	raising    = "raises its threshold to #"
+	comparing  = "agrees with @ below #"
+	marking    = "saves mark #"
+	activating = "activates mark #"
+)
+
+// plan returns the steps of a pass. If the leader and one replica are no quorum, the first round of
+// comparisons completes the leader, and the second the others.
+func (c *collector) plan(p Pass) (steps []passStep) {
+	add := func(text string, nodes Set) {
+		for n := range nodes.all() {
+			steps = append(steps, passStep{text, n})
+		}
+	}
+	add(raising, p.Leader|p.With)
+	add(comparing, p.With)
+	if (p.Joint || c.Replicas.size() > 3) && c.Weaken != CompareOnce {
+		add(comparing, p.With)
+	}
+	add(marking, p.Leader|p.With)
+	add(activating, p.Leader)
+	add(activating, p.With)
+	return steps
+}
+
+func (c *collector) passes() {
+	for i, p := range c.Passes {
+		steps, at, threshold := c.plan(p), c.from.passes[i].step, uint8(4+2*i)
+		if int(at) == len(steps) || p.Joint && !c.from.rebalancing {
+			continue
+		}
+		next, leader := steps[at], slices.Collect(p.Leader.all())[0]
+		if !p.Joint && c.from.ringFenced.has(next.node) || next.text == comparing && !c.agree(leader, next.node, threshold) {
+			continue
+		}
+		c.step(next.node, next.text, threshold, p.Leader, func(s *collectionState) {
+			t, r := &s.passes[i], &s.copies[next.node]
+			if e := s.copies[leader].entry; at == 0 && e.deleted && e.version < threshold {
+				t.found = e.version
+			}
+			switch t.step++; next.text {
+			case raising:
+				r.threshold = max(r.threshold, threshold)
+			case marking:
+				if r.mark = max(r.mark, threshold); c.Weaken == ActiveAtOnce {
+					r.active = r.mark
+				}
+			case activating:
+				r.active = max(r.active, threshold)
+				if t.found != 0 && (int(t.step) == len(steps) || c.Weaken == PurgeEarly) {
+					s.purgeable |= 1 << t.found
+				}
+			}
+		})
+	}
+}
+
+func (r *copyState) adopt(mark uint8) { r.mark, r.active = max(r.mark, mark), max(r.active, mark) }
+
+// catchUp lets a replica take over another's active mark: threshold, comparison, mark.
+func (c *collector) catchUp() {
+	t := c.from.catchUp
+	for source := range c.Replicas.all() {
+		mark := c.from.copies[source].active
+		for n := range c.Replicas.all() {
+			if c.CatchUp && t.step == 0 && c.from.copies[n].mark < mark {
+				c.step(n, "raises its threshold to mark # of @", mark, source.set(), func(s *collectionState) {
+					s.catchUp = task{step: 1, node: n, sources: source.set(), mark: mark}
+					s.copies[n].threshold = max(s.copies[n].threshold, mark)
+				})
+			}
+		}
+		if t.step == 1 && t.sources.has(source) && (c.agree(t.node, source, t.mark) || c.Weaken == CatchUpUnchecked) {
+			c.step(t.node, comparing, t.mark, t.sources, func(s *collectionState) { s.catchUp.step++ })
+		}
+	}
+	if t.step == 2 {
+		c.step(t.node, "takes over mark #", t.mark, 0, func(s *collectionState) {
+			s.copies[t.node].adopt(t.mark)
+			s.catchUp = task{step: 3}
+		})
+	}
+}
+
+// rebalance syncs the new ring's replicas one after the other. Each copies from its sources, takes
+// their highest threshold, compares with them again, and takes their highest mark.
+func (c *collector) rebalance() {
+	t := c.from.sync
+	switch {
+	case c.from.synced == c.Next:
+	case !c.from.rebalancing:
+		c.step(0, "starts the rebalance", 0, 0, func(s *collectionState) { s.rebalancing = true })
+	case t.sources == 0:
+		n := slices.Collect((c.Next &^ c.from.synced).all())[0]
+		if c.Full.has(n) {
+			c.step(n, "is full and skips its sync", 0, 0, func(s *collectionState) { s.synced, s.ringFenced = s.synced|n.set(), s.ringFenced|n.set() })
+			return
+		}
+		for _, sources := range subsets(c.Replicas, c.Replicas.size()-c.Replicas.majority()+1) {
+			if sources == n.set() {
+				c.step(n, "has nothing to copy", 0, 0, func(s *collectionState) { s.synced, s.ringFenced = s.synced|sources, s.ringFenced|sources })
+			} else if sources.has(n) || !c.Replicas.has(n) {
+				c.step(n, "starts to sync from @", 0, sources, func(s *collectionState) {
+					s.sync, s.ringFenced = task{node: n, sources: sources &^ n.set()}, s.ringFenced|n.set()
+				})
+			}
+		}
+	default:
+		c.syncStep(t, slices.Collect(t.sources.all()))
+	}
+}
+
+func (c *collector) syncStep(t task, sources []nodeID) {
+	source := sources[int(t.step)%len(sources)]
+	own, theirs := c.from.copies[t.node], c.from.copies[source]
+	copied := theirs.version <= own.version || c.outranks(own, theirs)
+	switch round := int(t.step) / len(sources); {
+	case round == 0 && copied:
+		c.step(t.node, "has copied from @", 0, source.set(), func(s *collectionState) {
+			s.ringFenced |= source.set()
+			s.sync.threshold, s.sync.mark = max(t.threshold, theirs.threshold), max(t.mark, theirs.active)
+			if s.sync.step++; int(s.sync.step) == len(sources) {
+				s.copies[t.node].threshold = max(own.threshold, s.sync.threshold)
+			}
+		})
+	case round == 1:
+		blocked := own.live() && own.version > theirs.version && own.version < theirs.threshold
+		if c.Weaken == SyncUnchecked && !c.outranks(theirs, own) {
+			blocked = false
+		}
+		if !blocked && (copied || own.version >= t.threshold) {
+			c.step(t.node, "holds nothing that @ blocks", 0, source.set(), func(s *collectionState) { s.sync.step++ })
+		}
+	case round == 2:
+		c.step(t.node, "has synced, with mark #", t.mark, 0, func(s *collectionState) {
+			if c.Weaken != SyncWithoutMark {
+				s.copies[t.node].adopt(t.mark)
+			}
+			s.sync, s.synced = task{}, s.synced|t.node.set()
+		})
+	}
+}

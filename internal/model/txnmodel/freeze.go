@@ -1,0 +1,81 @@
+package txnmodel
+
+// A background run on many keys is validated beside the batches. It claims the keys that it writes, and
+// takes effect when it freezes them. No other request can use those until the run has been merged.
+
+// stepWide takes a step of a run that has read all its keys, and reports whether it may be merged.
+func (m *model) stepWide(s *state, i int, op Op) (validated bool) {
+	x := &s.executors[i]
+	g := &x.background
+	if !g.frozen && x.phase == idle {
+		m.freeze(*s, i, op)
+	}
+	for k, read := range g.keys {
+		if !g.unchecked.has(k) {
+			continue
+		}
+		n, stored := *s, s.keys[k]
+		trusted := read.claim.exists() && m.Weakness == TrustFrozenClaims
+		if trusted || stored.claim == read.claim && (read.claim.epoch == x.epoch || stored.logical == read.logical) {
+			n.executors[i].background.unchecked &^= 1 << k
+			m.emit(&n, step{"the background run of executor %d validates key %d", i, k})
+		} else {
+			m.detach(n, i, int(g.client))
+		}
+	}
+	return g.frozen && g.unchecked == 0
+}
+
+// freeze claims one more key, or else compares the run with the executor's cache.
+func (m *model) freeze(s state, i int, op Op) {
+	x := &s.executors[i]
+	g := &x.background
+	for k, c := range x.keys {
+		switch {
+		case !op.Writes.has(k), c.held:
+			continue
+		case c.valid:
+			m.claim(s, i, k)
+		default:
+			m.fetchKey(s, i, k)
+		}
+		return
+	}
+	changed := g.changed
+	for k, c := range x.keys {
+		read := &g.keys[k]
+		if !(op.Reads | op.Writes).has(k) {
+			continue
+		}
+		was := read.value.at(g.now)
+		if c.held {
+			*read = c.entry
+		} else if read.claim.epoch == x.epoch { // the executor has given it up
+			changed = true
+		}
+		changed = changed || was != read.value.at(s.clock) && m.Weakness != FreezeChangedKeys
+		read.value = was
+	}
+	if changed {
+		m.detach(s, i, int(g.client))
+		return
+	}
+	g.frozen, g.unchecked = true, op.Reads|op.Writes
+	m.emit(&s, step{"executor %d freezes the keys of client %d", i, int(g.client)})
+}
+
+// waitsForMerge reports whether a request uses a frozen key.
+func (m *model) waitsForMerge(x *executor, op Op) bool {
+	g := &x.background
+	return g.frozen && m.Clients[g.client][g.op].Writes&(op.Reads|op.Writes) != 0 && (op.Writes != 0 || m.Weakness != ReadFrozenKeys)
+}
+
+// lostClaims reports whether the executor lacks a claim under which a run has frozen a key.
+func (m *model) lostClaims(x *executor, op Op) bool {
+	for k, c := range x.keys {
+		if op.Writes.has(k) && (!c.held || c.claim != x.background.keys[k].claim) && m.Weakness != MergeUnderNewClaims {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,69 @@
+package txnmodel
+
+// A Scenario bounds one search. It starts with one executor serving and an empty log.
+type Scenario struct {
+	Initial [numKeys]Value // only key 0 can be a tree
+	Clients [][]Op         // at most three, with four writing requests in all
+
+	Takeovers  uint8
+	Unknown    uint8 // commits whose outcome the executor does not learn
+	WriteBacks uint8 // background writes of keys and pages, at most four
+	Ticks      uint8 // the clock starts at 0
+
+	// Frames is the number of frames, at most four, that the first client's node can send. If it
+	// is 0, or for other clients, a request reaches one executor directly and is never retried.
+	Frames uint8
+
+	// Optional enables the steps of optional.go, unless it is 0. They could repeat forever, so they
+	// make or give up only this many claims of each executor.
+	Optional uint8
+
+	Weakness Weakness
+}
+
+// A Weakness disables one rule of the protocol.
+type Weakness string
+
+// The weaknesses. Each describes what the protocol does instead of following the rule.
+const (
+	Sound Weakness = ""
+
+	ValidateBeforeClaim   Weakness = "validate before claiming"
+	TrustNewClaims        Weakness = "skip validation of new claims"
+	TrustOldClaims        Weakness = "skip validation of old claims"
+	InheritClaims         Weakness = "adopt claims of older epochs"
+	ClaimByLogicalVersion Weakness = "claim by CAS on the logical version"
+	IgnoreTombstones      Weakness = "validate absent keys by value"
+	NoCommitEpoch         Weakness = "commit without checking the epoch"
+	NoReadOnlyEpoch       Weakness = "read without checking the epoch"
+	ClaimsExpire          Weakness = "expire a claim with its value"
+	NoExpiryCheck         Weakness = "validate without checking expiry"
+
+	BlindKeyWriteBack  Weakness = "write back keys unconditionally"
+	BlindPageWriteBack Weakness = "write back pages unconditionally"
+	DeleteWithoutSeq   Weakness = "forget the seq of a deleted page"
+	TruncateEarly      Weakness = "truncate before write-back is acknowledged"
+	ReuseReleasedClaim Weakness = "use a claim that is being released"
+	ReadDuringRelease  Weakness = "fetch a key while a release carries its new value"
+
+	NoTakeoverWriteBack Weakness = "take over without writing back"
+	ReleaseEveryRecord  Weakness = "release each logged record in order at takeover"
+	IgnoreDiffBase      Weakness = "replay diffs without checking the base"
+
+	MergeChangedKeys     Weakness = "merge a background run whose keys have changed"
+	MergeChangedTrees    Weakness = "merge a background run whose pages have changed"
+	TrustBackgroundReads Weakness = "skip validation of a background run that read several keys"
+	NoPageSnapshot       Weakness = "change pages that a background run has yet to read"
+
+	FreezeChangedKeys   Weakness = "freeze keys that have changed or expired"
+	ReadFrozenKeys      Weakness = "read the keys that a background run has frozen"
+	TrustFrozenClaims   Weakness = "skip validation of a frozen run's claims"
+	MergeUnderNewClaims Weakness = "merge a frozen run after losing a claim"
+
+	ResultsNotLogged    Weakness = "do not log results"
+	ResultsNotCarried   Weakness = "truncate unacknowledged results"
+	NoSessionToken      Weakness = "accept frames of other sessions"
+	NoFrameNumber       Weakness = "accept frames out of order"
+	AcceptEarlierReply  Weakness = "accept a no-write reply to an earlier attempt"
+	StoreNoWriteResults Weakness = "answer retries with a no-write result kept in memory"
+)

@@ -1,0 +1,91 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// Counts returns the size of each database, or nil if the cluster has no counts at the moment. It checks
+// no permission.
+func (s *Service) Counts(ctx context.Context) ([]node.KeyCount, error) {
+	if s.optional.databases == nil {
+		return nil, nil
+	}
+	counts, err := s.optional.databases.Count(ctx)
+	if errors.Is(err, feature.ErrDisabled) || errors.Is(err, node.ErrCounting) {
+		return counts, nil
+	}
+	return counts, err
+}
+
+// Size returns the number of keys in the selected database.
+func (s *Session) Size() (size int64, err error) {
+	if err := s.Grant.CheckListing(nil); err != nil {
+		return 0, err
+	}
+	ctx := s.begin(false)
+	counts, err := s.Counts(ctx)
+	if s.end(ctx); err != nil {
+		return 0, err
+	}
+	if counts != nil && (counts[s.DB].Agreed || counts[s.DB].Keys > command.MaxRecount) {
+		return counts[s.DB].Keys, nil
+	}
+	err = s.EachPage(node.ListRequest{DB: int(s.DB), Limit: PageKeys}, func(page *node.Page) error {
+		size += int64(len(page.Entries))
+		return nil
+	})
+	return size, err
+}
+
+// Flush deletes all keys of a database, or of node.AllDatabases, and returns an error reply. Every
+// transaction is ordered wholly before or after it.
+//
+// One page of keys is deleted in a transaction, which neither forces a full backup nor fails the WATCH of
+// a missing key. The node flushes any more.
+func (s *Session) Flush(db int) error {
+	if err := cmp.Or(s.Grant.CheckListing(nil), s.Grant.Check(auth.Write)); err != nil {
+		return command.Rejection(err)
+	}
+	req := node.ListRequest{DB: db, Limit: PageKeys}
+	if !s.nodeFlushes() || s.Transactions == nil {
+		return s.flushByPages(req)
+	}
+	var cleared bool
+	var listErr error
+	err := s.write(func(ctx context.Context) (err error) {
+		cleared, err = s.Transactions.Clear(ctx, func() (page node.Page) {
+			if page, listErr = s.List(req); listErr != nil {
+				return node.Page{}
+			}
+			return page
+		})
+		return err
+	})
+	switch {
+	case listErr != nil:
+		return command.Rejection(listErr)
+	case err != nil || cleared:
+		return err
+	}
+	return s.flushNode(db)
+}
+
+func (s *Session) flushNode(db int) error {
+	return s.write(func(ctx context.Context) error { return s.optional.databases.Flush(ctx, db) })
+}
+
+// write calls a function whose errors are those of a write, and returns an error reply.
+func (s *Session) write(f func(context.Context) error) error {
+	ctx := s.begin(true)
+	defer s.end(ctx)
+	err := f(ctx)
+	s.Unrepeatable = s.Unrepeatable || command.MayHaveCommitted(err)
+	return command.WriteFailure(err)
+}

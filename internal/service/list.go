@@ -1,0 +1,115 @@
+package service
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+const (
+	// PageKeys is the usual number of keys in a page.
+	PageKeys = 1000
+	// PageCopies is how often a page is in memory while the node makes it: from two replicas, and merged.
+	PageCopies = 3
+
+	pageBytes   = 1 << 20 // about the largest page
+	listedBytes = 150     // about what an entry takes beside its key and value
+)
+
+// CheckRange returns an error unless a client may list all keys that a request selects.
+func CheckRange(g *auth.Grant, req *node.ListRequest) error {
+	allowed, asked := kv.PrefixRange(g.Prefix), kv.Range{Start: req.Start, End: req.End}
+	if both := asked.Intersect(allowed); bytes.Equal(both.Start, asked.Start) && bytes.Equal(both.End, asked.End) {
+		return g.Check(auth.Read)
+	}
+	return g.CheckListing(req.Prefix)
+}
+
+// List returns a page of keys, whose memory replaces that of earlier results.
+func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.list(req, false) }
+
+// Describe is List with the sizes of large collections, which take further reads.
+func (s *Session) Describe(req node.ListRequest) (node.Page, error) { return s.list(req, true) }
+
+func (s *Session) list(req node.ListRequest, sizes bool) (node.Page, error) {
+	if err := CheckRange(s.Grant, &req); err != nil {
+		return node.Page{}, err
+	}
+	req.Bytes = min(pageBytes, max(clientmem.Small, int(s.Memory.Size()/32)))
+	_ = s.holdValues(0, false) // releasing cannot fail
+	for {
+		page, err := s.readPage(req, sizes)
+		size := 0
+		for i := range page.Entries {
+			size += len(page.Entries[i].Key) + len(page.Entries[i].Value) + listedBytes
+		}
+		if err != nil || size <= clientmem.Small || s.tryHold(max(s.usage.held, PageCopies*size)) {
+			return page, err
+		}
+		// The page is dropped, and read again once there is memory.
+		if err := cmp.Or(s.Hold(0), s.Hold(PageCopies*size)); err != nil {
+			return node.Page{}, err
+		}
+	}
+}
+
+// readPage limits how many pages are read at once, because their size is unknown until then.
+func (s *Session) readPage(req node.ListRequest, sizes bool) (node.Page, error) {
+	most := req.Bytes
+	if !req.Values && req.Limit > 0 {
+		most = min(most, req.Limit*(s.Key+listedBytes))
+	}
+	if err := s.beginReading(int64(PageCopies * most)); err != nil {
+		return node.Page{}, err
+	}
+	defer s.endReading()
+	ctx := s.begin(false)
+	defer s.end(ctx)
+	page, err := s.node.List(ctx, req)
+	if req.DB > 0 { // another implementation of Node may only know database 0
+		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return e.DB != req.DB })
+	}
+	if err == nil && sizes {
+		err = s.Transactions.Measure(ctx, page.Entries)
+	}
+	return page, err
+}
+
+// EachPage calls visit for each page of a listing, until it returns an error.
+func (s *Session) EachPage(req node.ListRequest, visit func(*node.Page) error) error {
+	for {
+		page, err := s.List(req)
+		if err == nil {
+			err = visit(&page)
+		}
+		if err != nil || page.Complete {
+			return err
+		}
+		req.Cursor = page.Cursor
+	}
+}
+
+// DeleteListed deletes the keys of a page that this session has listed, and returns the first error.
+func (s *Session) DeleteListed(page *node.Page) error {
+	err := s.Grant.Check(auth.Write)
+	if err == nil {
+		for _, reply := range s.performAll(deletesOf(page)) {
+			err = cmp.Or(err, reply.Err)
+		}
+	}
+	return err
+}
+
+func deletesOf(page *node.Page) []kv.Op {
+	ops := make([]kv.Op, len(page.Entries))
+	for i := range ops {
+		ops[i].Verb, ops[i].Key = kv.Delete, namespace.ID(page.Entries[i].DB).Key(page.Entries[i].Key)
+	}
+	return ops
+}

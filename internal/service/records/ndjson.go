@@ -1,0 +1,367 @@
+package records
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// jsonParser reads a client.Record a line. All members but elements, db, part and more are strings,
+// which makes for a parser several times as fast as encoding/json; and unlike
+// that, it takes no text that it would have to change.
+type jsonParser struct {
+	lines   *ingest.Lines
+	service *service.Service
+	reserve func(bytes int) error
+	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
+	space   []byte                     // for strings that do not stand in the line as they are
+	typ     string                     // the last content type, for most records have the same
+	piece   piece                      // of the last record
+}
+
+// recordMembers are the members of a record.
+var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberTypeB64: "content_type_b64", memberType: "type", memberElements: "elements", memberDB: "db", memberPart: "part", memberMore: "more"}
+
+const (
+	memberContentType = 4
+	memberTypeB64     = 8
+	memberType        = 9
+	memberElements    = 10 // kept as JSON, as are all that follow
+	memberDB          = 11
+	memberPart        = 12
+	memberMore        = 13
+)
+
+var (
+	errNotObject = ingest.BadLine(errors.New("expected one complete JSON object per line; for indented JSON or an array, use thunderdb import or jq -c"))
+	errNotString = ingest.BadLine(errors.New("field names and values must be JSON strings"))
+	errBadEscape = ingest.BadLine(errors.New("a JSON string has a bad escape"))
+	errLineUTF8  = ingest.BadLine(jsonvalue.ErrNotUTF8)
+)
+
+func (p *jsonParser) Next(rec *node.Record) error {
+	p.space = ingest.Reuse(p.space)
+	for {
+		line, err := p.lines.Line()
+		rec.Line = p.lines.Number()
+		if err != nil {
+			return err
+		}
+		if ingest.Blank(line) {
+			continue
+		}
+		if err := p.object(line); !utf8.Valid(line) && (err != nil || !p.onlyContentTypeIsBinary()) {
+			return errLineUTF8
+		} else if err != nil {
+			return err
+		}
+		if err := p.record(rec); err != nil {
+			return ingest.BadLine(err)
+		}
+		var db namespace.ID
+		if text := p.members[memberDB]; text != nil {
+			if db, err = validate.Database(string(text)); err != nil {
+				return ingest.BadLine(err)
+			}
+		}
+		return accept(rec, p.service, db)
+	}
+}
+
+// onlyContentTypeIsBinary reports whether all other members are UTF-8. Releases up to 85f0f7e exported a content
+// type's bytes unchanged.
+func (p *jsonParser) onlyContentTypeIsBinary() bool {
+	for i, member := range p.members {
+		if i != memberContentType && !utf8.Valid(member) {
+			return false
+		}
+	}
+	return true
+}
+
+// record sets rec to what the members say.
+func (p *jsonParser) record(rec *node.Record) (err error) {
+	m := &p.members
+	if rec.Key, err = p.choose("key", m[0], m[1]); err != nil {
+		return err
+	}
+	if err := p.value(rec); err != nil {
+		return err
+	}
+	rec.Expires, rec.Version = 0, kv.Version{}
+	if m[7] != nil {
+		if rec.Version, err = kv.ParseVersion(string(m[7])); err != nil {
+			return fmt.Errorf("version %w", err)
+		}
+	}
+	switch {
+	case m[5] != nil && m[6] != nil:
+		return errors.New("expires and ttl are both given")
+	case m[5] != nil:
+		at, err := time.Parse(time.RFC3339, string(m[5]))
+		if err != nil {
+			return fmt.Errorf("expires %q: want an RFC 3339 timestamp", m[5])
+		}
+		if rec.Expires, err = validate.Expiry(at); err != nil {
+			return fmt.Errorf("expires %q: %w", m[5], err)
+		}
+	case m[6] != nil:
+		rec.Expires, err = p.service.Expiry(string(m[6]))
+	}
+	e := kv.Entry{Value: rec.Value, ContentType: rec.ContentType}
+	collection.SetKeyExpiry(&e, rec.Expires)
+	rec.Value, rec.Expires = e.Value, e.Expires
+	return err
+}
+
+// value sets the value and content type of rec.
+func (p *jsonParser) value(rec *node.Record) (err error) {
+	m, t := &p.members, collection.String
+	if m[memberType] != nil {
+		if t, err = service.ParseType(string(m[memberType])); err != nil {
+			return err
+		}
+	}
+	if p.piece, err = parsePiece(m[memberPart], m[memberMore]); err != nil {
+		return err
+	}
+	if t != collection.String {
+		if m[memberElements] == nil || m[2] != nil || m[3] != nil || m[memberContentType] != nil || m[memberTypeB64] != nil {
+			return fmt.Errorf("a %s needs elements, and no value, value_b64 or content_type", t)
+		}
+		return p.collection(rec, t)
+	}
+	if m[memberElements] != nil {
+		return errors.New("elements needs the type hash, list, set, zset or stream")
+	}
+	if p.piece.part > 0 {
+		return errors.New("part needs the type hash, list, set, zset or stream")
+	}
+	if rec.Value, err = p.choose("value", m[2], m[3]); err != nil {
+		return err
+	}
+	name := m[memberContentType]
+	if m[memberTypeB64] != nil {
+		if name, err = p.choose("content_type", name, m[memberTypeB64]); err != nil {
+			return err
+		}
+	}
+	if len(name) > 0 && string(name) != p.typ {
+		if err := validate.ContentType(string(name)); err != nil {
+			return err
+		}
+		p.typ = string(name)
+	}
+	if rec.ContentType = p.typ; len(name) == 0 {
+		rec.ContentType = service.DefaultType(m[3])
+	}
+	return nil
+}
+
+// collection sets the value and content type of rec, or p.piece if the collection is large.
+func (p *jsonParser) collection(rec *node.Record, t collection.Type) (err error) {
+	doc, large := p.members[memberElements], p.piece.part > 0
+	if rec.ContentType, rec.Value = t.ContentType(), nil; large {
+		err = p.service.Transactions.Enabled()
+	} else {
+		rec.Value, large, err = p.service.ParseCollection(t, doc, p.reserve)
+	}
+	if e := (kv.Entry{Value: rec.Value, ContentType: rec.ContentType}); err == nil && collection.HasFieldTTLs(&e) &&
+		!collection.DropExpired(&e, p.service.Now().UnixMilli()) {
+		rec.Value, large = nil, true // only an import at the executor can skip it
+	}
+	if large {
+		p.piece.typ, p.piece.doc = t, doc
+	}
+	return err
+}
+
+// choose returns what stands in one of the two members for text and bytes.
+func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
+	switch {
+	case text != nil && b64 != nil:
+		return nil, fmt.Errorf("%s and %s_b64 are both given", name, name)
+	case text != nil:
+		return text, nil
+	case b64 == nil:
+		return nil, fmt.Errorf("neither %s nor %s_b64 is given", name, name)
+	}
+	from := len(p.space)
+	var err error
+	if p.space, err = base64.StdEncoding.AppendDecode(p.space, b64); err != nil {
+		return nil, fmt.Errorf("%s_b64: %w", name, err)
+	}
+	return p.space[from:], nil
+}
+
+// object sets p's members to those of the JSON object that line is.
+func (p *jsonParser) object(line []byte) error {
+	p.members, p.space = [len(recordMembers)][]byte{}, p.space[:0]
+	rest, ok := cutByte(skipSpace(line), '{')
+	if !ok {
+		return errNotObject
+	}
+	if end, empty := cutByte(rest, '}'); empty {
+		return endOfObject(end)
+	}
+	for {
+		var err error
+		if rest, err = p.member(rest); err != nil {
+			return err
+		}
+		if end, ends := cutByte(rest, '}'); ends {
+			return endOfObject(end)
+		}
+		if rest, ok = cutByte(rest, ','); !ok {
+			return errNotObject
+		}
+	}
+}
+
+func endOfObject(rest []byte) error {
+	if len(rest) > 0 {
+		return errNotObject
+	}
+	return nil
+}
+
+// member reads the member that rest begins with, and returns what follows.
+func (p *jsonParser) member(rest []byte) ([]byte, error) {
+	if len(rest) == 0 {
+		return nil, errNotObject
+	}
+	if rest[0] == '}' {
+		return nil, ingest.BadLine(errors.New("JSON allows no comma before a closing brace"))
+	}
+	name, rest, err := p.text(rest)
+	if err != nil {
+		return nil, err
+	}
+	at := memberIndex(name)
+	if at < 0 {
+		return nil, ingest.BadLine(fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}`, name))
+	}
+	rest, ok := cutByte(rest, ':')
+	if !ok {
+		return nil, errNotObject
+	}
+	if after, null := bytes.CutPrefix(rest, []byte("null")); null {
+		return skipSpace(after), nil
+	}
+	if p.members[at] != nil {
+		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
+	}
+	if at >= memberElements {
+		d := json.NewDecoder(bytes.NewReader(rest))
+		if err := d.Decode(new(skippedJSON)); err != nil {
+			return nil, ingest.BadLine(errors.New(recordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import
+		}
+		p.members[at] = rest[:d.InputOffset()]
+		return skipSpace(rest[d.InputOffset():]), nil
+	}
+	p.members[at], rest, err = p.text(rest)
+	return rest, err
+}
+
+// skippedJSON discards the value that is decoded into it.
+type skippedJSON struct{}
+
+func (*skippedJSON) UnmarshalJSON([]byte) error { return nil }
+
+func memberIndex(name []byte) int {
+	for i, known := range recordMembers {
+		if string(name) == known {
+			return i
+		}
+	}
+	return -1
+}
+
+// text cuts the string that rest begins with. It is not nil.
+func (p *jsonParser) text(rest []byte) (text, after []byte, err error) {
+	if len(rest) == 0 || rest[0] != '"' {
+		return nil, nil, errNotString
+	}
+	rest = rest[1:]
+	i := plainLength(rest)
+	if i < len(rest) && rest[i] == '"' {
+		return rest[:i:i], skipSpace(rest[i+1:]), nil
+	}
+	from := len(p.space)
+	for {
+		p.space = append(p.space, rest[:i]...)
+		if i == len(rest) || rest[i] < ' ' {
+			return nil, nil, errNotString
+		}
+		if rest[i] == '"' {
+			return p.space[from:len(p.space):len(p.space)], skipSpace(rest[i+1:]), nil
+		}
+		if rest, err = p.unescape(rest[i+1:]); err != nil {
+			return nil, nil, err
+		}
+		i = plainLength(rest)
+	}
+}
+
+// plainLength returns how many bytes of s stand for themselves in a string.
+func plainLength(s []byte) int {
+	for i, c := range s {
+		if c == '"' || c == '\\' || c < ' ' {
+			return i
+		}
+	}
+	return len(s)
+}
+
+// unescape appends what the escape stands for that s begins with after its
+// backslash, and returns what follows.
+func (p *jsonParser) unescape(s []byte) ([]byte, error) {
+	const names, meanings = `"\/bfnrt`, "\"\\/\b\f\n\r\t"
+	if len(s) == 0 {
+		return nil, errBadEscape
+	}
+	if s[0] == 'u' {
+		char, n, err := jsonvalue.CutUnicodeEscape(s)
+		if err != nil {
+			return nil, ingest.BadLine(err)
+		}
+		p.space = utf8.AppendRune(p.space, char)
+		return s[n:], nil
+	}
+	for i := range len(names) {
+		if s[0] == names[i] {
+			p.space = append(p.space, meanings[i])
+			return s[1:], nil
+		}
+	}
+	return nil, errBadEscape
+}
+
+// skipSpace returns s without the white space that it begins with.
+func skipSpace(s []byte) []byte {
+	for len(s) > 0 && (s[0] == ' ' || s[0] == '\t' || s[0] == '\r' || s[0] == '\n') {
+		s = s[1:]
+	}
+	return s
+}
+
+// cutByte cuts c and the white space around it from the beginning of s.
+func cutByte(s []byte, c byte) ([]byte, bool) {
+	if len(s) == 0 || s[0] != c {
+		return s, false
+	}
+	return skipSpace(s[1:]), true
+}

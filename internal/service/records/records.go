@@ -1,0 +1,153 @@
+// Package records reads and writes the formats of imports and exports: plain text, CSV and NDJSON.
+package records
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"mime"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/charset"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// Parser reads the records of an import, and checks them against a service's limits.
+type Parser interface {
+	// Next sets rec to the next record, whose bytes are valid until the next call. The error is an
+	// ingest.BadLine for an invalid record at rec.Line, io.EOF at the end, or that of the input.
+	Next(rec *node.Record) error
+}
+
+// Options describes an import.
+type Options struct {
+	Format client.Format
+	Layout client.CSVLayout
+	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
+	Reserve func(bytes int) error
+	// Warn receives remarks about the layout of a CSV file.
+	Warn func(string)
+	// ID is set if the input is one of several requests of an import, and may start or end between the
+	// parts of a collection.
+	ID string
+	// DryRun makes the Store of a large collection only check it.
+	DryRun bool
+}
+
+// NewParser returns a parser of input, or client.ErrMediaType.
+func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error) {
+	format, _, err := mime.ParseMediaType(string(opts.Format))
+	if err != nil {
+		format = string(opts.Format)
+	}
+	if opts.Reserve == nil {
+		opts.Reserve = func(int) error { return nil }
+	}
+	lines := func(longest int) *ingest.Lines {
+		return ingest.NewLines(charset.NewReader(input), opts.Reserve, longest)
+	}
+	switch longest := s.Key + s.Value; client.Format(format) {
+	case client.Text:
+		return &textParser{lines(longest + len(" \r\n")), s}, nil
+	case client.CSV:
+		// Every byte may be a quote, which is written twice.
+		table := ingest.NewTable(lines(2*longest+len("\"\",\"\"\r\n")), ingest.Layout{}, opts.Warn)
+		table.SetLayout(ingest.Layout(opts.Layout))
+		return &csvParser{table, s}, nil
+	case client.NDJSON:
+		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
+		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
+		return &partsParser{jsonParser: &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve}, id: opts.ID, dry: opts.DryRun}, nil
+	}
+	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson")
+}
+
+// Read parses trusted input. It calls add for each valid record, whose bytes are valid only during the call,
+// and reject for each invalid one. It stops at the first error of add or of the input.
+func Read(s *service.Service, input io.Reader, opts Options, add func(node.Record) error, reject func(node.Failure)) error {
+	parser, err := NewParser(s, input, opts)
+	for rec := (node.Record{}); err == nil; {
+		switch err = parser.Next(&rec); {
+		case err == nil:
+			rec.Version = kv.Version{}
+			err = add(rec)
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, feature.ErrDisabled), errors.Is(err, node.ErrNotReady):
+			return err // the record is valid, so the input must not count as loaded
+		case ingest.IsBadLine(err):
+			reject(node.Failure{Line: rec.Line, Err: err})
+			err = nil
+		}
+	}
+	return err
+}
+
+// accept checks a record's key and value, and converts the key to its stored form.
+func accept(rec *node.Record, s *service.Service, db namespace.ID) error {
+	if err := cmp.Or(validate.Key(rec.Key, s.Key), validate.Value(rec.Value, s.MaxValue())); err != nil {
+		return ingest.BadLine(err)
+	}
+	rec.Key = db.Key(rec.Key)
+	return nil
+}
+
+// csvParser reads the rows of a table.
+type csvParser struct {
+	table   *ingest.Table
+	service *service.Service
+}
+
+func (p *csvParser) Next(rec *node.Record) error {
+	row, err := p.table.Next()
+	rec.Line, rec.Key, rec.Value, rec.ContentType = row.Line, row.Key, row.Value, service.TextType
+	if err != nil {
+		return err
+	}
+	return accept(rec, p.service, 0)
+}
+
+// textParser reads plain text: a line each, the key, a space, the
+// value. The value may contain spaces, and be empty. A tab does as well, as spreadsheets
+// write it.
+type textParser struct {
+	lines   *ingest.Lines
+	service *service.Service
+}
+
+var errNoSpace = ingest.BadLine(errors.New("no space or tab between key and value"))
+
+func (p *textParser) Next(rec *node.Record) error {
+	for {
+		line, err := p.lines.Line()
+		rec.Line = p.lines.Number()
+		if err != nil {
+			return err
+		}
+		if ingest.Blank(line) {
+			continue
+		}
+		if err := ingest.CheckLine(line); err != nil {
+			return err
+		}
+		key := line
+		for _, separator := range []byte{' ', '\t'} {
+			if end := bytes.IndexByte(key, separator); end >= 0 {
+				key = key[:end]
+			}
+		}
+		if len(key) == len(line) {
+			return errNoSpace
+		}
+		rec.Key, rec.Value, rec.ContentType = key, line[len(key)+1:], service.TextType
+		return accept(rec, p.service, 0)
+	}
+}

@@ -1,0 +1,117 @@
+package service
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/script"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+)
+
+func TestRouteOfCommands(t *testing.T) {
+	t.Parallel()
+	current, old := open(t, withExecutor{newFakeNode(1)}), open(t, newFakeNode(0))
+	for _, test := range []struct {
+		line         string
+		mayBlock     bool
+		current, old Route
+	}{
+		{"GET a", true, PerKey, PerKey},
+		{"MSET a 1 b 2", true, PerKey, PerKey},
+		{"SET a 1 NX", true, PerKey, PerKey},
+		{"LMOVE a a LEFT RIGHT", true, PerKey, PerKey},
+		{"LMOVE a b LEFT RIGHT", true, Executor, Executor},
+		{"SORT a", true, PerKey, PerKey},
+		{"SORT a STORE b", true, Executor, Executor},
+		{"RENAME a b", true, Executor, Stepwise},
+		{"BLPOP a 0", true, Blocking, Blocking},
+		{"BLPOP a 0", false, PerKey, PerKey},
+		{"BLPOP a b 0", false, Executor, Executor},
+		{"BLPOP a never", true, PerKey, PerKey},
+		{"XREAD STREAMS a 0", true, PerKey, PerKey},
+		{"XREAD BLOCK 1 STREAMS a 0", true, Blocking, Blocking},
+	} {
+		call := callOf(test.line)
+		job := Job{Data: call.Data, Args: call.Args, MayBlock: test.mayBlock}
+		if got, gotOld := current.Route(&job), old.Route(&job); got != test.current || gotOld != test.old {
+			t.Errorf("%+v: got %v and %v", test, got, gotOld)
+		}
+	}
+}
+
+func TestRouteOfMulti(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name, watch, lines string
+		bytes              int
+		current, old       Route
+	}{
+		{"one key", "", "INCR a;EXPIRE a 1", 0, OneKeyMulti, OneKeyMulti},
+		{"its watch", "a", "INCR a", 0, OneKeyMulti, OneKeyMulti},
+		{"another watch", "b", "INCR a", 0, Executor, Unbundled},
+		{"two keys", "", "INCR a;INCR b", 0, Executor, Unbundled},
+		{"a command of the connection", "", "INCR a;PING", 0, Executor, Unbundled},
+		{"a script", "", "EVAL x 1 a", 0, Executor, Unbundled},
+		{"many commands", "", strings.Repeat("INCR a;", maxUpdateCalls) + "INCR a", 0, Executor, OneKeyMulti},
+		{"many bytes", "", "INCR a", 17 << 20, Executor, Unbundled},
+	} {
+		job := Job{Bytes: test.bytes}
+		for line := range strings.SplitSeq(test.lines, ";") {
+			job.Multi = append(job.Multi, callOf(line))
+		}
+		for s, want := range map[*Session]Route{open(t, withExecutor{newFakeNode(1)}): test.current, open(t, newFakeNode(0)): test.old} {
+			if err := s.Watch(arguments(strings.Fields(test.watch)...)); err != nil {
+				t.Fatal(err)
+			}
+			if got := s.Route(&job); got != want {
+				t.Errorf("%s: got %v, want %v", test.name, got, want)
+			}
+		}
+	}
+}
+
+// The node has no executor, so a script that is routed there fails.
+func TestScriptIsRoutedAgainAfterEachAttempt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, routeScripts) // time stands still, so only instructions count against a budget
+}
+
+func routeScripts(t *testing.T) {
+	const needsExecutor = "feature not enabled"
+	for _, test := range []struct{ command, source, keys, operations, want string }{
+		{"EVAL", "return redis.call('incr', 'a')", "1 a", "redis script", "1"},
+		{"EVAL", "return redis.call('incr', 'b')", "1 a", "redis script,redis script", "1"},
+		{"EVAL", "return redis.call('incr', 'a')", "0", "redis script", "1"},
+		{"EVAL", "return 1", "0", "", "1"},
+		{"EVAL_RO", "return redis.call('exists', 'a')", "1 a", "get", "0"},
+		{"EVAL", "for i = 1, 6e4 do end return redis.call('incr', 'a')", "1 a", "redis script,get,get,redis script commit", "1"},
+		{"EVAL", "redis.call('incr', 'a') return redis.call('incr', 'b')", "1 a", "redis script", needsExecutor},
+	} {
+		n := newFakeNode(1)
+		s := open(t, n)
+		if err := s.CheckFeature(feature.Scripts, ""); err != nil {
+			t.Fatal(err)
+		}
+		n.verbs = nil
+		reply, _, err := s.Command(nil, arguments(append([]string{test.command, test.source}, strings.Fields(test.keys)...)...))
+		if err != nil {
+			reply = []byte(err.Error())
+		}
+		if got := strings.Join(n.verbs, ","); got != test.operations || !strings.Contains(string(reply), test.want) {
+			t.Errorf("%q: got %s after the operations %q; want %s after %q", test.source, reply, got, test.want, test.operations)
+		}
+	}
+}
+
+func TestScriptThatDeclaresSeveralKeysGoesToTheExecutor(t *testing.T) {
+	t.Parallel()
+	s := open(t, withExecutor{newFakeNode(1)})
+	for keys, want := range map[string]Route{"0": LocalScript, "1 a": QuickScript, "2 a a": QuickScript, "2 a b": Executor} {
+		step := command.Step{Kind: command.StepScript, Args: arguments(append([]string{"return 1"}, strings.Fields(keys)...)...)}
+		if got := s.Route(&Job{script: s.newScriptRun(step, new(script.Program))}); got != want {
+			t.Errorf("%s: got %v, want %v", keys, got, want)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package service
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// This file runs commands on keys. Its errors are error replies.
+
+// Admit returns an error if the cluster has not enabled a command's feature level. A MULTI must admit
+// all its commands before it runs any.
+func (s *Service) Admit(cmd *command.Command, args [][]byte) error {
+	if err := s.CheckFeature(cmd.Needs(args)); err != nil {
+		return command.Rejection(err)
+	}
+	return nil
+}
+
+// Plan checks a command on the route PerKey, and appends its operations to ops; see command.Planner. The
+// caller passes those of one or more commands to Start, and the results of each to Finish.
+func (s *Session) Plan(plan *command.Plan, cmd *command.Command, args [][]byte, ops *[]kv.Op) error {
+	s.planner.DB = s.DB
+	return s.planner.Plan(plan, s.Grant, cmd, args, ops)
+}
+
+// Fold is [command.Planner.Fold]. It folds nothing while keyspace events are wanted, because each command has its own.
+func (s *Session) Fold(plan *command.Plan, cmd *command.Command, args [][]byte, previous *kv.Op) bool {
+	return s.Notifications.Wanted() == 0 && s.planner.Fold(plan, cmd, args, previous)
+}
+
+// Finish is [command.Planner.Finish].
+func (s *Session) Finish(plan *command.Plan, args [][]byte, ops []kv.Op, replies []node.Reply) error {
+	return s.planner.Finish(plan, args, ops, replies)
+}
+
+// Run runs a command by itself on the route that Route has returned. Blocking needs a waiter, and fails
+// with txn.ErrUnblocked if the wait ends without a result.
+func (s *Session) Run(route Route, j *Job, waiter txn.Waiter) (resp.Value, error) {
+	switch route {
+	case PerKey:
+		var plan command.Plan
+		var ops []kv.Op
+		err := s.Plan(&plan, j.Data, j.Args, &ops)
+		if err == nil {
+			err = s.Finish(&plan, j.Args, ops, s.performAll(ops))
+		}
+		return plan.Reply, err
+	case Stepwise:
+		return s.runStepwise(j)
+	}
+	if err := j.Data.Authorize(s.Grant, s.DB, j.Args); err != nil {
+		return resp.Value{}, err
+	}
+	if waiter != nil && j.Data.Name == "xreadgroup" && s.Notifications.Wanted()&notify.Stream != 0 {
+		// It may create its consumer before it blocks, and a run that blocks has no answer to carry events.
+		if reply, err := s.Run(Executor, j, nil); err != nil || !bytes.Equal(reply.Append(nil), resp.NullArray().Append(nil)) {
+			return reply, err
+		}
+	}
+	job := command.Job{Grant: s.Grant, Waits: waiter != nil, Steps: []command.Step{{Kind: command.StepCommand, DB: s.DB, Args: j.Args}}}
+	done, err := s.execute(&job, len(j.Args), waiter)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	s.Publish(done.Messages)
+	return DecodeReply(done.Replies[0])
+}
+
+// execute runs a job on about that many keys at the executor. Its error is an error reply,
+// txn.ErrUnblocked, or kv.ErrPrecondition if a watched key has changed.
+func (s *Session) execute(job *command.Job, keys int, waiter txn.Waiter) (command.Outcome, error) {
+	req := job.Request()
+	req.Keys, req.Waiter = keys, waiter
+	answer, err := s.transact(req)
+	switch {
+	case err == nil:
+		return command.DecodeAnswer(answer, len(job.Steps))
+	case errors.Is(err, txn.ErrUnblocked), errors.Is(err, kv.ErrPrecondition):
+		return command.Outcome{}, err
+	}
+	return command.Outcome{}, command.WriteFailure(err)
+}
+
+// DecodeReply returns an encoded reply, and its text as an error if it is an error reply.
+func DecodeReply(reply []byte) (resp.Value, error) {
+	if len(reply) > 2 && reply[0] == '-' {
+		return resp.Encoded(reply), resp.Error(reply[1 : len(reply)-2])
+	}
+	return resp.Encoded(reply), nil
+}

@@ -1,0 +1,89 @@
+package service
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// What the jobs of a pipeline cost on their own routes, in rounds of plain commands. The weights lean toward
+// the keys' coordinators, because only those scale with the cluster.
+const (
+	sequenceRounds    = 32 // from which a sequence is worthwhile
+	transactionRounds = sequenceRounds / 2
+	updateRounds      = 4 // of a script or MULTI at a key's coordinator
+)
+
+// countRounds estimates the cost of running jobs separately, and counts those that need the executor anyway.
+func (s *Session) countRounds(jobs [][]Call) (rounds, transactions int) {
+	var batch *command.Command // consecutive calls of one command share a round, and so do reads
+	for _, calls := range jobs {
+		first, previous := &calls[0], batch
+		switch batch = nil; {
+		case len(calls) > 1 && s.onlyKey(calls) == nil, first.Data != nil && first.Data.Transactional(first.Args), first.declaresSeveral():
+			rounds, transactions = rounds+transactionRounds, transactions+1
+		case len(calls) > 1, first.Script != nil:
+			rounds += updateRounds
+		default:
+			if batch = first.Data; previous == nil || previous != batch && (previous.Access != command.Read || batch.Access != command.Read) {
+				rounds++
+			}
+		}
+	}
+	return rounds, transactions
+}
+
+func (c *Call) declaresSeveral() bool {
+	if c.Script == nil {
+		return false
+	}
+	keys, _, _ := command.SplitScriptArgs(c.Args[2:])
+	return severalKeys(keys)
+}
+
+func severalKeys(keys [][]byte) bool {
+	return slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) })
+}
+
+// A sequence takes no further jobs once it has this many bytes. Each EVALSHA adds its script's source.
+const sequenceBytes = 4 << 20
+
+// RunSequence runs the first jobs of a pipeline on the route Sequence, and returns the replies of each for
+// resp.Encoded. The other jobs have changed nothing, and the next of them may need its own route. An error
+// reply means that any of the jobs may have run.
+func (s *Session) RunSequence(jobs [][]Call) (replies [][][]byte, err error) {
+	var parts []command.Job
+	for size := 0; len(parts) < len(jobs) && size < sequenceBytes; {
+		calls := jobs[len(parts)]
+		steps := make([]command.Step, len(calls))
+		for i := range calls {
+			steps[i] = s.stepOf(&calls[i])
+			for _, arg := range steps[i].Args {
+				size += len(arg)
+			}
+		}
+		parts = append(parts, command.Job{Grant: s.Grant, Seed: rand.Uint32(), Steps: steps})
+	}
+	answer, err := s.transact(command.Sequence(parts))
+	switch {
+	case err != nil && command.MayHaveCommitted(err):
+		return nil, command.WriteFailure(err)
+	case err != nil:
+		return nil, nil
+	}
+	var messages []kv.Op
+	for i, part := range txn.Answers(answer) {
+		done, err := command.DecodeAnswer(part, len(jobs[i]))
+		if err != nil {
+			return nil, command.WriteFailure(errors.New(err.Error()))
+		}
+		replies, messages = append(replies, done.Replies), append(messages, done.Messages...)
+	}
+	s.Publish(messages)
+	return replies, nil
+}

@@ -1,0 +1,148 @@
+// Package service is the only way from a client's request to the node. HTTP, Redis and the embedded client
+// parse a request, call a [Session], and encode its result. The service validates, checks permissions and
+// limits, accounts for memory, and routes. docs/design/requests.md follows a request through it.
+//
+//   - keys.go, list.go and collection.go serve plain keys; command.go, script.go and transaction.go
+//     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
+//   - route.go decides where a command, MULTI or script runs.
+//   - perform.go and results.go call the node, and memory.go accounts for what it returns.
+//   - compat.go has the fallbacks for older feature levels, and for nodes that lack optional methods.
+package service
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
+	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// Node is the node below a service. See httpapi.Node for the guarantees of its methods, and compat.go
+// for the optional ones.
+type Node interface {
+	Do(ctx context.Context, op *kv.Op, dst []byte) node.Reply
+	DoAll(ctx context.Context, ops []kv.Op) []node.Reply
+	List(ctx context.Context, req node.ListRequest) (node.Page, error)
+}
+
+// Engines are what runs on top of a node. Any of them may be nil.
+type Engines struct {
+	Transactions  *txn.Layer
+	Watches       *watch.Hub
+	Notifications *notify.Bus
+	Sentinel      *sentinel.Sentinel
+	Roster        *roster.Roster
+	// Scripts is shared by the services of a node, so that its limits and SCRIPT FLUSH cover all clients.
+	Scripts *Scripts
+	Sizes   *Sizes
+}
+
+// Assembled is a Node with engines.
+type Assembled interface{ Engines() Engines }
+
+// Limits bounds one request.
+type Limits struct {
+	Key, Value int // bytes of each
+	Keys       int // of a Command, and steps of a conditional transaction
+	Reply      int // bytes that either may return
+}
+
+// Config holds a front end's settings. All fields but InFlight are required.
+type Config struct {
+	Limits
+	// Memory is the budget for the requests and replies of the front end's clients.
+	Memory *clientmem.Memory
+	// InFlight counts the front end's requests. One that waits for memory does not count, so that large
+	// requests do not get small ones refused.
+	InFlight *atomic.Int64
+	// Timeout limits each call to the node.
+	Timeout time.Duration
+	// Now is the clock by which keys expire.
+	Now    func() time.Time
+	Logger hclog.Logger
+}
+
+// Service serves a node to the clients of one front end. It is safe for concurrent use.
+type Service struct {
+	Config
+	Engines
+	// Reading is the budget for values while the node reads them. No client can hold it for long.
+	Reading *budget.Budget
+
+	node     Node
+	optional optional
+	pool     *work.Pool
+	sessions sync.Pool
+}
+
+// New returns a service of n. It starts nothing.
+func New(cfg Config, n Node) *Service {
+	s := &Service{Config: cfg, Reading: budget.New(max(1, cfg.Memory.Size()/2)), node: n, optional: optionalOf(n)}
+	if assembled, ok := n.(Assembled); ok {
+		s.Engines = assembled.Engines()
+	}
+	if s.Scripts == nil {
+		s.Scripts = NewScripts(n, s.Notifications)
+	}
+	if s.Roster == nil {
+		s.Roster = roster.New()
+	}
+	if s.Sizes == nil {
+		s.Sizes = &Sizes{Logger: cfg.Logger}
+	}
+	if s.pool = s.Transactions.Memory(); s.pool == nil {
+		s.pool = work.Fixed(512 << 20)
+	}
+	if s.InFlight == nil {
+		s.InFlight = new(atomic.Int64)
+	}
+	return s
+}
+
+// CheckFeature returns nil if the cluster has enabled a feature level. what names the operation in the error.
+func (s *Service) CheckFeature(level feature.Level, what string) error {
+	if level == 0 {
+		return nil
+	}
+	return s.optional.features.CheckFeature(level, what)
+}
+
+// CheckDatabase returns an error if the cluster cannot store keys in a database yet.
+func (s *Service) CheckDatabase(db namespace.ID) error {
+	if db == 0 {
+		return nil
+	}
+	return s.CheckFeature(feature.Namespaces, "a database other than 0")
+}
+
+// DetectsIsolation reports whether Isolated can ever be true.
+func (s *Service) DetectsIsolation() bool { return s.optional.isolator != nil }
+
+// Isolated reports whether the node knows that it has lost its majority.
+func (s *Service) Isolated() bool {
+	return s.optional.isolator != nil && s.optional.isolator.Isolated()
+}
+
+// Expiry returns the kv.Entry.Expires for a TTL that starts now. The TTL is as for validate.ParseTTL.
+func (s *Service) Expiry(ttl string) (int64, error) {
+	d, err := validate.ParseTTL(ttl)
+	if err != nil {
+		return 0, err
+	}
+	return validate.Expiry(s.Now().Add(d))
+}

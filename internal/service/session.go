@@ -1,0 +1,146 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"net"
+	"runtime/debug"
+	"time"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// Session serves one client: a Redis connection, an HTTP request, or a call of the embedded client. It is
+// not safe for concurrent use.
+//
+// Results hold memory until the next Release, so a front end sends them first. Methods for Redis commands
+// return error replies (resp.Error). The others return errors for package errclass.
+type Session struct {
+	*Service
+	Client
+	// Unrepeatable is set once a write may have been applied. Only the front end clears it.
+	Unrepeatable bool
+
+	ctx     context.Context // of all calls to the node
+	timeout time.Duration
+	oneShot bool // see Limit
+	planner *command.Planner
+	usage   usage
+	fetch   fetch
+	watches watches
+	trace   *trace // set during Command
+}
+
+// Client describes a session's client. The front end may change it between calls.
+type Client struct {
+	Grant *auth.Grant
+	DB    namespace.ID // of Redis commands
+	Needs Needs
+	// Copies is how often the front end holds a value while it encodes it as JSON, or 0 if it does not.
+	Copies int
+	// Arrival is when the timeout of the next write starts, or zero for the moment it is sent. A write
+	// must not start after its client has given up, even if this process was paused meanwhile.
+	Arrival time.Time
+	// AfterCall, if set, gets the context of each call to the node that did not block.
+	AfterCall func(context.Context)
+	// Traced, if set, learns how each script, and each MULTI at the executor, has used its keys. It needs feature.Tracking.
+	Traced func(map[string]command.Use)
+}
+
+// Needs is the kv.Op.Need of a client's reads and writes.
+type Needs struct{ Read, Write int }
+
+// NeedOf returns the kv.Op.Need of a consistency level, and false for an unknown level.
+func NeedOf(level client.Consistency) (need int, known bool) {
+	switch level {
+	case client.One:
+		return 1, true
+	case client.All:
+		return kv.All, true
+	}
+	return 0, level == client.Quorum
+}
+
+// Open returns a session whose calls end with ctx. room is the client's share of Config.Memory, of which
+// the front end may hold more for the request. The caller must close the session.
+func (s *Service) Open(ctx context.Context, room *clientmem.Room, grant *auth.Grant) *Session {
+	session, _ := s.sessions.Get().(*Session)
+	if session == nil {
+		session = &Session{Service: s}
+		session.planner = command.NewPlanner(s.Now, session.reserveForHandler)
+	}
+	session.Grant, session.ctx, session.timeout, session.usage.room = grant, ctx, s.Timeout, room
+	return session
+}
+
+// Limit makes this a session of one request, whose writes all end within timeout of its arrival.
+func (s *Session) Limit(arrival time.Time, timeout time.Duration) {
+	s.Arrival, s.timeout, s.oneShot = arrival, timeout, true
+}
+
+// Deadline returns the time after which no write of a session with a Limit starts, and otherwise zero.
+func (s *Session) Deadline() time.Time {
+	if !s.oneShot || s.Arrival.IsZero() {
+		return time.Time{}
+	}
+	return s.Arrival.Add(s.timeout)
+}
+
+// Close releases all that the session holds. Neither it nor its results may be used afterwards.
+func (s *Session) Close() {
+	s.Unwatch()
+	s.Release()
+	*s = Session{Service: s.Service, planner: s.planner, fetch: fetch{value: s.fetch.value}}
+	s.sessions.Put(s)
+}
+
+// begin returns the context of one call to the node, for end.
+func (s *Session) begin(writes bool) *httpconn.Timeout {
+	var from time.Time
+	if writes {
+		from = s.Arrival
+	}
+	return httpconn.NewTimeout(s.ctx, from, s.timeout)
+}
+
+// conclude passes on what a job has returned besides its replies.
+func (s *Session) conclude(done *command.Outcome) {
+	if s.Publish(done.Messages); s.Traced != nil && done.Replies != nil {
+		s.Traced(done.Uses)
+	}
+}
+
+func (s *Session) end(ctx *httpconn.Timeout) {
+	if ctx.End(); s.AfterCall != nil {
+		s.AfterCall(ctx)
+	}
+}
+
+// ErrInternal is the error after a panic. It is not a resp.Error, so a write's outcome is unknown.
+var ErrInternal = errors.New("ERR internal error; see the node's log")
+
+// Guard turns a panic in f into ErrInternal, so that it fails only the current request.
+func (s *Session) Guard(f func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			s.LogPanic(p)
+			err = ErrInternal
+		}
+	}()
+	return f()
+}
+
+// LogPanic logs a recovered panic with its stack.
+func (s *Session) LogPanic(p any) {
+	var from net.Addr
+	if conn := s.usage.room.Conn; conn != nil {
+		from = conn.RemoteAddr()
+	}
+	s.Logger.Error("request panicked", "client", from, "panic", p, "stack", string(debug.Stack()))
+}

@@ -1,0 +1,27 @@
+package service
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+)
+
+// CheckWatch returns an error unless a client may watch a key or, if that is empty, a prefix.
+func CheckWatch(g *auth.Grant, key, prefix string) error {
+	if key != "" {
+		return cmp.Or(g.Check(auth.Read), g.CheckKey([]byte(key)))
+	}
+	return g.CheckListing([]byte(prefix))
+}
+
+// WatchChanges starts a watch, which the caller must close.
+func (s *Service) WatchChanges(ctx context.Context, g *auth.Grant, asked client.WatchOptions) (*watch.Watcher, error) {
+	opts, err := watch.NewOptions(asked, s.Key)
+	if err = cmp.Or(CheckWatch(g, asked.Key, asked.Prefix), err); err != nil {
+		return nil, err
+	}
+	return s.Watches.Watch(ctx, opts)
+}

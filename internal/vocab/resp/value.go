@@ -1,0 +1,124 @@
+// Package resp reads requests and writes replies in the Redis protocol, RESP2 and RESP3. It knows
+// no commands and opens no connections.
+package resp
+
+import (
+	"math"
+	"slices"
+	"strings"
+)
+
+// Error is an error reply. Clients match on its first word.
+type Error string
+
+func (e Error) Error() string { return string(e) }
+
+// Code returns the error's first word.
+func (e Error) Code() string {
+	code, _, _ := strings.Cut(string(e), " ")
+	return code
+}
+
+// Value is a reply, independent of the protocol version. It refers to the memory it was made from.
+// The zero Value is null.
+type Value struct {
+	kind  kind
+	n     int64
+	data  []byte
+	items []Value
+}
+
+type kind uint8
+
+const (
+	kindNull kind = iota
+	kindInt
+	kindStatus
+	kindError
+	kindBulk
+	kindArray
+	kindMap
+	kindSet
+	kindPairs
+	kindNestedMap
+	kindDouble
+	kindNullArray
+	kindEncoded
+)
+
+var okText = []byte("OK")
+
+// Null returns the null reply.
+func Null() Value { return Value{} }
+
+// OK returns the status OK.
+func OK() Value { return Value{kind: kindStatus, data: okText} }
+
+// Status returns a simple string, which must not contain a line break.
+func Status(text string) Value { return Value{kind: kindStatus, data: []byte(text)} }
+
+// Fail returns an error reply with the text of err.
+func Fail(err error) Value { return Value{kind: kindError, data: []byte(err.Error())} }
+
+// Int returns an integer.
+func Int[T int | int64](n T) Value { return Value{kind: kindInt, n: int64(n)} }
+
+// Bool returns the integer 1 or 0.
+func Bool(b bool) Value {
+	if b {
+		return Int(1)
+	}
+	return Int(0)
+}
+
+// Bulk returns a bulk string.
+func Bulk(b []byte) Value { return Value{kind: kindBulk, data: b} }
+
+// String returns a bulk string.
+func String(s string) Value { return Bulk([]byte(s)) }
+
+// Array returns an array.
+func Array(items ...Value) Value { return Value{kind: kindArray, items: items} }
+
+// Map returns a map of alternating keys and values, which is an array in RESP2.
+func Map(pairs ...Value) Value { return Value{kind: kindMap, items: pairs} }
+
+// NestedMap is like Map, but in RESP2 each key and its value form an array of their own.
+func NestedMap(pairs ...Value) Value { return Value{kind: kindNestedMap, items: pairs} }
+
+// Set returns a set, which is an array in RESP2.
+func Set(members ...Value) Value { return Value{kind: kindSet, items: members} }
+
+// Pairs returns an even number of scalars as an array of pairs, which is a flat array in RESP2.
+func Pairs(items ...Value) Value { return Value{kind: kindPairs, items: items} }
+
+// Double returns a floating-point number, which is a bulk string in RESP2.
+func Double(f float64) Value { return Value{kind: kindDouble, n: int64(math.Float64bits(f))} }
+
+// NullArray returns the null that stands for a missing array.
+func NullArray() Value { return Value{kind: kindNullArray} }
+
+// Encoded returns a reply that Append has encoded, typically on another node.
+func Encoded(resp3 []byte) Value { return Value{kind: kindEncoded, data: resp3} }
+
+// Err returns the Error of a value made by Fail, and nil for any other.
+func (v Value) Err() error {
+	if v.kind == kindError {
+		return Error(v.data)
+	}
+	return nil
+}
+
+// Append appends v to dst in the portable form, a superset of RESP3 that only Encoded reads.
+func (v Value) Append(dst []byte) []byte {
+	w := Writer{RESP3: true, portable: true, buf: slices.Grow(dst, v.Size())}
+	w.Value(v)
+	return w.buf
+}
+
+// AppendAs appends v to dst as a client receives it, in RESP3 or RESP2.
+func (v Value) AppendAs(dst []byte, resp3 bool) []byte {
+	w := Writer{RESP3: resp3, buf: dst}
+	w.Value(v)
+	return w.buf
+}

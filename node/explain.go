@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// ReplicaState is what one replica of a key holds.
+type ReplicaState struct {
+	Name  string
+	HTTP  string
+	Alive bool
+	// State is live, deleted, expired, absent, or unknown if the replica did not answer.
+	State   string
+	Version kv.Version
+}
+
+// Explanation says where a key lives.
+type Explanation struct {
+	Partition int
+	Owner     string
+	Replicas  []ReplicaState
+	Ring      uint64
+}
+
+// The values of ReplicaState.State.
+const (
+	stateLive    = "live"
+	stateDeleted = "deleted"
+	stateExpired = "expired"
+	stateAbsent  = "absent"
+	stateUnknown = "unknown" // it did not answer
+)
+
+// Explain returns a key's replicas and their entries: first the owner, then the other replicas that are
+// read, then those of other live rings. Its error is ErrNotReady.
+func (n *Node) Explain(ctx context.Context, key []byte) (Explanation, error) {
+	s := n.keeper.State()
+	if s == nil {
+		return Explanation{}, n.self.NotReady()
+	}
+	key = n.storedKey(key)
+	p := s.Ring.Partition(key)
+	to, err := topology.ReplicasOf(s, p, 0, n.id)
+	if err != nil {
+		return Explanation{}, err
+	}
+	out := Explanation{
+		Partition: p, Owner: to.Members[0].Name, Ring: s.Version(),
+		Replicas: make([]ReplicaState, len(to.Members)),
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // a slower replica is unknown
+	defer cancel()
+	key = slices.Clone(key)
+	inParallel(len(to.Members), func(i int) func() {
+		return func() { out.Replicas[i] = n.replicaState(ctx, s, to.Members[i], key) }
+	})
+	return out, nil
+}
+
+func (n *Node) replicaState(ctx context.Context, s *topology.State, m *ring.Member, key []byte) ReplicaState {
+	seen, known := n.pool.View().Find(m.Name)
+	r := ReplicaState{
+		Name: m.Name, HTTP: seen.HTTP, State: stateUnknown,
+		Alive: known && seen.Status != membership.Down,
+	}
+	held := n.transport.ask(ctx, s, m, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
+	switch {
+	case errors.Is(held.Err, kv.ErrNotFound):
+		r.State = stateAbsent
+		return r
+	case held.Err != nil:
+		return r
+	case held.Entry.Expired(n.clock.Now()):
+		r.State = stateExpired
+	case held.Entry.Deleted:
+		r.State = stateDeleted
+	default:
+		r.State = stateLive
+	}
+	r.Version = held.Entry.Version
+	return r
+}

@@ -1,0 +1,45 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// ShortOfSpace returns the members that probably cannot take over their share of the replicas if
+// one member of r is removed. Stores that evict keys always can.
+func ShortOfSpace(r *ring.Ring, pool *membership.View, stats map[string]Stats) (names []string) {
+	remaining := int64(len(r.Members()) - 1)
+	if remaining < int64(r.Copies()) || r.Record().Cache {
+		return nil // no replicas would move
+	}
+	for _, m := range r.Members() {
+		seen, _ := pool.Find(m.Name)
+		st := stats[m.Name]
+		if st.Lacks != "" || seen.Eviction == 0 && st.StoreSize > 0 && st.StoreFree < st.StoreBytes/remaining {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// Unwritable returns the nodes that have no space even for their own state, sorted.
+func Unwritable(stats map[string]Stats) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(stats)), func(name string) bool { return !stats[name].Unwritable })
+}
+
+// SpaceFirst adds a node that cannot save its state to the advice for the worst problem. No
+// removal, replacement or recovery can complete before that node has space.
+func SpaceFirst(problems []Problem, stats map[string]Stats) []Problem {
+	full := Unwritable(stats)
+	if len(full) == 0 || len(problems) == 0 || problems[0].Warning != "" || slices.Contains(full, problems[0].Node) && problems[0].Do != "" {
+		return problems
+	}
+	problems[0].Do = strings.TrimSpace(fmt.Sprintf("%s Give the store of %s more space first: it cannot save a topology change.",
+		problems[0].Do, full[0]))
+	return problems
+}

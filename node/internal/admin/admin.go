@@ -1,0 +1,104 @@
+// Package admin runs an operator's topology changes: it checks that they are safe, and passes them to the
+// topology keeper. Package node documents the errors.
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/monitor"
+	"github.com/thunderdb/thunderdb/node/internal/recovery"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// Admin changes the topology. It is safe for concurrent use.
+type Admin struct {
+	self     *member.Self
+	stats    *monitor.Monitor
+	recovery *recovery.Manager
+	leave    chan struct{}
+}
+
+// New returns an Admin, and makes the keeper check for space before it shrinks the ring.
+func New(self *member.Self, stats *monitor.Monitor, recovery *recovery.Manager) *Admin {
+	a := &Admin{self, stats, recovery, make(chan struct{}, 1)}
+	self.Keeper.BeforeShrinking(a.checkSpace)
+	return a
+}
+
+// Leave asks Run to drain this node.
+func (a *Admin) Leave(ctx context.Context) error {
+	if kv.Late(ctx) {
+		return peer.Late(a.self.Name)
+	}
+	if err := a.self.Keeper.MayLeave(); err != nil {
+		return a.explain(err)
+	}
+	sleep.Wake(a.leave)
+	return nil
+}
+
+// Run drains the node on request, until ctx is cancelled.
+func (a *Admin) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-a.leave:
+		}
+		if err := a.self.Keeper.Leave(ctx); err != nil && ctx.Err() == nil {
+			a.self.Logger.Warn("cannot leave the cluster; this node remains a member", "error", err)
+		}
+	}
+}
+
+// Forget removes a member that is down, or with force all of them.
+func (a *Admin) Forget(ctx context.Context, name string, force bool) error {
+	return a.change(ctx, func() error {
+		if force {
+			if err := a.recovery.BeforeForce(ctx, name); err != nil {
+				return err
+			}
+		}
+		return a.self.Keeper.Forget(ctx, name, force)
+	})
+}
+
+// SetReplicas changes the replication factor.
+func (a *Admin) SetReplicas(ctx context.Context, replicas int) error {
+	return a.change(ctx, func() error { return a.self.Keeper.SetReplicas(ctx, replicas) })
+}
+
+// change calls do unless this node was force-removed, and so could remove the others in turn.
+func (a *Admin) change(ctx context.Context, do func() error) error {
+	if kv.Late(ctx) {
+		return peer.Late(a.self.Name)
+	}
+	if _, err := a.self.State(); err != nil {
+		return err
+	}
+	return a.explain(do())
+}
+
+func (a *Admin) explain(err error) error {
+	if errors.Is(err, topology.ErrNoRing) {
+		return a.self.NotReady()
+	}
+	return err
+}
+
+// checkSpace returns an error if the removal of a member would stall for lack of space. The member
+// could not rejoin until it completed.
+func (a *Admin) checkSpace(ctx context.Context) error {
+	if short := health.ShortOfSpace(a.self.Keeper.State().Ring, a.self.Pool.View(), a.stats.All(ctx)); len(short) > 0 {
+		return fmt.Errorf("too little space for its replicas on %s", strings.Join(short, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,310 @@
+// Package bulk stores a stream of records with bounded memory:
+//
+//  1. Records collect in a window for their owner. Each owner has two: one fills while the other is stored.
+//  2. A window is sorted by partition and stored in batches. A batch then touches few partitions, so its
+//     replicas seldom wait for memory or disk.
+//  3. Large windows take memory from a shared budget. A load that gets none uses windows of one batch.
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// The limits of a batch, and how long a window waits to be filled.
+const (
+	BatchBytes    = 256 << 10
+	BatchRecords  = 1000
+	flushInterval = 200 * time.Millisecond
+)
+
+// loadSizes holds the limits of one load.
+type loadSizes struct {
+	batch   int   // records
+	windows int64 // bytes, for all owners together
+}
+
+// A store on disk needs fewer syncs for larger batches, and gains more from sorting.
+var (
+	leastLoad = loadSizes{batch: BatchRecords}
+	usualLoad = loadSizes{batch: BatchRecords, windows: 8 << 20}
+	diskLoad  = loadSizes{batch: 4 * BatchRecords, windows: 32 << 20}
+)
+
+// ErrContinued is documented in package node.
+var ErrContinued = errors.New("the record continues in another load")
+
+// Record is converted from node.Record, which documents the fields.
+type Record struct {
+	Line        int64
+	Key, Value  []byte
+	ContentType string
+	Expires     int64
+	Need        int
+	Create      bool
+	Version     kv.Version
+	Store       func(ctx context.Context, cond *kv.Condition) error
+}
+
+// Failure is converted to node.Failure.
+type Failure struct {
+	Line     int64
+	Err      error
+	Answered int
+	Until    time.Time
+}
+
+// Writer is the node's request path.
+type Writer interface {
+	// Ring returns the ring that is read, or member.ErrNotReady.
+	Ring() (*ring.Ring, error)
+	// WriteBatch runs writes without tickets and fills results. After an error, none has run.
+	WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Result) error
+	// PromiseFloor returns the highest Version.Time below which a member that answers may refuse entries.
+	PromiseFloor(ctx context.Context) uint64
+	// DoAll runs operations as a client would.
+	DoAll(ctx context.Context, ops []kv.Op) []kv.Result
+}
+
+// Loader starts loads. It is safe for concurrent use.
+type Loader struct {
+	self    *member.Self
+	writer  Writer
+	store   kv.Store
+	windows *budget.Budget
+}
+
+// NewLoader returns a Loader whose loads share some bytes of memory, or a default amount for 0.
+func NewLoader(self *member.Self, writer Writer, store kv.Store, memory int64) *Loader {
+	return &Loader{self, writer, store, budget.New(cmp.Or(memory, 2*diskLoad.windows))}
+}
+
+// reserveWindows returns the limits of a new load, which must release their memory.
+func (ld *Loader) reserveWindows() loadSizes {
+	take := func(s loadSizes) bool { return s.windows <= ld.windows.Size() && ld.windows.TryAcquire(s.windows) }
+	switch durable, ok := ld.store.(kv.Durable); {
+	case ok && durable.Durable() && take(diskLoad):
+		return diskLoad
+	case take(usualLoad):
+		return usualLoad
+	}
+	return leastLoad
+}
+
+// Load implements node.Load, which documents the methods.
+type Load struct {
+	Stored, Failed, Existing atomic.Int64 // records so far
+
+	loader *Loader
+	ctx    context.Context
+	report func(Failure)
+	pause  *pauseDetector
+	sizes  loadSizes
+
+	announcement announcement
+
+	mu     sync.Mutex // guards what follows
+	ring   *ring.Ring
+	most   int           // bytes of a window
+	queues []*ownerQueue // indexed like the members of ring
+
+	workers sync.WaitGroup
+	stop    context.CancelFunc // stops the flusher and the pause detector
+}
+
+// ownerQueue carries records to one owner.
+type ownerQueue struct {
+	filling *window
+	full    chan *window // to its worker
+	free    chan *window // holds the other window while the worker is idle
+}
+
+// Start begins a load. It calls report, from any goroutine, for each record that fails.
+func (ld *Loader) Start(ctx context.Context, report func(Failure)) *Load {
+	l := &Load{loader: ld, ctx: ctx, report: report, pause: newPauseDetector(), sizes: ld.reserveWindows()}
+	flushing, stop := context.WithCancel(ctx)
+	l.stop = stop
+	l.workers.Go(func() { l.pause.run(flushing) })
+	l.workers.Go(func() { l.flushRegularly(flushing) })
+	return l
+}
+
+// Add copies a record, and waits if its owner is behind.
+func (l *Load) Add(record Record) error {
+	if err := l.ctx.Err(); err != nil {
+		return fmt.Errorf("bulk load: %w", err)
+	}
+	if l.pause.seen.Load() { // store checks the clock
+		return peer.Late(l.loader.self.Name)
+	}
+	if record.Store != nil {
+		l.storeLarge(&record)
+		return nil
+	}
+	if !record.Version.IsZero() && !l.mayBackdate(record.Version) {
+		record.Version = kv.Version{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r, err := l.loader.writer.Ring()
+	if err != nil {
+		return err
+	}
+	if r != l.ring {
+		l.follow(r)
+	}
+	p := r.Partition(record.Key)
+	q := l.queues[r.Replicas(p)[0]]
+	if !q.filling.fits(&record, l.most) {
+		q.send()
+	}
+	q.filling.add(p, &record, l.most)
+	return nil
+}
+
+// storeLarge calls a record's Store after all earlier records are decided.
+func (l *Load) storeLarge(record *Record) {
+	l.mu.Lock()
+	l.finish()
+	l.ring = nil // the next Add makes new queues
+	l.mu.Unlock()
+	var cond *kv.Condition
+	if record.Create {
+		cond = &kv.Condition{NoneMatchAny: true}
+	}
+	switch err := record.Store(l.ctx, cond); {
+	case err == nil:
+		l.Stored.Add(1)
+	case errors.Is(err, kv.ErrPrecondition):
+		l.Existing.Add(1)
+	case !errors.Is(err, ErrContinued):
+		l.fail(Failure{Line: record.Line, Err: err})
+	}
+}
+
+// Close waits for the outcome of every record.
+func (l *Load) Close() error {
+	l.mu.Lock()
+	l.finish()
+	l.mu.Unlock()
+	l.stop() // not earlier, or slow last windows would look like a pause
+	l.workers.Wait()
+	l.loader.windows.Release(l.sizes.windows)
+	l.sizes.windows = 0
+	if err := l.ctx.Err(); err != nil {
+		return fmt.Errorf("bulk load: %w", err)
+	}
+	return nil
+}
+
+// follow creates the queues for a ring. It drains the old ones first, to keep each key's records in
+// order. mu is held.
+func (l *Load) follow(r *ring.Ring) {
+	l.finish()
+	l.ring, l.queues = r, make([]*ownerQueue, len(r.Members()))
+	l.most = max(BatchBytes, int(l.sizes.windows)/(2*len(l.queues)))
+	for i := range l.queues {
+		l.queues[i] = l.open()
+	}
+}
+
+// open starts a queue and its worker.
+func (l *Load) open() *ownerQueue {
+	q := &ownerQueue{filling: new(window), full: make(chan *window), free: make(chan *window, 1)}
+	q.free <- new(window)
+	l.workers.Go(func() {
+		var b batch
+		for w := range q.full {
+			for w.sort(); w.take(&b, l.sizes.batch); {
+				l.store(&b)
+			}
+			q.free <- w
+		}
+	})
+	return q
+}
+
+// finish sends the partial windows, and closes the queues once they are stored. mu is held.
+func (l *Load) finish() {
+	for _, q := range l.queues {
+		q.send()
+		close(q.full)
+	}
+	for _, q := range l.queues {
+		<-q.free
+	}
+	l.queues = nil
+}
+
+// send passes the filling window to the worker, once that is idle. The load's mu is held.
+func (q *ownerQueue) send() {
+	if !q.filling.empty() {
+		next := <-q.free
+		q.full <- q.filling
+		q.filling = next
+	}
+}
+
+// store writes a batch and counts the outcomes.
+func (l *Load) store(b *batch) {
+	if err := l.ctx.Err(); err != nil {
+		err = peer.NotSent(fmt.Errorf("bulk load: %w", err))
+		for _, line := range b.lines {
+			l.fail(Failure{Line: line, Err: err})
+		}
+		return
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, l.loader.self.Timeout)
+	defer cancel()
+	b.results = append(b.results[:0], make([]kv.Result, len(b.ops))...)
+	err := peer.Late(l.loader.self.Name)
+	if !l.pause.paused() { // checked after the deadline is set, so a later pause exceeds that
+		err = l.loader.writer.WriteBatch(ctx, b.ops, b.results)
+	}
+	until, _ := ctx.Deadline()
+	stored, existing := int64(0), int64(0)
+	for i := range b.results {
+		switch err := cmp.Or(err, b.results[i].Err); {
+		case err == nil:
+			stored++
+		case errors.Is(err, kv.ErrPrecondition):
+			existing++
+		default:
+			l.fail(Failure{Line: b.lines[i], Err: err, Answered: b.results[i].Receipt.Answered, Until: until})
+		}
+	}
+	l.Stored.Add(stored)
+	l.Existing.Add(existing)
+}
+
+func (l *Load) fail(f Failure) {
+	l.Failed.Add(1)
+	l.report(f)
+}
+
+// flushRegularly sends partial windows, so that slow input is stored promptly.
+func (l *Load) flushRegularly(ctx context.Context) {
+	for sleep.For(ctx, flushInterval) {
+		if !l.mu.TryLock() {
+			continue // Add is running
+		}
+		for _, q := range l.queues {
+			if len(q.free) > 0 {
+				q.send()
+			}
+		}
+		l.mu.Unlock()
+	}
+}

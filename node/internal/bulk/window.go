@@ -1,0 +1,142 @@
+package bulk
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// window holds records that are sorted together. It is filled, sorted and then drained by take. The zero
+// value is empty. Records are encoded, because a [Record] is larger than most values.
+type window struct {
+	data  []byte   // of each record: head, key, and entry as by kv.AppendEntry
+	order []uint64 // of each record: its partition in the upper half, where it is in data in the lower
+	taken int      // of order
+
+	spare   []uint64 // for sort
+	touched byte     // keeps the compiler from removing the reads in fetch
+}
+
+// The head of a record in a window, by offset. Numbers are little-endian.
+const (
+	headLine   = 0
+	headNeed   = 8
+	headKey    = 16 // its length
+	headEntry  = 20 // its length
+	headCreate = 24
+	headSize   = 25
+)
+
+// batch is records that are stored by one call. It is reused.
+type batch struct {
+	ops     []kv.Op // whose bytes are a window's
+	lines   []int64
+	results []kv.Result
+}
+
+func (w *window) empty() bool { return len(w.order) == 0 }
+
+// sizeInWindow returns how many bytes of data a record takes at most.
+func sizeInWindow(r *Record) int {
+	return headSize + kv.RankSize + 2*binary.MaxVarintLen64 + len(r.Key) + len(r.ContentType) + len(r.Value)
+}
+
+// fits reports whether a window of most bytes has room for a record. An empty one takes any.
+func (w *window) fits(r *Record, most int) bool {
+	const sorting = 16 // bytes of order and spare for a record
+	return w.empty() || len(w.data)+sorting*len(w.order)+sizeInWindow(r) <= most
+}
+
+// add copies a record that fits. data grows to its full size only once it exceeds a batch, so a small
+// load takes little memory.
+func (w *window) add(partition int, r *Record, most int) {
+	at := len(w.data)
+	if size := at + sizeInWindow(r); size > cap(w.data) && size > BatchBytes {
+		w.data = append(make([]byte, 0, max(size, most)), w.data...)
+	}
+	w.order = append(w.order, uint64(partition)<<32|uint64(at))
+	w.data = append(append(w.data, make([]byte, headSize)...), r.Key...)
+	entry := len(w.data)
+	w.data = kv.AppendEntry(w.data, &kv.Entry{Value: r.Value, Version: r.Version, Expires: r.Expires, ContentType: r.ContentType})
+	head := w.data[at:]
+	binary.LittleEndian.PutUint64(head[headLine:], uint64(r.Line))
+	binary.LittleEndian.PutUint64(head[headNeed:], uint64(r.Need))
+	binary.LittleEndian.PutUint32(head[headKey:], uint32(len(r.Key)))
+	binary.LittleEndian.PutUint32(head[headEntry:], uint32(len(w.data)-entry))
+	if r.Create {
+		head[headCreate] = 1
+	}
+}
+
+// sort is a stable radix sort by partition, which has two bytes.
+func (w *window) sort() {
+	w.spare = slices.Grow(w.spare[:0], len(w.order))[:len(w.order)]
+	for _, shift := range []int{32, 40} {
+		var next [256 + 1]int // by byte, where its next record goes
+		for _, o := range w.order {
+			next[o>>shift&0xff+1]++
+		}
+		for i := range 256 {
+			next[i+1] += next[i]
+		}
+		for _, o := range w.order {
+			w.spare[next[byte(o>>shift)]] = o
+			next[byte(o>>shift)]++
+		}
+		w.order, w.spare = w.spare, w.order
+	}
+}
+
+// take fills b with the next records, up to a count and BatchBytes, but at least one. It returns false
+// when the window is empty and can be filled again.
+func (w *window) take(b *batch, records int) bool {
+	clear(b.ops)
+	b.ops, b.lines = b.ops[:0], b.lines[:0]
+	for size := 0; w.taken < len(w.order) && len(b.ops) < records; w.taken++ {
+		if w.taken%fetched == 0 {
+			w.fetch(w.order[w.taken:min(w.taken+fetched, len(w.order))])
+		}
+		op, line := opOfRecord(w.data[uint32(w.order[w.taken]):])
+		if size += len(op.Key) + len(op.Value); size > BatchBytes && len(b.ops) > 0 {
+			break
+		}
+		b.ops, b.lines = append(b.ops, op), append(b.lines, line)
+	}
+	if len(b.ops) > 0 {
+		return true
+	}
+	if len(w.order) == 1 { // it may be larger than a window should be
+		w.data = nil
+	}
+	w.data, w.order, w.taken = w.data[:0], w.order[:0], 0
+	return false
+}
+
+// fetched is how many records are prefetched at a time.
+const fetched = 64
+
+// fetch loads records into the CPU cache, so that their cache misses overlap.
+func (w *window) fetch(order []uint64) {
+	const line = 64 // bytes, of a CPU cache line
+	for _, o := range order {
+		at, last := int(uint32(o)), len(w.data)-1
+		w.touched += w.data[at] + w.data[min(at+line, last)] + w.data[min(at+2*line, last)]
+	}
+}
+
+// opOfRecord returns the operation that stores the record at the beginning of data.
+func opOfRecord(data []byte) (op kv.Op, line int64) {
+	entry := headSize + int(binary.LittleEndian.Uint32(data[headKey:]))
+	end := entry + int(binary.LittleEndian.Uint32(data[headEntry:]))
+	e, _ := kv.ParseEntry(data[entry:end:end]) // add has encoded it
+	if e.Key = data[headSize:entry:entry]; data[headCreate] == 1 {
+		op = opkind.NewCreate(e)
+	} else {
+		e.Version = kv.Version{}
+		op = opkind.NewBlind(kv.Put, e)
+	}
+	op.Need = int(binary.LittleEndian.Uint64(data[headNeed:]))
+	return op, int64(binary.LittleEndian.Uint64(data[headLine:]))
+}

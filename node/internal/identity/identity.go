@@ -1,0 +1,114 @@
+// Package identity saves which node a store belongs to, its storage ID, and its feature levels.
+package identity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/upgrade"
+	"github.com/thunderdb/thunderdb/node/replica"
+)
+
+// ErrForeignStore is documented in package node.
+var ErrForeignStore = errors.New("the store belongs to another node")
+
+// Identity is the saved record.
+type Identity struct {
+	Format  int    `json:"format"`
+	Node    string `json:"node"`
+	Storage uint64 `json:"storage"`
+	// Required and Enabled are as in membership.Levels.
+	Required feature.Level `json:"required,omitempty"`
+	Enabled  feature.Level `json:"enabled,omitempty"`
+}
+
+const (
+	identityName   = "identity" // in the store's metadata
+	identityFormat = 1
+	// downgradeGuard follows the saved node name once a feature level is required. Releases up
+	// to 5c5d0bd check nothing but that name, so this makes them exit and print the reason.
+	downgradeGuard = " (this store needs a newer version of ThunderDB; do not empty it)"
+)
+
+// load returns feature.ErrTooNew for a store that a newer build has upgraded.
+func load(ctx context.Context, meta kv.Metadata) (id Identity, found bool, err error) {
+	if meta == nil {
+		return id, false, nil
+	}
+	found, err = kv.LoadJSON(ctx, meta, identityName, "the storage identity", &id)
+	id.Node = strings.TrimSuffix(id.Node, downgradeGuard)
+	if id.Required > feature.Supported {
+		err = fmt.Errorf("%w: the store is at feature level %d, and this build supports %d (see docs/upgrading.md)",
+			feature.ErrTooNew, id.Required, feature.Supported)
+	}
+	return id, found, cmp.Or(feature.CheckFormat(id.Format, identityFormat), err)
+}
+
+// NewNegotiator returns a negotiator whose levels are saved with the store's identity.
+func NewNegotiator(ctx context.Context, meta kv.Metadata, cfg upgrade.Config) (*upgrade.Negotiator, error) {
+	id, _, err := load(ctx, meta)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Save = func(ctx context.Context, levels membership.Levels) error {
+		if meta == nil {
+			return nil
+		}
+		id.Required, id.Enabled = levels.Required, levels.Enabled
+		return Save(ctx, meta, id)
+	}
+	return upgrade.New(cfg, membership.Levels{Supported: feature.Supported, Required: id.Required, Enabled: id.Enabled})
+}
+
+// Open returns the store's storage ID, and assigns one to a new store. A store without metadata gets a
+// new ID each time. Another node's store is ErrForeignStore, because its entries may be stale.
+func Open(ctx context.Context, meta kv.Metadata, name string) (uint64, error) {
+	fresh := Identity{Node: name, Storage: rand.Uint64()}
+	if meta == nil {
+		return fresh.Storage, nil
+	}
+	known, found, err := load(ctx, meta)
+	switch {
+	case err != nil:
+		return 0, err
+	case !found:
+		return fresh.Storage, Save(ctx, meta, fresh)
+	}
+	if known.Node != name {
+		return 0, fmt.Errorf("%w: it belongs to %q, and this is %q; start the node under that name, or give it a store of its own",
+			ErrForeignStore, known.Node, name)
+	}
+	return known.Storage, nil
+}
+
+// Save replaces the store's identity.
+func Save(ctx context.Context, meta kv.Metadata, id Identity) error {
+	id.Format = identityFormat
+	if id.Required > 0 {
+		id.Node += downgradeGuard
+	}
+	return kv.SaveJSON(ctx, meta, identityName, "the storage identity", id)
+}
+
+// Reset deletes the store's entries and cluster state, and gives it a new storage ID.
+func Reset(ctx context.Context, store kv.Store, name string, partitions int) error {
+	partitions = cmp.Or(partitions, kv.DefaultPartitions)
+	if err := kv.EmptyAll(ctx, store, partitions); err != nil {
+		return fmt.Errorf("empty the store: %w", err)
+	}
+	meta, ok := store.(kv.Metadata)
+	if !ok {
+		return nil
+	}
+	if err := replica.Reset(ctx, meta); err != nil {
+		return fmt.Errorf("empty the store: %w", err)
+	}
+	return Save(ctx, meta, Identity{Node: name, Storage: rand.Uint64()})
+}

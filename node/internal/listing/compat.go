@@ -1,0 +1,55 @@
+package listing
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/replica"
+)
+
+// Below feature level 1 there are no namespaces, and members scan only by prefix and in partition order.
+
+// newListing translates a request for the cluster's feature level.
+func (ls *Lister) newListing(req Request, internal bool) (l listing, err error) {
+	if err := ls.AwaitUpgrade(); err != nil {
+		return l, err
+	}
+	l = listing{Request: req, ranged: ls.Self.Levels.Enabled(feature.KeyRanges)}
+	if l.raw = !l.ranged; l.ranged { // namespaces have the same level
+		l.order = req.Order
+	}
+	l.ranges, err = storedRanges(&req, l.raw, internal)
+	return l, err
+}
+
+// split returns the namespace and the client's form of a stored key. raw is as in listing.
+func split(stored []byte, raw bool) (namespace.ID, []byte) {
+	if raw {
+		return 0, stored
+	}
+	return namespace.Split(stored)
+}
+
+// RawKeys returns the stored keys in ranges, including tombstones, for moving legacy keys.
+// All members must support feature.KeyRanges.
+func (ls *Lister) RawKeys(ctx context.Context, ranges kv.Ranges) (keys []kv.Ref, err error) {
+	l := listing{Request: Request{Limit: replica.ScanMax, Bytes: maxBytes, Since: 1}, ranges: ranges, ranged: true, raw: true}
+	for page := (Page{}); !page.Complete; l.Cursor = page.Cursor {
+		s, err := ls.Self.State()
+		if err == nil {
+			ctx, cancel := context.WithTimeout(ctx, ls.Self.Timeout)
+			page, err = ls.unsortedPage(ctx, s, &l)
+			cancel()
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page.Entries {
+			keys = append(keys, kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
+		}
+	}
+	return keys, nil
+}

@@ -1,0 +1,155 @@
+package member
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	stragglerPatience = 100 * time.Millisecond // of Broadcast, once it has its quorums
+	askTimeout        = 2 * time.Second        // of AskAll
+)
+
+// Call is a control call that every member serves.
+type Call[In, Out any] struct {
+	Question string
+	Serve    func(context.Context, In) (Out, error)
+}
+
+// Register makes a server answer the call.
+func (c Call[In, Out]) Register(server *peer.Server) {
+	server.Answer(c.Question, func(ctx context.Context, raw json.RawMessage) (any, error) {
+		var in In
+		if err := json.Unmarshal(raw, &in); err != nil {
+			return nil, fmt.Errorf("decode %s: %w", c.Question, err)
+		}
+		return c.Serve(ctx, in)
+	})
+}
+
+// Ask calls one member, which may be this node.
+func (c Call[In, Out]) Ask(ctx context.Context, me *Self, m *ring.Member, in In) (out Out, err error) {
+	var other *peer.Client
+	if m.Storage == me.ID {
+		out, err = c.Serve(ctx, in)
+	} else if other, err = me.Peers.To(m); err == nil {
+		err = other.Ask(ctx, c.Question, in, &out)
+	}
+	if errors.Is(err, peer.ErrStale) {
+		err = &Refused{By: m.Name, Err: err}
+	}
+	return out, err
+}
+
+// Broadcast asks all members and returns their answers by storage ID. It fails unless enough accepts
+// the answers. Calls to slow members continue in the background until ctx's deadline.
+func (c Call[In, Out]) Broadcast(
+	ctx context.Context, me *Self, s *topology.State, in In, enough func(map[uint64]Out) bool,
+) (map[uint64]Out, error) {
+	type reply struct {
+		from uint64
+		out  Out
+		err  error
+	}
+	members := Active(s)
+	replies := make(chan reply, len(members))
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(me.Timeout)
+	}
+	for _, m := range members {
+		me.Background.Go(func() {
+			ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+			defer cancel()
+			out, err := c.Ask(ctx, me, &m, in)
+			replies <- reply{m.Storage, out, err}
+		})
+	}
+	answers := map[uint64]Out{}
+	var faults []string // as text, because one member's ErrNotSent says nothing about the others
+	var grace <-chan time.Time
+	for range members {
+		select {
+		case r := <-replies:
+			switch {
+			case errors.Is(r.err, peer.ErrStale), errors.Is(r.err, kv.ErrNoScan):
+				return nil, r.err
+			case r.err != nil:
+				faults = append(faults, r.err.Error())
+			default:
+				if answers[r.from] = r.out; grace == nil && enough(answers) {
+					grace = time.After(stragglerPatience)
+				}
+			}
+		case <-grace:
+			return answers, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if grace == nil {
+		return nil, fmt.Errorf("%w: some partitions have no quorum: %s", peer.ErrUnavailable, strings.Join(faults, "; "))
+	}
+	return answers, nil
+}
+
+// EveryQuorum reports whether the members that answered form a read quorum of every partition, and
+// with write also a write quorum.
+func EveryQuorum[Out any](s *topology.State, answers map[uint64]Out, write bool) bool {
+	for p := range s.Ring.Partitions() {
+		plan, err := topology.ReplicasOf(s, p, 0, 0)
+		var answered quorum.Mask
+		for at, m := range plan.Members {
+			if _, ok := answers[m.Storage]; ok {
+				answered = answered.With(at)
+			}
+		}
+		if err != nil || (answered&plan.Read.Of).Count() < plan.Read.Need || write && !plan.Write.Reached(answered) {
+			return false
+		}
+	}
+	return true
+}
+
+// AskAll asks all other nodes that are up in parallel. It returns their answers by name, the
+// nodes that rejected the question, as older releases do, and the error of an unreachable node.
+func AskAll[T any](ctx context.Context, me *Self, question string, in any) (answers map[string]T, rejected []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	answers = map[string]T{}
+	var mu sync.Mutex // guards the results
+	var asking sync.WaitGroup
+	for _, seen := range me.Pool.View().Nodes() {
+		if seen.Name == me.Name || seen.Status == membership.Down {
+			continue
+		}
+		asking.Go(func() {
+			var answer T
+			failed := me.Peers.Ask(ctx, seen.Name, question, in, &answer)
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case failed == nil:
+				answers[seen.Name] = answer
+			case ctx.Err() != nil, errors.Is(failed, peer.ErrUnavailable), errors.Is(failed, peer.ErrForeign), errors.Is(failed, peer.ErrOverloaded):
+				err = failed
+			default:
+				rejected = append(rejected, seen.Name)
+			}
+		})
+	}
+	asking.Wait()
+	return answers, rejected, err
+}

@@ -1,0 +1,170 @@
+// Package monitor collects what nodes report about themselves (this file), and decides whether the
+// local node is ready (ready.go).
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+const (
+	statsQuestion = "stats"
+	statsTimeout  = time.Second
+	// statsAge is how long reports are cached. Status guarantees that they are at most 2 s old.
+	statsAge = time.Second
+)
+
+// Monitor observes a node. It is safe for concurrent use.
+type Monitor struct {
+	Self    *member.Self
+	Boot    uint64 // as in gossip
+	Store   kv.Store
+	Stall   *replica.StallDetector
+	Replica *replica.Replica
+	Clock   *clock.Clock
+	Upkeep  *maintenance.Maintenance
+	// Annotate adds what only other components know to this node's report.
+	Annotate func(*health.Stats)
+
+	Requests    atomic.Int64 // client operations, without bulk loads and listings
+	ReadRepairs atomic.Int64
+	nanos       atomic.Int64             // the total latency of Requests
+	stored      atomic.Pointer[kv.Stats] // the store's last answer
+	wasReady    atomic.Bool
+
+	mu       sync.Mutex // guards what follows; held during All, so that concurrent calls share a round
+	asked    time.Time
+	byNode   map[string]health.Stats
+	progress health.Progress // the last that was reported
+}
+
+// CountRequests records n client operations that began together and have just finished.
+func (m *Monitor) CountRequests(n int, began time.Time) {
+	m.Requests.Add(int64(n))
+	m.nanos.Add(int64(n) * int64(time.Since(began)))
+}
+
+// Repaired returns how many entries this node has repaired, on any replica.
+func (m *Monitor) Repaired() int64 {
+	repairs, _ := m.Upkeep.Repairs()
+	return m.ReadRepairs.Load() + int64(repairs.Entries)
+}
+
+// StoreStats implements node.Node.Stats.
+func (m *Monitor) StoreStats() kv.Stats {
+	c, ok := m.Store.(kv.Counter)
+	if ok && m.Stall.Stalled() == nil {
+		held := c.Stats(m.Clock.Now())
+		internal := min(m.Replica.InternalEntries(), held.Keys)
+		held.Keys, held.Entries = held.Keys-internal, held.Entries-internal
+		m.stored.Store(&held)
+	}
+	if last := m.stored.Load(); last != nil {
+		return *last
+	}
+	return kv.Stats{}
+}
+
+// Room implements node.Node.Room.
+func (m *Monitor) Room() (free, total int64) {
+	if store, ok := m.Store.(kv.Bounded); ok && m.Stall.Stalled() == nil {
+		return store.Room()
+	}
+	return 0, 0
+}
+
+// Own returns this node's report.
+func (m *Monitor) Own() health.Stats {
+	held := m.StoreStats()
+	out := health.Stats{Keys: held.Keys, Bytes: held.Bytes, Hints: m.Upkeep.Hints()}
+	out.Requests, out.Micros = m.Requests.Load(), m.nanos.Load()/1000
+	out.Repaired, out.StoreBytes = m.Repaired(), held.Resident
+	out.Tombstones = max(0, held.Entries-held.Keys)
+	if free, total := m.Room(); total > 0 {
+		out.StoreLimit = min(held.Resident+free, total)
+		out.StoreFree, out.StoreSize = free, total
+	}
+	out.To, out.Coming, out.Moved = m.Upkeep.Transfer()
+	if err := m.Self.Keeper.Hindrance(); err != nil {
+		out.Hindrance, _, _ = strings.Cut(err.Error(), "\n") // the first of several
+	}
+	if err := m.Stall.Stalled(); err != nil {
+		out.Trouble = err.Error()
+	}
+	if err := m.Self.Idle(); err != nil {
+		out.Waits = err.Error()
+	}
+	m.Annotate(&out)
+	out.Unchecked, out.Unwritable = m.Upkeep.Unchecked(), m.Clock.Full() != nil
+	if err := cmp.Or(m.Clock.Full(), m.Lacking()); err != nil {
+		out.Lacks = err.Error()
+	}
+	return out
+}
+
+// Register makes a server answer with Own.
+func (m *Monitor) Register(server *peer.Server) {
+	server.Answer(statsQuestion, func(context.Context, json.RawMessage) (any, error) { return m.Own(), nil })
+}
+
+// All returns the reports of the nodes that answer in time, by name. The caller must not modify them.
+func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.byNode != nil && time.Since(m.asked) < statsAge {
+		return m.byNode
+	}
+	// The result is cached for other callers, so this one cannot cancel it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statsTimeout)
+	defer cancel()
+	own := make(chan health.Stats, 1) // the store may be a server that does not respond
+	go func() { own <- m.Own() }()
+	all, _, _ := member.AskAll[health.Stats](ctx, m.Self, statsQuestion, struct{}{})
+	select {
+	case all[m.Self.Name] = <-own:
+	case <-ctx.Done():
+		if len(own) > 0 { // a silent peer has used up the time
+			all[m.Self.Name] = <-own
+		}
+	}
+	m.asked, m.byNode = time.Now(), all
+	return all
+}
+
+// Change returns the progress of the current topology change and whom it waits for, or nil.
+func (m *Monitor) Change(s *topology.State, view *membership.View, held map[string]health.Stats) *health.Change {
+	if s.Settled() {
+		return nil
+	}
+	c := &health.Change{To: s.Version(), WaitingFor: m.Self.Keeper.Waiting(view)}
+	for _, name := range c.WaitingFor {
+		if why := held[name].Hindrance; why != "" {
+			if c.Reasons == nil {
+				c.Reasons = map[string]string{}
+			}
+			c.Reasons[name] = why
+		}
+	}
+	size := health.CopySize(s.Read, held)
+	m.mu.Lock()
+	m.progress = m.progress.Later(health.ProgressOf(s, held, size))
+	p := m.progress
+	m.mu.Unlock()
+	c.BytesMoved, c.BytesToMove = int64(p.Done*size), int64(p.Todo*size)
+	return c
+}

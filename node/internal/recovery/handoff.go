@@ -1,0 +1,70 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/identity"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// Handoff prepares the reopened store for this node's successor; see node.Node.Handoff.
+func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) error {
+	meta, ok := store.(kv.Metadata)
+	if !ok || Evicts(store) {
+		return identity.Reset(ctx, store, r.Self.Name, r.Partitions)
+	}
+	record, err := r.nextQuarantine(cause)
+	if err != nil {
+		return err
+	}
+	// GC thresholds would make the store refuse the old entries that it has lost.
+	if err := replica.Reset(ctx, meta); err != nil {
+		return fmt.Errorf("quarantine the store: %w", err)
+	}
+	empty, err := isEmpty(ctx, store, r.Partitions)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(r.Seeds.Carry(ctx, meta, empty), replica.CarryFlushes(ctx, meta, record.Flushes)); err != nil {
+		return err
+	}
+	// A single node has no other replica to wait for.
+	if f := record.Former; f != nil && (errors.Is(cause, ErrResume) || len(f.Members) == 1) {
+		record.Storage, err = f.Storage, topology.Resume(ctx, meta, f.Ring)
+	} else {
+		err = kv.SaveJSON(ctx, meta, quarantineName, "the quarantine record", record)
+	}
+	if err != nil {
+		return err
+	}
+	levels := r.Self.Levels.Levels() // the remaining entries may need them
+	return identity.Save(ctx, meta, identity.Identity{Node: r.Self.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
+}
+
+// Evicts reports whether a store is a cache that may drop entries.
+func Evicts(store kv.Store) bool {
+	evictor, ok := store.(kv.Evictor)
+	return ok && evictor.Evicts()
+}
+
+// nextQuarantine returns the record for this node's successor.
+func (r *Manager) nextQuarantine(cause error) (record quarantineRecord, err error) {
+	switch s := r.Self.Keeper.State(); {
+	case r.Self.Keeper.Leftovers() != topology.NoLeftovers:
+		record = r.quarantine.quarantineRecord
+	case s != nil:
+		record.Cluster, record.Flushes = s.Cluster(), r.Replica.FlushTimes()
+		if errors.Is(cause, ErrLostStore) && s.Member(r.Self.ID) != nil && !s.Forgotten(r.Self.ID) {
+			record.Former = &formerMember{Storage: r.Self.ID, Members: member.Names(s)}
+			record.Former.Ring, err = s.Checkpoint()
+		}
+	}
+	record.Format, record.Storage = quarantineFormat, rand.Uint64()
+	return record, err
+}

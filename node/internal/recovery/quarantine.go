@@ -1,0 +1,222 @@
+// Package recovery handles stores that have lost data.
+//
+// A store that has lost writes must not count toward a quorum, but may hold the last copy of
+// other keys. It is quarantined:
+//
+//  1. The node takes a new storage identity and keeps the entries. It bootstraps no cluster.
+//  2. It asks to be admitted only while healthy members of its own cluster are a majority and
+//     have every acknowledged write. The store is emptied after they have admitted it.
+//  3. Otherwise it waits for an operator: see recover.go.
+//
+// A store that has entries but no ring state is treated the same way.
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/monitor"
+	"github.com/thunderdb/thunderdb/node/internal/seed"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	quarantineName   = "quarantine" // in the store's metadata
+	quarantineFormat = 1
+	quarantineCheck  = 250 * time.Millisecond
+	// quarantineDelay gives the other members time to notice that their stores have failed too.
+	quarantineDelay = 4 * time.Second
+)
+
+// quarantineRecord is the durable part of a quarantine.
+type quarantineRecord struct {
+	Format  int           `json:"format"`
+	Storage uint64        `json:"storage,string"`    // the identity that the record applies to
+	Cluster string        `json:"cluster,omitempty"` // that the entries came from; "" if unknown
+	Former  *formerMember `json:"former,omitempty"`  // nil if the node's last ring state is unknown
+	// Flushes take effect again only in Cluster. In another cluster they would delete the wrong keys.
+	Flushes replica.FlushTimes `json:"flushes,omitzero"`
+}
+
+// formerMember is what a node was in the ring when its store failed.
+type formerMember struct {
+	Storage uint64          `json:"storage,string"`
+	Members []string        `json:"members"`
+	Ring    json.RawMessage `json:"ring"` // see topology.State.Checkpoint
+}
+
+// These errors are documented in package node.
+var (
+	ErrLostStore = errors.New("the node's store has lost data")
+	ErrResume    = errors.New("resuming from the recovered store")
+)
+
+// Manager is a node's part in quarantine and recovery. It is safe for concurrent use after Load.
+type Manager struct {
+	Self       *member.Self
+	Store      kv.Store
+	Partitions int
+	Stall      *replica.StallDetector
+	Replica    *replica.Replica // not needed for Load
+	Seeds      *seed.Log
+	Stats      *monitor.Monitor
+
+	quarantine *quarantine // nil unless the node started on a quarantined store
+}
+
+// quarantine is the state of a node that started on a quarantined store.
+type quarantine struct {
+	quarantineRecord
+	empty bool // no entry survived
+
+	mu       sync.Mutex // guards resuming, and changes of the keeper's policy
+	resuming bool
+}
+
+// Quarantined reports whether the node started on a quarantined store.
+func (r *Manager) Quarantined() bool { return r.quarantine != nil }
+
+// Load quarantines the store if necessary. The ring state has been loaded.
+func (r *Manager) Load(ctx context.Context, meta kv.Metadata) error {
+	s := r.Self.Keeper.State()
+	if meta == nil || s != nil && (s.Own() != topology.Progress{} || s.Member(r.Self.ID) != nil) {
+		return nil
+	}
+	q := new(quarantine)
+	_, err := kv.LoadJSON(ctx, meta, quarantineName, "the quarantine record", &q.quarantineRecord)
+	if err = cmp.Or(feature.CheckFormat(q.Format, quarantineFormat), err); err != nil {
+		return err
+	}
+	if q.Storage != r.Self.ID {
+		q.quarantineRecord = quarantineRecord{}
+	}
+	if q.empty, err = isEmpty(ctx, r.Store, r.Partitions); err != nil || q.empty && q.Former == nil {
+		return err
+	}
+	r.quarantine = q
+	r.Self.Keeper.SetLeftovers(topology.HoldLeftovers)
+	if q.Former == nil {
+		return nil
+	}
+	// This also keeps peers that restarted with empty stores from bootstrapping.
+	r.Self.Keeper.AwaitCluster()
+	return r.Self.Pool.Update(func(f *membership.NodeMeta) { f.Cluster = membership.Newcomer(q.Cluster) })
+}
+
+// isEmpty reports whether a store has no entries that can be listed.
+func isEmpty(ctx context.Context, store kv.Store, partitions int) (bool, error) {
+	scanner, ok := store.(kv.Scanner)
+	if !ok {
+		return true, nil
+	}
+	all := make([]int, partitions)
+	for p := range all {
+		all[p] = p
+	}
+	occupied, err := kv.Occupied(ctx, scanner, all)
+	empty := true
+	for i := 0; i < len(occupied) && empty && err == nil; i++ {
+		err = scanner.Scan(ctx, occupied[i], nil, func(*kv.Entry) bool {
+			empty = false
+			return false
+		})
+	}
+	if err != nil {
+		return false, fmt.Errorf("check the store for entries: %w", err)
+	}
+	return empty, nil
+}
+
+// Run keeps the keeper's policy up to date until the node is admitted or ctx ends.
+// It returns ErrResume when an operator has asked the node to resume its former identity.
+func (r *Manager) Run(ctx context.Context) error {
+	var warned time.Time
+	for r.Self.Keeper.Leftovers() != topology.NoLeftovers {
+		if !sleep.For(ctx, quarantineCheck) {
+			return nil
+		}
+		if time.Since(r.Self.Started) < quarantineDelay {
+			continue
+		}
+		if err := r.setPolicy(r.choosePolicy(ctx)); err != nil {
+			return err
+		}
+		if r.Self.Keeper.Leftovers() == topology.HoldLeftovers && time.Since(warned) > time.Minute {
+			warned = time.Now()
+			r.Self.Logger.Error("the store has lost data and no healthy majority can rebuild it; its remaining keys are kept: " +
+				"run `thunderdb recover` to continue from them")
+		}
+	}
+	if q := r.quarantine; q != nil && r.Self.Cluster() == q.Cluster {
+		if err := r.Replica.TakeFlushes(ctx, q.Flushes); err != nil {
+			r.Self.Logger.Warn("cannot restore the flush times from before the quarantine", "error", err)
+		}
+	}
+	return nil
+}
+
+// setPolicy changes the keeper's policy, unless an operator has decided.
+func (r *Manager) setPolicy(policy topology.Leftovers) error {
+	r.quarantine.mu.Lock()
+	defer r.quarantine.mu.Unlock()
+	if r.quarantine.resuming {
+		return ErrResume
+	}
+	if r.Self.Keeper.Leftovers() != topology.MergeLeftovers {
+		r.Self.Keeper.SetLeftovers(policy)
+	}
+	return nil
+}
+
+// choosePolicy applies rule 2.
+func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
+	view := r.Self.Pool.View()
+	stats, up := r.Stats.All(ctx), health.UpIn(view)
+	q, s := r.quarantine, r.Self.Keeper.State()
+	if s == nil || !s.Confirmed {
+		return topology.HoldLeftovers
+	}
+	own := q.Cluster == s.Cluster() || q.Cluster == "" && slices.Contains(member.Names(s), r.Self.Name)
+	if (own || q.empty) && s.Intact(func(m *ring.Member) bool {
+		st, answered := stats[m.Name]
+		return up(m) && answered && st.Trouble == "" && st.Waits == "" && st.Quarantine == ""
+	}) {
+		return topology.DiscardLeftovers
+	}
+	return topology.HoldLeftovers
+}
+
+// FormerMembers returns the members of the ring that this node was in when its store failed.
+func (r *Manager) FormerMembers() []string {
+	if r.quarantine == nil || r.quarantine.Former == nil {
+		return nil
+	}
+	return r.quarantine.Former.Members
+}
+
+// State returns what this node reports about its quarantine.
+func (r *Manager) State() health.Quarantine {
+	switch policy := r.Self.Keeper.Leftovers(); {
+	case policy == topology.NoLeftovers:
+		return ""
+	case policy != topology.HoldLeftovers:
+		return health.Rejoining
+	case time.Since(r.Self.Started) < quarantineDelay+2*quarantineCheck:
+		return health.Checking
+	}
+	return health.Held
+}

@@ -1,0 +1,215 @@
+package recovery
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Recovery ends quarantines without deleting entries, in one of two ways:
+//
+//   - Resume: a node that was running when its store failed knows its exact ring state. It takes
+//     its former identity again, so the ring does not change.
+//   - Merge: a node joins under its new identity and then sends its entries to their replicas.
+//     Former identities are force-removed if no vote can replace them. This is preferred if a
+//     surviving member replicates every key, because reads then never return rolled-back values.
+
+// recoverQuestion takes a recoverOrder and returns a recoverReport.
+const recoverQuestion = "recover"
+
+type recoverOrder string
+
+const (
+	orderReport recoverOrder = "report"
+	orderResume recoverOrder = "resume" // or merge, if the node cannot resume
+	orderMerge  recoverOrder = "merge"
+)
+
+type recoverReport struct {
+	Storage    uint64            `json:"storage,string"`
+	Quarantine health.Quarantine `json:"quarantine,omitempty"`
+	Restarting bool              `json:"restarting,omitempty"`
+	Stalled    bool              `json:"stalled,omitempty"`
+	Former     []string          `json:"former,omitempty"` // members of the ring that it can resume
+	Sees       []uint64          `json:"sees"`             // storage identities that are up, sorted
+}
+
+func recovering(step string) error {
+	return validate.Errorf(topology.ErrBusy, "recovery in progress: %s", step)
+}
+
+// Recover takes the next step of a recovery; see node.Node.Recover.
+func (r *Manager) Recover(ctx context.Context, force bool) error {
+	if kv.Late(ctx) {
+		return peer.Late(r.Self.Name)
+	}
+	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
+	if s != nil && s.Overtaken != "" {
+		return validate.Errorf(topology.ErrBlocked, "%v", r.Self.NotReady())
+	}
+	reports, err := r.orderAll(ctx, orderReport)
+	if err != nil {
+		return recovering(err.Error())
+	}
+	d := assess(s, view, reports)
+	self, _ := view.Find(r.Self.Name)
+	switch {
+	case d.unstable:
+		return recovering("waiting for the nodes to check their stores")
+	case !d.held && d.stuck == "":
+		if d.rejoining {
+			return recovering("waiting for the nodes to join")
+		}
+		_, err = r.Self.State()
+		return err
+	case len(d.missing) > 0 && !force:
+		return validate.Errorf(topology.ErrBlocked, "unavailable members may have newer data: start %s, "+
+			"or run `thunderdb recover --force` to continue without them", strings.Join(d.missing, ", "))
+	case self.Cluster == "" && len(view.Foreign()) > 0 && !force:
+		return validate.Errorf(topology.ErrBlocked, "%s has lost the addresses of its peers: restart it with --join, "+
+			"or run `thunderdb recover --force` to start a separate cluster", r.Self.Name)
+	case d.held:
+		_, err = r.orderAll(ctx, d.order)
+	case len(d.missing) > 0:
+		return validate.Errorf(topology.ErrBlocked, "too few members are left: start %s, or run `thunderdb forget %s --force`",
+			strings.Join(d.missing, ", "), d.missing[0])
+	default:
+		if err := r.checkWritable(ctx); err != nil {
+			return err
+		}
+		err = r.Self.Keeper.Forget(ctx, d.stuck, true)
+	}
+	if err != nil {
+		return recovering(err.Error())
+	}
+	return recovering("continuing from the remaining data")
+}
+
+// damage is the state of a cluster as far as recovery is concerned.
+type damage struct {
+	unstable  bool         // a node is restarting, or the nodes disagree on which are up
+	held      bool         // a node waits for an operator
+	rejoining bool         // a quarantined node is about to be admitted
+	order     recoverOrder // for the quarantined nodes
+	stuck     string       // a member whose former identity no vote can replace
+	missing   []string     // members that are down or cannot reach their store
+}
+
+// assess evaluates the reports of the nodes that are up. s may be nil.
+func assess(s *topology.State, view *membership.View, reports map[string]recoverReport) damage {
+	d, expected, sees := damage{order: orderResume}, member.Names(s), upStorages(view)
+	for _, r := range reports {
+		// A forced removal based on stale gossip would take healthy members with it.
+		d.unstable = d.unstable || r.Restarting || r.Quarantine == health.Checking ||
+			!slices.Equal(r.Sees, sees) || !slices.Contains(sees, r.Storage)
+		d.held = d.held || r.Quarantine == health.Held
+		d.rejoining = d.rejoining || r.Quarantine == health.Rejoining
+		expected = append(expected, r.Former...)
+	}
+	slices.Sort(expected)
+	d.missing = slices.DeleteFunc(slices.Compact(expected), func(name string) bool {
+		seen, known := view.Find(name)
+		return known && seen.Status != membership.Down && !reports[name].Stalled
+	})
+	if s == nil {
+		return d
+	}
+	members, up := member.Active(s), health.UpIn(view)
+	survivor := slices.ContainsFunc(members, func(m ring.Member) bool { return up(&m) })
+	if survivor && len(d.missing) == 0 && s.Settled() && s.Ring.Copies() == len(members) {
+		d.order = orderMerge
+	}
+	if stuck := health.Irreplaceable(s, view); len(stuck) > 0 {
+		d.stuck = stuck[0]
+	}
+	return d
+}
+
+func upStorages(view *membership.View) (storages []uint64) {
+	for _, seen := range view.Nodes() {
+		if seen.Status != membership.Down {
+			storages = append(storages, seen.Storage)
+		}
+	}
+	slices.Sort(storages)
+	return storages
+}
+
+// orderAll sends an order to every node that is up, including this one. Nodes of a release that
+// has no quarantine are missing from the reports.
+func (r *Manager) orderAll(ctx context.Context, order recoverOrder) (map[string]recoverReport, error) {
+	reports, _, err := member.AskAll[recoverReport](ctx, r.Self, recoverQuestion, order)
+	reports[r.Self.Name] = r.obey(order)
+	return reports, err
+}
+
+// Register makes a server answer the orders of other nodes.
+func (r *Manager) Register(server *peer.Server) {
+	serve := func(_ context.Context, order recoverOrder) (recoverReport, error) { return r.obey(order), nil }
+	member.Call[recoverOrder, recoverReport]{Question: recoverQuestion, Serve: serve}.Register(server)
+}
+
+// obey carries out an order, and reports this node's state before it.
+func (r *Manager) obey(order recoverOrder) recoverReport {
+	report := recoverReport{
+		Storage: r.Self.ID, Quarantine: r.State(), Stalled: r.Stall.Stalled() != nil, Sees: upStorages(r.Self.Pool.View()),
+	}
+	if report.Quarantine == "" {
+		return report
+	}
+	q, s := r.quarantine, r.Self.Keeper.State()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	report.Restarting = q.resuming
+	if q.resuming || r.Self.Keeper.Leftovers() != topology.HoldLeftovers {
+		return report
+	}
+	if q.Former != nil && (s == nil || s.Cluster() == q.Cluster && s.Member(q.Former.Storage) != nil) {
+		report.Former = q.Former.Members
+	}
+	switch {
+	case order == orderResume && report.Former != nil:
+		q.resuming = true
+	case order == orderResume, order == orderMerge:
+		r.Self.Logger.Warn("recovering: the store's remaining keys will be merged into the cluster")
+		r.Self.Keeper.SetLeftovers(topology.MergeLeftovers)
+	}
+	return report
+}
+
+// BeforeForce checks that name can be force-removed, and lets quarantined nodes bring their entries
+// into the generation that the removal starts.
+func (r *Manager) BeforeForce(ctx context.Context, name string) error {
+	if err := r.checkWritable(ctx); err != nil {
+		return err
+	}
+	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
+	if slices.Contains(member.Names(s), name) && len(health.Irreplaceable(s, view)) > 0 {
+		_, _ = r.orderAll(ctx, orderMerge) // a node that misses it stays quarantined, and status says so
+	}
+	return nil
+}
+
+// checkWritable returns ErrBlocked if a forced removal would leave a surviving member behind in the
+// old generation, because it cannot save the new one.
+func (r *Manager) checkWritable(ctx context.Context) error {
+	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
+	if s.Intact(health.UpIn(view)) {
+		return nil // there will be no new generation
+	}
+	for _, name := range health.Unwritable(r.Stats.All(ctx)) {
+		if slices.Contains(member.Names(s), name) {
+			return validate.Errorf(topology.ErrBlocked, "%s cannot save a topology change: give its store more space first", name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,121 @@
+package retention
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// shareTimeout bounds how long a silent member delays a collection or an export.
+const shareTimeout = time.Second
+
+// Replica is the local replica. Times are in Unix milliseconds.
+type Replica interface {
+	// Collected returns its highest GC threshold and its count of purged entries.
+	Collected() (threshold, purged int64)
+	// Recovered returns State.Recovered.
+	Recovered() int64
+	// UsesMarks reports whether a majority of the replicas suffices for a collection.
+	UsesMarks() bool
+}
+
+// blocked reports whether a member that is down, or a rebalance, prevents collection.
+func (p *Policy) blocked() bool {
+	s := p.cfg.Self.Keeper.State()
+	if p.cfg.Replica.UsesMarks() {
+		return s == nil // without a majority, writes fail anyway
+	}
+	return s == nil || !s.Settled() || slices.ContainsFunc(s.Ring.Members(), func(m ring.Member) bool { return !p.cfg.Self.Up(&m) })
+}
+
+// exchange sends own to the other members. complete reports whether this node and those that
+// answered include a replica of every collection pass.
+func (p *Policy) exchange(ctx context.Context, own State) (answers []State, complete bool) {
+	s := p.cfg.Self.Keeper.State()
+	if s == nil {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
+	defer cancel()
+	members := s.Read.Members()
+	answers, heard := make([]State, len(members)), make([]bool, len(members))
+	var asking sync.WaitGroup
+	for at := range members {
+		if heard[at] = members[at].Storage == p.cfg.Self.ID; !heard[at] {
+			asking.Go(func() {
+				client, err := p.cfg.Self.Peers.To(&members[at])
+				heard[at] = err == nil && client.Ask(ctx, question, own, &answers[at]) == nil
+			})
+		}
+	}
+	asking.Wait()
+	for partition := range s.Read.Partitions() {
+		replicas, silent := s.Read.Replicas(partition), 0
+		for _, at := range replicas {
+			if !heard[at] {
+				silent++
+			}
+		}
+		if silent == len(replicas) || p.cfg.Replica.UsesMarks() && silent >= s.Read.Majority(partition) {
+			return answers, false
+		}
+	}
+	return answers, true
+}
+
+// Cluster returns the merged state of the members: no tombstone after its Threshold has been purged.
+// It returns peer.ErrUnavailable if some partitions are not covered.
+func (p *Policy) Cluster(ctx context.Context) (State, error) {
+	cluster, complete := p.share(ctx)
+	if !complete && p.adaptive() {
+		return State{}, fmt.Errorf("read the GC thresholds: too few replicas of some partitions answered: %w", peer.ErrUnavailable)
+	}
+	return cluster, nil
+}
+
+func (p *Policy) state() State {
+	own := State{Export: p.holds.export.Load(), Grace: time.Duration(p.pressure.own.Load())}
+	own.Threshold, _ = p.cfg.Replica.Collected()
+	own.Recovered = p.cfg.Replica.Recovered()
+	abandoned := p.cfg.Now() - maxPin.Milliseconds()
+	p.holds.mu.Lock()
+	defer p.holds.mu.Unlock()
+	for since := range p.holds.pins {
+		if since > abandoned {
+			own.Pin = earliest(own.Pin, since)
+		}
+	}
+	return own
+}
+
+// share exchanges states with the other members, and merges them.
+func (p *Policy) share(ctx context.Context) (cluster State, complete bool) {
+	cluster = p.state()
+	answers, complete := p.exchange(ctx, cluster)
+	for _, other := range answers {
+		p.hear(other)
+		cluster.Recovered = max(cluster.Recovered, other.Recovered)
+		cluster.Pin, cluster.Threshold = earliest(cluster.Pin, other.Pin), max(cluster.Threshold, other.Threshold)
+	}
+	cluster.Export = p.holds.export.Load()
+	return cluster, complete
+}
+
+func (p *Policy) hear(other State) {
+	p.noteExport(other.Export)
+	p.pressure.request(other.Grace)
+}
+
+// Register makes a server answer the other members with this node's State.
+func (p *Policy) Register(server *peer.Server) {
+	member.Call[State, State]{Question: question, Serve: func(_ context.Context, other State) (State, error) {
+		p.hear(other)
+		return p.state(), nil
+	}}.Register(server)
+}

@@ -1,0 +1,128 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/listing"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// This file is the API for operations on many keys. Packages under internal implement them.
+
+// AllDatabases selects every database in place of a database number.
+const AllDatabases = namespace.All
+
+// ListRequest asks for a page of the cluster's live keys.
+type ListRequest struct {
+	Prefix []byte
+	Cursor string // from the previous page, or "" for the first
+	From   int    // the first partition
+	// Since, in Unix milliseconds, selects the entries written from then on, and returns deleted and
+	// expired keys as tombstones. 0 selects all live keys.
+	Since  int64
+	Limit  int  // entries per page
+	Bytes  int  // approximate size of a page's keys and values; 0 means the maximum, 1 MiB
+	Values bool // include the values
+	// Retain asks the cluster to keep tombstones, so that a later listing can continue from this one.
+	Retain bool
+	// Previous is when that earlier listing began, if Since was set before it to catch delayed
+	// writes. Tombstones that were purged before then do not cause ErrSince.
+	Previous int64
+	// Expiring adds to a listing with Since the keys that can change without a new version: those
+	// that expire from then on, and those in use by a transaction. It transfers all keys in the range.
+	Expiring bool
+
+	// DB is a database number or AllDatabases.
+	DB int
+	// Start and End limit the keys to a range, End excluded. Empty means no limit.
+	Start, End []byte
+	Order      Order
+	// Position is where a listing ByPosition starts if Cursor is empty.
+	Position uint64
+}
+
+// Page is a page of a listing. An empty page need not be the last.
+type Page struct {
+	Entries  []Listed
+	Cursor   string // requests the next page
+	Next     int    // the first partition of the next page
+	Complete bool   // whether this page is the last
+	Position uint64 // of the next page; see ByPosition
+}
+
+// Listed is one key of a listing. Size is the length of its value, even if values were not requested.
+type Listed struct {
+	kv.Entry
+	Size     int
+	DB       int
+	Position uint64 // see ByPosition
+}
+
+// Order is the order of a listing.
+type Order = peer.ScanOrder
+
+const (
+	// ByPartition is the cheapest order.
+	ByPartition = peer.ByPartition
+	// ByKey sorts the keys of a database bytewise. Each page costs a seek in every partition.
+	ByKey = peer.ByKey
+	// ByPosition gives every key a position below 2^48, from which any node can continue. Keys that
+	// share a position are adjacent. Each page costs a scan of the partitions that it touches.
+	ByPosition = peer.ByHash
+)
+
+// List returns a page of the cluster's live keys. Its errors are ErrBadCursor, ErrSince, kv.ErrNoScan,
+// ErrNotReady, and peer.ErrUnavailable if too few replicas answer: it never omits keys silently.
+func (n *Node) List(ctx context.Context, req ListRequest) (Page, error) {
+	return pageOf(n.lister.List(ctx, listing.Request(req)))
+}
+
+func pageOf(p listing.Page, err error) (Page, error) {
+	page := Page{Entries: slices.Grow([]Listed(nil), len(p.Entries)), Cursor: p.Cursor, Next: p.Next, Complete: p.Complete, Position: p.Position}
+	for _, e := range p.Entries {
+		page.Entries = append(page.Entries, Listed(e))
+	}
+	return page, err
+}
+
+// Snapshot calls visit for each live entry of database 0 in the partitions that this node replicates,
+// until it returns false. The entry is valid only during the call.
+func (n *Node) Snapshot(ctx context.Context, visit func(*kv.Entry) bool) error {
+	return n.lister.Snapshot(ctx, visit)
+}
+
+// KeyCount is the size of a database.
+type KeyCount struct {
+	Keys     int64
+	Expiring int64 // keys with a TTL
+	// Agreed means that in every partition, a majority of the replicas counted the same keys.
+	// Otherwise writes or repairs are in progress, and the counts are estimates.
+	Agreed bool
+}
+
+// Count returns the size of each database, from counters that the replicas maintain. Its errors
+// are those of List and ErrCounting, and it is unavailable during an upgrade from release 5c5d0bd.
+func (n *Node) Count(ctx context.Context) ([]KeyCount, error) {
+	count := func() (counts []KeyCount, err error) {
+		sizes, err := n.counter.Count(ctx)
+		for _, size := range sizes {
+			counts = append(counts, KeyCount(size))
+		}
+		return counts, err
+	}
+	if n.layer == nil {
+		return count()
+	}
+	return n.layer.CorrectCounts(ctx, count)
+}
+
+// Flush deletes all keys of a database, or of AllDatabases, in a time that does not depend on their
+// number. It deletes every write acknowledged before the call, and none that starts after it.
+// Afterwards, listings of the changes since an earlier time fail with ErrSince.
+//
+// It needs a quorum of every partition. As with any write, the outcome is unknown after
+// peer.ErrUnavailable without peer.ErrNotSent, or after ctx's error.
+func (n *Node) Flush(ctx context.Context, db int) error { return n.flusher.Flush(ctx, db) }

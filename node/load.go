@@ -1,0 +1,97 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/bulk"
+	"github.com/thunderdb/thunderdb/node/internal/seed"
+)
+
+// This file is the API for bulk loads and --data. Packages bulk and seed implement them.
+
+// Record is one record of a bulk load.
+type Record struct {
+	Line        int64 // its position in the input, for reports
+	Key, Value  []byte
+	ContentType string
+	Expires     int64 // as in kv.Entry
+	Need        int   // as in kv.Op
+	Create      bool  // skip the record if its key exists
+	// Version, with Create, is the exported version, which the record keeps if that is safe. With the
+	// zero Version it gets a new one.
+	Version kv.Version
+	// Store is set instead of Value for a large collection. It stores the record if cond is nil or
+	// holds, and is valid until the next record is read.
+	Store func(ctx context.Context, cond *kv.Condition) error
+}
+
+// ErrContinued is returned by a [Record.Store] that a later load will finish. It is not counted.
+var ErrContinued = bulk.ErrContinued
+
+// Failure is a record that may not have been stored.
+type Failure struct {
+	Line     int64 // its position in the input
+	Err      error
+	Answered int       // replicas that stored it anyway
+	Until    time.Time // the deadline until which it may still take effect, if it was sent
+}
+
+// Load is a bulk load in progress. It stores the records of a key in order, with bounded memory.
+// Call Add and Close from one goroutine; the counters are safe for concurrent use.
+type Load struct{ load *bulk.Load }
+
+// Load begins a bulk load. It calls report, from any goroutine, for each record that fails. Cancelling
+// ctx fails the records that are not stored yet.
+func (n *Node) Load(ctx context.Context, report func(Failure)) *Load {
+	return &Load{n.loader.Start(ctx, func(f bulk.Failure) { report(Failure(f)) })}
+}
+
+// Add copies a record, and waits if its owner is behind. It rejects the record with ErrNotReady, ctx's
+// error, or peer.ErrLate after a long pause of this process. Every accepted record is counted.
+func (l *Load) Add(record Record) error { return l.load.Add(bulk.Record(record)) }
+
+// Close waits for the outcome of every record. Its error is ctx's.
+func (l *Load) Close() error { return l.load.Close() }
+
+// Stored returns how many records have been acknowledged so far.
+func (l *Load) Stored() int64 { return l.load.Stored.Load() }
+
+// Failed returns how many records have been reported as failed so far.
+func (l *Load) Failed() int64 { return l.load.Failed.Load() }
+
+// Existing returns how many records with Create have been skipped so far.
+func (l *Load) Existing() int64 { return l.load.Existing.Load() }
+
+// Seed is a file for [Node.LoadOnce].
+type Seed struct {
+	// ID identifies the content, for example by its checksum.
+	ID string
+	// Modified is when the file last changed. If an older release may have loaded the file without
+	// recording it, keys that were written since then are left alone.
+	Modified time.Time
+	// Read passes each record to add, and stops at its first error. It may be called twice.
+	Read func(add func(Record) error) error
+	// Report is called, from any goroutine, for each record that could not be stored.
+	Report func(Failure)
+}
+
+// SeedResult is the outcome of [Node.LoadOnce].
+type SeedResult struct {
+	Skipped        bool // the cluster has loaded the file before
+	Stored, Failed int64
+}
+
+// LoadOnce loads a seed unless the cluster has already done so. It waits for a majority of the
+// members, and for any other node that is loading. After an error or failed records, another call
+// loads what is missing.
+func (n *Node) LoadOnce(ctx context.Context, file Seed) (SeedResult, error) {
+	result, err := n.seeder.LoadOnce(ctx, seed.File{
+		ID: file.ID, Modified: file.Modified, Report: func(f bulk.Failure) { file.Report(Failure(f)) },
+		Read: func(add func(bulk.Record) error) error {
+			return file.Read(func(r Record) error { return add(bulk.Record(r)) })
+		},
+	})
+	return SeedResult(result), err
+}

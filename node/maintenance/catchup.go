@@ -1,0 +1,186 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// A replica that has missed collection passes, or has just synced a partition, takes over the mark
+// of a replica that it has copied from:
+//
+//  1. It raises its GC threshold, so that its entries below the mark no longer change.
+//  2. It compares them with the source again. It discards those that the source's mark proves
+//     obsolete, and rewrites the others that the source lacks below its threshold.
+//  3. It saves the mark.
+
+// catchUp takes over the higher marks of a replica with which partitions were just exchanged.
+func (m *Maintenance) catchUp(ctx context.Context, s *topology.State, source *replica.Remote, partitions []int) {
+	marks := map[int]uint64{}
+	for _, p := range partitions {
+		if mark := source.ActiveMark(p); mark > m.Replica.Mark(p) {
+			marks[p] = mark
+		}
+	}
+	if len(marks) == 0 || !m.Replica.DropsTombstones() || s.Merging() {
+		return
+	}
+	pinned := m.Ring.Acquire() // or the threshold could outlast the partition
+	var err error
+	if pinned.Version() == s.Version() {
+		err = m.Replica.TakeThresholds(ctx, marks)
+	}
+	if pinned.Release(); err == nil && pinned.Version() == s.Version() {
+		_, err = m.takeMarks(ctx, s, source, marks)
+	}
+	if err != nil && ctx.Err() == nil {
+		m.Logger.Debug("cannot catch up with tombstone collection; will retry", "peer", source.Name(), "error", err)
+	}
+}
+
+// takeMarks runs steps 2 and 3, and returns the partitions for which they succeeded. A mark may be
+// zero. source must report its thresholds.
+func (m *Maintenance) takeMarks(ctx context.Context, s *topology.State, source *replica.Remote, marks map[int]uint64) ([]int, error) {
+	done, err := m.verify(ctx, s, source, slices.Sorted(maps.Keys(marks)))
+	verified := map[int]uint64{}
+	for _, p := range done {
+		verified[p] = marks[p]
+	}
+	failed := m.Replica.SaveMarks(ctx, s.Version(), verified)
+	if failed == nil {
+		failed = m.Replica.ActivateMarks(s.Version(), verified)
+	}
+	if failed != nil {
+		return nil, failed
+	}
+	return done, err
+}
+
+// verify is step 2.
+func (m *Maintenance) verify(ctx context.Context, s *topology.State, source *replica.Remote, partitions []int) ([]int, error) {
+	local := m.Replica.Local(false)
+	var theirs antientropy.Replica = rewriting{
+		Replica: followed{unchanged{source, m}, m}, m: m, threshold: source.Threshold,
+		unverifiable: func(context.Context, kv.Entry) error { return nil },
+	}
+	if lostReplicas(s) {
+		theirs = accepting{source}
+	}
+	threshold := func(p int) uint64 { return max(local.Threshold(p), source.Threshold(p)) }
+	moved, err := antientropy.Exchange(ctx,
+		agreeing{m.syncTarget(s, source), threshold}, agreeing{m.screen(theirs, source, local), threshold}, partitions, m.options)
+	m.spread(ctx, moved.Refused, !s.Settled())
+	return moved.Done, err
+}
+
+// syncTarget returns the local replica as the target of copies from a source. Once it uses marks,
+// its GC threshold applies to them too: a value that has never reached a majority could do so now,
+// while another replica's mark says that it cannot.
+func (m *Maintenance) syncTarget(s *topology.State, source *replica.Remote) antientropy.Replica {
+	exempt, local := transferTarget{m.Replica.Local(true), m}, m.Replica.Local(false)
+	if !m.Replica.UsesMarks() || lostReplicas(s) {
+		return m.screen(exempt, local, source)
+	}
+	return m.screen(rewriting{
+		Replica: evictionsAccepted{transferTarget{local, m}}, m: m, threshold: local.Threshold,
+		unverifiable: func(ctx context.Context, e kv.Entry) error {
+			held, err := exempt.Apply(ctx, []kv.Entry{e})
+			if err == nil && held[0].Compare(e.Version) < 0 {
+				return errors.New("the entry was refused")
+			}
+			return err
+		},
+	}, local, source)
+}
+
+// lostReplicas reports whether a forced removal or a recovery is in progress. Any entry may then be
+// the last copy of an acknowledged write, which a CASPaxos round could miss.
+func lostReplicas(s *topology.State) bool { return s.GaveUp(s.Live[0]) || s.Merging() }
+
+// accepting is a replica that claims to hold whatever it is offered.
+type accepting struct{ antientropy.Replica }
+
+// Apply implements [antientropy.Replica].
+func (accepting) Apply(_ context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	held := make([]kv.Version, len(entries))
+	for i := range entries {
+		held[i] = entries[i].Version
+	}
+	return held, nil
+}
+
+// evictionsAccepted is a target that has dealt with the entries that its eviction floors reject.
+type evictionsAccepted struct{ antientropy.Replica }
+
+// Apply implements [antientropy.Replica].
+func (t evictionsAccepted) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	held, err := t.Replica.Apply(ctx, entries)
+	for i, v := range held {
+		if evict.IsFloor(v) {
+			held[i] = kv.Version{Time: v.Time + 1}
+		}
+	}
+	return held, err
+}
+
+// keepMarks records the marks of a source from which partitions were copied, for inheritMarks.
+func (m *Maintenance) keepMarks(partitions []int, source *replica.Remote) {
+	m.transfer.mu.Lock()
+	defer m.transfer.mu.Unlock()
+	for _, p := range partitions {
+		if id := source.Storage(); source.UsesMarks() && source.Threshold(p) > 0 && m.Replica.DropsTombstones() {
+			if m.transfer.marks[id] == nil {
+				m.transfer.marks[id] = map[int]uint64{}
+			}
+			m.transfer.marks[id][p] = source.ActiveMark(p)
+		}
+	}
+}
+
+// inheritMarks completes a sync by verifying each partition against each of its sources that uses
+// marks. A source that fails here counts as not compared, unless a full node may skip the partition.
+func (m *Maintenance) inheritMarks(ctx context.Context, s *topology.State, version uint64, tasks []topology.Task) error {
+	if m.Replica.Disabled == gcrule.Inherit {
+		return nil
+	}
+	optional := map[int]bool{}
+	for i := range tasks {
+		optional[tasks[i].Partition] = tasks[i].Optional
+	}
+	m.transfer.mu.Lock()
+	sources := maps.Clone(m.transfer.marks)
+	m.transfer.mu.Unlock()
+	for id, marks := range sources {
+		var done []int
+		err := errors.New("it is no longer a member")
+		if member := s.Member(id); member != nil {
+			done, err = m.takeMarks(ctx, s, replica.NewSource(m.Peers, s, member, version), marks)
+		}
+		m.transfer.mu.Lock()
+		for _, p := range done {
+			delete(marks, p)
+		}
+		failed := 0
+		for p := range marks {
+			if skippable, needed := optional[p]; needed && (!skippable || !errors.Is(err, kv.ErrFull)) {
+				delete(m.transfer.compared[p], id)
+				failed++
+			}
+		}
+		delete(m.transfer.marks, id)
+		m.transfer.mu.Unlock()
+		if failed > 0 {
+			return errors.Join(fmt.Errorf("%d partitions differ from a source below its GC threshold", failed), err)
+		}
+	}
+	return nil
+}

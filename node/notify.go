@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
+)
+
+// NotificationLayer sends keyspace notifications. Package server provides it; other programs do not implement it.
+type NotificationLayer interface {
+	replica.Notifier
+	// Prepare and Report enclose each batch of a bulk load. Prepare may modify the operations.
+	Prepare(ops []kv.Op)
+	Report(ops []kv.Op, result func(i int) *kv.Result)
+	// Reports returns whether the expiry of a key at a Unix millisecond is to be announced.
+	Reports(expires int64) bool
+	// Receive takes a kv.Publish with a content type, which those of clients lack. It must not block.
+	Receive(message *kv.Op)
+	// Dropped reports a key that the executor has deleted to free memory.
+	Dropped(key []byte)
+}
+
+// NotificationSubstrate is the node as its notification layer uses it.
+type NotificationSubstrate struct{ WatchSubstrate }
+
+// AttachNotifications adds the notification layer. It must be called before Run and before any operation.
+func (n *Node) AttachNotifications(layer NotificationLayer) NotificationSubstrate {
+	n.notifier, n.replica.Notifier = layer, layer
+	return NotificationSubstrate{WatchSubstrate{n}}
+}
+
+// announcesExpiry reports whether replacing an entry would send an event that it has expired. The local copy
+// does not suffice for that, because another coordinator may have replaced it already.
+func (n *Node) announcesExpiry(e *kv.Entry) bool {
+	return n.notifier != nil && n.notifier.Reports(e.Expires) && e.Expired(n.clock.Now())
+}
+
+// PublishTo is [Node.Publish] for one member, which may be this node.
+func (s NotificationSubstrate) PublishTo(ctx context.Context, member string, messages []kv.Op) error {
+	call := peer.Call{Lane: peer.Messages, Ops: messages, Results: make([]kv.Result, len(messages))}
+	if member == s.cfg.Name {
+		s.deliver(ctx, &call)
+		return nil
+	}
+	client, err := s.peers.Client(member)
+	if err != nil {
+		return err
+	}
+	return client.Do(ctx, &call)
+}
+
+// Passed returns a time that a majority of the clocks has reached. It advances about once a second.
+func (s NotificationSubstrate) Passed() int64 { return s.clock.Passed() }
+
+// Partitions returns the number of partitions.
+func (s NotificationSubstrate) Partitions() int { return s.cfg.Ring.Partitions }
+
+// Coordinates reports whether this node is the first choice for coordinating a key's writes.
+func (s NotificationSubstrate) Coordinates(key []byte) bool {
+	replicas := Substrate{s.Node}.Replicas(key)
+	return len(replicas) > 0 && replicas[0] == s.cfg.Name
+}
+
+// Peek is [Substrate.Peek].
+func (s NotificationSubstrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
+	return Substrate{s.Node}.Peek(ctx, key)
+}
+
+// ScanStore visits the entries that this node's own store holds of a partition, if it can list them.
+func (s NotificationSubstrate) ScanStore(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
+	if scanner, ok := s.store.(kv.Scanner); ok {
+		return scanner.Scan(ctx, partition, nil, visit)
+	}
+	return nil
+}
+
+// Evicted counts and reports a key that the executor has deleted to free memory.
+func (s Substrate) Evicted(key []byte) {
+	if cache := s.Cache(); cache != nil {
+		cache.CountEviction()
+	}
+	if s.n.notifier != nil {
+		s.n.notifier.Dropped(key)
+	}
+}

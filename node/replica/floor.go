@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// A restarted replica does not know which keys it has promised. So the saved ceiling becomes its
+// promise floor, which acts as a promise for every key. An entry that a majority holds may pass it:
+// each prepare round that this replica took part in has seen that entry or a newer one.
+
+// maxCeilingLead is how far a ballot may be ahead of a majority of the clocks and still raise the
+// ceiling. Otherwise one wrong clock could make restarted replicas refuse all writes.
+const maxCeilingLead = 3 * time.Second
+
+// promiseFloor is the floor of a process.
+type promiseFloor struct {
+	time    uint64        // 0 if there is none
+	applies []atomic.Bool // by partition
+}
+
+// lift removes the floor from partitions in which this node's earlier votes no longer count.
+func (f *promiseFloor) lift(partitions []int) {
+	for i := 0; f != nil && i < len(partitions); i++ {
+		f.applies[partitions[i]].Store(false)
+	}
+}
+
+// loadFloor derives the floor from the ceiling. Ring states are saved before they are used, so it
+// applies to every partition for which the ceiling has covered a promise that still counts.
+func (r *Replica) loadFloor(hlc *kv.Clock) {
+	r.floor = &promiseFloor{time: r.Promises.ceiling.Load(), applies: make([]atomic.Bool, r.partitions)}
+	s := r.keeper.State()
+	for p := range r.floor.applies {
+		r.floor.applies[p].Store(s != nil && s.Established(p))
+	}
+	if r.floor.time > 0 {
+		hlc.Begin(kv.Version{Time: r.floor.time}.Wall().UnixMilli())
+	}
+}
+
+// coveredByCeiling reports whether a promise may rely on the ceiling, instead of being listed.
+func (r *Replica) coveredByCeiling(s *topology.State, op *kv.Op) bool {
+	return r.enabled(feature.PromiseCeiling) && op.Version.Time <= kv.Reading(r.clock.Passed()+maxCeilingLead.Milliseconds()) &&
+		s.Established(s.Ring.Partition(op.Key))
+}
+
+// PromiseFloor returns the Version.Time below which this replica may refuse entries of any key, or 0.
+func (r *Replica) PromiseFloor() uint64 { return r.floor.time }
+
+func (r *Replica) belowFloor(op *kv.Op) bool {
+	return op.Version.Time < r.floor.time && r.floor.applies[kv.Partition(op.Key, r.partitions)].Load()
+}
+
+// checkFloor returns a result with an error if an entry must not be applied. An entry that would
+// not change the store passes, so that the replica reports what it holds. Recovered entries pass
+// because they may be the last copy.
+func (r *Replica) checkFloor(ctx context.Context, op *kv.Op) kv.Result {
+	if !r.belowFloor(op) || string(op.Tag) == attempt.Chosen || string(op.Tag) == attempt.Recovered {
+		return kv.Result{}
+	}
+	var held [1]kv.Result
+	r.Read(ctx, []kv.Op{opkind.NewRead(op.Key, false)}, held[:], 0)
+	switch err := held[0].Err; {
+	case err != nil && !errors.Is(err, kv.ErrNotFound):
+		return kv.Result{Err: err}
+	case err == nil && held[0].Entry.Version.Compare(op.Version) >= 0, err != nil && r.Floor(op.Key).Compare(op.Version) > 0:
+		return kv.Result{}
+	}
+	return r.refusedByFloor(op.Key)
+}
+
+// refusedByFloor returns a refusal with the version to exceed. Unlike a GC threshold, it has a Node.
+func (r *Replica) refusedByFloor(key []byte) kv.Result {
+	return kv.Result{
+		Entry: kv.Entry{Key: key, Version: kv.Version{Time: r.floor.time, Node: 1}},
+		Err:   fmt.Errorf("%s may have promised %q to a newer write before it restarted: %w", r.name, key, kv.ErrConflict),
+	}
+}
+
+// RefusedByFloor reports whether the result of a kv.Apply is a refusal by a promise floor.
+func RefusedByFloor(result *kv.Result) bool {
+	return errors.Is(result.Err, kv.ErrConflict) && result.Entry.Version.Written()
+}
+
+// FloorQuestion is the name of the control call that returns [Replica.PromiseFloor].
+const FloorQuestion = "promisefloor"

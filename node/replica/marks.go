@@ -1,0 +1,184 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+)
+
+// A mark is a Version.Time below which a replica's partition is complete: the replica holds every
+// value that a majority has stored or ever will, and none that was deleted. A key that is missing
+// under an active mark therefore has no value below it; see [Obsolete].
+//
+// A mark is saved first, and activated once the other replicas of the pass have saved it too. So
+// replicas that are equally complete never outrank each other. A restart activates saved marks.
+
+const (
+	marksName = "marks" // in the store's metadata: a varint for each partition, or nothing
+	// markQuestion takes a markRequest.
+	markQuestion = "mark"
+)
+
+type partitionMark struct {
+	saved, active atomic.Uint64
+	changed       atomic.Uint64 // marks.changes at the last change
+	seen          atomic.Uint64 // the highest active mark that another replica has answered with
+}
+
+type marks struct {
+	meta    kv.Metadata
+	of      []partitionMark
+	highest atomic.Uint64
+	changes atomic.Uint64
+	saving  chan struct{} // held while marks change; see flushes.lock
+}
+
+func (r *Replica) loadMarks(ctx context.Context, cfg *Config) error {
+	m := &marks{meta: cfg.Meta, of: make([]partitionMark, cfg.Partitions), saving: make(chan struct{}, 1)}
+	if r.marks = m; r.thresholds == nil || r.Disabled == gcrule.Persist {
+		return nil
+	}
+	saved, err := m.meta.LoadMeta(ctx, marksName)
+	if errors.Is(err, kv.ErrNotFound) || err == nil && len(saved) == 0 {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("load the collection marks: %w", err)
+	}
+	for p := range m.of {
+		mark, size := binary.Uvarint(saved)
+		if size <= 0 || p == len(m.of)-1 && size != len(saved) {
+			return fmt.Errorf("load the collection marks: %w: they do not match %d partitions", kv.ErrCorrupt, len(m.of))
+		}
+		m.set(p, mark, mark)
+		saved = saved[size:]
+	}
+	return nil
+}
+
+// resetMarks removes the marks of a store that has lost data.
+func resetMarks(ctx context.Context, meta kv.Metadata) error {
+	if _, err := meta.LoadMeta(ctx, marksName); errors.Is(err, kv.ErrNotFound) {
+		return nil
+	}
+	return meta.SaveMeta(ctx, marksName, []byte{})
+}
+
+func (m *marks) lock() (unlock func()) {
+	m.saving <- struct{}{}
+	return func() { <-m.saving }
+}
+
+// set announces the change before it makes it; see addMarks.
+func (m *marks) set(p int, saved, active uint64) {
+	m.highest.Store(max(m.highest.Load(), saved))
+	m.of[p].changed.Store(m.changes.Add(1))
+	m.of[p].saved.Store(saved)
+	m.of[p].active.Store(active)
+}
+
+// save persists and then publishes new marks for some partitions. The caller holds the lock.
+func (m *marks) save(ctx context.Context, to map[int]uint64) error {
+	if len(to) == 0 {
+		return nil
+	}
+	encoded := make([]byte, 0, len(m.of)*binary.MaxVarintLen64)
+	for p := range m.of {
+		mark, changes := to[p]
+		if !changes {
+			mark = m.of[p].saved.Load()
+		}
+		encoded = binary.AppendUvarint(encoded, mark)
+	}
+	if err := m.meta.SaveMeta(ctx, marksName, encoded); err != nil {
+		return fmt.Errorf("save the collection marks: %w", err)
+	}
+	for p, mark := range to {
+		m.set(p, mark, min(mark, m.of[p].active.Load()))
+	}
+	return nil
+}
+
+// reset removes the marks of partitions. It must precede the removal of their entries.
+func (m *marks) reset(ctx context.Context, partitions []int) error {
+	defer m.lock()()
+	to := map[int]uint64{}
+	for _, p := range partitions {
+		if m.of[p].saved.Load() > 0 {
+			to[p] = 0
+		}
+	}
+	return m.save(ctx, to)
+}
+
+// Mark returns the saved mark of a partition.
+func (r *Replica) Mark(partition int) uint64 { return r.marks.of[partition].saved.Load() }
+
+// SaveMarks raises the marks of partitions, for a caller that knows a ring version.
+func (r *Replica) SaveMarks(ctx context.Context, ring uint64, to map[int]uint64) error {
+	defer r.marks.lock()()
+	if s := r.keeper.State(); s.RefusesWrite(ring) {
+		return Stale(r.name, s)
+	}
+	raised := map[int]uint64{}
+	for p, mark := range to {
+		if r.thresholds == nil || mark > r.thresholds.of(p) {
+			return fmt.Errorf("%s: the mark of partition %d is above its GC threshold", r.name, p)
+		}
+		if mark > r.Mark(p) {
+			raised[p] = mark
+		}
+	}
+	return r.marks.save(ctx, raised)
+}
+
+// ActivateMarks puts saved marks into effect.
+func (r *Replica) ActivateMarks(ring uint64, to map[int]uint64) error {
+	defer r.marks.lock()()
+	defer r.latch.enter()() // a sync that fences this replica sees them, or they are refused
+	if s := r.keeper.State(); s.RefusesWrite(ring) {
+		return Stale(r.name, s)
+	}
+	for p, mark := range to {
+		if mark > r.Mark(p) {
+			return fmt.Errorf("%s has not saved the mark of partition %d", r.name, p)
+		}
+		r.marks.set(p, r.Mark(p), max(mark, r.marks.of[p].active.Load()))
+	}
+	return nil
+}
+
+type markRequest struct {
+	Ring       uint64 `json:"ring"`
+	Time       uint64 `json:"time,string"`
+	Partitions []int  `json:"partitions"`
+	Activate   bool   `json:"activate,omitempty"`
+}
+
+func (r *Replica) answerMark(ctx context.Context, raw json.RawMessage) (any, error) {
+	var in markRequest
+	if err := r.decode(markQuestion, raw, &in, &in.Partitions); err != nil {
+		return nil, err
+	}
+	if err := r.AwaitRing(ctx, in.Ring, 0); err != nil {
+		return nil, err
+	}
+	return struct{}{}, r.mark(ctx, in)
+}
+
+func (r *Replica) mark(ctx context.Context, in markRequest) error {
+	to := make(map[int]uint64, len(in.Partitions))
+	for _, p := range in.Partitions {
+		to[p] = in.Time
+	}
+	if in.Activate {
+		return r.ActivateMarks(in.Ring, to)
+	}
+	return r.SaveMarks(ctx, in.Ring, to)
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// requests is the request path as the packages under internal use it.
+type requests struct{ n *Node }
+
+// DoAll is [Node.DoAll] without the owners.
+func (r requests) DoAll(ctx context.Context, ops []kv.Op) []kv.Result {
+	results := make([]kv.Result, len(ops))
+	for i, reply := range r.n.DoAll(ctx, ops) {
+		results[i] = reply.Result
+	}
+	return results
+}
+
+// HasExecutor implements [listing.Reader].
+func (r requests) HasExecutor() bool { return r.n.layer != nil }
+
+// ReadClaimed implements [listing.Reader].
+func (r requests) ReadClaimed(ctx context.Context, keys ...[]byte) []kv.Result {
+	ops, results, all := make([]kv.Op, len(keys)), make([]kv.Result, len(keys)), make([]int, len(keys))
+	for i, key := range keys {
+		ops[i], results[i].Err, all[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}}, claim.ErrClaimed, i
+	}
+	r.n.layer.Complete(ctx, ops, results, all)
+	return results
+}
+
+// DoStored implements [seed.Keyspace].
+func (r requests) DoStored(ctx context.Context, ops []kv.Op) []kv.Result {
+	return Substrate(r).DoAll(ctx, ops)
+}
+
+// WriteBatch implements [bulk.Writer].
+func (r requests) WriteBatch(ctx context.Context, ops []kv.Op, results []kv.Result) error {
+	if r.n.notifier != nil {
+		r.n.notifier.Prepare(ops)
+	}
+	_, err := r.n.doAll(ctx, ops, results, tickets{off: true}, r.n.layer)
+	if r.n.notifier != nil && err == nil {
+		r.n.notifier.Report(ops, func(i int) *kv.Result { return &results[i] })
+	}
+	return err
+}
+
+// PromiseFloor implements [bulk.Writer].
+func (r requests) PromiseFloor(ctx context.Context) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, glanceTimeout)
+	defer cancel()
+	floors, _, _ := member.AskAll[uint64](ctx, &r.n.self, replica.FloorQuestion, nil) // a silent replica is repaired later
+	return slices.Max(append(slices.Collect(maps.Values(floors)), r.n.replica.PromiseFloor()))
+}
+
+// Ring implements [bulk.Writer].
+func (r requests) Ring() (*ring.Ring, error) {
+	s, err := r.n.self.State()
+	if err != nil {
+		return nil, err
+	}
+	return s.Read, nil
+}

@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// The limit of incoming peer connections. A node opens six for operations, plus those of its control calls.
+const (
+	minConns    = 512
+	connsOfNode = 16
+)
+
+// Run keeps the node in the ring and serves its peers on l, until ctx is cancelled. Operations still work
+// afterwards, until Close. Its errors include ErrRemoved, ErrForsaken, ErrSetBack, ErrLostStore and ErrResume.
+func (n *Node) Run(ctx context.Context, l net.Listener) error {
+	server := peer.NewServer(peer.ServerConfig{
+		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"),
+		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
+		Hangs:  func() bool { return n.stall.Stalled() != nil },
+		CutOff: n.peers.CutOff,
+		Conns:  func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) },
+	}, n)
+	for question, answer := range n.keeper.Answers() {
+		server.Answer(question, answer)
+	}
+	for question, answer := range n.replica.Answers() {
+		server.Answer(question, answer)
+	}
+	if n.watches != nil {
+		server.Answer(watchQuestion, n.watches.Answer)
+	}
+	if n.sentinel != nil {
+		server.Answer(sentinelQuestion, n.sentinel)
+	}
+	if n.roster != nil {
+		server.Answer(rosterQuestion, n.roster)
+	}
+	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
+	server.Answer(clock.Question, n.clock.Answer)
+	for _, part := range []interface{ Register(*peer.Server) }{n.counter, &n.flusher, &n.recovery, n.retention, &n.seeder, &n.monitor} {
+		part.Register(server)
+	}
+	// The connections outlive ctx, because the last requests need them.
+	calling, hangUp := context.WithCancel(context.WithoutCancel(ctx))
+	n.hangUp = hangUp
+	n.calling.Go(func() { _ = n.peers.Run(calling) }) // it returns only when cancelled
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return server.Serve(ctx, l) })
+	for _, run := range []func(context.Context) error{
+		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run,
+		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run,
+		func(ctx context.Context) error { return n.clock.Run(ctx, n.keeper, n.peers, n.logger) },
+		func(ctx context.Context) error { return n.replica.Lacks.Watch(ctx, n.logger, n.monitor.Lacking) },
+		func(ctx context.Context) error { return n.replica.PurgeFlushed(ctx, n.logger) },
+	} {
+		group.Go(func() error { return run(ctx) })
+	}
+	return group.Wait()
+}
+
+// Close waits for background work, such as writes to slower replicas, and closes the peer connections
+// within a second. Call it after Run and all operations have returned.
+func (n *Node) Close() {
+	late := time.AfterFunc(time.Second, n.hangUp)
+	n.background.Wait()
+	late.Stop()
+	n.hangUp()
+	n.calling.Wait()
+	n.upkeep.Close()
+}
+
+// watchStore returns ErrLostStore if the store loses data before ctx is cancelled.
+func (n *Node) watchStore(ctx context.Context) error {
+	notifier, ok := n.store.(kv.LossNotifier)
+	if !ok {
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-notifier.Lost():
+		return ErrLostStore
+	}
+}
+
+// watchStalls logs when the store stops responding, and trims the replica's log, until ctx is cancelled.
+func (n *Node) watchStalls(ctx context.Context) error {
+	return logthrottle.Every(ctx, n.logger, time.Second, "the store is not responding; other replicas take over until it recovers",
+		func(context.Context) error {
+			n.replica.Log.Trim()
+			return n.stall.Stalled()
+		})
+}
+
+const sentinelQuestion = "sentinel"
+
+// AttachSentinel sets the function that answers the Sentinel heartbeats of other members, and returns one
+// that sends them. It must be called before Run. It is for package server.
+func (n *Node) AttachSentinel(
+	answer func(context.Context, json.RawMessage) (any, error),
+) (ask func(ctx context.Context, member string, in, out any) error) {
+	n.sentinel = answer
+	return func(ctx context.Context, member string, in, out any) error {
+		return n.peers.Ask(ctx, member, sentinelQuestion, in, out)
+	}
+}

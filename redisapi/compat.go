@@ -1,0 +1,77 @@
+package redisapi
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	keywatch "github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+)
+
+// execUnbundled runs a transaction as release 5c5d0bd does, while the cluster still has such members.
+func (c *conn) execUnbundled(tx *transaction) error {
+	if err := c.session.Unbundle(tx.calls, slices.ContainsFunc(tx.rows, (*row).usesKeys)); err != nil {
+		return err
+	}
+	c.out.Array(len(tx.rows))
+	for i, r := range tx.rows {
+		c.dispatch(r, tx.calls[i].Args)
+	}
+	c.runBatch()
+	return nil
+}
+
+const (
+	// notifyMaxAge keeps the repair of an old write from being announced again.
+	notifyMaxAge = 30 * time.Second
+	// notifyBackdate is how much older than a subscription the version of a later write can be.
+	notifyBackdate = skew.TxnLag
+)
+
+// watch starts and stops watches. Below feature.Notifications, events are derived from the states of keys.
+func (n *notifier) watch(ctx context.Context, databases uint) {
+	for db, stop := range n.stops {
+		wanted := databases&(1<<db) != 0
+		if failed := n.failed[db].Swap(false); stop != nil && (!wanted || failed) {
+			stop()
+			n.stops[db] = nil
+		}
+		if !wanted || n.stops[db] != nil {
+			continue
+		}
+		began := n.s.cfg.Now()
+		watcher, err := n.hub.Watch(ctx, keywatch.Options{Scope: keywatch.Scope{DB: namespace.ID(db), Prefix: true}, Lossy: true})
+		if err != nil {
+			n.s.logger.Debug("cannot start keyspace notifications; retrying", "db", db, "error", err)
+			continue
+		}
+		ctx, stop := context.WithCancel(ctx)
+		n.stops[db] = stop
+		n.running.Go(func() { n.forward(ctx, watcher, began) })
+	}
+}
+
+func (n *notifier) forward(ctx context.Context, watcher *keywatch.Watcher, began time.Time) {
+	defer watcher.Close()
+	for {
+		events, err := watcher.Next(ctx, nil)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			n.failed[watcher.DB].Store(true)
+			return
+		}
+		oldest := max(began.Add(-notifyBackdate).UnixMilli(), n.s.cfg.Now().Add(-notifyMaxAge).UnixMilli())
+		for _, e := range events {
+			// An expired or evicted key keeps its old version.
+			if c := e.Change; c != nil && (c.Version.Wall().UnixMilli() >= oldest || c.Deleted && c.Cause != keywatch.CauseDeleted) {
+				for e := range c.Notifications() {
+					n.publish(e)
+				}
+			}
+		}
+	}
+}

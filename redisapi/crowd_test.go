@@ -1,0 +1,21 @@
+package redisapi
+
+import "testing"
+
+func TestConnectionLimitSparesEstablishedClients(t *testing.T) {
+	t.Parallel()
+	addr := start(t, newTransactional(t, 0), Config{Connections: 3})
+	producer, worker, late := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
+	worker.send(t, "BLPOP", "q", "0")
+	producer.awaitBlocked(t, 1)
+	late.send(t, "BLPOP", "q", "0")
+	producer.awaitBlocked(t, 2)
+	producer.send(t, "BLPOP", "other", "0") // so that it is not idle, however slow the test is
+	extra := dialRaw(t, "tcp", addr)
+	wantClosedAfter(t, late, "-ERR max number of clients reached\r\n")
+	extra.wantReply(t, ":2", "RPUSH", "q", "a", "b")
+	if got := worker.reply(t); got != "*2\r\n$1\r\nq\r\n$1\r\na\r\n" {
+		t.Errorf("the worker got %q", got)
+	}
+	extra.wantReply(t, ":1", "LLEN", "q")
+}

@@ -1,0 +1,79 @@
+package redisapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// Redis clients look for another server only when their connection ends. So a node without a majority
+// closes its connections. It still accepts new ones, for health checks and monitoring.
+
+const (
+	// outagePatience is how long the node and a connection must both have been without a majority.
+	outagePatience = 3 * time.Second
+	// startPatience is how long a node that has never served may wait for the other members.
+	startPatience = 30 * time.Second
+	outagePoll    = 250 * time.Millisecond
+)
+
+// errHangUp closes the connection in place of a reply. Many workers exit after an error reply, or take
+// a null for a timeout, but all reconnect.
+const errHangUp = resp.Error("CLUSTERDOWN the node is closing this connection")
+
+// outage tracks how long a node has been isolated.
+type outage struct {
+	graceUntil time.Time // zero once the node has served
+	since      time.Time // zero unless it is isolated
+}
+
+// lasts takes an observation, and reports whether clients should leave.
+func (o *outage) lasts(now time.Time, isolated, serving bool) bool {
+	if serving && !isolated {
+		o.graceUntil = time.Time{}
+	}
+	switch {
+	case !isolated || now.Before(o.graceUntil):
+		o.since = time.Time{}
+		return false
+	case o.since.IsZero():
+		o.since = now
+	}
+	return now.Sub(o.since) >= outagePatience
+}
+
+// shedClients closes connections during an outage, until ctx ends.
+func (s *Server) shedClients(ctx context.Context) {
+	if !s.service.DetectsIsolation() {
+		return
+	}
+	o := outage{graceUntil: s.started.Add(startPatience)}
+	tick := time.NewTicker(outagePoll)
+	defer tick.Stop()
+	for {
+		if o.lasts(time.Now(), s.service.Isolated(), s.node.Serves() == nil) {
+			for _, c := range s.clientsWhere(func(c *conn) bool { return time.Since(c.about.since) >= outagePatience }) {
+				c.dismiss()
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// dismiss closes the connection after the replies to what it has received. A blocked command gets
+// none, unless it is being served. Any goroutine may call it.
+func (c *conn) dismiss() {
+	c.stopWaiting(errHangUp)
+	c.finish()
+}
+
+// hangUp sends no further replies, and starts no further commands.
+func (c *conn) hangUp() {
+	c.repliesOff, c.out.Mute = true, true
+	c.quit.Store(true)
+}

@@ -1,0 +1,92 @@
+package redisapi
+
+import (
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// expectReplies sends commands, and matches each whole reply against a pattern in which ~ stands for CRLF.
+func expectReplies(t *testing.T, c *raw, steps ...[2]string) {
+	t.Helper()
+	for _, step := range steps {
+		got := strings.ReplaceAll(c.do(t, strings.Split(step[0], " ")...), "\r\n", "~")
+		if !regexp.MustCompile("^(?s)" + step[1] + "$").MatchString(got) {
+			t.Errorf("%s: got %q, want %s", step[0], got, step[1])
+		}
+	}
+}
+
+func TestProbesOfDashboards(t *testing.T) {
+	t.Parallel()
+	var used atomic.Int64
+	used.Store(3 << 20)
+	c := dialRaw(t, "tcp", start(t, newFake(t), Config{MemoryUsage: func() (int64, int64) { return used.Load(), 0 }}))
+	expectReplies(t, c, [][2]string{
+		{"ACL WHOAMI", `\$7~default~`},
+		{"MODULE LIST", `\*0~`},
+		{"COMMAND GETKEYS SORT a STORE b", `\*2~\$1~a~\$1~b~`},
+		{"COMMAND GETKEYS GEORADIUS a 0 0 1 m STOREDIST b", `\*2~\$1~a~\$1~b~`},
+		{"INFO", `.*~run_id:[0-9a-f]{40}~.*~used_memory_peak:3145728~.*~# Modules~.*`},
+	}...)
+	used.Store(1 << 20)
+	expectReplies(t, c, [][2]string{
+		{"INFO memory", `.*~used_memory:1048576~.*~used_memory_peak_human:3.00M~.*`},
+		{"CONFIG RESETSTAT", `\+OK~`},
+		{"INFO memory", `.*~used_memory_peak:1048576~.*`},
+	}...)
+	if runtime.GOOS == "linux" {
+		expectReplies(t, c, [2]string{"INFO", `.*~used_memory_rss:\d{7,}~.*~used_cpu_sys:\d+\.\d{6}~used_cpu_user:[\d.]*[1-9]\d*~.*`})
+	}
+}
+
+func TestLatencyCommands(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, "tcp", start(t, newTransactional(t, 0), Config{}))
+	const slow = "EVAL local\tt=os.clock()\trepeat\tuntil\tos.clock()-t>0.003 0"
+	expectReplies(t, c, [][2]string{
+		{slow, `\$-1~`},
+		{"LATENCY LATEST", `\*0~`},
+		{"LATENCY DOCTOR", `.*is off.*`},
+		{"CONFIG SET latency-monitor-threshold 2", `\+OK~`},
+		{slow, `\$-1~`},
+		{"CONFIG SET latency-monitor-threshold 0", `\+OK~`},
+		{"LATENCY LATEST", `\*1~\*4~\$7~command~:\d{10}~:[1-9]\d*~:[1-9]\d*~`},
+		{"LATENCY HISTORY command", `\*\d+~(\*2~:\d{10}~:[1-9]\d*~)+`},
+		{"LATENCY HISTORY fork", `\*0~`},
+		{"LATENCY RESET fork", `:0~`},
+		{"LATENCY RESET", `:1~`},
+		{"LATENCY LATEST", `\*0~`},
+		{"LATENCY HISTOGRAM EVAL none", `\*2~\$4~eval~\*4~\$5~calls~:2~\$14~histogram_usec~\*[24]~(:\d{4,}~:1~)?:\d{4,}~:2~`},
+		{"LATENCY HISTOGRAM config", `\*2~\$10~config\|set~.*`},
+		{"CONFIG RESETSTAT", `\+OK~`},
+		{"LATENCY HISTOGRAM eval", `\*0~`},
+	}...)
+}
+
+func TestLatencyMonitorKeepsTheWorstOfRecentSeconds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var m latencyMonitor
+		m.threshold.Store(10)
+		m.observe(time.Second)
+		var want []latencySample
+		for range latencySamples {
+			time.Sleep(time.Second) // of the bubble's clock
+			for _, millis := range []time.Duration{10, 30, 20} {
+				m.observe(millis * time.Millisecond)
+			}
+			want = append(want, latencySample{time.Now().Unix(), 30})
+			time.Sleep(time.Second)
+			m.observe(9 * time.Millisecond)
+		}
+		if got, worst := m.history(); !slices.Equal(got, want) || worst != 1000 {
+			t.Errorf("got %v, and at worst %d ms", got, worst)
+		}
+	})
+}

@@ -1,0 +1,49 @@
+package redisapi
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+)
+
+// localClients is the server as a roster.Local. The client's node has checked the arguments of a query.
+type localClients struct{ s *Server }
+
+func (l localClients) Count(q *roster.Query) (counts []int) {
+	switch q.Verb {
+	case roster.Kill:
+		return []int{l.s.kill(q.Args, q.Caller)}
+	case roster.Unblock:
+		return []int{l.s.unblock(q.Args)}
+	}
+	for _, channel := range q.Args {
+		counts = append(counts, l.s.subscribers.count(q.Kind, channel, q.Verb == roster.Receivers && q.Kind == channels))
+	}
+	return counts
+}
+
+func (l localClients) List(q *roster.Query, add func(string)) {
+	if q.Verb == roster.Names {
+		l.s.subscribers.names(q, add)
+	} else if chosen, err := parseClients(q.Args); err == nil {
+		for _, c := range l.s.clientsWhere(func(c *conn) bool { return roster.Covers(q, c.about.id) }, chosen) {
+			add(c.info())
+		}
+	}
+}
+
+// Info describes the node to a script, which has no connection.
+func (l localClients) Info(ctx context.Context, grant *auth.Grant, sections [][]byte) string {
+	return infoText(&conn{s: l.s, ctx: ctx, grant: grant}, sections)
+}
+
+// countEverywhere sends a query with one result to all nodes, and returns the sum.
+func (c *conn) countEverywhere(verb roster.Verb, args [][]byte) (int64, error) {
+	sums, err := c.s.service.Roster.Count(c.ctx, roster.Query{Verb: verb, Args: args, Caller: c.about.id}, 1)
+	if err != nil {
+		return 0, command.Rejection(err)
+	}
+	return int64(sums[0]), nil
+}

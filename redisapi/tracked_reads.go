@@ -1,0 +1,96 @@
+package redisapi
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/tracking"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+)
+
+// A key must be tracked before it is read. For a script those are the keys that it declares, and its result
+// then tells which it has used.
+
+// mayTrack reports whether any of the next commands may be tracked.
+func (t *tracked) mayTrack() bool { return t != nil && !t.broadcast && (!t.optIn || t.caching) }
+
+func (t *tracked) tracksNext() bool { return t.mayTrack() && (!t.optOut || !t.caching) }
+
+// keysToTrack appends the stored keys that a command may read and the client may know of.
+func (c *conn) keysToTrack(keys [][]byte, r *row, db namespace.ID, args [][]byte) [][]byte {
+	if r.script == nil && (r.data == nil || r.data.Access != command.Read) {
+		return keys
+	}
+	for key := range r.Keys.Of(args) {
+		if len(key) > 0 && len(key) <= command.MaxKey && c.grant.CheckKey(key) == nil {
+			keys = append(keys, db.Key(key))
+		}
+	}
+	return keys
+}
+
+// noteReads collects the keys of a command that is about to run. For EXEC, those are the keys of the transaction.
+func (c *conn) noteReads(r *row, args [][]byte) {
+	t := c.tracked
+	if t.tracksNext() && r.script == nil {
+		t.pending = c.keysToTrack(t.pending, r, c.session.DB, args)
+	}
+	if r.Name == "exec" && c.tx != nil {
+		t.caching = t.caching || t.optIn && slices.ContainsFunc(c.tx.rows, func(r *row) bool { return r.Name == "client|caching" })
+		for i := 0; i < len(c.tx.rows) && t.tracksNext(); i++ {
+			t.pending = c.keysToTrack(t.pending, c.tx.rows[i], c.tx.calls[i].DB, c.tx.calls[i].Args)
+		}
+	}
+	if !c.replaying {
+		t.reading = t.tracksNext()
+	}
+	t.caching = t.caching && (r.Name == "multi" || strings.HasPrefix(r.Name, "client|"))
+}
+
+// trackPending must precede the reads of the noted keys.
+func (c *conn) trackPending() {
+	if t := c.tracked; t != nil && len(t.pending) > 0 {
+		t.client.Track(c.ctx, t.pending)
+		t.pending = nil
+	}
+}
+
+// trace prepares for a script or EXEC. The caller must call end after it.
+func (c *conn) trace(r *row, args [][]byte) (end func()) {
+	t := c.tracked
+	if !t.reading && (!t.noLoop || t.broadcast) {
+		return func() {}
+	}
+	var added [][]byte
+	if t.reading {
+		added = c.keysToTrack(nil, r, c.session.DB, args)
+		fresh := slices.DeleteFunc(slices.Clone(added), func(key []byte) bool { return t.client.Tracks(string(key)) })
+		t.client.Track(c.ctx, added)
+		added = fresh
+	}
+	t.holdInvalidations()
+	c.session.Traced = func(uses map[string]command.Use) { t.used(uses, added) }
+	return func() {
+		c.session.Traced = nil
+		t.releaseInvalidations()
+	}
+}
+
+// used applies the trace of a job. added has the keys that were tracked only for it.
+func (t *tracked) used(uses map[string]command.Use, added [][]byte) {
+	for _, key := range added {
+		if uses[string(key)]&command.UseRead == 0 {
+			t.client.Forget(string(key))
+		}
+	}
+	for key, use := range uses {
+		switch read := t.reading && use&command.UseRead != 0; {
+		case read && !t.client.Tracks(key): // it was not declared, or has changed since
+			t.to.Invalidate(tracking.Change{Key: key})
+		case !read && t.noLoop && use&command.UseChanged != 0:
+			t.client.Forget(key)
+			t.to.dropHeld(key)
+		}
+	}
+}

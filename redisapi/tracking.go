@@ -1,0 +1,230 @@
+package redisapi
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/tracking"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// This file has the commands of client-side caching. tracked_reads.go finds the keys to track, and invalidation.go
+// sends the messages.
+
+// maxPrefixes limits the prefixes of one connection.
+const maxPrefixes = 1024
+
+// trackingMode holds the options of CLIENT TRACKING ON.
+type trackingMode struct {
+	broadcast, optIn, optOut, noLoop bool
+	redirect                         int64
+	prefixes                         []string
+}
+
+// tracked is the state of a connection that has tracking on.
+type tracked struct {
+	trackingMode
+	client  *tracking.Client
+	to      *invalidations
+	caching bool     // CLIENT CACHING applies to the next command
+	reading bool     // the reads of the current command are tracked
+	pending [][]byte // stored keys that the next commands will read
+}
+
+// newTracker returns a tracker whose keys may take an eighth of the request memory.
+func (s *Server) newTracker() *tracking.Tracker {
+	var room clientmem.Room
+	return tracking.New(tracking.Config{
+		Hub: s.service.Watches, DoAll: s.node.DoAll, Now: func() int64 { return s.cfg.Now().UnixMilli() },
+		Reserve: func(bytes int) bool {
+			s.memory.Give(&room, -bytes)
+			return bytes <= 0 || int64(room.Taken()+bytes) <= s.memory.Size()/8 && s.memory.TryTake(&room, bytes)
+		},
+	})
+}
+
+func parseTracking(args [][]byte) (m trackingMode, err error) {
+	for ; len(args) > 0 && err == nil; args = args[1:] {
+		switch word := strings.ToUpper(string(args[0])); {
+		case word == "BCAST":
+			m.broadcast = true
+		case word == "OPTIN":
+			m.optIn = true
+		case word == "OPTOUT":
+			m.optOut = true
+		case word == "NOLOOP":
+			m.noLoop = true
+		case word == "PREFIX" && len(args) > 1:
+			args = args[1:]
+			m.prefixes = append(m.prefixes, string(args[0]))
+		case word == "REDIRECT" && len(args) > 1 && m.redirect != 0:
+			err = resp.Error("ERR A client can only redirect to a single other client")
+		case word == "REDIRECT" && len(args) > 1:
+			args = args[1:]
+			if m.redirect, err = command.ParseInt(args[0]); err == nil && m.redirect == 0 {
+				err = errNoRedirect
+			}
+		default:
+			err = command.ErrSyntax
+		}
+	}
+	return m, err
+}
+
+// check returns an error unless a connection can change to the mode from another, which is nil if tracking is off.
+func (m *trackingMode) check(old *tracked) error {
+	const disableFirst = " before disabling tracking for this client, and then re-enabling it with a different mode."
+	var existing []string
+	if old != nil {
+		existing = old.prefixes
+	}
+	switch {
+	case len(m.prefixes) > 0 && !m.broadcast:
+		return resp.Error("ERR PREFIX option requires BCAST mode to be enabled")
+	case old != nil && old.broadcast != m.broadcast:
+		return resp.Error("ERR You can't switch BCAST mode on/off" + disableFirst)
+	case m.broadcast && (m.optIn || m.optOut):
+		return resp.Error("ERR OPTIN and OPTOUT are not compatible with BCAST")
+	case m.optIn && m.optOut:
+		return resp.Error("ERR You can't specify both OPTIN mode and OPTOUT mode")
+	case old != nil && (m.optIn && old.optOut || m.optOut && old.optIn):
+		return resp.Error("ERR You can't switch OPTIN/OPTOUT mode" + disableFirst)
+	case len(existing)+len(m.prefixes) > maxPrefixes, slices.ContainsFunc(m.prefixes, func(p string) bool { return len(p) > command.MaxKey }):
+		return resp.Error("ERR a client can track at most 1024 prefixes of at most 1024 bytes")
+	}
+	for i, prefix := range m.prefixes {
+		for _, others := range []struct {
+			kind     string
+			prefixes []string
+		}{{"an existing", existing}, {"another provided", m.prefixes[i+1:]}} {
+			at := slices.IndexFunc(others.prefixes, func(p string) bool { return strings.HasPrefix(p, prefix) || strings.HasPrefix(prefix, p) })
+			if at >= 0 {
+				return resp.Error("ERR Prefix '" + prefix + "' overlaps with " + others.kind + " prefix '" + others.prefixes[at] +
+					"'. Prefixes for a single client must not overlap.")
+			}
+		}
+	}
+	return nil
+}
+
+// clientTracking is CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP].
+func clientTracking(c *conn, args [][]byte) error {
+	m, err := parseTracking(args[3:])
+	var target *conn
+	if err == nil {
+		target, err = c.redirectTarget(m.redirect)
+	}
+	switch word := strings.ToUpper(string(args[2])); {
+	case err != nil:
+	case word == "OFF":
+		c.stopTracking()
+	case word == "ON":
+		err = c.startTracking(m, target)
+	default:
+		err = command.ErrSyntax
+	}
+	if err == nil {
+		c.out.OK()
+	}
+	return err
+}
+
+func (c *conn) startTracking(m trackingMode, target *conn) error {
+	if err := m.check(c.tracked); err != nil {
+		return err
+	}
+	if err := c.grant.Check(auth.Read); err != nil {
+		return command.Rejection(err)
+	}
+	if err := c.s.service.CheckFeature(feature.Tracking, "CLIENT TRACKING"); err != nil && c.s.loading() == nil {
+		return command.Rejection(err)
+	}
+	t, added := c.tracked, m.prefixes
+	if t == nil {
+		t = &tracked{to: &invalidations{own: c.subscriber()}}
+		t.client = c.s.tracker.Open(t.to)
+	}
+	if m.broadcast && len(added) == 0 && !slices.Contains(t.prefixes, "") {
+		added = []string{""}
+	}
+	m.prefixes = t.prefixes
+	t.trackingMode = m
+	t.to.configure(target, m.noLoop)
+	c.setTracked(t)
+	for _, prefix := range added {
+		if err := t.client.Broadcast(prefix); err != nil {
+			c.stopTracking()
+			return resp.Error("OOM " + err.Error() + "; tracking is now off")
+		}
+		t.prefixes = append(t.prefixes, prefix)
+	}
+	if c.replaying { // the reads of its transaction have run already
+		t.to.Flush()
+	}
+	return nil
+}
+
+func (c *conn) stopTracking() {
+	if c.tracked != nil {
+		c.tracked.client.Close()
+		c.setTracked(nil)
+	}
+}
+
+func (c *conn) setTracked(t *tracked) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tracked, c.about.tracking = t, t != nil
+}
+
+func clientCaching(c *conn, args [][]byte) error {
+	t := c.tracked
+	switch word := strings.ToUpper(string(args[2])); {
+	case t == nil:
+		return resp.Error("ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled")
+	case word == "YES" && !t.optIn:
+		return resp.Error("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
+	case word == "NO" && !t.optOut:
+		return resp.Error("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
+	case word != "YES" && word != "NO":
+		return command.ErrSyntax
+	}
+	t.caching = !c.replaying // noteReads has applied it to its transaction
+	c.out.OK()
+	return nil
+}
+
+func clientGetRedirect(c *conn, _ [][]byte) error {
+	c.out.Int(c.tracked.redirectID())
+	return nil
+}
+
+func (t *tracked) redirectID() int64 {
+	if t == nil {
+		return -1
+	}
+	return t.redirect
+}
+
+func clientTrackingInfo(c *conn, _ [][]byte) error {
+	t, flags, prefixes := c.tracked, []resp.Value{resp.String("off")}, []resp.Value{}
+	if t != nil {
+		flags = nil
+		names := strings.Fields("on bcast optin caching-yes optout caching-no noloop broken_redirect")
+		for i, set := range []bool{true, t.broadcast, t.optIn, t.optIn && t.caching, t.optOut, t.optOut && t.caching, t.noLoop, t.to.broken.Load()} {
+			if set {
+				flags = append(flags, resp.String(names[i]))
+			}
+		}
+		for _, prefix := range slices.Sorted(slices.Values(t.prefixes)) {
+			prefixes = append(prefixes, resp.String(prefix))
+		}
+	}
+	c.out.Value(resp.Map(resp.String("flags"), resp.Set(flags...), resp.String("redirect"), resp.Int(t.redirectID()),
+		resp.String("prefixes"), resp.Array(prefixes...)))
+	return nil
+}
