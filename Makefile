@@ -87,8 +87,9 @@ lint:
 apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
 	.ci/apidiff
 
-docs: # regenerates docs/configuration.md from the commands
+docs: # regenerates docs/configuration.md from the commands, and the README's figures from docs/benchmarks.md
 	$(TEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
+	$(TEST) ./internal/tool/doccheck -run TestReadmeHeadlines -update
 
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
 	cd deploy/helm/check && $(TEST) .
@@ -99,9 +100,11 @@ bench: tools # speed, as ratios taken in one run
 
 bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 40 minutes, on Linux
 	cd bench && $(GO) run . peers --docs ../docs
+	$(MAKE) docs
 
 bench-pairs: tools build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about ten minutes, on Linux
 	cd bench && $(GO) run . pairs --docs ../docs
+	$(MAKE) docs
 
 bench-cache: tools build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)

@@ -37,9 +37,6 @@ func pairs(program string, coldKeys int) []pair {
 		{"a script deletes 10,000 computed keys", "declared keys", ours, deleteKeys(10_000, false), deleteKeys(10_000, true)},
 		{"a script deletes 120,000 computed keys", "Redis", withRedis, deleteKeys(120_000, false), deleteKeys(120_000, false)},
 		{"asynq drains a backlog", "Redis", withRedis, runJobs(true), runJobs(true)},
-		{"INCR on random keys", "SET", ours,
-			overRESP(1, func(conn *respClient, key string) error { return conn.pipeline(args{"INCR", "n" + key}) }),
-			overRESP(1, func(conn *respClient, key string) error { return conn.pipeline(args{"SET", key, valueOf(key)}) })},
 		{"HINCRBY on a hash of 40,000 fields", "400 fields", ours, increment(40_000), increment(400)},
 		{fmt.Sprintf("reads of %gM keys, default cache", float64(coldKeys)/million), "192 MiB", caches, readAmong(coldKeys), readAmong(coldKeys)},
 	}

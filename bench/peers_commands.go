@@ -24,7 +24,8 @@ type rateRow struct {
 	measure        measurement
 }
 
-// rateTable measures the rows on each system in turn, after calling prepare.
+// rateTable measures the rows on each system in turn, after calling prepare. Rows without a baseline are
+// plain reads and writes, whose rates the table of requests gives, so here they are only logged.
 func (p *peers) rateTable(ctx context.Context, title string, rows []rateRow, prepare func(*cluster) error, systems ...*system) error {
 	systems, rates := installed(systems...), map[string]samples{} // by "system: row"
 	for _, s := range systems {
@@ -52,6 +53,9 @@ func (p *peers) rateTable(ctx context.Context, title string, rows []rateRow, pre
 	}
 	p.table(title+" (thousands/s, and share of the baseline)", "", slices.Insert(each(systems, func(s *system) string { return s.name }), 0, "baseline")...)
 	for _, row := range rows {
+		if row.baseline == "" {
+			continue
+		}
 		p.row(row.name+" | "+row.baseline, each(systems, func(s *system) string {
 			switch own, baseline := rates[s.name+": "+row.name], rates[s.name+": "+row.baseline]; {
 			case own == nil:

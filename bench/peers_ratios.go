@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log"
 	"math/rand/v2"
 	"slices"
 )
@@ -35,7 +36,7 @@ func comparisons(program string) []comparison {
 // ratios measures ThunderDB against one peer at a time, or against its earlier build. Both run at
 // once and take turns, so each ratio is of two consecutive measurements.
 func (p *peers) ratios(ctx context.Context) error {
-	p.table("Side by side (thousands of requests/s)", "", "workload", "rate", "CPU (µs)", "peer", "its rate", "its CPU (µs)", "ratio")
+	p.table("Side by side", "", "workload", "peer", "ratio")
 	for i, pair := range comparisons(p.program) {
 		pair.workloads = slices.DeleteFunc(slices.Clone(pair.workloads), func(w workload) bool {
 			return !p.only.MatchString(pair.ours.name + ": " + w.name)
@@ -71,8 +72,8 @@ func (p *peers) compare(ctx context.Context, pair comparison, sides []*cluster) 
 			}
 			ratios = append(ratios, results[0].rates[round]/results[1].rates[round])
 		}
-		cells := each(results[:], func(t throughput) string { return fmt.Sprintf("%.1f | %.1f", t.rates.median(), t.micros.median()) })
-		p.row(pair.ours.name, w.name, cells[0], pair.theirs.name, cells[1], ratios.ratio())
+		log.Printf("%s: %s: %.1fk/s against %.1fk/s", pair.ours.name, w.name, results[0].rates.median(), results[1].rates.median())
+		p.row(pair.ours.name, w.name, pair.theirs.name, ratios.ratio())
 	}
 	return nil
 }

@@ -29,8 +29,8 @@ import (
 )
 
 // Client reads and writes any key of the cluster through the embedded node, without HTTP or
-// authentication. Its methods have the same options, results and errors as those of
-// [client.Client], except that it does not retry and leaves receipts empty. Each call to the cluster
+// authentication. It has the main methods of [client.Client]. Their errors match the same sentinels,
+// but are never a [client.Problem]. It does not retry, and leaves receipts empty. Each call to the cluster
 // times out after 10 seconds, or a little more for a large transaction. It is safe for concurrent use.
 type Client struct {
 	mu      sync.RWMutex // held for reading by each call, so that the node's shutdown waits for it

@@ -2,7 +2,7 @@
 // parse a request, call a [Session], and encode its result. The service validates, checks permissions and
 // limits, accounts for memory, and routes. docs/design/requests.md follows a request through it.
 //
-//   - keys.go, list.go and collection.go serve plain keys; command.go, script.go and transaction.go
+//   - keys.go, list.go and collection.go serve plain keys; command.go, script.go and multi.go
 //     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
 //   - route.go decides where a command, MULTI or script runs.
 //   - perform.go and results.go call the node, and memory.go accounts for what it returns.

@@ -46,7 +46,6 @@ func TestTheReadmesTour(t *testing.T) {
 	}
 	for _, step := range steps {
 		line := strings.ReplaceAll(step.command, "127.0.0.1", ip)
-		line = strings.ReplaceAll(line, "bin/thunderdb", "thunderdb")
 		run := func() error {
 			shell := exec.CommandContext(t.Context(), "bash", "-c", line)
 			shell.Env = append(os.Environ(),

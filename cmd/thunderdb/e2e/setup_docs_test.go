@@ -16,17 +16,20 @@ func TestReadmeJoinFormsACluster(t *testing.T) {
 	page := strings.ReplaceAll(read(t, "../../../README.md"), "127.0.0.1", ip)
 	var nodes []*node
 	for line := range strings.Lines(strings.Join(shellBlocks(page), "")) {
-		if args, found := strings.CutPrefix(line, "bin/thunderdb "); found {
+		if args, found := strings.CutPrefix(line, "thunderdb "); found && strings.HasPrefix(args, "serve ") {
 			n := newNode(t, fmt.Sprint("n", len(nodes)+1), ip)
 			n.args = strings.Fields(strings.TrimSuffix(args, "&\n"))
 			n.start()
 			nodes = append(nodes, n)
 		}
 	}
-	if len(nodes) < 2 {
-		t.Fatalf("the README starts %d nodes, want at least 2", len(nodes))
+	if len(nodes) != 3 {
+		t.Fatalf("the README starts %d nodes, want 3", len(nodes))
 	}
 	awaitMembers(t, nodes[:1], len(nodes))
+	if out, errs, code := nodes[0].try("status", "--wait", "--timeout", "2m"); code != 0 || !strings.HasPrefix(out, "OK") {
+		t.Errorf("status exited with %d:\n%s%s", code, out, errs)
+	}
 }
 
 // The curl command must work in the shell that has just exported THUNDERDB_TOKEN=@FILE.

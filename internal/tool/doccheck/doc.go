@@ -1,3 +1,3 @@
-// Package doccheck has only tests. They check that the documentation's links resolve, and that the
-// messages it quotes exist in the source.
+// Package doccheck has only tests. They check that the documentation's links resolve, also in a release
+// archive, and that the messages, paths and figures it quotes match their sources.
 package doccheck

@@ -9,7 +9,18 @@ import (
 	"testing"
 )
 
-var repository = os.DirFS("../../..")
+const root = "../../.."
+
+var repository = os.DirFS(root)
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := fs.ReadFile(repository, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
 
 // readFiles returns the text of the files with the given extensions, by path. It skips hidden
 // directories, build output and test data.

@@ -3,6 +3,8 @@ package doccheck
 import (
 	"fmt"
 	"io/fs"
+	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -24,6 +26,19 @@ func TestMarkdownLinksResolve(t *testing.T) {
 	t.Parallel()
 	for _, broken := range brokenLinks(t, repository) {
 		t.Errorf("broken link in %s", broken)
+	}
+}
+
+func TestLinksResolveInReleaseArchive(t *testing.T) {
+	t.Parallel()
+	const script = ".ci/manual"
+	readFile(t, script) // so that a change to it invalidates the cached test result
+	dir := t.TempDir()
+	if out, err := exec.Command(root+"/"+script, dir).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, broken := range brokenLinks(t, os.DirFS(dir)) {
+		t.Errorf("broken link in the archive's %s; see %s", broken, script)
 	}
 }
 

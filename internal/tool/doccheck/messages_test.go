@@ -3,7 +3,6 @@ package doccheck
 import (
 	"go/scanner"
 	"go/token"
-	"io/fs"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,11 +16,8 @@ var firstCell = regexp.MustCompile(`(?m)^\|[^|]*`)
 // ellipsis stands for a variable part.
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	t.Parallel()
-	page, err := fs.ReadFile(repository, "docs/troubleshooting.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	quotes := codeSpan.FindAllString(strings.Join(firstCell.FindAllString(string(page), -1), ""), -1)
+	page := readFile(t, "docs/troubleshooting.md")
+	quotes := codeSpan.FindAllString(strings.Join(firstCell.FindAllString(page, -1), ""), -1)
 	if len(quotes) == 0 {
 		t.Fatal("the page quotes no messages")
 	}
