@@ -108,7 +108,22 @@ type Explanation struct {
 	Owner       string    `json:"owner"`
 	Replicas    []Replica `json:"replicas"`
 	RingVersion uint64    `json:"ring_version"`
+	// Executor and ExecutorState are as in [Cluster].
+	Executor      string        `json:"executor,omitempty"`
+	ExecutorState ExecutorState `json:"executor_state,omitempty"`
 }
+
+// ExecutorState is the state of the executor, the one node that runs transactions. It is empty in
+// responses from earlier releases, and until all members support transactions.
+type ExecutorState string
+
+// The states of the executor.
+const (
+	ExecutorActive  ExecutorState = "active"
+	ExecutorDown    ExecutorState = "down"    // its node has failed, and no other has taken over yet
+	ExecutorNone    ExecutorState = "none"    // no transaction has run yet, or none since the last executor resigned
+	ExecutorUnknown ExecutorState = "unknown" // no quorum of the transaction journal's replicas answered in time
+)
 
 // Change is a rebalance in progress.
 type Change struct {
@@ -200,6 +215,9 @@ type Cluster struct {
 	Members []Member `json:"members"`
 	// CountsHidden means that the token has a prefix, so counts and sizes of keys are reported as 0.
 	CountsHidden bool `json:"counts_hidden,omitempty"`
+	// Executor names the node that runs transactions, if ExecutorState is [ExecutorActive] or [ExecutorDown].
+	Executor      string        `json:"executor,omitempty"`
+	ExecutorState ExecutorState `json:"executor_state,omitempty"`
 }
 
 // ReplicasPlan is the effect of changing the replication factor, as returned by

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -19,6 +20,7 @@ import (
 func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	ctx := s.deadline(r)
 	defer ctx.End()
+	executor := s.locateExecutor(r)
 	status, err := s.node.Status(ctx)
 	if err != nil {
 		return err
@@ -29,6 +31,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		UnderReplicated: status.UnderReplicated, Unserved: status.Unserved,
 		Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
 	}
+	doc.Executor, doc.ExecutorState = executor()
 	for i, p := range status.Problems {
 		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Warning: p.Warning}
 	}
@@ -48,6 +51,15 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		hideCounts(&doc)
 	}
 	return s.writeJSON(w, doc)
+}
+
+// locateExecutor starts looking for the executor, and returns a function that waits for the result, so that
+// a silent member does not delay a request twice.
+func (s *Server) locateExecutor(r *http.Request) func() (string, client.ExecutorState) {
+	ctx := r.Context()
+	locate := sync.OnceValues(func() (string, client.ExecutorState) { return s.service.Transactions.Locate(ctx) })
+	go locate()
+	return locate
 }
 
 // leaveCluster serves POST /v1/cluster/leave. The node leaves by itself from
@@ -173,6 +185,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx := s.deadline(r)
 	defer ctx.End()
+	executor := s.locateExecutor(r)
 	told, err := s.node.Explain(ctx, namespace.ID(0).Key(key))
 	if err != nil {
 		return failure{err: err, key: key}
@@ -182,6 +195,7 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 		Replicas: make([]client.Replica, len(told.Replicas)), RingVersion: told.Ring,
 	}
 	doc.Key, doc.KeyB64 = textOrBytes(key)
+	doc.Executor, doc.ExecutorState = executor()
 	for i, replica := range told.Replicas {
 		doc.Replicas[i] = client.Replica{
 			Name: replica.Name, Addr: replica.HTTP, Alive: replica.Alive, State: replica.State,

@@ -788,6 +788,13 @@ components:
         owner: {type: string}
         replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
         ring_version: {type: integer}
+        executor: {type: string, description: "The node that runs transactions, if executor_state is active or down"}
+        executor_state: {$ref: "#/components/schemas/ExecutorState"}
+    ExecutorState:
+      description: |
+        down: the executor's node has failed, and no other has taken over yet. none: no transaction has run yet, or none
+        since the last executor resigned. unknown: no quorum of the transaction journal's replicas answered in time.
+      enum: [active, down, none, unknown]
     Replica:
       type: object
       required: [name, addr, alive, state]
@@ -815,6 +822,8 @@ components:
         change: {oneOf: [{type: "null"}, {$ref: "#/components/schemas/Change"}]}
         hints: {type: integer, description: Writes awaiting hinted handoff}
         counts_hidden: {type: boolean, description: "The token has a prefix, so counts and sizes of keys are reported as 0"}
+        executor: {type: string, description: "The node that runs transactions, if executor_state is active or down"}
+        executor_state: {$ref: "#/components/schemas/ExecutorState"}
         under_replicated: {type: integer, description: Partitions that lack a replica}
         unserved: {type: integer, description: Partitions that cannot be read or written}
         last_repair: {type: string, format: date-time, description: When anti-entropy last found this node in sync}

@@ -85,6 +85,10 @@ func sections() []section {
 		{"Commandstats", infoCommandStats},
 		{"Errorstats", infoErrorStats},
 		{"Cluster", func(*conn) []string { return []string{"cluster_enabled:0"} }},
+		{"Transactions", func(c *conn) []string {
+			name, state := c.s.service.Transactions.Locate(c.ctx)
+			return []string{"executor:" + name, "executor_state:" + string(state)}
+		}},
 		{"Sentinel", infoSentinel},
 		{"Keyspace", func(c *conn) []string {
 			if c.grant.CheckAllKeys() != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,8 +38,9 @@ func newExplainCommand() *cobra.Command {
 }
 
 func writeExplanation(w io.Writer, e *client.Explanation) error {
-	if _, err := fmt.Fprintf(w, "key %q is in partition %d, owned by %s under ring version %d\n\n",
-		e.RawKey(), e.Partition, e.Owner, e.RingVersion); err != nil {
+	place := fmt.Sprintf("key %q is in partition %d, owned by %s under ring version %d", e.RawKey(), e.Partition, e.Owner, e.RingVersion)
+	lines := append([]string{place}, executorLines(e.Executor, e.ExecutorState)...)
+	if _, err := fmt.Fprint(w, strings.Join(lines, "\n"), "\n\n"); err != nil {
 		return err
 	}
 	rows := [][]string{{"REPLICA", "HTTP", "ALIVE", "STATE", "VERSION"}}

@@ -39,11 +39,12 @@ n1    leaving  h:1   0           0     0 B    1       -     -
 n2    down     h:2   0           -     -      1       -     -
 
 cluster c1, ring version 17
+transaction executor: n2, which is down; another node takes over automatically
 rebalancing to ring version 18: 1.0 KiB of 2.0 KiB moved, waiting for n2, n3
 n3 is blocked: store full
 ignoring nodes of other clusters: c2
 `: {
-			State: "degraded", Name: "c1", RingVersion: 17, Foreign: []string{"c2"},
+			State: "degraded", Name: "c1", RingVersion: 17, Foreign: []string{"c2"}, Executor: "n2", ExecutorState: client.ExecutorDown,
 			Problems: []client.Fault{
 				{State: "degraded", Node: "n2", What: "n2 is down", Do: "Start it."},
 				{State: "degraded", Node: "n1", What: "n1 is missing some of its data: store full", Do: "Give it room."},
