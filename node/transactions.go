@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -66,6 +67,9 @@ func (s Substrate) Name() string { return s.n.cfg.Name }
 
 // Room is [Node.Room].
 func (s Substrate) Room() (free, total int64) { return s.n.Room() }
+
+// WriteLatency returns how long a durable write to the node's store has taken in the last seconds.
+func (s Substrate) WriteLatency() time.Duration { return s.n.stall.WriteLatency() }
 
 // Cache returns the eviction controls of the node's store, or nil if it has no eviction policy.
 func (s Substrate) Cache() evict.Cache { return s.n.eviction.Cache }

@@ -45,6 +45,8 @@ type StallDetector struct {
 	made  time.Time
 	cause atomic.Pointer[error] // why the store has rejected the last save; nil if it has not
 	owed  atomic.Int64          // since when a save is under way, or fails, as nanoseconds after made; 0: none
+
+	recent recentSaves
 }
 
 // NewStallDetector returns the detector of a store. It calls back when the store has answered
@@ -72,7 +74,7 @@ type probe struct {
 
 // SaveMeta implements [kv.Metadata].
 func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
-	d := p.d
+	d, began := p.d, time.Now()
 	d.owed.CompareAndSwap(0, int64(time.Since(d.made)))
 	err := p.Metadata.SaveMeta(ctx, name, data)
 	if errors.Is(err, kv.ErrUnavailable) {
@@ -85,6 +87,7 @@ func (p probe) SaveMeta(ctx context.Context, name string, data []byte) error {
 		d.back()
 	}
 	d.owed.Store(0)
+	d.recent.add(began)
 	d.cause.Store(nil)
 	return err
 }

@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// latencyWindow is how long a finished save counts towards the write latency.
+const latencyWindow = 5 * time.Second
+
+// recentSaves holds the durations of a store's last metadata saves. It is safe for concurrent use.
+type recentSaves struct {
+	mu    sync.Mutex
+	saves []save
+}
+
+type save struct{ began, ended time.Time }
+
+func (s save) old() bool { return time.Since(s.ended) > latencyWindow }
+
+func (r *recentSaves) add(began time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.saves = append(slices.DeleteFunc(r.saves, save.old), save{began, time.Now()})
+}
+
+// WriteLatency returns the mean duration of the last seconds' metadata saves, or 0 for a store that never
+// waits. One is made every second and synced like any write, so it needs no traffic and costs clients
+// nothing. A save that hangs or keeps failing counts with its age, once that raises the mean.
+func (d *StallDetector) WriteLatency() time.Duration {
+	d.recent.mu.Lock()
+	defer d.recent.mu.Unlock()
+	var sum, count time.Duration
+	for _, s := range d.recent.saves {
+		if !s.old() {
+			sum, count = sum+s.ended.Sub(s.began), count+1
+		}
+	}
+	return max(sum/max(count, 1), (sum+d.Silent())/(count+1))
+}
