@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
+	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
@@ -56,6 +57,7 @@ type instance struct {
 	store  nodeStore
 	node   *node.Node
 	fields *fieldexpiry.Sweeper
+	large  *largekeys.Tracker
 	served served
 	local  *service.Service // of the embedded client and --data
 	api    *httpapi.Server
@@ -189,7 +191,8 @@ func (i *instance) open(ctx context.Context) error {
 	substrate := i.node.Attach(transactions)
 	transactions.Attach(substrate)
 	i.fields = fieldexpiry.New(i.node, substrate, i.store, int(i.memory.Requests/32))
-	watches.Attach(i.node.AttachWatches(i.fields.Observing(watches)))
+	i.large = largekeys.New(substrate, i.store, kv.DefaultPartitions)
+	watches.Attach(i.node.AttachWatches(i.large.Observing(i.fields.Observing(watches))))
 	bus.Attach(i.node.AttachNotifications(bus))
 	i.fields.Notifications = bus
 	cluster.Keys, cluster.Roster = i.node, roster.New()
@@ -206,7 +209,7 @@ func (i *instance) open(ctx context.Context) error {
 		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents, PublicSentinel: i.Sentinel.Public,
 	}, i.served, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, transactions, watches, i.Metrics)
-	registry.MustRegister(certificateExpiry(i.tls), sizeMetrics(i.local))
+	registry.MustRegister(certificateExpiry(i.tls), sizeMetrics(i.local), storeLatency(substrate.WriteLatency))
 	if i.redis != nil {
 		registry.MustRegister(i.resp)
 	}
@@ -295,6 +298,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 		{"watch", i.local.Watches.Run},
 		{"notifications", i.local.Notifications.Run},
 		{"field expiry", i.fields.Run},
+		{"large keys", i.large.Run},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
 		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
 		{"client", func(ctx context.Context) error { return local.serve(ctx, i.node, i.local) }},
