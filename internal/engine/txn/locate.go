@@ -2,12 +2,10 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -16,8 +14,9 @@ const locateTimeout = 500 * time.Millisecond
 
 // Locate returns the executor's node and its state. It reads the journal's head from a quorum, so all nodes
 // agree, whichever release the executor runs. It neither starts an executor nor waits for a busy one.
+// The state is empty while the layer is not enabled.
 func (l *Layer) Locate(ctx context.Context) (name string, state client.ExecutorState) {
-	if l == nil || errors.Is(l.node.Enabled(false), feature.ErrDisabled) {
+	if l == nil || l.node.Enabled(false) != nil {
 		return "", ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
