@@ -8,6 +8,13 @@ import (
 	"strconv"
 )
 
+// CommandCheck describes a command without running it: POST /v1/command/check.
+type CommandCheck struct {
+	Summary string `json:"summary"`
+	// Destructive is false only for reads, and for writes that remove no key or element.
+	Destructive bool `json:"destructive"`
+}
+
 // Command runs a Redis data command, such as HSET, ZRANGE or EVAL, and returns its reply as JSON. args
 // starts with the command's name and may hold any bytes. Decode the reply with [json.Unmarshal], into
 // [String], [Hash] or [ScoredMember] values if it may contain binary data or infinite scores. A missing

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -183,10 +182,14 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	db, err := s.parseDatabase(r.URL.Query())
+	if err != nil {
+		return err
+	}
 	ctx := s.deadline(r)
 	defer ctx.End()
 	executor := s.locateExecutor(r)
-	told, err := s.node.Explain(ctx, namespace.ID(0).Key(key))
+	told, err := s.node.Explain(ctx, db.Key(key))
 	if err != nil {
 		return failure{err: err, key: key}
 	}

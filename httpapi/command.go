@@ -19,17 +19,19 @@ import (
 
 const (
 	commandPath = "/v1/command"
+	// commandCheckPath is a route of its own, because an older node would ignore a parameter and run the command.
+	commandCheckPath = commandPath + "/check"
 	// maxCommandArgs is the same limit as on a Redis connection.
 	maxCommandArgs = 1 << 20
 )
 
-// runCommand serves POST /v1/command.
+// runCommand serves POST /v1/command and commandCheckPath.
 func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	need, err := requestNeeds(r)
 	if err != nil {
 		return err
 	}
-	db, err := parseDatabase(r.URL.Query())
+	db, err := s.parseDatabase(r.URL.Query())
 	if err != nil {
 		return err
 	}
@@ -42,6 +44,13 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	session := s.open(w, r, &b.room)
 	defer session.Close()
 	session.DB, session.Needs, session.Copies = db, need, replyCopies
+	if r.URL.Path == commandCheckPath {
+		doc, err := session.CheckCommand(args)
+		if err != nil {
+			return err
+		}
+		return s.writeJSON(w, doc)
+	}
 	reply, wrote, err := session.Command([]byte(`{"result":`), args)
 	if err != nil {
 		return failure{err: err, write: wrote, acked: wrote, until: over(session.Deadline())}
@@ -49,16 +58,16 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 	return s.writeAs(w, valueJSON, append(reply, "}\n"...))
 }
 
-// checkNoDatabase rejects ?db= on other routes, which would silently use database 0.
+// checkNoDatabase rejects ?db= on the routes that would silently use database 0.
 func checkNoDatabase(to *route, u *url.URL) error {
-	if to.path != commandPath && strings.Contains(u.RawQuery, "db=") && cmp.Or(u.Query().Get("db"), "0") != "0" {
-		return invalid("db applies only to POST %s", commandPath)
+	if !to.databases && strings.Contains(u.RawQuery, "db=") && cmp.Or(u.Query().Get("db"), "0") != "0" {
+		return invalid("db applies only to /v1/kv/, /v1/keys, /v1/explain/ and %s", commandPath)
 	}
 	return nil
 }
 
 // parseDatabase returns the database that ?db= selects, 0 by default.
-func parseDatabase(query url.Values) (namespace.ID, error) {
+func (s *Server) parseDatabase(query url.Values) (namespace.ID, error) {
 	if !query.Has("db") {
 		return 0, nil
 	}
@@ -66,7 +75,11 @@ func parseDatabase(query url.Values) (namespace.ID, error) {
 	if err != nil {
 		return 0, err
 	}
-	return validate.Database(text)
+	db, err := validate.Database(text)
+	if err != nil {
+		return 0, err
+	}
+	return db, s.service.CheckDatabase(db)
 }
 
 func (s *Server) readCommand(r *http.Request, b *body) ([][]byte, error) {

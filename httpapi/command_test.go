@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -26,6 +27,7 @@ func TestCommandRequests(t *testing.T) {
 		{`["GET"]`, 400, "wrong number of arguments"},
 		{`["GET",""]`, 400, "empty key"},
 		{`["SET","k","v","BAD"]`, 400, "syntax error"},
+		{`["FLUSHALL","now"]`, 400, "syntax error"},
 		{`["MULTI"]`, 400, "Redis connection"},
 		{`["GET",null]`, 400, "element 1"},
 		{`["GET","\ud800"]`, 400, "surrogate"},
@@ -40,20 +42,46 @@ func TestCommandRequests(t *testing.T) {
 	wantResponse(t, ask(s, "POST", commandPath, del, "Sec-Fetch-Site: cross-site"), 403, "cross_origin")
 	wantResponse(t, ask(s, "POST", commandPath, del, "If-Match: *"), 400, "preconditions")
 	wantResponse(t, ask(s, "POST", commandPath+"?w=4", del), 400, "which is 3")
-	wantResponse(t, ask(s, "DELETE", "/v1/kv/m?db=1", ""), 400, "db applies only")
+	wantResponse(t, ask(s, "DELETE", "/delete/m?db=1", ""), 400, "db applies only")
 	s = serveNode(t, notUpgraded{s.node}, Config{})
 	wantResponse(t, ask(s, "POST", commandPath, `["SADD","s","a"]`), 501, "feature not enabled")
 	wantResponse(t, ask(s, "POST", commandPath+"?db=1", del), 501, "feature not enabled")
+	wantResponse(t, ask(s, "DELETE", "/v1/kv/m?db=1", ""), 501, "feature not enabled")
 	wantResponse(t, ask(s, "POST", commandPath, del), 200, `{"result":1}`)
+}
+
+func TestCommandCheckRunsNothingAndFindsDestructiveCommands(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	f.do = func(_ context.Context, op *kv.Op) error {
+		t.Errorf("the check ran %s %q", op.Verb, op.Key)
+		return nil
+	}
+	s := f.serve(t, Config{})
+	check := func(line string) *httptest.ResponseRecorder {
+		return ask(s, "POST", commandCheckPath, `["`+strings.ReplaceAll(line, " ", `","`)+`"]`)
+	}
+	for _, line := range []string{
+		"flushdb", "FLUSHALL ASYNC", "DEL k", "UNLINK k", "SET k v", "RENAME a b", "EXPIRE k 0", "LTRIM k 0 1", "LPOP k", "HDEL k f",
+		"SORT k STORE out", "GEORADIUS k 0 0 1 m STORE out", "SUNIONSTORE out k", "XADD k nomkstream maxlen 1 * f v", "XTRIM k MINID 1",
+		"XGROUP DESTROY k g", "EVAL return 0", "EVALSHA abc 0", "SCRIPT FLUSH", "RESTORE k 0 x REPLACE",
+	} {
+		wantResponse(t, check(line), 200, `"destructive":true`)
+	}
+	for _, line := range []string{"GET k", "SORT k", "EVAL_RO return 0", "INCR k", "RPUSH k v", "XADD k * f v", "XGROUP CREATE k g 0", "SCRIPT LOAD x"} {
+		wantResponse(t, check(line), 200, `"destructive":false`)
+	}
+	wantResponse(t, check("FLUSHDB"), 200, "Deletes all keys of the selected database")
+	wantResponse(t, check("DEL"), 400, "wrong number of arguments")
 }
 
 func TestCommandPermissions(t *testing.T) {
 	t.Parallel()
 	s := newFake(t).serve(t, Config{Accepts: only(clusterToken), Clients: clientsOf(t, "reader read", "writer write", "shop read write prefix=a")})
 	for name, denied := range map[string][]string{
-		"reader": {`["SET","a",1]`, `["DEL","a"]`, `["HSET","a","f",1]`},
+		"reader": {`["SET","a",1]`, `["DEL","a"]`, `["HSET","a","f",1]`, `["FLUSHDB"]`},
 		"writer": {`["GET","a"]`, `["LPOP","a"]`, `["SET","a",1,"GET"]`},
-		"shop":   {`["MSET","a",1,"b",1]`, `["COPY","b","a"]`, `["HGETALL","b"]`, `["EVAL","return 1",1,"b"]`, `["SCRIPT","FLUSH"]`},
+		"shop":   {`["MSET","a",1,"b",1]`, `["COPY","b","a"]`, `["HGETALL","b"]`, `["EVAL","return 1",1,"b"]`, `["SCRIPT","FLUSH"]`, `["FLUSHDB"]`, `["FLUSHALL"]`},
 	} {
 		for _, body := range denied {
 			wantResponse(t, ask(s, "POST", commandPath, body, as(name)), 403, "forbidden")

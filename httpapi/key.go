@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/engine/errclass"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -26,6 +27,7 @@ type exchange struct {
 	key       []byte
 	body      body // of a PUT or PATCH
 	needs     service.Needs
+	db        namespace.ID
 	session   *service.Session // nil until the request is read
 	header    []byte           // lines that a reply gives
 	selects   bool             // a GET is not simply for the value
@@ -80,6 +82,9 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 		return nil
 	}
 	if x.needs, err = parseNeeds(r.Header, query); err != nil {
+		return err
+	}
+	if x.db, err = s.parseDatabase(query); err != nil {
 		return err
 	}
 	restoreETags(r)
@@ -184,7 +189,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, x *exchange) err
 // sessionOf opens the session of an exchange.
 func (s *Server) sessionOf(w http.ResponseWriter, r *http.Request, x *exchange) *service.Session {
 	x.session = s.open(w, r, &x.body.room)
-	if x.session.Needs, x.session.Copies = x.needs, 1; x.selects { // the value is cloned
+	if x.session.DB, x.session.Needs, x.session.Copies = x.db, x.needs, 1; x.selects { // the value is cloned
 		x.session.Copies = 2
 	}
 	return x.session

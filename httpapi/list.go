@@ -17,7 +17,7 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	req, err := parseRange(query, grantOf(w))
+	req, err := s.parseRange(query, grantOf(w))
 	if err != nil {
 		return err
 	}
@@ -33,10 +33,11 @@ func (s *Server) listKeys(w http.ResponseWriter, r *http.Request) error {
 	}
 	session := s.open(w, r, new(room))
 	defer session.Close()
-	page, err := session.Describe(req)
+	page, err := session.Describe(req.ListRequest)
 	if err != nil {
 		return err
 	}
+	req.filter(&page)
 	doc := client.KeyPage{
 		Keys: make([]client.KeyInfo, len(page.Entries)), Cursor: page.Cursor, Complete: page.Complete,
 		Sorted: req.Order == node.ByKey,

@@ -22,6 +22,7 @@ paths:
   /v1/kv/{key}:
     parameters:
       - $ref: "#/components/parameters/key"
+      - $ref: "#/components/parameters/db"
       - $ref: "#/components/parameters/consistency"
       - $ref: "#/components/parameters/timeout"
     get:
@@ -123,7 +124,7 @@ paths:
       tags: [keys]
       summary: Run a Redis data command
       parameters:
-        - {name: db, in: query, description: The database, schema: {type: integer, minimum: 0, maximum: 15, default: 0}}
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/r"
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
@@ -146,12 +147,36 @@ paths:
                   result: {description: "The RESP3 reply, with strings, floats and maps encoded as in a Collection"}
         default: {$ref: "#/components/responses/problem"}
 
+  /v1/command/check:
+    post:
+      operationId: checkCommand
+      tags: [keys]
+      summary: Describe a command without running it
+      parameters:
+        - $ref: "#/components/parameters/db"
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: array, minItems: 1, items: {$ref: "#/components/schemas/Scalar"}}}}
+      responses:
+        "200":
+          description: The command is supported, and its keys are within the token's prefix
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [summary, destructive]
+                properties:
+                  summary: {type: string}
+                  destructive: {type: boolean, description: "False only for reads, and for writes that remove no key or element"}
+        default: {$ref: "#/components/responses/problem"}
+
   /v1/explain/{key}:
     get:
       operationId: explainKey
       tags: [keys]
       summary: Get the placement of a key and its state on each replica
       parameters:
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/key"
       responses:
         "200":
@@ -165,6 +190,8 @@ paths:
       tags: [many keys]
       summary: List the keys of the whole cluster, page by page
       parameters:
+        - $ref: "#/components/parameters/match"
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/prefix"
         - {name: start, in: query, description: The first key of a range, schema: {type: string}}
         - {name: end, in: query, description: The first key after the range, schema: {type: string}}
@@ -180,8 +207,10 @@ paths:
       operationId: deleteKeys
       tags: [many keys]
       summary: Delete the keys of a prefix or range
-      description: Needs prefix, start or end, and the read and write permissions. Not atomic.
+      description: Needs prefix, match, start or end, and the read and write permissions. Not atomic.
       parameters:
+        - $ref: "#/components/parameters/match"
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/prefix"
         - {name: start, in: query, description: The first key of a range, schema: {type: string}}
         - {name: end, in: query, description: The first key after the range, schema: {type: string}}
@@ -557,6 +586,8 @@ components:
       required: true
       description: 1 to 1024 bytes; a slash may be literal or %2F. To avoid path normalization, leave it empty and send `?key=`
       schema: {type: string, minLength: 1}
+    db: {name: db, in: query, description: The database, schema: {type: integer, minimum: 0, maximum: 15, default: 0}}
+    match: {name: match, in: query, description: "A glob pattern, as in Redis's SCAN, that filters each page", schema: {type: string}}
     prefix: {name: prefix, in: query, description: Key prefix, schema: {type: string}}
     r: {name: r, in: query, description: How many replicas must answer a read, schema: {type: integer, minimum: 1}}
     w: {name: w, in: query, description: How many replicas must acknowledge a write, schema: {type: integer, minimum: 1}}

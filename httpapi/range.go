@@ -9,40 +9,61 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// parseRange reads which keys a request on /v1/keys selects, and checks that the client may list them.
-func parseRange(query url.Values, by *auth.Grant) (node.ListRequest, error) {
-	req := node.ListRequest{
+// keyRange is the keys that a request on /v1/keys selects.
+type keyRange struct {
+	node.ListRequest
+	pattern []byte // empty for all keys
+}
+
+// filter removes the keys that do not match the pattern.
+func (k *keyRange) filter(page *node.Page) {
+	if len(k.pattern) > 0 {
+		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return !glob.Match(k.pattern, e.Key) })
+	}
+}
+
+// parseRange reads a keyRange, and checks that the client may list it.
+func (s *Server) parseRange(query url.Values, by *auth.Grant) (keyRange, error) {
+	db, err := s.parseDatabase(query)
+	req := keyRange{pattern: []byte(query.Get("match")), ListRequest: node.ListRequest{
 		Prefix: []byte(query.Get("prefix")), Start: []byte(query.Get("start")), End: []byte(query.Get("end")),
-		Cursor: query.Get("cursor"),
+		Cursor: query.Get("cursor"), DB: int(db),
+	}}
+	if err != nil {
+		return req, err
 	}
 	if len(req.End) > 0 && bytes.Compare(req.Start, req.End) > 0 {
 		return req, invalid("start %q sorts after end %q", req.Start, req.End)
 	}
-	return req, service.CheckRange(by, &req)
+	if literal := glob.Prefix(req.pattern); bytes.HasPrefix(literal, req.Prefix) {
+		req.Prefix = literal
+	}
+	return req, service.CheckRange(by, &req.ListRequest)
 }
 
 // parseDeletion is strict, because a misspelled parameter would delete more than intended.
-func parseDeletion(u *url.URL, by *auth.Grant) (req node.ListRequest, dryRun bool, err error) {
+func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun bool, err error) {
 	query, err := parseQuery(u)
 	if err != nil {
 		return req, false, err
 	}
-	if req, err = parseRange(query, by); err != nil {
+	if req, err = s.parseRange(query, by); err != nil {
 		return req, false, err
 	}
-	known := []string{"prefix", "start", "end", "cursor", "dry_run"}
+	known := []string{"db", "prefix", "match", "start", "end", "cursor", "dry_run"}
 	for name, values := range query {
 		if !slices.Contains(known, name) || len(values) > 1 {
 			return req, false, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
 		}
 	}
-	if query.Get("prefix")+query.Get("start")+query.Get("end") == "" {
-		return req, false, invalid("prefix, start or end is required; to delete all keys, use start=%%00 or FLUSHDB")
+	if query.Get("prefix")+query.Get("match")+query.Get("start")+query.Get("end") == "" {
+		return req, false, invalid("prefix, match, start or end is required; to delete all keys, use start=%%00 or FLUSHDB")
 	}
 	dryRun, err = parseSwitch(query, "dry_run")
 	return req, dryRun, err
@@ -51,7 +72,7 @@ func parseDeletion(u *url.URL, by *auth.Grant) (req node.ListRequest, dryRun boo
 // deleteKeys serves DELETE /v1/keys. It works for a third of the request timeout, and then returns a
 // cursor for the rest.
 func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
-	req, dryRun, err := parseDeletion(r.URL, grantOf(w))
+	req, dryRun, err := s.parseDeletion(r.URL, grantOf(w))
 	if err != nil {
 		return err
 	}
@@ -60,7 +81,8 @@ func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	defer session.Close()
 	stop := time.Now().Add(time.Until(session.Deadline()) / 3)
 	for doc := (client.Deletion{DryRun: dryRun}); ; {
-		page, err := session.List(req)
+		page, err := session.List(req.ListRequest)
+		req.filter(&page)
 		doc.Count += int64(len(page.Entries))
 		if err == nil && !dryRun {
 			err = session.DeleteListed(&page)

@@ -13,21 +13,22 @@ import (
 
 func TestRangeDeletionChecksParametersAndPermissions(t *testing.T) {
 	t.Parallel()
+	s := newFake(t).serve(t, Config{})
 	limited := &auth.Grant{Permissions: auth.Read | auth.Write, Prefix: []byte("a/")}
 	for query, want := range map[string]error{
 		"prefix=a/b": nil, "start=a/1&end=a0": nil, "prefix=a/&start=0": nil,
+		"match=a/*x": nil, "prefix=a/&match=*": nil, "match=a*": client.ErrForbidden, "prefix=a/&db=16": client.ErrBadRequest,
 		"prefix=a": client.ErrForbidden, "start=a/1": client.ErrForbidden, "end=a/1": client.ErrForbidden,
 		"prefix=a/&dryrun=true": client.ErrBadRequest,
 		"prefix=a/&dry_run":     client.ErrBadRequest, "prefix=a/&prefix=a/b": client.ErrBadRequest, "start=a/2&end=a/1": client.ErrBadRequest,
 	} {
-		if _, _, err := parseDeletion(&url.URL{RawQuery: query}, limited); !errors.Is(err, want) {
+		if _, _, err := s.parseDeletion(&url.URL{RawQuery: query}, limited); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", query, err, want)
 		}
 	}
-	if _, _, err := parseDeletion(&url.URL{RawQuery: "prefix=a"}, &auth.Grant{Permissions: auth.Write}); !errors.Is(err, client.ErrForbidden) {
+	if _, _, err := s.parseDeletion(&url.URL{RawQuery: "prefix=a"}, &auth.Grant{Permissions: auth.Write}); !errors.Is(err, client.ErrForbidden) {
 		t.Errorf("without the read permission: %v", err)
 	}
-	s := newFake(t).serve(t, Config{})
 	ask(s, "PUT", "/v1/kv/a", "v")
 	if w := ask(s, "DELETE", "/v1/keys?prefix=", ""); w.Code != http.StatusBadRequest {
 		t.Errorf("an empty prefix: %d", w.Code)

@@ -74,7 +74,7 @@ func TestRights(t *testing.T) {
 		"GET /v1/keys":        "read", "HEAD /v1/keys": "read", "POST /v1/batch": "read write", "POST /v1/bulk": "write", "POST /v1/bulk/check": "write",
 		"DELETE /v1/keys": "", // needs both read and write, because its cursor reveals a key
 		"GET /v1/export":  "read", "GET /v1/explain/{key}": "read", "HEAD /v1/explain/{key}": "read",
-		"GET /v1/watch":   "read",
+		"GET /v1/watch": "read", "POST /v1/command/check": "read write",
 		"GET /v1/cluster": all, "HEAD /v1/cluster": all, "GET /v1/ring": all, "HEAD /v1/ring": all,
 		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write", "POST /v1/txn": "read write",
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",
@@ -114,9 +114,10 @@ func TestPrefix(t *testing.T) {
 	t.Parallel()
 	bodies := map[string]string{ // of all routes that take one
 		"/v1/kv/{key}": "x", "/v1/bulk": "other/k x\n", "/v1/bulk/check": "other/k x\n", "/v1/command": `["MGET","mine/k","other/k"]`,
-		"/v1/batch": `[{"op":"get","key":"mine/k"},{"op":"get","key_b64":"b3RoZXIvaw=="}]`,
-		"/v1/txn":   `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
-		"/put":      `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,
+		"/v1/command/check": `["DEL","mine/k","other/k"]`,
+		"/v1/batch":         `[{"op":"get","key":"mine/k"},{"op":"get","key_b64":"b3RoZXIvaw=="}]`,
+		"/v1/txn":           `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
+		"/put":              `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,
 		"/v1/cluster/leave": "", "/v1/cluster/recover": "", "/v1/cluster/forget/{name}": "", "/v1/cluster/replicas/{n}": "",
 	}
 	f := obedient(t)

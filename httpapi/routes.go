@@ -48,6 +48,8 @@ type route struct {
 	urgent  bool // is served however much is in flight: who watches over the node has to hear from it
 	judges  bool // its handlers judge which keys a client may use: see grant
 
+	databases bool // its handlers read ?db=
+
 	prefix    string // the path before its name, "" where it has none
 	hasKey    bool   // its name is a key
 	endpoints map[string]*endpoint
@@ -56,22 +58,23 @@ type route struct {
 // newRoutes returns the routes of the API.
 func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 	all := []route{
-		{path: keyPrefix + "{key}", methods: methods{
+		{path: keyPrefix + "{key}", databases: true, methods: methods{
 			http.MethodGet: {auth.Read, s.onKey(kv.Get, s.getKey)}, http.MethodHead: {auth.Read, s.onKey(kv.Get, s.getKey)},
 			http.MethodPut: {auth.Write, s.onKey(kv.Put, s.putKey)}, http.MethodPatch: {auth.Write, s.onKey(kv.Update, s.patchKey)},
 			http.MethodDelete: {auth.Write, s.onKey(kv.Delete, s.deleteKey)},
 		}},
-		{path: "/v1/keys", judges: true, methods: methods{
+		{path: "/v1/keys", judges: true, databases: true, methods: methods{
 			http.MethodGet: {auth.Read, s.listKeys}, http.MethodHead: {auth.Read, s.listKeys}, http.MethodDelete: {auth.Write, s.deleteKeys},
 		}},
 		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch), judges: true},
 		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn), judges: true},
-		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand), judges: true},
+		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand), judges: true, databases: true},
+		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand), judges: true, databases: true},
 		{path: bulkPath, methods: post(auth.Write, s.bulk), judges: true},
 		{path: bulkCheckPath, methods: post(auth.Write, s.bulk), judges: true},
 		{path: "/v1/export", methods: methods{http.MethodGet: {auth.Read, resetIfKilled(s.export)}}, judges: true},
 		{path: watchPath, methods: methods{http.MethodGet: {auth.Read, s.watchKeys}}, judges: true},
-		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain)},
+		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
 		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus)},
 		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster)},
 		{path: "/v1/cluster/recover", methods: post(auth.Admin, s.recoverCluster)},

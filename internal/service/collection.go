@@ -10,7 +10,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -110,7 +109,7 @@ func (s *Session) PutCollection(importing context.Context, op kv.Op, t collectio
 		collection.SetKeyExpiry(&op.Entry, op.Expires)
 		return s.do(&op)
 	}
-	in, reply := s.StartImport(namespace.ID(0).Key(op.Key), t, op.If, "", 0, false), new(node.Reply)
+	in, reply := s.StartImport(s.DB.Key(op.Key), t, op.If, "", 0, false), new(node.Reply)
 	if reply.Err = s.AddElements(importing, in, t, doc); reply.Err == nil {
 		reply.Result = in.Commit(importing, op.Expires)
 	}

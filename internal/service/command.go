@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,7 +33,7 @@ type replyError struct {
 
 func (e replyError) Unwrap() []error { return []error{e.class, ErrFailed} }
 
-// callRow is either a command on keys or a scripting command.
+// callRow is a command on keys, a scripting command, or else FLUSHDB or FLUSHALL.
 type callRow struct {
 	command.Spec
 	data   *command.Command
@@ -40,7 +41,10 @@ type callRow struct {
 }
 
 var callable = sync.OnceValue(func() *command.Index[*callRow] {
-	var rows []*callRow
+	rows := []*callRow{
+		{Spec: command.Spec{Name: "flushdb", Arity: -1, Summary: "Deletes all keys of the selected database."}},
+		{Spec: command.Spec{Name: "flushall", Arity: -1, Summary: "Deletes all keys of all databases."}},
+	}
 	for _, cmd := range command.All() {
 		rows = append(rows, &callRow{Spec: cmd.Spec, data: &cmd})
 	}
@@ -56,6 +60,10 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 	row, err := s.find(args)
 	if err != nil {
 		return nil, false, err
+	}
+	if row.data == nil && row.script == nil {
+		wrote, err = s.flushCommand(row, args[1:])
+		return append(dst, `"OK"`...), wrote, err
 	}
 	s.limitReply()
 	t := &trace{script: row.script != nil}
@@ -90,6 +98,28 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 	return doc, t.wrote, err
 }
 
+func (s *Session) flushCommand(row *callRow, options [][]byte) (wrote bool, err error) {
+	if mode := strings.ToUpper(string(bytes.Join(options, []byte(" ")))); len(options) > 0 && mode != "SYNC" && mode != "ASYNC" {
+		return false, replyError{command.ErrSyntax, client.ErrBadRequest}
+	}
+	db := int(s.DB)
+	if row.Name == "flushall" {
+		db = node.AllDatabases
+	}
+	if err = s.Flush(db); err == nil {
+		return true, nil
+	}
+	switch resp.Error(err.Error()).Code() {
+	case "NOPERM":
+		return false, replyError{err, client.ErrForbidden}
+	case "UNCERTAIN":
+		return true, replyError{err, kv.ErrUnavailable}
+	case "CLUSTERDOWN", "LOADING", "TRYAGAIN":
+		return false, replyError{err, node.ErrNotReady}
+	}
+	return false, replyError{err, kv.ErrRefused}
+}
+
 // find returns the command that args invokes, if it is enabled and within the limits.
 func (s *Session) find(args [][]byte) (*callRow, error) {
 	if len(args) == 0 {
@@ -114,6 +144,9 @@ func (s *Session) find(args [][]byte) (*callRow, error) {
 	}
 	if row.script != nil {
 		return row, s.CheckFeature(feature.Scripts, row.Name)
+	}
+	if row.data == nil {
+		return row, nil
 	}
 	return row, s.CheckFeature(row.data.Needs(args))
 }

@@ -34,7 +34,7 @@ func (s *Session) Do(op *kv.Op) *node.Reply {
 func (s *Session) do(op *kv.Op) *node.Reply {
 	ops := s.fetch.op[:]
 	ops[0] = *op
-	ops[0].Key = namespace.ID(0).Key(op.Key)
+	ops[0].Key = s.DB.Key(op.Key)
 	s.Transactions.Inline(&ops[0])
 	replies, _ := s.perform(ops, 0)
 	return &replies[0]

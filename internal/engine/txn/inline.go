@@ -86,8 +86,14 @@ func (tx *Tx) InlineValue(e *kv.Entry) (value []byte, err error) {
 			return value, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: the %s has %d elements in about %d bytes, and the limit for reading it whole is %d bytes; "+
-		"read it in parts with POST /v1/command, or export it", kv.ErrTooLarge, t, c.Len(), c.Size(), limit)
+	return nil, &classified{fmt.Sprintf("the %s has %d elements in about %d bytes, and the limit for reading it whole is %d bytes; "+
+		"read it in pages by sending %s to POST /v1/command, or export it", t, c.Len(), c.Size(), limit, firstPage[t.String()]), kv.ErrTooLarge}
+}
+
+// firstPage has the command that starts reading each type in pages.
+var firstPage = map[string]string{
+	"hash": `["HSCAN",KEY,0]`, "list": `["LRANGE",KEY,0,99]`, "set": `["SSCAN",KEY,0]`, "zset": `["ZRANGE",KEY,0,99]`,
+	"stream": `["XRANGE",KEY,"-","+","COUNT",100]`,
 }
 
 // contentsFit reports whether the inline form of a collection may be within a limit. It stops reading there.
