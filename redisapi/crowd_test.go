@@ -1,10 +1,16 @@
 package redisapi
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	dto "github.com/prometheus/client_model/go"
+)
 
 func TestConnectionLimitSparesEstablishedClients(t *testing.T) {
 	t.Parallel()
-	addr := start(t, newTransactional(t, 0), Config{Connections: 3})
+	s := New(Config{Connections: 3}, newTransactional(t, 0), hclog.NewNullLogger())
+	addr := serve(t, s)
 	producer, worker, late := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	worker.send(t, "BLPOP", "q", "0")
 	producer.awaitBlocked(t, 1)
@@ -18,4 +24,8 @@ func TestConnectionLimitSparesEstablishedClients(t *testing.T) {
 		t.Errorf("the worker got %q", got)
 	}
 	extra.wantReply(t, ":1", "LLEN", "q")
+	var dropped dto.Metric
+	if err := s.metrics.dropped.Write(&dropped); err != nil || dropped.GetCounter().GetValue() != 1 {
+		t.Errorf("dropped connections: %v, %v", &dropped, err)
+	}
 }

@@ -14,6 +14,7 @@ import (
 type metrics struct {
 	seconds, connections *prometheus.Desc
 	errors               *prometheus.CounterVec // by command and first word
+	dropped              prometheus.Counter
 }
 
 func newMetrics() metrics {
@@ -24,6 +25,9 @@ func newMetrics() metrics {
 		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "thunderdb_redis_errors_total", Help: "Error replies to Redis clients, by command and error code.",
 		}, []string{"command", "error"}),
+		dropped: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "thunderdb_redis_dropped_connections_total", Help: "Redis client connections, idle or not, that were closed at the connection limit.",
+		}),
 	}
 }
 
@@ -91,6 +95,7 @@ func (s *Server) Describe(to chan<- *prometheus.Desc) {
 	to <- s.metrics.seconds
 	to <- s.metrics.connections
 	s.metrics.errors.Describe(to)
+	s.metrics.dropped.Describe(to)
 }
 
 // Collect implements [prometheus.Collector].
@@ -100,6 +105,7 @@ func (s *Server) Collect(to chan<- prometheus.Metric) {
 		s.commands.rows[i].collect(s.metrics.seconds, to)
 	}
 	s.metrics.errors.Collect(to)
+	s.metrics.dropped.Collect(to)
 	open := 0
 	for range s.conns.All() {
 		open++

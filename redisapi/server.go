@@ -208,7 +208,7 @@ func (s *Server) accept(ctx context.Context, l net.Listener, connections *sync.W
 			return fmt.Errorf("accept a connection: %w", err)
 		}
 		c := s.newConn(ctx, accepted.(*httpconn.Conn))
-		s.conns.Enter(c, s.cfg.Connections)
+		s.metrics.dropped.Add(float64(len(s.conns.Enter(c, s.cfg.Connections))))
 		connections.Go(func() {
 			defer s.conns.Leave(c)
 			c.serve()

@@ -176,9 +176,10 @@ func workMetrics(stats func() work.Stats) *metrics {
 		gauge("thunderdb_work_memory_used_bytes", "How much of that memory requests hold."),
 		gauge("thunderdb_work_memory_waiting_requests", "Requests that are waiting for that memory."),
 		counter("thunderdb_work_memory_refusals_total", "Requests that needed too much of that memory, or waited for it in vain."),
+		counter("thunderdb_work_memory_wait_seconds_total", "Time that requests have waited for that memory."),
 	}, func() ([]float64, error) {
 		s := stats()
-		return []float64{float64(s.Size), float64(s.Used), float64(s.Waiting), float64(s.Refused)}, nil
+		return []float64{float64(s.Size), float64(s.Used), float64(s.Waiting), float64(s.Refused), s.Waited.Seconds()}, nil
 	}}
 }
 

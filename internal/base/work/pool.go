@@ -58,6 +58,8 @@ type Pool struct {
 	holders  map[*Holder]bool // with leases
 	relieved time.Time
 	refused  int64
+	waited   time.Duration // by all waiters, up to accrued
+	accrued  time.Time
 }
 
 type waiter struct {
@@ -94,13 +96,23 @@ type Stats struct {
 	Size, Used int   // in bytes
 	Waiting    int   // requests
 	Refused    int64 // requests, since the start
+	// Waited is the sum of all waits since the start, including those in progress.
+	Waited time.Duration
 }
 
 // Stats returns the current figures.
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Stats{p.size(), p.used[Small] + p.used[Large], len(p.waiting[Small]) + len(p.waiting[Large]), p.refused}
+	p.accrue()
+	return Stats{p.size(), p.used[Small] + p.used[Large], len(p.waiting[Small]) + len(p.waiting[Large]), p.refused, p.waited}
+}
+
+// accrue updates waited. The caller holds mu, and calls it before it adds or removes a waiter.
+func (p *Pool) accrue() {
+	now := time.Now()
+	p.waited += time.Duration(len(p.waiting[Small])+len(p.waiting[Large])) * now.Sub(p.accrued)
+	p.accrued = now
 }
 
 func (p *Pool) refuse(err error) error {
@@ -126,6 +138,7 @@ func (p *Pool) next(c Class) int {
 func (p *Pool) grant() {
 	for _, c := range [...]Class{Small, Large} {
 		for at := p.next(c); at >= 0 && p.fits(c, p.waiting[c][at].bytes); at = p.next(c) {
+			p.accrue()
 			w := p.waiting[c][at]
 			p.waiting[c], p.used[c] = slices.Delete(p.waiting[c], at, at+1), p.used[c]+w.bytes
 			close(w.granted)
@@ -165,6 +178,7 @@ func (p *Pool) Admit(bytes int) (*Lease, error) {
 func (p *Pool) Wait(ctx context.Context, c Class, bytes int) (*Lease, error) {
 	w := &waiter{bytes, make(chan struct{})}
 	p.mu.Lock()
+	p.accrue()
 	p.waiting[c] = append(p.waiting[c], w)
 	p.grant()
 	p.mu.Unlock()
@@ -181,6 +195,7 @@ func (p *Pool) Wait(ctx context.Context, c Class, bytes int) (*Lease, error) {
 	}
 	p.mu.Lock()
 	if at := slices.Index(p.waiting[c], w); at >= 0 {
+		p.accrue()
 		p.waiting[c] = slices.Delete(p.waiting[c], at, at+1)
 	} else {
 		p.used[c] -= bytes

@@ -88,6 +88,33 @@ func TestWaiterThatGivesUpLetsTheNextProceed(t *testing.T) {
 	})
 }
 
+func TestWaitedSumsFinishedAndCurrentWaits(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		expect := func(want time.Duration) {
+			t.Helper()
+			if got := p.Stats().Waited; got != want {
+				t.Errorf("waited %v, want %v", got, want)
+			}
+		}
+		held := p.Try(Large, 10*mib)
+		time.Sleep(time.Minute)
+		first := waitFor(t, p, Large, 12*mib)
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if _, err := p.Wait(ctx, Large, 12*mib); !errors.Is(err, ErrBusy) {
+			t.Errorf("got %v", err)
+		}
+		time.Sleep(time.Second)
+		expect(6 * time.Second)
+		time.Sleep(time.Second)
+		held.Release()
+		(<-first).Release()
+		time.Sleep(time.Minute)
+		expect(7 * time.Second)
+	})
+}
+
 func TestWaiterThatCannotFitBesidePinnedLeasesHoldsUpNobody(t *testing.T) {
 	bubble(t, func(t *testing.T, p *Pool) {
 		pinned, _ := p.Admit(6 * mib)
