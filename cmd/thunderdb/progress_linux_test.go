@@ -14,9 +14,8 @@ import (
 	"unsafe"
 )
 
-// terminal returns a new pseudo-terminal, and what was written to it so far,
-// which may be asked for once.
-func terminal(t *testing.T) (tty *os.File, written func() string) {
+// openPTY returns both ends of a new pseudo-terminal. The caller closes them.
+func openPTY(t *testing.T) (tty, control *os.File) {
 	t.Helper()
 	control, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
@@ -41,6 +40,14 @@ func terminal(t *testing.T) (tty *os.File, written func() string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return tty, control
+}
+
+// terminal returns a new pseudo-terminal, and what was written to it so far,
+// which may be asked for once.
+func terminal(t *testing.T) (tty *os.File, written func() string) {
+	t.Helper()
+	tty, control := openPTY(t)
 	var text bytes.Buffer
 	read := make(chan struct{})
 	go func() {

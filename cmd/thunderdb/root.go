@@ -63,8 +63,8 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand(), newTokenCommand())
 	addGroup(root, "Keys:", newGetCommand(), newPutCommand(), newAddCommand(), newDeleteCommand(), newKeysCommand(),
 		newWatchCommand(), newTxnCommand(), newDataCommand(), newExplainCommand(), newImportCommand(), newExportCommand())
-	addGroup(root, "Cluster:", newStatusCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(), newReplicasCommand(),
-		newBackupCommand(), newBackupsCommand(), newRestoreCommand())
+	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),
+		newReplicasCommand(), newBackupCommand(), newBackupsCommand(), newRestoreCommand())
 	addGroup(root, "Tools:", newBenchCommand(), newChaosCommand(), newVersionCommand(), newDemoNodeCommand())
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)
