@@ -35,6 +35,42 @@ export function put(element, facts, make) {
   element.replaceChildren(...list(make()));
 }
 
+/**
+ * Returns a table under a heading. On a phone, each row becomes a card.
+ * @param {unknown} title children for el, as is each cell
+ * @param {string[]} columns
+ * @param {unknown[][]} rows
+ */
+export const table = (title, columns, rows) => el("div", { class: "listing" }, el("h4", {}, title),
+  rows.length === 0 ? el("p", { class: "note" }, "None.") : el("table", {},
+    el("thead", {}, el("tr", {}, columns.map((column) => el("th", {}, column)))),
+    el("tbody", {}, rows.map((row) => el("tr", {}, row.map((cell, i) => (i ? el("td", { "data-name": columns[i] }, cell) : el("th", { scope: "row" }, cell))))))));
+
+let dismiss = () => {}; // answers no to the open question
+
+/**
+ * Asks for a confirmation in a modal dialog.
+ * @param {string | (string | Node)[]} text
+ * @param {string} yes the label of the confirming button
+ * @returns {Promise<boolean>}
+ */
+export function question(text, yes) {
+  const dialog = byId("question");
+  byId("question-text").replaceChildren(...list(text));
+  byId("question-yes").textContent = yes;
+  dismiss();
+  dialog.showModal();
+  return new Promise((answered) => {
+    const answer = (confirmed) => () => {
+      answered(confirmed);
+      dialog.close();
+    };
+    byId("question-yes").onclick = answer(true);
+    byId("question-no").onclick = dismiss = answer(false);
+    dialog.onclose = () => dialog.open || answered(false); // the event may be that of the previous question
+  });
+}
+
 // prose returns a sentence of a node, its commands, which stand in `backticks`, as code.
 export const prose = (text) => text.split("`").map((part, i) => (i % 2 ? el("code", {}, part) : part));
 

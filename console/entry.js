@@ -1,18 +1,23 @@
 // One key: its value, to be seen and changed, and where it lives.
 
-import { ahead, ask } from "./api.js";
-import { CollectionEditor, types } from "./collection.js";
-import { byId, bytes as inBytes, duration, el, list, put } from "./dom.js";
-import { fromText, locate, show } from "./key.js";
+import { ahead, ask, Problem } from "./api.js";
+import { CollectionTable, kinds } from "./collection.js";
+import { byId, bytes as inBytes, duration, el, list, put, question } from "./dom.js";
+import { Elements } from "./elements.js";
+import { newElement } from "./fields.js";
+import { database, fromText, link, locate, show, toBytes } from "./key.js";
 import { refresh } from "./keys.js";
 import * as receipt from "./receipt.js";
+import { command, explain } from "./redis.js";
 import { may, prefix } from "./session.js";
+import { streamView } from "./stream.js";
+import { formatTTL, parseTTL } from "./ttl.js";
 import * as value from "./value.js";
 import { where } from "./where.js";
 
-// entry is the key that is open, as it was read: key, etag ("" where there is no value), type,
-// expires, bytes and shown; and file, the bytes of a file that is to take its place. A collection
-// also has collection, its type, and editor; its bytes are JSON. A stream has no editor.
+// entry is the key that is open, as it was read: key, expires, and collection, which is its type unless it is a
+// string. A string has etag ("" if it is new), type, size, shown, and bytes unless it is too large to show; file
+// holds an upload that is to replace it. A new collection has first, the fields of its first element.
 let entry = null;
 
 const panel = () => byId("entry");
@@ -20,12 +25,12 @@ const panel = () => byId("entry");
 const field = (name) => panel().querySelector(`[name=${name}]`);
 
 export function isChanged() {
-  const fields = [...panel().querySelectorAll("textarea, input:not([type=file])")];
-  return Boolean(entry?.file || entry?.editor?.changed) || fields.some((field) => field.value !== field.defaultValue);
+  const fields = [...panel().querySelectorAll("textarea, input[name]")];
+  return Boolean(entry?.file) || fields.some((field) => field.value !== field.defaultValue);
 }
 
 // address returns what stands behind the # for what is open.
-export const address = () => (entry ? (entry.key ? `#key/${entry.key}` : "#new") : "#");
+export const address = () => link(entry ? (entry.key ? `key/${entry.key}` : "new") : "");
 
 // mayLeave asks people whether to drop what they have changed.
 export const mayLeave = async () =>
@@ -38,8 +43,8 @@ export async function follow() {
   const newer = byId("newer");
   byId("facts").replaceChildren(...list(describe()));
   const newest = await where(key, byId("where"));
-  newer.hidden = !newest || newest.version <= etag.replaceAll('"', "") || (await isCurrent(key, etag));
-  put(newer, newest?.state, () => [
+  newer.hidden = !etag || !newest || newest.version <= etag.replaceAll('"', "") || (await isCurrent(key, etag));
+  if (!newer.hidden) put(newer, newest.state, () => [
     newest.state === "live" ? "A newer version exists. " : `This key is now ${newest.state}. `,
     el("button", { click: async () => (await mayLeave()) && open(key) }, "Reload"),
   ]);
@@ -70,7 +75,7 @@ export function create() {
  */
 function chooseType({ target }) {
   const kept = ["key", "ttl"].map((name) => [name, field(name).value]);
-  entry = { ...opened("", new Uint8Array(), entry.type, target.value), etag: "" };
+  entry = { ...opened("", new Uint8Array(), entry.type), etag: "", collection: target.value, first: target.value && newElement(target.value) };
   showEntry("");
   for (const [name, text] of kept) field(name).value = text;
   field("collection").focus();
@@ -78,19 +83,21 @@ function chooseType({ target }) {
 
 const typeChoice = () => el("select", { name: "collection", change: chooseType },
   el("option", { value: "" }, "String"),
-  Object.entries(types).map(([type, { name }]) => el("option", { value: type, selected: type === entry.collection }, name)));
+  may("read") && ["hash", "list", "set", "zset", "stream"].map((type) => el("option", { value: type, selected: type === entry.collection }, kinds[type].name)));
 
-export async function open(key) {
+export async function open(key, said) {
   if (!may("read")) return fail("Your token may not read keys.");
+  const wanted = location.hash;
   try {
     const found = await read(key);
-    if (location.hash !== `#key/${key}`) return; // another was opened meanwhile
+    if (location.hash !== wanted) return; // another was opened meanwhile
     entry = found;
-    showEntry(found.said);
+    showEntry(said ?? found.said);
     panel().querySelector("h3").focus({ preventScroll: true });
-    if (panel().getBoundingClientRect().top < 0) panel().scrollIntoView();
+    const { top } = panel().getBoundingClientRect();
+    if (top < 0 || top > innerHeight / 2) panel().scrollIntoView();
   } catch (problem) {
-    fail(problem.status === 404 ? `Key ${show(key)} was not found.` : problem.message);
+    if (location.hash === wanted) fail(problem.status === 404 ? `Key ${show(key)} was not found.` : problem.message);
   }
 }
 
@@ -99,16 +106,24 @@ function fail(text) {
   panel().append(el("p", { class: "note", role: "alert" }, text));
 }
 
-// read returns a key as it is now.
+// read returns a key as it is now. It fetches neither a collection nor a string that is too large to show.
 async function read(key) {
+  const [collection, ttl] = await Promise.all(["TYPE", "PTTL"].map((name) => command([name, toBytes(key)])));
+  if (collection === "none") throw new Problem(404, { title: "not found" });
+  if (collection !== "string") return { key, collection, expires: ttl > 0 ? Date.now() + Number(ttl) : 0 };
+  const size = await command(["STRLEN", toBytes(key)]);
+  if (size > value.largestText) {
+    const head = await ask(`v1/kv/${locate(key)}`, { method: "HEAD" });
+    const type = head.headers.get("Content-Type") ?? "";
+    if (!value.isImage(type)) return { key, type, size, shown: { kind: "large" }, ...facts(head) };
+  }
   const answer = await ask(`v1/kv/${locate(key)}`);
+  if (answer.headers.has("ThunderDB-Type")) return read(key); // it has just become a collection
   const bytes = new Uint8Array(await answer.arrayBuffer());
-  const type = answer.headers.get("Content-Type") ?? "";
-  const collection = answer.headers.get("ThunderDB-Type") ?? "";
-  return { ...opened(key, bytes, type, collection), ...facts(answer), said: receipt.read(answer) };
+  return { ...opened(key, bytes, answer.headers.get("Content-Type") ?? ""), ...facts(answer), said: receipt.read(answer) };
 }
 
-const opened = (key, bytes, type, collection = "") => ({ key, bytes, type, collection, shown: value.open(bytes, type) });
+const opened = (key, bytes, type) => ({ key, bytes, type, size: bytes.length, shown: value.open(bytes, type) });
 
 // facts returns what the header of an answer says of a value, its times by the clock of this machine.
 function facts({ headers }) {
@@ -120,24 +135,23 @@ function facts({ headers }) {
 function showEntry(said) {
   const isNew = !entry.key;
   const readonly = !may("write");
-  if (entry.collection in types) entry.editor = new CollectionEditor(entry.collection, entry.bytes, readonly);
   const asTyped = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
   panel().replaceChildren(...list(
     el("header", {},
       el("h3", { tabindex: "-1" }, isNew ? "New key" : el("bdi", {}, show(entry.key))),
-      el("a", { href: "#", class: "button quiet" }, "Close")),
+      el("a", { href: link(""), class: "button quiet" }, "Close")),
     isNew && el("div", { class: "fields" },
       labelled("Key", el("input", { name: "key", value: prefix(), ...asTyped })),
       labelled("Type", typeChoice())),
     !isNew && el("p", { id: "facts" }, describe()),
     el("p", { id: "newer", role: "status", hidden: true }),
-    el("div", { id: "value" }, entry.editor?.element ?? showValue(readonly)),
+    el("div", { id: "value" }, showValue(readonly)),
     el("div", { class: "fields" },
-      !entry.collection && labelled("Content type", el("input", { name: "type", value: entry.type, readonly })),
-      labelled("Expires in", el("input", { name: "ttl", value: ttlOf(entry), placeholder: "never, or 90s, 12h", readonly }))),
+      !entry.collection && labelled("Content type", el("input", { name: "type", value: entry.type, readonly: readonly || !entry.bytes })),
+      labelled("Expires in", el("input", { name: "ttl", value: formatTTL(entry.expires), placeholder: "never, or 90s, 12h", readonly }))),
     el("div", { id: "conflict" }),
     el("div", { class: "actions" },
-      !readonly && el("button", { class: "main", id: "save", click: save }, isNew ? "Create" : "Save"),
+      !readonly && el("button", { class: "main", id: "save", click: save }, isNew ? "Create" : entry.bytes ? "Save" : "Set TTL"),
       !readonly && !entry.collection && el("label", { class: "button" }, "Upload", el("input", { type: "file", change: takeFile })),
       !isNew && el("button", { click: download }, "Download"),
       !readonly && !isNew && el("button", { class: "danger", click: remove }, "Delete")),
@@ -149,53 +163,53 @@ function showEntry(said) {
 const labelled = (text, field) => el("label", {}, text, field);
 
 function describe() {
-  const { bytes, written, expires, etag } = entry;
+  const { size, written, expires, etag } = entry;
   const left = expires - Date.now();
-  const age = written && ` · written ${duration(Date.now() - written)} ago`;
-  return [inBytes(bytes.length), entry.collection && " as JSON", age, expires > 0 && (left > 0 ? ` · expires in ${duration(left)}` : " · has expired"),
-    " · ETag ", el("code", {}, etag.replaceAll('"', ""))];
+  return [`Database ${database()}`, etag && ` · ${inBytes(size)}`, written > 0 && ` · written ${duration(Date.now() - written)} ago`,
+    expires > 0 && (left > 0 ? ` · expires in ${duration(left)}` : " · has expired"), etag && [" · ETag ", el("code", {}, etag.replaceAll('"', ""))]];
 }
 
+/** @type {(key: string) => Elements} */
+const elementsOf = (key) => new Elements(entry.collection, toBytes(key), database());
+
 function showValue(readonly) {
+  if (entry.first) return entry.first.element;
+  if (entry.collection === "stream") return streamView(elementsOf(entry.key), refresh);
+  if (entry.collection) return new CollectionTable(elementsOf(entry.key), refresh).element;
   const { kind, text } = entry.shown;
   if (kind === "image") {
     const src = value.address(entry.bytes, entry.type);
     return el("img", { src, alt: "The value, an image", load: () => URL.revokeObjectURL(src) });
   }
-  if (kind === "large") return el("p", { class: "note" }, "This binary value is too large to edit here. Download it, or upload a replacement.");
+  if (kind === "large") return el("p", { class: "note" }, "This value is too large to show. Download it, or upload a replacement.");
   const name = { text: "Text", json: "JSON", hex: "Bytes, in hexadecimal" }[kind];
   const area = el("textarea", { "aria-label": name, spellcheck: "false", readonly, class: kind });
   area.defaultValue = text;
   return [el("span", { class: "kind" }, name), area];
 }
 
-function download() {
-  const href = value.address(entry.bytes, "application/octet-stream");
-  el("a", { href, download: show(entry.key).split("/").at(-1) || "value" }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
-}
-
-// ttlOf returns how long an entry has still to live, as the API takes it.
-function ttlOf({ expires }) {
-  if (!expires) return "";
-  const seconds = Math.max(1, Math.round((expires - Date.now()) / 1000));
-  return [[3600, "h"], [60, "m"], [1, "s"]].map(([unit, name], i, all) => {
-    const n = Math.floor((i ? seconds % all[i - 1][0] : seconds) / unit);
-    return n ? n + name : "";
-  }).join("");
+async function download() {
+  const { key } = entry;
+  try {
+    const answer = await ask(`v1/kv/${locate(key)}`, { signal: AbortSignal.timeout(600_000) });
+    value.download(await answer.blob(), show(key).split("/").at(-1) || "value");
+  } catch (problem) {
+    say(problem.message, true);
+  }
 }
 
 async function takeFile(event) {
   const [file] = event.target.files;
   if (!file) return;
   entry.file = new Uint8Array(await file.arrayBuffer());
+  byId("save").textContent = "Save";
+  field("type").readOnly = false;
   field("type").value = file.type || "application/octet-stream";
   byId("value").replaceChildren(el("p", { class: "note" }, `${file.name}, ${inBytes(file.size)}, will be the value once it is saved.`));
 }
 
 // edited returns the bytes that are to be stored. What was not touched stays as it is.
 function edited() {
-  if (entry.editor) return entry.editor.json();
   const area = panel().querySelector("#value textarea");
   if (entry.file) return entry.file;
   return !area || area.value === area.defaultValue ? entry.bytes : value.close(entry.shown, area.value, field("type")?.value ?? entry.type);
@@ -204,49 +218,74 @@ function edited() {
 async function save() {
   const key = entry.key || fromText(field("key").value);
   const ttl = field("ttl");
-  const headers = { ...condition(), "Content-Type": entry.collection ? "application/json" : field("type").value };
-  if (ttl.value !== ttl.defaultValue && ttl.value) headers["ThunderDB-TTL"] = ttl.value;
-  else if (ttl.value) headers["ThunderDB-TTL"] = `${Math.max(1, entry.expires - Date.now()) / 1000}s`;
   try {
     if (!key) throw new Error("Enter a key.");
+    const touched = ttl.value !== ttl.defaultValue;
+    const ms = touched ? parseTTL(ttl.value) : entry.expires ? Math.max(1, Math.round(entry.expires - Date.now())) : "";
+    if (entry.first) return await createCollection(key, ms);
+    if (!entry.bytes && !entry.file) return await (touched ? expire(ms) : say("The TTL is unchanged."));
+    const headers = { ...condition(), "Content-Type": field("type").value, ...(ms && { "ThunderDB-TTL": `${ms}ms` }) };
     await change(key, { method: "PUT", headers, body: edited() }, entry.etag ? "Saved" : "Created");
   } catch (problem) {
-    say(problem.message, true);
+    say(explain(problem), true);
   }
+}
+
+/** @type {(key: string, ttl: number | "") => Promise<void>} */
+async function createCollection(key, ttl) {
+  await elementsOf(key).add(entry.first.read(), { ttl });
+  history.replaceState(null, "", link(`key/${key}`));
+  refresh();
+  await open(key, "Created.");
+}
+
+/**
+ * Changes only the TTL, and leaves the rest of the panel as it is.
+ * @param {number | ""} ms
+ */
+async function expire(ms) {
+  const [edited, ttl] = [entry, field("ttl")];
+  await command(ms ? ["PEXPIRE", toBytes(edited.key), ms] : ["PERSIST", toBytes(edited.key)]);
+  const now = await read(edited.key);
+  if (entry !== edited) return;
+  Object.assign(entry, now);
+  ttl.value = ttl.defaultValue = formatTTL(entry.expires);
+  say(ms ? "The TTL is set." : "The key no longer expires.");
+  follow();
+  refresh();
 }
 
 const remove = async () => (await question(`Delete ${show(entry.key)}?`, "Delete")) && erase();
 
+// erase deletes a collection whatever its elements, because a busy queue never keeps a version for long.
 const erase = () =>
-  change(entry.key, { method: "DELETE", headers: condition() }, "Deleted").catch((problem) => say(problem.message, true));
+  change(entry.key, { method: "DELETE", headers: entry.collection ? {} : condition() }, "Deleted").catch((problem) => say(explain(problem), true));
 
 // condition has a write go ahead only over what this page has seen.
 const condition = () => (entry.etag ? { "If-Match": entry.etag } : { "If-None-Match": "*" });
 
 // change writes, and shows what is there now and what the receipt says.
 async function change(key, request, done) {
-  const { collection } = entry;
-  let path = `v1/kv/${locate(key)}`;
-  if (collection && request.method === "PUT") path += `${path.includes("?") ? "&" : "?"}type=${collection}`;
+  const changing = entry;
   try {
-    const answer = await ask(path, request);
+    const answer = await ask(`v1/kv/${locate(key)}`, request);
     refresh();
+    if (entry !== changing) return; // another key was opened meanwhile
     if (request.method === "DELETE") return leave(receipt.written(answer, done));
-    history.replaceState(null, "", `#key/${key}`);
-    const sent = { ...opened(key, request.body, request.headers["Content-Type"], collection), ...facts(answer) };
-    entry = collection ? await read(key).catch(() => sent) : sent; // the node sorts and normalizes elements
+    history.replaceState(null, "", link(`key/${key}`));
+    entry = { ...opened(key, request.body, request.headers["Content-Type"]), ...facts(answer) };
     showEntry(receipt.written(answer, done));
     byId("save").focus();
   } catch (problem) {
     if (problem.status === 412 && may("read")) return conflict(key, request, done);
-    throw problem.unclear ? new Error(`${problem.message}. The write may or may not have been applied; reopen the key to check.`) : problem;
+    throw problem;
   }
 }
 
 // leave closes a key that is no more.
 function leave(said) {
   close();
-  history.replaceState(null, "", "#");
+  history.replaceState(null, "", link(""));
   panel().append(el("p", { class: "note", role: "status" }, said));
 }
 
@@ -257,7 +296,8 @@ async function conflict(key, request, done) {
   });
   const erases = request.method === "DELETE";
   if (!theirs && erases) return leave("Another client already deleted this key.");
-  const holds = ({ type, collection, bytes }) => theirs?.type === type && theirs.collection === collection && value.same(theirs.bytes, bytes);
+  const holds = ({ type, bytes, expires }) => // the clock offset, and so an expiry, is only known to a second
+    bytes && theirs?.bytes && theirs.type === type && Math.abs(theirs.expires - expires) < 3000 && value.same(theirs.bytes, bytes);
   if (entry.etag && holds(entry)) { // only the version is new: see If-Match in docs/api.md
     entry.etag = theirs.etag;
     return change(key, { ...request, headers: { ...request.headers, ...condition() } }, done);
@@ -270,14 +310,14 @@ async function conflict(key, request, done) {
   };
   const take = () => {
     if (!theirs) return leave("It stays deleted.");
-    history.replaceState(null, "", `#key/${key}`);
+    history.replaceState(null, "", link(`key/${key}`));
     open(key);
   };
   byId("conflict").replaceChildren(
     el("h4", {}, `Another client ${theirs ? "changed" : "deleted"} this key`),
-    theirs ? el("pre", { tabindex: "0", "aria-label": "Theirs" }, theirs.shown.text ?? inBytes(theirs.bytes.length)) : "",
+    theirs ? el("pre", { tabindex: "0", "aria-label": "Theirs" }, theirs.collection ? kinds[theirs.collection].name : theirs.shown.text ?? inBytes(theirs.size)) : "",
     el("div", { class: "actions" },
-      el("button", { click: goOn }, erases ? "Delete anyway" : "Overwrite"),
+      !theirs?.collection && el("button", { click: goOn }, erases ? "Delete anyway" : "Overwrite"),
       el("button", { click: take }, theirs ? "Keep theirs" : "Leave it deleted")));
   say("Nothing was changed.");
 }
@@ -285,20 +325,4 @@ async function conflict(key, request, done) {
 function say(text, wrong = false) {
   byId("said").textContent = text;
   byId("said").classList.toggle("wrong", wrong);
-}
-
-// question asks people whether to go on.
-export function question(text, yes) {
-  const dialog = byId("question");
-  byId("question-text").textContent = text;
-  byId("question-yes").textContent = yes;
-  dialog.showModal();
-  return new Promise((answered) => {
-    byId("question-yes").onclick = () => {
-      answered(true);
-      dialog.close();
-    };
-    byId("question-no").onclick = () => dialog.close();
-    dialog.onclose = () => answered(false);
-  });
 }

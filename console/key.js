@@ -2,6 +2,28 @@
 
 const utf8 = new TextEncoder();
 
+export const databases = 16;
+
+let selected = 0;
+
+/** @returns {number} the database that the key browser and the command line use */
+export const database = () => selected;
+
+/** @param {number} db */
+export const selectDatabase = (db) => (selected = db);
+
+/** @type {(path: string, db?: number) => string} the fragment of a page such as "new" or "key/KEY" */
+export const link = (path, db = selected) => `#${db ? `${db}/` : ""}${path}`;
+
+/** @param {string} text */
+export function fromBase64(text) {
+  const binary = atob(text);
+  return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
+}
+
+/** @param {string} key percent-encoded */
+export const toBytes = (key) => Uint8Array.from(key.match(/%[0-9a-f]{2}|./gi) ?? [], (c) => (c.length > 1 ? parseInt(c.slice(1), 16) : c.charCodeAt(0)));
+
 // fromBytes encodes all but letters and digits, slashes and dots too, so that a browser has
 // nothing to resolve.
 export const fromBytes = (bytes) =>
@@ -13,16 +35,15 @@ export const fromBytes = (bytes) =>
 export const fromText = (text) => fromBytes(utf8.encode(text));
 
 // fromListed returns the key of an entry of /v1/keys.
-export const fromListed = (entry) =>
-  entry.key_b64 ? fromBytes(Uint8Array.from(atob(entry.key_b64), (c) => c.charCodeAt(0))) : fromText(entry.key);
+export const fromListed = (entry) => (entry.key_b64 ? fromBytes(fromBase64(entry.key_b64)) : fromText(entry.key));
 
 /**
- * Returns what follows a route such as v1/kv/ to address a key. Browsers and proxies normalize
+ * Returns what follows a route such as v1/kv/ to address a key in the selected database. Browsers and proxies normalize
  * empty and dot segments in a path and reject NUL, so such keys go in the query.
  * @param {string} key percent-encoded
  * @returns {string}
  */
-export const locate = (key) => (/^%2F|%2F%2F|%00|(^|%2F)(%2E){1,2}(%2F|$)/i.test(key) ? `?key=${key}` : key);
+export const locate = (key) => (/^%2F|%2F%2F|%00|(^|%2F)(%2E){1,2}(%2F|$)/i.test(key) ? `?key=${key}&` : `${key}?`) + `db=${selected}`;
 
 // show returns a key as people read it. What is no text, does not show, or would turn the
 // text around is escaped.

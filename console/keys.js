@@ -2,7 +2,7 @@
 
 import { askJSON } from "./api.js";
 import { byId, bytes, count, duration, el, list } from "./dom.js";
-import { fromListed, show } from "./key.js";
+import { database, databases, fromListed, link, show } from "./key.js";
 import { follow } from "./live.js";
 import { deleteSelection, onSelect, selection } from "./range.js";
 import { order } from "./ring.js";
@@ -10,8 +10,11 @@ import { limits, may, prefix } from "./session.js";
 
 const pageSize = 30;
 const mostWays = 8;
+const patternBatch = 10_000; // keys that one request examines
 
 let found = null; // begin, which all of its keys do; cursor, for the rest; complete
+/** @type {Promise<void> | null} */
+let loading = null;
 let page = 0;
 let expiry = 0; // the timer for the first TTL on the page
 let asked = 0; // counts, so that an answer which comes late is dropped
@@ -20,40 +23,59 @@ export function begin() {
   byId("limits").textContent = limits();
   byId("limits").hidden = !limits();
   byId("new").hidden = !may("write");
-  byId("prefix").hidden = byId("range").hidden = !may("read");
+  byId("database").replaceChildren(...Array.from({ length: databases }, (_, db) => el("option", { value: db }, `Database ${db}`)));
+  byId("database").onchange = ({ target }) => (location.hash = link("", Number(target.value)));
+  byId("find").hidden = byId("range").hidden = !may("read");
   byId("prefix").value = prefix();
   onSelect(search);
   byId("delete-range").onclick = () => deleteSelection().then(refresh);
-  byId("find").onsubmit = (event) => event.preventDefault();
+  byId("find").onsubmit = (event) => {
+    event.preventDefault();
+    refresh();
+  };
   byId("more").onclick = () => turn(page + 1);
   byId("back").onclick = () => turn(page - 1);
   search();
 }
 
 // search lists the keys that begin with what is asked for.
-function search(at = 0) {
+export function search(at = 0) {
+  byId("database").value = database();
+  byId("new").hash = link("new");
   if (!may("read")) return;
-  follow(byId("prefix").value, refresh);
-  return turn(at, { begin: byId("prefix").value, query: selection(), keys: [], cursor: "", complete: false });
+  const [begin, pattern] = [byId("prefix").value, byId("pattern").value !== ""];
+  follow(database() === 0 ? begin : null, update); // only database 0 can be watched
+  return turn(at, { begin, pattern, db: database(), query: selection(), keys: [], cursor: "", complete: false, requests: 0 });
+}
+
+// update follows a change. It neither interrupts nor repeats a long search for a pattern.
+async function update() {
+  while (loading) await loading;
+  if (!found?.pattern || found.requests === 1) await refresh();
 }
 
 // refresh lists the same page again.
 export const refresh = () => search(page);
 
 // turn shows a page, and asks for as many keys as that takes.
-async function turn(to, of = found) {
+function turn(to, of = found) {
   const number = ++asked;
+  return (loading = load(to, of, number).finally(() => number === asked && (loading = null)));
+}
+
+async function load(to, of, number) {
   const lacks = () => !of.complete && of.keys.length < (to + 1) * pageSize;
+  const path = `v1/keys?${of.query}&db=${of.db}`;
   try {
     while (lacks()) {
-      const answer = await askJSON(`v1/keys?${of.query}&sort=true&cursor=${encodeURIComponent(of.cursor)}`);
+      const answer = await askJSON(`${path}${of.pattern ? `&limit=${patternBatch}` : ""}&sort=true&cursor=${encodeURIComponent(of.cursor)}`);
       if (number !== asked) return;
       const keys = answer.keys.map((entry) => ({ ...entry, text: show(fromListed(entry)) }));
-      of = { ...of, ...answer, keys: [...of.keys, ...keys] };
+      of = { ...of, ...answer, keys: [...of.keys, ...keys], requests: of.requests + 1 };
       showPage(to, of, lacks());
     }
     if (!of.complete && !of.sample) {
-      of = { ...of, sample: (await askJSON(`v1/keys?${of.query}&sort=false`)).keys };
+      of = { ...of, sample: (await askJSON(`${path}&sort=false`)).keys };
       if (number !== asked) return;
     }
     showPage(to, of, false);
@@ -87,10 +109,10 @@ function showPage(to, of, looking) {
   const shown = of.keys.slice(page * pageSize, (page + 1) * pageSize);
   const focused = byId("list").querySelector("a:focus")?.hash;
   showRows(shown.map(showKey));
-  [...byId("list").querySelectorAll("a")].find((link) => link.hash === focused)?.focus();
+  [...byId("list").querySelectorAll("a")].find((a) => a.hash === focused)?.focus();
   clearTimeout(expiry); // the watch does not scan for existing TTLs
   const left = Math.min(...shown.map(({ expires }) => (expires ? Date.parse(expires) - Date.now() : Infinity)));
-  if (left < 2 ** 31) expiry = setTimeout(refresh, Math.max(left, 1000));
+  if (left < 2 ** 31) expiry = setTimeout(update, Math.max(left, 1000));
   byId("page").replaceChildren(...list(looking ? "Loading …" : describe()));
   byId("more").hidden = looking || (of.complete && (page + 1) * pageSize >= of.keys.length);
   byId("delete-range").hidden = !may("write") || !of.query || of.keys.length === 0;
@@ -102,7 +124,7 @@ function showPage(to, of, looking) {
 
 function showKey(entry) {
   const left = entry.expires && Date.parse(entry.expires) - Date.now();
-  return el("li", {}, el("a", { href: `#key/${fromListed(entry)}` }, el("bdi", {}, entry.text)),
+  return el("li", {}, el("a", { href: link(`key/${fromListed(entry)}`) }, el("bdi", {}, entry.text)),
     el("small", {}, entry.type && `${entry.type} · `, bytes(entry.size), left && ` · ${duration(left)} left`));
 }
 
@@ -111,7 +133,9 @@ function describe() {
   if (keys.length > pageSize) return `Page ${count(page + 1)}${complete ? ` of ${count(Math.ceil(keys.length / pageSize))}` : ""}`;
   if (keys.length > 0) return "";
   if (byId("range-start").value || byId("range-end").value) return "No keys are in this range.";
-  if (begin) return "No keys have this prefix.";
+  if (found.pattern) return "No keys match this pattern.";
+  if (begin) return /[*?]/.test(begin) ? "No keys have this prefix. Wildcards belong in the pattern." : "No keys have this prefix.";
+  if (found.db > 0) return `Database ${found.db} is empty.`;
   return ["There are no keys yet. Create one here, or run ",
     el("code", {}, `curl -X PUT -d 'good morning' ${new URL("v1/kv/greeting", location.href)}`)];
 }
@@ -138,8 +162,8 @@ const way = (to, before = "") => el("button", { click: () => {
 
 // mark shows which key is open.
 export function mark() {
-  for (const link of byId("list").querySelectorAll("a")) {
-    if (link.hash === location.hash) link.setAttribute("aria-current", "true");
-    else link.removeAttribute("aria-current");
+  for (const a of byId("list").querySelectorAll("a")) {
+    if (a.hash === location.hash) a.setAttribute("aria-current", "true");
+    else a.removeAttribute("aria-current");
   }
 }

@@ -5,7 +5,7 @@ import { fromText } from "./key.js";
 
 const minPause = 1000; // ms between refreshes, and before a reconnect
 
-/** @type {{prefix: string, changed: () => unknown} | null} */
+/** @type {{prefix: string | null, changed: () => unknown} | null} */
 let wanted = null;
 let running = new AbortController();
 let stale = false;
@@ -13,7 +13,7 @@ let refreshing = false;
 
 /**
  * Calls changed after keys with a prefix have changed. It replaces the previous watch.
- * @param {string} prefix
+ * @param {string | null} prefix null only stops that
  * @param {() => unknown} changed may return a promise, which delays the next call
  */
 export function follow(prefix, changed) {
@@ -28,7 +28,7 @@ document.addEventListener("visibilitychange", restart);
 function restart() {
   running.abort();
   running = new AbortController();
-  if (wanted && !document.hidden) watch(wanted.prefix, running.signal);
+  if (wanted && wanted.prefix !== null && !document.hidden) watch(wanted.prefix, running.signal);
 }
 
 /** @param {number} ms */

@@ -2,15 +2,18 @@
 
 import { begin as beginChaos } from "./chaos.js";
 import { latest, look, model } from "./cluster.js";
+import { begin as beginCommands } from "./commandline.js";
 import { byId, el, put } from "./dom.js";
 import * as entry from "./entry.js";
 import { showFigures } from "./figures.js";
 import { remember } from "./history.js";
+import { database, databases, selectDatabase } from "./key.js";
 import * as keys from "./keys.js";
 import { showNodes } from "./nodes.js";
 import { caption, drawRing } from "./ring.js";
-import { begin as beginSession } from "./session.js";
+import { begin as beginSession, may } from "./session.js";
 import { showSilence, showState } from "./state.js";
+import { begin as beginTop } from "./top.js";
 
 let every = 2000; // milliseconds from look to look
 
@@ -45,10 +48,18 @@ function show() {
 // open shows what the address names behind its #.
 async function open() {
   const wanted = location.hash;
-  if (!(await entry.mayLeave())) return history.replaceState(null, "", entry.address());
-  const [, key] = wanted.match(/^#key\/(.+)$/) ?? [];
-  if (key) entry.open(key);
-  else if (wanted === "#new") entry.create();
+  if (!(await entry.mayLeave())) {
+    byId("database").value = database();
+    return history.replaceState(null, "", entry.address());
+  }
+  const [, db = 0, page] = wanted.match(/^#?(?:(\d+)\/)?(.*)$/);
+  if (db < databases && Number(db) !== database()) {
+    entry.close();
+    selectDatabase(Number(db));
+    keys.search();
+  }
+  if (page.startsWith("key/")) entry.open(page.slice("key/".length));
+  else if (page === "new") entry.create();
   else entry.close();
   keys.mark();
 }
@@ -58,6 +69,7 @@ async function start() {
   for (;;) {
     try {
       await beginSession();
+      byId("commands").hidden = !may("read") && !may("write");
       return keys.begin();
     } catch (problem) {
       showSilence(problem, latest.cluster, latest.asked);
@@ -66,6 +78,8 @@ async function start() {
   }
 }
 
+beginCommands();
+beginTop();
 await start();
 if (await beginChaos()) every = 1000;
 addEventListener("hashchange", open);

@@ -29,7 +29,7 @@ function showNode(member, asked) {
   const latencies = past.map((look) => look.latency);
   const { name, status, zone, http, trouble, lacks, silent } = member;
   node.parentNode.className = isUp(member) ? "" : "gone";
-  put(node, [name, status, zone, http, trouble, lacks, silent], () => nameOf(member, asked));
+  put(node, [name, status, zone, http, trouble, lacks, silent, isExecutor(name)], () => nameOf(member, asked));
   const shown = [
     [[member.keys, member.bytes, latest.cluster.counts_hidden], () => latest.cluster.counts_hidden ? "–" : [count(member.keys), el("small", {}, bytes(member.bytes))]],
     [[member.store_bytes, member.store_limit], () => storeOf(member)],
@@ -40,11 +40,15 @@ function showNode(member, asked) {
   shown.forEach(([facts, make], i) => put(cells[i], silent ? "" : facts, silent ? () => "–" : make));
 }
 
+/** @param {string} name */
+const isExecutor = (name) => latest.cluster.executor === name;
+
 function nameOf({ name, status, zone, http, trouble, lacks, silent }, asked) {
   const state = silent && status !== "down" ? "is not responding" : status === "alive" ? "" : status;
   return [
     el("span", { class: "name" }, el("i", { class: `dot ${silent || trouble ? "down" : status}` }), name,
-      state && el("em", {}, state), name === asked && el("em", { class: "here" }, "this page")),
+      state && el("em", {}, state), name === asked && el("em", { class: "here" }, "this page"),
+      isExecutor(name) && el("em", { class: "here", title: "Runs all transactions, blocking commands and large collections" }, "executor")),
     el("small", {}, http && el("a", { href: `${location.protocol}//${http}/` }, http), zone && ` · ${zone}`),
     (trouble || lacks) && el("small", { class: "wrong" }, trouble || lacks),
   ];

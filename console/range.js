@@ -1,11 +1,10 @@
 // The keys that the browser's filter selects, and their deletion.
 
 import { ask } from "./api.js";
-import { byId, count } from "./dom.js";
-import { question } from "./entry.js";
-import { fromText } from "./key.js";
+import { byId, count, question } from "./dom.js";
+import { database, fromText } from "./key.js";
 
-const fields = { prefix: "prefix", start: "range-start", end: "range-end" };
+const fields = { prefix: "prefix", match: "pattern", start: "range-start", end: "range-end" };
 
 /** @returns {string} the filter as a query for v1/keys; empty if it selects all keys */
 export const selection = () =>
@@ -41,12 +40,13 @@ async function run(query, dryRun) {
  * @returns {Promise<void>}
  */
 export async function deleteSelection() {
-  const query = selection();
+  const [filter, db] = [selection(), database()];
+  const query = `${filter}&db=${db}`;
   byId("delete-range").disabled = true;
   try {
     const total = await run(query, true);
     say("");
-    if (query === selection() && (await question(`Delete ${keys(total)} matching the filter?`, "Delete"))) {
+    if (filter === selection() && (await question(`Delete ${keys(total)} matching the filter in database ${db}?`, "Delete"))) {
       say(`Deleted ${keys(await run(query, false))}.`);
     }
   } catch (problem) {

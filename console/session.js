@@ -40,7 +40,7 @@ function askToken(wrong) {
 }
 
 byId("forget-token").onclick = () => {
-  token.set("");
+  sessionStorage.clear(); // the token and the command history
   location.reload();
 };
 

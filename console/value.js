@@ -6,7 +6,13 @@ const images = ["image/png", "image/jpeg", "image/gif", "image/webp", "image/avi
 // largestHex is how many bytes are edited as hexadecimal at most.
 const largestHex = 64 << 10;
 
+/** The size in bytes above which a value is downloaded and uploaded instead of shown. */
+export const largestText = 1 << 20;
+
 export const media = (type) => (type ?? "").split(";")[0].trim().toLowerCase();
+
+/** @param {string} type */
+export const isImage = (type) => images.includes(media(type));
 
 const isJSON = (type) => /[/+]json$/.test(media(type));
 
@@ -47,8 +53,9 @@ export const hexOf = (bytes) =>
 
 // open returns how a value is shown first: its kind, and its text where it has one.
 export function open(bytes, type) {
+  if (isImage(type)) return { kind: "image" };
+  if (bytes.length > largestText) return { kind: "large" };
   const text = textOf(bytes);
-  if (images.includes(media(type))) return { kind: "image" };
   if (text === null) return bytes.length > largestHex ? { kind: "large" } : { kind: "hex", text: hexOf(bytes) };
   const pretty = isJSON(type) || /^\s*[{[]/.test(text) ? formatJSON(text, "  ") : null;
   return pretty === null ? { kind: "text", text } : { kind: "json", text: pretty, compact: text === formatJSON(text, "") };
@@ -73,3 +80,13 @@ export const same = (a, b) => a.length === b.length && a.every((byte, i) => byte
 
 // address returns a URL of bytes, until it is revoked.
 export const address = (bytes, type) => URL.createObjectURL(new Blob([bytes], { type: media(type) }));
+
+/**
+ * @param {Uint8Array | Blob} bytes
+ * @param {string} name of the file
+ */
+export function download(bytes, name) {
+  const href = address(bytes, "application/octet-stream");
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}

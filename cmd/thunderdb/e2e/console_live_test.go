@@ -8,8 +8,8 @@ import (
 )
 
 // followChanges is the part of TestConsole in which another client writes, and the page follows
-// without any input. markup must be shown as text.
-func followChanges(s *screen, n *node, token, markup string) {
+// without any input.
+func followChanges(s *screen, n *node, token string) {
 	request := func(method, url, body string) {
 		s.t.Helper()
 		if r := send(method, url, body, "Authorization", "Bearer "+token, "Content-Type", "application/json"); r.status/100 != 2 {

@@ -2,13 +2,19 @@ package e2e
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
 // screen is the console in a browser.
@@ -31,16 +37,35 @@ func (s *screen) click(selector chromedp.CSS) {
 	s.do(chromedp.Click(selector))
 }
 
-// fill replaces what a field holds.
+// fill replaces what a field holds, as pasting does. A final "\r" presses Enter.
 func (s *screen) fill(selector chromedp.CSS, text string) {
 	s.t.Helper()
-	s.do(chromedp.Clear(selector), chromedp.SendKeys(selector, text))
+	text, enter := strings.CutSuffix(text, "\r")
+	s.focus(string(selector))
+	s.eval(fmt.Sprintf(`(document.activeElement.select(), document.execCommand("insertText", false, %q))`, text))
+	if enter {
+		s.do(chromedp.KeyEvent("\r"))
+	}
+}
+
+// focus waits until an element can take the focus, and gives it to it.
+func (s *screen) focus(selector string) {
+	s.t.Helper()
+	s.wait(fmt.Sprintf(`(e => { e?.focus(); return e === document.activeElement })(document.querySelector(%q))`, selector))
+}
+
+// await polls often, because the test waits for the page hundreds of times.
+func (s *screen) await(check func() error) {
+	s.t.Helper()
+	if err := launch.Await(s.t.Context(), 10*time.Millisecond, time.Minute, check); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // see waits until an element shows a text, or a field holds it.
 func (s *screen) see(selector, text string) {
 	s.t.Helper()
-	await(s.t, time.Minute, func() error {
+	s.await(func() error {
 		got, err := chromedp.Run(s.tab, chromedp.Evaluate[string](fmt.Sprintf(
 			`(at => at ? at.value ?? at.innerText : "nothing")(document.querySelector(%q))`, selector)))
 		if err == nil && !strings.Contains(got, text) {
@@ -50,6 +75,89 @@ func (s *screen) see(selector, text string) {
 	})
 }
 
+// eval runs a script in the page, and returns its result as a string.
+func (s *screen) eval(script string) string {
+	s.t.Helper()
+	got, err := chromedp.Run(s.tab, chromedp.Evaluate[string]("(async () => String(await ("+script+")))()", chromedp.EvalAwaitPromise))
+	if err != nil {
+		s.t.Fatalf("%s: %v", script, err)
+	}
+	return got
+}
+
+// wait waits until a condition in the page holds.
+func (s *screen) wait(condition string) {
+	s.t.Helper()
+	s.await(func() error {
+		holds, err := chromedp.Run(s.tab, chromedp.Evaluate[bool](condition)) // fails while the page reloads
+		if err == nil && !holds {
+			err = fmt.Errorf("not true: %s", condition)
+		}
+		return err
+	})
+}
+
+// count waits until a number of visible elements match a selector.
+func (s *screen) count(selector string, n int) {
+	s.t.Helper()
+	s.wait(fmt.Sprintf(`[...document.querySelectorAll(%q)].filter(e => e.checkVisibility()).length === %d`, selector, n))
+}
+
+// press focuses a button and presses Enter, which unlike a click does not depend on the layout.
+func (s *screen) press(selector string) {
+	s.t.Helper()
+	s.focus(selector)
+	s.do(chromedp.KeyEvent("\r"))
+}
+
+// confirm answers yes to a question that contains a text.
+func (s *screen) confirm(text string) {
+	s.t.Helper()
+	s.see("#question[open] p", text)
+	s.press("#question-yes")
+}
+
+// open opens a key of database 0.
+func (s *screen) open(key string) {
+	s.t.Helper()
+	s.eval(`location.hash = "#"`)
+	s.count("#entry h3", 0)
+	s.eval(fmt.Sprintf(`location.hash = "#key/" + encodeURIComponent(%q)`, key))
+	s.see("#entry h3", key)
+}
+
+// fits checks that the page does not scroll sideways.
+func (s *screen) fits() {
+	s.t.Helper()
+	s.wait(`document.documentElement.scrollWidth <= document.documentElement.clientWidth`)
+}
+
+// workbench is the console beside a Redis client of another node.
+type workbench struct {
+	*screen
+	other *redis.Conn
+}
+
+// redis runs a command as the other client, and returns its reply as fmt.Sprint does.
+func (w workbench) redis(args ...any) string {
+	w.t.Helper()
+	reply, err := w.other.Do(w.t.Context(), args...).Result()
+	if err != nil && !errors.Is(err, redis.Nil) {
+		w.t.Fatalf("%.40v: %v", args, err)
+	}
+	return fmt.Sprint(reply)
+}
+
+func (w workbench) want(reply string, args ...any) {
+	w.t.Helper()
+	if got := w.redis(args...); got != reply {
+		w.t.Errorf("%.40v: got %.200q, want %.200q", args, got, reply)
+	}
+}
+
+// markup must be shown as text wherever it is stored.
+const markup = `<img src=x onerror="document.title='run'">`
+
 // What people do with the console: they show a token, see how the cluster is, change a key that
 // somebody else changes too, and learn that a node has died. What a key or a value says runs
 // nowhere.
@@ -58,9 +166,11 @@ func TestConsole(t *testing.T) {
 	const token = "the-token-of-the-cluster"
 	s := &screen{t, newTab(t)}
 	nodes := newNodes(t, 3)
+	clients := filepath.Join(t.TempDir(), "clients")
+	write(t, clients, fmt.Sprintf("reader sha256:%x read\nshop sha256:%x read write prefix=shop:\n", sha256.Sum256([]byte(readerToken)), sha256.Sum256([]byte(shopToken))))
 	for _, n := range nodes {
 		n.opts.Token = token
-		n.args = append(n.args, "--token", token)
+		n.args = append(n.args, "--token", token, "--tokens", clients, "--redis", n.ip+":6379")
 		if n != nodes[0] {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
 		}
@@ -74,8 +184,7 @@ func TestConsole(t *testing.T) {
 			t.Fatalf("put: %+v", r)
 		}
 	}
-	const evil = `<img src=x onerror="document.title='run'">`
-	put(evil, "text/html", evil)
+	put(markup, "text/html", markup)
 	put("\xff/..", "application/json", `{"id":9007199254740993}`)
 
 	s.do(chromedp.EmulateViewport(1280, 900), chromedp.Navigate(nodes[0].url("/")))
@@ -87,8 +196,8 @@ func TestConsole(t *testing.T) {
 	s.see("#ring", "replicas per key")
 
 	s.click(`#list a[href*="onerror"]`)
-	s.see("#value textarea", evil)
-	s.see("#entry h3", evil)
+	s.see("#value textarea", markup)
+	s.see("#entry h3", markup)
 	s.see("#where", "n2 has the newest version")
 	s.click(`#list a[href*="FF"]`)
 	s.see("#entry h3", `\xff/..`)
@@ -123,8 +232,21 @@ func TestConsole(t *testing.T) {
 	s.see("#range-status", "Deleted 2 keys")
 	s.see("#page", "No keys are in this range")
 
-	followChanges(s, nodes[1], token, evil)
-	editCollections(s, nodes[1], token, evil)
+	followChanges(s, nodes[1], token)
+
+	pool := redis.NewClient(&redis.Options{Addr: nodes[1].ip + ":6379", Password: token, Protocol: 2, ReadTimeout: time.Minute})
+	defer pool.Close()
+	w := workbench{s, pool.Conn()}
+	s.do(chromedp.EmulateViewport(360, 740))
+	for _, part := range []func(workbench){
+		editHash, editList, editSets, pageThroughLargeCollections, handleLargeValues, createCollections, inspectStream,
+		searchDatabases, useCommandLine, diagnose, useLimitedTokens,
+	} {
+		part(w)
+		s.fits()
+		s.count("main img", 0)
+	}
+	w.signIn(token)
 
 	nodes[2].kill()
 	s.see("#word", "DEGRADED")
