@@ -38,8 +38,10 @@ function split(line) {
  * @param {Uint8Array} bytes
  */
 function quote(bytes) {
-  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes.subarray(0, mostCharacters));
-  const binary = bytes.length <= mostCharacters && text.includes("\ufffd");
+  const cut = bytes.length > 4 * mostCharacters;
+  if (cut) bytes = bytes.subarray(0, 4 * mostCharacters);
+  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes, { stream: cut });
+  const binary = text.includes("\ufffd");
   const escape = (c) => {
     const name = '"\\'.includes(c) ? c : Object.keys(escapes).find((name) => escapes[name] === c);
     return name ? `\\${name}` : Array.from(binary ? [c.charCodeAt(0)] : bytesOf(c), (b) => `\\x${b.toString(16).padStart(2, "0")}`).join("");

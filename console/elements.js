@@ -17,6 +17,7 @@ import * as scripts from "./scripts.js";
  */
 
 const pageSize = 25;
+const pageBytes = 16 << 20; // of whole elements; no further batch is read above it
 const searchBatch = 2000;
 
 const refusals = {
@@ -41,7 +42,7 @@ export class Elements {
     command(["EVAL_RO", scripts.read, 1, this.key, this.kind, cursor, count, search, skip, limit, digest, this.group], this.db);
 
   /**
-   * Reads batches until a page is full. Batches shrink if their elements do not fit in the node's memory.
+   * Reads batches until a page is full. Batches shrink if the node lacks the memory or time for them.
    * @param {Position} position
    * @param {string} search
    * @param {(examined: number) => boolean} proceed called between batches
@@ -49,19 +50,20 @@ export class Elements {
    */
   async page(position, search, proceed) {
     const page = { total: 0, rows: [], next: { count: search ? searchBatch : pageSize, ...position } };
-    for (let examined = 0; page.next && page.rows.length < pageSize && proceed(examined); ) {
+    const full = () => page.rows.length >= pageSize || page.rows.flatMap(({ cells }) => cells).reduce((sum, { size }) => sum + size, 0) > pageBytes;
+    for (let examined = 0; page.next && !full() && proceed(examined); ) {
       const from = page.next;
       try {
-        const [total, rows, cursor, skip] = await this.#read(from, search, pageSize - page.rows.length);
+        const [total, rows, cursor, skip, count] = await this.#read(from, search, pageSize - page.rows.length);
         page.rows.push(...rows.map(([at, neighbors, strings, cells]) => ({
           at, neighbors, total, omitted: strings - cells.length,
           cells: cells.map(([head, size, digest]) => ({ head: bytesOf(head), size, digest })),
           source: { position: at === null ? from : { cursor: at, count: 1 }, search: at === null ? search : "" },
         })));
         Object.assign(page, { total, next: cursor === null ? null : { cursor, skip, count: from.count } });
-        examined += from.count;
+        examined += count;
       } catch (problem) {
-        if (from.count === 1 || ![409, 413, 429].includes(problem.status)) throw problem;
+        if (from.count === 1 || ![409, 413, 429, 504].includes(problem.status)) throw problem;
         page.next = { cursor: from.cursor, count: Math.ceil(from.count / 8) };
       }
     }

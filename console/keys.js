@@ -68,13 +68,15 @@ async function load(to, of, number) {
   const path = `v1/keys?${of.query}&db=${of.db}`;
   try {
     while (lacks()) {
-      const answer = await askJSON(`${path}${of.pattern ? `&limit=${patternBatch}` : ""}&sort=true&cursor=${encodeURIComponent(of.cursor)}`);
+      const answer = await askJSON(`${path}&${of.pattern ? `limit=${patternBatch}&sort=false` : "sort=true"}&cursor=${encodeURIComponent(of.cursor)}`);
       if (number !== asked) return;
       const keys = answer.keys.map((entry) => ({ ...entry, text: show(fromListed(entry)) }));
       of = { ...of, ...answer, keys: [...of.keys, ...keys], requests: of.requests + 1 };
+      // A pattern may have to examine every key, which is much faster unsorted. Short results are sorted here.
+      if (of.pattern && of.complete && (of.requests === 1 || of.keys.length <= pageSize)) of.keys.sort((a, b) => (a.text < b.text ? -1 : 1));
       showPage(to, of, lacks());
     }
-    if (!of.complete && !of.sample) {
+    if (!of.complete && !of.sample && !of.pattern) {
       of = { ...of, sample: (await askJSON(`${path}&sort=false`)).keys };
       if (number !== asked) return;
     }

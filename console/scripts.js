@@ -4,9 +4,9 @@
 /**
  * Reads one batch of a collection.
  * ARGV: kind, cursor, count, search, skip, limit, digest, group.
- * Returns {total, rows, next cursor or nil, items of that cursor to skip}, where a row is {its own cursor or nil,
- * digests of its neighbors, number of strings, cells} and a cell is {first bytes, size, digest}. With a digest,
- * it returns that string whole instead, or nil.
+ * Returns {total, rows, next cursor or nil, items of that cursor to skip, count in effect}. A row is {its own cursor
+ * or nil, digests of its neighbors, number of strings, cells}, and a cell is {first bytes, size, digest}. With a
+ * digest, it returns that string whole instead, or nil.
  */
 export const read = `
 local key, kind, cursor, count, search = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
@@ -14,6 +14,9 @@ local skip, limit, wanted, group = tonumber(ARGV[5]), tonumber(ARGV[6]), ARGV[7]
 local call, digest, items, after = redis.call, redis.sha1hex, {}, false
 local total = kind == 'pending' and call('XPENDING', key, group)[1] or
   call(({hash = 'HLEN', list = 'LLEN', set = 'SCARD', zset = 'ZCARD', stream = 'XLEN'})[kind], key)
+if kind ~= 'pending' and total > 0 then -- about 4 MB at a time, so that other clients hardly wait
+  count = math.max(1, math.min(count, math.floor(4e6 * total / call('MEMORY', 'USAGE', key))))
+end
 
 local function add(at, texts, previous, following)
   for _, text in ipairs(texts) do
@@ -64,7 +67,7 @@ end
 local rows = {}
 for i = skip + 1, #items do
   local item, cells = items[i], {}
-  if #rows == limit then return {total, rows, item.at or cursor, item.at and 0 or i - 1} end
+  if #rows == limit then return {total, rows, item.at or cursor, item.at and 0 or i - 1, count} end
   for j = 1, math.min(#item.texts, 200) do
     local text, cut = item.texts[j], 4096
     while cut > 4093 and math.floor((string.byte(text, cut + 1) or 0) / 64) == 2 do cut = cut - 1 end -- keeps UTF-8 valid
@@ -73,7 +76,7 @@ for i = skip + 1, #items do
   local neighbors = (item.previous and digest(item.previous) or '') .. '/' .. (item.following and digest(item.following) or '')
   rows[#rows + 1] = {item.at, neighbors, #item.texts, cells}
 end
-return {total, rows, after, 0}`;
+return {total, rows, after, 0, count}`;
 
 /**
  * Adds one element. ARGV: kind, "new" if the key must not exist, its TTL in milliseconds or "", the element's strings.

@@ -249,6 +249,16 @@ func handleLargeValues(w workbench) {
 	w.see("#entry", "Deleted")
 	w.want("0", "EXISTS", "blob")
 
+	// Batches have four such elements, and a page ends with the batch that passes 16 MiB.
+	for i := range 21 {
+		w.redis("RPUSH", "heavy", fmt.Sprint("no-", i, strings.Repeat("x", 900_000)))
+	}
+	w.open("heavy")
+	w.count(elementRows+" tr", 20)
+	w.press("[name=next]")
+	w.see(elementRows+" tr", "no-20xxx")
+	w.redis("DEL", "heavy")
+
 	w.redis("ZADD", "blobs", 1, huge, 2, long)
 	w.open("blobs")
 	w.see(elementRows, "1.3 MiB")

@@ -170,7 +170,7 @@ func TestConsole(t *testing.T) {
 	write(t, clients, fmt.Sprintf("reader sha256:%x read\nshop sha256:%x read write prefix=shop:\n", sha256.Sum256([]byte(readerToken)), sha256.Sum256([]byte(shopToken))))
 	for _, n := range nodes {
 		n.opts.Token = token
-		n.args = append(n.args, "--token", token, "--tokens", clients, "--redis", n.ip+":6379")
+		n.args = append(n.args, "--token", token, "--tokens", clients, "--max-value", "2MiB", "--redis", n.ip+":6379")
 		if n != nodes[0] {
 			n.args = append(n.args, "--join", nodes[0].ip+":7946")
 		}
