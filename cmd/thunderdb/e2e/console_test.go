@@ -135,6 +135,7 @@ func (s *screen) fits() {
 // workbench is the console beside a Redis client of another node.
 type workbench struct {
 	*screen
+	pool  *redis.Client
 	other *redis.Conn
 }
 
@@ -143,7 +144,7 @@ func (w workbench) redis(args ...any) string {
 	w.t.Helper()
 	reply, err := w.other.Do(w.t.Context(), args...).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
-		w.t.Fatalf("%.40v: %v", args, err)
+		w.t.Fatalf("%.80q: %v", fmt.Sprintln(args...), err)
 	}
 	return fmt.Sprint(reply)
 }
@@ -151,7 +152,7 @@ func (w workbench) redis(args ...any) string {
 func (w workbench) want(reply string, args ...any) {
 	w.t.Helper()
 	if got := w.redis(args...); got != reply {
-		w.t.Errorf("%.40v: got %.200q, want %.200q", args, got, reply)
+		w.t.Errorf("%.80q: got %.200q, want %.200q", fmt.Sprintln(args...), got, reply)
 	}
 }
 
@@ -236,7 +237,7 @@ func TestConsole(t *testing.T) {
 
 	pool := redis.NewClient(&redis.Options{Addr: nodes[1].ip + ":6379", Password: token, Protocol: 2, ReadTimeout: time.Minute})
 	defer pool.Close()
-	w := workbench{s, pool.Conn()}
+	w := workbench{s, pool, pool.Conn()}
 	s.do(chromedp.EmulateViewport(360, 740))
 	for _, part := range []func(workbench){
 		editHash, editList, editSets, pageThroughLargeCollections, handleLargeValues, createCollections, inspectStream,
