@@ -13,7 +13,9 @@ import (
 
 // open returns the session of a request, which the caller closes. kept is the request's share of memory.
 func (s *Server) open(w http.ResponseWriter, r *http.Request, kept *room) *service.Session {
-	return s.openWith(httpconn.Context(r), w, r, kept)
+	session := s.openWith(httpconn.Context(r), w, r, kept)
+	session.Timed(r.Method, w.(*response).route.path)
+	return session
 }
 
 // openWith is open with another context. A long listing uses the request's own, which ends if the client leaves.

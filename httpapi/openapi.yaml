@@ -432,6 +432,32 @@ paths:
           description: The partition of a key is its xxhash64 modulo `partitions`
           content: {application/json: {schema: {$ref: "#/components/schemas/Ring"}}}
         default: {$ref: "#/components/responses/problem"}
+  /v1/top:
+    get:
+      operationId: getTop
+      tags: [cluster]
+      summary: Get the load of the last five to ten seconds
+      description: Keys need the read permission and lie within the token's prefix. Client addresses and names need admin.
+      parameters:
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 100, default: 10}}
+      responses:
+        "200":
+          description: What the nodes have reported
+          content: {application/json: {schema: {$ref: "#/components/schemas/Top"}}}
+        default: {$ref: "#/components/responses/problem"}
+  /v1/slowlog:
+    get:
+      operationId: getSlowLog
+      tags: [cluster]
+      summary: Get the slow log of all nodes, newest first
+      description: Needs admin. Arguments are shown only to a token that may read all keys.
+      parameters:
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 128}}
+      responses:
+        "200":
+          description: What the nodes have reported
+          content: {application/json: {schema: {$ref: "#/components/schemas/SlowLog"}}}
+        default: {$ref: "#/components/responses/problem"}
   /v1/whoami:
     get:
       operationId: getIdentity
@@ -866,7 +892,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, backup, size or version"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, backup, size, version, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: Suggested action; absent if the problem resolves automatically}
     Change:
@@ -942,6 +968,121 @@ components:
         http: {type: string}
         weight: {type: integer}
         zone: {type: string}
+    Top:
+      type: object
+      required: [time, findings, nodes, hot_keys, large_keys, slow_commands, blocked]
+      properties:
+        time: {type: string, format: date-time}
+        findings:
+          type: array
+          items:
+            type: object
+            required: [kind, text]
+            properties:
+              kind: {enum: [store, slow_command, executor, memory, hot_key, large_key]}
+              text: {type: string}
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [name]
+            properties:
+              name: {type: string}
+              missing: {type: boolean, description: It did not answer or runs an earlier release}
+              ops_per_second: {type: number}
+              cpu: {type: number, description: In cores}
+              memory_bytes: {type: integer}
+              memory_waiters: {type: integer}
+              clients: {type: integer}
+              blocked: {type: integer}
+              store_write_ms: {type: number}
+              executor: {type: boolean}
+              executor_busy: {type: number, description: From 0 to 1}
+              scanned: {type: number, description: The share of its store that was searched for large keys}
+        hot_keys:
+          type: array
+          items:
+            type: object
+            required: [db, ops_per_second, share]
+            properties:
+              db: {type: integer}
+              key: {type: string}
+              key_b64: {$ref: "#/components/schemas/Base64"}
+              ops_per_second: {type: number}
+              share: {type: number}
+        large_keys:
+          type: array
+          items:
+            type: object
+            required: [db, type, bytes]
+            properties:
+              db: {type: integer}
+              key: {type: string}
+              key_b64: {$ref: "#/components/schemas/Base64"}
+              type: {type: string}
+              bytes: {type: integer}
+              elements: {type: integer}
+        slow_commands:
+          type: array
+          items:
+            type: object
+            required: [command, node, calls, max_ms, phases]
+            properties:
+              command: {type: string}
+              script: {type: string, description: Its SHA-1}
+              db: {type: integer}
+              key: {type: string}
+              key_b64: {$ref: "#/components/schemas/Base64"}
+              node: {type: string}
+              client: {type: string}
+              client_name: {type: string}
+              calls: {type: integer}
+              in_flight: {type: integer}
+              max_ms: {type: number}
+              phases: {$ref: "#/components/schemas/Phases"}
+        blocked:
+          type: array
+          items:
+            type: object
+            required: [command, node, seconds]
+            properties:
+              command: {type: string}
+              db: {type: integer}
+              key: {type: string}
+              key_b64: {$ref: "#/components/schemas/Base64"}
+              node: {type: string}
+              client: {type: string}
+              client_name: {type: string}
+              seconds: {type: number}
+    SlowLog:
+      type: object
+      required: [entries]
+      properties:
+        missing: {type: array, items: {type: string}, description: The nodes that did not answer}
+        entries:
+          type: array
+          items:
+            type: object
+            required: [id, time, args, node, ms, phases]
+            properties:
+              id: {type: integer}
+              db: {type: integer}
+              time: {type: string, format: date-time}
+              args: {type: array, items: {type: string}}
+              node: {type: string}
+              client: {type: string}
+              client_name: {type: string}
+              ms: {type: number}
+              phases: {$ref: "#/components/schemas/Phases"}
+    Phases:
+      type: object
+      description: The time spent waiting for memory, waiting for the executor, running, and waiting for replicas
+      required: [memory_ms, executor_ms, running_ms, replicas_ms]
+      properties:
+        memory_ms: {type: number}
+        executor_ms: {type: number}
+        running_ms: {type: number}
+        replicas_ms: {type: number}
     Identity:
       type: object
       required: [client, rights]

@@ -75,6 +75,7 @@ func TestRights(t *testing.T) {
 		"DELETE /v1/keys": "", // needs both read and write, because its cursor reveals a key
 		"GET /v1/export":  "read", "GET /v1/explain/{key}": "read", "HEAD /v1/explain/{key}": "read",
 		"GET /v1/watch": "read", "POST /v1/command/check": "read write",
+		"GET /v1/top": "read admin", "HEAD /v1/top": "read admin", "GET /v1/slowlog": "admin", "HEAD /v1/slowlog": "admin",
 		"GET /v1/cluster": all, "HEAD /v1/cluster": all, "GET /v1/ring": all, "HEAD /v1/ring": all,
 		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write", "POST /v1/txn": "read write",
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",

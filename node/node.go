@@ -160,11 +160,11 @@ type Node struct {
 	transport transport
 	evaluator evaluator
 	ownCopy   ownCopy
-	layer     TransactionLayer  // nil without Attach
-	watches   WatchLayer        // nil without AttachWatches
-	sentinel  peer.AnswerFunc   // nil without AttachSentinel
-	roster    peer.AnswerFunc   // nil without AttachRoster
-	notifier  NotificationLayer // nil without AttachNotifications
+	layer     TransactionLayer           // nil without Attach
+	watches   WatchLayer                 // nil without AttachWatches
+	sentinel  peer.AnswerFunc            // nil without AttachSentinel
+	rosters   map[string]peer.AnswerFunc // see AttachRoster
+	notifier  NotificationLayer          // nil without AttachNotifications
 
 	// Everything else; see the package comment.
 	lister   listing.Lister

@@ -5,17 +5,22 @@ import (
 	"encoding/json"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-const rosterQuestion = "roster"
-
 // RosterSubstrate is the node as package server uses it for questions about other nodes' clients.
-type RosterSubstrate struct{ n *Node }
+type RosterSubstrate struct {
+	n        *Node
+	question string
+}
 
-// AttachRoster sets the function that answers [RosterSubstrate.Ask]. It must be called before Run.
-func (n *Node) AttachRoster(answer func(context.Context, json.RawMessage) (any, error)) RosterSubstrate {
-	n.roster = answer
-	return RosterSubstrate{n}
+// AttachRoster sets the function that answers [RosterSubstrate.Ask] for one kind of question. It must be called before Run.
+func (n *Node) AttachRoster(question string, answer func(context.Context, json.RawMessage) (any, error)) RosterSubstrate {
+	if n.rosters == nil {
+		n.rosters = map[string]peer.AnswerFunc{}
+	}
+	n.rosters[question] = answer
+	return RosterSubstrate{n, question}
 }
 
 // Members returns the other nodes that are up and can answer.
@@ -34,5 +39,5 @@ func (s RosterSubstrate) Ask(ctx context.Context, member string, in, out any) er
 	if err != nil {
 		return err
 	}
-	return client.AskWhileResponsive(ctx, rosterQuestion, in, out)
+	return client.AskWhileResponsive(ctx, s.question, in, out)
 }

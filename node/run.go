@@ -43,8 +43,8 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	if n.sentinel != nil {
 		server.Answer(sentinelQuestion, n.sentinel)
 	}
-	if n.roster != nil {
-		server.Answer(rosterQuestion, n.roster)
+	for question, answer := range n.rosters {
+		server.Answer(question, answer)
 	}
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
 	server.Answer(clock.Question, n.clock.Answer)

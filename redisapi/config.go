@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/top"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -41,8 +42,8 @@ func (s *Server) settings() []setting {
 		{notifySetting, s.notifier.flags.Load().String()},
 		{"proto-max-bulk-len", strconv.Itoa(s.service.MaxValue())},
 		{"save", ""},
-		{"slowlog-log-slower-than", fmt.Sprint(s.slowLog.micros.Load())},
-		{"slowlog-max-len", fmt.Sprint(s.slowLog.maxLen.Load())},
+		{"slowlog-log-slower-than", fmt.Sprint(s.service.Top.SlowLog.Micros.Load())},
+		{"slowlog-max-len", fmt.Sprint(s.service.Top.SlowLog.MaxLen.Load())},
 		{"timeout", "0"},
 	}
 }
@@ -86,11 +87,11 @@ func configSet(c *conn, args [][]byte) error {
 			events = &flags
 			continue
 		case "slowlog-log-slower-than":
-			target, low, high = &c.s.slowLog.micros, -1, math.MaxInt64
+			target, low, high = &c.s.service.Top.SlowLog.Micros, -1, math.MaxInt64
 		case latencySetting:
 			target, low, high = &c.s.stats.latency.threshold, 0, math.MaxInt64
 		case "slowlog-max-len":
-			target, low, high = &c.s.slowLog.maxLen, 0, maxSlowLen
+			target, low, high = &c.s.service.Top.SlowLog.MaxLen, 0, top.MaxSlowLen
 		default:
 			return resp.Error(fmt.Sprintf("ERR CONFIG SET does not support '%.128s': configure nodes with the flags of thunderdb serve", pair[0]))
 		}

@@ -194,6 +194,7 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 // runAlone runs a command that cannot be batched.
 func (c *conn) runAlone(r *row, args [][]byte) {
 	began := c.begin(r.Name)
+	c.announce(r, args)
 	if c.tracked != nil && (r.script != nil || r.Name == "exec") {
 		defer c.trace(r, args)()
 	}
@@ -214,7 +215,6 @@ func (c *conn) runAlone(r *row, args [][]byte) {
 	}
 	took := c.end(began)
 	c.s.count(r, took, err)
-	c.logIfSlow(r, args, took)
 	c.out.FlushIfFull()
 }
 

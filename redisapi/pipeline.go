@@ -140,6 +140,9 @@ func (c *conn) runBatch() {
 		return
 	}
 	began := c.begin(b.calls[len(b.calls)-1].row.Name)
+	if i := slices.IndexFunc(b.calls, func(c call) bool { return c.ops > 0 }); i >= 0 {
+		c.announce(b.calls[i].row, b.calls[i].args)
+	}
 	if len(b.ops) > 0 && b.ops[0].Verb == kv.Publish {
 		c.publishBatch()
 	} else {
@@ -148,9 +151,6 @@ func (c *conn) runBatch() {
 	took := c.end(began)
 	for i := range b.calls {
 		c.s.count(b.calls[i].row, took, b.calls[i].err)
-	}
-	if i := slices.IndexFunc(b.calls, func(c call) bool { return c.ops > 0 }); i >= 0 {
-		c.logIfSlow(b.calls[i].row, b.calls[i].args, took)
 	}
 	clear(b.calls)
 	clear(b.ops)

@@ -3,10 +3,10 @@ package redisapi
 import (
 	"crypto/rand"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
@@ -41,18 +41,9 @@ func moduleList(c *conn, _ [][]byte) error {
 var processID = sync.OnceValue(func() string { return runID(rand.Text()) })
 
 func infoCPU(*conn) []string {
-	user, system, known := cpuTime()
+	user, system, known := process.CPUTime()
 	if !known {
 		return nil
 	}
 	return []string{fmt.Sprintf("used_cpu_sys:%.6f", time.Duration(system).Seconds()), fmt.Sprintf("used_cpu_user:%.6f", time.Duration(user).Seconds())}
-}
-
-// residentBytes returns the process's resident memory, or 0 on systems other than Linux.
-func residentBytes() int64 {
-	var size, resident int64
-	if statm, err := os.ReadFile("/proc/self/statm"); err == nil {
-		_, _ = fmt.Sscan(string(statm), &size, &resident) // 0 stands for unknown
-	}
-	return resident * int64(os.Getpagesize())
 }

@@ -110,6 +110,7 @@ func (c *conn) handleAll(requests []request) {
 func (c *conn) runSequence(p *pipeline) bool {
 	first := p.requests[0]
 	began := c.begin(first.row.Name)
+	c.announce(first.row, first.args)
 	var replies [][][]byte
 	err := c.session.Guard(func() (err error) {
 		replies, err = c.session.RunSequence(p.jobs)
@@ -122,7 +123,6 @@ func (c *conn) runSequence(p *pipeline) bool {
 	for _, encoded := range replies {
 		c.answerJob(p.take(), encoded, took, err)
 	}
-	c.logIfSlow(first.row, first.args, took)
 	c.rest()
 	return len(replies) > 0
 }

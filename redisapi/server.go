@@ -102,7 +102,6 @@ type Server struct {
 	notifier    notifier
 	tracker     *tracking.Tracker
 	stats       stats
-	slowLog     slowLog
 
 	conns  connlimit.Conns
 	idBase int64
@@ -145,8 +144,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	s.notifier.flags.Store(&flags)
 	s.service.Roster.Local = localClients{s}
 	s.tracker = s.newTracker()
-	s.slowLog.micros.Store(defaultSlowMicros)
-	s.slowLog.maxLen.Store(defaultSlowLen)
+	s.service.Top.Clients = func() int { return len(s.clientsWhere()) }
 	return s
 }
 

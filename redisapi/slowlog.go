@@ -1,91 +1,32 @@
 package redisapi
 
 import (
-	"fmt"
-	"slices"
-	"sync"
-	"sync/atomic"
+	"bytes"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/top"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
-// The defaults and the limits of an entry are those of Redis.
-const (
-	defaultSlowMicros = 10_000
-	defaultSlowLen    = 128
-	slowArgs          = 32
-	slowArgBytes      = 128
-
-	maxSlowLen = 4096 // keeps the log below about 20 MiB
-	redacted   = "(redacted)"
-)
-
-// slowLog holds this node's most recent slow commands. It is safe for concurrent use.
-type slowLog struct {
-	micros, maxLen atomic.Int64 // slowlog-log-slower-than and slowlog-max-len
-
-	mu      sync.Mutex  // guards what follows
-	entries []slowEntry // oldest first
-	nextID  int64
-}
-
-type slowEntry struct {
-	id           int64
-	at           time.Time
-	took         time.Duration
-	args         []string
-	addr, client string
-}
-
-// logIfSlow records a command that took longer than the threshold.
-func (c *conn) logIfSlow(r *row, args [][]byte, took time.Duration) {
-	l := &c.s.slowLog
-	if threshold := l.micros.Load(); threshold < 0 || took.Microseconds() < threshold {
-		return
+// announce names the session's request for the slow log and for top. The commands of an EXEC count as one.
+func (c *conn) announce(r *row, args [][]byte) {
+	if !c.replaying {
+		req := c.session.Begin()
+		req.Name, req.Args, req.Secret, req.ClientName = r.Name, args, r.flags&secret != 0, c.about.name
 	}
-	e := slowEntry{at: time.Now(), took: took, addr: c.RemoteAddr().String(), client: abbreviate([]byte(c.about.name))}
-	if r.flags&secret != 0 {
-		args = [][]byte{args[0], []byte(redacted)}
-	}
-	for i, arg := range args {
-		if i == slowArgs-1 && len(args) > slowArgs {
-			e.args = append(e.args, fmt.Sprintf("... (%d more arguments)", len(args)-i))
-			break
-		}
-		e.args = append(e.args, abbreviate(arg))
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e.id = l.nextID
-	l.nextID++
-	l.entries = append(l.entries, e)
-	l.entries = l.entries[max(0, len(l.entries)-int(l.maxLen.Load())):]
 }
 
-func abbreviate(arg []byte) string {
-	if len(arg) <= slowArgBytes {
-		return string(arg)
-	}
-	return fmt.Sprintf("%s... (%d more bytes)", arg[:slowArgBytes], len(arg)-slowArgBytes)
-}
-
-// all returns the entries, which are never modified.
-func (l *slowLog) all() []slowEntry {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.entries
-}
-
-// slowLogGet is SLOWLOG GET [count]. Arguments contain other clients' keys and values, so only a
-// client that may read all keys sees them.
+// slowLogGet is SLOWLOG GET [count [WITHTIMES]]. Clients expect six fields, so the seventh must be asked for.
 func slowLogGet(c *conn, args [][]byte) (err error) {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	count := int64(10)
+	count, fields := int64(10), 6
+	if len(args) == 4 && bytes.EqualFold(args[3], []byte("withtimes")) {
+		args, fields = args[:3], 7
+	}
 	if len(args) > 3 {
 		return command.ArityError("slowlog|get")
 	}
@@ -94,32 +35,41 @@ func slowLogGet(c *conn, args [][]byte) (err error) {
 			return resp.Error("ERR count should be greater than or equal to -1")
 		}
 	}
-	entries, readsAll := c.s.slowLog.all(), c.grant.CheckListing(nil) == nil
-	if count >= 0 && count < int64(len(entries)) {
-		entries = entries[len(entries)-int(count):]
+	if count < 0 || count > top.MaxSlowLen {
+		count = top.MaxSlowLen
 	}
+	entries := c.s.service.Top.SlowLog.Newest(int(count), c.grant.CheckListing(nil) == nil)
 	c.out.Array(len(entries))
-	for _, e := range slices.Backward(entries) {
-		if !readsAll && len(e.args) > 1 {
-			e.args = []string{e.args[0], redacted}
-		}
-		c.out.Array(6)
-		c.out.Int(e.id)
-		c.out.Int(e.at.Unix())
-		c.out.Int(e.took.Microseconds())
-		c.out.Array(len(e.args))
-		for _, arg := range e.args {
+	for i := range entries {
+		e := &entries[i]
+		c.out.Array(fields)
+		c.out.Int(e.ID)
+		c.out.Int(e.At.Unix())
+		c.out.Int(e.Took.Microseconds())
+		c.out.Array(len(e.Args))
+		for _, arg := range e.Args {
 			c.out.String(arg)
 		}
-		c.out.String(e.addr)
-		c.out.String(e.client)
+		c.out.String(e.Client)
+		if c.out.String(e.ClientName); fields == 7 {
+			c.out.Map(4)
+			c.writeMicros("memory_wait", e.Times.Memory)
+			c.writeMicros("executor_wait", e.Times.Executor)
+			c.writeMicros("running", e.Times.Running)
+			c.writeMicros("replica_wait", e.Times.Replicas)
+		}
 		c.out.FlushIfFull()
 	}
 	return nil
 }
 
+func (c *conn) writeMicros(name string, d time.Duration) {
+	c.out.String(name)
+	c.out.Int(d.Microseconds())
+}
+
 func slowLogLen(c *conn, _ [][]byte) error {
-	c.out.Int(int64(len(c.s.slowLog.all())))
+	c.out.Int(int64(c.s.service.Top.SlowLog.Len()))
 	return nil
 }
 
@@ -127,9 +77,7 @@ func slowLogReset(c *conn, _ [][]byte) error {
 	if err := c.grant.Check(auth.Admin); err != nil {
 		return command.Rejection(err)
 	}
-	c.s.slowLog.mu.Lock()
-	c.s.slowLog.entries = nil
-	c.s.slowLog.mu.Unlock()
+	c.s.service.Top.SlowLog.Reset()
 	c.out.OK()
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/node"
@@ -121,7 +122,7 @@ func infoMemory(c *conn) []string {
 	used, limit := c.s.memoryUsage()
 	policy, _ := c.s.eviction()
 	lines := sizeLines("used_memory", used)
-	if resident := residentBytes(); resident > 0 {
+	if resident := process.ResidentBytes(); resident > 0 {
 		lines = append(lines, sizeLines("used_memory_rss", resident)...)
 	}
 	return slices.Concat(lines, sizeLines("used_memory_peak", max(used, c.s.stats.peak.Load())), sizeLines("maxmemory", limit), []string{

@@ -196,10 +196,10 @@ func (i *instance) open(ctx context.Context) error {
 	bus.Attach(i.node.AttachNotifications(bus))
 	i.fields.Notifications = bus
 	cluster.Keys, cluster.Roster = i.node, roster.New()
-	cluster.Roster.Peers = i.node.AttachRoster(cluster.Roster.Answer)
+	cluster.Roster.Peers = i.node.AttachRoster("roster", cluster.Roster.Answer)
 	i.served = served{i.node, service.Engines{
 		Transactions: transactions, Watches: watches, Notifications: bus, Sentinel: i.newSentinel(), Roster: cluster.Roster,
-		Scripts: service.NewScripts(i.node, bus), Sizes: i.newSizes(valueLimit),
+		Scripts: service.NewScripts(i.node, bus), Sizes: i.newSizes(valueLimit), Top: i.newMonitor(transactions, substrate),
 	}}
 	i.local = newLocalService(i.served, i.largestValue(), i.Logger.Named("client"))
 	i.resp = redisapi.New(redisapi.Config{
@@ -299,6 +299,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 		{"notifications", i.local.Notifications.Run},
 		{"field expiry", i.fields.Run},
 		{"large keys", i.large.Run},
+		{"top", i.local.Top.Run},
 		{"http", func(ctx context.Context) error { return i.api.Serve(ctx, i.tls.Clients(i.http)) }},
 		{"seed", func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
 		{"client", func(ctx context.Context) error { return local.serve(ctx, i.node, i.local) }},

@@ -156,6 +156,8 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 		counter("thunderdb_txn_commits_total", "Batches of transactions that this node has committed to the journal."),
 		counter("thunderdb_txn_retries_total", "Batches of transactions that this node executed again after a conflict."),
 		counter("thunderdb_txn_background_total", "Requests that this node has run in the background as the executor, because they were long."),
+		counter("thunderdb_txn_busy_seconds_total", "Time that this node has spent running and committing batches as the transaction executor."),
+		counter("thunderdb_txn_wait_seconds_total", "Time that requests have waited at this node for their batch to start."),
 		gauge("thunderdb_txn_claimed_keys", "Keys that this node holds as the transaction executor."),
 		gauge("thunderdb_txn_journal_bytes", "Size of the transaction journal; 0 unless this node is the executor."),
 		gauge("thunderdb_txn_blocked_requests", "Blocking commands of this node's clients that are waiting for a key."),
@@ -164,7 +166,7 @@ func transactionMetrics(stats func() txn.Stats) *metrics {
 		s := stats()
 		return []float64{
 			oneIf(s.Executor), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries), float64(s.Background),
-			float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
+			s.Busy.Seconds(), s.Waited.Seconds(), float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
 		}, nil
 	}}
 }

@@ -4,6 +4,9 @@ import (
 	"math"
 
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/engine/top"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -12,13 +15,32 @@ func (i *instance) processHealth() health.Process {
 	var p health.Process
 	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
 	p.SizeRefusals, p.LastSizeRefusal = i.local.Sizes.Refusals()
-	p.MaxValue = i.local.MaxValue()
+	p.MaxValue, p.Load = i.local.MaxValue(), i.local.Top.Load()
 	if i.BackupErr != nil {
 		if err := i.BackupErr(); err != nil {
 			p.BackupError = err.Error()
 		}
 	}
 	return p
+}
+
+// newMonitor returns the monitor behind `thunderdb top` and the warnings about load.
+func (i *instance) newMonitor(transactions *txn.Layer, substrate node.Substrate) *top.Monitor {
+	m := top.New(i.Name, i.Logger.Named("top"))
+	m.Sources = top.Sources{
+		Transactions: transactions.Stats, WriteLatency: substrate.WriteLatency, Largest: i.large.Largest, Members: i.memberNames,
+		MemoryWaiters: func() int { return transactions.Memory().Stats().Waiting }, Peers: i.node.AttachRoster("top", m.Answer),
+	}
+	return m
+}
+
+func (i *instance) memberNames() (names []string) {
+	if r := i.node.Ring(); r != nil {
+		for _, m := range r.Members() {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // certificateExpiry returns the expiry metrics, which are absent without TLS.

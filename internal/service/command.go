@@ -61,6 +61,7 @@ func (s *Session) Command(dst []byte, args [][]byte) (doc []byte, wrote bool, er
 	if err != nil {
 		return nil, false, err
 	}
+	s.request.Method, s.request.Name, s.request.Args, s.request.DB = "", row.Name, args, s.DB
 	if row.data == nil && row.script == nil {
 		wrote, err = s.flushCommand(row, args[1:])
 		return append(dst, `"OK"`...), wrote, err

@@ -3,6 +3,7 @@ package service
 import (
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -16,6 +17,10 @@ func (s *Session) Txn(doc []byte) (result []byte, writes bool, err error) {
 	request, err := condtxn.Parse(doc, condtxn.Limits{Key: s.Key, Value: s.MaxValue(), Steps: s.Keys, Read: s.Reply}, s.Grant)
 	if err != nil {
 		return nil, false, err
+	}
+	for key := range request.Keys() {
+		s.noteKey(0, key)
+		s.sample(namespace.ID(0).Key(key))
 	}
 	s.limitReply()
 	answer, err := request.Run(s.transact)

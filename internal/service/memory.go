@@ -93,8 +93,7 @@ func (s *Session) Hold(n int) error {
 	if s.tryHold(n) {
 		return nil
 	}
-	s.InFlight.Add(-1)
-	defer s.InFlight.Add(1)
+	defer s.waitsForMemory()()
 	if !s.Memory.Take(s.ctx, s.usage.room, n-s.usage.held) {
 		return ErrMemory
 	}
@@ -123,6 +122,7 @@ func (s *Session) holdValues(n int, wait bool) error {
 		if u.values == nil {
 			u.values = s.newHolder()
 		}
+		s.results() // learns how long this waits
 		if err := u.values.Reserve(s.ctx, s.pool, n); err != nil {
 			return err
 		}
@@ -148,8 +148,7 @@ func (s *Session) beginReading(n int64) error {
 		return nil
 	}
 	if !s.Reading.TryAcquire(n) {
-		s.InFlight.Add(-1)
-		defer s.InFlight.Add(1)
+		defer s.waitsForMemory()()
 		ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
 		defer cancel()
 		if s.Reading.Acquire(ctx, n) != nil {

@@ -128,6 +128,7 @@ func (s *Session) call(ops []kv.Op, writes bool) (replies []node.Reply) {
 			ops[i].Need = s.Needs.Write
 		}
 	}
+	s.noteOps(ops)
 	s.Notifications.Prepare(ops)
 	ctx, f := s.begin(writes), &s.fetch
 	err := s.Guard(func() error {
@@ -172,7 +173,12 @@ func failed(ops []kv.Op, err error) []node.Reply {
 func (s *Session) transact(req txn.Request) ([]byte, error) {
 	s.results() // the answer stays accounted for until Release
 	_, limited := s.ctx.Deadline()
-	req.Extensible = !limited && !s.oneShot
+	req.Extensible, s.request.called = !limited && !s.oneShot, true
+	if req.Waiter != nil {
+		req.Waiter = flyingWaiter{req.Waiter, &s.request.flight}
+	}
+	s.Top.Depart(&s.request.flight, &s.request.Request)
+	defer s.Top.Arrive(&s.request.flight)
 	for {
 		timeout := s.timeout
 		if !s.oneShot {

@@ -32,7 +32,11 @@ func (s *Session) Plan(plan *command.Plan, cmd *command.Command, args [][]byte, 
 
 // Fold is [command.Planner.Fold]. It folds nothing while keyspace events are wanted, because each command has its own.
 func (s *Session) Fold(plan *command.Plan, cmd *command.Command, args [][]byte, previous *kv.Op) bool {
-	return s.Notifications.Wanted() == 0 && s.planner.Fold(plan, cmd, args, previous)
+	folded := s.Notifications.Wanted() == 0 && s.planner.Fold(plan, cmd, args, previous)
+	if folded {
+		s.sample(previous.Key)
+	}
+	return folded
 }
 
 // Finish is [command.Planner.Finish].
@@ -76,6 +80,7 @@ func (s *Session) Run(route Route, j *Job, waiter txn.Waiter) (resp.Value, error
 // execute runs a job on about that many keys at the executor. Its error is an error reply,
 // txn.ErrUnblocked, or kv.ErrPrecondition if a watched key has changed.
 func (s *Session) execute(job *command.Job, keys int, waiter txn.Waiter) (command.Outcome, error) {
+	s.noteSteps(job.Steps)
 	req := job.Request()
 	req.Keys, req.Waiter = keys, waiter
 	answer, err := s.transact(req)

@@ -127,6 +127,9 @@ func (s *Session) scriptStep(cmd *ScriptCommand, args [][]byte) (command.Step, *
 	if !cmd.bySHA && s.mayStoreScript(program) {
 		s.Scripts.store.Offer(s, program)
 	}
+	if s.request.Script = cmp.Or(s.request.Script, program.SHA); len(keys) > 0 {
+		s.noteKey(s.DB, keys[0])
+	}
 	only := command.Step{Kind: command.StepScript, DB: s.DB, Args: append([][]byte{program.Source}, args[2:]...)}
 	if cmd.ReadOnly || program.NoWrites {
 		only.Kind = command.StepReadOnlyScript

@@ -135,8 +135,10 @@ func (r *scriptRun) runLong() (done command.Outcome, err error) {
 	if at := r.s.Deadline(); !at.IsZero() { // leaves time for the commit
 		allowed = min(allowed, time.Until(at)-min(time.Until(at)/5, 2*time.Second))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), allowed)
+	ctx, cancel := context.WithTimeout(work.WithHolder(context.Background(), r.s.results()), allowed)
 	defer cancel()
+	r.s.Top.Depart(&r.s.request.flight, &r.s.request.Request)
+	defer r.s.Top.Arrive(&r.s.request.flight)
 	lease, err := r.s.pool.Run(ctx, 0, func(t *work.Task) (err error) {
 		r.task = t
 		defer func() { r.task = nil }()
@@ -189,9 +191,10 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 	if _, err := budget.Meter.Yield(); err != nil { // the waits so far do not extend the limit
 		return command.Outcome{}, err
 	}
-	budget.Deadline = time.Now().Add(limit)
+	began := time.Now()
+	budget.Deadline = began.Add(limit)
 	next, answer, err := r.s.Scripts.engine.RunOnKey(&r.job, old, now, &budget)
-	if err != nil {
+	if r.s.results().Spend(work.Times{Running: time.Since(began)}); err != nil {
 		return command.Outcome{}, err
 	}
 	done, err := command.DecodeAnswer(answer, 1)

@@ -67,6 +67,7 @@ func (s *Session) RunSequence(jobs [][]Call) (replies [][][]byte, err error) {
 				size += len(arg)
 			}
 		}
+		s.noteSteps(steps)
 		parts = append(parts, command.Job{Grant: s.Grant, Seed: rand.Uint32(), Steps: steps})
 	}
 	answer, err := s.transact(command.Sequence(parts))

@@ -6,6 +6,7 @@
 //     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
 //   - route.go decides where a command, MULTI or script runs.
 //   - perform.go and results.go call the node, and memory.go accounts for what it returns.
+//   - observe.go reports requests to package top.
 //   - compat.go has the fallbacks for older feature levels, and for nodes that lack optional methods.
 package service
 
@@ -23,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/engine/top"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -47,6 +49,7 @@ type Engines struct {
 	Notifications *notify.Bus
 	Sentinel      *sentinel.Sentinel
 	Roster        *roster.Roster
+	Top           *top.Monitor
 	// Scripts is shared by the services of a node, so that its limits and SCRIPT FLUSH cover all clients.
 	Scripts *Scripts
 	Sizes   *Sizes
@@ -101,6 +104,9 @@ func New(cfg Config, n Node) *Service {
 	}
 	if s.Roster == nil {
 		s.Roster = roster.New()
+	}
+	if s.Top == nil {
+		s.Top = top.New("", cfg.Logger)
 	}
 	if s.Sizes == nil {
 		s.Sizes = &Sizes{Logger: cfg.Logger}

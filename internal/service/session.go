@@ -34,6 +34,7 @@ type Session struct {
 	usage   usage
 	fetch   fetch
 	watches watches
+	request observed
 	trace   *trace // set during Command
 }
 
@@ -94,6 +95,9 @@ func (s *Session) Deadline() time.Time {
 
 // Close releases all that the session holds. Neither it nor its results may be used afterwards.
 func (s *Session) Close() {
+	if !s.request.began.IsZero() {
+		s.End(time.Since(s.request.began))
+	}
 	s.Unwatch()
 	s.Release()
 	*s = Session{Service: s.Service, planner: s.planner, fetch: fetch{value: s.fetch.value}}
@@ -103,7 +107,7 @@ func (s *Session) Close() {
 // begin returns the context of one call to the node, for end.
 func (s *Session) begin(writes bool) *httpconn.Timeout {
 	var from time.Time
-	if writes {
+	if s.request.called = true; writes {
 		from = s.Arrival
 	}
 	return httpconn.NewTimeout(s.ctx, from, s.timeout)

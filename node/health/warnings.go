@@ -23,6 +23,8 @@ type Process struct {
 	LastSizeRefusal time.Time `json:"last_size_refusal,omitzero"`
 	// MaxValue is the value limit in effect, in bytes.
 	MaxValue int `json:"max_value,omitempty"`
+	// Load is nil for an earlier release.
+	Load *Load `json:"load,omitempty"`
 }
 
 // The alerts in deploy/prometheus use the same thresholds.
@@ -37,6 +39,12 @@ const (
 // have to be set.
 func (v *View) Warnings() []Problem {
 	nodes := slices.Sorted(maps.Keys(v.Stats))
+	loads := Loads{}
+	for _, name := range nodes {
+		if load := v.Stats[name].Load; load != nil {
+			loads[name] = load
+		}
+	}
 	return slices.Concat(
 		v.nearlyFull(nodes),
 		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
@@ -45,6 +53,7 @@ func (v *View) Warnings() []Problem {
 			"Issue a new one with `thunderdb certs node` and replace the --tls-cert and --tls-key files; no restart is needed."),
 		v.backupFailure(nodes),
 		v.sizeRefusals(nodes),
+		loads.Warnings(),
 	)
 }
 

@@ -37,6 +37,8 @@ type Holder struct {
 	// Queued, if set, is called when a request goes to the executor, which then accounts for its result.
 	Queued func()
 
+	stopwatch stopwatch
+
 	count    atomic.Int32 // of leases, so that most requests take no lock
 	mu       sync.Mutex   // guards what follows
 	reserved int

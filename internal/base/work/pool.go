@@ -176,7 +176,8 @@ func (p *Pool) Admit(bytes int) (*Lease, error) {
 
 // Wait returns a lease once it is the caller's turn. It fails with ErrTooLarge, or with ErrBusy when ctx ends.
 func (p *Pool) Wait(ctx context.Context, c Class, bytes int) (*Lease, error) {
-	w := &waiter{bytes, make(chan struct{})}
+	w, began := &waiter{bytes, make(chan struct{})}, time.Now()
+	defer func() { HolderOf(ctx).Spend(Times{Memory: time.Since(began)}) }()
 	p.mu.Lock()
 	p.accrue()
 	p.waiting[c] = append(p.waiting[c], w)

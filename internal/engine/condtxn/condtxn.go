@@ -5,6 +5,7 @@ package condtxn
 
 import (
 	"encoding/base64"
+	"iter"
 	"net/http"
 	"strconv"
 
@@ -79,6 +80,19 @@ type Request struct {
 	steps    int
 	maxRead  int
 	mayRead  bool // whether results may reveal the sum of an add
+}
+
+// Keys returns the key of each condition and operation.
+func (r *Request) Keys() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, section := range r.sections {
+			for d := txn.Decode(section); d.More(); {
+				if !yield(decodeStep(d).key) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Run runs the transaction with do, which is [txn.Layer.Do] with a deadline.

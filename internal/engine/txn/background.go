@@ -21,6 +21,9 @@ var errConflict = &classified{"other clients kept changing its keys while the tr
 
 const errTooSlow = kv.Refusal("ERR the transaction was aborted, nothing was changed: it exceeded the time limit")
 
+// loggedRun is the duration from which a run appears in the log.
+const loggedRun = time.Second
+
 // background is a request that runs beside the batches.
 type background struct {
 	e *executor
@@ -30,6 +33,7 @@ type background struct {
 	receipt  kv.Receipt
 	epoch    uint64
 	stop     context.CancelFunc
+	times    work.Holder // only records where its time goes
 
 	// Of its own goroutine, and of the executor's while that waits for a call or a step:
 	ctx         context.Context // the executor's
@@ -95,7 +99,7 @@ func (e *executor) detach(ctx context.Context, r *request) error {
 	}
 	// It stops early enough for its origin to learn that nothing was changed.
 	margin := min(time.Until(g.template.deadline)/5, 2*time.Second)
-	limited, stop := context.WithDeadline(ctx, g.template.deadline.Add(-margin))
+	limited, stop := context.WithDeadline(work.WithHolder(ctx, &g.times), g.template.deadline.Add(-margin))
 	g.stop = stop
 	e.clients.setAside(r, g)
 	e.l.stats.background.Add(1)
@@ -163,6 +167,9 @@ func (g *background) attempt() error {
 	began := time.Now()
 	tx, answer := g.execute()
 	g.took, g.lockedUntil = time.Since(began), time.Time{}
+	if g.times.Spend(work.Times{Running: g.took}); g.took >= loggedRun && l.logged.Allow(g.template.program) {
+		l.cfg.Logger.Info("a long transaction has run in the background; `thunderdb top` shows its command and client", "took", g.took)
+	}
 	// A full store may purge the pages of a deleted tree without a commit, so a missing page gets a second try.
 	if errors.Is(tx.err, errConflict) || errors.Is(tx.err, errDamaged) && g.wanted == nil {
 		g.want(nil)

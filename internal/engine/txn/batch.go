@@ -36,6 +36,8 @@ type batch struct {
 	// newestEpoch is the highest of the claims seen.
 	newestEpoch uint64
 	readBytes   int
+	opened      time.Time     // when the first attempt began
+	running     time.Duration // of all programs, without their fetches
 	attempt
 }
 
@@ -67,7 +69,7 @@ type outcome struct {
 
 func (e *executor) newBatch() *batch {
 	e.cache.batch++
-	return &batch{e: e, workspace: workspace{l: e.l, cache: &e.cache, epoch: e.journal.epoch, began: e.l.node.Now()}}
+	return &batch{e: e, opened: time.Now(), workspace: workspace{l: e.l, cache: &e.cache, epoch: e.journal.epoch, began: e.l.node.Now()}}
 }
 
 // runBatch runs the requests that have arrived. After an error the executor must stop.
@@ -78,7 +80,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 		c.retryDeferred()
 	}
 	if c.busy() || c.recheck {
-		began, b := time.Now(), e.newBatch()
+		b := e.newBatch()
 		for attempts := 1; ; attempts++ {
 			done, err := b.try(ctx)
 			if err != nil {
@@ -93,7 +95,9 @@ func (e *executor) runBatch(ctx context.Context) error {
 				c.postpone()
 			}
 		}
-		e.linger.start(int(e.submitted.Load()), time.Since(began))
+		took := time.Since(b.opened)
+		e.linger.start(int(e.submitted.Load()), took)
+		e.l.stats.busy.Add(int64(took))
 	}
 	e.answerFrames()
 	return nil
@@ -247,13 +251,15 @@ func (b *batch) evaluate(ctx context.Context, r *request, mode guessMode) (tx *T
 		tx.err = notApplied(errors.New("the transaction could not start in time"))
 	}
 	o = outcome{request: r, result: result{id: r.id, data: tx.execute(r.program, program, r.args, r.maxAnswer)}}
+	took := time.Since(began)
+	r.times.Running, b.running = r.times.Running+took-run.fetched, b.running+took-run.fetched
 	switch {
 	case tx.guesses.made && run.announced <= run.keys:
-		tx.guesses.whole, tx.err, r.guessed = tx.err == nil, errMissed, r.guessed+time.Since(began)
+		tx.guesses.whole, tx.err, r.guessed = tx.err == nil, errMissed, r.guessed+took
 	case tx.guesses.made:
 		tx.err = errLong
 	case errors.Is(tx.err, errMissed):
-		r.spent += time.Since(began)
+		r.spent += took
 	}
 	if tx.err == nil {
 		growth, tx.err = tx.check(b.e, b.growth)

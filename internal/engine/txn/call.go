@@ -20,6 +20,7 @@ type call struct {
 	// sends counts the frames that may have brought it to an executor.
 	sends    int
 	blocked  bool
+	times    work.Times // as the executor has reported them
 	download *download
 	events   chan result // at most statusBlocked and then a final result
 	err      error       // replaces the final result
@@ -27,10 +28,14 @@ type call struct {
 
 // wait returns the answer of a call, and leaves its lease with the context's holder. caller may be nil.
 func (o *origin) wait(ctx context.Context, c *call, caller Waiter) ([]byte, error) {
+	began := time.Now()
 	r := o.first(ctx, c, caller)
+	took := time.Since(began)
 	if r.status == statusBlocked {
 		r = o.await(c, caller)
 	}
+	c.times.Executor = max(0, took-c.times.Total())
+	work.HolderOf(ctx).SpendAtExecutor(c.times)
 	if r.lease != nil {
 		work.HolderOf(ctx).Keep(r.lease)
 	}

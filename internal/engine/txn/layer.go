@@ -31,6 +31,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
 
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -148,6 +149,7 @@ type Layer struct {
 	router router
 	hints  claim.Recent // keys whose operations go straight to the executor
 	stats  counters
+	logged logthrottle.Throttle
 	made   *rate.Limiter // in bytes; see mayMake
 	// deposed is set from when this node's executor has failed until its successor knows.
 	deposed atomic.Bool

@@ -38,6 +38,7 @@ type allowance struct {
 	keys, bytes int
 
 	began              time.Time
+	fetched            time.Duration // the time of its fetches
 	usage              work.Usage
 	announced, fetches int
 }
@@ -72,7 +73,10 @@ func (a *allowance) announce() error {
 func (a *allowance) fetching() (done func(), err error) {
 	a.fetches++
 	since := time.Now()
-	return func() { a.began = a.began.Add(time.Since(since)) }, longIf(a.fetches > maxFetches)
+	return func() {
+		took := time.Since(since)
+		a.began, a.fetched = a.began.Add(took), a.fetched+took
+	}, longIf(a.fetches > maxFetches)
 }
 
 func (a *allowance) data(u *used) error {
@@ -160,7 +164,11 @@ func (backgroundMeter) announce() error { return nil }
 
 func (m backgroundMeter) fetching() (func(), error) {
 	since := time.Now()
-	return func() { m.Exclude(since) }, nil
+	return func() {
+		m.Exclude(since)
+		took := time.Since(since)
+		m.g.times.Spend(work.Times{Replicas: took, Running: -took}) // attempt adds the whole run
+	}, nil
 }
 
 func (m backgroundMeter) data(u *used) error {

@@ -248,7 +248,11 @@ func (o *origin) resendWaiters() uint64 {
 // receive passes results to their callers. The caller holds mu.
 func (o *origin) receive(r *reply) {
 	for _, result := range r.results {
-		switch c := o.calls[result.id]; {
+		c := o.calls[result.id]
+		if c != nil && result.times != (work.Times{}) {
+			c.times = result.times
+		}
+		switch {
 		case c == nil && result.status == statusBlocked:
 			o.cancels = append(o.cancels, result.id)
 		case c == nil:

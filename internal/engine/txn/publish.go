@@ -49,11 +49,21 @@ func (b *batch) publish(ctx context.Context) {
 	}
 	c.queue = slices.DeleteFunc(c.queue, func(r *request) bool { return r.settled == e.cache.attempt })
 	pushes := map[*session][]result{}
+	replicas, waited := max(0, time.Since(b.opened)-b.running), time.Duration(0)
 	for i := range b.outcomes {
 		o := b.outcomes[i]
+		if o.counted {
+			waited += max(0, b.opened.Sub(o.sent))
+		}
 		if o.step != nil && !b.settleStep(&o) {
 			o.result.lease.Release()
-		} else if s, told := o.session, b.settle(&o, i); s.exchange == nil {
+			continue
+		}
+		if o.session.capacity != 0 {
+			o.result.times = o.times
+			o.result.times.Replicas += replicas
+		}
+		if s, told := o.session, b.settle(&o, i); s.exchange == nil {
 			pushes[s] = append(pushes[s], told)
 		}
 	}
@@ -61,6 +71,7 @@ func (b *batch) publish(ctx context.Context) {
 		member, r := s.member, &reply{token: s.token, results: results}
 		e.background.Go(func() { e.l.push(ctx, member, s.id, r) }) // otherwise its next heartbeat gets them
 	}
+	e.l.stats.waited.Add(int64(waited))
 	e.l.stats.requests.Add(int64(len(b.outcomes) + b.parts))
 	e.l.stats.blockedKeys.Store(int64(len(c.waiters)))
 }
@@ -93,6 +104,9 @@ func (b *batch) settleStep(o *outcome) bool {
 	s.land()
 	s.done <- nil
 	r := s.owner
+	spent, _ := s.times.TakeTimes()
+	r.times.Add(spent)
+	r.times.Add(o.times)
 	switch o.request, r.aside = r, nil; {
 	case !r.waits(), o.cause == nil && o.block == nil, o.cause != nil && !transient(o.cause):
 		r.resume(c.ready)

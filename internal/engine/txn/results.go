@@ -42,7 +42,9 @@ func (s *session) offer(k *keptResult, local bool) result {
 	if local || s.capacity == 0 || k.status != statusDone || len(k.data) <= work.Free {
 		return k.result
 	}
-	return k.part(0, 0)
+	first := k.part(0, 0)
+	first.times = k.times
+	return first
 }
 
 // reply returns the parts that a frame asks for, and the other results that are not acknowledged.

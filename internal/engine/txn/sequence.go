@@ -79,6 +79,7 @@ func (b *batch) runSequence(ctx context.Context, r *request, mayMiss bool) (miss
 		// The whole answer stays small, so it needs no lease.
 		part.maxAnswer = work.Free - binary.MaxVarintLen32 - len(b.outcomes[q.outcome].result.data)
 		tx, o, growth := b.evaluate(ctx, part, guessAll)
+		r.times.Running, part.times = r.times.Running+part.times.Running, work.Times{}
 		o.result.lease.Release()
 		if errors.Is(tx.err, errMissed) && mayMiss {
 			rest := q.parts

@@ -56,6 +56,7 @@ type request struct {
 	// The time of its runs that missed the cache, and of those that guessed.
 	spent, guessed time.Duration
 	sequence       *sequence
+	times          work.Times // so far, for its result
 
 	counted   bool         // in session.queued
 	queues    []*waitQueue // in which it is blocked
@@ -159,7 +160,7 @@ func (c *clients) cancel(s *session, id uint64) {
 	r := s.requests[id]
 	if r == nil || !r.counted {
 		c.withdraw(r)
-		r = &request{wireRequest: wireRequest{id: id}, session: s}
+		r = &request{wireRequest: wireRequest{id: id}, session: s, sent: time.Now()}
 		c.enqueue(r)
 	}
 	r.err = ErrUnblocked

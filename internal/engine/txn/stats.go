@@ -1,6 +1,9 @@
 package txn
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Stats describes one node's work as the executor, and its blocked clients.
 type Stats struct {
@@ -10,6 +13,8 @@ type Stats struct {
 	Requests, Commits, Retries, Takeovers int64
 	// Background counts the requests that were too long for a batch, and Runs all runs of programs in batches.
 	Background, Runs int64
+	// Busy is the time spent on batches, and Waited the time for which requests have waited for theirs to start.
+	Busy, Waited time.Duration
 	// Claims and JournalBytes are zero unless the node is the executor.
 	Claims, JournalBytes int64
 	// Blocked counts this node's requests that wait for a key, and BlockedKeys the keys for which any
@@ -19,7 +24,7 @@ type Stats struct {
 
 type counters struct {
 	requests, commits, retries, takeovers      atomic.Int64
-	background, runs                           atomic.Int64
+	background, runs, busy, waited             atomic.Int64
 	claims, journalBytes, blocked, blockedKeys atomic.Int64
 }
 
@@ -32,7 +37,7 @@ func (l *Layer) Stats() Stats {
 	return Stats{
 		Executor: l.router.active() != nil,
 		Requests: c.requests.Load(), Commits: c.commits.Load(), Retries: c.retries.Load(), Takeovers: c.takeovers.Load(),
-		Background: c.background.Load(), Runs: c.runs.Load(),
+		Background: c.background.Load(), Runs: c.runs.Load(), Busy: time.Duration(c.busy.Load()), Waited: time.Duration(c.waited.Load()),
 		Claims: c.claims.Load(), JournalBytes: c.journalBytes.Load(), Blocked: c.blocked.Load(), BlockedKeys: c.blockedKeys.Load(),
 	}
 }

@@ -74,6 +74,7 @@ type result struct {
 	status status
 	data   []byte      // the answer or the error's text; if blocked, the ticket and the arguments to resend
 	lease  *work.Lease // of data, if that is large; it does not travel
+	times  work.Times  // what the executor has spent on it; not stored, and not sent to release 85f0f7e
 }
 
 // status is also stored in the journal.
@@ -94,6 +95,7 @@ const (
 	statusBusy
 	statusPart      // data is the size of the answer, whether it wrote, an offset and the bytes there
 	statusNeedsTime // data is a number of keys
+	statusTimes     // only on the wire: data is the times of the next result, in microseconds
 )
 
 // transient reports whether a request changed nothing, for a reason that may pass.
@@ -273,6 +275,13 @@ func (e *Encoder) reply(r *reply) {
 	e.Bool(r.ignored)
 	e.Bool(r.more)
 	for i := range r.results {
+		if t := &r.results[i].times; *t != (work.Times{}) {
+			data := make(Encoder, 0, 3*binary.MaxVarintLen64)
+			for _, d := range [...]time.Duration{t.Memory, t.Running, t.Replicas} {
+				data.Uint(uint64(max(0, d.Microseconds())))
+			}
+			e.result(&result{status: statusTimes, data: data})
+		}
 		e.result(&r.results[i])
 	}
 }
@@ -280,7 +289,15 @@ func (e *Encoder) reply(r *reply) {
 func (d *Decoder) reply() (*reply, error) {
 	r := &reply{executor: d.Text(), token: d.Uint(), ignored: d.Bool(), more: d.Bool()}
 	for d.More() {
-		r.results = append(r.results, d.result())
+		next := d.result()
+		if next.status == statusTimes {
+			times := Decode(next.data)
+			next = d.result()
+			for _, t := range [...]*time.Duration{&next.times.Memory, &next.times.Running, &next.times.Replicas} {
+				*t = time.Duration(times.Uint()) * time.Microsecond
+			}
+		}
+		r.results = append(r.results, next)
 	}
 	return r, d.Err()
 }

@@ -1,0 +1,16 @@
+// Package process reports the resources that this process uses.
+package process
+
+import (
+	"fmt"
+	"os"
+)
+
+// ResidentBytes returns the resident memory, or 0 on systems other than Linux.
+func ResidentBytes() int64 {
+	var size, resident int64
+	if statm, err := os.ReadFile("/proc/self/statm"); err == nil {
+		_, _ = fmt.Sscan(string(statm), &size, &resident) // 0 stands for unknown
+	}
+	return resident * int64(os.Getpagesize())
+}

@@ -1,0 +1,88 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Load describes the last five to ten seconds of a node. Commands are named without their keys.
+type Load struct {
+	// Executor is set for the transaction executor, with the share of the time in which it was busy, and a
+	// request's mean wait for it.
+	Executor     bool          `json:"executor,omitempty"`
+	ExecutorBusy float64       `json:"executor_busy,omitempty"`
+	ExecutorWait time.Duration `json:"executor_wait,omitempty"`
+	// ExecutorCommands has the commands of this node's clients that ran longest at the executor, in seconds per second.
+	ExecutorCommands map[string]float64 `json:"executor_commands,omitempty"`
+	// MemoryWaiters is the mean number of requests waiting for memory.
+	MemoryWaiters float64 `json:"memory_waiters,omitempty"`
+	// MemoryCommands has the commands that waited longest for memory on any node, in seconds per second.
+	MemoryCommands map[string]float64 `json:"memory_commands,omitempty"`
+}
+
+// Loads holds the Load of each node that has reported one.
+type Loads map[string]*Load
+
+// The executor is saturated if commands run for saturatedRunning of the time, or if it is busy with
+// anything and requests wait long. The alert in deploy/prometheus uses the second rule.
+const (
+	saturatedRunning, saturatedBusy, saturatedWait = 0.6, 0.9, 50 * time.Millisecond
+	noticedWaiters                                 = 0.3
+)
+
+// Warnings reports a saturated executor, and the nodes on which requests wait for memory.
+func (all Loads) Warnings() (out []Problem) {
+	running, waiting, total := map[string]float64{}, map[string]float64{}, 0.0
+	for _, l := range all {
+		for command, share := range l.ExecutorCommands {
+			running[command], total = running[command]+share, total+share
+		}
+		for command, share := range l.MemoryCommands {
+			waiting[command] += share
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		l := all[name]
+		if l.Executor && (total >= saturatedRunning || l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait) {
+			what := fmt.Sprintf("the transaction executor on %s is saturated%s", name, leading(running, ", mostly by "))
+			if total < saturatedRunning/4 {
+				what += "; it spends most of its time waiting for replicas"
+			}
+			out = append(out, Problem{
+				State: OK, Warning: "executor", Node: name, What: what,
+				Do: "Transactions, scripts and queues are delayed. `thunderdb top` shows the clients and keys, and any slow disk.",
+			})
+		}
+		if l.MemoryWaiters >= noticedWaiters {
+			out = append(out, Problem{
+				State: OK, Warning: "memory", Node: name,
+				What: fmt.Sprintf("requests on %s are waiting for memory%s", name, leading(waiting, ", mostly ")),
+				Do:   "Read large collections in pages, send fewer large requests at once, or give the node more memory. `thunderdb top` shows the clients and keys.",
+			})
+		}
+	}
+	return out
+}
+
+// leading lists the commands with the largest shares after intro, or returns "" if there are none.
+func leading(shares map[string]float64, intro string) string {
+	const named, negligible = 3, 0.05
+	total := 0.0
+	for _, share := range shares {
+		total += share
+	}
+	var parts []string
+	for _, command := range slices.SortedFunc(maps.Keys(shares), func(a, b string) int { return cmp.Or(cmp.Compare(shares[b], shares[a]), cmp.Compare(a, b)) }) {
+		if len(parts) < named && shares[command] > negligible*total {
+			parts = append(parts, fmt.Sprintf("%s (%.0f%%)", command, 100*shares[command]/total))
+		}
+	}
+	if parts == nil {
+		return ""
+	}
+	return intro + strings.Join(parts, ", ")
+}
