@@ -139,7 +139,8 @@ func TestPrefix(t *testing.T) {
 			}
 			for _, query := range []string{"", "?prefix=", "?prefix=min", "?prefix=other/&prefix=mine/", "?scope=cluster"} {
 				w := ask(s, method, path+query, body, as("shop"), "Content-Type: text/plain")
-				aboutKeys := rt.methods[method].needs&(auth.Read|auth.Write) != 0
+				filters := rt.path == "/v1/top" || rt.path == "/v1/slowlog" // package top tests what they leave out
+				aboutKeys := rt.methods[method].needs&(auth.Read|auth.Write) != 0 && !filters
 				if told := strings.Contains(w.Body.String(), `client shop may only `); told != aboutKeys {
 					t.Errorf("%s %s: %d %s", method, path+query, w.Code, w.Body)
 				}

@@ -16,6 +16,10 @@ type Load struct {
 	Executor     bool          `json:"executor,omitempty"`
 	ExecutorBusy float64       `json:"executor_busy,omitempty"`
 	ExecutorWait time.Duration `json:"executor_wait,omitempty"`
+	// LongRunning is the share of the time in which it ran long transactions in the background.
+	LongRunning float64 `json:"long_running,omitempty"`
+	// Unfinished names the commands of this node's clients that have been in progress for over a second.
+	Unfinished []string `json:"unfinished,omitempty"`
 	// ExecutorCommands has the commands of this node's clients that ran longest at the executor, in seconds per second.
 	ExecutorCommands map[string]float64 `json:"executor_commands,omitempty"`
 	// MemoryWaiters is the mean number of requests waiting for memory.
@@ -32,35 +36,45 @@ type Loads map[string]*Load
 const (
 	saturatedRunning, saturatedBusy, saturatedWait = 0.6, 0.9, 50 * time.Millisecond
 	noticedWaiters                                 = 0.3
+	named                                          = 3 // commands in a warning
 )
 
 // Warnings reports a saturated executor, and the nodes on which requests wait for memory.
 func (all Loads) Warnings() (out []Problem) {
-	running, waiting, total := map[string]float64{}, map[string]float64{}, 0.0
+	running, waiting, finished := map[string]float64{}, map[string]float64{}, 0.0
+	var unfinished []string
 	for _, l := range all {
+		unfinished = append(unfinished, l.Unfinished...)
 		for command, share := range l.ExecutorCommands {
-			running[command], total = running[command]+share, total+share
+			running[command], finished = running[command]+share, finished+share
 		}
 		for command, share := range l.MemoryCommands {
 			waiting[command] += share
 		}
 	}
+	inProgress := ""
+	if slices.Sort(unfinished); unfinished != nil {
+		unfinished = slices.Compact(unfinished)
+		inProgress = "; in progress for long: " + strings.Join(unfinished[:min(named, len(unfinished))], ", ")
+	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		l := all[name]
-		if l.Executor && (total >= saturatedRunning || l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait) {
-			what := fmt.Sprintf("the transaction executor on %s is saturated%s", name, leading(running, ", mostly by "))
+		if total := max(finished, l.LongRunning); l.Executor && (total >= saturatedRunning || l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait) {
+			what := fmt.Sprintf("the transaction executor on %s is saturated", name)
 			if total < saturatedRunning/4 {
-				what += "; it spends most of its time waiting for replicas"
+				what += ", mostly waiting for replicas" + leading(running, " while it runs ")
+			} else if finished >= saturatedRunning/4 {
+				what += leading(running, ", mostly by ")
 			}
 			out = append(out, Problem{
-				State: OK, Warning: "executor", Node: name, What: what,
+				State: OK, Warning: "executor", Node: name, What: what + inProgress,
 				Do: "Transactions, scripts and queues are delayed. `thunderdb top` shows the clients and keys, and any slow disk.",
 			})
 		}
 		if l.MemoryWaiters >= noticedWaiters {
 			out = append(out, Problem{
 				State: OK, Warning: "memory", Node: name,
-				What: fmt.Sprintf("requests on %s are waiting for memory%s", name, leading(waiting, ", mostly ")),
+				What: fmt.Sprintf("requests on %s are waiting for memory%s%s", name, leading(waiting, ", mostly "), inProgress),
 				Do:   "Read large collections in pages, send fewer large requests at once, or give the node more memory. `thunderdb top` shows the clients and keys.",
 			})
 		}
@@ -70,7 +84,7 @@ func (all Loads) Warnings() (out []Problem) {
 
 // leading lists the commands with the largest shares after intro, or returns "" if there are none.
 func leading(shares map[string]float64, intro string) string {
-	const named, negligible = 3, 0.05
+	const negligible = 0.05
 	total := 0.0
 	for _, share := range shares {
 		total += share

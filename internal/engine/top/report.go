@@ -122,25 +122,26 @@ func (m *Monitor) Load() *health.Load {
 	m.mu.Lock()
 	first, seconds := m.window(&now)
 	executor, memory := weights(m.previous.executor, m.current.executor), weights(m.previous.memory, m.current.memory)
-	waiters := now.memoryWaiters
-	for _, r := range m.readings {
-		waiters += r.memoryWaiters
+	waiters, executing := 0, int64(0)
+	for _, r := range m.readings[1:] {
+		waiters, executing = waiters+r.memoryWaiters, executing+min(1, r.transactions.Executing)
 	}
 	m.mu.Unlock()
 	// A short burst on a node that has just started is not sustained load.
 	seconds = max(seconds, periodSeconds)
 	load := &health.Load{ExecutorCommands: map[string]float64{}, MemoryCommands: map[string]float64{}, MemoryWaiters: float64(waiters) / seconds}
 	if t, before := &now.transactions, &first.transactions; t.Executor {
-		load.Executor, load.ExecutorBusy = true, min(1, (t.Busy-before.Busy).Seconds()/seconds)
+		load.Executor, load.ExecutorBusy = true, min(1, ((t.Busy-before.Busy).Seconds()+float64(executing))/seconds)
 		load.ExecutorWait = (t.Waited - before.Waited) / time.Duration(max(1, t.Requests-before.Requests))
+		load.LongRunning = float64(executing) / seconds
 	}
-	if len(memory) == 0 && now.memoryWaiters > 0 { // none has ended yet
-		m.eachFlight(func(r *Request, age time.Duration, blocked bool) {
-			if !blocked && age >= slowCall {
-				memory[label(r.command(), r.Script)] += int64(age)
-			}
-		})
-	}
+	flying := map[string]int64{}
+	m.eachFlight(func(r *Request, age time.Duration, blocked bool) {
+		if !blocked && age >= loggedCall {
+			flying[label(r.command(), r.Script)] += int64(age)
+		}
+	})
+	load.Unfinished = heaviest(flying, named)
 	for _, command := range heaviest(executor, named) {
 		load.ExecutorCommands[command] = time.Duration(executor[command]).Seconds() / seconds
 	}

@@ -165,7 +165,9 @@ func (g *background) attempt() error {
 		return err
 	}
 	began := time.Now()
+	l.stats.executing.Add(1)
 	tx, answer := g.execute()
+	l.stats.executing.Add(-1)
 	g.took, g.lockedUntil = time.Since(began), time.Time{}
 	if g.times.Spend(work.Times{Running: g.took}); g.took >= loggedRun && l.logged.Allow(g.template.program) {
 		l.cfg.Logger.Info("a long transaction has run in the background; `thunderdb top` shows its command and client", "took", g.took)

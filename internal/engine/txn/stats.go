@@ -15,6 +15,8 @@ type Stats struct {
 	Background, Runs int64
 	// Busy is the time spent on batches, and Waited the time for which requests have waited for theirs to start.
 	Busy, Waited time.Duration
+	// Executing counts the programs that are running in the background now.
+	Executing int64
 	// Claims and JournalBytes are zero unless the node is the executor.
 	Claims, JournalBytes int64
 	// Blocked counts this node's requests that wait for a key, and BlockedKeys the keys for which any
@@ -24,7 +26,7 @@ type Stats struct {
 
 type counters struct {
 	requests, commits, retries, takeovers      atomic.Int64
-	background, runs, busy, waited             atomic.Int64
+	background, runs, busy, waited, executing  atomic.Int64
 	claims, journalBytes, blocked, blockedKeys atomic.Int64
 }
 
@@ -38,6 +40,6 @@ func (l *Layer) Stats() Stats {
 		Executor: l.router.active() != nil,
 		Requests: c.requests.Load(), Commits: c.commits.Load(), Retries: c.retries.Load(), Takeovers: c.takeovers.Load(),
 		Background: c.background.Load(), Runs: c.runs.Load(), Busy: time.Duration(c.busy.Load()), Waited: time.Duration(c.waited.Load()),
-		Claims: c.claims.Load(), JournalBytes: c.journalBytes.Load(), Blocked: c.blocked.Load(), BlockedKeys: c.blockedKeys.Load(),
+		Executing: c.executing.Load(), Claims: c.claims.Load(), JournalBytes: c.journalBytes.Load(), Blocked: c.blocked.Load(), BlockedKeys: c.blockedKeys.Load(),
 	}
 }
