@@ -2,11 +2,7 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,13 +10,15 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// awaitLargeKeys waits until a node lists exactly some keys, each as "db key type elements".
-func awaitLargeKeys(t *testing.T, s *Server, want ...string) (keys []client.LargeKey, scanned float64) {
+// awaitLargeKeys waits until GET /v1/top lists exactly some keys, each as "db key type elements".
+func awaitLargeKeys(t *testing.T, c *client.Client, want ...string) (top *client.Top) {
 	t.Helper()
-	eventually(t, func() error {
-		keys, scanned = s.first.large.Largest(t.Context(), nil, 10)
+	eventually(t, func() (err error) {
+		if top, err = c.Top(t.Context(), 0); err != nil {
+			return err
+		}
 		var got []string
-		for _, key := range keys {
+		for _, key := range top.LargeKeys {
 			got = append(got, fmt.Sprint(key.DB, " ", key.Key, " ", key.Type, " ", key.Elements))
 		}
 		if !slices.Equal(got, want) {
@@ -28,13 +26,14 @@ func awaitLargeKeys(t *testing.T, s *Server, want ...string) (keys []client.Larg
 		}
 		return nil
 	})
-	return keys, scanned
+	return top
 }
 
-func TestLargeKeysFollowWritesInACluster(t *testing.T) {
+func TestTopFollowsLargeKeysInACluster(t *testing.T) {
 	t.Parallel()
 	first := run(t, Config{Name: "a", Listen: Listen{Redis: "127.0.0.1:0"}})
 	second := run(t, Config{Name: "b", Cluster: Cluster{Join: []string{first.GossipAddr()}}})
+	c := httpClient(t, second.HTTPAddr())
 	_, do := redisSession(t, first)
 	value := strings.Repeat("v", 1000)
 
@@ -47,18 +46,18 @@ func TestLargeKeysFollowWritesInACluster(t *testing.T) {
 		do("HSET hash "+strings.Join(numbered(prefix, 200), " "+value+" ")+" "+value, "200")
 	}
 	do("EVAL redis.call('SET',KEYS[1],ARGV[1]:rep(5));return(1) 1 scripted "+value, "1")
-	keys, _ := awaitLargeKeys(t, second, "7 hash hash 400", "0 text string 0", "0 events stream 10", "7 scripted string 0")
-	if size := keys[0].Bytes; size < 400_000 || size > 440_000 {
+	top := awaitLargeKeys(t, c, "7 hash hash 400", "0 text string 0", "0 events stream 10", "7 scripted string 0")
+	if size := top.LargeKeys[0].Bytes; size < 400_000 || size > 440_000 {
 		t.Errorf("the hash has %d bytes, want those of its pages", size)
 	}
 
 	do("FLUSHDB", "OK")
 	mustCommand(t, second, "DEL", "text")
 	mustCommand(t, second, "XTRIM", "events", "MAXLEN", "6")
-	awaitLargeKeys(t, second, "0 events stream 6")
+	awaitLargeKeys(t, c, "0 events stream 6")
 }
 
-func TestOldLargeKeysAndWriteLatencyOnDisk(t *testing.T) {
+func TestTopFindsOldKeysAndWriteLatencyOnDisk(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "a", Store: Store{URL: "disk:" + t.TempDir()}}
 	start := func() (*Server, context.CancelFunc) {
@@ -77,22 +76,12 @@ func TestOldLargeKeysAndWriteLatencyOnDisk(t *testing.T) {
 	stop()
 
 	s, _ = start()
+	c := httpClient(t, s.HTTPAddr())
 	eventually(t, func() error {
-		if _, scanned := awaitLargeKeys(t, s, "0 old string 0"); scanned != 1 {
-			return fmt.Errorf("scanned %v of the store", scanned)
+		if load := awaitLargeKeys(t, c, "0 old string 0").Nodes[0]; load.Scanned != 1 || load.StoreWriteMillis <= 0 {
+			return fmt.Errorf("got %+v, want a complete scan and a write latency", load)
 		}
 		return nil
 	})
-	eventually(t, func() error {
-		resp, err := http.Get("http://" + s.HTTPAddr() + "/metrics")
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		text, err := io.ReadAll(resp.Body)
-		if !regexp.MustCompile(`\nthunderdb_store_write_latency_seconds [0.]*[1-9]`).Match(text) {
-			return errors.Join(err, errors.New("the metrics have no write latency above 0"))
-		}
-		return nil
-	})
+	wantHTTP(t, s, "GET", "/metrics", "", 200, "\nthunderdb_store_write_latency_seconds ")
 }
