@@ -108,6 +108,26 @@ func useCommandLine(w workbench) {
 
 func diagnose(w workbench) {
 	w.see("#members", "executor")
+	const name = "<img/src=x>"
+	w.redis("CLIENT", "SETNAME", name)
+	w.redis("CONFIG", "SET", "slowlog-log-slower-than", 0)
+	w.redis("RPUSH", "slow", markup)
+	w.press("#slowlog summary")
+	w.see("#slowlog", "RPUSH slow "+markup)
+	w.see("#slowlog", name)
+
+	w.press("#top summary")
+	w.see("#top", "executor, ")
+	popped := make(chan error, 1)
+	go func() { popped <- w.pool.BLPop(w.t.Context(), 0, "awaited"+markup).Err() }()
+	w.see("#top .listing:last-child", "awaited"+markup) // after a refresh
+	w.fits()
+	w.press("#top .listing:last-child a")
+	w.see("#entry", "Key awaited"+markup+" was not found")
+	w.redis("RPUSH", "awaited"+markup, 1)
+	if err := <-popped; err != nil {
+		w.t.Error(err)
+	}
 }
 
 func (w workbench) signIn(token string) {
