@@ -136,6 +136,66 @@ groups:
           summary: The p99 latency of {{ $labels.method }}{{ $labels.command }} at {{ $labels.job }} is {{ $value | humanizeDuration }}.
           description: The dashboard shows which node is slow. Check its disk latency and CPU contention.
 
+      # A busy executor is not enough: under load it commits larger batches, and requests need not wait long.
+      - alert: ThunderDBExecutorSaturated
+        expr: |
+          sum by (job) (rate(thunderdb_txn_wait_seconds_total[5m])) / sum by (job) (rate(thunderdb_txn_requests_total[5m])) > 0.05
+            and sum by (job) (rate(thunderdb_txn_busy_seconds_total[5m])) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Transactions of {{ $labels.job }} wait {{ $value | humanizeDuration }} for the executor on average.
+          description: "`thunderdb top` names the commands and scripts that keep it busy. More nodes do not help."
+
+      # A rolling restart moves the executor a few times.
+      - alert: ThunderDBExecutorUnstable
+        expr: sum by (job) (increase(thunderdb_txn_takeovers_total[15m])) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The transaction executor of {{ $labels.job }} was replaced {{ $value | printf "%.0f" }} times in 15 minutes.
+          description: Transactions pause each time. Look for "no longer the transaction executor" in the logs, which give the cause.
+
+      - alert: ThunderDBTombstonesNotPurged
+        expr: thunderdb_tombstones > 10000 and rate(thunderdb_purged_tombstones_total[15m]) == 0
+        for: 5h # a backup, a rebalance or a member that is down keeps them for up to four hours
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} holds {{ $value | humanize }} tombstones and has purged none for five hours."
+          description: They take space and slow down listings. Run `thunderdb status`, and check the node's log.
+
+      # The rate is the average number of waiting requests.
+      - alert: ThunderDBMemoryWaits
+        expr: rate(thunderdb_work_memory_wait_seconds_total[5m]) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests at {{ $labels.instance }} keep waiting for memory.
+          description: "`thunderdb top` shows the slow commands and the largest keys. Read less at once, or add memory."
+
+      # The next three ignore a single burst.
+      - alert: ThunderDBMemoryRefusals
+        expr: rate(thunderdb_work_memory_refusals_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing requests for lack of memory."
+          description: Scripts, transactions or replies need more than is free. Split them, or add memory.
+      - alert: ThunderDBSizeRefusals
+        expr: rate(thunderdb_size_refusals_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing requests as too large."
+          description: Its log names the limit. Store smaller values, or raise --max-value.
+      - alert: ThunderDBConnectionLimit
+        expr: rate(thunderdb_redis_dropped_connections_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps closing Redis connections at its connection limit."
+          description: Look for a connection leak with CLIENT LIST, or reduce the clients' pool sizes.
+
       # 4xx responses are client errors, except 429, which means overload.
       - alert: ThunderDBErrors
         expr: |

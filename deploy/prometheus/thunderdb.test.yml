@@ -95,6 +95,55 @@ tests:
           - {labels: '{job="backup-fails", alertname="ThunderDBBackupFailing"}', value: 1}
           - {labels: '{job="backup-gone", alertname="ThunderDBBackupOld"}', value: 1}
 
+  # Transactions, tombstones, memory and refusals.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="thunderdb", instance="a"}', values: 1x360}
+
+      # Nothing is wrong: the executor is busy but quick, a restart moved it, and requests were refused once.
+      - {series: 'thunderdb_txn_busy_seconds_total{job="thunderdb", instance="a"}', values: 0+59x360}
+      - {series: 'thunderdb_txn_requests_total{job="thunderdb", instance="a"}', values: 0+60000x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="thunderdb", instance="a"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_takeovers_total{job="thunderdb", instance="a"}', values: 1x348 1+1x3 4x8}
+      - {series: 'thunderdb_tombstones{job="thunderdb", instance="a"}', values: 1e6x360}
+      - {series: 'thunderdb_purged_tombstones_total{job="thunderdb", instance="a"}', values: 0+1000x360}
+      - {series: 'thunderdb_work_memory_wait_seconds_total{job="thunderdb", instance="a"}', values: 0+6x360}
+      - {series: 'thunderdb_work_memory_refusals_total{job="thunderdb", instance="a"}', values: 0x357 90x2}
+      - {series: 'thunderdb_size_refusals_total{job="thunderdb", instance="a"}', values: 0x357 90x2}
+      - {series: 'thunderdb_redis_dropped_connections_total{job="thunderdb", instance="a"}', values: 0x357 90x2}
+      # A few requests wait long at an executor that is mostly idle.
+      - {series: 'thunderdb_txn_busy_seconds_total{job="idle", instance="a"}', values: 0+6x360}
+      - {series: 'thunderdb_txn_requests_total{job="idle", instance="a"}', values: 0+10x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="idle", instance="a"}', values: 0+2x360}
+      # A backup has kept tombstones for four hours; another node has too few to matter.
+      - {series: 'thunderdb_tombstones{job="held", instance="a"}', values: 0x120 1e6x239}
+      - {series: 'thunderdb_purged_tombstones_total{job="held", instance="a"}', values: 0x360}
+      - {series: 'thunderdb_tombstones{job="held", instance="b"}', values: 500x360}
+      - {series: 'thunderdb_purged_tombstones_total{job="held", instance="b"}', values: 0x360}
+
+      - {series: 'thunderdb_txn_busy_seconds_total{job="saturated", instance="a"}', values: 0+59x360}
+      - {series: 'thunderdb_txn_requests_total{job="saturated", instance="a"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="saturated", instance="a"}', values: 0+120x360}
+      - {series: 'thunderdb_txn_takeovers_total{job="unstable", instance="a"}', values: 0+0.5x360}
+      - {series: 'thunderdb_txn_takeovers_total{job="unstable", instance="b"}', values: 0+0.5x360}
+      - {series: 'thunderdb_tombstones{job="tombstones", instance="a"}', values: 20000+100x360}
+      - {series: 'thunderdb_purged_tombstones_total{job="tombstones", instance="a"}', values: 7x360}
+      - {series: 'thunderdb_work_memory_wait_seconds_total{job="waits", instance="a"}', values: 0+45x360}
+      - {series: 'thunderdb_work_memory_refusals_total{job="memory", instance="a"}', values: 0+1x360}
+      - {series: 'thunderdb_size_refusals_total{job="size", instance="a"}', values: 0+1x360}
+      - {series: 'thunderdb_redis_dropped_connections_total{job="connections", instance="a"}', values: 0+1x360}
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6h
+        exp_samples:
+          - {labels: '{job="saturated", alertname="ThunderDBExecutorSaturated"}', value: 1}
+          - {labels: '{job="unstable", alertname="ThunderDBExecutorUnstable"}', value: 1}
+          - {labels: '{job="tombstones", alertname="ThunderDBTombstonesNotPurged"}', value: 1}
+          - {labels: '{job="waits", alertname="ThunderDBMemoryWaits"}', value: 1}
+          - {labels: '{job="memory", alertname="ThunderDBMemoryRefusals"}', value: 1}
+          - {labels: '{job="size", alertname="ThunderDBSizeRefusals"}', value: 1}
+          - {labels: '{job="connections", alertname="ThunderDBConnectionLimit"}', value: 1}
+
   # Prometheus has no ThunderDB targets at all.
   - interval: 1m
     input_series:
