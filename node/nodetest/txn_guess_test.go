@@ -62,21 +62,23 @@ func TestWrongGuessesChangeNothing(t *testing.T) {
 	}
 }
 
-func TestScriptOnManyComputedKeysGetsMoreTime(t *testing.T) {
+func TestScriptOnManyComputedKeysOverASlowNetwork(t *testing.T) {
 	t.Parallel()
-	const keys = 12_000
-	txnScenario(t, Options{Timeout: 10 * time.Second}, func(t *testing.T, c *txnCluster) {
-		executor, others := c.someExecutor()
-		for _, other := range others {
-			c.Network().Transit(executor, other, Transit{Delay: 50 * time.Millisecond})
-		}
-		began := time.Now()
-		c.expect("OK", others[0], "EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'k'..i, i) end return 'OK'", "2", "a", "b", strconv.Itoa(keys))
-		if took := time.Since(began); took < 10*time.Second {
-			t.Errorf("it took only %v, so the test shows nothing", took)
-		}
-		c.expect("12000", others[1], "GET", "k12000")
-	})
+	// The smaller one must do with the usual time, and the larger one must get more.
+	for keys, least := range map[int]time.Duration{2_000: 0, 12_000: 10 * time.Second} {
+		txnRounds(t, fmt.Sprint(keys, "-"), Options{Timeout: 10 * time.Second}, func(t *testing.T, c *txnCluster) {
+			executor, others := c.someExecutor()
+			for _, other := range others {
+				c.Network().Transit(executor, other, Transit{Delay: 60 * time.Millisecond})
+			}
+			began, last := time.Now(), strconv.Itoa(keys)
+			c.expect("OK", others[0], "EVAL", "for i = 1, ARGV[1] do redis.call('SET', 'k'..i, i) end return 'OK'", "2", "a", "b", last)
+			if took := time.Since(began); took < least {
+				t.Errorf("it took only %v, so the test shows nothing", took)
+			}
+			c.expect(last, others[1], "GET", "k"+last)
+		})
+	}
 }
 
 // dequeue is asynq's: it pops an ID, and then marks the job's hash.

@@ -38,10 +38,12 @@ func (g *background) lock() (err error) {
 	}); stopped != nil || err != nil {
 		return errors.Join(stopped, err)
 	}
-	for part := range slices.Chunk(keys, claimsPerStep) {
-		if err := g.submit(&step{body: func(tx *Tx) []byte { g.claimContended(tx, part); return nil }}, nil); err != nil {
+	for pace := newPace(); len(keys) > 0; {
+		part := keys[:min(len(keys), pace.keys)]
+		if err := pace.submit(g, func(tx *Tx) { g.claimContended(tx, part) }); err != nil {
 			return err
 		}
+		keys = keys[len(part):]
 	}
 	g.lockedUntil = time.Now().Add(2*g.took + lockGrace)
 	return nil

@@ -12,12 +12,8 @@ import (
 
 // The end of a background run. The methods that take a Tx run in a batch, while the run's goroutine waits.
 
-const (
-	// A step claims at most this many keys, or chunkBytes.
-	claimsPerStep = 128
-	// A run that writes more keys than this writes its own journal segments, whatever their size.
-	stageKeys = 16 * maxKeys
-)
+// A run that writes more keys than this writes its own journal segments, whatever their size.
+const stageKeys = 16 * maxKeys
 
 // commit submits the result of a run. It returns errConflict if the run must start again.
 func (g *background) commit(run *Tx, answer []byte) (err error) {
@@ -65,13 +61,13 @@ func (g *background) commit(run *Tx, answer []byte) (err error) {
 
 // claimAll claims keys in steps, until at most a number of them are left.
 func (g *background) claimAll(keys []*slot, left int) error {
-	for len(keys) > left {
+	for pace := newPace(); len(keys) > left; {
 		n, size := 0, 0
-		for ; n < min(len(keys), claimsPerStep) && size < chunkBytes; n++ {
+		for ; n < min(len(keys), pace.keys) && size < chunkBytes; n++ {
 			size += len(keys[n].entry.Value)
 		}
 		part := keys[:n]
-		if err := g.submit(&step{body: func(tx *Tx) []byte { g.claim(tx, part); return nil }}, nil); err != nil {
+		if err := pace.submit(g, func(tx *Tx) { g.claim(tx, part) }); err != nil {
 			return err
 		}
 		if _, err := g.task.Yield(); err != nil {

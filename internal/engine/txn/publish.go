@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/work"
 )
 
 // The end of an attempt: its changes are discarded, or applied to the cache and the sessions.
@@ -57,6 +59,7 @@ func (b *batch) publish(ctx context.Context) {
 		}
 		if o.step != nil && !b.settleStep(&o) {
 			o.result.lease.Release()
+			o.step.times.Spend(work.Times{Running: o.times.Running, Replicas: replicas})
 			continue
 		}
 		if o.session.capacity != 0 {
