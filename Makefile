@@ -62,6 +62,9 @@ HEAVY = TestHeavyClientsHarmNobody
 heavy: tools # heavy clients on small nodes
 	$(TEST) -count 1 -run $(HEAVY) $(E2E)
 
+# The other targets use fixed seeds, so that a failure follows from a change.
+soak txnmodel: export NODETEST_SEED ?= random
+
 FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength|HeavyClients
 soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member down, a million records that move; 10,000 jobs per queue; many seeds; larger full disks
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode|ReachesNoPeer|OnePeer' -timeout 4h ./node/nodetest

@@ -5,10 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -21,16 +18,11 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 )
 
-// SeedVariable is the environment variable that gives the seed of runs that
-// have none of their own, so that one that failed can be replayed.
-const SeedVariable = "NODETEST_SEED"
-
 // Options describes a cluster. The zero value of a field means its default.
 type Options struct {
 	Nodes    []string // that are started at once; the first one to start may found the cluster
 	Replicas int      // of each key: 3
-	// Seed decides all that is random. 0 means the one in SeedVariable, or a
-	// new one.
+	// Seed decides all that is random. 0 means [NextSeed].
 	Seed       uint64
 	Partitions int           // 64
 	Timeout    time.Duration // of an operation, for its client and its node: 5 s
@@ -75,10 +67,6 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	o.Replicas = cmp.Or(o.Replicas, 3)
-	if o.Seed == 0 {
-		o.Seed, _ = strconv.ParseUint(os.Getenv(SeedVariable), 0, 64)
-	}
-	o.Seed = cmp.Or(o.Seed, rand.Uint64())
 	o.Partitions = cmp.Or(o.Partitions, 64)
 	o.Timeout = cmp.Or(o.Timeout, 5*time.Second)
 	o.Detect = cmp.Or(o.Detect, 3*time.Second)
@@ -119,7 +107,9 @@ type Cluster struct {
 // which prints the seed if it fails.
 func New(t testing.TB, opts Options) *Cluster {
 	t.Helper()
-	opts = opts.withDefaults()
+	if opts = opts.withDefaults(); opts.Seed == 0 {
+		opts.Seed = NextSeed(t)
+	}
 	c := &Cluster{
 		t: t, opts: opts, net: NewNetwork(opts.Seed), ledger: newLedger(),
 		lives:   make(map[string]*life),

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/node/nodetest"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 // HEAVY_SEED repeats the requests of an earlier run, though not their timing. HEAVY_KINDS, such as
 // "list,script-endless", selects the kinds with these prefixes, and lets each finish. HEAVY_MIB changes the nodes' memory.
 func TestHeavyClientsHarmNobody(t *testing.T) { // not parallel with other tests: it takes all CPUs
-	seed := numberFromEnv(t, "HEAVY_SEED", rand.Uint64())
+	seed := numberFromEnv(t, "HEAVY_SEED", nodetest.NextSeed(t))
 	t.Logf("to replay: HEAVY_SEED=%d", seed)
 	selected, kinds := os.Getenv("HEAVY_KINDS"), heavyKinds()
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool {

@@ -3,7 +3,6 @@ package txnmodel
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -29,14 +28,15 @@ func faultPlans() map[string][]fault {
 	return plans
 }
 
-// seeds returns the seed in NODETEST_SEED, or else NODETEST_ROUNDS random ones.
-func seeds() (all []uint64) {
+// seeds returns the seed in NODETEST_SEED, or else NODETEST_ROUNDS others.
+func seeds(t *testing.T) (all []uint64) {
+	t.Helper()
 	if seed, err := strconv.ParseUint(os.Getenv(nodetest.SeedVariable), 0, 64); err == nil {
 		return []uint64{seed}
 	}
 	rounds, _ := strconv.Atoi(os.Getenv("NODETEST_ROUNDS"))
 	for range cmp.Or(rounds, 8) {
-		all = append(all, rand.Uint64())
+		all = append(all, nodetest.NextSeed(t))
 	}
 	return all
 }
@@ -60,7 +60,7 @@ func TestExecutorsFollowTheModel(t *testing.T) {
 		}
 	})
 	for name, faults := range faultPlans() {
-		for round, seed := range seeds() {
+		for round, seed := range seeds(t) {
 			t.Run(fmt.Sprint(name, "/", round), func(t *testing.T) {
 				t.Parallel()
 				recorded := runCluster(t, seed, faults...)
