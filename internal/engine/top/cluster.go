@@ -18,6 +18,8 @@ const (
 	MaxLimit, MaxSlowLogLimit = 100, 1000
 
 	askTimeout = 2 * time.Second
+	// maxAsking bounds the queries that one node sends at a time, and so their memory and CPU.
+	maxAsking = 4
 )
 
 // Peers reaches the monitors of the other members; see node.RosterSubstrate.
@@ -38,6 +40,12 @@ func (m *Monitor) Answer(ctx context.Context, request json.RawMessage) (any, err
 
 // ask returns the report of each member, by name. One that does not answer in time is Missing.
 func (m *Monitor) ask(ctx context.Context, q *query) []*report {
+	select {
+	case m.asking <- struct{}{}:
+		defer func() { <-m.asking }()
+	case <-ctx.Done(): // nobody will read the answer
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	names, reachable := []string{m.name}, []string(nil)

@@ -52,6 +52,7 @@ type Monitor struct {
 	logger  hclog.Logger
 	logged  logthrottle.Throttle
 	flights flights
+	asking  chan struct{} // a semaphore
 	stride  atomic.Uint32 // one in this many keys is sampled; a power of two
 
 	mu                sync.Mutex // guards what follows
@@ -84,7 +85,7 @@ type reading struct {
 
 // New returns the monitor of the node with this name.
 func New(name string, logger hclog.Logger) *Monitor {
-	m := &Monitor{name: name, logger: logger}
+	m := &Monitor{name: name, logger: logger, asking: make(chan struct{}, maxAsking)}
 	m.stride.Store(1)
 	m.SlowLog.Micros.Store(defaultSlowMicros)
 	m.SlowLog.MaxLen.Store(defaultSlowLen)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -244,6 +245,20 @@ func TestMembersThatDoNotAnswerAreMissing(t *testing.T) {
 		if err != nil || len(log.Missing) != 3 || len(log.Entries) != 2 ||
 			fmt.Sprint(log.Entries[0].Args, log.Entries[1].Args) != `[PUT /v1/kv/{key} k] [get \xffkey]` {
 			t.Errorf("got %+v, %v", log, err)
+		}
+	})
+}
+
+func TestQueriesTakeTurns(t *testing.T) {
+	simulate(t, nil, func(t *testing.T, c *cluster) {
+		c.failing = []string{"silent"}
+		var asking sync.WaitGroup
+		began := time.Now()
+		for range 3 * maxAsking {
+			asking.Go(func() { c.top(auth.Cluster) })
+		}
+		if asking.Wait(); time.Since(began) != 3*askTimeout {
+			t.Errorf("three turns took %v", time.Since(began))
 		}
 	})
 }
