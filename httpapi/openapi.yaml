@@ -979,7 +979,7 @@ components:
             type: object
             required: [kind, text]
             properties:
-              kind: {enum: [store, slow_command, executor, memory, hot_key, large_key]}
+              kind: {enum: [missing, store, slow_command, executor, memory, hot_key, large_key]}
               text: {type: string}
         nodes:
           type: array

@@ -30,6 +30,9 @@ func findings(t *client.Top, reports []*report) []client.Finding {
 		}
 	}
 	for _, n := range t.Nodes {
+		if n.Missing {
+			add("missing", "%s did not report: it is down, stalled or runs an earlier release", n.Name)
+		}
 		if n.StoreWriteMillis >= slowStoreMillis {
 			add("store", "the disk or store of %s is slow: a write takes %s", n.Name, rounded(n.StoreWriteMillis))
 		}

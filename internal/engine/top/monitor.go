@@ -66,8 +66,8 @@ type period struct {
 	ops      int
 	keys     tally[keyName, struct{}] // weighted by operations
 	slow     tally[callName, calls]   // by duration
-	executor tally[string, struct{}]  // commands, by running time at the executor
-	memory   tally[string, struct{}]  // commands, by time waiting for memory
+	executor tally[kind, struct{}]    // commands, by running time at the executor
+	memory   tally[kind, struct{}]    // commands, by time waiting for memory
 }
 
 type keyName struct {

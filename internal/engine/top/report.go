@@ -84,7 +84,7 @@ func (m *Monitor) addSummaries(r *report, q *query) {
 		for name, it := range p.slow.items {
 			if c := &it.value; q.sees(name.key) {
 				r.Slow = append(r.Slow, client.SlowCommand{
-					Command: name.command, Script: name.script, KeyName: name.document(), Caller: c.caller,
+					Command: name.command(), Script: name.script, KeyName: name.document(), Caller: c.caller,
 					Calls: c.count, MaxMillis: millis(c.longest), Phases: phasesOf(c.times),
 				})
 			}
@@ -103,12 +103,12 @@ func (m *Monitor) addFlights(r *report, q *query) {
 		case q.NoKeys || !bytes.HasPrefix(req.Key, q.Prefix):
 		case blocked && len(r.Blocked) < q.Limit:
 			r.Blocked = append(r.Blocked, client.BlockedClient{
-				Command: req.command(), KeyName: keyName{req.DB, string(req.Key)}.document(), Caller: m.caller(req), Seconds: age.Seconds(),
+				Command: req.kind().command(), KeyName: keyName{req.DB, string(req.Key)}.document(), Caller: m.caller(req), Seconds: age.Seconds(),
 			})
 		case !blocked && age >= longFlight && flying < maxFlights:
 			flying++
 			r.Slow = append(r.Slow, client.SlowCommand{
-				Command: req.command(), Script: req.Script, KeyName: keyName{req.DB, string(req.Key)}.document(), Caller: m.caller(req),
+				Command: req.kind().command(), Script: req.Script, KeyName: keyName{req.DB, string(req.Key)}.document(), Caller: m.caller(req),
 				Calls: 1, InFlight: 1, MaxMillis: millis(age),
 			})
 		}
@@ -121,7 +121,7 @@ func (m *Monitor) Load() *health.Load {
 	now := m.read()
 	m.mu.Lock()
 	first, seconds := m.window(&now)
-	executor, memory := weights(m.previous.executor, m.current.executor), weights(m.previous.memory, m.current.memory)
+	executor, memory := labelled(weights(m.previous.executor, m.current.executor)), labelled(weights(m.previous.memory, m.current.memory))
 	waiters, executing := 0, int64(0)
 	for _, r := range m.readings[1:] {
 		waiters, executing = waiters+r.memoryWaiters, executing+min(1, r.transactions.Executing)
@@ -138,7 +138,7 @@ func (m *Monitor) Load() *health.Load {
 	flying := map[string]int64{}
 	m.eachFlight(func(r *Request, age time.Duration, blocked bool) {
 		if !blocked && age >= loggedCall {
-			flying[label(r.command(), r.Script)] += int64(age)
+			flying[r.kind().label()] += int64(age)
 		}
 	})
 	load.Unfinished = heaviest(flying, named)

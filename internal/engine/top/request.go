@@ -32,11 +32,27 @@ type Request struct {
 	ClientName string
 }
 
-func (r *Request) command() string {
-	if r.Method != "" {
-		return r.Method + " " + r.Name
+// kind identifies a command or script.
+type kind struct{ method, name, script string }
+
+func (r *Request) kind() kind { return kind{r.Method, r.Name, r.Script} }
+
+func (k kind) command() string {
+	if k.method != "" {
+		return k.method + " " + k.name
 	}
-	return strings.ToUpper(strings.ReplaceAll(r.Name, "|", " "))
+	return strings.ToUpper(strings.ReplaceAll(k.name, "|", " "))
+}
+
+func (k kind) label() string { return label(k.command(), k.script) }
+
+// labelled sums weights by label.
+func labelled(sums map[kind]int64) map[string]int64 {
+	byLabel := map[string]int64{}
+	for k, weight := range sums {
+		byLabel[k.label()] += weight
+	}
+	return byLabel
 }
 
 // label names the command without revealing any data.
@@ -57,7 +73,7 @@ func (m *Monitor) caller(r *Request) client.Caller {
 
 // callName identifies the slow calls that are summed up. It includes the key, so that they can be filtered by prefix.
 type callName struct {
-	command, script string
+	kind
 	keyName
 }
 
@@ -102,11 +118,10 @@ func (m *Monitor) Record(r *Request, c *Cost) {
 	if c.Took < slowCall && c.AtExecutor == 0 {
 		return
 	}
-	name := callName{command: r.command(), script: r.Script}
-	what := label(name.command, name.script)
-	if c.Took >= loggedCall && m.logged.Allow(what) {
+	what := r.kind()
+	if c.Took >= loggedCall && m.logged.Allow(what.label()) {
 		t := c.phases()
-		m.logger.Info("slow request", "command", what, "client", m.caller(r).Client, "took", c.Took,
+		m.logger.Info("slow request", "command", what.label(), "client", m.caller(r).Client, "took", c.Took,
 			"memory_wait", t.Memory, "executor_wait", t.Executor, "running", t.Running, "replica_wait", t.Replicas)
 	}
 	m.mu.Lock()
@@ -120,7 +135,7 @@ func (m *Monitor) Record(r *Request, c *Cost) {
 	if c.Memory >= slowCall {
 		m.current.memory.add(what, 0, int64(c.Memory))
 	}
-	name.keyName = keyName{r.DB, string(r.Key)}
+	name := callName{what, keyName{r.DB, string(r.Key)}}
 	t := c.phases()
 	// Many requests wait behind one that runs for long, and must not displace it.
 	sum := m.current.slow.add(name, len(r.Key), int64(c.Took+100*t.Running))

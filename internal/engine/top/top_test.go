@@ -241,6 +241,7 @@ func TestMembersThatDoNotAnswerAreMissing(t *testing.T) {
 		if want := "a:false b:false down:true old:true silent:true"; strings.Join(got, " ") != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+		c.wantFindings("missing: down did not report", "missing: old", "missing: silent", "slow_command: PUT /v1/kv/{key}")
 		log, err := c.a.SlowLogs(t.Context(), auth.Cluster, 10)
 		if err != nil || len(log.Missing) != 3 || len(log.Entries) != 2 ||
 			fmt.Sprint(log.Entries[0].Args, log.Entries[1].Args) != `[PUT /v1/kv/{key} k] [get \xffkey]` {
