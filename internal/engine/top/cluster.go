@@ -15,7 +15,8 @@ import (
 
 // The limits of a query's lists.
 const (
-	MaxLimit, MaxSlowLogLimit = 100, 1000
+	MaxLimit        = 100
+	MaxSlowLogLimit = 1000
 
 	askTimeout = 2 * time.Second
 	// maxAsking bounds the queries that one node sends at a time, and so their memory and CPU.
