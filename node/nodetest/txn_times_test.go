@@ -3,6 +3,7 @@ package nodetest
 import (
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -38,4 +39,20 @@ func TestSlowLogSaysWhereTheTimeWent(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWaiterThatWakesInTheBackgroundCanBlockAgain(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		_, others := c.someExecutor()
+		c.expect("1-0", others[0], "XADD", "events", "1-0", "f", "v")
+		got := c.block(others[1], "XREAD", "BLOCK", "0", "STREAMS", "events", "9-0")
+		c.longEvery.Store(1)
+		c.expect("2-0", others[0], "XADD", "events", "2-0", "f", "v")
+		c.Pass(time.Second)
+		c.expect("10-0", others[0], "XADD", "events", "10-0", "f", "v")
+		if reply := got(); !strings.Contains(reply, "10-0") {
+			c.t.Errorf("got %s", reply)
+		}
+	})
 }

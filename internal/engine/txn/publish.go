@@ -57,9 +57,9 @@ func (b *batch) publish(ctx context.Context) {
 		if o.counted {
 			waited += max(0, b.opened.Sub(o.sent))
 		}
-		if o.step != nil && !b.settleStep(&o) {
+		if step := o.step; step != nil && !b.settleStep(&o) { // which may replace the request
 			o.result.lease.Release()
-			o.step.times.Spend(work.Times{Running: o.times.Running, Replicas: replicas})
+			step.times.Spend(work.Times{Running: o.times.Running, Replicas: replicas})
 			continue
 		}
 		if o.session.capacity != 0 {
