@@ -35,22 +35,17 @@ test: tools # all but the end-to-end tests: minutes, with an empty cache too
 
 # One client sends tens of MiB in these. The race detector slows that to near the request timeout.
 SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsALargeCollection
-# Under the race detector these take minutes, so only soak runs them with it.
-AT_SIZE = OutageHistories|StatusAdvice|TestChurnWhileMembersAreDown|TestDeletesDoNotFill|TestCacheEvictsLargeCollections|TestOverfullStoreFrees|TestScriptsTakeOnlyAShare|TestRequestThatCannotFit|TestTakeoverReplaysALarge|TestBurstOfLargeAnswers|TestPipelinedLargePops|TestEntryForManyReaders|TestTransactionOnManyKeys|TestUndeliveredLargeReply|TestTransactionRepliesAreLimitedOnlyByMemory|TestTransactionLimits|TestScriptHeapFollowsMemory|TestLargeRead(Is|Sees)
-# Likewise for long simulations, and for some variants of tests whose other variants stay in race.
-AT_SIZE := $(AT_SIZE)|TestScripts$$|AndOnePeerFailsNothing|ReachesNoPeer/5-|TestRedisHistories/(one_way|estranged|partition)
-AT_SIZE := $(AT_SIZE)|TestHistories/(replicas|join_without|estranged|one_way)|TestEvictionNeverExposes/./volatile|TestDeathHalfWay/1
-AT_SIZE := $(AT_SIZE)|TestRefusedWritesStayRefused/cut_off|TestReadyOnceFilled/5|TestListingsAndCountsMatch|TestClockThatWasWrong
-AT_SIZE := $(AT_SIZE)|MemberEndsTheOutage|TestJoinRelievesFullMembersWhose|TestNewNodeTakesThePlace|TestAntiEntropyAlone
-AT_SIZE := $(AT_SIZE)|TestTrackingHistories/(takeover|partition)|TestScriptOnManyComputedKeys|TestFullStoresThatDiffer|TestResentDeletion
-AT_SIZE := $(AT_SIZE)|TestExecutorThatReachesNoPeer|TestCollectionDuringAStalled|TestHistoryOverAHanging|TestPromisesDoNotBlock|TestDeathWhileLeaving
-AT_SIZE := $(AT_SIZE)|TestDeathForGood|TestUpdatesCarryNothing|TestExportHoldsTombstones|TestInterruptedLoadNever|TestEndedTooEarly|TestForgottenReadsNothing
-AT_SIZE := $(AT_SIZE)|TestReadsStopAtTheir|TestWatchOfMissingKeyAcross|TestDeletedStaysSo|TestChurnDoesNotFill
-# Likewise for the packages that wait for a disk or another server, and for those whose tests mostly compute on one goroutine.
+# The race detector makes the simulations ten times slower. So race runs these, which cover each layer, and soak runs all.
+RACE_SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnceWithout|TestFlushSurvives|TestHotKeysStay
+RACE_SIMULATIONS := $(RACE_SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
+RACE_SIMULATIONS := $(RACE_SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
+AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
+# Only soak uses it for AT_SIZE, for the packages that wait for a disk or another server, and for those whose tests mostly compute on one goroutine.
 SLOW_PACKAGES = ./backup ./kv/pebblekv ./kv/rediskv ./kv/memcachekv ./deploy ./internal/tool/doccheck
 SLOW_PACKAGES += $(addprefix ./internal/data/,geo hyperloglog jsonvalue rdb) ./internal/engine/command ./internal/engine/script
-race: tools # the same under the race detector, with fewer histories (soak has all); what takes longest begins first
-	NODETEST_ROUNDS=1 $(RACE) -skip '(Eviction|DeletedStaysDeleted|EveryStep|Transaction)Histories|TestLargeCollection(ReturnsItsSpace|IsEvictedWhole)|$(SIZE_LIMITS)|$(AT_SIZE)' ./node/nodetest $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
+race: tools # the same under the race detector, with fewer simulations
+	NODETEST_ROUNDS=1 $(RACE) -run '$(RACE_SIMULATIONS)' ./node/nodetest
+	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|nodetest)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
 
 # -count 1, for Go's cache does not know what the program under test was built of.
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
@@ -68,7 +63,8 @@ soak txnmodel: export NODETEST_SEED ?= random
 FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength|HeavyClients
 soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member down, a million records that move; 10,000 jobs per queue; many seeds; larger full disks
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode|ReachesNoPeer|OnePeer' -timeout 4h ./node/nodetest
-	$(RACE) -count 1 -run '$(AT_SIZE)' ./node/nodetest ./redisapi
+	$(RACE) -count 1 -timeout 2h ./node/nodetest
+	$(RACE) -count 1 -run '$(AT_SIZE)' ./redisapi
 	$(RACE) -count 1 $(SLOW_PACKAGES)
 	NODETEST_ROUNDS=1000 $(GO) test -count 1 -run StatusAdvice -timeout 1h ./node/nodetest
 	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
