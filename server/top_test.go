@@ -22,7 +22,7 @@ func TestTopCoversEveryRouteOfAllNodes(t *testing.T) {
 
 	const script = "local n = 0 for i = 1, ARGV[1] do n = n + 1 end return redis.call('SET', KEYS[1], n)"
 	sha := redis.NewScript(script).Hash()
-	steps := 10_000 // grows until the script is slow on this machine
+	steps := 10_000              // grows until the script is slow on this machine
 	eventually(t, func() error { // the summaries expire, so each try repeats the requests
 		pipeline := conn.Pipeline()
 		for range 20 {
