@@ -89,7 +89,7 @@ type Phases struct {
 // Caller is the client of a request.
 type Caller struct {
 	Node       string `json:"node"`                  // to which it is connected
-	Client     string `json:"client,omitempty"`      // its address; empty for the embedded client
+	Client     string `json:"client,omitempty"`      // its address; empty without the admin permission, and for the embedded client
 	ClientName string `json:"client_name,omitempty"` // from CLIENT SETNAME
 }
 

@@ -12,7 +12,7 @@ function keyLink(name) {
 }
 
 /** @param {{node: string, client?: string, client_name?: string}} caller */
-const caller = ({ node, client, client_name: name }) => [name && el("bdi", {}, name), el("small", {}, `${client || "embedded"} at ${node}`)];
+const caller = ({ node, client, client_name: name }) => [name && el("bdi", {}, name), el("small", {}, `${client || "a client"} at ${node}`)];
 
 const phaseNames = { memory_ms: "waiting for memory", executor_ms: "waiting for the executor", running_ms: "running", replicas_ms: "waiting for replicas" };
 

@@ -73,7 +73,7 @@ LARGE KEY (40% scanned)  TYPE    SIZE     ELEMENTS
 "写真"                   string  1.0 MiB  -
 SLOW COMMAND    KEY     CALLS         MAX    TIME SPENT        CLIENT
 EVALSHA 0a1b2c  -       3 (1 active)  2.8 s  98% running       worker 10.0.0.7:…
-LPUSH           "jobs"  1             45 ms  60% executor wa…  embedded on n1
+LPUSH           "jobs"  1             45 ms  60% executor wa…  a client on n1
 BLOCKED CLIENT              COMMAND  KEY     WAITING
 worker 10.0.0.7:4711 on n2  BLPOP    "jobs"  1m15s`
 	got := withoutColors(strings.Join(topLines(top, window{80, 23}), "\n"))

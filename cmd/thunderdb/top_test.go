@@ -97,7 +97,7 @@ LARGE KEY (40% scanned)  TYPE    SIZE     ELEMENTS
 
 SLOW COMMAND    KEY     CALLS         MAX    TIME SPENT                                            CLIENT
 EVALSHA 0a1b2c  -       3 (1 active)  2.8 s  98% running                                           worker 10.0.0.7:4711 on n2
-LPUSH           "jobs"  1             45 ms  60% executor wait, 30% replica wait, 10% memory wait  embedded on n1
+LPUSH           "jobs"  1             45 ms  60% executor wait, 30% replica wait, 10% memory wait  a client on n1
 
 BLOCKED CLIENT              COMMAND  KEY     WAITING
 worker 10.0.0.7:4711 on n2  BLPOP    "jobs"  1m15s

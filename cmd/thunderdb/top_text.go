@@ -114,7 +114,7 @@ func keyText(k client.KeyName) string {
 }
 
 func callerText(c client.Caller) string {
-	return strings.TrimLeft(c.ClientName+" "+cmp.Or(c.Client, "embedded")+" on "+c.Node, " ")
+	return strings.TrimLeft(c.ClientName+" "+cmp.Or(c.Client, "a client")+" on "+c.Node, " ")
 }
 
 // phasesText names the phases that took at least 5% of the time, the longest first.

@@ -24,7 +24,7 @@ type Load struct {
 	ExecutorCommands map[string]float64 `json:"executor_commands,omitempty"`
 	// MemoryWaiters is the mean number of requests waiting for memory.
 	MemoryWaiters float64 `json:"memory_waiters,omitempty"`
-	// MemoryCommands has the commands that waited longest for memory on any node, in seconds per second.
+	// MemoryCommands has those of its commands that waited longest for memory, here or at the executor, in seconds per second.
 	MemoryCommands map[string]float64 `json:"memory_commands,omitempty"`
 }
 
