@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace scale ringmodel txnmodel fuzz tools
+.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale ringmodel txnmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -110,6 +110,9 @@ bench-cache: tools build # the cache hit rate beside Redis: about a minute, on L
 
 bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
 	cd bench && $(GO) run . keyspace --docs ../docs
+
+bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/scale.md unless ARGS is set: about eight minutes, on Linux
+	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
 
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run . scale --docs ../docs
