@@ -121,7 +121,7 @@ ringmodel: # the full model check of ring changes: about three minutes
 	$(TEST) -count 1 -tags long -v ./internal/model/ringmodel
 
 txnmodel: # the full model check of transactions, and more traces of real executors
-	NODETEST_ROUNDS=100 $(TEST) -count 1 -tags long -v ./internal/model/txnmodel
+	NODETEST_ROUNDS=100 $(TEST) -count 1 -tags long -v ./internal/model/txnmodel/...
 
 FUZZ_TIME = 30s
 fuzz: # each fuzz target for FUZZ_TIME
