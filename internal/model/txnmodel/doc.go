@@ -23,5 +23,7 @@
 // uses, and never drops a result while a duplicate of its request is queued. Clock skew, tombstone
 // GC, page eviction and reuse, separate log segments and liveness are not modeled.
 //
+// Package journals, below this one, checks several journals together.
+//
 // Start with batch.go, then writeback.go, takeover.go, session.go, background.go, freeze.go and optional.go.
 package txnmodel

@@ -12,7 +12,8 @@
 // The tree is independent of both keys, so either can be its stub. Storage is linearizable
 // registers, a batch has one request, and the log is never truncated. A deposed executor keeps
 // running; a crash is the case in which it takes no further step. Expiry, background runs, sweeping,
-// frame numbers, lost answers to handoffs and a takeover of journal 0 during a backup are not modeled.
+// frame numbers, lost answers to handoffs, blind writes to a key with waiters, and a takeover of
+// journal 0 during a backup are not modeled.
 //
 // Start with request.go, then batch.go, handoff.go, takeover.go, waiters.go and backup.go.
 package journals

@@ -111,6 +111,7 @@ const (
 	GrantWhileParked  Weakness = "hand off a key whose tickets have not arrived"
 	ParkHandoffs      Weakness = "park a handoff request instead of refusing it"
 	SplitWaiterKeys   Weakness = "hand off only some of a waiter's keys"
+	MovePausedWaiters Weakness = "move the waiters of a paused journal without their keys"
 	TicketsPerJournal Weakness = "count tickets per journal"
 
 	NoPause             Weakness = "back up without a pause"

@@ -71,6 +71,9 @@ var cases = []testCase{
 	{"waiters and takeover", Scenario{Journals: 2, Moves: 1, Takeovers: []uint8{1}, Timeouts: 1, Impatient: true,
 		Ops: []Op{pop(1, X), then(pop(0, X)), then(push(0, X))},
 	}, nil},
+	{"waiters and backup", Scenario{Journals: 2, Moves: 1,
+		Ops: []Op{pop(1, X), then(pop(1, X)), then(push(0, X)), backUp(X)},
+	}, fails{MovePausedWaiters: Overtaken}},
 	{"backup", Scenario{Journals: 2, Moves: 1, Expiries: 1, Releases: true,
 		Ops: []Op{put(1, X|Y), backUp(X | Y)},
 	}, fails{

@@ -47,18 +47,21 @@ func (m *model) parked(s *state, journal uint8, objects Objects) bool {
 	return awaited&objects != 0 && !m.Impatient
 }
 
-// runnable reports whether a request is neither parked nor waiting for a push.
+// runnable reports whether a request is not waiting for a handoff, a push or the end of a pause.
 func (m *model) runnable(s *state, i, r int) bool {
 	x, uses := &s.executors[i], m.Ops[r].uses()
 	if m.parked(s, x.journal, uses) && (m.Weakness != ParkAfterAnswer || s.asks[x.journal].objects == 0) {
 		return false
+	}
+	if x.paused && s.requests[r].ticket != 0 { // it leaves only with its keys
+		return m.Weakness == MovePausedWaiters
 	}
 	for k, c := range x.keys {
 		if uses.has(k) && (c.value != 0 || !c.held) {
 			return true
 		}
 	}
-	return s.requests[r].status != blocked || x.paused
+	return s.requests[r].status != blocked
 }
 
 // yields reports whether a waiter with an earlier ticket must run before request r.
