@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // TransactionLayer completes the operations on keys that transactions have claimed. Package server
@@ -98,6 +99,15 @@ func (s Substrate) Members() (names []string) {
 	return names
 }
 
+// Ring returns the ring that the node reads under, or nil if it has none.
+func (s Substrate) Ring() *ring.Ring {
+	state, err := s.n.self.State()
+	if err != nil {
+		return nil
+	}
+	return state.Read
+}
+
 // Replicas returns the names of a key's replicas, in the order in which they would coordinate it.
 func (s Substrate) Replicas(key []byte) []string {
 	state, err := s.n.self.State()
@@ -116,14 +126,23 @@ func (s Substrate) Replicas(key []byte) []string {
 // Send returns another node's answer to a message. An urgent message overtakes others, and must be
 // answered without waiting. The errors are those of [peer.Client.DoWhileResponsive].
 func (s Substrate) Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error) {
+	if urgent {
+		return s.send(ctx, name, peer.Call{Lane: peer.Messages}, message)
+	}
+	return s.SendOn(ctx, name, 0, message)
+}
+
+// SendOn is Send for a message that is not urgent. It waits only for earlier messages on its channel.
+func (s Substrate) SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error) {
+	return s.send(ctx, name, peer.Call{Lane: peer.Transactions, Channel: channel}, message)
+}
+
+func (s Substrate) send(ctx context.Context, name string, call peer.Call, message []byte) ([]byte, error) {
 	client, err := s.n.peers.Client(name)
 	if err != nil {
 		return nil, peer.NotSent(err)
 	}
-	call := peer.Call{Lane: peer.Transactions, Ops: []kv.Op{{Verb: kv.Message, Entry: kv.Entry{Value: message}}}, Results: make([]kv.Result, 1)}
-	if urgent {
-		call.Lane = peer.Messages
-	}
+	call.Ops, call.Results = []kv.Op{{Verb: kv.Message, Entry: kv.Entry{Value: message}}}, make([]kv.Result, 1)
 	err = client.DoWhileResponsive(ctx, &call)
 	return call.Results[0].Entry.Value, cmp.Or(err, call.Results[0].Err)
 }

@@ -102,3 +102,7 @@ func (n transactional) List(ctx context.Context, req node.ListRequest) (node.Pag
 	}
 	return page, err
 }
+
+func (s substrate) SendOn(ctx context.Context, name string, _ uint8, message []byte) ([]byte, error) {
+	return s.Send(ctx, name, false, message)
+}

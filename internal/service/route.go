@@ -110,7 +110,7 @@ func (s *Session) Route(j *Job) Route {
 	if j.Pipeline != nil {
 		rounds, transactions := s.countRounds(j.Pipeline)
 		worthwhile := rounds >= max(sequenceRounds, len(j.Pipeline)/4) && s.Transactions.RunsSequences()
-		if worthwhile && (2*transactions >= len(j.Pipeline) || s.Transactions.Spare(s.ctx)) {
+		if worthwhile && (2*transactions >= len(j.Pipeline) || s.Transactions.Spare(s.ctx, groupOf(j.Pipeline))) {
 			return Sequence
 		}
 		return Separate

@@ -38,6 +38,22 @@ func (s *Session) countRounds(jobs [][]Call) (rounds, transactions int) {
 	return rounds, transactions
 }
 
+// groupOf returns the group of the keys that a pipeline's commands name.
+func groupOf(jobs [][]Call) txn.Group {
+	var groups txn.Groups
+	for _, calls := range jobs {
+		for _, c := range calls {
+			if c.Data == nil {
+				continue
+			}
+			for key := range c.Data.Keys.Of(c.Args) {
+				groups.Add(txn.GroupOf(c.DB, key))
+			}
+		}
+	}
+	return groups.Common()
+}
+
 func (c *Call) declaresSeveral() bool {
 	if c.Script == nil {
 		return false

@@ -63,6 +63,8 @@ type Options struct {
 	extend func(*life, *node.Config) layer
 	// redisConnections limits those of each process that extend gives a Redis port.
 	redisConnections int
+	// retain is txn.Config.Retain for each such process.
+	retain time.Duration
 }
 
 func (o Options) withDefaults() Options {

@@ -165,7 +165,7 @@ func (r *redisConn) multi(commands ...[]string) string {
 	return r.pipeline(all...)[len(all)-1]
 }
 
-// runCommands is a script that declares no keys. Each command in ARGV follows its length.
+// runCommands is a script that ignores KEYS. Each command in ARGV follows its length.
 const runCommands = `local replies, at = {}, 1
 while at <= #ARGV do
 	local last = at + tonumber(ARGV[at])
@@ -177,6 +177,9 @@ return replies`
 // script is multi in Lua.
 func (r *redisConn) script(commands ...[]string) string {
 	args := []string{"EVAL", runCommands, "0"}
+	if first := commands[0]; len(first) > 1 && strings.HasPrefix(first[1], "{") { // the others may have different homes
+		args = []string{"EVAL", runCommands, "1", first[1]}
+	}
 	for _, command := range commands {
 		args = append(append(args, strconv.Itoa(len(command))), command...)
 	}

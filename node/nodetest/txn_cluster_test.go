@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -106,6 +107,7 @@ func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
 		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: redisapi.Functions(),
 		Inline: collection.Limits{Soft: inlineBytes, Hard: inlineBytes}, Cache: 256 << 10, StageBytes: 2 * elementBytes, Logger: c.logger(l.name), Step: p.step,
 	}
+	layerCfg.Retain = c.opts.retain
 	layerCfg.Memory = work.NewPool(func() int { return int(cmp.Or(p.memory.Load(), c.memory.Load())) })
 	layerCfg.Upgraded = func() bool { return !c.upgrading.Load() }
 	layerCfg.ShortBytes = func() int {
@@ -165,14 +167,20 @@ func (p *process) stop() {
 
 func (c *txnCluster) process(name string) *process { return c.life(name).layer.(*process) }
 
-// executor waits until exactly one live node is the executor, and returns its name.
+// executor is executorOf journal 0.
 func (c *txnCluster) executor() string {
+	c.t.Helper()
+	return c.executorOf(0)
+}
+
+// executorOf waits until exactly one live node is a journal's executor, and returns its name.
+func (c *txnCluster) executorOf(j claim.Journal) string {
 	c.t.Helper()
 	var found []string
 	c.Await("one executor", func() error {
 		found = nil
 		for _, name := range c.Live() {
-			if c.process(name).layer.Stats().Executor {
+			if slices.Contains(c.process(name).layer.Stats().Journals, j) {
 				found = append(found, name)
 			}
 		}
@@ -220,10 +228,10 @@ func (c *txnCluster) awaitNoClaims() {
 	c.awaitNone("claims", node.AllDatabases, claim.Is)
 }
 
-// awaitNoPages waits until the journal's head is all that is left of transactions.
+// awaitNoPages waits until the journals' heads are all that is left of transactions.
 func (c *txnCluster) awaitNoPages() {
 	c.t.Helper()
 	c.awaitNone("pages and segments", int(namespace.Internal), func(e *kv.Entry) bool {
-		return bytes.HasPrefix(e.Key, []byte("txn/")) && string(e.Key) != "txn/head"
+		return bytes.HasPrefix(e.Key, []byte("txn/")) && !bytes.HasPrefix(e.Key, []byte(claim.HeadName))
 	})
 }

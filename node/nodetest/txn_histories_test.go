@@ -59,19 +59,30 @@ func (c *txnCluster) others(but string) []string {
 // the executor and then any node. Clients of the other nodes learn the outcome of their transactions.
 func TestTransactionHistories(t *testing.T) {
 	t.Parallel()
+	testHistories(t, false)
+}
+
+func testHistories(t *testing.T, tagged bool) {
 	for name, fault := range txnFaults {
 		for round := range rounds(t, 1) {
 			t.Run(fmt.Sprint(name, round), func(t *testing.T) {
 				t.Parallel()
 				var load *txnLoad
-				txnScenario(t, Options{Nodes: five, Grace: 2 * time.Second, OutageGrace: 2 * time.Second, RepairEvery: 5 * time.Second}, func(t *testing.T, c *txnCluster) {
+				txnScenario(t, Options{Nodes: five, Grace: 2 * time.Second, OutageGrace: 2 * time.Second, RepairEvery: 5 * time.Second, retain: brief}, func(t *testing.T, c *txnCluster) {
 					dice := rand.New(rand.NewPCG(c.Seed(), 7))
-					load = c.startLoad()
+					var tags []string
+					if tagged {
+						tags = c.tags(2)
+					}
+					load = c.startLoad(tags...)
 					defer load.stop()
 					var affected []string
 					for i := range 2 {
 						load.awaitCommits(20 + dice.IntN(20))
 						victim := c.executor()
+						if tagged && c.Seed()%2 == 0 {
+							victim = c.executorOf(c.home(tags[0]))
+						}
 						if live := c.Live(); i > 0 {
 							victim = live[dice.IntN(len(live))]
 						}
@@ -79,7 +90,9 @@ func TestTransactionHistories(t *testing.T) {
 						c.AwaitSettled()
 					}
 					load.awaitCommits(20)
-					load.finish()
+					if load.finish(); tagged {
+						c.expectHandoffs()
+					}
 					var uncertain []string
 					for name, replies := range load.uncertain {
 						if !slices.Contains(affected, name) {

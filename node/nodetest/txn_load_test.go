@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -26,7 +27,8 @@ const (
 // txnLoad runs transactions and plain commands on shared keys through all nodes, and records their history.
 type txnLoad struct {
 	*clients
-	c *txnCluster
+	c    *txnCluster
+	tags []string // nil unless its keys have several homes
 
 	mu       sync.Mutex // guards what follows
 	now      int64      // a logical clock
@@ -37,9 +39,10 @@ type txnLoad struct {
 	uncertain map[string][]string // the replies, by node
 }
 
-func (c *txnCluster) startLoad() *txnLoad {
+// startLoad takes the hash tags, if any, to spread the keys over.
+func (c *txnCluster) startLoad(tags ...string) *txnLoad {
 	c.longEvery.Store(3)
-	l := &txnLoad{clients: c.newClients(nil, 50*time.Millisecond), c: c, groups: map[string][]porcupine.Operation{}, uncertain: map[string][]string{}}
+	l := &txnLoad{clients: c.newClients(nil, 50*time.Millisecond), c: c, tags: tags, groups: map[string][]porcupine.Operation{}, uncertain: map[string][]string{}}
 	for id := range txnClients {
 		dice := l.dice(id)
 		l.start(dice, func(context.Context) { l.session(dice, id) })
@@ -78,6 +81,11 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 	defer s.conn.close()
 	one, other := s.pair("abc")
 	list, second := s.pair("de")
+	if l.tags != nil && dice.IntN(2) == 0 { // these have one home, and take their keys back to it
+		one, list = s.key([]string{"a", "b"}[client%2]), s.key([]string{"d", "e"}[client%2])
+		s.atomically(s.onList(list), s.onInteger(one))
+		s.atomically(s.onInteger(one), s.push(list))
+	}
 	switch dice.IntN(14) {
 	case 0:
 		s.atomically([]string{"INCRBY", one, "-3"}, []string{"INCRBY", other, "3"})
@@ -108,7 +116,15 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 // pair returns two different keys of the group.
 func (s *txnSession) pair(letters string) (string, string) {
 	order := s.random.Perm(len(letters))
-	return s.group + letters[order[0]:][:1], s.group + letters[order[1]:][:1]
+	return s.key(letters[order[0]:][:1]), s.key(letters[order[1]:][:1])
+}
+
+// key returns a key of the group. With tags, a and d share one, b and e share another, and c has none.
+func (s *txnSession) key(letter string) string {
+	if at := strings.Index("abde", letter); s.tags != nil && at >= 0 {
+		return s.tags[at%2] + s.group + letter
+	}
+	return s.group + letter
 }
 
 func (s *txnSession) push(key string) []string {
@@ -134,8 +150,7 @@ func (s *txnSession) onList(key string) []string {
 }
 
 func (s *txnSession) readAll() [][]string {
-	g := s.group
-	return [][]string{{"GET", g + "a"}, {"GET", g + "b"}, {"GET", g + "c"}, {"LRANGE", g + "d", "0", "-1"}, {"LRANGE", g + "e", "0", "-1"}}
+	return [][]string{{"GET", s.key("a")}, {"GET", s.key("b")}, {"GET", s.key("c")}, {"LRANGE", s.key("d"), "0", "-1"}, {"LRANGE", s.key("e"), "0", "-1"}}
 }
 
 // transact runs commands on several keys with MULTI or Lua.
@@ -222,11 +237,16 @@ func (s *txnSession) watchedTransfer(from, to string) {
 	}
 }
 
-func account(i int) string { return fmt.Sprint("account", i) }
+func (l *txnLoad) account(i int) string {
+	if l.tags != nil {
+		return fmt.Sprint(l.tags[i%2], "account", i)
+	}
+	return fmt.Sprint("account", i)
+}
 
 func (s *txnSession) bank() {
 	order := s.random.Perm(bankAccounts)
-	switch from, to := account(order[0]), account(order[1]); s.random.IntN(3) {
+	switch from, to := s.account(order[0]), s.account(order[1]); s.random.IntN(3) {
 	case 0:
 		s.transact(true, []string{"INCRBY", from, "-7"}, []string{"INCRBY", to, "7"})
 	case 1:
@@ -242,7 +262,7 @@ func (s *txnSession) bank() {
 func (s *txnSession) audit() string {
 	var reads [][]string
 	for i := range bankAccounts {
-		reads = append(reads, []string{"GET", account(i)})
+		reads = append(reads, []string{"GET", s.account(i)})
 	}
 	reply, total := s.transact(s.random.IntN(2) == 0, reads...), 0
 	for _, balance := range elements(reply) {
@@ -300,7 +320,7 @@ func (l *txnLoad) deleteLists() {
 	l.mu.Unlock()
 	replies := []string{s.audit()}
 	for _, s.group = range groups {
-		replies = append(replies, s.atomically(append(s.readAll(), []string{"DEL", s.group + "d"}, []string{"DEL", s.group + "e"})...))
+		replies = append(replies, s.atomically(append(s.readAll(), []string{"DEL", s.key("d")}, []string{"DEL", s.key("e")})...))
 	}
 	if i := slices.IndexFunc(replies, failed); i >= 0 {
 		l.c.t.Fatalf("a transaction failed after the faults: %s", replies[i])

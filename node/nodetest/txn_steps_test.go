@@ -155,7 +155,7 @@ func TestFaultAtEveryStepHistories(t *testing.T) {
 					txnScenario(t, Options{}, func(_ *testing.T, c *txnCluster) {
 						load = c.startLoad()
 						defer load.stop()
-						faultAt(c, load, step, fault == "crash")
+						faultAt(c, load, 0, step, fault == "crash")
 					})
 					load.check(t)
 				})
@@ -164,14 +164,14 @@ func TestFaultAtEveryStepHistories(t *testing.T) {
 	}
 }
 
-func faultAt(c *txnCluster, load *txnLoad, step txn.Step, crash bool) {
+func faultAt(c *txnCluster, load *txnLoad, j claim.Journal, step txn.Step, crash bool) {
 	dice, fault := rand.New(rand.NewPCG(c.Seed(), 7)), c.Pause
 	if crash {
 		fault = c.Kill
 	}
 	load.awaitCommits(10 + dice.IntN(20))
 	if slices.Contains(takeoverSteps, step) {
-		first := c.executor()
+		first := c.executorOf(j)
 		c.Kill(first)
 		c.Restart(first)
 		c.trap.arm(step, 0, fault)

@@ -52,9 +52,9 @@ func TestOldConnectionsEnd(t *testing.T) {
 			if err := c.Do(within(t, time.Minute), callOf(Writes, put("k", "v"))); err != nil {
 				t.Error(err)
 			}
-			c.lanes[Writes].mu.Lock()
-			c.lanes[Writes].stream.end = time.Now().Add(time.Hour)
-			c.lanes[Writes].mu.Unlock()
+			c.lanes.all()[Writes].mu.Lock()
+			c.lanes.all()[Writes].stream.end = time.Now().Add(time.Hour)
+			c.lanes.all()[Writes].mu.Unlock()
 		}
 		if n := p.dials.Load(); n != 2 {
 			t.Errorf("%d connections", n)

@@ -69,6 +69,8 @@ func (l Lane) ofReplicas() bool { return l == ReplicaReads || l == ReplicaWrites
 // Call is a group of operations that travels to a peer in one piece.
 type Call struct {
 	Lane Lane
+	// Channel, unless it is 0, selects a separate connection of the lane. Only the sender knows it.
+	Channel uint8
 	// Ring is the newest ring version that the sender knows, and Read the one
 	// that it reads under.
 	Ring, Read uint64

@@ -27,7 +27,7 @@ type Client struct {
 	storage uint64
 	log     hclog.Logger
 	http    *http.Client // of the control calls
-	lanes   [laneCount]*lane
+	lanes   laneSet
 	calls   pool
 	born    time.Time
 	ahead   atomic.Bool // what Ahead returns
@@ -51,9 +51,7 @@ func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 	c.log = c.cfg.Logger.With("peer", name, "addr", addr)
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.http = &http.Client{Transport: newTransport(c.dial, c.cfg.Handshake)}
-	for i := range c.lanes {
-		c.lanes[i] = &lane{c: c, id: Lane(i)}
-	}
+	c.lanes.init(c)
 	return c
 }
 
@@ -82,7 +80,7 @@ func (c *Client) Do(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	return c.await(ctx, c.lanes[call.Lane], p)
+	return c.await(ctx, c.lanes.of(call), p)
 }
 
 // DoWithin is [Client.Do] for a caller that has something else to do if the call takes longer than
@@ -103,7 +101,7 @@ func (c *Client) DoWithin(ctx context.Context, call *Call, patience time.Duratio
 	return func() error {
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		return c.await(ctx, c.lanes[call.Lane], p)
+		return c.await(ctx, c.lanes.of(call), p)
 	}, nil
 }
 
@@ -116,7 +114,7 @@ func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pe
 		return nil, &unsent{fmt.Errorf("%s: %w", c.name, err)}
 	}
 	p := c.calls.get(call, deadline)
-	s, err := c.lanes[call.Lane].enter(p)
+	s, err := c.lanes.of(call).enter(p)
 	if err != nil {
 		_ = c.calls.put(p)
 		return nil, err
@@ -159,7 +157,7 @@ func (c *Client) abandon(ctx context.Context, l *lane, p *pending) error {
 // It is cheap: for choosing whom to ask.
 func (c *Client) Silent(now time.Time) time.Duration {
 	age, longest := c.age(now), time.Duration(0)
-	for _, l := range c.lanes {
+	for _, l := range c.lanes.all() {
 		longest = max(longest, l.silent(age))
 	}
 	return longest
@@ -189,9 +187,7 @@ func (c *Client) check(call *Call) error {
 // returns once the client's goroutines have ended. Its error is always nil.
 func (c *Client) Close() error {
 	c.stop()
-	for _, l := range c.lanes {
-		l.close()
-	}
+	c.lanes.close()
 	c.group.Wait()
 	c.http.CloseIdleConnections()
 	return nil

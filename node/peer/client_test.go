@@ -345,7 +345,7 @@ func TestFlowControl(t *testing.T) {
 
 // waiting returns the bytes that a lane counts.
 func (c *Client) waiting(lane Lane) int {
-	l := c.lanes[lane]
+	l := c.lanes.all()[lane]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.bytes

@@ -18,8 +18,9 @@ import (
 // Whoever sets flight owns the stream's frame until the reply has begun, when
 // it becomes the reader's.
 type lane struct {
-	c  *Client
-	id Lane
+	c       *Client
+	id      Lane
+	channel uint8
 
 	// For Silent, in nanoseconds since the client was made; 0 is never.
 	asked atomic.Int64 // since when something is queued or in flight

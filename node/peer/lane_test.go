@@ -21,7 +21,7 @@ func TestNobodyStarvesInTheQueue(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
-	l := c.lanes[Reads]
+	l := c.lanes.all()[Reads]
 	p := waitingIn(l, 1, 2, 3, 4)
 	f := &frame{parts: []part{{p: p[0], n: 5}, {p: nil, n: 1}, {p: p[1]}, {p: p[2]}}}
 	l.queue = l.queue[3:]
@@ -40,7 +40,7 @@ func TestLeavingALaneThatHasEnded(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
-	l := c.lanes[Reads]
+	l := c.lanes.all()[Reads]
 	p := waitingIn(l, 100)[0]
 	l.mu.Lock()
 	l.queue, l.bytes = nil, 0 // as ended does before it fails what it took
@@ -55,7 +55,7 @@ func TestLeavingMakesRoom(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client"), QueueBytes: 100}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
-	l := c.lanes[Reads]
+	l := c.lanes.all()[Reads]
 	first := waitingIn(l, 60, 40)[0]
 	late := &pending{size: 60, place: atDoor}
 	l.door = append(l.door, late)
@@ -73,7 +73,7 @@ func TestNewConnectionIsTaken(t *testing.T) {
 	t.Parallel()
 	c := NewClient(ClientConfig{Self: named("client")}, "server", "127.0.0.1:0", 0)
 	defer c.Close()
-	l := c.lanes[Reads]
+	l := c.lanes.all()[Reads]
 	waitingIn(l, 100)
 	l.running = true
 	if err := l.attach(&stream{lane: l}); err != nil {

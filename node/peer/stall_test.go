@@ -191,12 +191,12 @@ func TestIdleStreamsTakeLittleMemory(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * defaultStall)
-		c.lanes[Writes].mu.Lock()
-		s := c.lanes[Writes].stream
+		c.lanes.all()[Writes].mu.Lock()
+		s := c.lanes.all()[Writes].stream
 		if n := cap(s.in) + cap(s.frame.out) + cap(s.rep.results); n > 100 {
 			t.Errorf("the client holds %d bytes", n)
 		}
-		c.lanes[Writes].mu.Unlock()
+		c.lanes.all()[Writes].mu.Unlock()
 		for end := range server.sessions {
 			end.mu.Lock()
 			if n := cap(end.in) + cap(end.out) + cap(end.req.ops); n > 100 {

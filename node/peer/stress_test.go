@@ -105,7 +105,7 @@ func (s *stressCaller) call(ctx context.Context, t *testing.T, number int) {
 
 // admits reports whether a call on the lane would not fail at once.
 func (c *Client) admits(lane Lane) bool {
-	l := c.lanes[lane]
+	l := c.lanes.all()[lane]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.admits(time.Now()) == nil

@@ -37,7 +37,7 @@ func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	l := c.lanes[call.Lane]
+	l := c.lanes.of(call)
 	// Intervals are counted, not measured: this process may be the one that was paused.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
 		if p.endsWithin(probeEvery, ctx.Done()) {
@@ -109,7 +109,7 @@ func (c *Client) Suspect(now time.Time) bool {
 
 // lastHeard returns the client's age when anything last came from the peer.
 func (c *Client) lastHeard() (age int64) {
-	for _, l := range c.lanes {
+	for _, l := range c.lanes.all() {
 		age = max(age, l.heard.Load())
 	}
 	return age
@@ -118,7 +118,7 @@ func (c *Client) lastHeard() (age int64) {
 // probe makes a running peer send something. Nobody waits for the reply, which may be a refusal.
 func (c *Client) probe() {
 	for _, lane := range [...]Lane{ReplicaReads, Messages} {
-		if c.lanes[lane].asked.Load() == 0 {
+		if c.lanes.all()[lane].asked.Load() == 0 {
 			call := &Call{Lane: lane, Ops: []kv.Op{{Verb: kv.Get, Blind: true}}, Results: make([]kv.Result, 1)}
 			_, _ = c.begin(c.ctx, call, time.Now().Add(c.cfg.Stall))
 			return

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// applyEssential offers a full store essential entries again, now with its headroom. The
+// applyEssential offers a full store essential entries again, now with its headroom. A
 // journal's head is accepted even if those have used it up. Its caller holds latch.
 func (r *Replica) applyEssential(ctx context.Context, ops []kv.Op, results []kv.Result) {
 	r.applyRefused(ctx, headroom.Allow, func(op *kv.Op) bool { return r.essential(ctx, op) }, ops, results)
@@ -21,7 +22,7 @@ func (r *Replica) applyEssential(ctx context.Context, ops []kv.Op, results []kv.
 
 func isJournalHead(op *kv.Op) bool {
 	id, name := namespace.Split(op.Key)
-	return id == namespace.Internal && string(name) == claim.HeadName
+	return id == namespace.Internal && bytes.HasPrefix(name, []byte(claim.HeadName))
 }
 
 // applyRefused repeats, under a marked context, the selected operations that lacked space.

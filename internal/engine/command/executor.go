@@ -85,7 +85,7 @@ func (e *Engine) runProgram(tx *txn.Tx, args [][]byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	scripts := e.prefetch(tx, j)
+	scripts := prefetch(tx, j)
 	for _, w := range j.Watches {
 		if !tx.Holds(w.Key, w.Unchanged) {
 			return nil, kv.ErrPrecondition
@@ -114,31 +114,14 @@ func (e *Engine) runProgram(tx *txn.Tx, args [][]byte) ([]byte, error) {
 }
 
 // prefetch announces the keys that a job declares, and reports whether it has scripts.
-func (e *Engine) prefetch(tx *txn.Tx, j *Job) (scripts bool) {
-	announce := func(db namespace.ID, key []byte) {
+func prefetch(tx *txn.Tx, j *Job) (scripts bool) {
+	for _, w := range j.Watches {
+		tx.Prefetch(w.Key)
+	}
+	for db, key := range j.declaredKeys() {
 		if len(key) > 0 && len(key) <= MaxKey {
 			tx.Prefetch(db.Key(key))
 		}
 	}
-	for _, w := range j.Watches {
-		tx.Prefetch(w.Key)
-	}
-	for _, s := range j.Steps {
-		switch s.Kind {
-		case StepCommand:
-			if cmd, err := e.commands.Find(s.Args); err == nil {
-				for key := range cmd.Keys.Of(s.Args) {
-					announce(s.DB, key)
-				}
-			}
-		case StepScript, StepReadOnlyScript:
-			keys, _, _ := SplitScriptArgs(s.Args[1:])
-			for _, key := range keys {
-				announce(s.DB, key)
-			}
-			scripts = true
-		case StepError:
-		}
-	}
-	return scripts
+	return slices.ContainsFunc(j.Steps, func(s Step) bool { return s.Kind == StepScript || s.Kind == StepReadOnlyScript })
 }

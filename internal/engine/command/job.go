@@ -2,6 +2,9 @@ package command
 
 import (
 	"errors"
+	"iter"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
@@ -44,6 +47,35 @@ type Job struct {
 	Steps   []Step
 	// Roster is set where PUBLISH may wait for other nodes in place. It is not sent with the job.
 	Roster *roster.Roster
+}
+
+var specs = sync.OnceValue(func() Index[*scriptCallable] { return NewEngine().commands })
+
+// declaredKeys yields the keys of the job's commands, and the KEYS of its scripts.
+func (j *Job) declaredKeys() iter.Seq2[namespace.ID, []byte] {
+	return func(yield func(namespace.ID, []byte) bool) {
+		commands := specs()
+		for _, s := range j.Steps {
+			switch s.Kind {
+			case StepCommand:
+				cmd, err := commands.Find(s.Args)
+				if err != nil {
+					continue
+				}
+				for key := range cmd.Keys.Of(s.Args) {
+					if !yield(s.DB, key) {
+						return
+					}
+				}
+			case StepScript, StepReadOnlyScript:
+				keys, _, _ := SplitScriptArgs(s.Args[1:])
+				if slices.ContainsFunc(keys, func(key []byte) bool { return !yield(s.DB, key) }) {
+					return
+				}
+			case StepError:
+			}
+		}
+	}
 }
 
 // Watch is the condition that a stored key has not changed.

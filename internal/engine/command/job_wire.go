@@ -58,15 +58,43 @@ func scriptFunctions(bus *notify.Bus, l limit, upgraded func() bool) map[string]
 }
 
 // Request returns the request that runs the job at the executor. Its answer is for DecodeAnswer.
-func (j *Job) Request() txn.Request { return txn.Request{Program: jobProgram, Args: j.encode()} }
+func (j *Job) Request() txn.Request {
+	var groups txn.Groups
+	j.addGroups(&groups)
+	return txn.Request{Program: jobProgram, Args: j.encode(), Group: groups.Common()}
+}
+
+func (j *Job) addGroups(groups *txn.Groups) {
+	for _, w := range j.Watches {
+		groups.Add(txn.GroupOf(namespace.Split(w.Key)))
+	}
+	declared := len(j.Watches) > 0
+	for db, key := range j.declaredKeys() {
+		groups.Add(txn.GroupOf(db, key))
+		if declared = true; groups.Common() == 0 {
+			return
+		}
+	}
+	switch {
+	case declared:
+	case j.Key != nil:
+		groups.Add(txn.GroupOf(namespace.Split(j.Key)))
+	case len(j.Steps) > 0:
+		groups.Add(txn.GroupOf(j.Steps[0].DB, nil))
+	}
+}
 
 // Sequence returns the request that runs jobs in order; see txn.Sequence.
 func Sequence(jobs []Job) txn.Request {
 	parts := make([][][]byte, len(jobs))
+	var groups txn.Groups
 	for i := range jobs {
 		parts[i] = jobs[i].encode()
+		jobs[i].addGroups(&groups)
 	}
-	return txn.Sequence(jobProgram, parts)
+	req := txn.Sequence(jobProgram, parts)
+	req.Group = groups.Common()
+	return req
 }
 
 // Update returns the operation that runs the job at the coordinator of j.Key. Its answer is for DecodeAnswer.

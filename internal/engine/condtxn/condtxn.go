@@ -100,7 +100,11 @@ func (r *Request) Run(do func(txn.Request) ([]byte, error)) (Answer, error) {
 	var options txn.Encoder
 	options.Int(r.maxRead)
 	args := [][]byte{r.sections[ifSection], r.sections[thenSection], r.sections[elseSection], options}
-	data, err := do(txn.Request{Program: Name, Args: args, Keys: r.steps})
+	var groups txn.Groups
+	for key := range r.Keys() {
+		groups.Add(txn.GroupOf(0, key))
+	}
+	data, err := do(txn.Request{Program: Name, Args: args, Keys: r.steps, Group: groups.Common()})
 	return Answer{r, data}, err
 }
 

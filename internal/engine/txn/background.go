@@ -160,7 +160,7 @@ func (g *background) attempt() error {
 	defer unpin()
 	private := newCache()
 	private.attempt, private.run, g.since = 1, 1, since
-	g.w, g.snapshot = &workspace{l: l, cache: &private, epoch: g.epoch, began: l.node.Now()}, newPageSnapshot()
+	g.w, g.snapshot = &workspace{l: l, cache: &private, journal: g.e.at.number, epoch: g.epoch, began: l.node.Now()}, newPageSnapshot()
 	if err := g.start(); err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (g *background) attempt() error {
 // start gives an attempt its time, and what keeps it from repeating a conflict.
 func (g *background) start() error {
 	if g.reread != nil {
-		return g.submit(&step{shares: g.reread, body: func(tx *Tx) []byte { g.touch(tx, g.reread); return nil }}, nil)
+		return g.shareInBatch(g.reread)
 	}
 	if err := g.lock(); err != nil {
 		return err
@@ -201,16 +201,23 @@ func (g *background) start() error {
 	return g.call(func(context.Context) { g.w.now = g.e.journal.monotonic(g.e.l.node.Now()) })
 }
 
-// call runs f on the executor's goroutine, between batches.
-func (g *background) call(f func(context.Context)) error {
+// call runs f on the executor's goroutine, between batches, unless ctx ends first. It reports whether f has run.
+func (e *executor) call(ctx context.Context, f func(context.Context)) bool {
 	done := make(chan struct{})
 	select {
-	case g.e.backgrounds.calls <- func(ctx context.Context) { defer close(done); f(ctx) }:
+	case e.backgrounds.calls <- func(ctx context.Context) { defer close(done); f(ctx) }:
 		<-done
-		return nil
-	case <-g.ctx.Done():
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (g *background) call(f func(context.Context)) error {
+	if !g.e.call(g.ctx, f) {
 		return notApplied(errStopped)
 	}
+	return nil
 }
 
 // step is the part of a request in a batch that belongs to a background run.
@@ -249,7 +256,7 @@ func (s *step) program(tx *Tx, _ [][]byte) ([]byte, error) {
 		return nil, nil
 	}
 	answer := s.body(tx)
-	if errors.Is(tx.err, errLocked) { // it holds a CPU and memory, which the lock's holder may need
+	if errors.Is(tx.err, errLocked) && !errors.Is(tx.err, errArriving) { // it holds a CPU and memory, which the lock's holder may need
 		s.want(nil)
 		tx.err = errConflict
 	}

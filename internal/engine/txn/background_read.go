@@ -18,6 +18,7 @@ import (
 // pageSnapshot holds the pages of a run's trees that the stores lack, or may have lost since.
 type pageSnapshot struct {
 	bytes atomic.Int64
+	lost  atomic.Bool // a tree is going to another journal, which will not save its pages
 
 	// Of the executor's goroutine:
 	trees   []collection.TreeID
@@ -66,6 +67,14 @@ func (all *backgrounds) beforeCommit(page *slot) {
 	for _, p := range all.snapshots[tree] {
 		p.changed = true
 		p.save(page, false)
+	}
+}
+
+// lose ends the snapshots of a tree that leaves the journal.
+func (all *backgrounds) lose(tree collection.TreeID) {
+	for _, p := range all.snapshots[tree] {
+		p.changed = true
+		p.lost.Store(true)
 	}
 }
 
@@ -149,7 +158,10 @@ func (g *background) fetchKeys(tx *Tx, needed string) (err error) {
 			}
 		}
 		if len(asking) > 0 {
-			err = g.call(func(ctx context.Context) { g.share(ctx, asking, seen) })
+			err = g.call(func(ctx context.Context) { asking = g.share(ctx, asking, seen) })
+		}
+		if err == nil && len(asking) > 0 {
+			err = g.shareInBatch(asking)
 		}
 		if tx.Abort(err); tx.err == nil {
 			tx.chargeData()
@@ -161,8 +173,8 @@ func (g *background) fetchKeys(tx *Tx, needed string) (err error) {
 }
 
 // share adds keys to the run's workspace, and opens their trees. seen has the claims that the run has
-// found. It runs on the executor's goroutine.
-func (g *background) share(ctx context.Context, keys []string, seen map[string]claim.ID) {
+// found. It runs on the executor's goroutine, and returns the keys that may need a handoff.
+func (g *background) share(ctx context.Context, keys []string, seen map[string]claim.ID) (rest []string) {
 	e := g.e
 	b := e.newBatch()
 	var shared []*slot
@@ -170,7 +182,7 @@ func (g *background) share(ctx context.Context, keys []string, seen map[string]c
 		for _, key := range keys {
 			g.w.fail([]byte(key), ErrUnblocked)
 		}
-		return
+		return nil
 	}
 	b.finishReleases(ctx, keys)
 	var ops []kv.Op
@@ -193,14 +205,30 @@ func (g *background) share(ctx context.Context, keys []string, seen map[string]c
 			g.w.fail(key, err)
 		} else if s := e.cache.keys[string(key)]; s != nil && s.held() && s.claim == c.ID {
 			shared = append(shared, s)
+		} else if c.ID.Foreign(e.at.number) {
+			rest = append(rest, string(key))
 		} else {
 			shared = append(shared, stored)
 		}
 	}
-	g.give(shared)
+	g.give(slices.DeleteFunc(shared, func(s *slot) bool {
+		tree := collection.TreeOf(&s.entry)
+		unsure := tree != 0 && !e.owns(tree)
+		if unsure {
+			rest = append(rest, string(s.entry.Key))
+		}
+		return unsure
+	}))
+	return rest
 }
 
-// give copies keys to the run's workspace, and opens their trees. It must not be called while a batch executes.
+// shareInBatch gives the run keys as one batch leaves them.
+func (g *background) shareInBatch(keys []string) error {
+	return g.submit(&step{shares: keys, body: func(tx *Tx) []byte { g.touch(tx, keys); return nil }}, nil)
+}
+
+// give copies keys to the run's workspace, and opens their trees, which must have belonged to the journal
+// when the keys were read. It must not be called while a batch executes.
 func (g *background) give(keys []*slot) {
 	trees := map[collection.TreeID]bool{}
 	for _, s := range keys {
@@ -212,6 +240,11 @@ func (g *background) give(keys []*slot) {
 		}
 	}
 	g.e.backgrounds.open(g, trees)
+	for tree := range trees {
+		if h := g.e.cache.pages[string(pageKey(nil, tree, 0))]; h != nil && leaving(&h.entry, g.e.at.number) {
+			g.e.backgrounds.lose(tree)
+		}
+	}
 }
 
 // private returns a copy of a key's committed state.
@@ -237,6 +270,9 @@ func (g *background) fetchPages(needed string) error {
 			return notApplied(err)
 		}
 		stored[string(ops[i].Key)] = pageSlot(ops[i].Key, &r)
+	}
+	if g.snapshot.lost.Load() {
+		return errConflict
 	}
 	for _, key := range pages.order {
 		s, saved := g.snapshot.get(key) // after the read, which may have found a later commit

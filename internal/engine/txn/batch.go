@@ -61,15 +61,16 @@ type attempt struct {
 // outcome is what becomes of a request if the attempt succeeds.
 type outcome struct {
 	*request
-	result result // its lease is for the block, if there is one
-	cause  error  // of a failure
-	wrote  bool
-	block  *Block
+	result  result // its lease is for the block, if there is one
+	cause   error  // of a failure
+	wrote   bool
+	block   *Block
+	handoff *handoff
 }
 
 func (e *executor) newBatch() *batch {
 	e.cache.batch++
-	return &batch{e: e, opened: time.Now(), workspace: workspace{l: e.l, cache: &e.cache, epoch: e.journal.epoch, began: e.l.node.Now()}}
+	return &batch{e: e, opened: time.Now(), workspace: workspace{l: e.l, cache: &e.cache, journal: e.at.number, epoch: e.journal.epoch, began: e.l.node.Now()}}
 }
 
 // runBatch runs the requests that have arrived. After an error the executor must stop.
@@ -137,7 +138,8 @@ func (b *batch) try(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	e.l.cfg.Step(StepReply)
-	if b.publish(ctx); slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.step != nil && o.wrote }) {
+	merged := slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.step != nil && o.wrote })
+	if b.publish(ctx); merged {
 		e.writer.exemptSince(e, before)
 	}
 	return true, nil
@@ -209,7 +211,10 @@ func (b *batch) run(ctx context.Context, r *request, patient bool) *Tx {
 			return tx
 		}
 	}
-	if errors.Is(tx.err, errLocked) && !r.waits() {
+	if foreign, ok := errors.AsType[*foreignError](tx.err); ok {
+		tx.err = b.resolve(ctx, r, tx, foreign)
+	}
+	if errors.Is(tx.err, errLocked) && !r.waits() && r.step == nil {
 		tx.err = cmp.Or(b.e.keepArgs(r), errLocked)
 	}
 	switch {
@@ -222,7 +227,7 @@ func (b *batch) run(ctx context.Context, r *request, patient bool) *Tx {
 		o.result.status, o.result.data = failure(tx.err)
 		o.cause = tx.err
 	default:
-		o.wrote, o.block = len(tx.undo) > 0, tx.block
+		o.wrote, o.block, o.handoff = len(tx.undo) > 0, tx.block, tx.scope.handoff
 		b.add(tx, &o, growth)
 	}
 	r.settled, b.outcomes = b.cache.attempt, append(b.outcomes, o)
@@ -239,6 +244,7 @@ func (b *batch) evaluate(ctx context.Context, r *request, mode guessMode) (tx *T
 		allowance
 	}{Tx{ctx: ctx, w: &b.workspace, b: b, id: b.cache.run, meter: unmetered{}, patient: mode == guessNone, woken: r.ticket != 0, err: r.err}, b.allowance}
 	tx, program, began := &run.Tx, b.l.own[r.program], time.Now()
+	tx.scope = scope{e: b.e, group: r.group, internal: program != nil}
 	if r.step != nil {
 		program = r.step.program
 	} else if program == nil {

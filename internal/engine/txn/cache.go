@@ -27,6 +27,7 @@ type slot struct {
 	ceiling   uint64     // the time in the claim's stored version, or less; see version.go
 	renewed   int64      // when the claim was last written
 	releasing bool       // the claim must not be used again
+	heir      []byte     // unless it is nil, the release hands the key to this journal
 	uses      int        // commits since the last write-back
 	pinned    bool       // the claim stays for another period
 	fetched   uint64     // the batch that read it
@@ -59,7 +60,7 @@ func (s *slot) current() *kv.Entry {
 func (s *slot) size() int { return slotBytes + len(s.entry.Value) }
 
 // cache holds the claimed keys, the keys read recently, and pages. Pages need no claims and no
-// validation, because only executors write them.
+// validation, because only the executors of their tree's journal write them.
 type cache struct {
 	keys, pages           map[string]*slot // by stored key
 	pageBytes, dirtyBytes int              // of pages
@@ -150,8 +151,8 @@ func storedVersion(r *kv.Result) kv.Version {
 	return e.Version
 }
 
-// keySlot returns the slot for a key's read. A claim that the executor does not hold has no pending
-// commits: a takeover writes those back first.
+// keySlot returns the slot for a key's read. A claim of its own journal that the executor does not hold
+// has no pending commits: a takeover writes those back first.
 func keySlot(key []byte, r *kv.Result) (s *slot, found claim.Claim) {
 	s = &slot{entry: r.Entry, stored: storedVersion(r)}
 	if c, claimed := claim.Parse(&r.Entry); claimed {

@@ -14,6 +14,8 @@ import (
 // call is a request in progress.
 type call struct {
 	wireRequest
+	origin    *origin // which sends it now
+	moves     int     // between journals, since it last blocked
 	size      int
 	deadline  time.Time
 	firstSent time.Time
@@ -27,12 +29,12 @@ type call struct {
 }
 
 // wait returns the answer of a call, and leaves its lease with the context's holder. caller may be nil.
-func (o *origin) wait(ctx context.Context, c *call, caller Waiter) ([]byte, error) {
+func (l *Layer) wait(ctx context.Context, c *call, caller Waiter) ([]byte, error) {
 	began := time.Now()
-	r := o.first(ctx, c, caller)
+	r := l.first(ctx, c, caller)
 	took := time.Since(began)
 	if r.status == statusBlocked {
-		r = o.await(c, caller)
+		r = l.await(c, caller)
 	}
 	c.times.Executor = max(0, took-c.times.Total())
 	work.HolderOf(ctx).SpendAtExecutor(c.times)
@@ -46,7 +48,7 @@ func (o *origin) wait(ctx context.Context, c *call, caller Waiter) ([]byte, erro
 }
 
 // first returns a call's first event. If that takes long, it stops the call once its caller has gone.
-func (o *origin) first(ctx context.Context, c *call, caller Waiter) result {
+func (l *Layer) first(ctx context.Context, c *call, caller Waiter) result {
 	var slow <-chan time.Time
 	var gone <-chan struct{}
 	if caller != nil {
@@ -59,21 +61,21 @@ func (o *origin) first(ctx context.Context, c *call, caller Waiter) result {
 		case r := <-c.events:
 			return r
 		case <-ctx.Done():
-			return o.abandon(c, ctx.Err())
+			return l.abandon(c, ctx.Err())
 		case <-slow:
 			gone = caller.Gone()
 		case <-gone:
-			o.stop(c)
+			l.stop(c)
 			gone = nil
 		}
 	}
 }
 
 // stop asks the executor to end a call.
-func (o *origin) stop(c *call) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.calls[c.id] != nil && !o.stopped[c.id] {
+func (l *Layer) stop(c *call) {
+	l.endpoints.calls.Lock()
+	defer l.endpoints.calls.Unlock()
+	if o := c.origin; o.calls[c.id] != nil && !o.stopped[c.id] {
 		o.stopped[c.id], o.cancels = true, append(o.cancels, c.id)
 		o.signal()
 	}
@@ -81,9 +83,9 @@ func (o *origin) stop(c *call) {
 
 // await returns the result of a blocked call. Only the executor can end the wait, because it may be
 // serving the call at that moment.
-func (o *origin) await(c *call, caller Waiter) result {
-	o.l.stats.blocked.Add(1)
-	defer o.l.stats.blocked.Add(-1)
+func (l *Layer) await(c *call, caller Waiter) result {
+	l.stats.blocked.Add(1)
+	defer l.stats.blocked.Add(-1)
 	if caller != nil {
 		select {
 		case r := <-c.events:
@@ -92,22 +94,22 @@ func (o *origin) await(c *call, caller Waiter) result {
 		case <-caller.Expired():
 		}
 	}
-	o.stop(c)
+	l.stop(c)
 	select {
 	case r := <-c.events:
 		return r
 	case <-time.After(requestTimeout):
-		return o.abandon(c, context.DeadlineExceeded)
+		return l.abandon(c, context.DeadlineExceeded)
 	}
 }
 
 // abandon returns a call's final result, which is a failure unless one has just arrived.
-func (o *origin) abandon(c *call, cause error) result {
-	o.mu.Lock()
-	if o.calls[c.id] != nil {
+func (l *Layer) abandon(c *call, cause error) result {
+	l.endpoints.calls.Lock()
+	if o := c.origin; o.calls[c.id] != nil {
 		o.fail(c, cause)
 	}
-	o.mu.Unlock()
+	l.endpoints.calls.Unlock()
 	for {
 		if r := <-c.events; r.status != statusBlocked {
 			return r

@@ -13,7 +13,8 @@ import (
 )
 
 // A listing is no snapshot, so it can miss a value that transactions move between keys. It is complete if
-// none has written since before it began, and the executor checks that as it deletes the listed keys.
+// none has written since before it began, and the executor of journal 0 checks that as it deletes the listed
+// keys. The other journals are paused meanwhile.
 
 const (
 	// maxClearBytes bounds the values that Clear deletes, because it reads and claims them.
@@ -27,9 +28,15 @@ const (
 // or the executor is unavailable. An error leaves the outcome unknown.
 func (l *Layer) Clear(ctx context.Context, list func() node.Page) (ok bool, err error) {
 	short, cancel := context.WithTimeout(ctx, clearPatience)
-	mark, unmarked := l.Do(short, Request{Program: clearProgram})
-	if cancel(); unmarked != nil {
+	defer cancel()
+	paused, unpaused := l.pauseOthers(short, false)
+	if unpaused != nil {
 		return false, nil //nolint:nilerr // the caller has another way
+	}
+	defer paused.end(ctx)
+	mark, unmarked := l.Do(short, Request{Program: clearProgram})
+	if unmarked != nil {
+		return false, nil //nolint:nilerr // as above
 	}
 	page := list()
 	args, size := [][]byte{mark}, 0
@@ -37,7 +44,7 @@ func (l *Layer) Clear(ctx context.Context, list func() node.Page) (ok bool, err 
 		e := &page.Entries[i]
 		args, size = append(args, namespace.ID(e.DB).Key(e.Key)), size+e.Size
 	}
-	if !page.Complete || size > maxClearBytes {
+	if !page.Complete || size > maxClearBytes || paused.renew(ctx) != nil {
 		return false, nil
 	}
 	answer, err := l.Do(ctx, Request{Program: clearProgram, Args: args, Keys: len(page.Entries)})

@@ -3,13 +3,15 @@ package txn
 import (
 	"bytes"
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/node"
 )
 
 // CorrectCounts implements [node.TransactionLayer]. Stores count each claim as a key without a TTL.
-// The correction is exact if the executor reports the same before and after the count.
+// The correction is exact if the executors report the same before and after the count.
 func (l *Layer) CorrectCounts(ctx context.Context, count func() ([]node.KeyCount, error)) ([]node.KeyCount, error) {
 	if l.node.Enabled(false) != nil {
 		return count()
@@ -29,22 +31,27 @@ func (l *Layer) CorrectCounts(ctx context.Context, count func() ([]node.KeyCount
 			after, known = l.corrections(ctx)
 		}
 	}
-	d := Decode(after)
-	exact := d.Bool() && known && bytes.Equal(before, after)
+	exact := known && bytes.Equal(before, after)
+	for d := Decode(after); d.More(); {
+		exact = d.Bool() && exact
+		for db := range namespace.Databases {
+			if missing, expiring := int64(d.Uint()), int64(d.Uint()); db < len(counts) {
+				counts[db].Keys, counts[db].Expiring = max(0, counts[db].Keys-missing), counts[db].Expiring+expiring
+			}
+		}
+	}
 	for db := range counts {
-		c := &counts[db]
-		c.Keys, c.Expiring, c.Agreed = max(0, c.Keys-int64(d.Uint())), c.Expiring+int64(d.Uint()), c.Agreed && exact
+		counts[db].Agreed = counts[db].Agreed && exact
 	}
 	return counts, nil
 }
 
-// corrections returns the answer of countClaims, or nil if there are no claims.
+// corrections returns the answers of countClaims, one after another, or nil if there are no claims.
 func (l *Layer) corrections(ctx context.Context) (answer []byte, known bool) {
-	h, err := l.readHead(ctx)
-	if err == nil && h.unclean {
-		answer, err = l.Do(ctx, Request{Program: countProgram})
-	}
-	return answer, err == nil
+	running, err := l.runningJournals(ctx, 0)
+	answers, errs := make([][]byte, len(running)), make([]error, len(running))
+	each(running, func(i int, at *endpoint) { answers[i], errs[i] = at.do(ctx, Request{Program: countProgram}) })
+	return slices.Concat(answers...), err == nil && errors.Join(errs...) == nil
 }
 
 // countClaims answers whether it knows all claims, and for each database how many stand for a missing
@@ -65,7 +72,7 @@ func countClaims(tx *Tx, _ [][]byte) ([]byte, error) {
 	var missing, expiring [namespace.Internal + 1]int
 	for _, key := range keys {
 		if exact && !e.backgrounds.frozen(key, nil) {
-			tx.Entry(key) // validates the claim, or completes its release
+			tx.localKey(key) // validates the claim, or completes its release
 		}
 		if s := e.cache.keys[string(key)]; s == nil || !s.held() {
 			continue

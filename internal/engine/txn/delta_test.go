@@ -50,7 +50,7 @@ func TestDeltaOfSmallEditsIsSmall(t *testing.T) {
 
 // Damaged messages and journals yield errors, never panics.
 func FuzzDecode(f *testing.F) {
-	f.Add((&frame{member: "n1", acks: []uint64{1}, requests: []wireRequest{{program: "p", args: [][]byte{{1}}}}}).encode()[1:])
+	f.Add((&frame{member: "n1", acks: []uint64{1}, requests: []wireRequest{{program: "p", args: [][]byte{{1}}}}}).encode(nil)[1:])
 	f.Add((&head{epoch: 1, spans: []span{{epoch: 1, first: 1, count: 2}}, tail: []byte{2, 1, resultItem}}).encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _ = Decode(data).reply()
@@ -62,7 +62,7 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 		if f, err := decodeFrame(data); err == nil {
-			if again, err := decodeFrame(f.encode()[1:]); err != nil || len(again.requests) != len(f.requests) {
+			if again, err := decodeFrame(f.encode(nil)[1:]); err != nil || len(again.requests) != len(f.requests) {
 				t.Errorf("the frame %+v became %+v, %v", f, again, err)
 			}
 		}

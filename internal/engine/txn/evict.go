@@ -3,7 +3,6 @@ package txn
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -18,7 +17,7 @@ import (
 )
 
 // A store evicts keys, but not pages, and evicting a collection's key frees nearly nothing at first. So
-// in a cache the executor evicts large collections itself:
+// in a cache the executor of journal 0 evicts the large collections of all journals itself:
 //
 //  1. admit refuses a request that would leave less than a margin free or evictable, and wakes the sweeper.
 //  2. The sweeper frees unreferenced trees, and deletes the collections that the stores rank coldest.
@@ -76,6 +75,7 @@ func (r *room) askEviction(need, capacity int) bool {
 
 // makeRoom evicts until the members have space for some bytes and the margin.
 func (e *executor) makeRoom(ctx context.Context, need int) {
+	e.survey(ctx)
 	for ctx.Err() == nil {
 		e.settle(ctx)
 		m := e.room.last.Load()
@@ -95,13 +95,29 @@ func (e *executor) makeRoom(ctx context.Context, need int) {
 	}
 }
 
-// settle waits until the commits so far are written back and dropped from the journal, and then
-// measures the free space.
+// survey makes the other journals store their trees, and adds those to the sweeper.
+func (e *executor) survey(ctx context.Context) {
+	if time.Since(e.room.surveyed) < exhaustedFor {
+		return
+	}
+	if others, _ := e.l.runningJournals(ctx, 1); len(others) > 0 { // after an error, it evicts what it knows
+		each(others, func(_ int, at *endpoint) { at.checkpoint(ctx, 0) })
+		e.loadTrees(ctx, true)
+	}
+	e.room.surveyed = time.Now()
+}
+
+// settle measures the free space after a checkpoint.
 func (e *executor) settle(ctx context.Context) {
+	e.room.measure(ctx, e.l, e.at.checkpoint(ctx, e.room.last.Load().settled))
+}
+
+// checkpoint waits until the commits so far are written back and dropped from the journal. It returns the
+// executor's room.settled, or else the given one.
+func (at *endpoint) checkpoint(ctx context.Context, settled int) int {
 	var through Encoder
-	settled := e.room.last.Load().settled
 	for began := time.Now(); time.Since(began) < 2*maintainEvery; {
-		answer, err := e.l.Do(ctx, Request{Program: settleProgram, Args: [][]byte{through}})
+		answer, err := at.do(ctx, Request{Program: settleProgram, Args: [][]byte{through}})
 		if err != nil {
 			break
 		}
@@ -112,7 +128,7 @@ func (e *executor) settle(ctx context.Context) {
 			break
 		}
 	}
-	e.room.measure(ctx, e.l, settled)
+	return settled
 }
 
 // settleSpace asks for a checkpoint of the commits up to a seq, or else of all so far. It answers whether
@@ -152,11 +168,11 @@ func (e *executor) evictSome(ctx context.Context, bytes int) bool {
 			if bytes <= 0 || evicted > min(len(victims)/coldShare, sweepTrees) {
 				break
 			}
-			args := treeArgs(v.tree)
+			args := [][]byte{e.treeArg(v.tree)}
 			if !math.IsInf(v.coldness, 1) {
 				args = append(args, nil)
 			}
-			answer, err := e.l.Do(ctx, Request{Program: evictProgram, Args: args})
+			answer, err := e.do(ctx, evictProgram, args...)
 			d := Decode(answer)
 			if err != nil || !d.Bool() {
 				continue
@@ -231,10 +247,11 @@ func (l *Layer) rankTrees(ctx context.Context, d *Decoder) (ranks Encoder) {
 // that refers to the tree. It answers whether it has succeeded, whether it has deleted the key, the
 // number of pages, and the key.
 func evictTree(tx *Tx, args [][]byte) ([]byte, error) {
-	if len(args) == 0 || len(args[0]) != 8 {
-		return nil, errMalformed
+	tree, _, err := decodeTreeArg(args)
+	if err != nil {
+		return nil, err
 	}
-	p, tree, cache := (*pages)(tx), collection.TreeID(binary.BigEndian.Uint64(args[0])), tx.b.e.l.evicting()
+	p, cache := (*pages)(tx), tx.b.e.l.evicting()
 	if e := p.read(tree, 0); e == nil || e.Deleted || cache == nil || len(tx.b.e.snapshots) > 0 {
 		return nil, nil
 	}

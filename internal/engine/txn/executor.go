@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ var (
 // executor recovers from the journal. Only the goroutine in run uses it, unless a field says otherwise.
 type executor struct {
 	l       *Layer
+	at      *endpoint
 	journal journal
 	cache   cache
 	clients clients
@@ -36,13 +38,15 @@ type executor struct {
 	sweeper sweeper
 
 	backgrounds backgrounds
+	migration   migration
+	paused      bool // it commits only handoffs; see registry.go
 	// overflow is the memory that the cache takes beyond its share, until it is written back.
 	overflow    *work.Lease
 	overflowing int // its size
 	snapshots   snapshots
 	leftovers   leftovers
 	linger      linger         // for the origins that the last batch has answered
-	misplaced   time.Time      // since when the node has not coordinated the head
+	misplaced   time.Time      // since when the node has not coordinated the head, or the journal is unused
 	background  sync.WaitGroup // ends before the executor does
 
 	// For other goroutines:
@@ -64,10 +68,11 @@ type exchange struct {
 	err     error
 }
 
-func newExecutor(l *Layer, replaces *head) *executor {
-	e := &executor{l: l, cache: newCache(), clients: newClients(), snapshots: snapshots{}, frames: make(chan *exchange), ended: make(chan struct{})}
+func newExecutor(at *endpoint, replaces *head) *executor {
+	l := at.l
+	e := &executor{l: l, at: at, migration: newMigration(), cache: newCache(), clients: newClients(), snapshots: snapshots{}, frames: make(chan *exchange), ended: make(chan struct{})}
 	e.backgrounds, e.overflow, e.stopped = newBackgrounds(), l.cfg.Memory.Empty(work.Large), make(chan struct{})
-	e.journal.epoch, e.journal.executor = replaces.epoch, replaces.executor
+	e.journal.number, e.journal.epoch, e.journal.executor = at.number, replaces.epoch, replaces.executor
 	e.writer.finished, e.room.short = make(chan *job, 1), make(chan int, 1)
 	return e
 }
@@ -104,7 +109,7 @@ func (e *executor) run(ctx context.Context) {
 	serving := err == nil
 	if serving {
 		e.l.stats.takeovers.Add(1)
-		e.l.cfg.Logger.Info("this node is now the transaction executor")
+		e.l.cfg.Logger.Info("this node is now the transaction executor", "journal", e.at.number)
 		e.background.Go(func() { e.sweep(working) })
 		e.background.Go(func() { e.removeLeftovers(working) })
 		err = e.serve(working)
@@ -118,13 +123,13 @@ func (e *executor) run(ctx context.Context) {
 	e.background.Wait()
 	switch {
 	case !serving:
-		e.l.cfg.Logger.Debug("cannot become the transaction executor", "error", err)
+		e.l.cfg.Logger.Debug("cannot become the transaction executor", "journal", e.at.number, "error", err)
 	case !e.journal.doubtful && (ctx.Err() != nil || errors.Is(err, errHandOver)):
 		e.resign(ctx)
-		e.l.router.handedOver.Store(new(time.Now()))
+		e.at.router.handedOver.Store(new(time.Now()))
 	default:
-		e.l.cfg.Logger.Warn("this node is no longer the transaction executor", "error", err)
-		e.l.deposed.Store(true)
+		e.l.cfg.Logger.Warn("this node is no longer the transaction executor", "journal", e.at.number, "error", err)
+		e.at.deposed.Store(true)
 	}
 	e.end(err)
 }
@@ -135,10 +140,10 @@ func (e *executor) end(cause error) {
 	for _, s := range e.clients.sessions {
 		s.release()
 	}
-	e.l.stats.claims.Store(0)
-	e.l.stats.journalBytes.Store(0)
-	e.l.stats.blockedKeys.Store(0)
-	e.l.router.current.CompareAndSwap(e, nil)
+	e.at.claims.Store(0)
+	e.at.journalBytes.Store(0)
+	e.at.blockedKeys.Store(0)
+	e.at.router.current.CompareAndSwap(e, nil)
 	close(e.ended)
 }
 
@@ -171,6 +176,7 @@ func (e *executor) serve(ctx context.Context) (err error) {
 		if e.writer.urgent(e) {
 			e.startWriteBack(ctx)
 		}
+		e.startTreeHandoffs(ctx)
 		if e.account(); err == nil {
 			e.deleteSegments(ctx) // at once, because a full store has little space for them
 		}
@@ -178,10 +184,20 @@ func (e *executor) serve(ctx context.Context) (err error) {
 	return err
 }
 
+// cacheLimit returns the executor's share of the node's cache.
+func (e *executor) cacheLimit() int {
+	return e.l.cfg.Cache / max(1, int(e.l.endpoints.executors.Load()))
+}
+
+// do runs one of the layer's own programs, starting at the executor's journal.
+func (e *executor) do(ctx context.Context, program string, args ...[]byte) ([]byte, error) {
+	return e.at.do(ctx, Request{Program: program, Args: args})
+}
+
 // account charges the pool for what the cache holds beyond its share, and for the snapshots of exports.
 func (e *executor) account() {
-	e.cache.trim(e.l.cfg.Cache)
-	over := max(0, e.cache.bytes()-e.l.cfg.Cache)
+	e.cache.trim(e.cacheLimit())
+	over := max(0, e.cache.bytes()-e.cacheLimit())
 	for _, s := range e.snapshots {
 		over += s.bytes
 	}
@@ -200,22 +216,30 @@ var closed = func() chan struct{} {
 // maintain does the periodic work.
 func (e *executor) maintain(ctx context.Context) error {
 	now := time.Now()
-	if e.l.preferred() {
+	if e.at.preferred() && !e.unused() {
 		e.misplaced = time.Time{}
 	} else if e.misplaced.IsZero() {
 		e.misplaced = now
 	} else if now.Sub(e.misplaced) > handOverAfter {
 		return errHandOver
 	}
+	if e.paused {
+		_ = e.register(ctx) // otherwise it stays paused
+	}
 	e.clients.expire(now)
 	e.wakeExpired(e.l.node.Now())
 	e.room.refresh(ctx, e)
 	e.startWriteBack(ctx)
-	e.l.stats.claims.Store(int64(e.cache.claims()))
-	e.l.stats.journalBytes.Store(int64(e.journal.bytes))
+	e.at.claims.Store(int64(e.cache.claims()))
+	e.at.journalBytes.Store(int64(e.journal.bytes))
 	// This batch notices a rival, and a blind write over a claim that has waiters.
 	e.clients.recheck = true
 	return e.runBatch(ctx)
+}
+
+// unused reports whether the journal is no home any more, and has nothing left to look after.
+func (e *executor) unused() bool {
+	return !slices.Contains(e.l.placement().homes, e.at.number) && len(e.cache.keys) == 0 && !e.sweeper.any() && e.leftovers.none()
 }
 
 // resign leaves nothing for a successor to recover, if it can.
@@ -226,7 +250,7 @@ func (e *executor) resign(ctx context.Context) {
 	job.run(ctx, e.l)
 	e.finishWriteBack(job)
 	e.journal.executor = ""
-	e.journal.unclean = job.err != nil || !e.leftovers.none()
+	e.journal.unclean = job.err != nil || !e.leftovers.none() || len(e.migration.pulls) > 0
 	last := e.prepare(new(rope), nil, e.journal.now)
 	err := errors.Join(job.err, last.spill(ctx, e.l))
 	if err == nil {
@@ -234,7 +258,7 @@ func (e *executor) resign(ctx context.Context) {
 	}
 	if err != nil {
 		e.l.cfg.Logger.Info("the next transaction executor will recover from the journal", "error", err)
-		e.l.deposed.Store(true)
+		e.at.deposed.Store(true)
 		return
 	}
 	e.l.doAll(ctx, e.journal.takeGarbage()) // a later scan finds any that remain

@@ -28,6 +28,7 @@ type Snapshot struct {
 	open    bool // false while the cluster runs no transactions
 	changes bool // the listing includes deletions
 	at      position
+	paused  *pausing
 	stop    func()
 }
 
@@ -38,16 +39,22 @@ func (l *Layer) Snapshot(ctx context.Context, req *node.ListRequest, partitions 
 	if err := l.Enabled(); l == nil || errors.Is(err, feature.ErrDisabled) {
 		return s, nil
 	}
+	paused, err := l.pauseOthers(ctx, true)
+	if err != nil {
+		return nil, fmt.Errorf("open the export's snapshot: %w", err)
+	}
 	d, err := s.do(ctx, s.request(snapshotOpen))
 	if err != nil {
+		paused.end(ctx)
 		return nil, err
 	}
-	s.lastWrite, s.open = d.Uint(), true
+	s.lastWrite, s.open, s.paused = d.Uint(), true, paused
 	alive, stop := context.WithCancel(ctx)
 	var touching sync.WaitGroup
 	touching.Go(func() {
 		for pause(alive, snapshotTimeout/6) {
 			_, _ = s.do(alive, s.request(snapshotTouch)) // the reader's next request shows a loss
+			_ = paused.renew(alive)                      // its last one does
 		}
 	})
 	s.stop = func() {
@@ -63,6 +70,7 @@ func (s *Snapshot) Close(ctx context.Context) {
 		return
 	}
 	s.stop()
+	defer s.paused.end(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	_, _ = s.l.Do(ctx, Request{Program: snapshotProgram, Args: [][]byte{s.request(snapshotClose)}}) // otherwise it expires
@@ -110,7 +118,14 @@ func (s *Snapshot) Visit(ctx context.Context, page *node.Page, visit func(*node.
 			return err
 		}
 	}
-	return nil
+	if !page.Complete {
+		return nil
+	}
+	err := s.paused.check(ctx)
+	if errors.Is(err, errPauseLost) {
+		return fmt.Errorf("%w: %w; start the export again", ErrSnapshotLost, err)
+	}
+	return err
 }
 
 // merge visits the saved keys of an answer, and the listed ones in its range. It returns the others.

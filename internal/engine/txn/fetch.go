@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -106,7 +107,7 @@ func (w *workspace) fail(key []byte, err error) {
 	if w.failed == nil {
 		w.failed = map[string]error{}
 	}
-	if !errors.Is(err, ErrTooLarge) && !errors.Is(err, errLocked) {
+	if !errors.Is(err, ErrTooLarge) && !errors.Is(err, errLocked) && !isForeign(err) {
 		err = notApplied(err)
 	}
 	w.failed[string(key)] = err
@@ -136,7 +137,7 @@ func (b *batch) fetchFor(tx *Tx, needed string) error {
 // batch is exhausted.
 func (b *batch) fetch(ctx context.Context, needed string, all bool) {
 	b.finishReleases(ctx, b.missed.order)
-	b.cache.trim(b.l.cfg.Cache)
+	b.cache.trim(b.e.cacheLimit())
 	b.readInSteps(ctx, &b.missed, needed, func(ops []kv.Op, results []kv.Result) bool {
 		for i := range results {
 			b.fetched(ops[i].Key, &results[i])
@@ -155,16 +156,33 @@ func (b *batch) fetched(key []byte, r *kv.Result) {
 		b.fail(key, err)
 	case b.missed.kinds[string(key)] == missedPage:
 		if c.pages[string(key)] == nil { // unless a program has overwritten it meanwhile
-			s := pageSlot(key, r)
-			s.touched = c.attempt
-			c.addPage(s)
+			b.fetchedPage(pageSlot(key, r))
 		}
 	case c.keys[string(key)] == nil: // unless a background run has supplied it meanwhile
 		s, found := keySlot(key, r)
+		if found.ID.Foreign(b.journal) {
+			b.fail(key, &foreignError{item: string(key), holder: claim.Marked(found.ID.Number)})
+			return
+		}
 		s.fetched = c.batch
 		c.addKey(s)
 		b.newestEpoch = max(b.newestEpoch, found.ID.Epoch)
 	}
+}
+
+func (b *batch) fetchedPage(s *slot) {
+	if tree := headerOf(s.entry.Key); tree != 0 {
+		if f := foreignTree(&s.entry, b.journal); f != nil {
+			b.fail(s.entry.Key, f)
+			return
+		}
+		b.e.sweeper.learn(&s.entry)
+	}
+	if j := &b.e.journal; s.seq > j.seq && b.l.cfg.Upgraded() {
+		j.floor = max(j.floor, s.seq)
+	}
+	s.touched = b.cache.attempt
+	b.cache.addPage(s)
 }
 
 // finishReleases makes sure that keys are no longer being released, or have failed.

@@ -18,10 +18,10 @@ const (
 	// fenceFunction takes the epoch to replace and the new executor's name. It answers with the new
 	// head, which shows the old unclean flag.
 	fenceFunction = claim.FunctionPrefix + "fence"
-	// commitFunction takes the next head.
+	// commitFunction takes the next head, and the seq before it if that is not the preceding number.
 	commitFunction = claim.FunctionPrefix + "commit"
-	// keyFunction takes a claim's content type and value, and a third argument to release it. It
-	// rewrites even an unchanged claim, and answers with claimLost if the key has no such claim.
+	// keyFunction takes a claim's content type and value, and a third argument to release it. That is empty, or
+	// the journal to hand the key to. It rewrites even an unchanged claim, and answers with claimLost if the key has no such claim.
 	keyFunction = claim.FunctionPrefix + "key"
 	// pageFunction takes a seq, and the page unless that is deleted.
 	pageFunction = claim.FunctionPrefix + "page"
@@ -53,7 +53,7 @@ func verdictOf(r *kv.Result) verdict {
 // Functions returns the functions for node.Config: those of the layer, and Config.Functions, which
 // now leave large collections to the executor.
 func (l *Layer) Functions() map[string]kv.Func {
-	all := map[string]kv.Func{fenceFunction: fenceHead, commitFunction: commitHead, keyFunction: writeKey, pageFunction: writePage}
+	all := map[string]kv.Func{fenceFunction: fenceHead, commitFunction: commitHead, keyFunction: writeKey, pageFunction: writePage, registryFunction: updateRegistry}
 	for name, f := range l.cfg.Functions {
 		all[name] = l.inlineOnly(f, l.cfg.Bounded[name])
 	}
@@ -135,17 +135,21 @@ func fenceHead(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, erro
 }
 
 func commitHead(old *kv.Entry, args [][]byte, _ int64) (*kv.Entry, []byte, error) {
-	if len(args) != 1 {
+	if len(args) == 0 {
 		return nil, nil, errArguments
 	}
 	h, err := storedHead(old)
 	next, nextErr := decodeHead(args[0])
+	previous := next.seq - 1
+	if len(args) > 1 {
+		previous = Decode(args[1]).Uint()
+	}
 	switch {
 	case err != nil:
 		return nil, nil, err
 	case nextErr != nil:
 		return nil, nil, errArguments
-	case old == nil, h.epoch != next.epoch, h.seq+1 < next.seq:
+	case old == nil, h.epoch != next.epoch, h.seq < previous:
 		return nil, nil, errFenced
 	case h.seq >= next.seq:
 		return old, nil, nil
@@ -171,6 +175,9 @@ func writeKey(old *kv.Entry, args [][]byte, _ int64) (*kv.Entry, []byte, error) 
 		return old, []byte(claimLost), nil
 	case current.Seq > next.Seq:
 		return old, nil, nil
+	case len(args) > 2 && len(args[2]) > 0:
+		handed := claim.Claim{ID: claim.ID{Number: Decode(args[2]).journal().Mark(1)}, Entry: next.Entry}
+		return new(handed.Stored()), nil, nil
 	case len(args) > 2:
 		return claim.Released(&next.Entry), nil, nil
 	}

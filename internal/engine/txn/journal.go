@@ -18,10 +18,18 @@ import (
 // The journal is a log of the commits that are not yet written back. Its newest records are in the
 // head, one internal key, so that a commit is one compare-and-swap. Older ones are in segments, which
 // are stored before a head refers to them and never change.
-var (
-	headKey       = namespace.Internal.Key([]byte(claim.HeadName))
-	segmentPrefix = namespace.Internal.Key([]byte("txn/log/")) // then the epoch and a number, big-endian
-)
+
+// A segment's key has this prefix, its epoch, and a number that is marked with its journal, both big-endian.
+var segmentPrefix = namespace.Internal.Key([]byte("txn/log/"))
+
+// headKeys has the key of each journal's head.
+var headKeys = func() (keys [claim.Journals][]byte) {
+	for j := range keys {
+		keys[j] = namespace.Internal.Key(fmt.Appendf(nil, "%s/%d", claim.HeadName, j))
+	}
+	keys[0] = namespace.Internal.Key([]byte(claim.HeadName))
+	return keys
+}()
 
 const (
 	journalFormat = 1
@@ -106,13 +114,15 @@ func headOf(r *kv.Result) (head, error) {
 	return decodeHead(r.Entry.Value)
 }
 
-func (l *Layer) readHead(ctx context.Context) (head, error) {
-	return headOf(&l.doAll(ctx, []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: headKey}}})[0])
+func (at *endpoint) readHead(ctx context.Context) (head, error) {
+	return headOf(&at.l.doAll(ctx, []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: at.headKey}}})[0])
 }
 
 // journal is the executor's copy of the head, with watermarks that may be ahead of the stored ones.
 type journal struct {
 	head
+	number       claim.Journal
+	floor        uint64 // commits count above it, because another journal has written a page with this seq
 	tailThrough  uint64 // the seq of the tail's last record
 	savedThrough uint64 // keysThrough as stored
 	lastSegment  uint64
@@ -131,6 +141,9 @@ func (j *journal) monotonic(now int64) int64 {
 	}
 	return now
 }
+
+// finished reports whether a successor would have nothing to do.
+func (h *head) finished() bool { return !h.unclean && !h.trees && len(h.spans) == 0 }
 
 // verify checks that a read of the head shows this executor's epoch.
 func (j *journal) verify(r *kv.Result) error {
@@ -165,7 +178,7 @@ type commit struct {
 func (e *executor) prepare(items *rope, staged *span, now int64) *commit {
 	j := &e.journal
 	c := &commit{head: j.head, tailThrough: j.tailThrough, carried: e.clients.carried(j)}
-	c.seq, c.now, c.trees = j.seq+1, now, e.sweeper.any() || len(e.cache.pages) > 0
+	c.seq, c.now, c.trees = max(j.seq, j.floor)+1, now, e.sweeper.any() || len(e.cache.pages) > 0
 	var rest span
 	if staged != nil {
 		rest = *staged
@@ -203,7 +216,7 @@ func (e *executor) prepare(items *rope, staged *span, now int64) *commit {
 
 // newSpan returns segments for some bytes. They are never reused, because a failed write may still arrive.
 func (j *journal) newSpan(bytes int) span {
-	s := span{epoch: j.epoch, first: j.lastSegment + 1, count: uint64((bytes + segmentBytes - 1) / segmentBytes), bytes: bytes}
+	s := span{epoch: j.epoch, first: j.number.Mark(j.lastSegment + 1), count: uint64((bytes + segmentBytes - 1) / segmentBytes), bytes: bytes}
 	j.lastSegment += s.count
 	return s
 }
@@ -249,8 +262,11 @@ func (e *executor) commit(ctx context.Context, c *commit) error {
 	j := &e.journal
 	e.l.cfg.Step(StepCommit)
 	change := &kv.Change{Func: commitFunction, Args: [][]byte{c.encode()}}
+	if c.seq > j.seq+1 {
+		change.Args = append(change.Args, binary.AppendUvarint(nil, j.seq))
+	}
 	// Shutting down does not interrupt it, which would leave its outcome unknown.
-	r := e.l.doAll(context.WithoutCancel(ctx), []kv.Op{{Verb: kv.Update, Entry: kv.Entry{Key: headKey}, Change: change}})[0]
+	r := e.l.doAll(context.WithoutCancel(ctx), []kv.Op{{Verb: kv.Update, Entry: kv.Entry{Key: e.at.headKey}, Change: change}})[0]
 	if r.Err != nil {
 		if j.doubtful = true; errors.Is(r.Err, kv.ErrRefused) {
 			return errDeposed

@@ -1,10 +1,12 @@
 // Package txn runs functions atomically on any keys of a cluster, and makes them strictly
 // serializable with each other and with plain operations. It knows no commands.
 //
-// One node at a time is the executor. It runs requests serially, in batches, and commits each batch
-// with one compare-and-swap on a replicated journal. docs/design/transactions.md explains the
-// protocol, and package txnmodel checks it.
+// A cluster has about one replicated journal per node. One node at a time is a journal's executor. It runs
+// requests serially, in batches, and commits each batch with one compare-and-swap on the journal.
+// docs/design/transactions.md explains the protocol, and package txnmodel checks it.
 //
+//   - home.go chooses a request's journal, and endpoint.go is a node's part in one.
+//   - foreign.go gets keys from other journals, handoff.go gives them away, and registry.go lists and pauses journals.
 //   - origin.go sends a node's requests, and route.go finds or becomes the executor.
 //   - executor.go, session.go, batch.go and validate.go run them, and waiters.go wakes those that block;
 //     tx.go and pages.go are what a Program sees.
@@ -24,8 +26,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -83,6 +83,7 @@ type Substrate interface {
 	Members() []string
 	Replicas(key []byte) []string
 	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
+	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
 }
 
 // Config describes a Layer. All nodes need the same Programs, Changes and Functions.
@@ -101,7 +102,7 @@ type Config struct {
 	ValueLimit func() int
 	// Inline says when collections move into pages. The zero value means 8 KiB, MaxValue and 32 KiB.
 	Inline collection.Limits
-	// Cache is the memory for pages in bytes; 0 means 64 MiB. Snapshots may take twice as much.
+	// Cache is the memory for pages in bytes; 0 means 64 MiB. A node's executors share it. Snapshots may take twice as much.
 	Cache int
 	// Memory is the node's pool for what requests hold; nil means one of 512 MiB.
 	Memory *work.Pool
@@ -109,7 +110,10 @@ type Config struct {
 	ShortBytes func() int
 	// StageBytes is the size above which a background run writes its own journal segments; 0 means 4 MiB.
 	StageBytes int
-	// Upgraded reports whether the cluster has enabled feature.LargeAnswers and LargeTransactions; nil means that it has.
+	// Retain is how long journal 0 keeps a group after a request on several groups has used it. 0 means 1 s, which is
+	// also the most.
+	Retain time.Duration
+	// Upgraded reports whether the cluster has enabled feature.LargeAnswers, LargeTransactions and Journals; nil means that it has.
 	Upgraded func() bool
 	// Lossy says that the store may evict any entry, so that only what needs the executor should go there.
 	Lossy  bool
@@ -136,23 +140,24 @@ const (
 	StepWriteBack Step = "write back"
 	StepTruncate  Step = "truncate"
 	StepSweep     Step = "sweep"
+	// StepPull precedes a request for a handoff, and StepHandOff the writes that complete one.
+	StepPull    Step = "pull"
+	StepHandOff Step = "hand off"
 	// StepValidateAside is reached by a background run, not by the executor's goroutine.
 	StepValidateAside Step = "validate aside"
 )
 
 // Layer is one node's part in transactions. It is safe for concurrent use.
 type Layer struct {
-	cfg    Config
-	own    map[string]Program // the programs that have no allowance
-	node   Substrate
-	origin *origin
-	router router
-	hints  claim.Recent // keys whose operations go straight to the executor
-	stats  counters
-	logged logthrottle.Throttle
-	made   *rate.Limiter // in bytes; see mayMake
-	// deposed is set from when this node's executor has failed until its successor knows.
-	deposed atomic.Bool
+	cfg       Config
+	own       map[string]Program // the programs that have no allowance
+	node      Substrate
+	endpoints endpoints
+	homes     homes
+	hints     claim.Recent // keys whose operations go straight to the executor
+	stats     counters
+	logged    logthrottle.Throttle
+	made      *rate.Limiter // in bytes; see mayMake
 }
 
 // New returns a layer. Its node needs Functions, and must be attached before Run.
@@ -162,7 +167,7 @@ func New(cfg Config) *Layer {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	cfg.StageBytes = cmp.Or(cfg.StageBytes, batchBytes)
+	cfg.StageBytes, cfg.Retain = cmp.Or(cfg.StageBytes, batchBytes), cmp.Or(cfg.Retain, time.Second)
 	if cfg.Memory == nil {
 		cfg.Memory = work.Fixed(512 << 20)
 	}
@@ -187,8 +192,7 @@ func New(cfg Config) *Layer {
 	cfg.Programs, cfg.Changes = programs, changes
 	burst := cfg.Memory.Capacity() / 8
 	l := &Layer{cfg: cfg, own: own, made: rate.NewLimiter(rate.Limit(2*burst), burst)}
-	l.origin, l.router = newOrigin(l), router{l: l, starts: make(chan *executor), stopped: make(chan struct{})}
-	l.router.takeover.Store(newTakeover(""))
+	l.endpoints.l = l
 	return l
 }
 
@@ -206,6 +210,8 @@ const (
 	strayProgram      = "stray pages"
 	snapshotProgram   = "snapshot"
 	importProgram     = "import"
+	handOffProgram    = "hand off"
+	pauseProgram      = "pause"
 )
 
 func builtins() map[string]Program {
@@ -213,7 +219,7 @@ func builtins() map[string]Program {
 		operationsProgram: runOperations, countProgram: countClaims, sweepProgram: sweepTree, touchProgram: touchKeys,
 		reclaimProgram: reclaimKeys, scanProgram: requestScan, strayProgram: deleteStrayPages,
 		clearProgram: clearKeys, evictProgram: evictTree, settleProgram: settleSpace,
-		snapshotProgram: serveSnapshot, importProgram: runImportStep,
+		snapshotProgram: serveSnapshot, importProgram: runImportStep, handOffProgram: handOff, pauseProgram: pauseJournal,
 	}
 }
 
@@ -243,6 +249,8 @@ type Request struct {
 	Args    [][]byte
 	// Keys is about how many keys it uses. Large transactions get more time.
 	Keys int
+	// Group is that of the keys that it is expected to use. A wrong one costs only time.
+	Group Group
 	// Extensible says that the caller sends the request again after a NeedsTimeError.
 	Extensible bool
 	// Waiter is the caller of a program that may block. Without it, blocking fails with ErrUnblocked.
@@ -281,14 +289,19 @@ func (l *Layer) Do(ctx context.Context, req Request) ([]byte, error) {
 	if err := l.Enabled(); err != nil {
 		return nil, err
 	}
+	return l.home(req.Group).do(ctx, req)
+}
+
+// do is [Layer.Do] for a request that starts at this journal.
+func (at *endpoint) do(ctx context.Context, req Request) ([]byte, error) {
 	ctx, cancel := withDeadline(ctx, req.Timeout())
 	defer cancel()
 	for tries := 0; ; tries++ {
-		c, err := l.origin.enqueue(ctx, &req)
+		c, err := at.origin.enqueue(ctx, &req)
 		if err != nil {
 			return nil, err
 		}
-		if answer, err := l.origin.wait(ctx, c, req.Waiter); !awaitEviction(ctx, err, tries) {
+		if answer, err := at.l.wait(ctx, c, req.Waiter); !awaitEviction(ctx, err, tries) {
 			return answer, err
 		}
 	}
@@ -302,13 +315,11 @@ func withDeadline(ctx context.Context, timeout time.Duration) (context.Context, 
 	return context.WithTimeout(ctx, timeout)
 }
 
-// Run serves requests until ctx ends. If this node is the executor, it then writes everything back.
+// Run serves requests until ctx ends. This node's executors then write everything back.
 func (l *Layer) Run(ctx context.Context) error {
-	var parts sync.WaitGroup
-	parts.Go(func() { l.origin.run(ctx) })
-	parts.Go(func() { l.standBy(ctx) })
-	l.router.run(ctx)
-	parts.Wait()
+	l.endpoints.start(ctx)
+	l.standBy(ctx)
+	l.endpoints.wait()
 	return nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -70,7 +69,7 @@ func (e *executor) removeLeftovers(ctx context.Context) {
 		if requested > 0 {
 			interval, next = minRescan, began
 		}
-		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx) && e.removePages(ctx) {
+		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx, false) && e.removePages(ctx) {
 			o.scans.Add(-requested)
 			next, interval = time.Now().Add(max(interval, min(rescanRest*time.Since(began), maxRescan))), min(2*interval, maxRescan)
 		}
@@ -82,7 +81,7 @@ func (e *executor) removeLeftovers(ctx context.Context) {
 			for i, key := range part {
 				keys[i] = []byte(key)
 			}
-			_, _ = e.l.Do(ctx, Request{Program: reclaimProgram, Args: keys}) // a key stays doubted until it is claimed
+			_, _ = e.do(ctx, reclaimProgram, keys...) // a key stays doubted until it is claimed
 		}
 	}
 }
@@ -104,7 +103,7 @@ func (e *executor) removeSegments(ctx context.Context) bool {
 			}
 			epoch, number := binary.BigEndian.Uint64(name), binary.BigEndian.Uint64(name[8:])
 			kept := slices.ContainsFunc(e.leftovers.inherited, func(s span) bool { return s.epoch == epoch && number-s.first < s.count })
-			if epoch < e.sweeper.epoch && !kept {
+			if claim.Marked(number) == e.at.number && epoch < e.sweeper.epoch && !kept {
 				ops = append(ops, opkind.NewBlind(kv.Delete, kv.Entry{Key: segments[i].Key}))
 			}
 		}
@@ -117,12 +116,12 @@ func (e *executor) releaseClaims(ctx context.Context) bool {
 	return e.l.scan(ctx, node.AllDatabases, nil, false, func(entries []node.Listed) error {
 		var keys [][]byte
 		for i := range entries {
-			if c, claimed := claim.Parse(&entries[i].Entry); claimed && c.ID.Epoch < e.sweeper.epoch {
+			if c, claimed := claim.Parse(&entries[i].Entry); claimed && !c.ID.Foreign(e.at.number) && c.ID.Epoch < e.sweeper.epoch {
 				keys = append(keys, entries[i].Key)
 			}
 		}
 		for part := range slices.Chunk(keys, touchAtOnce) {
-			if _, err := e.l.Do(ctx, Request{Program: touchProgram, Args: part}); err != nil {
+			if _, err := e.do(ctx, touchProgram, part...); err != nil {
 				return err
 			}
 		}
@@ -136,7 +135,7 @@ func touchKeys(tx *Tx, keys [][]byte) ([]byte, error) {
 		tx.Prefetch(key)
 	}
 	for _, key := range keys {
-		tx.Get(key)
+		tx.localKey(key)
 	}
 	return nil, nil
 }
@@ -147,8 +146,10 @@ func reclaimKeys(tx *Tx, keys [][]byte) ([]byte, error) {
 		tx.Prefetch(key)
 	}
 	for _, key := range keys {
-		if s := tx.key(key); s != nil {
+		if s := tx.localKey(key); s != nil {
 			s.wantClaim = true
+		} else if isForeign(tx.w.failed[string(key)]) {
+			tx.b.e.leftovers.doubt(key, false)
 		}
 	}
 	return nil, nil
@@ -162,26 +163,40 @@ func (e *executor) removePages(ctx context.Context) bool {
 			keys[i] = entries[i].Key
 		}
 		if len(keys) > 0 {
-			_, err = e.l.Do(ctx, Request{Program: strayProgram, Args: keys})
+			_, err = e.do(ctx, strayProgram, keys...)
 		}
 		return err
 	})
 }
 
-// deleteStrayPages deletes those of the given pages that their tree's header does not cover.
+// deleteStrayPages deletes those of the given pages that their tree's header does not cover, unless that
+// names another journal.
 func deleteStrayPages(tx *Tx, keys [][]byte) ([]byte, error) {
 	p := (*pages)(tx)
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return len(key) != len(pagePrefix)+12 || !bytes.HasPrefix(key, pagePrefix) })
 	for _, key := range keys {
-		name, ok := bytes.CutPrefix(key, pagePrefix)
-		if !ok || len(name) != 12 {
-			continue
+		tree, _ := splitPageKey(key)
+		if header := pageKey(nil, tree, 0); tx.w.cache.pages[string(header)] == nil {
+			tx.announce(header, missedPage)
 		}
-		tree, id := collection.TreeID(binary.BigEndian.Uint64(name)), collection.PageID(binary.BigEndian.Uint32(name[8:]))
+	}
+	keys = slices.DeleteFunc(keys, func(key []byte) bool {
+		tree, id := splitPageKey(key)
 		stored := p.read(tree, 0)
-		if stored == nil {
-			continue // the other headers are fetched with this one
+		if foreign, ok := errors.AsType[*foreignError](tx.err); ok && !foreign.header.Deleted {
+			tx.err = nil
 		}
-		if h, err := decodeHeader(stored.Value); stored.Deleted || err == nil && id > h.last {
+		if stored == nil {
+			return true
+		}
+		if h, err := decodeHeader(stored.Value); !stored.Deleted && (err != nil || id <= h.last) {
+			return true
+		}
+		p.Prefetch(tree, id)
+		return false
+	})
+	for _, key := range keys {
+		if tree, id := splitPageKey(key); p.read(tree, id) != nil { // another journal may have given it a higher seq
 			p.set(tree, id, nil)
 		}
 	}

@@ -21,7 +21,7 @@ func (l *Layer) Locate(ctx context.Context) (name string, state client.ExecutorS
 	}
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
-	read := l.node.DoAll(ctx, []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: headKey}}}) // without the retries of readHead
+	read := l.node.DoAll(ctx, []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: headKeys[0]}}}) // without the retries of readHead
 	switch h, err := headOf(&read[0]); {
 	case err != nil:
 		return "", client.ExecutorUnknown

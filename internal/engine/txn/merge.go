@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -184,7 +185,7 @@ func (g *background) claim(tx *Tx, keys []*slot) {
 	}
 }
 
-// touch makes a batch read and validate keys.
+// touch makes a batch read and validate keys, and get their trees.
 func (g *background) touch(tx *Tx, keys []string) {
 	for _, key := range keys {
 		tx.Prefetch([]byte(key))
@@ -194,6 +195,24 @@ func (g *background) touch(tx *Tx, keys []string) {
 			g.pin([]byte(key))
 		}
 	}
+	trees := tx.treesOf(keys)
+	for _, tree := range trees {
+		if key := pageKey(nil, tree, 0); tx.w.cache.pages[string(key)] == nil {
+			tx.announce(key, missedPage)
+		}
+	}
+	for _, tree := range trees {
+		(*pages)(tx).owns(tree)
+	}
+}
+
+func (tx *Tx) treesOf(keys []string) (trees []collection.TreeID) {
+	for _, key := range keys {
+		if s := tx.w.cache.keys[key]; s != nil && collection.TreeOf(s.current()) != 0 {
+			trees = append(trees, collection.TreeOf(s.current()))
+		}
+	}
+	return trees
 }
 
 // claimContended claims keys so that all writes to them come to the executor, where they meet the lock.

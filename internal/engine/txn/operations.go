@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -85,22 +86,23 @@ func (l *Layer) divert(ctx context.Context, ops []kv.Op, results []kv.Result, gr
 	ctx, cancel := withDeadline(ctx, requestTimeout)
 	defer cancel()
 	enabled := l.Enabled()
-	calls, args, errs := make([]*call, len(groups)), make([][][]byte, len(groups)), make([]error, len(groups))
+	calls, requests, errs := make([]*call, len(groups)), make([]Request, len(groups)), make([]error, len(groups))
 	for g, group := range groups {
 		if errs[g] = enabled; enabled == nil && len(group) > 0 {
 			var encoded Encoder
 			for _, i := range group {
 				encoded.op(&ops[i])
 			}
-			args[g] = [][]byte{ops[group[0]].Key, encoded}
-			calls[g], errs[g] = l.origin.enqueue(ctx, &Request{Program: operationsProgram, Args: args[g]})
+			key := ops[group[0]].Key
+			requests[g] = Request{Program: operationsProgram, Args: [][]byte{key, encoded}, Group: GroupOf(namespace.Split(key))}
+			calls[g], errs[g] = l.home(requests[g].Group).origin.enqueue(ctx, &requests[g])
 		}
 	}
 	for g, group := range groups {
 		var answer []byte
 		if calls[g] != nil {
-			if answer, errs[g] = l.origin.wait(ctx, calls[g], nil); awaitEviction(ctx, errs[g], 0) {
-				answer, errs[g] = l.Do(ctx, Request{Program: operationsProgram, Args: args[g]})
+			if answer, errs[g] = l.wait(ctx, calls[g], nil); awaitEviction(ctx, errs[g], 0) {
+				answer, errs[g] = l.Do(ctx, requests[g])
 			}
 		}
 		d := Decode(answer)

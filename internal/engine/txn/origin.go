@@ -24,16 +24,17 @@ const (
 	frameRequests, frameBytes = 1024, 1 << 20
 )
 
-// origin sends the requests of a node's clients to the executor, and sends them again until it has
+// origin sends the requests of a node's clients to one journal's executor, and sends them again until it has
 // their results. The journal keeps a committed result until the origin acknowledges it.
 type origin struct {
 	l       *Layer
+	at      *endpoint
 	session uint64
 	wake    chan struct{}
 	route   route          // of the goroutine in run
 	waiting sync.WaitGroup // downloads, for memory
 
-	mu             sync.Mutex // guards what follows, and the calls
+	mu             *sync.Mutex // guards what follows, and the calls; a node's origins share it, because calls move between them
 	lastID, frames uint64
 	token          uint64
 	calls          map[uint64]*call // without a final result
@@ -53,8 +54,11 @@ type origin struct {
 	closed         bool
 }
 
-func newOrigin(l *Layer) *origin {
-	return &origin{l: l, session: rand.Uint64(), wake: make(chan struct{}, 1), calls: map[uint64]*call{}, downloads: map[uint64]*call{}, stopped: map[uint64]bool{}}
+func newOrigin(at *endpoint, mu *sync.Mutex) *origin {
+	return &origin{
+		l: at.l, at: at, mu: mu, session: rand.Uint64(), wake: make(chan struct{}, 1),
+		calls: map[uint64]*call{}, downloads: map[uint64]*call{}, stopped: map[uint64]bool{},
+	}
 }
 
 var errStopped = errors.New("the node is shutting down")
@@ -67,7 +71,7 @@ func (o *origin) signal() {
 }
 
 func (o *origin) enqueue(ctx context.Context, req *Request) (*call, error) {
-	c := &call{wireRequest: wireRequest{program: req.Program, args: req.Args, watched: req.Waiter != nil, extensible: req.Extensible}, events: make(chan result, 2)}
+	c := &call{wireRequest: wireRequest{program: req.Program, args: req.Args, group: req.Group, watched: req.Waiter != nil, extensible: req.Extensible}, events: make(chan result, 2)}
 	c.deadline, _ = ctx.Deadline()
 	if h := work.HolderOf(ctx); h != nil {
 		if c.brief, c.maxReply = h.Brief, h.MaxReply; h.Queued != nil {
@@ -88,13 +92,18 @@ func (o *origin) enqueue(ctx context.Context, req *Request) (*call, error) {
 	if o.closed {
 		return nil, notApplied(errStopped)
 	}
+	o.add(c)
+	return c, nil
+}
+
+// add queues a call under a new ID. The caller holds mu.
+func (o *origin) add(c *call) {
 	o.lastID++
-	c.id = o.lastID
+	c.origin, c.id, c.sends = o, o.lastID, 0
 	o.calls[c.id], o.queue = c, append(o.queue, c)
 	if !o.gathering || len(o.queue) >= o.linger.expected {
 		o.signal()
 	}
-	return c, nil
 }
 
 func (o *origin) run(ctx context.Context) {
@@ -130,7 +139,7 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	abandoned := len(o.abandoned)
 	var message []byte
 	if f != nil {
-		message = f.encode() // a caller that gives up may reuse its arguments
+		message = f.encode(o.at.prefix) // a caller that gives up may reuse its arguments
 	}
 	o.mu.Unlock()
 	if f == nil {
@@ -138,7 +147,7 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	}
 	began := time.Now()
 	sending, cancel := context.WithDeadline(ctx, deadline)
-	r, err := o.route.send(sending, o.l, message)
+	r, err := o.route.send(sending, o.at, message)
 	cancel()
 
 	o.mu.Lock()
@@ -189,7 +198,7 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 	taken := 0
 	for size := 0; taken < len(o.queue) && size < frameBytes && len(sent) < frameRequests; taken++ {
 		c := o.queue[taken]
-		if o.calls[c.id] == nil || o.stopped[c.id] {
+		if o.calls[c.id] != c || o.stopped[c.id] {
 			continue
 		}
 		if c.left = c.deadline.Sub(now); c.blocked {
@@ -259,14 +268,18 @@ func (o *origin) receive(r *reply) {
 			o.acks, o.frees = append(o.acks, result.id), o.frees || result.status == statusPart
 		case result.status == statusPart:
 			o.receivePart(c, &result)
+		case result.status == statusMoved:
+			o.move(c, Decode(result.data))
 		case c.blocked && result.status.transient():
 			o.postpone(c)
 		case result.status != statusBlocked:
 			o.finish(c, result)
 		case !c.blocked:
 			d := Decode(result.data)
-			c.blocked, c.ticket, c.args = true, d.Uint(), d.List()
+			c.blocked, c.ticket, c.args, c.moves = true, d.Uint(), d.List(), 0
 			c.events <- result
+		default:
+			c.moves = 0
 		}
 	}
 }
@@ -274,16 +287,47 @@ func (o *origin) receive(r *reply) {
 // postpone keeps a waiter that a new executor could not register. It becomes a new request with the same
 // ticket, unless its caller has stopped waiting. The caller holds mu.
 func (o *origin) postpone(c *call) {
+	if o.withdraw(c) {
+		o.lastID++
+		c.id, c.sends = o.lastID, 0
+		o.calls[c.id], o.postponed = c, append(o.postponed, c)
+	}
+}
+
+// withdraw acknowledges a result that has changed nothing, and reports whether its call should be sent again.
+// The caller holds mu.
+func (o *origin) withdraw(c *call) bool {
 	if o.stopped[c.id] {
 		c.err = ErrUnblocked
 		o.finish(c, result{})
-		return
+		return false
 	}
 	o.acks = append(o.acks, c.id)
+	o.endDownload(c)
 	delete(o.calls, c.id)
-	o.lastID++
-	c.id, c.sends = o.lastID, 0
-	o.calls[c.id], o.postponed = c, append(o.postponed, c)
+	return true
+}
+
+// move sends a call to the journal that its result names. The caller holds mu.
+func (o *origin) move(c *call, d *Decoder) {
+	to, spans := d.journal(), d.Bool()
+	if !o.withdraw(c) {
+		return
+	}
+	if d.More() {
+		c.ticket, c.args = d.Uint(), d.List()
+	}
+	if to == 0 && c.group != 0 {
+		o.l.homes.away.add(c.group, o.l.node.Now(), o.l.awayFor())
+	}
+	if c.moves++; spans || c.moves >= maxMoves {
+		to, c.group = 0, 0
+	}
+	o.l.stats.moves.Add(1)
+	next := o.l.endpoints.of(to).origin
+	if next.add(c); next.closed {
+		next.fail(c, errStopped)
+	}
 }
 
 // deliver takes results that the executor has sent unasked.

@@ -20,7 +20,7 @@ func (remote) Name() string             { return "origin" }
 func (remote) Enabled(bool) error       { return nil }
 func (remote) Replicas([]byte) []string { return []string{"executor"} }
 
-func (r remote) Send(_ context.Context, _ string, _ bool, message []byte) ([]byte, error) {
+func (r remote) SendOn(_ context.Context, _ string, _ uint8, message []byte) ([]byte, error) {
 	f, err := decodeFrame(message[1:])
 	var answer Encoder
 	answer.reply(new(r.executor(f)))
@@ -47,7 +47,7 @@ func TestBlockedRequestIsNotResentAfterALongPause(t *testing.T) {
 		}})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		go l.origin.run(ctx)
+		go l.endpoints.of(0).origin.run(ctx)
 		_, err := l.Do(t.Context(), Request{Program: "pop", Waiter: patient{}})
 		if !errors.Is(err, peer.ErrUnavailable) || errors.Is(err, peer.ErrNotSent) || runs != 1 {
 			t.Errorf("after %d runs: %v; want one run and an unknown outcome", runs, err)

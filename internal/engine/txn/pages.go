@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -15,6 +16,9 @@ import (
 // A page is the internal key "txn/page/" + tree + number, both big-endian. Each tree also has a header,
 // "txn/tree/" + tree, which is written like a page. A free page holds the number of the next free one,
 // so a queue reuses its pages and leaves no tombstones.
+//
+// A tree belongs to the journal that its header names. Until a header is stored, that is the journal which
+// created it. The ID of a tree is odd if that was journal 0, and otherwise marked with the journal.
 var (
 	pagePrefix   = namespace.Internal.Key([]byte("txn/page/"))
 	headerPrefix = namespace.Internal.Key([]byte("txn/tree/"))
@@ -28,19 +32,40 @@ var errDamaged = errors.New("ERR the collection is damaged: one of its pages is 
 type header struct {
 	last, free collection.PageID // the highest in use, and the first free one or 0
 	owner      []byte            // the only key that may refer to the tree
+	journal    claim.Journal
 }
 
 func (h *header) encode() []byte {
 	var e Encoder
 	e.Uint(uint64(h.last))
 	e.Uint(uint64(h.free))
-	e.Bytes(h.owner)
+	if e.Bytes(h.owner); h.journal != 0 {
+		e.Uint(uint64(h.journal))
+	}
 	return e
 }
 
 func decodeHeader(data []byte) (header, error) {
 	d := Decode(data)
-	return header{last: collection.PageID(d.Uint()), free: collection.PageID(d.Uint()), owner: d.Bytes()}, d.Err()
+	h := header{last: collection.PageID(d.Uint()), free: collection.PageID(d.Uint()), owner: d.Bytes()}
+	if d.More() {
+		h.journal = d.journal()
+	}
+	return h, d.Err()
+}
+
+func newTreeID(creator claim.Journal) collection.TreeID {
+	if creator == 0 {
+		return collection.TreeID(rand.Uint64() | 1)
+	}
+	return collection.TreeID(creator.Mark(rand.Uint64()>>9<<1) | rand.Uint64()>>62<<62)
+}
+
+func creatorOf(tree collection.TreeID) claim.Journal {
+	if tree&1 != 0 {
+		return 0
+	}
+	return claim.Marked(uint64(tree))
 }
 
 // pageKey appends the stored key of a page, or of the header if id is 0.
@@ -77,12 +102,16 @@ type pages Tx
 func (p *pages) Limits() collection.Limits { return p.w.l.cfg.Inline }
 
 func (p *pages) NewTree() collection.TreeID {
-	tree := collection.TreeID(rand.Uint64() | 1)
-	p.set(tree, 0, new(header).encode())
+	tree := newTreeID(p.w.journal)
+	p.scope.tree = tree
+	p.set(tree, 0, (&header{journal: p.w.journal}).encode())
 	return tree
 }
 
 func (p *pages) Prefetch(tree collection.TreeID, ids ...collection.PageID) {
+	if !p.owns(tree) {
+		return
+	}
 	var space [32]byte
 	for _, id := range ids {
 		if key := pageKey(space[:0], tree, id); p.w.cache.pages[string(key)] == nil {
@@ -91,8 +120,32 @@ func (p *pages) Prefetch(tree collection.TreeID, ids ...collection.PageID) {
 	}
 }
 
+// owns reports whether a tree belongs to the run's journal, and otherwise aborts the run. No other page may be
+// fetched before the header has shown that, because the previous holder stores the header last.
+func (p *pages) owns(tree collection.TreeID) bool {
+	if p.b == nil || p.scope.tree == tree { // see background.give
+		return true
+	}
+	var space [32]byte
+	if p.b.e.migration.arriving[string(pageKey(space[:0], tree, 0))] > 0 {
+		(*Tx)(p).Abort(errArriving)
+	} else if h := p.load(tree, 0); h != nil && leaving(h, p.w.journal) {
+		(*Tx)(p).Abort(foreignTree(h, p.w.journal))
+	} else if h != nil {
+		p.scope.tree = tree
+	}
+	return p.scope.tree == tree
+}
+
 // read returns a page's entry, or nil if the run has failed.
 func (p *pages) read(tree collection.TreeID, id collection.PageID) *kv.Entry {
+	if !p.owns(tree) {
+		return nil
+	}
+	return p.load(tree, id)
+}
+
+func (p *pages) load(tree collection.TreeID, id collection.PageID) *kv.Entry {
 	var space [32]byte
 	key, c := pageKey(space[:0], tree, id), p.w.cache
 	s := c.pages[string(key)]
@@ -123,6 +176,9 @@ func (p *pages) Page(tree collection.TreeID, id collection.PageID) ([]byte, erro
 
 // set writes a page, or deletes it if data is nil.
 func (p *pages) set(tree collection.TreeID, id collection.PageID, data []byte) {
+	if !p.owns(tree) {
+		return
+	}
 	var space [32]byte
 	key, c := pageKey(space[:0], tree, id), p.w.cache
 	s := c.pages[string(key)]

@@ -51,13 +51,19 @@ func (b *batch) publish(ctx context.Context) {
 	}
 	c.queue = slices.DeleteFunc(c.queue, func(r *request) bool { return r.settled == e.cache.attempt })
 	pushes := map[*session][]result{}
+	tell := func(o *outcome, index int) {
+		if s, told := o.session, b.settle(o, index); s.exchange == nil {
+			pushes[s] = append(pushes[s], told)
+		}
+	}
+	var handoffs []*outcome // they also move the waiters that this batch registers
 	replicas, waited := max(0, time.Since(b.opened)-b.running), time.Duration(0)
 	for i := range b.outcomes {
-		o := b.outcomes[i]
+		o := &b.outcomes[i]
 		if o.counted {
 			waited += max(0, b.opened.Sub(o.sent))
 		}
-		if step := o.step; step != nil && !b.settleStep(&o) { // which may replace the request
+		if step := o.step; step != nil && !b.settleStep(o) { // which may replace the request
 			o.result.lease.Release()
 			step.times.Spend(work.Times{Running: o.times.Running, Replicas: replicas})
 			continue
@@ -66,17 +72,23 @@ func (b *batch) publish(ctx context.Context) {
 			o.result.times = o.times
 			o.result.times.Replicas += replicas
 		}
-		if s, told := o.session, b.settle(&o, i); s.exchange == nil {
-			pushes[s] = append(pushes[s], told)
+		if o.handoff != nil {
+			handoffs = append(handoffs, o)
+		} else {
+			tell(o, i)
 		}
+	}
+	b.completeHandoffs(ctx, handoffs)
+	for _, o := range handoffs {
+		tell(o, 0)
 	}
 	for s, results := range pushes {
 		member, r := s.member, &reply{token: s.token, results: results}
-		e.background.Go(func() { e.l.push(ctx, member, s.id, r) }) // otherwise its next heartbeat gets them
+		e.background.Go(func() { e.at.push(ctx, member, s.id, r) }) // otherwise its next heartbeat gets them
 	}
 	e.l.stats.waited.Add(int64(waited))
 	e.l.stats.requests.Add(int64(len(b.outcomes) + b.parts))
-	e.l.stats.blockedKeys.Store(int64(len(c.waiters)))
+	e.at.blockedKeys.Store(int64(len(c.waiters)))
 }
 
 // settleStep passes a step's outcome to its background run. If that ends the run, it makes the outcome
@@ -134,6 +146,9 @@ func (b *batch) settle(o *outcome, index int) result {
 	if o.block == nil {
 		if o.wrote && o.program == operationsProgram {
 			o.result.data = withReceipt(o.result.data, &b.e.journal.receipt)
+		}
+		if o.result.status == statusMoved && o.ticket != 0 { // its origin may have missed the notice
+			o.result.data = append(o.result.data, o.notice().data...)
 		}
 		kept := keptResult{result: o.result}
 		if kept.lease.Set(cap(kept.data)); o.wrote {

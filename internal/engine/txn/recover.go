@@ -24,6 +24,9 @@ func (e *executor) takeOver(ctx context.Context) error {
 	if err := e.fence(ctx); err != nil {
 		return err
 	}
+	if err := e.register(ctx); err != nil { // after the fence, so that no pause can reach the previous executor instead
+		return err
+	}
 	e.l.cfg.Step(StepReplay)
 	if err := e.replay(ctx); err != nil {
 		return err
@@ -50,7 +53,7 @@ func (e *executor) takeOver(ctx context.Context) error {
 // a time, and so does an origin, so an unanswered frame would hold up the waiters behind it.
 func (e *executor) collectWaiters(ctx context.Context, replaced string) {
 	awaited := map[uint64]bool{}
-	for _, answer := range e.l.tellAll(ctx, append([]byte{waitersMessage}, replaced...)) {
+	for _, answer := range e.l.tellAll(ctx, append(e.at.message(waitersMessage), replaced...)) {
 		if session := answer.Uint(); session != 0 {
 			awaited[session] = true
 		}
@@ -80,7 +83,12 @@ func (e *executor) collectWaiters(ctx context.Context, replaced string) {
 			}
 		}
 	}
-	slices.SortStableFunc(e.clients.queue, func(a, b *request) int {
+	sortByTicket(e.clients.queue)
+}
+
+// sortByTicket puts the requests that have blocked before first, oldest first.
+func sortByTicket(requests []*request) {
+	slices.SortStableFunc(requests, func(a, b *request) int {
 		return cmp.Compare(cmp.Or(a.ticket, math.MaxUint64), cmp.Or(b.ticket, math.MaxUint64))
 	})
 }
@@ -91,7 +99,7 @@ func (e *executor) fence(ctx context.Context) error {
 	args.Uint(e.journal.epoch)
 	args.Text(e.l.node.Name())
 	change := &kv.Change{Func: fenceFunction, Args: [][]byte{args}}
-	r := e.l.doAll(ctx, []kv.Op{{Verb: kv.Update, Entry: kv.Entry{Key: headKey}, Change: change}})[0]
+	r := e.l.doAll(ctx, []kv.Op{{Verb: kv.Update, Entry: kv.Entry{Key: e.at.headKey}, Change: change}})[0]
 	if r.Err != nil {
 		return fmt.Errorf("take over the transaction journal: %w", r.Err)
 	}
@@ -102,6 +110,6 @@ func (e *executor) fence(ctx context.Context) error {
 	}
 	e.sweeper.loaded.Store(!h.trees)
 	h.unclean, h.tail = true, bytes.Clone(h.tail)
-	e.journal = journal{head: h, tailThrough: h.seq, savedThrough: h.keysThrough, receipt: r.Receipt}
+	e.journal = journal{head: h, number: e.at.number, tailThrough: h.seq, savedThrough: h.keysThrough, receipt: r.Receipt}
 	return err
 }

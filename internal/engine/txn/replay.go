@@ -135,7 +135,7 @@ func (e *executor) lastWholeRecord(ctx context.Context) (uint64, error) {
 
 // reportLoss is called if the log is incomplete.
 func (e *executor) reportLoss(ctx context.Context) error {
-	if h, err := e.l.readHead(ctx); err != nil || h.epoch != e.journal.epoch { // a successor has truncated it
+	if h, err := e.at.readHead(ctx); err != nil || h.epoch != e.journal.epoch { // a successor has truncated it
 		return errDeposed
 	}
 	e.l.cfg.Logger.Error("the stores have lost part of the transaction journal; recent transactions may be incomplete")
@@ -171,12 +171,29 @@ func (e *executor) replay(ctx context.Context) error {
 	if j.logged = log.bytes; len(j.spans) > 0 {
 		j.spans[0].bytes = log.bytes - len(j.tail)
 	}
+	if e.mayHaveLostTree() {
+		if err := e.empty(ctx, flushed); err != nil {
+			return err
+		}
+	}
 	for _, s := range e.cache.pages {
 		if !s.dirty {
 			e.cache.drop(s)
 		}
 	}
 	return e.releaseFlushed(ctx, flushed)
+}
+
+// mayHaveLostTree reports whether a replayed page belongs to a tree whose logged header was stored already. The
+// previous executor may have completed a handoff in between, and then the page must not stay cached.
+func (e *executor) mayHaveLostTree() bool {
+	for _, s := range e.cache.pages {
+		tree, _ := splitPageKey(s.entry.Key)
+		if header := e.cache.pages[string(pageKey(nil, tree, 0))]; s.dirty && header != nil && !header.dirty {
+			return true
+		}
+	}
+	return false
 }
 
 // redo loads what items refer to, and applies them. flushed collects the keys that leave the cache.
@@ -248,7 +265,9 @@ func (e *executor) load(ctx context.Context, missed *misses, each func(*slot), a
 				s := pageSlot(key, r)
 				e.cache.addPage(s)
 				each(s)
-			} else if s, c := keySlot(key, r); c.ID.Epoch > e.journal.epoch {
+			} else if s, c := keySlot(key, r); c.ID.Foreign(e.at.number) {
+				continue
+			} else if c.ID.Epoch > e.journal.epoch {
 				err = errDeposed
 				return false
 			} else if c.ID.Epoch != 0 {
@@ -266,10 +285,17 @@ func (e *executor) load(ctx context.Context, missed *misses, each func(*slot), a
 // flush empties the cache if it is full. Keys keep their claims, because later items may change them,
 // and are added to flushed. If that is nil, they are released.
 func (e *executor) flush(ctx context.Context, flushed map[string]bool) error {
-	if e.cache.bytes() <= e.l.cfg.Cache {
+	if e.cache.bytes() <= e.cacheLimit() {
 		return nil
 	}
+	return e.empty(ctx, flushed)
+}
+
+// empty is flush for any cache. It keeps the headers that hand trees off, because their pages may not be replayed yet.
+func (e *executor) empty(ctx context.Context, flushed map[string]bool) error {
 	job := e.planWriteBack(true, func(*slot) bool { return flushed == nil })
+	kept := job.slots[len(job.slots)-job.headers:]
+	job.ops, job.headers = job.ops[:len(job.ops)-job.headers], 0
 	if job.run(ctx, e.l); job.err != nil {
 		return job.err
 	}
@@ -279,6 +305,10 @@ func (e *executor) flush(ctx context.Context, flushed map[string]bool) error {
 		}
 	}
 	e.cache = newCache()
+	for _, s := range kept {
+		e.cache.addPage(s)
+		e.cache.dirtyBytes += s.size()
+	}
 	return nil
 }
 

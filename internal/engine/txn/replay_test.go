@@ -59,7 +59,7 @@ func TestLogReaderReturnsWhatWasLogged(t *testing.T) {
 		dice, store := rand.New(rand.NewPCG(seed, 0)), segmentStore{values: map[string][]byte{}}
 		l := New(Config{})
 		l.Attach(store)
-		e := newExecutor(l, &head{epoch: 1})
+		e := newExecutor(l.endpoints.of(0), &head{epoch: 1})
 		e.journal.seq = wholeValue
 		var want [][]byte
 		ends := map[uint64]int{0: 0} // by seq, how many results precede the next record

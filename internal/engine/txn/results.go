@@ -77,14 +77,14 @@ type presence struct {
 }
 
 // push sends results to an origin. Other goroutines may call it.
-func (l *Layer) push(ctx context.Context, member string, session uint64, r *reply) presence {
-	if member == l.node.Name() {
-		return l.origin.deliver(session, r)
+func (at *endpoint) push(ctx context.Context, member string, session uint64, r *reply) presence {
+	if member == at.l.node.Name() {
+		return at.origin.deliver(session, r)
 	}
-	message := Encoder{resultsMessage}
+	message := at.message(resultsMessage)
 	message.Uint(session)
 	message.reply(r)
-	return l.tell(ctx, member, message).presence()
+	return at.l.tell(ctx, member, message).presence()
 }
 
 // truncationLimit returns the last seq whose records the journal may give up. Carrying a large result

@@ -7,15 +7,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // A full store still accepts the entries of transactions, from a small reserve, so that queues can be
 // drained and collections deleted. So the executor must refuse growth itself, before it commits. It
 // assumes that each byte goes to every member.
+//
+// Executors learn of each other's growth only from measurements. So those of journals other than 0 share
+// what is free above a margin, and move any further growth to journal 0.
 
 const (
 	maxLogBytes = 32 << 20
+	maxMargin   = 256 << 20
 	// smallGrowth is what a request that also removes something may add to a full store, as LMOVE does.
 	smallGrowth = 1 << 10
 )
@@ -30,6 +35,7 @@ type room struct {
 	// In a cache; see evict.go:
 	short     chan int                  // capacity 1; the bytes that a refused request needs
 	wanted    uint64                    // the commit that eviction wants checkpointed
+	surveyed  time.Time                 // when the sweeper last loaded the trees of other journals
 	exhausted atomic.Pointer[time.Time] // when there last was nothing to evict
 }
 
@@ -51,7 +57,7 @@ func (r *room) measure(ctx context.Context, l *Layer, settled int) {
 		return
 	}
 	slices.Sort(free)
-	replicas := len(l.node.Replicas(headKey))
+	replicas := len(l.node.Replicas(headKeys[0]))
 	spare := min(replicas, len(free)) - (replicas/2 + 1)
 	m.free = free[max(0, spare)]
 	r.last.Store(m)
@@ -73,8 +79,10 @@ func (r *room) refresh(ctx context.Context, e *executor) {
 }
 
 // maxLog returns how many bytes of records call for a checkpoint.
-func (r *room) maxLog() int {
-	if m := r.last.Load(); m != nil {
+func (r *room) maxLog(j claim.Journal) int {
+	if m := r.last.Load(); m != nil && j != 0 {
+		return max(tailBytes, min(maxLogBytes, m.total/256))
+	} else if m != nil {
 		return max(tailBytes, min(maxLogBytes, m.total/64))
 	}
 	return maxLogBytes
@@ -93,6 +101,9 @@ func (r *room) pressure(j *journal) (pressure float64) {
 
 // admit returns an error if a request may not write. pending is the growth of its batch so far.
 func (e *executor) admit(growth, pending int, shrinks bool) error {
+	if e.paused {
+		return errSpans
+	}
 	if w := &e.writer; w.err != nil && w.pressure(e) > 4 && growth >= 0 {
 		return notApplied(w.err)
 	}
@@ -102,13 +113,17 @@ func (e *executor) admit(growth, pending int, shrinks bool) error {
 	}
 	// The journal holds a second copy until the write-back.
 	need, free := 2*(growth+pending), m.free-max(0, e.room.grown-m.settled)
-	if e.l.evicting() != nil {
+	evicts, margin := e.l.evicting() != nil, min(m.total/8, maxMargin)
+	if evicts {
 		// Plain writes may have taken space since the measurement. The members of a cache fill up alike.
 		own, _ := e.l.node.Room()
-		free = min(free, int(own)-max(0, e.room.grown-e.room.settled))
-		if margin := e.l.cacheMargin(m.total); need > free-margin && e.room.askEviction(2*growth, m.total-margin) {
-			return errEvicting
-		}
+		free, margin = min(free, int(own)-max(0, e.room.grown-e.room.settled)), e.l.cacheMargin(m.total)
+	}
+	if e.at.number != 0 && need > (free-margin)/len(e.l.placement().homes) {
+		return errSpans
+	}
+	if evicts && need > free-margin && e.room.askEviction(2*growth, m.total-margin) {
+		return errEvicting
 	}
 	if need > free {
 		return kv.ErrFull

@@ -1,12 +1,10 @@
 package txn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,7 +21,6 @@ const (
 	// An origin trusts a reply's executor for this long, and so long a node that has handed over declines the role.
 	rememberFor     = 2 * time.Second
 	takeoverBackOff = 100 * time.Millisecond
-	standByEvery    = 2 * time.Second
 )
 
 var errNotExecutor = notApplied(errors.New("the node is not the transaction executor"))
@@ -36,13 +33,13 @@ type route struct {
 	answered time.Time
 }
 
-func (r *route) target(l *Layer) string {
-	replaced := l.router.replaced()
+func (r *route) target(at *endpoint) string {
+	replaced := at.router.replaced()
 	usable := func(name string) bool { return name != replaced && time.Since(r.failed[name]) > avoidFor }
 	if r.executor != "" && usable(r.executor) && time.Since(r.answered) < rememberFor {
 		return r.executor
 	}
-	replicas := l.node.Replicas(headKey)
+	replicas := at.l.node.Replicas(at.headKey)
 	if len(replicas) == 0 {
 		return ""
 	}
@@ -55,12 +52,12 @@ func (r *route) target(l *Layer) string {
 	return replicas[r.failures%len(replicas)]
 }
 
-func (r *route) send(ctx context.Context, l *Layer, message []byte) (answer *reply, err error) {
-	to := r.target(l)
+func (r *route) send(ctx context.Context, at *endpoint, message []byte) (answer *reply, err error) {
+	to := r.target(at)
 	if to == "" {
 		err = notApplied(node.ErrNotReady)
 	} else {
-		answer, err = l.forward(ctx, to, message)
+		answer, err = at.forward(ctx, to, message)
 	}
 	if err == nil {
 		r.executor, r.failures, r.answered = answer.executor, 0, time.Now()
@@ -101,104 +98,28 @@ func (r *router) replaced() string {
 }
 
 // forward returns a node's reply to a frame. The node may be this one.
-func (l *Layer) forward(ctx context.Context, to string, message []byte) (*reply, error) {
+func (at *endpoint) forward(ctx context.Context, to string, message []byte) (*reply, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.router.takeover.Load().current, func() {
-		if l.router.replaced() == to {
+	defer context.AfterFunc(at.router.takeover.Load().current, func() {
+		if at.router.replaced() == to {
 			cancel()
 		}
 	})()
-	if to == l.node.Name() {
-		return l.router.serve(ctx, message, true)
+	if to == at.l.node.Name() {
+		return at.router.serve(ctx, message[len(at.prefix):], true)
 	}
-	answer, err := l.node.Send(ctx, to, false, message)
+	// A frame that waits for a failed executor must not hold up those of other journals.
+	answer, err := at.l.node.SendOn(ctx, to, uint8(at.number), message)
 	if err != nil {
 		return nil, err
 	}
 	return Decode(answer).reply()
 }
 
-// Receive implements [node.TransactionLayer].
-func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
-	if len(message) == 0 {
-		return nil, errMalformed
-	}
-	var answer Encoder
-	switch message[0] {
-	case frameMessage, relayedMessage:
-		r, err := l.router.serve(ctx, bytes.Clone(message), false)
-		if err != nil {
-			return nil, err
-		}
-		answer.reply(r)
-	case resultsMessage:
-		d := Decode(bytes.Clone(message[1:]))
-		session := d.Uint()
-		r, err := d.reply()
-		if err != nil {
-			return nil, err
-		}
-		answer.presence(l.origin.deliver(session, r))
-	case roomMessage:
-		free, total := l.node.Room()
-		answer.Int(int(free))
-		answer.Int(int(total))
-	case capacityMessage:
-		answer.Int(l.cfg.Memory.Capacity())
-	case waitersMessage:
-		l.router.takeover.Swap(newTakeover(string(message[1:]))).end()
-		answer.Uint(l.origin.resendWaiters())
-	case orphansMessage:
-		answer = l.findOrphans(ctx, Decode(message[1:]))
-	case coldnessMessage:
-		answer = l.rankTrees(ctx, Decode(message[1:]))
-	case interruptMessage:
-		answer.Bool(l.router.active() != nil && l.cfg.Memory.Interrupt())
-	default:
-		return nil, errMalformed
-	}
-	return answer, nil
-}
-
-// tell sends an urgent message to any node, and returns its answer, which is empty after an error.
-func (l *Layer) tell(ctx context.Context, to string, message []byte) *Decoder {
-	return l.ask(ctx, to, true, message)
-}
-
-// ask is tell for a message that need not be urgent.
-func (l *Layer) ask(ctx context.Context, to string, urgent bool, message []byte) *Decoder {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	var answer []byte
-	if to == l.node.Name() {
-		answer, _ = l.Receive(ctx, message)
-	} else {
-		answer, _ = l.node.Send(ctx, to, urgent, message)
-	}
-	return Decode(answer)
-}
-
-// tellAll is tell for all members that are up.
-func (l *Layer) tellAll(ctx context.Context, message []byte) []*Decoder {
-	members := l.node.Members()
-	answers := make([]*Decoder, len(members))
-	var asked sync.WaitGroup
-	for i, name := range members {
-		asked.Go(func() { answers[i] = l.tell(ctx, name, message) })
-	}
-	asked.Wait()
-	return answers
-}
-
-// Interrupt calls [work.Pool.Interrupt] at the executor's node, and returns its result.
-func (l *Layer) Interrupt(ctx context.Context) bool {
-	return l != nil && l.node.Enabled(false) == nil && slices.ContainsFunc(l.tellAll(ctx, []byte{interruptMessage}), (*Decoder).Bool)
-}
-
-// router runs this node's executor, if it has one.
+// router runs this node's executor of a journal, if it has one.
 type router struct {
-	l          *Layer
+	at         *endpoint
 	current    atomic.Pointer[executor]
 	starts     chan *executor
 	stopped    chan struct{}
@@ -216,7 +137,9 @@ func (r *router) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case e := <-r.starts:
+			r.at.l.endpoints.executors.Add(1)
 			e.run(ctx)
+			r.at.l.endpoints.executors.Add(-1)
 			pause(ctx, rand.N(takeoverBackOff))
 		}
 	}
@@ -229,15 +152,15 @@ func (r *router) serve(ctx context.Context, message []byte, local bool) (*reply,
 		if message[0] == relayedMessage {
 			return nil, errNotExecutor
 		}
-		h, err := r.l.readHead(ctx)
+		h, err := r.at.readHead(ctx)
 		if err != nil {
 			return nil, notApplied(err)
 		}
-		if at := r.handedOver.Load(); h.executor == "" && at != nil && time.Since(*at) < rememberFor && !r.l.preferred() {
+		if at := r.handedOver.Load(); h.executor == "" && at != nil && time.Since(*at) < rememberFor && !r.at.preferred() {
 			return nil, errNotExecutor
 		}
-		if h.executor != "" && h.executor != r.l.node.Name() {
-			answer, err := r.l.forward(ctx, h.executor, append([]byte{relayedMessage}, message[1:]...))
+		if h.executor != "" && h.executor != r.at.l.node.Name() {
+			answer, err := r.at.forward(ctx, h.executor, slices.Concat(r.at.prefix, []byte{relayedMessage}, message[1:]))
 			if err == nil {
 				return answer, nil
 			}
@@ -262,7 +185,7 @@ func (r *router) start(ctx context.Context, h *head) *executor {
 	if ctx.Err() != nil {
 		return nil
 	}
-	e := newExecutor(r.l, h)
+	e := newExecutor(r.at, h)
 	if !r.current.CompareAndSwap(nil, e) {
 		return r.active()
 	}
@@ -272,28 +195,4 @@ func (r *router) start(ctx context.Context, h *head) *executor {
 		e.end(errStopped)
 	}
 	return e
-}
-
-// standBy makes sure, even without requests, that some node finishes the work of an executor that
-// has stopped. The head's first replica does that.
-func (l *Layer) standBy(ctx context.Context) {
-	for pause(ctx, standByEvery) {
-		if l.deposed.Swap(false) {
-			if _, err := l.Do(ctx, Request{Program: scanProgram}); err != nil {
-				l.deposed.Store(true)
-			}
-		}
-		if l.node.Enabled(false) != nil || l.router.active() != nil || !l.preferred() {
-			continue
-		}
-		if h, err := l.readHead(ctx); err == nil && (h.unclean || h.trees || len(h.spans) > 0) {
-			_, _ = l.Do(ctx, Request{Program: touchProgram}) // the next round tries again
-		}
-	}
-}
-
-// preferred reports whether this node coordinates the head, which saves an executor a hop.
-func (l *Layer) preferred() bool {
-	replicas := l.node.Replicas(headKey)
-	return len(replicas) > 0 && replicas[0] == l.node.Name()
 }

@@ -59,7 +59,7 @@ func (b *batch) startSequence(r *request) *sequence {
 			if n < 0 || n > len(args) {
 				break
 			}
-			q.parts = append(q.parts, request{wireRequest: wireRequest{program: program, args: args[:n:n]}, deadline: r.deadline, err: r.err})
+			q.parts = append(q.parts, request{wireRequest: wireRequest{program: program, args: args[:n:n], group: r.group}, deadline: r.deadline, err: r.err})
 			args = args[n:]
 		}
 	}
@@ -119,12 +119,16 @@ const (
 // RunsSequences reports whether all members can run a sequence.
 func (l *Layer) RunsSequences() bool { return l.running() && l.cfg.Upgraded() }
 
-// Spare reports whether the executor should be given work that does not need it: it is reachable and not
+// Spare reports whether a group's executor should be given work that does not need it: it is reachable and not
 // busy, and its journal is safe from eviction. It may ask the executor.
-func (l *Layer) Spare(ctx context.Context) bool {
-	o := l.origin
+func (l *Layer) Spare(ctx context.Context, g Group) bool {
+	o := l.home(g).origin
 	o.mu.Lock()
-	busy := len(o.calls)-int(l.stats.blocked.Load()) >= busyCalls
+	calls := 0
+	for at := range l.endpoints.all() {
+		calls += len(at.origin.calls)
+	}
+	busy := calls-int(l.stats.blocked.Load()) >= busyCalls
 	recent, failed := time.Since(o.exchanged) < answeredFor, o.lastErr != nil
 	o.mu.Unlock()
 	if busy || l.cfg.Lossy || recent {
@@ -132,6 +136,6 @@ func (l *Layer) Spare(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_, err := l.Do(ctx, Sequence("", nil))
+	_, err := o.at.do(ctx, Sequence("", nil))
 	return err == nil
 }

@@ -55,6 +55,7 @@ type request struct {
 	settled uint64
 	// The time of its runs that missed the cache, and of those that guessed.
 	spent, guessed time.Duration
+	pulls          int // the handoffs that it has caused
 	sequence       *sequence
 	times          work.Times // so far, for its result
 
@@ -239,7 +240,7 @@ func (c *clients) block(r *request, block *Block, now int64) {
 		c.ticket = max(c.ticket+1, uint64(now)<<16)
 		r.ticket = c.ticket
 	}
-	r.args = cloneAll(block.Args)
+	c.ticket, r.args = max(c.ticket, r.ticket), cloneAll(block.Args)
 	c.waiters.add(r, block)
 }
 

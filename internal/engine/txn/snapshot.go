@@ -13,7 +13,8 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A snapshot is the state that the commits before one batch have left. While it is open, the executor
+// A snapshot is the state that the commits before one batch of journal 0 have left. While it is open, the
+// other journals are paused (registry.go). The executor
 // saves each key and page before its first change, in memory, and frees no tree. Writes that bypass
 // the executor are not part of it. export.go is the reader's side, and snapshot_read.go serves it.
 

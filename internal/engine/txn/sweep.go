@@ -33,7 +33,7 @@ const (
 	orphanedFor = 2 * kv.MaxAhead
 )
 
-// sweeper knows all trees. It is safe for concurrent use.
+// sweeper knows all trees of its journal, and may know others. It is safe for concurrent use.
 type sweeper struct {
 	epoch uint64 // set by the takeover
 
@@ -56,6 +56,20 @@ func (s *sweeper) observe(page *kv.Entry) {
 		h, _ := decodeHeader(page.Value) // sweepTree reports a damaged one
 		s.set(tree, h.owner, true)
 	}
+}
+
+// learn is observe for a header that was only read.
+func (s *sweeper) learn(page *kv.Entry) {
+	if h, _ := decodeHeader(page.Value); !page.Deleted {
+		tree := headerOf(page.Key)
+		s.set(tree, bytes.Clone(h.owner), !bytes.Equal(s.owner(tree), h.owner))
+	}
+}
+
+func (s *sweeper) forget(tree collection.TreeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.trees, tree)
 }
 
 func (s *sweeper) set(tree collection.TreeID, owner []byte, replace bool) {
@@ -101,7 +115,7 @@ func (s *sweeper) any() bool {
 func (e *executor) sweep(ctx context.Context) {
 	s := &e.sweeper
 	if !s.loaded.Load() {
-		s.loaded.Store(e.loadTrees(ctx))
+		s.loaded.Store(e.loadTrees(ctx, false))
 	}
 	suspects := map[collection.TreeID]time.Time{}
 	tick := time.NewTicker(sweepEvery)
@@ -124,13 +138,14 @@ func (e *executor) sweep(ctx context.Context) {
 	}
 }
 
-// loadTrees adds the trees whose headers are stored, and reports whether it has finished.
-func (e *executor) loadTrees(ctx context.Context) bool {
+// loadTrees adds the trees whose headers are stored, optionally of all journals, and reports whether it has finished.
+func (e *executor) loadTrees(ctx context.Context, all bool) bool {
 	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(headerPrefix), true, func(headers []node.Listed) error {
 		for i := range headers {
 			stored := &headers[i]
-			h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):])
-			e.sweeper.set(headerOf(stored.Key), bytes.Clone(h.owner), false)
+			if h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):]); all || h.journal == e.at.number {
+				e.sweeper.set(headerOf(stored.Key), bytes.Clone(h.owner), false)
+			}
 		}
 		return nil
 	})
@@ -224,7 +239,7 @@ func (e *executor) free(ctx context.Context, tree collection.TreeID, paced bool)
 	for purged := false; ; {
 		e.l.cfg.Step(StepSweep)
 		began := time.Now()
-		answer, err := e.l.Do(ctx, Request{Program: sweepProgram, Args: treeArgs(tree)})
+		answer, err := e.do(ctx, sweepProgram, e.treeArg(tree))
 		if errors.Is(err, kv.ErrFull) && !purged {
 			purged = true
 			e.purge(ctx, tree)
@@ -235,9 +250,7 @@ func (e *executor) free(ctx context.Context, tree collection.TreeID, paced bool)
 			return false
 		}
 		if e.sweeper.freed.Store(true); state == treeGone {
-			e.sweeper.mu.Lock()
-			delete(e.sweeper.trees, tree)
-			e.sweeper.mu.Unlock()
+			e.sweeper.forget(tree)
 			return true
 		}
 		if paced && len(e.room.short) == 0 {
@@ -250,7 +263,7 @@ func (e *executor) free(ctx context.Context, tree collection.TreeID, paced bool)
 // for the journal. Nothing reads such a tree again. Its header stays, so a later sweep also removes the
 // pages that a write-back restores.
 func (e *executor) purge(ctx context.Context, tree collection.TreeID) {
-	answer, err := e.l.Do(ctx, Request{Program: sweepProgram, Args: append(treeArgs(tree), nil)})
+	answer, err := e.do(ctx, sweepProgram, e.treeArg(tree), nil)
 	d := Decode(answer)
 	if err != nil || d.Uint() != treeShrunk {
 		return
@@ -264,22 +277,34 @@ func (e *executor) purge(ctx context.Context, tree collection.TreeID) {
 	}
 }
 
-// treeArgs returns the first argument of a program on a tree.
-func treeArgs(tree collection.TreeID) [][]byte {
-	return [][]byte{binary.BigEndian.AppendUint64(nil, uint64(tree))}
+// treeArg returns the first argument of a program on a tree: the tree, and the journal that asks.
+func (e *executor) treeArg(tree collection.TreeID) []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(tree)), byte(e.at.number))
+}
+
+// decodeTreeArg also accepts the form of release 85f0f7e, which names no journal.
+func decodeTreeArg(args [][]byte) (tree collection.TreeID, asker claim.Journal, err error) {
+	if len(args) == 0 || len(args[0]) < 8 {
+		return 0, 0, errMalformed
+	}
+	return collection.TreeID(binary.BigEndian.Uint64(args[0])), Decode(args[0][8:]).journal(), nil
 }
 
 // sweepTree deletes some pages of a tree, unless its key refers to it or a snapshot is open. With a
 // second argument it deletes none, and follows treeShrunk with the number of the last page.
 func sweepTree(tx *Tx, args [][]byte) ([]byte, error) {
-	if len(args) == 0 || len(args[0]) != 8 {
-		return nil, errMalformed
+	tree, asker, err := decodeTreeArg(args)
+	if err != nil {
+		return nil, err
 	}
 	if len(tx.b.e.snapshots) > 0 {
 		return []byte{treeKept}, nil
 	}
-	p, tree := (*pages)(tx), collection.TreeID(binary.BigEndian.Uint64(args[0]))
+	p := (*pages)(tx)
 	if e := p.read(tree, 0); e == nil || e.Deleted {
+		if asker == tx.w.journal && isForeign(tx.err) { // its holder sweeps it
+			tx.err = nil
+		}
 		return []byte{treeGone}, nil
 	}
 	h, err := p.header(tree)

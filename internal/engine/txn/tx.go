@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -34,12 +35,13 @@ const (
 // workspace is what runs read and write: the executor's cache during a batch, or the private one of a
 // background run.
 type workspace struct {
-	l      *Layer
-	cache  *cache
-	epoch  uint64
-	began  int64 // in Unix milliseconds
-	missed misses
-	failed map[string]error // keys and pages that cannot be used
+	l       *Layer
+	cache   *cache
+	journal claim.Journal
+	epoch   uint64
+	began   int64 // in Unix milliseconds
+	missed  misses
+	failed  map[string]error // keys and pages that cannot be used
 
 	// Of the current attempt:
 	now         int64
@@ -55,6 +57,7 @@ type Tx struct {
 	b          *batch
 	background *background
 
+	scope     scope
 	id        uint64
 	meter     meter
 	maxAnswer int
@@ -162,6 +165,9 @@ func (w *workspace) touch(s *slot) {
 func (tx *Tx) key(key []byte) *slot {
 	if tx.b != nil && tx.b.e.backgrounds.frozen(key, tx.merges) {
 		tx.Abort(errLocked)
+		return nil
+	}
+	if !tx.enter(key) {
 		return nil
 	}
 	c := tx.w.cache
@@ -338,7 +344,7 @@ func (tx *Tx) check(e *executor, pending int) (growth int, err error) {
 		change := stored(s.next) - stored(before)
 		growth, shrinks = growth+change, shrinks || change < 0
 	}
-	if len(tx.undo) > 0 {
+	if len(tx.undo) > 0 && tx.scope.handoff == nil {
 		err = e.admit(growth, pending, shrinks)
 	}
 	return growth, err

@@ -87,7 +87,7 @@ func (b *batch) claim(ctx context.Context) (all bool) {
 func (b *batch) claimOp(s *slot, contended bool) kv.Op {
 	e := b.e
 	e.cache.lastClaim++
-	c := claim.Claim{ID: claim.ID{Epoch: e.journal.epoch, Number: e.cache.lastClaim}, Contended: contended, Entry: s.entry}
+	c := claim.Claim{ID: claim.ID{Epoch: e.journal.epoch, Number: e.at.number.Mark(e.cache.lastClaim)}, Contended: contended, Entry: s.entry}
 	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: &kv.Condition{Matches: true, Match: []kv.Version{s.stored}, Tombstones: true}}
 	if !s.stored.Written() {
 		op.If.Since = b.now + time.Hour.Milliseconds() // any key without an entry
@@ -108,7 +108,7 @@ func (b *batch) confirm(ctx context.Context, pending *commit) (valid bool, err e
 	answers := make([]presence, len(doubted))
 	for i, s := range doubted {
 		member, probe := s.member, &reply{token: s.token}
-		beside.Go(func() { answers[i] = b.l.push(ctx, member, s.id, probe) })
+		beside.Go(func() { answers[i] = b.e.at.push(ctx, member, s.id, probe) })
 	}
 	valid, err = b.validate(ctx, pending == nil)
 	beside.Wait()
@@ -186,7 +186,7 @@ func (b *batch) validate(ctx context.Context, checkEpoch bool) (valid bool, err 
 	}
 	ops := validationOps(slots)
 	if checkEpoch {
-		ops = append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: headKey}})
+		ops = append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: e.at.headKey}})
 	}
 	e.l.cfg.Step(StepValidate)
 	results := b.l.doAll(ctx, ops)

@@ -40,6 +40,37 @@ type waiters map[string]map[string]*waitQueue
 
 func (w waiters) any(key string) bool { return len(w[key]) > 0 }
 
+// on returns the requests that wait for a key, each once.
+func (w waiters) on(key string) (all []*request) {
+	seen := map[*request]bool{}
+	for _, q := range w[key] {
+		for _, r := range q.requests {
+			if !seen[r] {
+				seen[r], all = true, append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// otherKeys returns the further keys that the waiters of some keys wait for.
+func (w waiters) otherKeys(keys [][]byte) (others [][]byte) {
+	known := map[string]bool{}
+	for _, key := range keys {
+		known[string(key)] = true
+	}
+	for _, key := range keys {
+		for _, r := range w.on(string(key)) {
+			for _, q := range r.queues {
+				if !known[q.key] {
+					known[q.key], others = true, append(others, []byte(q.key))
+				}
+			}
+		}
+	}
+	return others
+}
+
 func byTicket(r *request, ticket uint64) int { return cmp.Compare(r.ticket, ticket) }
 
 // add makes a request with a ticket wait.

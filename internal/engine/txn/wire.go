@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -22,6 +23,7 @@ const (
 	orphansMessage   = 'o' // executor to a replica: trees and their keys; answered by the trees that those do not refer to
 	coldnessMessage  = 'c' // executor to a replica: trees and their keys; answered by each one's rank for eviction
 	interruptMessage = 'i' // to the executor: answered by whether a program was interrupted
+	journalMessage   = 'j' // at feature.Journals: a journal other than 0, and then one of the first three or a waitersMessage
 	capacityMessage  = 'm' // to members, at feature.LargeTransactions: answered by the work memory for one request
 )
 
@@ -51,8 +53,9 @@ type wireRequest struct {
 	left       time.Duration // until its deadline
 	program    string
 	args       [][]byte
-	watched    bool // its origin notices if its caller leaves
-	extensible bool // as in Request
+	group      Group // 0 also for one that must stay at journal 0
+	watched    bool  // its origin notices if its caller leaves
+	extensible bool  // as in Request
 	// As in work.Holder:
 	brief    bool
 	maxReply int
@@ -96,6 +99,7 @@ const (
 	statusPart      // data is the size of the answer, whether it wrote, an offset and the bytes there
 	statusNeedsTime // data is a number of keys
 	statusTimes     // only on the wire: data is the times of the next result, in microseconds
+	statusMoved     // data is a movedError, and for a request that has blocked, as for statusBlocked
 )
 
 // transient reports whether a request changed nothing, for a reason that may pass.
@@ -138,6 +142,11 @@ func failure(err error) (status, []byte) {
 	if keys, ok := errors.AsType[NeedsTimeError](err); ok {
 		return statusNeedsTime, binary.AppendUvarint(nil, uint64(keys))
 	}
+	if moved, ok := errors.AsType[movedError](err); ok {
+		data := Encoder{byte(moved.to)}
+		data.Bool(moved.spans)
+		return statusMoved, data
+	}
 	for _, f := range failures {
 		if errors.Is(err, f.err) {
 			return f.status, []byte(err.Error())
@@ -164,7 +173,8 @@ func errorOf(s status, text []byte) error {
 	return kv.Refusal(text)
 }
 
-func (f *frame) encode() []byte {
+// encode returns the message, behind the prefix of its journal.
+func (f *frame) encode(prefix []byte) []byte {
 	size := 64 + 8*(len(f.acks)+len(f.cancels)+2*len(f.parts))
 	for i := range f.requests {
 		size += 64
@@ -172,7 +182,7 @@ func (f *frame) encode() []byte {
 			size += len(arg) + 1 + min(len(arg)>>7, 4)
 		}
 	}
-	e := append(make(Encoder, 0, size), frameMessage)
+	e := append(append(make(Encoder, 0, size), prefix...), frameMessage)
 	e.Uint(f.session)
 	e.Text(f.member)
 	e.Uint(f.token)
@@ -198,6 +208,7 @@ func (f *frame) encode() []byte {
 		e.Bool(f.requests[i].brief)
 		e.Int(f.requests[i].maxReply)
 		e.Bool(f.requests[i].extensible)
+		e.Uint(uint64(f.requests[i].group))
 	}
 	e.Int(len(f.parts))
 	for _, p := range f.parts {
@@ -227,7 +238,7 @@ func decodeFrame(body []byte) (*frame, error) {
 	f.capacity = d.Int()
 	for i := range f.requests {
 		r := &f.requests[i]
-		r.watched, r.brief, r.maxReply, r.extensible = d.Bool(), d.Bool(), d.Int(), d.Bool()
+		r.watched, r.brief, r.maxReply, r.extensible, r.group = d.Bool(), d.Bool(), d.Int(), d.Bool(), Group(d.Uint())
 	}
 	for n := d.Count(); n > 0; n-- {
 		f.parts = append(f.parts, wantedPart{d.Uint(), max(0, d.Int())})
@@ -242,6 +253,15 @@ func (f *frame) timeout() time.Duration {
 		timeout = max(timeout, f.requests[i].left)
 	}
 	return timeout
+}
+
+func (d *Decoder) journal() claim.Journal {
+	n := d.Uint()
+	if n >= claim.Journals {
+		d.fail()
+		return 0
+	}
+	return claim.Journal(n)
 }
 
 func (e *Encoder) presence(p presence) {

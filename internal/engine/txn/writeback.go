@@ -30,6 +30,7 @@ type writer struct {
 	lastWrite    uint64 // the journal's, when the last job started
 	// exempt is the pressure of background runs, which wait for memory instead of holding up all requests.
 	exempt float64
+	hurry  bool // a pause waits for the next job
 }
 
 // job writes back the commits up to a seq.
@@ -41,6 +42,9 @@ type job struct {
 	slots         []*slot
 	seqs          []uint64
 	ops           []kv.Op
+	releases      []bool
+	headers       int  // how many of the last operations hand trees off, so that they need all the others
+	partial       bool // it only hands trees off
 
 	results []kv.Result
 	err     error
@@ -48,17 +52,17 @@ type job struct {
 
 // pressure returns how much is waiting for a checkpoint, where 1 calls for one.
 func (w *writer) pressure(e *executor) float64 {
-	limit := float64(e.l.cfg.Cache)
-	return max(float64(e.journal.logged-w.logged)/float64(e.room.maxLog()), float64(e.cache.dirtyBytes)/(limit*2/3), e.room.pressure(&e.journal))
+	limit := float64(e.cacheLimit())
+	return max(float64(e.journal.logged-w.logged)/float64(e.room.maxLog(e.at.number)), float64(e.cache.dirtyBytes)/(limit*2/3), e.room.pressure(&e.journal))
 }
 
 func (w *writer) urgent(e *executor) bool {
-	return !w.running && w.err == nil && (w.pressure(e) > 1 || e.cache.keyBytes > e.l.cfg.Cache/4)
+	return !w.running && w.err == nil && (w.hurry || w.pressure(e) > 1 || e.cache.keyBytes > e.cacheLimit()/4)
 }
 
 // behind reports whether requests must wait for the job that is running.
 func (w *writer) behind(e *executor) bool {
-	return w.running && w.err == nil && (w.pressure(e)-w.exempt > 1.5 || e.cache.keyBytes > e.l.cfg.Cache/2)
+	return w.running && w.err == nil && (w.pressure(e)-w.exempt > 1.5 || e.cache.keyBytes > e.cacheLimit()/2)
 }
 
 // backlog is what makes requests wait.
@@ -86,9 +90,14 @@ func (e *executor) startWriteBack(ctx context.Context) {
 	job := e.planWriteBack(checkpoint, func(s *slot) bool {
 		return s.uses <= 1 && !s.pinned && !e.clients.waiters.any(string(s.entry.Key)) && e.backgrounds.pins[string(s.entry.Key)] == 0
 	})
-	if w.lastWrite = e.journal.lastWrite; job.checkpoint {
+	if w.lastWrite, w.hurry = e.journal.lastWrite, false; job.checkpoint {
 		w.checkpointed = time.Now()
 	}
+	e.startJob(ctx, job)
+}
+
+func (e *executor) startJob(ctx context.Context, job *job) {
+	w := &e.writer
 	if len(job.ops) == 0 {
 		e.finishWriteBack(job)
 		return
@@ -107,9 +116,6 @@ func (e *executor) planWriteBack(checkpoint bool, release func(*slot) bool) *job
 		through: e.journal.seq, planned: e.l.node.Now(), checkpoint: checkpoint || c.dirtyBytes == 0,
 		logged: e.journal.logged, grown: e.room.grown,
 	}
-	add := func(s *slot) {
-		j.slots, j.seqs, j.ops = append(j.slots, s), append(j.seqs, s.seq), append(j.ops, writeBackOp(s))
-	}
 	c.keyBytes, c.keptBytes = 0, 0
 	for key, s := range c.keys {
 		if !s.held() && e.backgrounds.pins[key] == 0 {
@@ -117,18 +123,36 @@ func (e *executor) planWriteBack(checkpoint bool, release func(*slot) bool) *job
 			continue
 		}
 		if s.releasing = s.releasing || s.held() && release(s); s.releasing || s.dirty {
-			add(s)
+			j.add(s)
 		}
 		s.uses, s.pinned, c.keptBytes = 0, false, c.keptBytes+s.size()
 	}
 	if checkpoint && c.dirtyBytes > 0 {
-		for _, s := range c.pages {
-			if s.dirty {
-				add(s)
-			}
-		}
+		e.addPages(j, func(*slot) bool { return true })
 	}
 	return j
+}
+
+func (j *job) add(s *slot) {
+	j.slots, j.seqs, j.releases, j.ops = append(j.slots, s), append(j.seqs, s.seq), append(j.releases, s.releasing), append(j.ops, writeBackOp(s))
+}
+
+// addPages completes a job with the dirty pages that are selected, which must be whole trees.
+func (e *executor) addPages(j *job, selected func(*slot) bool) {
+	var headers []*slot
+	for _, s := range e.cache.pages {
+		switch {
+		case !s.dirty || !selected(s):
+		case leaving(&s.entry, e.at.number):
+			headers = append(headers, s)
+		default:
+			j.add(s)
+		}
+	}
+	for _, s := range headers {
+		j.add(s)
+	}
+	j.headers = len(headers)
 }
 
 func writeBackOp(s *slot) kv.Op { return storeOp(s, false) }
@@ -143,7 +167,7 @@ func storeOp(s *slot, contended bool) kv.Op {
 		}
 	} else {
 		stored := (&claim.Claim{ID: s.claim, Seq: s.seq, Contended: contended, Entry: s.entry}).Stored()
-		change = kv.Change{Func: keyFunction, Args: [][]byte{[]byte(stored.ContentType), stored.Value, nil}}
+		change = kv.Change{Func: keyFunction, Args: [][]byte{[]byte(stored.ContentType), stored.Value, s.heir}}
 		if !s.releasing {
 			change.Args = change.Args[:2]
 		}
@@ -157,7 +181,22 @@ func (j *job) run(ctx context.Context, l *Layer) {
 		return
 	}
 	l.cfg.Step(StepWriteBack)
-	for ops := j.ops; len(ops) > 0; {
+	j.write(ctx, l, j.ops[:len(j.ops)-j.headers])
+	err := firstError(j.results)
+	if err != nil {
+		j.results = append(j.results, slices.Repeat([]kv.Result{{Err: err}}, j.headers)...)
+	} else if j.headers > 0 {
+		l.cfg.Step(StepHandOff)
+		j.write(ctx, l, j.ops[len(j.results):])
+		err = firstError(j.results)
+	}
+	if err != nil {
+		j.err = fmt.Errorf("write back committed transactions: %w", err)
+	}
+}
+
+func (j *job) write(ctx context.Context, l *Layer, ops []kv.Op) {
+	for len(ops) > 0 {
 		// A commit waits behind whatever its replicas are writing, so pages go in small steps.
 		n := min(len(ops), 3*chunkOps)
 		if ops[0].Change.Func == pageFunction {
@@ -168,16 +207,13 @@ func (j *job) run(ctx context.Context, l *Layer) {
 			j.results, ops = append(j.results, slices.Repeat([]kv.Result{{Err: err}}, len(ops))...), nil
 		}
 	}
-	if err := firstError(j.results); err != nil {
-		j.err = fmt.Errorf("write back committed transactions: %w", err)
-	}
 }
 
 func (e *executor) finishWriteBack(j *job) {
 	for i, s := range j.slots {
 		switch r := &j.results[i]; {
 		case r.Err != nil:
-		case s.releasing, verdictOf(r) == claimLost:
+		case j.releases[i], verdictOf(r) == claimLost:
 			e.forget(s)
 			e.cache.keptBytes = max(0, e.cache.keptBytes-s.size())
 		case s.seq == j.seqs[i] && s.page:
@@ -190,11 +226,15 @@ func (e *executor) finishWriteBack(j *job) {
 			s.renew(r.Entry.Version, j.planned)
 		}
 	}
+	e.forgetTrees(j.slots[len(j.slots)-j.headers:])
 	w := &e.writer
+	if w.running = false; j.partial {
+		return
+	}
 	if j.err != nil && w.err == nil {
 		e.l.cfg.Logger.Warn("committed transactions stay in the journal until their keys are available", "error", j.err)
 	}
-	if w.running, w.err = false, j.err; j.err != nil {
+	if w.err = j.err; j.err != nil {
 		return
 	}
 	if e.journal.keysThrough = max(e.journal.keysThrough, e.clients.truncationLimit(j.through)); j.checkpoint {

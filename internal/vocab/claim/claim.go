@@ -23,7 +23,8 @@ const (
 	releasedPrefix = "\x00v"
 	// Internal is the content type of the journal and of pages.
 	Internal = "\x00t"
-	// HeadName is the internal key of the journal's head.
+	// HeadName is the internal key of the head of journal 0. It also starts the keys of the other heads, and of
+	// the registry of journals.
 	HeadName = "txn/head"
 
 	releasedBytes = len(releasedPrefix) + 2*8
@@ -32,8 +33,26 @@ const (
 	flagMissing, flagContended = 1, 2
 )
 
-// ID identifies a claim. Epoch 0 marks a key that waits for any executor.
+// Journal is the number of a journal, below Journals. Releases before feature.Journals have only journal 0.
+type Journal uint8
+
+// Journals is the number of journals that a cluster can have.
+const Journals = 64
+
+const journalShift = 56
+
+// Mark returns a counter with the journal's number in its top byte.
+func (j Journal) Mark(counter uint64) uint64 { return uint64(j)<<journalShift | counter }
+
+// Marked returns the journal of a result of [Journal.Mark].
+func Marked(n uint64) Journal { return Journal(n>>journalShift) % Journals }
+
+// ID identifies a claim. Its Number is marked with its journal. Epoch 0 marks a key that waits for an
+// executor of that journal, and the zero ID one that waits for any.
 type ID struct{ Epoch, Number uint64 }
+
+// Foreign reports whether only a journal other than j may use the key.
+func (id ID) Foreign(j Journal) bool { return id != ID{} && Marked(id.Number) != j }
 
 // Claim reserves a key for an executor.
 type Claim struct {

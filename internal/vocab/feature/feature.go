@@ -73,6 +73,8 @@ const (
 	MajorityCollection Level = 2
 	// Notifications adds keyspace events to the answers of commands, and their messages to the peer protocol.
 	Notifications Level = 2
+	// Journals adds the transaction journals other than 0, and handoffs between them.
+	Journals Level = 2
 )
 
 var (

@@ -1,0 +1,253 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// The registry is one internal key. It has the journals other than 0 that have ever had an executor, and the open
+// pauses. During a pause only journal 0 commits changes, so that one executor can keep a snapshot or clear a
+// database. Whoever opens a pause tells the running executors, and later ones find it when they register. A pause
+// expires with its owner's silence, so the owner checks at the end that it has lasted.
+
+var registryKey = namespace.Internal.Key([]byte(claim.HeadName + "s"))
+
+const (
+	registryFormat = 1
+	// registryFunction takes an action and its operand, and answers with the new registry.
+	registryFunction = claim.FunctionPrefix + "registry"
+)
+
+// The actions of registryFunction. All remove the pauses that have expired.
+const (
+	addJournal = iota
+	openPause
+	renewPause
+	closePause
+)
+
+var errPauseLost = errors.New("other transaction journals have resumed, or an upgrade has started them")
+
+type registry struct {
+	started journalSet
+	pauses  []registeredPause
+}
+
+type registeredPause struct {
+	id    uint64
+	until int64 // in Unix milliseconds
+}
+
+func (r *registry) encode() []byte {
+	e := Encoder{registryFormat}
+	e.Uint(uint64(r.started))
+	for _, p := range r.pauses {
+		e.Uint(p.id)
+		e.Uint(uint64(p.until))
+	}
+	return e
+}
+
+// decodeRegistry returns the zero registry for no data.
+func decodeRegistry(data []byte) (r registry, err error) {
+	if len(data) == 0 {
+		return r, nil
+	}
+	d := Decode(data)
+	if err := feature.CheckFormat(d.Int(), registryFormat); err != nil {
+		return r, fmt.Errorf("read the registry of transaction journals: %w", err)
+	}
+	for r.started = journalSet(d.Uint()); d.More(); {
+		r.pauses = append(r.pauses, registeredPause{d.Uint(), int64(d.Uint())})
+	}
+	return r, d.Err()
+}
+
+func (r *registry) index(id uint64) int {
+	return slices.IndexFunc(r.pauses, func(p registeredPause) bool { return p.id == id })
+}
+
+func updateRegistry(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
+	var before []byte
+	if old != nil {
+		before = old.Value
+	}
+	r, err := decodeRegistry(before)
+	if err != nil {
+		return nil, nil, kv.Refusal(err.Error())
+	}
+	d := Decode(bytes.Join(args, nil))
+	action, operand, until := d.Int(), d.Uint(), now+snapshotTimeout.Milliseconds()
+	r.pauses = slices.DeleteFunc(r.pauses, func(p registeredPause) bool { return p.until <= now || action == closePause && p.id == operand })
+	switch at := r.index(operand); {
+	case d.Err() != nil:
+		return nil, nil, errArguments
+	case action == addJournal:
+		r.started |= 1 << operand
+	case action == openPause && at < 0:
+		r.pauses = append(r.pauses, registeredPause{operand, until})
+	case action == renewPause && at >= 0:
+		r.pauses[at].until = until
+	}
+	after := r.encode()
+	if bytes.Equal(after, before) {
+		return old, after, nil
+	}
+	return &kv.Entry{Value: after, ContentType: claim.Internal}, after, nil
+}
+
+func (l *Layer) changeRegistry(ctx context.Context, action int, operand uint64) (registry, error) {
+	var arg Encoder
+	arg.Int(action)
+	arg.Uint(operand)
+	r := l.doAll(ctx, []kv.Op{{Verb: kv.Update, Entry: kv.Entry{Key: registryKey}, Change: &kv.Change{Func: registryFunction, Args: [][]byte{arg}}}})[0]
+	if r.Err != nil {
+		return registry{}, fmt.Errorf("update the registry of transaction journals: %w", r.Err)
+	}
+	return decodeRegistry(r.Entry.Value)
+}
+
+func (l *Layer) readRegistry(ctx context.Context) (registry, error) {
+	r := l.doAll(ctx, []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: registryKey}}})[0]
+	if err := readError(&r); err != nil {
+		return registry{}, err
+	}
+	return decodeRegistry(r.Entry.Value)
+}
+
+// register adds the executor's journal to the registry, and learns whether it is paused. It runs between batches.
+func (e *executor) register(ctx context.Context) error {
+	if e.at.number == 0 {
+		return nil
+	}
+	r, err := e.l.changeRegistry(ctx, addJournal, uint64(e.at.number))
+	if err == nil {
+		e.paused = len(r.pauses) > 0
+	}
+	return err
+}
+
+// runningJournals returns those from a number on whose executor has not resigned cleanly. Only they can have claims.
+func (l *Layer) runningJournals(ctx context.Context, from claim.Journal) ([]*endpoint, error) {
+	r, err := l.readRegistry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return l.unresigned(ctx, (r.started|1)>>from<<from)
+}
+
+func (l *Layer) unresigned(ctx context.Context, among journalSet) (running []*endpoint, err error) {
+	journals := slices.Collect(among.all())
+	for i, r := range l.doAll(ctx, headReads(journals)) {
+		h, err := headOf(&r)
+		if err != nil {
+			return nil, err
+		}
+		if h.unclean {
+			running = append(running, l.endpoints.of(journals[i]))
+		}
+	}
+	return running, nil
+}
+
+func headReads(journals []claim.Journal) []kv.Op {
+	ops := make([]kv.Op, len(journals))
+	for i, j := range journals {
+		ops[i] = kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: headKeys[j]}}
+	}
+	return ops
+}
+
+// pausing is a pause as its owner has it. Its id is 0 in a cluster that could not have other journals yet.
+type pausing struct {
+	l  *Layer
+	id uint64
+}
+
+// pauseOthers returns once only journal 0 commits changes, and optionally once the keys of the others are written back.
+func (l *Layer) pauseOthers(ctx context.Context, writtenBack bool) (*pausing, error) {
+	p := &pausing{l: l}
+	if !l.cfg.Upgraded() {
+		return p, nil
+	}
+	p.id = rand.Uint64() | 1
+	r, err := l.changeRegistry(ctx, openPause, p.id)
+	var running []*endpoint
+	if err == nil {
+		running, err = l.unresigned(ctx, r.started)
+	}
+	errs := make([]error, len(running))
+	each(running, func(i int, at *endpoint) { errs[i] = at.pause(ctx, writtenBack) })
+	if err = errors.Join(append(errs, err)...); err != nil {
+		p.end(ctx)
+		return nil, err
+	}
+	return p, nil
+}
+
+func (at *endpoint) pause(ctx context.Context, writtenBack bool) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := Request{Program: pauseProgram}
+	if writtenBack {
+		req.Args = [][]byte{nil}
+	}
+	for wait := time.Millisecond; ; wait = min(2*wait, heartbeat) {
+		answer, err := at.do(ctx, req)
+		if err != nil || Decode(answer).Bool() {
+			return err
+		}
+		pause(ctx, wait) // the next request fails if ctx has ended
+	}
+}
+
+// pauseJournal pauses its executor. With an argument, it answers false while any key is not written back.
+func pauseJournal(tx *Tx, args [][]byte) ([]byte, error) {
+	e, clean := tx.b.e, true
+	if e.paused = e.at.number != 0; len(args) > 0 {
+		for _, s := range e.cache.keys {
+			clean = clean && !s.dirty && s.next == nil
+		}
+		e.writer.hurry = !clean
+	}
+	var answer Encoder
+	answer.Bool(clean)
+	return answer, nil
+}
+
+// check returns errPauseLost if another journal may have committed since the pause began.
+func (p *pausing) check(ctx context.Context) error { return p.verify(p.l.readRegistry(ctx)) }
+
+// renew is check, and gives the pause another snapshotTimeout.
+func (p *pausing) renew(ctx context.Context) error {
+	if p.id == 0 {
+		return p.check(ctx)
+	}
+	return p.verify(p.l.changeRegistry(ctx, renewPause, p.id))
+}
+
+func (p *pausing) verify(r registry, err error) error {
+	if err == nil && r.started != 0 && r.index(p.id) < 0 {
+		return errPauseLost
+	}
+	return err
+}
+
+// end closes the pause, even if ctx has ended.
+func (p *pausing) end(ctx context.Context) {
+	if p.id != 0 {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_, _ = p.l.changeRegistry(ctx, closePause, p.id) // otherwise it expires
+	}
+}

@@ -1,0 +1,183 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// export returns the number that each string holds, and the number of elements of each list. It calls between after each key.
+func (c *txnCluster) export(through string, between func()) (map[string]int, error) {
+	ctx, p, found := c.t.Context(), c.process(through), map[string]int{}
+	req := node.ListRequest{DB: node.AllDatabases, Limit: 1, Values: true}
+	snapshot, err := p.layer.Snapshot(ctx, &req, c.opts.Partitions)
+	if err != nil {
+		return nil, err
+	}
+	defer snapshot.Close(ctx)
+	visit := func(e *node.Listed) (err error) {
+		add := func(part []byte, _ bool) error {
+			list, err := collection.Open(collection.List, part)
+			found[string(e.Key)] += list.Len()
+			return err
+		}
+		switch {
+		case collection.TreeOf(&e.Entry) != 0:
+			return snapshot.Parts(ctx, &e.Entry, add)
+		case collection.TypeOf(e.ContentType) == collection.List:
+			return add(e.Value, false)
+		}
+		found[string(e.Key)], err = strconv.Atoi(string(e.Value))
+		return err
+	}
+	for page := (node.Page{}); !page.Complete && err == nil; between() {
+		if page, err = p.List(ctx, req); err == nil {
+			req.Cursor, err = page.Cursor, snapshot.Visit(ctx, &page, visit)
+		}
+	}
+	return found, err
+}
+
+// Money and list elements move within and across homes.
+func TestExportIsOneCutOfAllJournals(t *testing.T) {
+	t.Parallel()
+	for name, kill := range map[string]bool{"no fault": false, "an executor is killed": true} {
+		txnRounds(t, name, Options{Nodes: five, Partitions: 64, retain: brief}, func(t *testing.T, c *txnCluster) {
+			const length = 12
+			tags := append(c.tags(3), "")
+			c.someExecutor()
+			c.expect("2", "n1", "DEL", "first", "second")
+			for _, tag := range tags {
+				c.accept("n1", pushes(tag+"list0", 0, length)...)
+				c.accept("n1", pushes(tag+"list1", 0, length)...)
+			}
+			victim := c.executorOf(c.home(tags[0]))
+			load := c.newClients(c.others(victim), 20*time.Millisecond)
+			defer load.stop()
+			for id := range 4 {
+				dice := load.dice(id)
+				load.start(dice, func(context.Context) { c.transfer(load.node(dice, ""), dice, tags[id], tags) })
+			}
+			for round := range 3 {
+				c.Pass(700 * time.Millisecond)
+				keys := 0
+				found, err := c.export(c.others(victim)[round], func() {
+					if keys++; kill && round == 1 && keys == 2 {
+						c.Kill(victim)
+					}
+					c.Pass(40 * time.Millisecond)
+				})
+				total := 0
+				for _, n := range found {
+					total += n
+				}
+				if err != nil || total != 2*length*len(tags) {
+					t.Errorf("export %d has a total of %d, want %d: %v, %v", round, total, 2*length*len(tags), found, err)
+				}
+			}
+			load.stop()
+			c.Pass(3 * time.Second)
+			c.accept(c.Live()[0], incrAll(tags[1]+"x", tags[1]+"y")...)
+			c.expectHolder(tags[1]+"x", c.home(tags[1]))
+		})
+	}
+}
+
+// transfer moves money or an element from a key with a tag, mostly to another with that tag.
+func (c *txnCluster) transfer(through string, dice *rand.Rand, from string, tags []string) {
+	to, n := from, dice.IntN(2)
+	if dice.IntN(8) == 0 {
+		to = tags[dice.IntN(len(tags))]
+	}
+	conn := c.dial(through)
+	defer conn.close()
+	if dice.IntN(2) == 0 {
+		conn.pipeline([]string{"LMOVE", fmt.Sprint(from, "list", n), fmt.Sprint(to, "list", 1-n), "LEFT", "RIGHT"})
+	} else {
+		amount := 1 + dice.IntN(1000)
+		conn.multi([]string{"DECRBY", fmt.Sprint(from, "account", n), strconv.Itoa(amount)}, []string{"INCRBY", fmt.Sprint(to, "account", 1-n), strconv.Itoa(amount)})
+	}
+}
+
+func TestJournalThatStartsDuringAnExportIsPaused(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		tag := c.tags(1)[0]
+		var keys []string
+		for i := range 8 {
+			keys = append(keys, fmt.Sprint(tag, i))
+			c.expect("OK", "n1", "SET", keys[i], "5")
+		}
+		found, err := c.export("n2", func() {
+			c.accept("n3", incrAll(keys...)...)
+			c.Pass(time.Second)
+		})
+		for _, key := range keys {
+			if err != nil || found[key] != 5 {
+				t.Fatalf("exported %v, %v", found, err)
+			}
+		}
+	})
+}
+
+// Transactions on a tag go back to their home while the exporting node is stopped.
+func TestExportFailsIfItsPauseHasExpired(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Grace: time.Hour, OutageGrace: time.Hour}, func(t *testing.T, c *txnCluster) {
+		tag := c.tags(1)[0]
+		_, others := c.someExecutor()
+		c.accept("n1", incrAll(tag+"a", tag+"b")...)
+		var once sync.Once
+		_, err := c.export(others[0], func() {
+			once.Do(func() {
+				c.Network().Partition(Break, others[:1], c.others(others[0]))
+				c.Pass(62 * time.Second)
+				c.expect("[2 2]", others[1], incrAll(tag+"a", tag+"b")...)
+				c.Heal()
+				c.AwaitSettled()
+			})
+		})
+		if !errors.Is(err, txn.ErrSnapshotLost) {
+			t.Errorf("got %v, want a lost snapshot", err)
+		}
+	})
+}
+
+// As TestTransactionsCarryNothingAcrossASmallFlush, at the other journals.
+func TestNoJournalCarriesAnythingAcrossASmallFlush(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		tags := c.tags(2)
+		c.Network().TransitAll(Transit{Delay: time.Millisecond})
+		for round := range 6 {
+			var stop atomic.Bool
+			var moving sync.WaitGroup
+			for m, tag := range tags {
+				key := func(n int) string { return fmt.Sprint(tag, round, "/", n) }
+				c.expect("1", "n2", "RPUSH", key(0), "job")
+				moving.Go(func() {
+					for n := 0; !stop.Load(); n++ {
+						c.do(three[m], "RENAME", key(n), key(n+1))
+						time.Sleep(time.Millisecond)
+					}
+				})
+			}
+			c.Pass(time.Duration(60+3*round) * time.Millisecond)
+			c.expect("OK", three[round%3], "FLUSHDB")
+			stop.Store(true)
+			moving.Wait()
+			c.expect("[]", "n2", "KEYS", "*")
+			c.Pass(time.Second)
+		}
+	})
+}
