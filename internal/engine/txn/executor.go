@@ -39,7 +39,7 @@ type executor struct {
 
 	backgrounds backgrounds
 	migration   migration
-	paused      bool // it commits only handoffs; see registry.go
+	pausing, paused bool // it starts no pulls, and it commits only handoffs; see registry.go
 	// overflow is the memory that the cache takes beyond its share, until it is written back.
 	overflow    *work.Lease
 	overflowing int // its size
@@ -223,7 +223,7 @@ func (e *executor) maintain(ctx context.Context) error {
 	} else if now.Sub(e.misplaced) > handOverAfter {
 		return errHandOver
 	}
-	if e.paused {
+	if e.pausing {
 		_ = e.register(ctx) // otherwise it stays paused
 	}
 	e.clients.expire(now)

@@ -138,7 +138,7 @@ func (b *batch) resolve(ctx context.Context, r *request, tx *Tx, f *foreignError
 	case b.journal == 0 && g != 0:
 		return movedError{to: f.holder}
 	case b.journal == 0:
-	case g == 0, r.pulls >= maxPulls:
+	case g == 0, b.e.pausing, r.pulls >= maxPulls:
 		return errSpans
 	case f.holder == 0 && (!m.found.has(g, now) || m.refused.has(g, now)): // only a group in steady use is worth a handoff
 		m.found.add(g, now, steadyUse)

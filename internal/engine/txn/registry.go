@@ -132,7 +132,8 @@ func (e *executor) register(ctx context.Context) error {
 	}
 	r, err := e.l.changeRegistry(ctx, addJournal, uint64(e.at.number))
 	if err == nil {
-		e.paused = len(r.pauses) > 0
+		e.pausing = len(r.pauses) > 0
+		e.paused = e.pausing && (e.paused || len(e.migration.pulls) == 0)
 	}
 	return err
 }
@@ -211,10 +212,16 @@ func (at *endpoint) pause(ctx context.Context, writtenBack bool) error {
 	}
 }
 
-// pauseJournal pauses its executor. With an argument, it answers false while any key is not written back.
+// pauseJournal answers whether it has paused its executor and, with an argument, whether all keys are written back.
 func pauseJournal(tx *Tx, args [][]byte) ([]byte, error) {
-	e, clean := tx.b.e, true
-	if e.paused = e.at.number != 0; len(args) > 0 {
+	e := tx.b.e
+	if e.at.number == 0 {
+		return nil, errMalformed
+	}
+	// Waiters that are arriving could have to move on, and would lose their order.
+	e.pausing, e.paused = true, e.paused || len(e.migration.pulls) == 0
+	clean := e.paused
+	if clean && len(args) > 0 {
 		for _, s := range e.cache.keys {
 			clean = clean && !s.dirty && s.next == nil
 		}
