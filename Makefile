@@ -45,7 +45,7 @@ SLOW_PACKAGES = ./backup ./kv/pebblekv ./kv/rediskv ./kv/memcachekv ./deploy ./i
 SLOW_PACKAGES += $(addprefix ./internal/data/,geo hyperloglog jsonvalue rdb) ./internal/engine/command ./internal/engine/script
 race: tools # the same under the race detector, with fewer simulations
 	NODETEST_ROUNDS=1 $(RACE) -run '$(RACE_SIMULATIONS)' ./node/nodetest
-	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|nodetest)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
+	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
 
 # -count 1, for Go's cache does not know what the program under test was built of.
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file

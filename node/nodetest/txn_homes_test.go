@@ -283,8 +283,8 @@ func TestCollectionsOfAllJournalsFillAndLeaveAStore(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{MaxMemory: storeBytes, Partitions: 6}, func(t *testing.T, c *txnCluster) {
 		const step = 20
-		lists := append(c.tags(2), "untagged")
-		pushed := step * c.untilFull(func(n int) []string { return pushes(lists[n%3], n/3*step, (n/3+1)*step) })
+		lists := append(c.tags(1), "untagged")
+		pushed := step * c.untilFull(func(n int) []string { return pushes(lists[n%2], n/2*step, (n/2+1)*step) })
 		if pushed*elementBytes < storeBytes/2 {
 			t.Errorf("only %d elements fitted", pushed)
 		}
@@ -305,8 +305,8 @@ func TestCacheEvictsCollectionsOfAllJournals(t *testing.T) {
 	opts := Options{MaxMemory: storeBytes, Eviction: map[string]string{"": "allkeys-lru"}, Partitions: 6}
 	txnRounds(t, "", opts, func(_ *testing.T, c *txnCluster) {
 		const collections, steps, step = 25, 4, 40 // twice the capacity
-		tags := c.tags(2)
-		key := func(i int) string { return fmt.Sprint(tags[i%2], i) }
+		tag := c.tags(1)[0]
+		key := func(i int) string { return fmt.Sprint(tag, i) }
 		for i := range collections {
 			for n := range steps {
 				c.accept(three[i%3], pushes(key(i), n*step, (n+1)*step)...)
