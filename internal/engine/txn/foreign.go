@@ -166,8 +166,8 @@ func (m *migration) add(p *pull, item string) {
 func (b *batch) startPulls(ctx context.Context, g Group, first *foreignError) {
 	e, m := b.e, &b.e.migration
 	needed, pulls := map[Group]bool{}, map[claim.Journal]*pull{}
-	for _, s := range b.keys {
-		needed[GroupOf(namespace.Split(s.entry.Key))] = true
+	for i := 0; i < len(b.keys) && b.journal == 0; i++ {
+		needed[GroupOf(namespace.Split(b.keys[i].entry.Key))] = true
 	}
 	add := func(f *foreignError) {
 		if pulls[f.holder] == nil {
@@ -246,9 +246,10 @@ func (e *executor) finishPull(p *pull, refused bool) {
 	}
 	if e.at.number != 0 {
 		m.found.add(p.group, now, steadyUse)
-	}
-	for g := range p.needed {
-		m.retained.add(g, now, e.l.cfg.Retain)
+	} else {
+		for g := range p.needed {
+			m.retained.add(g, now, e.l.cfg.Retain)
+		}
 	}
 	e.clients.unpark()
 	sortByTicket(e.clients.queue)
