@@ -17,6 +17,9 @@ var (
 	shrink        = []Ring{three, {A | B, A | B, 0}, {B, B, 0}}
 	moreReplicas  = []Ring{{A | B | C, A, 0}, three}
 	fewerReplicas = []Ring{three, {A | B | C, A, 0}}
+	// The key is not among those that move to the joining node.
+	joinElsewhere = []Ring{three, four}
+	stayThenMove  = []Ring{{A | B, A, 0}, {A | B | C, A, 0}, {A | B | C, C, 0}}
 	// The only replica moves to C, which is forgotten, perhaps before it has the data.
 	moveThenForget = []Ring{{A | B, A, 0}, {A | B | C, C, 0}, {A | B, B, C}}
 )

@@ -26,6 +26,8 @@ func TestRebalanceIsSafeAndCompletes(t *testing.T) {
 		"replace in a full cluster":  {Rings: replace, Full: B | C, MayFail: A},
 		"grow a full cluster":        {Rings: grow, Overlap: true, Full: A | B},
 		"fewer replicas, full":       {Rings: fewerReplicas, Full: A | B | C},
+		"the key does not move":      {Rings: joinElsewhere, Reads: true},
+		"the key stays, then moves":  {Rings: stayThenMove, Overlap: true},
 		"two nodes join":             {Rings: twoJoin},
 		"leave":                      {Rings: leave},
 		"forget":                     {Rings: forget, MayFail: A},

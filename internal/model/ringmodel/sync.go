@@ -20,7 +20,7 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 		older.oldest = older.newest
 	}
 	switch {
-	case !m.ring(v).Replicas.has(n), m.weakened(OnlyNewReplicas) && m.ring(v-1).Replicas.has(n):
+	case !m.ring(v).Replicas.has(n), m.unmoved(older, v), m.weakened(OnlyNewReplicas) && m.ring(v-1).Replicas.has(n):
 		out.add(n, "has nothing to copy for ring #", uint8(v), 0).nodes[n].sync = v
 		out.markEager()
 	case m.Full.has(n) && m.optional(n, older, v):
@@ -43,6 +43,16 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 			m.copyFrom(out.add(n, "copies value # from @", uint8(s.nodes[source].value), source.set()), n, source, v)
 		}
 	}
+}
+
+// unmoved reports whether all older rings have the same replicas as v, and so the same quorums.
+func (m *model) unmoved(older span, v version) bool {
+	for old := older.oldest; old <= older.newest; old++ {
+		if m.ring(old).Replicas != m.ring(v).Replicas {
+			return false
+		}
+	}
+	return true
 }
 
 // optional reports whether n is a replica in all older rings, none of which has more replicas than v.
