@@ -32,7 +32,8 @@ type NodeMeta struct {
 	Boot uint64
 	// HTTP and Peer are the host:port that others reach its listeners at.
 	HTTP, Peer string
-	// Ring is the highest ring version that it knows; 0 for none.
+	// Ring is a ring version that it knows; 0 for none. In a large cluster, only a few members
+	// keep it current.
 	Ring uint64
 	// Founding says that it may found a cluster and knows none yet.
 	Founding bool

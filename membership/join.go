@@ -191,9 +191,12 @@ func (p *Pool) lives(ctx context.Context, rival *Node) bool {
 	return name == p.cfg.Name && boot == rival.Boot
 }
 
-// targets returns the addresses to dial now, in random order: those of the seeds
+// targets returns the addresses to dial now: those of the seeds
 // alone while this node knows no cluster; then of absent nodes, too, and, once it has
 // joined, none that is known to be up.
+//
+// A dial exchanges the state of all nodes. So a node that knows its cluster samples maxDials seeds and
+// as many others, and in a large pool only about maxDials nodes look for the absent ones in each round.
 func (p *Pool) targets(seeds []string) []string {
 	addrs, present := p.table.addresses()
 	if p.seeks() {
@@ -206,10 +209,20 @@ func (p *Pool) targets(seeds []string) []string {
 		clear(present)
 	}
 	present[p.Addr()] = true
-	addrs = append(addrs, seeds...)
-	slices.Sort(addrs)
-	addrs = slices.Compact(addrs)
-	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return present[addr] })
-	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
-	return addrs
+	if rand.IntN(len(present)) >= maxDials {
+		return nil
+	}
+	choose := func(addrs []string) []string {
+		addrs = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(addrs))), func(addr string) bool { return present[addr] })
+		rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+		if p.seeks() {
+			return addrs
+		}
+		return addrs[:min(len(addrs), maxDials)]
+	}
+	seeds = choose(seeds)
+	for _, addr := range seeds {
+		present[addr] = true
+	}
+	return append(seeds, choose(addrs)...)
 }

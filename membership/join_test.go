@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -170,5 +171,36 @@ func TestAlone(t *testing.T) {
 	until(t, "a member to join", lab.start(t, "c", edits(member, seeds(gone))).Joined)
 	if joiner.Joined() {
 		t.Error("a joiner founds its own pool")
+	}
+}
+
+func TestDialsDoNotGrowWithThePool(t *testing.T) {
+	t.Parallel()
+	const size, absent = 1000, 10
+	p := &Pool{table: newTable(), net: new(transport)}
+	p.self.Store(&words{facts: NodeMeta{Cluster: "red"}})
+	var addrs []string
+	for i := range size {
+		n := Node{Name: fmt.Sprint("n", i), Gossip: fmt.Sprint("127.0.0.1:", i+1)}
+		addrs = append(addrs, n.Gossip)
+		p.table.see(n, time.Time{})
+	}
+	if got := p.targets(addrs[:1]); len(got) != 1+maxDials || got[0] != addrs[0] {
+		t.Errorf("a joining node dials %v, want its seed and %d others", got, maxDials)
+	}
+	if got := len(p.targets(addrs)); got != 2*maxDials {
+		t.Errorf("a joining node dials %d of %d seeds", got, size)
+	}
+
+	p.joined.Store(true)
+	for i := range absent {
+		p.table.lose(fmt.Sprint("n", i), time.Time{})
+	}
+	dials := 0
+	for range 3 * size { // three rounds of all nodes
+		dials += len(p.targets(nil))
+	}
+	if each := dials / 3 / absent; each == 0 || each > 3*maxDials {
+		t.Errorf("an absent node is dialed by %d nodes per round, want about %d", each, maxDials)
 	}
 }
