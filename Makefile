@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale ringmodel txnmodel fuzz tools
+.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -70,6 +70,10 @@ soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member
 	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
 	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 3h -v $(E2E)
+	$(MAKE) --no-print-directory thousand
+
+thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: about 3 minutes and 2 GiB
+	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
 check: fmt build apidiff test heavy # what CI runs; the others beside e2e, which mostly waits
 	$(MAKE) --no-print-directory -j2 e2e race lint

@@ -129,6 +129,14 @@ func (r *Ring) Holds(partition, member int) bool {
 	return slices.Contains(r.Replicas(partition), member)
 }
 
+// SameReplicas reports whether a partition has the same replicas in both rings, by storage
+// identity and in the same order.
+func (r *Ring) SameReplicas(other *Ring, partition int) bool {
+	return slices.EqualFunc(r.Replicas(partition), other.Replicas(partition), func(a, b int) bool {
+		return r.rec.Members[a].Storage == other.rec.Members[b].Storage
+	})
+}
+
 // Owner returns the index in Members of the owner of key's partition.
 func (r *Ring) Owner(key []byte) int { return r.Replicas(r.Partition(key))[0] }
 

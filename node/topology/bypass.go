@@ -27,15 +27,14 @@ const bypassAfter = 2 * time.Second
 // bypass does what can be done of a change that waits only for members that are down.
 func (d *driver) bypass(ctx context.Context, view *membership.View) {
 	s := d.State()
-	if s == nil || !d.waitsForDown(s, view) {
+	if s == nil || s.Own().Sync >= s.Version() || !d.waitsForDown(s, view) {
 		d.stalled = time.Time{}
 		return
 	}
 	switch {
 	case d.stalled.IsZero():
 		d.stalled = time.Now()
-	case time.Since(d.stalled) < bypassAfter:
-	case s.Own().Sync < s.Version():
+	case time.Since(d.stalled) >= bypassAfter:
 		d.complain("cannot continue the rebalance without the members that are down", d.Fence(ctx, s.Version()))
 	}
 }
@@ -43,7 +42,6 @@ func (d *driver) bypass(ctx context.Context, view *membership.View) {
 // waitsForDown reports whether this node takes part in a change that waits for no member that is
 // up. A node that is cut off from a majority does not know that.
 func (d *driver) waitsForDown(s *State, view *membership.View) bool {
-	h := s.hardState
-	return !s.Settled() && s.Confirmed && h.takesPart() && d.majorityUp(view, h.newest()) &&
-		!slices.ContainsFunc(h.awaited(), func(m ring.Member) bool { return d.isUp(view, m) })
+	return !s.Settled() && s.Confirmed && s.hardState.takesPart() && d.survey(s, view).majority() &&
+		!slices.ContainsFunc(s.awaited(), func(m ring.Member) bool { return d.isUp(view, m) })
 }

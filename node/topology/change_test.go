@@ -12,7 +12,7 @@ import (
 
 func made(t *testing.T, records ...ring.Record) []*ring.Ring {
 	t.Helper()
-	rings, err := build(records, nil)
+	rings, err := build(records, nil, ring.New)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,8 @@
 //
 //  5. Intersecting quorums (sync.go). To synchronize v, a replica compares each of its
 //     partitions with N-W+1 replicas under every version since the one that is read. So it
-//     meets every acknowledged write. Versions are synchronized in order. All members of v
+//     meets every acknowledged write. It skips partitions that have the same replicas in all
+//     those versions. Versions are synchronized in order. All members of v
 //     have to, and none of them may be forgotten, before v is read. Once one node reads v,
 //     the others follow. A full node may skip partitions that it already holds ([Task.Optional]).
 //

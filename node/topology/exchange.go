@@ -27,11 +27,15 @@ const (
 
 // knowledge returns what this keeper knows.
 func (k *Keeper) knowledge() Knowledge {
-	h := k.hardState()
-	return Knowledge{
+	out := Knowledge{
 		Storage: k.cfg.Storage, Cache: k.cfg.Cache, Held: k.Leftovers() == HoldLeftovers,
-		Records: h.Records, Accepted: digest(h.Vote.Record), Progress: h.Progress, Clock: k.clock.Last(),
+		Clock: k.clock.Last(), compact: k.compacts(),
 	}
+	if s := k.State(); s != nil {
+		h := s.hardState
+		out.Records, out.digest, out.Accepted, out.Progress = h.Records, s.digest, digest(h.Vote.Record), h.Progress
+	}
+	return out
 }
 
 // learn takes over what another keeper knows.
@@ -84,7 +88,7 @@ func (k *Keeper) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, 
 // lacks returns the answer to a node that has named records which are not known here.
 func (k *Keeper) lacks() Knowledge {
 	out := k.knowledge().named()
-	out.Progress, out.Lacks = nil, true
+	out.Progress, out.Runs, out.Lacks = nil, nil, true
 	return out
 }
 

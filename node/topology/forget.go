@@ -47,7 +47,7 @@ func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force boo
 		}
 		known = true
 		// A replacement starts copying at once, even if it needs another member to finish.
-		if heir == 0 && !k.intact(s, view) {
+		if heir == 0 && !k.newSurvey(s, view).removable(m.Storage) {
 			return ring.Record{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, k.missing(s, view))
 		}
 		joins, err := k.heir(ctx, s, heir)
@@ -69,12 +69,6 @@ func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force boo
 		return fmt.Errorf("forget %s: %w", name, err)
 	}
 	return nil
-}
-
-// intact reports whether the members that are up are a majority and have every acknowledged write.
-// Otherwise a removal could not complete, and the removed member may be the one that returns.
-func (k *Keeper) intact(s *State, view *membership.View) bool {
-	return s.Intact(func(m *ring.Member) bool { return k.isUp(view, *m) })
 }
 
 // missing names the members of live versions that are down or forgotten.
@@ -141,23 +135,14 @@ func (k *Keeper) Absent() map[uint64]Absence {
 }
 
 // watchDown notes since when members are down, and when they are to be forgotten.
-func (d *driver) watchDown(s *State, view *membership.View) {
-	now, up := time.Now(), 0
-	for _, m := range s.Ring.Members() {
-		if d.isUp(view, m) {
-			up++
-		}
-	}
+func (d *driver) watchDown(s *State, v *survey) {
+	now := time.Now()
 	// The timers restart after an outage, because its members tend to return one shortly after another.
-	d.removes = up == len(s.Ring.Members()) && s.Settled() || d.intact(s, view)
-	if d.counted.IsZero() || !d.removes {
+	if d.counted.IsZero() || !v.intact() && !v.routine() {
 		d.counted = now
 	}
 	before, absent := d.Absent(), map[uint64]Absence{}
-	for m := range s.members() {
-		if _, done := absent[m.Storage]; done || d.isUp(view, m) || s.Forgotten(m.Storage) {
-			continue
-		}
+	for _, m := range v.down {
 		a, known := before[m.Storage]
 		if !known {
 			a.Since = now
@@ -165,7 +150,7 @@ func (d *driver) watchDown(s *State, view *membership.View) {
 		a.Forgotten, a.replaced = time.Time{}, false
 		// Others can take over its copies if as many are up as each partition needs. A member
 		// on its way out has been replaced already.
-		if spared := s.Ring.IndexOf(m.Storage) < 0 || up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared && d.removes {
+		if spared := s.Ring.IndexOf(m.Storage) < 0 || v.up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared && v.removable(m.Storage) {
 			a.Forgotten = latest(a.Since, d.counted).Add(d.cfg.ForgetAfter)
 		} else if d.cfg.ForgetAfter > 0 && !a.said && now.Sub(a.Since) >= d.cfg.ForgetAfter {
 			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement",
@@ -174,7 +159,7 @@ func (d *driver) watchDown(s *State, view *membership.View) {
 		}
 		absent[m.Storage] = a
 	}
-	d.line(s, view, absent)
+	d.line(s, v, absent)
 	d.absent.Store(&absent)
 }
 

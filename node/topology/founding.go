@@ -162,7 +162,7 @@ func (d *driver) meetsMember(view *membership.View) bool {
 	s := d.State()
 	if s == nil {
 		self, _ := view.Find(d.cfg.Name)
-		return self.Cluster == "" || len(d.ahead(nil, view)) > 0
+		return self.Cluster == "" || len(d.survey(nil, view).ahead) > 0
 	}
-	return s.holds() || s.Overtaken == "" && len(d.others(s, view)) > 0
+	return s.holds() || s.Overtaken == "" && len(d.survey(s, view).others) > 0
 }

@@ -83,11 +83,17 @@ func (h *hardState) merge(in *Knowledge) error {
 	if err != nil {
 		return err
 	}
-	if len(records) > 0 {
+	// Most messages only name versions that are live here, and drop none.
+	if len(records) > 0 && (len(in.Records)+len(in.Deltas) > 0 || in.version() > h.hi() || records[0].Version > h.lo()) {
 		if err := check(records); err != nil {
 			return err
 		}
 		if err := h.mergeRecords(records); err != nil {
+			return err
+		}
+	}
+	if r := h.record(in.version()); r != nil { // otherwise the runs are older than every live version
+		if err := h.mergeRuns(in.Runs, r.Members); err != nil {
 			return err
 		}
 	}
@@ -140,22 +146,33 @@ func (h *hardState) drop(version uint64) {
 		h.Records = h.Records[1:]
 	}
 	h.Read = max(h.Read, h.lo())
-	maps.DeleteFunc(h.Progress, func(storage uint64, _ Progress) bool {
-		return storage != h.Storage && !h.isMember(storage)
-	})
+	keep := map[uint64]bool{h.Storage: true}
+	for m := range h.members(h.hi()) {
+		keep[m.Storage] = true
+	}
+	maps.DeleteFunc(h.Progress, func(storage uint64, _ Progress) bool { return !keep[storage] })
 }
 
 func (h *hardState) mergeProgress(in map[uint64]Progress) error {
 	for storage, p := range in {
-		mine := h.Progress[storage]
-		merged := mine.merge(p)
-		switch {
-		case merged == mine:
-		case storage == h.Storage:
-			return fmt.Errorf("%w: %+v, not %+v", ErrSetBack, merged, mine)
-		case h.isMember(storage):
-			h.Progress[storage] = merged
+		if _, known := h.Progress[storage]; known || storage == h.Storage || h.isMember(storage) {
+			if err := h.mergeMember(storage, p); err != nil {
+				return err
+			}
 		}
+	}
+	return nil
+}
+
+// mergeMember merges the progress of this node, or of a member of a live version.
+func (h *hardState) mergeMember(storage uint64, p Progress) error {
+	mine := h.Progress[storage]
+	switch merged := mine.merge(p); {
+	case merged == mine:
+	case storage == h.Storage:
+		return fmt.Errorf("%w: %+v, not %+v", ErrSetBack, merged, mine)
+	default:
+		h.Progress[storage] = merged
 	}
 	return nil
 }

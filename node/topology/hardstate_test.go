@@ -148,7 +148,7 @@ func FuzzKnowledge(f *testing.F) {
 			if h.newest().Partitions > 1<<10 || len(h.Records) > 8 {
 				continue // would take long
 			}
-			if _, err := build(h.Records, nil); err != nil {
+			if _, err := build(h.Records, nil, ring.New); err != nil {
 				t.Errorf("%s leads to %+v: %v", text, h, err)
 			}
 		}

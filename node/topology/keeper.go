@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // Keeper keeps a node's knowledge of the ring up to date. Its methods are safe for concurrent
@@ -26,6 +27,8 @@ type Keeper struct {
 	data   Data
 	clock  *kv.Clock
 	logger hclog.Logger
+	// newRing is ring.New. The nodes of a large simulation share their rings.
+	newRing func(ring.Record) (*ring.Ring, error)
 
 	states
 	deletion  deletion              // of who deletes entries, those of partitions that are about to come here included
@@ -54,7 +57,7 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 	cfg.Replicas = cmp.Or(cfg.Replicas, DefaultReplicas)
 	left := make(chan struct{})
 	return &Keeper{
-		cfg: cfg, meta: meta, pool: pool, asker: asker, clock: clock, logger: logger,
+		cfg: cfg, meta: meta, pool: pool, asker: asker, clock: clock, logger: logger, newRing: ring.New,
 		states:    states{first: make(chan struct{}), changing: semaphore.NewWeighted(1)},
 		deletion:  deletion{place: semaphore.NewWeighted(1)},
 		proposing: semaphore.NewWeighted(1),

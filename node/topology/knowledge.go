@@ -17,17 +17,20 @@ import (
 //  2. Other messages only name records. A record that is named is decided. An acceptor sees by
 //     the digest whether it is the one that it has accepted.
 //  3. A node that lacks a record says what it has, and is sent the rest.
+//  4. A node that has the previous version gets only the difference (compact.go).
 
 // Knowledge is what one keeper tells another.
 type Knowledge struct {
 	Storage uint64 `json:"storage,string"` // of the sender
 	Cache   bool   `json:"cache,omitempty"`
-	// Named and then Records are the versions that are live for the sender. Either may be empty.
+	// Named, and then Records or Deltas, are the versions that are live for the sender. Each may be empty.
 	Named    versions            `json:"named,omitzero"`
 	Records  []ring.Record       `json:"records,omitempty"`
+	Deltas   []delta             `json:"deltas,omitempty"`
 	Accepted string              `json:"accepted,omitempty"` // the digest of what it has accepted as the next record
 	Progress map[uint64]Progress `json:"numbers,omitempty"`
-	Clock    uint64              `json:"clock"` // its highest reading so far
+	Runs     []byte              `json:"runs,omitempty"` // more progress: of the newest version's members
+	Clock    uint64              `json:"clock"`          // its highest reading so far
 	// Brief says that Progress is that of the sender and the receiver alone, and that the answer
 	// may be so, too. Who was refused needs that of all, to see that reads have moved on.
 	Brief bool `json:"brief,omitempty"`
@@ -36,6 +39,9 @@ type Knowledge struct {
 	Lacks bool `json:"lacks,omitempty"`
 	// Held says that the sender must not be admitted yet: see HoldLeftovers.
 	Held bool `json:"held,omitempty"`
+
+	compact bool   // see Keeper.compacts
+	digest  string // of the last of Records, if it is known
 }
 
 // versions names the records of consecutive ring versions.
@@ -61,12 +67,12 @@ func digest(r *ring.Record) string {
 // version returns the newest ring version in it, 0 if there is none.
 func (in *Knowledge) version() uint64 {
 	if len(in.Records) == 0 {
-		return in.Named.To
+		return in.Named.To + uint64(len(in.Deltas))
 	}
 	return in.Records[len(in.Records)-1].Version
 }
 
-// between returns the same with the progress of two members alone.
+// between returns the same with the progress of two members alone. It comes before naming.
 func (in Knowledge) between(a, b uint64) Knowledge {
 	in.Progress, in.Brief = map[uint64]Progress{a: in.Progress[a], b: in.Progress[b]}, true
 	return in
@@ -75,12 +81,21 @@ func (in Knowledge) between(a, b uint64) Knowledge {
 // named returns the same for a node that has the records.
 func (in Knowledge) named() Knowledge { return in.naming(len(in.Records)) }
 
-// naming returns the same with the first n records named. None is named yet.
+// naming returns the form that is sent to a node that has the first n records. None is named yet.
 func (in Knowledge) naming(n int) Knowledge {
-	if n > 0 {
-		last := &in.Records[n-1]
-		in.Named = versions{Cluster: last.Cluster, From: in.Records[0].Version, To: last.Version, Digest: digest(last)}
-		in.Records = in.Records[n:]
+	if in.compact && !in.Brief && len(in.Records) > 0 {
+		in = in.withRuns(in.Records[len(in.Records)-1].Members)
+	}
+	if n == 0 {
+		return in
+	}
+	last := &in.Records[n-1]
+	if n < len(in.Records) || in.digest == "" {
+		in.digest = digest(last)
+	}
+	in.Named = versions{Cluster: last.Cluster, From: in.Records[0].Version, To: last.Version, Digest: in.digest}
+	if in.Records = in.Records[n:]; in.compact {
+		return in.withDeltas(last)
 	}
 	return in
 }
@@ -92,7 +107,7 @@ func (in Knowledge) beyond(said *Knowledge) Knowledge {
 			return in.naming(n)
 		}
 	}
-	return in
+	return in.naming(0)
 }
 
 // errLacks is returned if one node has only named records that the other does not have.
@@ -105,11 +120,22 @@ func (h *hardState) recordsOf(in *Knowledge) ([]ring.Record, error) {
 	if accepted := h.Vote.Record; accepted != nil && named.To == h.hi()+1 && named.Digest == digest(accepted) {
 		known.Records = append(slices.Clone(h.Records), *accepted)
 	}
-	switch last := known.record(named.To); {
-	case named == versions{}, named.To < h.lo() && follows(named.Cluster, h.newest().Cluster):
+	var records []ring.Record
+	last := known.record(named.To)
+	switch {
+	case named == versions{}, named.To < h.lo() && follows(named.Cluster, h.newest().Cluster) && len(in.Deltas) == 0:
 		return in.Records, nil
 	case last != nil && last.Cluster == named.Cluster && named.From <= named.To:
-		return slices.Concat(known.Records[max(named.From, h.lo())-h.lo():named.To-h.lo()+1], in.Records), nil
+		records = slices.Concat(known.Records[max(named.From, h.lo())-h.lo():named.To-h.lo()+1], in.Records)
+	default:
+		return nil, errLacks
 	}
-	return nil, errLacks
+	for _, d := range in.Deltas {
+		r, err := d.apply(&records[len(records)-1])
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, *r)
+	}
+	return records, nil
 }

@@ -60,7 +60,7 @@ func TestForcedRemovalKeepsLastCopyAwaitingCleanup(t *testing.T) {
 	before := record(1, "c", "a", "b")
 	before.Replicas = 1
 	self := before.Members[0].Storage
-	old, err := build([]ring.Record{before}, nil)
+	old, err := build([]ring.Record{before}, nil, ring.New)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestForcedRemovalKeepsLastCopyAwaitingCleanup(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := &hardState{Storage: self, Records: []ring.Record{before, after}}
-	live, err := build(h.Records, old)
+	live, err := build(h.Records, old, ring.New)
 	if err != nil {
 		t.Fatal(err)
 	}

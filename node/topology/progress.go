@@ -57,6 +57,18 @@ func (h *hardState) behind(v uint64, step func(Progress) uint64) []ring.Member {
 	return out
 }
 
+// all reports whether no member is behind.
+func (h *hardState) all(v uint64, step func(Progress) uint64) bool {
+	for m := range h.members(v) {
+		if step(h.Progress[m.Storage]) < v {
+			if _, forgotten := h.removed(m.Storage); !forgotten {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // awaited returns the members that are behind with the next step for the newest version.
 func (h *hardState) awaited() []ring.Member {
 	first := acked
@@ -84,7 +96,7 @@ func (h *hardState) allSynced(v uint64) bool {
 // until all have acknowledged that version, unless the fence is up here already; see bypass.go.
 func (h *hardState) toSync() uint64 {
 	v := max(h.own().Sync, h.Read) + 1 // of what all have synced already, nothing is this node's
-	if v > h.hi() || !h.takesPart() || h.Fence < v && len(h.behind(v, acked)) > 0 {
+	if v > h.hi() || !h.takesPart() || h.Fence < v && !h.all(v, acked) {
 		return 0
 	}
 	return v
@@ -110,7 +122,7 @@ func (h *hardState) recovering() bool {
 // says that this node is done with it, and drops versions that nobody reads any more.
 func (h *hardState) advance() {
 	for v := h.hi(); v > h.Read; v-- {
-		if h.allSynced(v) && len(h.behind(v, acked)) == 0 {
+		if h.allSynced(v) && h.all(v, acked) {
 			h.Read = v
 		}
 	}
@@ -128,7 +140,7 @@ func (h *hardState) advance() {
 		return // a replica under an older version may have the last copy of a write
 	}
 	for v := h.lo() + 1; v <= h.Read; v++ {
-		if len(h.behind(v, done)) == 0 {
+		if h.all(v, done) {
 			h.drop(v)
 		}
 	}
@@ -158,7 +170,7 @@ func (k *Keeper) Waiting(view *membership.View) []string {
 		return down
 	}
 	var out []string
-	for _, m := range s.hardState.awaited() {
+	for _, m := range s.awaited() {
 		out = append(out, m.Name)
 	}
 	return out

@@ -20,13 +20,17 @@ type voteQuestion struct {
 	Version uint64       `json:"version"`
 	Ballot  Ballot       `json:"ballot"`
 	Record  *ring.Record `json:"record,omitempty"` // to be accepted
+	Delta   *delta       `json:"delta,omitempty"`  // instead of Record
+	// WantsDelta asks for an accepted record as voteAnswer.Delta.
+	WantsDelta bool `json:"wantsDelta,omitempty"`
 }
 
 // voteAnswer is the answer. An acceptor that knows the version does not vote, and has its
 // record in Knowledge.
 type voteAnswer struct {
 	Knowledge
-	Vote vote `json:"vote"`
+	Vote  vote   `json:"vote"`
+	Delta *delta `json:"delta,omitempty"` // instead of Vote.Record
 }
 
 // propose has the record that follows the newest version decided. The error is errOvertaken
@@ -128,8 +132,11 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 	if enough() {
 		return
 	}
-	in := voteQuestion{Knowledge: k.knowledge().named(), Version: p.version, Ballot: p.ballot}
-	if question == askAccept {
+	in := voteQuestion{Knowledge: k.knowledge(), Version: p.version, Ballot: p.ballot, WantsDelta: true}
+	if question == askAccept && in.compact {
+		in.Delta = diff(p.base, p.record)
+	}
+	if question == askAccept && in.Delta == nil {
 		in.Record = p.record
 	}
 	asking, stop := context.WithCancel(ctx)
@@ -141,6 +148,9 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 			return nil
 		}
 		out, err := k.askVote(asking, m, question, in)
+		if err == nil && out.Delta != nil {
+			out.Vote.Record, err = out.Delta.apply(p.base)
+		}
 		taking.Lock()
 		defer taking.Unlock()
 		if asking.Err() != nil {
@@ -163,7 +173,7 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 // askVote asks a member for its vote, and learns what it knows.
 func (k *Keeper) askVote(ctx context.Context, m ring.Member, question string, in voteQuestion) (voteAnswer, error) {
 	var out voteAnswer
-	in.Knowledge = in.between(in.Storage, m.Storage)
+	in.Knowledge = in.between(in.Storage, m.Storage).named()
 	err := k.ask(ctx, m.Name, question, &in, &out)
 	if err == nil && out.Lacks {
 		in.Knowledge, out = k.knowledge().beyond(&out.Knowledge), voteAnswer{}
@@ -180,7 +190,15 @@ func (k *Keeper) answerPrepare(ctx context.Context, in *voteQuestion) (voteAnswe
 }
 
 func (k *Keeper) answerAccept(ctx context.Context, in *voteQuestion) (voteAnswer, error) {
-	return k.answerVote(ctx, in, func(h *hardState) (vote, error) {
+	return k.answerVote(ctx, in, func(h *hardState) (_ vote, err error) {
+		if in.Delta != nil {
+			if in.Version != h.hi()+1 || h.hi() == 0 {
+				return vote{}, nil
+			}
+			if in.Record, err = in.Delta.apply(h.newest()); err != nil {
+				return vote{}, err
+			}
+		}
 		if in.Record == nil || in.Record.Version != in.Version {
 			return vote{}, errors.New("the accept request has no matching ring record")
 		}
@@ -204,9 +222,14 @@ func (k *Keeper) answerVote(ctx context.Context, in *voteQuestion, cast func(*ha
 	}
 	var out voteAnswer
 	err = k.update(ctx, func(h *hardState) (err error) {
-		out.Vote, err = cast(h)
+		if out.Vote, err = cast(h); out.Vote.Record != nil && in.WantsDelta {
+			out.Delta = diff(h.newest(), out.Vote.Record)
+		}
 		return err
 	})
+	if out.Delta != nil {
+		out.Vote.Record = nil
+	}
 	out.Knowledge = k.reply(&in.Knowledge)
 	return out, err
 }

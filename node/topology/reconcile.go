@@ -18,8 +18,9 @@ const rankDelay = 500 * time.Millisecond
 // reconcile proposes the next version if the ring differs from what it should be. It waits a
 // tick for more nodes, so that those that come together join together.
 func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View) {
-	d.watchDown(s, view)
-	c := d.wants(s, view)
+	v := d.survey(s, view)
+	d.watchDown(s, v)
+	c := d.wants(s, v)
 	if c.empty() {
 		d.wanted = time.Time{}
 		return
@@ -29,7 +30,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	}
 	wait := d.cfg.tick()
 	for _, m := range s.Ring.Members()[:s.Self] {
-		if d.isUp(view, m) {
+		if wait <= time.Since(d.wanted) && d.isUp(view, m) {
 			wait += rankDelay
 		}
 	}
@@ -56,29 +57,29 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 // wants returns what the next record should do: take in nodes that are up, forget members
 // that have been down for too long or have lost their entries, and take over new weights and
 // zones. While a change is under way, it wants only what makes that go on.
-func (d *driver) wants(s *State, view *membership.View) change {
+func (d *driver) wants(s *State, v *survey) change {
 	var c change
-	for m := range s.members() {
-		a, down := d.Absent()[m.Storage]
+	for _, m := range v.down {
+		a := d.Absent()[m.Storage]
 		overdue := !a.Forgotten.IsZero() && !time.Now().Before(a.Forgotten)
 		// Its node is back with another store, so it cannot hand over what it held any more.
 		// Who comes back to a place in the newest ring replaces itself.
-		n, _ := view.Find(m.Name)
+		n, _ := v.view.Find(m.Name)
 		lost := s.Ring.IndexOf(m.Storage) < 0 && up(n) && n.Storage != 0 && n.Storage != m.Storage
-		if d.removes && down && (overdue || lost) && !slices.Contains(c.forget, m.Storage) {
+		if (overdue || lost) && v.removable(m.Storage) {
 			c.forget = append(c.forget, m.Storage)
 		}
 	}
-	c.alter = d.altered(s, view)
-	open := d.opens(s, view, c.forget)
-	self, _ := view.Find(d.cfg.Name)
-	for _, n := range view.Nodes() {
+	c.alter = d.altered(s, v)
+	open := d.opens(s, v, c.forget)
+	self, _ := v.view.Find(d.cfg.Name)
+	for _, n := range v.candidates {
 		admit := open
-		if s.Ring.Index(n.Name) >= 0 { // this removes its former store, which may only be unmounted
-			admit = d.removes
+		if at := s.Ring.Index(n.Name); at >= 0 { // this removes its former store, which may only be unmounted
+			admit = v.removable(s.Ring.Members()[at].Storage)
 		}
 		// A node gets no data before it has closed its store to older builds.
-		if n.Levels.Required >= self.Levels.Required && s.awaits(&n) && admit {
+		if n.Levels.Required >= self.Levels.Required && admit {
 			c.join = append(c.join, asMember(&n))
 		}
 	}
@@ -162,24 +163,12 @@ const steadyAfter = 30 * time.Second
 
 // altered returns members that are up with another weight or zone than they have in the ring,
 // as they should be in it; none as long as that may change.
-func (d *driver) altered(s *State, view *membership.View) []ring.Member {
-	var out []ring.Member
-	steady := s.Settled()
-	for _, m := range s.Ring.Members() {
-		n, _ := view.Find(m.Name)
-		if n.Storage != m.Storage || !up(n) || n.Leaving {
-			steady = false
-			continue
-		}
-		if is := asMember(&n); is != m {
-			out = append(out, is)
-		}
-	}
-	if !steady || !slices.Equal(out, d.altering) {
-		d.altering, d.steady = out, time.Now()
+func (d *driver) altered(s *State, v *survey) []ring.Member {
+	if !s.Settled() || v.leaving || !v.routine() || !slices.Equal(v.altered, d.altering) {
+		d.altering, d.steady = v.altered, time.Now()
 	}
 	if time.Since(d.steady) < steadyAfter {
 		return nil
 	}
-	return out
+	return v.altered
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -21,6 +20,10 @@ import (
 //
 // Otherwise the new node goes on waiting, and people have to decide. The same holds for a
 // change that takes in a node, and waits for a member that has died since.
+//
+// In a large cluster some members are always down (package churn). Nodes join regardless, and the
+// change completes once each member has been up for its steps. Only members that have been down for
+// [Config.ReplaceAfter] count as ones to replace.
 
 // Queue is new nodes that cannot join, and a change of the ring that cannot end, because
 // members are down.
@@ -40,14 +43,17 @@ var errFewCome = errors.New("more members are down than there are replacement no
 func (k *Keeper) Queue() *Queue { return k.queue.Load() }
 
 // line finds out who waits for members that are down, and when those lose their places.
-func (d *driver) line(s *State, view *membership.View, absent map[uint64]Absence) {
+func (d *driver) line(s *State, v *survey, absent map[uint64]Absence) {
 	q := &Queue{}
-	for _, n := range view.Nodes() {
-		if s.awaits(&n) && s.Ring.Index(n.Name) < 0 {
+	for _, n := range v.candidates {
+		if s.Ring.Index(n.Name) < 0 {
 			q.New = append(q.New, n.Name)
 		}
 	}
-	away := s.away(view, absent)
+	away := v.away()
+	if v.routine() {
+		away = slices.DeleteFunc(away, func(m ring.Member) bool { return time.Since(absent[m.Storage].Since) < d.cfg.ReplaceAfter })
+	}
 	if d.cfg.ReplaceAfter == 0 || len(away) == 0 || s.Settled() && len(q.New) == 0 {
 		d.queue.Store(nil)
 		return
@@ -56,7 +62,7 @@ func (d *driver) line(s *State, view *membership.View, absent map[uint64]Absence
 		q.Down = append(q.Down, m.Name)
 		q.Ends = latest(q.Ends, latest(absent[m.Storage].Since, d.counted).Add(d.cfg.ReplaceAfter))
 	}
-	q.Why = d.keepsPlaces(s, absent, len(away), len(q.New))
+	q.Why = keepsPlaces(s, v, away, len(q.New))
 	if q.Why != nil {
 		q.Ends = time.Time{}
 	}
@@ -83,7 +89,7 @@ func (d *driver) onlyReplaced(storage uint64) bool {
 }
 
 // keepsPlaces returns why members that are down keep their places, nil if they do not.
-func (d *driver) keepsPlaces(s *State, absent map[uint64]Absence, away, come int) error {
+func keepsPlaces(s *State, v *survey, away []ring.Member, come int) error {
 	for _, m := range s.Ring.Members() { // those that a change under way takes in
 		if s.Read.IndexOf(m.Storage) < 0 {
 			come++
@@ -94,16 +100,12 @@ func (d *driver) keepsPlaces(s *State, absent map[uint64]Absence, away, come int
 			come--
 		}
 	}
-	gone := func(storage uint64) bool {
-		_, down := absent[storage]
-		return down || s.Forgotten(storage)
-	}
 	switch {
-	case !majority(s.hardState.newest(), func(m ring.Member) bool { return !gone(m.Storage) }):
+	case !v.majority():
 		return fmt.Errorf("%w: a majority of the members is down", ErrTooFew)
-	case !enough(s.Live, gone):
+	case slices.ContainsFunc(away, func(m ring.Member) bool { return !v.removable(m.Storage) }):
 		return fmt.Errorf("%w: the members that are up may lack acknowledged writes", ErrTooFew)
-	case come < away:
+	case come < len(away):
 		return errFewCome
 	}
 	return nil
@@ -111,24 +113,19 @@ func (d *driver) keepsPlaces(s *State, absent map[uint64]Absence, away, come int
 
 // away returns the members that are down, by name, without those that are back with another
 // store.
-func (s *State) away(view *membership.View, absent map[uint64]Absence) []ring.Member {
-	var out []ring.Member
-	for m := range s.members() {
-		_, down := absent[m.Storage]
-		n, _ := view.Find(m.Name)
-		back := up(n) && n.Storage != 0
-		if down && !back && !slices.ContainsFunc(out, func(o ring.Member) bool { return o.Storage == m.Storage }) {
-			out = append(out, m)
-		}
-	}
+func (v *survey) away() []ring.Member {
+	out := slices.DeleteFunc(slices.Clone(v.down), func(m ring.Member) bool {
+		n, _ := v.view.Find(m.Name)
+		return up(n) && n.Storage != 0
+	})
 	sortMembers(out)
 	return out
 }
 
 // opens reports whether new nodes may join now: no change is under way, and the next one
-// would have to wait for nobody but members that it forgets.
-func (d *driver) opens(s *State, view *membership.View, forget []uint64) bool {
-	return s.Settled() && (d.cfg.ReplaceAfter == 0 || !slices.ContainsFunc(s.away(view, d.Absent()), func(m ring.Member) bool {
+// would have to wait for nobody but members that it forgets, or whose absence is routine.
+func (d *driver) opens(s *State, v *survey, forget []uint64) bool {
+	return s.Settled() && (d.cfg.ReplaceAfter == 0 || v.routine() || !slices.ContainsFunc(v.away(), func(m ring.Member) bool {
 		return !slices.Contains(forget, m.Storage)
 	}))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/node/internal/churn"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -158,8 +159,8 @@ func refuse(err error) refusal {
 	return refusal{Code: "other", Text: err.Error()}
 }
 
-// free returns nil if a change may begin that people ask for: no other is under way, and all
-// members are up. The error is ErrBlocked if people have to do something first, and says
+// free returns nil if a change may begin that people ask for: no other is under way, and at most
+// a routine few members are down. The error is ErrBlocked if people have to do something first, and says
 // what; ErrTooFew if a majority is down; and ErrBusy if it is enough to wait.
 func (k *Keeper) free(s *State) error {
 	var down, back, leaving []string
@@ -179,7 +180,7 @@ func (k *Keeper) free(s *State) error {
 	switch {
 	case !k.majorityUp(view, s.hardState.newest()):
 		return fmt.Errorf("%w: a majority of the members is down: %s; start them again", ErrTooFew, names(down))
-	case len(down) > 0:
+	case !churn.Routine(len(slices.Compact(slices.Sorted(slices.Values(down)))), len(s.Ring.Members())):
 		return fmt.Errorf("%w: %s; start it again, or remove it with: thunderdb forget %s", ErrBlocked, names(down), names(down[:1]))
 	case len(back) > 0:
 		return fmt.Errorf("%w: %s restarted without its data and is being rebuilt", ErrBusy, names(back))

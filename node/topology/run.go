@@ -40,7 +40,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case err := <-k.fatal:
 			return err
 		case t := <-d.talked:
-			d.note(t)
+			for d.note(t); len(d.talked) > 0; {
+				d.note(<-d.talked)
+			}
 		case <-changed:
 		case <-k.poke:
 		case <-ticks.C:
@@ -55,12 +57,12 @@ type driver struct {
 	founding time.Time     // since when it is about to found a cluster; zero: it is not
 	lonely   time.Time     // since when it has met no member, though it is none itself; zero: it has
 	wanted   time.Time     // since when there is something to propose; zero: there is not
-	counted  time.Time     // since when removes has held, for absences to count
-	removes  bool          // whether members may be removed automatically; see Keeper.intact
+	counted  time.Time     // since when there has been no outage, for absences to count
 	stalled  time.Time     // since when a change waits only for members that are down; zero: it does not
 	altering []ring.Member // see altered
 	steady   time.Time     // since when that and the members have been as they are
 
+	surveyed *survey        // the latest
 	working  sync.WaitGroup // what Run has started
 	contacts contacts
 	talking  int             // how many talks are under way
@@ -100,7 +102,7 @@ func (d *driver) step(ctx context.Context) error {
 // ack acknowledges the newest version that it can, see states.ackable.
 func (d *driver) ack(ctx context.Context) {
 	v := d.ackable()
-	if h := d.hardState(); !h.takesPart() || h.own().Ack >= v {
+	if h := d.hardState(); h.own().Ack >= v || !h.takesPart() {
 		return
 	}
 	err := d.update(ctx, func(h *hardState) error {
@@ -117,7 +119,7 @@ func (d *driver) out(view *membership.View) error {
 		return nil
 	}
 	removed, forgotten := s.hardState.removed(d.cfg.Storage)
-	needed := s.holds() || slices.ContainsFunc(d.others(s, view), func(name string) bool { return !d.hasTold(s, name) })
+	needed := s.holds() || slices.ContainsFunc(d.survey(s, view).others, func(name string) bool { return !d.hasTold(s, name) })
 	switch {
 	case !s.Confirmed && !d.leaving.Load():
 		return nil // without a majority that answers, this store may hold the last copy
@@ -140,7 +142,12 @@ func up(n membership.Node) bool { return n.Status != membership.Down && n.Status
 // isUp reports whether a member is up, with its store. This node is.
 func (k *Keeper) isUp(view *membership.View, m ring.Member) bool {
 	n, _ := view.Find(m.Name)
-	return m.Storage == k.cfg.Storage || up(n) && n.Storage == m.Storage
+	return k.runs(&n, m)
+}
+
+// runs is isUp for a caller that has found the node of the member's name.
+func (k *Keeper) runs(n *membership.Node, m ring.Member) bool {
+	return m.Storage == k.cfg.Storage || up(*n) && n.Storage == m.Storage
 }
 
 // majorityUp reports whether enough members of a version are up to decide on the next one.

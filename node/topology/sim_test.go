@@ -211,7 +211,7 @@ func (n *simNode) checkRead() {
 func (s *sim) node(id uint64) *simNode { return s.nodes[id-1] }
 
 func (n *simNode) knowledge() Knowledge {
-	return Knowledge{Storage: n.id, Records: n.led.Records, Progress: n.led.Progress}
+	return Knowledge{Storage: n.id, Records: n.led.Records, Progress: n.led.Progress, compact: n.id%2 == 0}
 }
 
 func (n *simNode) learn(in Knowledge) {
@@ -312,7 +312,7 @@ func (n *simNode) tell(to *simNode) {
 	}
 	know := n.knowledge()
 	if n.sim.rnd.IntN(2) == 0 {
-		know = know.named().between(n.id, to.id)
+		know = know.between(n.id, to.id).named()
 	}
 	n.sim.send(func() {
 		if _, err := to.led.recordsOf(&know); err != nil {

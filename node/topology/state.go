@@ -47,6 +47,8 @@ type State struct {
 	Numbers map[uint64]Progress
 
 	hardState *hardState
+	digest    string               // of the newest record
+	awaited   func() []ring.Member // hardState.awaited, computed once
 	gone      func(storage uint64) bool
 	drained   func()        // called when users reaches zero
 	replaced  chan struct{} // closed when a newer state takes over
@@ -67,6 +69,7 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 		Seal:      h.Fence,
 		Numbers:   h.Progress,
 		hardState: h,
+		awaited:   sync.OnceValue(h.awaited),
 		gone:      gone(h.newest()),
 		drained:   drained,
 		replaced:  make(chan struct{}),
@@ -146,7 +149,7 @@ func (s *State) GaveUp(r *ring.Ring) bool { return r.Cluster() != s.Cluster() }
 func (s *State) Bound() bool { return s.Confirmed || s.Overtaken != "" || s.holds() }
 
 // holds reports whether this node is a member of a live version, and so has entries.
-func (s *State) holds() bool { return s.hardState.isMember(s.hardState.Storage) }
+func (s *State) holds() bool { return s.Member(s.hardState.Storage) != nil }
 
 // RefusesWrite reports whether this node, as a replica, must refuse a write of a node that
 // knows no newer version than known. There are two reasons: partitions were compared here for

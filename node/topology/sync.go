@@ -112,7 +112,7 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 	}
 	var tasks []Task
 	for p := range to.Partitions() {
-		if !to.Holds(p, at) {
+		if !to.Holds(p, at) || unmoved(p, live, newest) {
 			continue
 		}
 		task := Task{Partition: p, Optional: optional(self, p, live, newest)}
@@ -132,6 +132,15 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 		}
 	}
 	return tasks
+}
+
+// unmoved reports whether a partition has the same replicas in every live ring. Its quorums are
+// then the same, so it needs no sync. The order counts, because a new owner trusts its own copy.
+// After a forced removal, all partitions sync.
+func unmoved(p int, live []*ring.Ring, newest *ring.Record) bool {
+	return !slices.ContainsFunc(live, func(r *ring.Ring) bool {
+		return r.Cluster() != newest.Cluster || !r.SameReplicas(live[0], p)
+	})
 }
 
 // optional reports whether a node may skip the sync of a partition: it is a replica in every live
@@ -178,17 +187,26 @@ func group(self uint64, p int, from *ring.Ring, gone func(uint64) bool, up func(
 // without the members that are gone.
 func enough(live []*ring.Ring, gone func(storage uint64) bool) bool {
 	for _, r := range live {
+		lost := make([]bool, len(r.Members()))
+		for at, m := range r.Members() {
+			lost[at] = gone(m.Storage)
+		}
 		for p := range r.Partitions() {
-			replicas, left := r.Replicas(p), 0
-			for _, i := range replicas {
-				if !gone(r.Members()[i].Storage) {
-					left++
-				}
-			}
-			if left < readQuorum(len(replicas)) {
+			if !hasReadQuorum(r, p, lost) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// hasReadQuorum reports whether a partition has one without the lost members, given by index.
+func hasReadQuorum(r *ring.Ring, p int, lost []bool) bool {
+	replicas, left := r.Replicas(p), 0
+	for _, at := range replicas {
+		if !lost[at] {
+			left++
+		}
+	}
+	return left >= readQuorum(len(replicas))
 }

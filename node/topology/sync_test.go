@@ -39,8 +39,15 @@ func TestPlan(t *testing.T) {
 				}
 			}
 		}
-		if tasks != rings[2].Held(at) {
-			t.Errorf("%d has %d tasks, and holds %d partitions", self, tasks, rings[2].Held(at))
+		moved := 0
+		for p := range rings[2].Partitions() { // the indexes of the members are the same in all three
+			if now := rings[2].Replicas(p); rings[2].Holds(p, at) &&
+				(!slices.Equal(now, rings[0].Replicas(p)) || !slices.Equal(now, rings[1].Replicas(p))) {
+				moved++
+			}
+		}
+		if tasks != moved {
+			t.Errorf("%d has %d tasks, and holds %d partitions that have moved", self, tasks, moved)
 		}
 	}
 	if tasks := plan(9, rings, newest, up); tasks != nil {
@@ -56,6 +63,17 @@ func TestPlan(t *testing.T) {
 			if slices.ContainsFunc(g.Members, func(m ring.Member) bool { return m.Storage == 1 }) {
 				t.Fatal("who is forgotten is a source")
 			}
+		}
+	}
+}
+
+func TestUnmovedPartitionsSyncOnlyAfterAForcedRemoval(t *testing.T) {
+	t.Parallel()
+	for cluster, want := range map[string]bool{"c": false, "forced": true} {
+		next := record(2, cluster, "a", "b", "c")
+		tasks := plan(1, made(t, record(1, "c", "a", "b", "c"), next), &next, func(ring.Member) bool { return true })
+		if len(tasks) > 0 != want {
+			t.Errorf("cluster %s: %d tasks", cluster, len(tasks))
 		}
 	}
 }

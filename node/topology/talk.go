@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
@@ -33,6 +32,8 @@ const (
 	smallCluster = maxTalks + 1
 	// relayPatience is how long a member waits for the relay before it asks.
 	relayPatience = time.Second
+	// relayAskers is about how many members ask the relay in that time. More members wait longer.
+	relayAskers = 25
 )
 
 // contacts is what became of talks with other nodes, by their names.
@@ -58,7 +59,7 @@ func markOf(h *hardState) mark { return mark{hi: h.hi(), lo: h.lo(), own: h.own(
 // relayMarkOf is markOf for the relay.
 func relayMarkOf(h *hardState) mark {
 	m := markOf(h)
-	m.acked = len(h.behind(h.hi(), acked)) == 0
+	m.acked = h.all(h.hi(), acked)
 	return m
 }
 
@@ -83,25 +84,24 @@ func (c contacts) forget(view *membership.View) {
 // talk exchanges knowledge with nodes that know a newer ring, and by the rules above.
 func (d *driver) talk(ctx context.Context, view *membership.View) {
 	s := d.State()
-	d.contacts.forget(view)
-	for _, name := range d.ahead(s, view) {
+	v := d.survey(s, view)
+	for _, name := range sample(v.ahead, asked) {
 		d.talkTo(ctx, name, ofBoth)
 	}
 	switch {
 	case s == nil:
 	case len(s.Ring.Members()) <= smallCluster || !s.Confirmed || s.Self < 0:
-		d.talkToAll(ctx, s, view)
+		d.talkToAll(ctx, s, v.others)
 	default:
-		d.talkByRelay(ctx, s, view)
+		d.talkByRelay(ctx, s, v.others)
 	}
 }
 
 // talkToAll talks to all members that do not know this node's progress, and now and then to some
 // others. One of these is told the progress of all.
-func (d *driver) talkToAll(ctx context.Context, s *State, view *membership.View) {
-	others := d.others(s, view)
+func (d *driver) talkToAll(ctx context.Context, s *State, others []string) {
 	for _, name := range others {
-		if !d.hasTold(s, name) {
+		if d.talking < maxTalks && !d.hasTold(s, name) {
 			d.talkTo(ctx, name, ofBoth)
 		}
 	}
@@ -110,20 +110,20 @@ func (d *driver) talkToAll(ctx context.Context, s *State, view *membership.View)
 	}
 	d.asked = time.Now()
 	about := tellsAll
-	for _, at := range rand.Perm(len(others))[:min(asked, len(others))] {
-		d.talkTo(ctx, others[at], about)
+	for _, name := range sample(others, asked) {
+		d.talkTo(ctx, name, about)
 		about = ofBoth
 	}
 }
 
 // talkByRelay tells the relay of this node's progress, or does the relay's work. While a change
 // lasts, it asks the relay and one other member how far all are.
-func (d *driver) talkByRelay(ctx context.Context, s *State, view *membership.View) {
+func (d *driver) talkByRelay(ctx context.Context, s *State, others []string) {
 	relay := d.firstUp()
 	if relay == d.cfg.Name {
 		now := relayMarkOf(s.hardState)
-		for _, name := range d.others(s, view) {
-			if d.contacts[name].told != now {
+		for _, name := range others {
+			if d.talking < maxTalks && d.contacts[name].told != now {
 				d.talkTo(ctx, name, relays)
 			}
 		}
@@ -133,37 +133,22 @@ func (d *driver) talkByRelay(ctx context.Context, s *State, view *membership.Vie
 	if s.Settled() {
 		d.asked = time.Now()
 	}
-	if time.Since(d.asked) < relayPatience {
+	if time.Since(d.asked) < relayPatience*time.Duration(max(1, len(others)/relayAskers)) {
 		return
 	}
 	d.asked = time.Now()
-	others := d.others(s, view)
-	for i, at := range rand.Perm(len(others)) {
-		if i == 0 || others[at] == relay {
-			d.talkTo(ctx, others[at], asksAll)
+	for _, name := range append(sample(others, 1), relay) {
+		if name != d.cfg.Name {
+			d.talkTo(ctx, name, asksAll)
 		}
 	}
 }
 
-// ahead returns some of the other nodes that are up and know a newer ring.
-func (d *driver) ahead(s *State, view *membership.View) []string {
+// sample returns up to n of the names, in random order.
+func sample(names []string, n int) []string {
 	var out []string
-	for _, n := range view.Nodes() {
-		if n.Name != d.cfg.Name && up(n) && n.Ring > 0 && (s == nil || n.Ring > s.Version()) {
-			out = append(out, n.Name)
-		}
-	}
-	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return out[:min(asked, len(out))]
-}
-
-// others returns the other members of live versions that are up.
-func (d *driver) others(s *State, view *membership.View) []string {
-	var out []string
-	for m := range s.members() {
-		if m.Name != d.cfg.Name && d.isUp(view, m) && !slices.Contains(out, m.Name) {
-			out = append(out, m.Name)
-		}
+	for _, at := range rand.Perm(len(names))[:min(n, len(names))] {
+		out = append(out, names[at])
 	}
 	return out
 }
@@ -187,7 +172,7 @@ func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 	d.talking++
 	d.working.Go(func() {
 		h := d.hardState() // first, so that no less is told than is noted
-		told, in := markOf(h), d.knowledge().named()
+		told, in := markOf(h), d.knowledge()
 		switch about {
 		case ofBoth, asksAll:
 			n, _ := d.pool.View().Find(name)
@@ -197,7 +182,7 @@ func (d *driver) talkTo(ctx context.Context, name string, about scope) {
 			told = relayMarkOf(h)
 		case tellsAll:
 		}
-		_, err := d.exchange(ctx, name, in)
+		_, err := d.exchange(ctx, name, in.named())
 		if ctx.Err() == nil {
 			d.talked <- talkResult{name, told, err} // there is room for maxTalks
 		}

@@ -68,7 +68,7 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 		k.publish(next, before)
 		return nil, nil
 	}
-	rings, err := build(next.Records, before)
+	rings, err := build(next.Records, before, k.newRing)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func cleanAfter(h *hardState, rings []*ring.Ring, lost []int) []int {
 }
 
 // build makes rings of records. It takes those that are known already from known.
-func build(records []ring.Record, known []*ring.Ring) ([]*ring.Ring, error) {
+func build(records []ring.Record, known []*ring.Ring, newRing func(ring.Record) (*ring.Ring, error)) ([]*ring.Ring, error) {
 	rings := make([]*ring.Ring, len(records))
 	for i := range records {
 		at := slices.IndexFunc(known, func(r *ring.Ring) bool { return r.Version() == records[i].Version })
@@ -140,7 +140,7 @@ func build(records []ring.Record, known []*ring.Ring) ([]*ring.Ring, error) {
 			rings[i] = known[at] // versions never change
 			continue
 		}
-		r, err := ring.New(records[i])
+		r, err := newRing(records[i])
 		if err != nil {
 			return nil, fmt.Errorf("ring version %d: %w", records[i].Version, err)
 		}
@@ -156,8 +156,17 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 	next.Confirmed = k.confirmed && next.Overtaken == ""
 	k.filled = k.filled || next.Settled() && next.Self >= 0
 	next.Filled = k.filled
+	old := k.State()
+	if old != nil && old.Ring == next.Ring {
+		next.digest = old.digest
+	} else {
+		next.digest = digest(h.newest())
+	}
 	k.logChange(k.replace(next), next)
 	k.announce()
+	if old == nil || old.Confirmed != next.Confirmed || !old.hardState.sameVersions(h) {
+		k.keepMembers(next)
+	}
 	k.Behind() // there may be more to do
 }
 
@@ -264,7 +273,7 @@ func (k *Keeper) Load(ctx context.Context) error {
 		err = saved.checkSaved()
 	}
 	if err == nil {
-		rings, err = build(saved.Records, nil)
+		rings, err = build(saved.Records, nil, k.newRing)
 	}
 	if err != nil {
 		return fmt.Errorf("load the ring: %w: %w", kv.ErrCorrupt, err)
@@ -314,8 +323,7 @@ func (k *Keeper) save(ctx context.Context, h *hardState) error {
 	return nil
 }
 
-// announce tells the pool which ring this node knows. If a majority has
-// confirmed the ring, it also says who the members are.
+// announce tells the pool which ring this node knows.
 func (k *Keeper) announce() {
 	s := k.State()
 	err := k.pool.Update(func(f *membership.NodeMeta) {
@@ -327,11 +335,25 @@ func (k *Keeper) announce() {
 		if !s.Bound() {
 			f.Cluster = membership.Newcomer(f.Cluster)
 		}
-		f.Ring, f.Founding = s.Version(), false
-		f.Member = s.Self >= 0 && s.Confirmed
+		if f.Ring == 0 || s.gossipsVersion() {
+			f.Ring = s.Version()
+		}
+		f.Founding, f.Member = false, s.Self >= 0 && s.Confirmed
 	})
 	k.complain("cannot announce the ring version", err)
-	if s == nil || !s.Confirmed {
+}
+
+// gossipsVersion reports whether this node gossips each new ring version. Every announcement reaches
+// all nodes, so in a large cluster only about three members do. They are spread over the names,
+// which often follow the zones.
+func (s *State) gossipsVersion() bool {
+	n := len(s.Ring.Members())
+	return n <= smallCluster || s.Self < 0 || s.Self%(n/asked) == 0
+}
+
+// keepMembers tells the pool who the members are, once a majority has confirmed the ring.
+func (k *Keeper) keepMembers(s *State) {
+	if !s.Confirmed {
 		return
 	}
 	var names []string

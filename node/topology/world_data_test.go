@@ -120,7 +120,7 @@ type shelf struct {
 }
 
 func newShelf(w *world) *shelf {
-	return &shelf{w: w, values: make([]int, worldPartitions), compared: map[string]bool{}}
+	return &shelf{w: w, values: make([]int, len(w.acked)), compared: map[string]bool{}}
 }
 
 // blocks makes the next calls of Compare end with their context alone, or ends that.

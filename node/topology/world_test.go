@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -45,6 +46,10 @@ type world struct {
 	leftovers Leftovers                       // of the nodes that start next
 	transit   time.Duration                   // of a message that dice do not delay
 	tap       func(to string, message []byte) // sees each question and answer that arrives, under mu
+
+	level   feature.Level                 // that the nodes which start next have enabled
+	gossip  func(*place) *membership.View // replaces the instant view; called under mu
+	prepare func(*place)                  // adjusts a node before its keeper loads; may be nil
 }
 
 // place is where a node of some name runs, or ran.
@@ -68,13 +73,17 @@ type place struct {
 func inWorld(t *testing.T, test func(w *world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{
-			t: t, places: map[string]*place{}, replicas: 3, decided: map[string]ring.Record{},
-			acked: make([]int, worldPartitions),
-		}
+		w := newWorld(t)
 		defer w.stopAll()
 		test(w)
 	})
+}
+
+func newWorld(t *testing.T) *world {
+	return &world{
+		t: t, places: map[string]*place{}, replicas: 3, decided: map[string]ring.Record{},
+		acked: make([]int, worldPartitions), level: feature.Supported,
+	}
 }
 
 // start starts a node with an empty store: it knows nothing.
@@ -115,14 +124,18 @@ func (w *world) run(p *place, founder bool) *Keeper {
 	w.t.Helper()
 	p.w, p.up, p.clock, p.ended = w, true, kv.NewClock(nil), make(chan struct{})
 	p.facts = membership.NodeMeta{Peer: p.name, Founding: founder}
+	p.facts.Levels = membership.Levels{Supported: w.level, Required: w.level, Enabled: w.level}
 	p.data.at = p
-	cfg := Config{Name: p.name, Storage: p.storage, Founder: founder, Partitions: worldPartitions, Replicas: w.replicas}
+	cfg := Config{Name: p.name, Storage: p.storage, Founder: founder, Partitions: len(w.acked), Replicas: w.replicas}
 	if w.change != nil {
 		w.change(&cfg)
 	}
 	p.keeper = New(cfg, p.meta, p, asker{w, p.name}, p.clock, hclog.New(&hclog.LoggerOptions{Output: cmp.Or[io.Writer](w.logs, io.Discard)}))
 	p.keeper.Manage(p.data)
 	p.keeper.SetLeftovers(w.leftovers)
+	if w.prepare != nil {
+		w.prepare(p)
+	}
 	if err := p.keeper.Load(w.t.Context()); err != nil {
 		w.t.Error(err)
 	}
@@ -171,6 +184,14 @@ func (w *world) stopAll() {
 func (p *place) View() *membership.View {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
+	if p.w.gossip != nil {
+		return p.w.gossip(p)
+	}
+	return p.instantView()
+}
+
+// instantView is View for a caller that holds mu.
+func (p *place) instantView() *membership.View {
 	var nodes []membership.Node
 	var foreign []string
 	for _, at := range p.w.places {
@@ -351,6 +372,9 @@ func (w *world) settled(members int, names []string) bool {
 func (w *world) state(name string) *State { return w.places[name].keeper.State() }
 
 func (w *world) describe() string {
+	if len(w.places) > 30 {
+		return ""
+	}
 	text := ""
 	for name, p := range w.places {
 		text += fmt.Sprintf("\n%s of %d up=%v", name, p.storage, p.up)
@@ -376,6 +400,7 @@ func (w *world) check() {
 	w.t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	checked := map[string]bool{}
 	for name, p := range w.places {
 		s := p.keeper.State()
 		if !p.up || s == nil {
@@ -388,9 +413,11 @@ func (w *world) check() {
 			}
 			w.decided[key] = r
 		}
-		if s.Self < 0 || !s.Confirmed {
+		reader := fmt.Sprint(s.Cluster(), s.Oldest(), s.Read.Version(), s.Version())
+		if s.Self < 0 || !s.Confirmed || checked[reader] {
 			continue
 		}
+		checked[reader] = true
 		for partition, acked := range w.acked {
 			lacking := 0
 			replicas := s.Read.Replicas(partition)

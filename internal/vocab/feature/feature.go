@@ -71,6 +71,8 @@ const (
 	Roster Level = 2
 	// MajorityCollection adds marks, with which a majority of the replicas can purge tombstones.
 	MajorityCollection Level = 2
+	// CompactRing sends ring records as differences, and the members' progress run-length encoded.
+	CompactRing Level = 2
 	// Notifications adds keyspace events to the answers of commands, and their messages to the peer protocol.
 	Notifications Level = 2
 	// Journals adds the transaction journals other than 0, and handoffs between them.
