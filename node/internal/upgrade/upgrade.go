@@ -5,6 +5,7 @@
 //
 //  1. When every member is up and every node supports a level, the node requires it. It saves
 //     that in its store, which older builds refuse from then on, and it refuses older peers.
+//     In a large cluster a few members may be down, if they supported the level when last seen.
 //  2. When every member requires the level, the node enables it, and may use its features.
 //
 // Levels never fall. A node adopts those of any member, so it catches up while others are down.
@@ -23,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/churn"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -191,15 +193,19 @@ func next(own membership.Levels, members []ring.Member, view *membership.View) m
 			own.Required, own.Enabled = max(own.Required, node.Levels.Required), max(own.Enabled, node.Levels.Enabled)
 		}
 	}
+	down, pledged := 0, own.Supported // by the members that are down
 	for _, m := range members {
 		node, known := view.Find(m.Name)
 		if !known || node.Storage != m.Storage {
 			return own
 		}
-		if node.Status == membership.Down { // it may return with an older build
-			supported = min(supported, node.Levels.Required)
+		if node.Status == membership.Down {
+			down, supported, pledged = down+1, min(supported, node.Levels.Supported), min(pledged, node.Levels.Required)
 		}
 		required = min(required, node.Levels.Required)
+	}
+	if !churn.Routine(down, len(members)) { // they may return with an older build
+		supported = min(supported, pledged)
 	}
 	if len(members) > 0 {
 		own.Required, own.Enabled = max(own.Required, supported), max(own.Enabled, required)

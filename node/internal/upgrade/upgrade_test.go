@@ -3,6 +3,8 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -49,6 +51,45 @@ func TestLevelsRiseInTwoPhases(t *testing.T) {
 		view := membership.NewView(append(c.others, node("a", up, c.own)))
 		if got := next(c.own, members, view); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestLevelRisesWhileMembersAreAlwaysDown(t *testing.T) {
+	t.Parallel()
+	const size = 200
+	for name, c := range map[string]struct {
+		down, old int
+		want      feature.Level
+	}{
+		"1 % is down":             {2, 0, 2},
+		"3 % are down":            {6, 0, 1},
+		"one that is down runs 1": {2, 1, 1},
+	} {
+		var members []ring.Member
+		var nodes []membership.Node
+		for i := range size {
+			n := node(fmt.Sprintf("n%03d", i), membership.Alive, levels(2, 1, 1))
+			if n.Storage = uint64(i + 1); i < c.old {
+				n.Levels.Supported = 1
+			}
+			nodes, members = append(nodes, n), append(members, ring.Member{Name: n.Name, Storage: n.Storage})
+		}
+		for round := range 4 { // other members are down in each
+			for i := range nodes {
+				if nodes[i].Status = membership.Alive; i/c.down == round {
+					nodes[i].Status = membership.Down
+				}
+			}
+			view := membership.NewView(slices.Clone(nodes))
+			for i := c.old; i < size; i++ {
+				if nodes[i].Status == membership.Alive {
+					nodes[i].Levels = next(nodes[i].Levels, members, view)
+				}
+			}
+		}
+		if got := nodes[size-1].Levels; got != levels(2, c.want, c.want) {
+			t.Errorf("%s: got %+v, want level %d", name, got, c.want)
 		}
 	}
 }
