@@ -211,8 +211,9 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
 		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(),
 	}, pool, func() {
-		n.ownCopy.notePeers(&n.self)
-		n.upkeep.Wake()
+		if n.ownCopy.notePeers(&n.self) {
+			n.upkeep.Wake()
+		}
 	})
 	cfg.Ring.Name, cfg.Ring.Storage, cfg.Ring.Cache = cfg.Name, n.id, recovery.Evicts(store)
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))

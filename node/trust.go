@@ -63,9 +63,10 @@ func (c *ownCopy) trusted(s *topology.State, p int, verb kv.Verb) bool {
 	return until == nil || !time.Now().Before(*until) || alone(s, p)
 }
 
-// notePeers starts a period of distrust if a member has come up or gone since the last call. Other
-// nodes, such as one that is about to join, have coordinated no writes. Only the peer directory calls it.
-func (c *ownCopy) notePeers(me *member.Self) {
+// notePeers starts a period of distrust if a member has come up or gone since the last call, and
+// reports whether one has. Other nodes, such as one that is about to join, have coordinated no writes.
+// Only the peer directory calls it.
+func (c *ownCopy) notePeers(me *member.Self) (changed bool) {
 	before, now := c.peers, map[string]*peer.Client{}
 	for _, node := range me.Pool.View().Nodes() {
 		now[node.Name], _ = me.Peers.Client(node.Name) // nil if it is down
@@ -75,5 +76,7 @@ func (c *ownCopy) notePeers(me *member.Self) {
 		return slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return before[m.Name] != now[m.Name] })
 	}) {
 		c.distrust()
+		return true
 	}
+	return false
 }

@@ -94,6 +94,7 @@ type Maintenance struct {
 	repairer *antientropy.Repairer // nil where the store cannot be scanned
 	woken    chan struct{}         // capacity 1
 	transfer transfer
+	deferred atomic.Bool // a repair found no pairs, because the ring was changing
 
 	hints  *hints.Log
 	hinted bool // as saveHints has saved it

@@ -9,28 +9,36 @@ import (
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
-// repair keeps this node's partitions alike with their other replicas until ctx
-// ends. It begins a round when a change of the ring has ended, for there are other
-// replicas then.
+// repair runs anti-entropy until ctx is cancelled. When a rebalance completes, it repairs the
+// partitions that have moved, or all of them if a repair was deferred or has failed.
 func (m *Maintenance) repair(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.repairer.Run(ctx) })
 	group.Go(func() error {
-		for last := uint64(0); ; {
+		var last *ring.Ring
+		for failed := uint64(0); ; {
 			s, err := m.Ring.Wait(ctx, func(s *topology.State) bool {
-				return s.Settled() && s.Confirmed && s.Version() > last
+				return repairable(s) && (last == nil || s.Version() > last.Version())
 			})
 			if err != nil {
 				return nil // ctx has ended
 			}
-			last = s.Version()
-			m.repairer.Poke()
+			if now := m.repairer.Stats().Failed; m.deferred.Swap(false) || last == nil || now > failed {
+				failed = now
+				m.repairer.Poke()
+			} else if moved := slices.DeleteFunc(m.Partitions(), func(p int) bool { return s.Ring.SameReplicas(last, p) }); len(moved) > 0 {
+				m.repairer.Poke(moved...)
+			}
+			last = s.Ring
 		}
 	})
 	return group.Wait()
 }
+
+func repairable(s *topology.State) bool { return s != nil && s.Confirmed && s.Settled() }
 
 // Partitions implements antientropy.Work.
 func (m *Maintenance) Partitions() []int {
@@ -50,8 +58,11 @@ func (m *Maintenance) Partitions() []int {
 // Pairs implements antientropy.Work. While the ring changes there are none:
 // whoever is to hold what is compared for that already.
 func (m *Maintenance) Pairs() []antientropy.Pair {
+	if !repairable(m.Ring.State()) {
+		m.deferred.Store(true) // before the state is read again, so that repair cannot miss it
+	}
 	s := m.Ring.State()
-	if s == nil || !s.Confirmed || !s.Settled() {
+	if !repairable(s) {
 		return nil
 	}
 	members := s.Ring.Members()
