@@ -17,10 +17,11 @@ import (
 
 // docs/scale.md states these.
 const (
-	// settleTime is how long work continues after a rebalance: gossip, deleting moved data, and a round of repair.
+	// settleTime is how long work continues after a rebalance: gossip, deleting moved data, and repair.
 	settleTime = 5 * time.Second
 	idleTime   = 10 * time.Second
-	observers  = 5 // the nodes that are asked for /v1/cluster
+	observers  = 5  // the nodes that are asked for /v1/cluster
+	startBatch = 10 // the nodes that start together
 )
 
 // scaleFigures are the columns of the table, in the order of fleet.measure, with their cells in the chart.
@@ -94,14 +95,16 @@ func (f *fleet) measure(ctx context.Context, size int, profiles string) ([]float
 		}
 	}
 	var ready time.Duration
+	began := time.Now()
 	join, err := f.costOf(func() error {
-		began := time.Now()
 		if err := f.add(1); err != nil {
 			return err
 		}
 		ready = time.Since(began)
 		return cmp.Or(f.awaitOK(ctx), launch.Sleep(ctx, settleTime))
 	})
+	idlePeriods := time.Since(began).Seconds() / idleTime.Seconds()
+	join = cost{join.cpu - idlePeriods*idle.cpu, join.bytes - idlePeriods*idle.bytes}
 	if err := cmp.Or(err, f.hosts[0].Call("Host.Profile", "", nil)); err != nil {
 		return nil, fmt.Errorf("join: %w", err)
 	}

@@ -30,10 +30,10 @@ func (f *fleet) start(ctx context.Context, size int) error {
 	for err == nil && uint64(len(f.hosts)) <= uint64(size*(size+1)*filesPerPeer)/files.Cur {
 		err = f.startHost(ctx)
 	}
-	for _, count := range []int{1, size - 1} { // the first node bootstraps the cluster
-		if err == nil {
-			err = f.add(count)
-		}
+	// The first node bootstraps the cluster. If all others started at once, they would starve each
+	// other of CPU, and gossip would declare them down.
+	for count := 1; err == nil && len(f.nodes) < size; count = min(startBatch, size-len(f.nodes)) {
+		err = f.add(count)
 	}
 	if err != nil {
 		return err
