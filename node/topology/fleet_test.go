@@ -65,6 +65,11 @@ func newFleet(w *world, size, partitions int) *fleet {
 		if !w.write(f.members[p%size], p) {
 			w.t.Fatalf("cannot write partition %d", p)
 		}
+		// Only a bare majority keeps the write, so that a missed sync shows.
+		r := w.state(f.members[0]).Ring
+		if err := w.places[f.members[r.Replicas(p)[p%3]]].data.Empty(w.t.Context(), []int{p}); err != nil {
+			w.t.Fatal(err)
+		}
 	}
 	return f
 }
@@ -74,8 +79,8 @@ func (f *fleet) newRing(r ring.Record) (*ring.Ring, error) {
 	return build.(func() (*ring.Ring, error))()
 }
 
-// second advances gossip and outages, and lets a second pass under writes. It checks that no read
-// can miss an acknowledged write.
+// second advances gossip and outages, and lets a second pass under writes to half of the
+// partitions. It checks that no read can miss an acknowledged write.
 func (f *fleet) second() {
 	f.t.Helper()
 	if f.outages > 0 && time.Since(f.swapped) >= f.outage {
@@ -89,7 +94,7 @@ func (f *fleet) second() {
 	f.mu.Unlock()
 	var writing sync.WaitGroup
 	for range len(f.acked) / 16 {
-		name, partition, after := f.pick(), f.rnd.IntN(len(f.acked)), time.Duration(f.rnd.IntN(900))*time.Millisecond
+		name, partition, after := f.pick(), f.rnd.IntN(len(f.acked)/2), time.Duration(f.rnd.IntN(900))*time.Millisecond
 		writing.Go(func() {
 			time.Sleep(after)
 			f.write(name, partition)
@@ -106,10 +111,10 @@ func (f *fleet) seconds(n int) {
 	}
 }
 
-// pick returns a random member that is up.
+// pick returns a random member that is up, and not still waiting to join.
 func (f *fleet) pick() string {
 	for {
-		if name := f.members[f.rnd.IntN(len(f.members))]; f.up(name) {
+		if name := f.members[f.rnd.IntN(len(f.members))]; f.up(name) && f.state(name) != nil && f.state(name).Self >= 0 {
 			return name
 		}
 	}
