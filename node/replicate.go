@@ -29,6 +29,8 @@ type round struct {
 	ops  []kv.Op                // whose bytes nobody changes
 	to   []topology.ReplicaPlan // by operation
 
+	running atomic.Int32 // calls that have not ended, plus one while they are started
+
 	mu        sync.Mutex // guards what follows
 	votes     []vote     // by operation
 	open      int        // operations that are not decided
@@ -98,42 +100,35 @@ func (r *round) run(ctx context.Context) {
 	if !ok {
 		deadline = time.Now().Add(r.node.cfg.Timeout)
 	}
-	work, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	var own *replicaCall
-	var left atomic.Int32 // calls that others perform, and that of this node
-	left.Store(1)
-	end := func() {
-		if left.Add(-1) == 0 {
-			cancel()
-			close(r.ended)
-		}
-	}
+	var out peer.Fanout
+	r.node.background.Add(1) // the calls continue when nobody waits any more
+	r.running.Store(int32(len(calls)) + 1)
 	for _, c := range calls {
 		if c.member.Storage == r.node.id {
 			own = c
-			continue
+		} else {
+			r.start(&out, c, deadline)
 		}
-		client, err := r.node.peers.To(c.member)
-		if err != nil {
-			r.took(c, err)
-			continue
-		}
-		left.Add(1)
-		r.node.background.Go(func() { // also when nobody waits any more
-			defer end()
-			r.took(c, r.give(work, client, c))
-		})
 	}
+	out.Send()
 	if own != nil {
-		left.Add(1)
-		r.here(ctx, work, own, end)
+		r.here(ctx, own, deadline)
 	}
-	end()
+	r.end()
 	select {
 	case <-r.decided:
 	case <-r.contested:
 		r.awaitContested(ctx)
 	case <-ctx.Done():
+	}
+}
+
+// end counts one call as ended.
+func (r *round) end() {
+	if r.running.Add(-1) == 0 {
+		close(r.ended)
+		r.node.background.Done()
 	}
 }
 
@@ -176,23 +171,31 @@ func (r *round) silent(at int, now time.Time) (silent quorum.Mask) {
 // roomEvery is how often a call is tried again that found no room on its way.
 const roomEvery = 5 * time.Millisecond
 
-// give has a replica perform a call. Where too much waits for that one already,
-// it is tried again for as long as somebody waits for the call.
-func (r *round) give(ctx context.Context, client *peer.Client, c *replicaCall) error {
-	for {
-		err := client.Do(ctx, &c.call)
-		if !errors.Is(err, peer.ErrOverloaded) || !errors.Is(err, peer.ErrNotSent) {
-			return err
-		}
-		timer := time.NewTimer(roomEvery)
-		select {
-		case <-timer.C:
-			continue
-		case <-r.decided:
-		case <-ctx.Done():
-		}
-		timer.Stop()
-		return err
+// start adds a peer's call to out. If that peer's queue is full, it retries until the round is decided.
+func (r *round) start(out *peer.Fanout, c *replicaCall, deadline time.Time) {
+	done := func(err error) {
+		r.took(c, err)
+		r.end()
+	}
+	client, err := r.node.peers.To(c.member)
+	if err == nil {
+		err = out.Add(client, &c.call, deadline, done)
+	}
+	switch {
+	case err == nil:
+	case errors.Is(err, peer.ErrOverloaded) && time.Until(deadline) > roomEvery:
+		r.node.background.Go(func() {
+			select {
+			case <-time.After(roomEvery):
+				var again peer.Fanout
+				r.start(&again, c, deadline)
+				again.Send()
+			case <-r.decided:
+				done(err)
+			}
+		})
+	default:
+		done(err)
 	}
 }
 
@@ -251,19 +254,21 @@ func (r *round) said(at int) vote {
 	return v
 }
 
-// here has this node perform its call, and calls end after it. What follows is easier
+// here has this node perform its call, and ends it. What follows is easier
 // where this node holds what was acknowledged, so that is waited for, but no more than
 // a moment longer than the others need.
-func (r *round) here(ctx, work context.Context, own *replicaCall, end func()) {
+func (r *round) here(ctx context.Context, own *replicaCall, deadline time.Time) {
 	n := r.node
 	if !n.stall.MayStall {
 		n.replica.Serve(ctx, &own.call)
 		r.took(own, nil)
-		end()
+		r.end()
 		return
 	}
 	err := n.stall.Await(ctx, r.decided, func() {
-		defer end()
+		defer r.end()
+		work, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+		defer cancel()
 		began := time.Now()
 		n.replica.Serve(work, &own.call)
 		if time.Since(began) > replica.Patience {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -135,14 +136,14 @@ func merge(calls []wireCall, limit int) (wireCall, []wireCall) {
 }
 
 // serve performs the operations of c and returns their results.
-func (t *session) serve(ctx context.Context, deadline time.Time, c wireCall) []kv.Result {
+func (t *session) serve(parent context.Context, deadline time.Time, c wireCall) []kv.Result {
 	n := c.hi - c.lo
 	if cap(t.results) < n {
 		t.results = make([]kv.Result, n)
 	}
-	results := t.results[:n] // all zero: see append
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
+	results := t.results[:n]                        // all zero: see append
+	ctx := httpconn.NewTimeout(parent, deadline, 0) // a replica rarely waits, and needs no timer then
+	defer ctx.End()
 	if kv.Late(ctx) { // nobody waits for it any more
 		for i := range results {
 			results[i].Err = errLate

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -120,6 +121,7 @@ func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pe
 		return nil, err
 	}
 	if s != nil {
+		runtime.Gosched() // runnable goroutines may add their calls to the frame, which costs much more than a call
 		s.transmit()
 	}
 	return p, nil

@@ -162,11 +162,14 @@ func (l *lane) open() {
 // carry. It returns how many bytes that is about, 0 where the lane is idle now.
 func (l *lane) next(s *stream) (bytes int) {
 	now := time.Now()
+	var expired []*pending
+	defer func() { l.endExpired(expired) }()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.requeue(&s.frame)
 	s.flight = false
 	l.open()
+	expired = l.expire(now)
 	l.settle()
 	n := 0
 	for n < len(l.queue) && n < maxFrameOps && bytes < l.c.cfg.FrameBytes {

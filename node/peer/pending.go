@@ -38,6 +38,10 @@ type pending struct {
 	done  chan struct{}
 	timer *time.Timer // of the caller, for endsWithin; nil before that
 
+	// A call of a Fanout has no waiting caller. When it ends, it returns to pool, and callback runs.
+	callback func(error)
+	pool     *pool
+
 	mu    sync.Mutex // guards all below
 	call  *Call
 	gone  bool // the caller has left
@@ -106,6 +110,11 @@ func (p *pending) isGone() bool {
 
 // end ends the call, where its caller has not left.
 func (p *pending) end(err error) {
+	if callback := p.callback; callback != nil {
+		_ = p.pool.put(p)
+		callback(err)
+		return
+	}
 	p.mu.Lock()
 	tell := !p.gone && !p.ended
 	p.ended = true

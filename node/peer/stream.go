@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"time"
 
@@ -110,10 +109,8 @@ func (s *stream) setAlarm(at time.Time) {
 // caller in a write.
 const callerSends = 16 << 10
 
-// transmit sends what waits, for a caller that found the lane idle. It lets others go first
-// that are ready to run: what they ask goes by the same frame, which costs much more than it.
+// transmit sends what waits, for a caller that found the lane idle.
 func (s *stream) transmit() {
-	runtime.Gosched()
 	switch bytes := s.lane.next(s); {
 	case bytes == 0:
 		s.senders.Done()

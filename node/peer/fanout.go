@@ -1,0 +1,75 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"time"
+)
+
+// Fanout starts calls to several peers, without a goroutine or a timer for each. The zero value is ready to
+// use. It is not safe for concurrent use.
+type Fanout struct {
+	idle []*stream // reserved by Add, until Send
+}
+
+// Add queues a call. The caller must call Send before it waits for anything.
+//
+// Unless Add returns an error, done is called exactly once, on any goroutine, and must not block. The call's
+// buffers are in use until then. Both errors are as for [Client.Do]. The deadline is checked only between
+// frames, so a call to a peer that does not respond ends when its connection fails.
+func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)) error {
+	if err := c.check(call); err != nil {
+		return err
+	}
+	if len(call.Ops) == 0 {
+		done(nil)
+		return nil
+	}
+	if !time.Now().Before(deadline) {
+		return &unsent{fmt.Errorf("%s: %w", c.name, context.DeadlineExceeded)}
+	}
+	p := c.calls.get(call, deadline)
+	p.callback, p.pool = done, &c.calls
+	s, err := c.lanes.of(call).enter(p)
+	if err != nil {
+		_ = c.calls.put(p)
+	}
+	if s != nil {
+		f.idle = append(f.idle, s)
+	}
+	return err
+}
+
+// Send sends the calls that found their connections idle. The others follow the frames in flight.
+func (f *Fanout) Send() {
+	if len(f.idle) > 0 {
+		runtime.Gosched() // see Client.begin
+	}
+	for _, s := range f.idle {
+		s.transmit()
+	}
+	f.idle = nil
+}
+
+// expire removes the calls of fan-outs from the front of the queue if their deadlines have passed. Other calls
+// are removed by their callers. The caller holds mu, and passes the result to endExpired after releasing it.
+func (l *lane) expire(now time.Time) (expired []*pending) {
+	for len(l.queue) > 0 && l.queue[0].callback != nil && !now.Before(l.queue[0].deadline) {
+		expired = append(expired, l.queue[0])
+		l.bytes -= l.queue[0].size
+		l.queue[0], l.queue = nil, l.queue[1:]
+		l.open()
+	}
+	return expired
+}
+
+func (l *lane) endExpired(expired []*pending) {
+	for _, p := range expired {
+		if p.sent > 0 {
+			p.end(fmt.Errorf("%s: %w", l.c.name, context.DeadlineExceeded))
+		} else {
+			p.end(&unsent{fmt.Errorf("%s: %w before the deadline", l.c.name, ErrUnavailable)})
+		}
+	}
+}
