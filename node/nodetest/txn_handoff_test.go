@@ -10,6 +10,9 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 func TestHistoriesAcrossHomes(t *testing.T) {
@@ -226,5 +229,28 @@ func TestLongReadOfATreeThatLeavesItsJournal(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// A deposed executor of journal 0 has restored a tree that it had handed off, and that its receiver has freed.
+func TestScanFreesARestoredTreeOfAnotherJournal(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		list := c.tags(1)[0]
+		executor, others := c.someExecutor()
+		c.expect("40", "n1", pushes(list, 0, 40)...)
+		c.Pass(2 * time.Second)
+		substrate := c.process(others[0]).substrate
+		page, err := substrate.List(t.Context(), node.ListRequest{DB: int(namespace.Internal), Prefix: []byte("txn/tree/"), Values: true, Limit: 10})
+		if must(t, err); len(page.Entries) != 1 {
+			t.Fatalf("%d headers are stored", len(page.Entries))
+		}
+		c.expect("1", "n1", "DEL", list)
+		c.awaitNoPages()
+		header := page.Entries[0].Entry
+		late := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: namespace.Internal.Key(header.Key), Value: header.Value, ContentType: header.ContentType}}
+		must(t, substrate.DoAll(t.Context(), []kv.Op{late})[0].Err)
+		c.Kill(executor)
+		c.awaitNoPages()
 	})
 }

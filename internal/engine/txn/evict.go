@@ -102,7 +102,7 @@ func (e *executor) survey(ctx context.Context) {
 	}
 	if others, _ := e.l.runningJournals(ctx, 1); len(others) > 0 { // after an error, it evicts what it knows
 		each(others, func(_ int, at *endpoint) { at.checkpoint(ctx, 0) })
-		e.loadTrees(ctx, true)
+		e.loadTrees(ctx, keepOthers)
 	}
 	e.room.surveyed = time.Now()
 }

@@ -37,8 +37,8 @@ type executor struct {
 	room    room
 	sweeper sweeper
 
-	backgrounds backgrounds
-	migration   migration
+	backgrounds     backgrounds
+	migration       migration
 	pausing, paused bool // it starts no pulls, and it commits only handoffs; see registry.go
 	// overflow is the memory that the cache takes beyond its share, until it is written back.
 	overflow    *work.Lease

@@ -177,7 +177,7 @@ func (b *batch) startPulls(ctx context.Context, g Group, first *foreignError) {
 	}
 	if add(first); first.header.Key != nil { // the tree may arrive after its request has ended
 		h, _ := decodeHeader(first.header.Value)
-		e.sweeper.set(headerOf(first.header.Key), bytes.Clone(h.owner), false)
+		e.sweeper.set(headerOf(first.header.Key), knownTree{owner: bytes.Clone(h.owner)}, false)
 	}
 	for key, err := range b.failed {
 		if f, ok := errors.AsType[*foreignError](err); ok && f.header.Key == nil && m.arriving[key] == 0 && (g == 0 || g == GroupOf(namespace.Split([]byte(key)))) {

@@ -69,7 +69,7 @@ func (e *executor) removeLeftovers(ctx context.Context) {
 		if requested > 0 {
 			interval, next = minRescan, began
 		}
-		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx, false) && e.removePages(ctx) {
+		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx, checkOthers) && e.removePages(ctx) {
 			o.scans.Add(-requested)
 			next, interval = time.Now().Add(max(interval, min(rescanRest*time.Since(began), maxRescan))), min(2*interval, maxRescan)
 		}

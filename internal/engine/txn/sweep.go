@@ -48,13 +48,14 @@ type sweeper struct {
 type knownTree struct {
 	owner   []byte
 	changed uint64 // sweeper.changes, when it last gained or lost a page
+	once    bool   // it is another journal's, and is dropped once its key is found to refer to it
 }
 
 // observe takes note of a committed page if it is a tree's header.
 func (s *sweeper) observe(page *kv.Entry) {
 	if tree := headerOf(page.Key); tree != 0 && !page.Deleted {
 		h, _ := decodeHeader(page.Value) // sweepTree reports a damaged one
-		s.set(tree, h.owner, true)
+		s.set(tree, knownTree{owner: h.owner}, true)
 	}
 }
 
@@ -62,7 +63,7 @@ func (s *sweeper) observe(page *kv.Entry) {
 func (s *sweeper) learn(page *kv.Entry) {
 	if h, _ := decodeHeader(page.Value); !page.Deleted {
 		tree := headerOf(page.Key)
-		s.set(tree, bytes.Clone(h.owner), !bytes.Equal(s.owner(tree), h.owner))
+		s.set(tree, knownTree{owner: bytes.Clone(h.owner)}, !bytes.Equal(s.owner(tree), h.owner))
 	}
 }
 
@@ -72,15 +73,16 @@ func (s *sweeper) forget(tree collection.TreeID) {
 	delete(s.trees, tree)
 }
 
-func (s *sweeper) set(tree collection.TreeID, owner []byte, replace bool) {
+func (s *sweeper) set(tree collection.TreeID, t knownTree, replace bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.trees == nil {
 		s.trees = map[collection.TreeID]knownTree{}
 	}
-	if _, known := s.trees[tree]; replace || !known {
+	if old, known := s.trees[tree]; replace || !known || old.once {
 		s.changes++
-		s.trees[tree] = knownTree{owner, s.changes}
+		t.changed = s.changes
+		s.trees[tree] = t
 	}
 }
 
@@ -115,7 +117,7 @@ func (s *sweeper) any() bool {
 func (e *executor) sweep(ctx context.Context) {
 	s := &e.sweeper
 	if !s.loaded.Load() {
-		s.loaded.Store(e.loadTrees(ctx, false))
+		s.loaded.Store(e.loadTrees(ctx, skipOthers))
 	}
 	suspects := map[collection.TreeID]time.Time{}
 	tick := time.NewTicker(sweepEvery)
@@ -138,13 +140,20 @@ func (e *executor) sweep(ctx context.Context) {
 	}
 }
 
-// loadTrees adds the trees whose headers are stored, optionally of all journals, and reports whether it has finished.
-func (e *executor) loadTrees(ctx context.Context, all bool) bool {
+// What loadTrees does with the trees of other journals.
+const (
+	skipOthers  = iota
+	checkOthers // a late write may have restored one that its journal has freed
+	keepOthers
+)
+
+// loadTrees adds the trees whose headers are stored, and reports whether it has finished.
+func (e *executor) loadTrees(ctx context.Context, others int) bool {
 	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(headerPrefix), true, func(headers []node.Listed) error {
 		for i := range headers {
 			stored := &headers[i]
-			if h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):]); all || h.journal == e.at.number {
-				e.sweeper.set(headerOf(stored.Key), bytes.Clone(h.owner), false)
+			if h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):]); others != skipOthers || h.journal == e.at.number {
+				e.sweeper.set(headerOf(stored.Key), knownTree{owner: bytes.Clone(h.owner), once: others == checkOthers && h.journal != e.at.number}, false)
 			}
 		}
 		return nil
@@ -157,6 +166,13 @@ func (e *executor) findSuspects(ctx context.Context, trees []collection.TreeID, 
 	ownerless := e.askOwners(ctx, orphansMessage, trees, func(d *Decoder) { suspects[collection.TreeID(d.Uint())] = time.Now() })
 	for _, tree := range ownerless {
 		suspects[tree] = time.Now()
+	}
+	e.sweeper.mu.Lock()
+	defer e.sweeper.mu.Unlock()
+	for _, tree := range trees {
+		if e.sweeper.trees[tree].once && suspects[tree].IsZero() {
+			delete(e.sweeper.trees, tree)
+		}
 	}
 }
 
@@ -302,8 +318,10 @@ func sweepTree(tx *Tx, args [][]byte) ([]byte, error) {
 	}
 	p := (*pages)(tx)
 	if e := p.read(tree, 0); e == nil || e.Deleted {
-		if asker == tx.w.journal && isForeign(tx.err) { // its holder sweeps it
-			tx.err = nil
+		if foreign, ok := errors.AsType[*foreignError](tx.err); ok && asker == tx.w.journal {
+			if h, _ := decodeHeader(foreign.header.Value); foreign.header.Deleted || !bytes.Equal(h.owner, tx.b.e.sweeper.owner(tree)) {
+				tx.err = nil // another journal has freed or renamed it
+			}
 		}
 		return []byte{treeGone}, nil
 	}
