@@ -207,8 +207,9 @@ func TestLongReadOfATreeThatLeavesItsJournal(t *testing.T) {
 		list := c.tags(1)[0]
 		c.expect("40", "n1", pushes(list, 0, 40)...)
 		c.Pass(2 * time.Second)
-		c.Stop(c.executorOf(c.home(list))) // its successor has no page in its cache
+		c.Stop(c.executorOf(c.home(list))) // its successor caches only the first page
 		through := c.Live()[0]
+		c.expect("0", through, "LINDEX", list, "0")
 		answer := c.start(func() string {
 			answer, err := c.process(through).layer.Do(t.Context(), txn.Request{Program: "gated", Args: [][]byte{[]byte(list)}, Group: txn.GroupOf(0, []byte(list))})
 			return fmt.Sprint(strings.Fields(string(answer)), err)
@@ -216,7 +217,7 @@ func TestLongReadOfATreeThatLeavesItsJournal(t *testing.T) {
 		c.atGate(func() {
 			conn := c.dial(through)
 			defer conn.close()
-			conn.multi([]string{"LTRIM", list, "20", "-1"}, pushes(list, 40, 60), []string{"INCR", "untagged"})
+			conn.multi([]string{"LSET", list, "0", pad("first")}, []string{"LSET", list, "-1", pad("last")}, []string{"INCR", "untagged"})
 			c.Pass(2 * time.Second)
 		})
 		for got := ""; got == ""; {
@@ -224,7 +225,7 @@ func TestLongReadOfATreeThatLeavesItsJournal(t *testing.T) {
 			case <-c.gate:
 				c.gate <- ""
 			case got = <-answer:
-				if got != numbers(20, 60)+" <nil>" && got != numbers(0, 40)+" <nil>" {
+				if got != array("first", strings.Trim(numbers(1, 39), "[]"), "last")+" <nil>" && got != numbers(0, 40)+" <nil>" {
 					t.Errorf("the run read %s", got)
 				}
 			}

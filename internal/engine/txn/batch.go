@@ -99,6 +99,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 		took := time.Since(b.opened)
 		e.linger.start(int(e.submitted.Load()), took)
 		e.l.stats.busy.Add(int64(took))
+		e.l.stats.running.Add(int64(b.running))
 	}
 	e.answerFrames()
 	return nil

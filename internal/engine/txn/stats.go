@@ -20,7 +20,8 @@ type Stats struct {
 	// Background counts the requests that were too long for a batch, and Runs all runs of programs in batches.
 	Background, Runs int64
 	// Busy is the time spent on batches, and Waited the time for which requests have waited for theirs to start.
-	Busy, Waited time.Duration
+	// Running is the part of Busy in which programs have run.
+	Busy, Waited, Running time.Duration
 	// Executing counts the programs that are running in the background now.
 	Executing int64
 	// Claims and JournalBytes are zero unless the node is an executor.
@@ -33,7 +34,7 @@ type Stats struct {
 type counters struct {
 	requests, commits, retries, takeovers     atomic.Int64
 	background, runs, busy, waited, executing atomic.Int64
-	blocked, moves, handoffs                  atomic.Int64
+	blocked, moves, handoffs, running         atomic.Int64
 }
 
 // Stats returns the current figures. A nil Layer has none.
@@ -46,6 +47,7 @@ func (l *Layer) Stats() Stats {
 		Requests: c.requests.Load(), Commits: c.commits.Load(), Retries: c.retries.Load(), Takeovers: c.takeovers.Load(),
 		Background: c.background.Load(), Runs: c.runs.Load(), Busy: time.Duration(c.busy.Load()), Waited: time.Duration(c.waited.Load()),
 		Executing: c.executing.Load(), Blocked: c.blocked.Load(), Moves: c.moves.Load(), Handoffs: c.handoffs.Load(),
+		Running: time.Duration(c.running.Load()),
 	}
 	for at := range l.endpoints.all() {
 		if at.router.active() != nil {
