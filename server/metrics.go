@@ -150,22 +150,26 @@ func upkeep(told func() node.Upkeep) *metrics {
 // transactionMetrics describes a node's part in transactions.
 func transactionMetrics(stats func() txn.Stats) *metrics {
 	return &metrics{[]metric{
-		gauge("thunderdb_txn_executor", "1 while this node is the transaction executor, else 0."),
-		counter("thunderdb_txn_takeovers_total", "Times that this node has become the transaction executor."),
-		counter("thunderdb_txn_requests_total", "Requests that this node has run as the transaction executor."),
-		counter("thunderdb_txn_commits_total", "Batches of transactions that this node has committed to the journal."),
+		gauge("thunderdb_txn_executor", "1 while this node is the executor of any transaction journal, else 0."),
+		gauge("thunderdb_txn_journals", "Transaction journals whose executor is this node."),
+		counter("thunderdb_txn_takeovers_total", "Times that this node has become the executor of a journal."),
+		counter("thunderdb_txn_requests_total", "Requests that this node has run as an executor."),
+		counter("thunderdb_txn_commits_total", "Batches of transactions that this node has committed to a journal."),
 		counter("thunderdb_txn_retries_total", "Batches of transactions that this node executed again after a conflict."),
-		counter("thunderdb_txn_background_total", "Requests that this node has run in the background as the executor, because they were long."),
-		counter("thunderdb_txn_busy_seconds_total", "Time that this node has spent running and committing batches as the transaction executor."),
+		counter("thunderdb_txn_background_total", "Requests that this node has run in the background as an executor, because they were long."),
+		counter("thunderdb_txn_moves_total", "Requests of this node's clients that one journal has sent on to another."),
+		counter("thunderdb_txn_handoffs_total", "Keys and large collections that this node's executors have handed to another journal."),
+		counter("thunderdb_txn_busy_seconds_total", "Time that this node's executors have spent running and committing batches."),
 		counter("thunderdb_txn_wait_seconds_total", "Time that requests have waited at this node for their batch to start."),
-		gauge("thunderdb_txn_claimed_keys", "Keys that this node holds as the transaction executor."),
-		gauge("thunderdb_txn_journal_bytes", "Size of the transaction journal; 0 unless this node is the executor."),
+		gauge("thunderdb_txn_claimed_keys", "Keys that this node's executors hold."),
+		gauge("thunderdb_txn_journal_bytes", "Size of the journals of this node's executors."),
 		gauge("thunderdb_txn_blocked_requests", "Blocking commands of this node's clients that are waiting for a key."),
-		gauge("thunderdb_txn_blocked_keys", "Keys that blocking commands are waiting for; 0 unless this node is the executor."),
+		gauge("thunderdb_txn_blocked_keys", "Keys that blocking commands are waiting for at this node's executors."),
 	}, func() ([]float64, error) {
 		s := stats()
 		return []float64{
-			oneIf(s.Executor), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries), float64(s.Background),
+			oneIf(s.Executor), float64(len(s.Journals)), float64(s.Takeovers), float64(s.Requests), float64(s.Commits), float64(s.Retries),
+			float64(s.Background), float64(s.Moves), float64(s.Handoffs),
 			s.Busy.Seconds(), s.Waited.Seconds(), float64(s.Claims), float64(s.JournalBytes), float64(s.Blocked), float64(s.BlockedKeys),
 		}, nil
 	}}
