@@ -126,6 +126,29 @@ func isExecutor(n *node) bool {
 	return strings.Contains(send(http.MethodGet, n.url("/metrics"), "").body, "\nthunderdb_txn_executor 1\n")
 }
 
+// awaitSeveralExecutors waits until at least two nodes run an executor.
+func awaitSeveralExecutors(t *testing.T, nodes []*node) {
+	t.Helper()
+	await(t, time.Minute, func() error {
+		if i := slices.IndexFunc(nodes, isExecutor); i < 0 || !slices.ContainsFunc(nodes[i+1:], isExecutor) {
+			return errors.New("fewer than two nodes run an executor")
+		}
+		return nil
+	})
+}
+
+// awaitHandoff waits until an executor has handed a key or a large collection to another journal.
+func awaitHandoff(t *testing.T, nodes []*node) {
+	t.Helper()
+	positive := regexp.MustCompile(`(?m)^thunderdb_txn_handoffs_total [1-9]`)
+	await(t, time.Minute, func() error {
+		if !slices.ContainsFunc(nodes, func(n *node) bool { return positive.MatchString(send(http.MethodGet, n.url("/metrics"), "").body) }) {
+			return errors.New("no node has counted a handoff")
+		}
+		return nil
+	})
+}
+
 // awaitExecutor runs a transaction, and returns the node that executed it.
 func awaitExecutor(t *testing.T, nodes []*node) (executor *node) {
 	t.Helper()

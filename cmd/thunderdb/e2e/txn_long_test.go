@@ -3,53 +3,17 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 )
 
-const accounts = 200
-
-// transfer moves money between two accounts, and logs it in a list that grows into pages.
-func transfer(ctx context.Context, c *redis.Client) error {
-	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		amount := rand.Int64N(100)
-		p.DecrBy(ctx, "account:"+strconv.Itoa(rand.IntN(accounts)), amount)
-		p.IncrBy(ctx, "account:"+strconv.Itoa(rand.IntN(accounts)), amount)
-		p.RPush(ctx, "ledger", fmt.Sprintf("%040d", amount))
-		p.Incr(ctx, "transfers")
-		return nil
-	})
-	return err
-}
-
-// auditBank returns the number of transfers of a quiet bank, after checking that none is torn.
-func auditBank(t *testing.T, c *redis.Client) int64 {
-	t.Helper()
-	total := 0
-	for i := range accounts {
-		balance, _ := c.Get(t.Context(), "account:"+strconv.Itoa(i)).Int() // a missing account has 0
-		total += balance
-	}
-	transfers, err := c.Get(t.Context(), "transfers").Int64()
-	if logged := len(c.LRange(t.Context(), "ledger", 0, -1).Val()); err != nil || total != 0 || int64(logged) != transfers {
-		t.Errorf("the total is %d, and the ledger has %d of %d transfers: %v", total, logged, transfers, err)
-	}
-	return transfers
-}
-
-// Backups of five nodes start just before the executor or another node is killed or paused.
+// Backups of five nodes start just before an executor or another node is killed or paused.
 func TestBankBackupsAtLength(t *testing.T) {
 	t.Parallel()
 	nodes := durable(t, 5)
@@ -59,38 +23,12 @@ func TestBankBackupsAtLength(t *testing.T) {
 	}
 	awaitMembers(t, nodes, len(nodes))
 	home := nodes[(slices.Index(nodes, awaitExecutor(t, nodes))+1)%len(nodes)]
-	c := redis.NewClient(&redis.Options{Addr: home.ip + ":6379", MaxRetries: -1, ReadTimeout: time.Minute})
-	defer c.Close()
-	var acknowledged, failed atomic.Int64
-	var stop atomic.Bool
-	var clients sync.WaitGroup
-	finish := func() { stop.Store(true); clients.Wait() }
-	defer finish()
-	for range 8 {
-		clients.Go(func() {
-			for !stop.Load() {
-				if err := transfer(context.Background(), c); err != nil {
-					t.Errorf("transfer: %v", err)
-					failed.Add(1)
-					return
-				}
-				acknowledged.Add(1)
-			}
-		})
-	}
-	progress := func() {
-		want := acknowledged.Load() + 500
-		await(t, time.Minute, func() error {
-			if acknowledged.Load() < want && failed.Load() == 0 {
-				return fmt.Errorf("%d of %d transfers", acknowledged.Load(), want)
-			}
-			return nil
-		})
-	}
+	b := startBank(t, redisOf(t, home, 0))
+	progress := func() { b.more(500) }
 	target := t.TempDir()
 	for round := range 4 {
 		progress()
-		before, done := acknowledged.Load(), make(chan struct{})
+		before, done := b.acknowledged.Load(), make(chan struct{})
 		victim := nodes[max(0, slices.IndexFunc(nodes, isExecutor))]
 		if victim == home || round == 3 {
 			victim = nodes[(slices.Index(nodes, home)+2)%len(nodes)]
@@ -112,20 +50,9 @@ func TestBankBackupsAtLength(t *testing.T) {
 		}
 		<-done
 		awaitMembers(t, nodes, len(nodes))
-		restored := newNodes(t, 1)[0]
-		copied := startForCollections(t, restored)
-		if _, stderr, code := restored.try("restore", target, "--yes"); code != 0 {
-			t.Fatalf("restore exits with %d: %s", code, stderr)
-		}
-		if transfers := auditBank(t, copied); transfers < before {
-			t.Errorf("backup %d has %d of the %d transfers before it", round, transfers, before)
-		}
-		restored.kill()
+		checkBankBackup(t, target, before)
 	}
-	finish()
-	if transfers := auditBank(t, c); transfers != acknowledged.Load() {
-		t.Errorf("%d transfers were acknowledged, and %d applied", acknowledged.Load(), transfers)
-	}
+	b.check()
 }
 
 func directorySize(dir string) (size int64) {

@@ -90,27 +90,42 @@ func writeCollections(t *testing.T, n *node) func(*node) {
 	}
 }
 
-// orders is a workload of transactions and blocked clients, through every node. Each transaction
-// adds one ID to a large list, a queue and a stream, and counts it.
-type orders struct {
-	t    *testing.T
-	stop func()
+// shop is one group of keys: a hash tag, or the untagged keys of a database.
+type shop struct {
+	db  int
+	tag string
 
 	consumed [2]atomic.Int64 // from the queue and from the stream
-	mu       sync.Mutex      // guards acked
+	mu       sync.Mutex      // guards what follows
 	acked    []string
+	received [2][]string
 }
 
+func (s *shop) String() string { return fmt.Sprintf("shop %q in database %d", s.tag, s.db) }
+
+// orders is a workload of transactions and blocked clients, through every node. Each transaction
+// adds one ID to a shop's large list, queue and stream, and counts it.
+type orders struct {
+	t     *testing.T
+	shops []*shop
+	stop  func()
+}
+
+// startOrders starts as soon as the cluster accepts collections.
 func startOrders(t *testing.T, nodes []*node) *orders {
 	t.Helper()
-	first := redisOf(t, nodes[0], 0)
-	doRedis(t, first, largeCommand("RPUSH ledger", "padding%d%s")...)
-	doRedis(t, first, commandOf("XGROUP CREATE events workers 0 MKSTREAM")...)
+	shops := []*shop{{}, {db: 1}, {tag: "{a}"}, {tag: "{b}"}}
+	for _, s := range shops {
+		first := redisOf(t, nodes[0], s.db)
+		await(t, time.Minute, func() error { return first.HLen(t.Context(), "missing").Err() })
+		doRedis(t, first, largeCommand("RPUSH "+s.tag+"ledger", "padding%d%s")...)
+		doRedis(t, first, "XGROUP", "CREATE", s.tag+"events", "workers", 0, "MKSTREAM")
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	var clients []*redis.Client
 	var ids atomic.Int64
-	o := &orders{t: t, stop: sync.OnceFunc(func() {
+	o := &orders{t: t, shops: shops, stop: sync.OnceFunc(func() {
 		cancel()
 		for _, c := range clients {
 			c.Close() // interrupts blocked commands
@@ -118,21 +133,29 @@ func startOrders(t *testing.T, nodes []*node) *orders {
 		running.Wait()
 	})}
 	t.Cleanup(o.stop)
-	repeat := func(step func()) { // errors are expected while a node restarts
+	repeat := func(every time.Duration, step func()) { // errors are expected while a node restarts
 		running.Go(func() {
-			for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+			for tick := time.Tick(every); ctx.Err() == nil; <-tick {
 				step()
 			}
 		})
 	}
 	for _, n := range nodes {
-		c := redisOf(t, n, 0)
-		clients = append(clients, c)
-		repeat(func() { o.place(ctx, c, fmt.Sprint(ids.Add(1))) })
-		for i, line := range []string{"BLMOVE queue done LEFT RIGHT 0", "XREADGROUP GROUP workers " + n.name + " BLOCK 0 STREAMS events >"} {
-			repeat(func() {
-				if c.Do(ctx, commandOf(line)...).Err() == nil {
-					o.consumed[i].Add(1)
+		for _, s := range shops {
+			c := redisOf(t, n, s.db)
+			clients = append(clients, c)
+			// Consumers are faster than producers, so they block.
+			repeat(150*time.Millisecond, func() { s.place(ctx, c, fmt.Sprint(ids.Add(1))) })
+			repeat(50*time.Millisecond, func() {
+				if id, err := c.BLMove(ctx, s.tag+"queue", s.tag+"done", "LEFT", "RIGHT", 0).Result(); err == nil {
+					s.receive(0, id)
+				}
+			})
+			repeat(50*time.Millisecond, func() {
+				for _, stream := range c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "workers", Consumer: n.name, Streams: []string{s.tag + "events", ">"}}).Val() {
+					for _, e := range stream.Messages {
+						s.receive(1, fmt.Sprint(e.Values["id"]))
+					}
 				}
 			})
 		}
@@ -140,45 +163,64 @@ func startOrders(t *testing.T, nodes []*node) *orders {
 	return o
 }
 
-func (o *orders) place(ctx context.Context, c *redis.Client, id string) {
+func (s *shop) place(ctx context.Context, c *redis.Client, id string) {
 	_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		p.Incr(ctx, "orders")
-		p.RPush(ctx, "ledger", id)
-		p.RPush(ctx, "queue", id)
-		p.XAdd(ctx, &redis.XAddArgs{Stream: "events", Values: []string{"id", id}})
+		p.Incr(ctx, s.tag+"orders")
+		p.RPush(ctx, s.tag+"ledger", id)
+		p.RPush(ctx, s.tag+"queue", id)
+		p.XAdd(ctx, &redis.XAddArgs{Stream: s.tag + "events", Values: []string{"id", id}})
 		return nil
 	})
 	if err == nil {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.acked = append(o.acked, id)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.acked = append(s.acked, id)
 	}
 }
 
-// more waits until both kinds of blocked clients have received further orders.
+func (s *shop) receive(kind int, id string) {
+	s.consumed[kind].Add(1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.received[kind] = append(s.received[kind], id)
+}
+
+// more waits until both kinds of blocked clients have received further orders in every shop.
 func (o *orders) more() {
 	o.t.Helper()
-	for i := range o.consumed {
-		want := o.consumed[i].Load() + 10
-		await(o.t, time.Minute, func() error {
-			if got := o.consumed[i].Load(); got < want {
-				return fmt.Errorf("consumers of kind %d were served %d times, want %d", i, got, want)
+	want := map[*shop][2]int64{}
+	for _, s := range o.shops {
+		want[s] = [2]int64{s.consumed[0].Load() + 10, s.consumed[1].Load() + 10}
+	}
+	await(o.t, time.Minute, func() error {
+		for s, counts := range want {
+			for kind, count := range counts {
+				if got := s.consumed[kind].Load(); got < count {
+					return fmt.Errorf("%v: consumers of kind %d have received %d orders, want %d", s, kind, got, count)
+				}
 			}
-			return nil
-		})
+		}
+		return nil
+	})
+}
+
+// check stops the workload, and checks each shop.
+func (o *orders) check(n *node) {
+	o.t.Helper()
+	o.stop()
+	for _, s := range o.shops {
+		s.check(o.t, n)
 	}
 }
 
-// check stops the workload. Every transaction must be whole, and each acknowledged one present once.
-func (o *orders) check(n *node) {
-	t := o.t
+// check requires that every transaction is whole, each acknowledged one present once, and none delivered twice.
+func (s *shop) check(t *testing.T, n *node) {
 	t.Helper()
-	o.stop()
-	ctx, p := t.Context(), redisOf(t, n, 0).TxPipeline()
-	count, ledger, events := p.Get(ctx, "orders"), p.LRange(ctx, "ledger", 300, -1), p.XRange(ctx, "events", "-", "+")
-	done, queue := p.LRange(ctx, "done", 0, -1), p.LRange(ctx, "queue", 0, -1)
+	ctx, p := t.Context(), redisOf(t, n, s.db).TxPipeline()
+	count, ledger, events := p.Get(ctx, s.tag+"orders"), p.LRange(ctx, s.tag+"ledger", 300, -1), p.XRange(ctx, s.tag+"events", "-", "+")
+	done, queue := p.LRange(ctx, s.tag+"done", 0, -1), p.LRange(ctx, s.tag+"queue", 0, -1)
 	if _, err := p.Exec(ctx); err != nil {
-		t.Fatal(err)
+		t.Fatal(s, err)
 	}
 	var streamed []string
 	for _, e := range events.Val() {
@@ -186,20 +228,29 @@ func (o *orders) check(n *node) {
 	}
 	ids := ledger.Val()
 	if queued := append(done.Val(), queue.Val()...); count.Val() != fmt.Sprint(len(ids)) || !slices.Equal(queued, ids) || !slices.Equal(streamed, ids) {
-		t.Errorf("%s orders:\nledger %v\nqueue %v\nstream %v", count.Val(), ids, queued, streamed)
+		t.Errorf("%v has %s orders:\nledger %v\nqueue %v\nstream %v", s, count.Val(), ids, queued, streamed)
 	}
 	times := map[string]int{}
 	for _, id := range ids {
 		times[id]++
 	}
-	for _, id := range o.acked {
+	for _, id := range s.acked {
 		if times[id] != 1 {
-			t.Errorf("acknowledged order %s was applied %d times", id, times[id])
+			t.Errorf("%v: acknowledged order %s was applied %d times", s, id, times[id])
+		}
+	}
+	for kind, received := range s.received {
+		seen := map[string]bool{}
+		for _, id := range received {
+			if seen[id] || times[id] != 1 {
+				t.Errorf("%v: consumers of kind %d received order %s, which was applied %d times; repeated: %t", s, kind, id, times[id], seen[id])
+			}
+			seen[id] = true
 		}
 	}
 }
 
-// awaitJournal waits until the executor has claimed keys, and commits that are only in its journal.
+// awaitJournal waits until an executor has claimed keys, and commits that are only in its journal.
 func awaitJournal(t *testing.T, nodes []*node) {
 	t.Helper()
 	positive := regexp.MustCompile(`(?m)^thunderdb_txn_(claimed_keys|journal_bytes) [1-9]`)

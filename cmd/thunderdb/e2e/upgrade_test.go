@@ -126,13 +126,10 @@ func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 }
 
 func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
-	progress, check := func() {}, func() {}
+	var queues *orders
+	checkCollections := func(*node) {}
 	if commit == latestRelease {
-		checkCollections, orders := writeCollections(t, nodes[0]), startOrders(t, nodes)
-		progress, check = orders.more, func() {
-			orders.check(nodes[0])
-			checkCollections(nodes[1])
-		}
+		checkCollections, queues = writeCollections(t, nodes[0]), startOrders(t, nodes)
 	}
 	writeMarked(t, nodes[0], markedKeys, "0-")
 	load := startTraffic(t, seeded(t), true, nodes...)
@@ -140,10 +137,14 @@ func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
 	roll := func(n *node, program string) {
 		n.restartAs(program)
 		awaitReady(t, n)
+		if queues == nil && n == nodes[2] { // the last upgrade enables transactions
+			queues = startOrders(t, nodes)
+		}
 		awaitMembers(t, nodes, 3)
 		awaitUpgradedSentinels(t, nodes)
-		load.more(100)
-		progress()
+		if load.more(100); queues != nil {
+			queues.more()
+		}
 		for _, through := range nodes { // read-modify-write between any two versions
 			checkMarked(t, through, markedKeys, fmt.Sprint(counted, "-"))
 			counted++
@@ -164,11 +165,18 @@ func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
 	for _, n := range nodes {
 		n.awaitLevel()
 	}
+	if commit == latestRelease { // whose large collections are all at journal 0
+		awaitHandoff(t, nodes)
+	}
+	awaitSeveralExecutors(t, nodes)
 	load.more(100)
-	progress()
+	for range 5 { // about three seconds
+		queues.more()
+	}
 	load.check(nodes...)
 	checkMarked(t, nodes[0], markedKeys, fmt.Sprint(counted, "-"))
-	check()
+	queues.check(nodes[0])
+	checkCollections(nodes[1])
 }
 
 func checkDowngradeIsRefused(t *testing.T, nodes []*node, old string, store backing) {
