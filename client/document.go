@@ -108,16 +108,24 @@ type Explanation struct {
 	Owner       string    `json:"owner"`
 	Replicas    []Replica `json:"replicas"`
 	RingVersion uint64    `json:"ring_version"`
-	// Executor and ExecutorState are as in [Cluster].
+	// Journal is the key's home among the transaction journals. Executor and ExecutorState describe it as in [Executor].
+	Journal       int           `json:"journal"`
 	Executor      string        `json:"executor,omitempty"`
 	ExecutorState ExecutorState `json:"executor_state,omitempty"`
 }
 
-// ExecutorState is the state of the executor, the one node that runs transactions. It is empty in
+// Executor describes the node that runs the transactions of one journal.
+type Executor struct {
+	Journal int           `json:"journal"`
+	Node    string        `json:"node,omitempty"` // set if State is [ExecutorActive] or [ExecutorDown]
+	State   ExecutorState `json:"state"`
+}
+
+// ExecutorState is the state of a journal's executor. It is empty in
 // responses from earlier releases, and until all members support transactions.
 type ExecutorState string
 
-// The states of the executor.
+// The states of an executor.
 const (
 	ExecutorActive  ExecutorState = "active"
 	ExecutorDown    ExecutorState = "down"    // its node has failed, and no other has taken over yet
@@ -215,9 +223,12 @@ type Cluster struct {
 	Members []Member `json:"members"`
 	// CountsHidden means that the token has a prefix, so counts and sizes of keys are reported as 0.
 	CountsHidden bool `json:"counts_hidden,omitempty"`
-	// Executor names the node that runs transactions, if ExecutorState is [ExecutorActive] or [ExecutorDown].
+	// Executor and ExecutorState describe journal 0, which runs the transactions on untagged keys of database 0 and
+	// those on several hash tags or databases.
 	Executor      string        `json:"executor,omitempty"`
 	ExecutorState ExecutorState `json:"executor_state,omitempty"`
+	// Executors lists the journals whose state is not [ExecutorNone], in ascending order.
+	Executors []Executor `json:"executors,omitempty"`
 }
 
 // ReplicasPlan is the effect of changing the replication factor, as returned by

@@ -41,7 +41,7 @@ type NodeLoad struct {
 	Clients          int     `json:"clients"` // Redis connections
 	Blocked          int     `json:"blocked"` // those that wait in a blocking command
 
-	// Executor is set for the node that runs transactions. ExecutorBusy is the share of the time in which it does, from 0 to 1.
+	// Executor is set for each node that runs transactions. ExecutorBusy is the share of the time in which it does, from 0 to 1.
 	Executor     bool    `json:"executor,omitempty"`
 	ExecutorBusy float64 `json:"executor_busy,omitempty"`
 	// Scanned is the share of its store that has been searched for large keys, from 0 to 1.

@@ -41,14 +41,14 @@ function showNode(member, asked) {
 }
 
 /** @param {string} name */
-const isExecutor = (name) => latest.cluster.executor === name;
+const isExecutor = (name) => (latest.cluster.executors ?? []).some((executor) => executor.node === name);
 
 function nameOf({ name, status, zone, http, trouble, lacks, silent }, asked) {
   const state = silent && status !== "down" ? "is not responding" : status === "alive" ? "" : status;
   return [
     el("span", { class: "name" }, el("i", { class: `dot ${silent || trouble ? "down" : status}` }), name,
       state && el("em", {}, state), name === asked && el("em", { class: "here" }, "this page"),
-      isExecutor(name) && el("em", { class: "here", title: "Runs all transactions, blocking commands and large collections" }, "executor")),
+      isExecutor(name) && el("em", { class: "here", title: "Runs the transactions, blocking commands and large collections of some keys" }, "executor")),
     el("small", {}, http && el("a", { href: `${location.protocol}//${http}/` }, http), zone && ` · ${zone}`),
     (trouble || lacks) && el("small", { class: "wrong" }, trouble || lacks),
   ];

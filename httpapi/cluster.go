@@ -19,7 +19,10 @@ import (
 func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	ctx := s.deadline(r)
 	defer ctx.End()
-	executor := s.locateExecutor(r)
+	// The executors are located concurrently, so that a silent member does not delay the request twice.
+	request := r.Context()
+	locate := sync.OnceValues(func() (client.Executor, []client.Executor) { return s.service.Transactions.Locate(request) })
+	go locate()
 	status, err := s.node.Status(ctx)
 	if err != nil {
 		return err
@@ -30,7 +33,8 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		UnderReplicated: status.UnderReplicated, Unserved: status.Unserved,
 		Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
 	}
-	doc.Executor, doc.ExecutorState = executor()
+	first, executors := locate()
+	doc.Executor, doc.ExecutorState, doc.Executors = first.Node, first.State, executors
 	for i, p := range status.Problems {
 		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Warning: p.Warning}
 	}
@@ -50,15 +54,6 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		hideCounts(&doc)
 	}
 	return s.writeJSON(w, doc)
-}
-
-// locateExecutor starts looking for the executor, and returns a function that waits for the result, so that
-// a silent member does not delay a request twice.
-func (s *Server) locateExecutor(r *http.Request) func() (string, client.ExecutorState) {
-	ctx := r.Context()
-	locate := sync.OnceValues(func() (string, client.ExecutorState) { return s.service.Transactions.Locate(ctx) })
-	go locate()
-	return locate
 }
 
 // leaveCluster serves POST /v1/cluster/leave. The node leaves by itself from
@@ -188,7 +183,9 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx := s.deadline(r)
 	defer ctx.End()
-	executor := s.locateExecutor(r)
+	request := r.Context()
+	locate := sync.OnceValue(func() client.Executor { return s.service.Transactions.LocateKey(request, db, key) })
+	go locate() // as in clusterStatus
 	told, err := s.node.Explain(ctx, db.Key(key))
 	if err != nil {
 		return failure{err: err, key: key}
@@ -198,7 +195,8 @@ func (s *Server) explain(w http.ResponseWriter, r *http.Request) error {
 		Replicas: make([]client.Replica, len(told.Replicas)), RingVersion: told.Ring,
 	}
 	doc.Key, doc.KeyB64 = textOrBytes(key)
-	doc.Executor, doc.ExecutorState = executor()
+	home := locate()
+	doc.Journal, doc.Executor, doc.ExecutorState = home.Journal, home.Node, home.State
 	for i, replica := range told.Replicas {
 		doc.Replicas[i] = client.Replica{
 			Name: replica.Name, Addr: replica.HTTP, Alive: replica.Alive, State: replica.State,

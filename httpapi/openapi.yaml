@@ -845,8 +845,16 @@ components:
         owner: {type: string}
         replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
         ring_version: {type: integer}
-        executor: {type: string, description: "The node that runs transactions, if executor_state is active or down"}
+        journal: {type: integer, description: "The key's home among the transaction journals"}
+        executor: {type: string, description: "The node that runs that journal, if executor_state is active or down"}
         executor_state: {$ref: "#/components/schemas/ExecutorState"}
+    Executor:
+      type: object
+      required: [journal, state]
+      properties:
+        journal: {type: integer}
+        node: {type: string, description: Set if the state is active or down}
+        state: {$ref: "#/components/schemas/ExecutorState"}
     ExecutorState:
       description: |
         down: the executor's node has failed, and no other has taken over yet. none: no transaction has run yet, or none
@@ -879,8 +887,9 @@ components:
         change: {oneOf: [{type: "null"}, {$ref: "#/components/schemas/Change"}]}
         hints: {type: integer, description: Writes awaiting hinted handoff}
         counts_hidden: {type: boolean, description: "The token has a prefix, so counts and sizes of keys are reported as 0"}
-        executor: {type: string, description: "The node that runs transactions, if executor_state is active or down"}
+        executor: {type: string, description: "The node that runs transaction journal 0, if executor_state is active or down"}
         executor_state: {$ref: "#/components/schemas/ExecutorState"}
+        executors: {type: array, description: The journals whose state is not none, items: {$ref: "#/components/schemas/Executor"}}
         under_replicated: {type: integer, description: Partitions that lack a replica}
         unserved: {type: integer, description: Partitions that cannot be read or written}
         last_repair: {type: string, format: date-time, description: When anti-entropy last found this node in sync}

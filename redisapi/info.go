@@ -85,10 +85,7 @@ func sections() []section {
 		{"Commandstats", infoCommandStats},
 		{"Errorstats", infoErrorStats},
 		{"Cluster", func(*conn) []string { return []string{"cluster_enabled:0"} }},
-		{"Transactions", func(c *conn) []string {
-			name, state := c.s.service.Transactions.Locate(c.ctx)
-			return []string{"executor:" + name, "executor_state:" + string(state)}
-		}},
+		{"Transactions", infoTransactions},
 		{"Sentinel", infoSentinel},
 		{"Keyspace", func(c *conn) []string {
 			if c.grant.CheckAllKeys() != nil {
@@ -143,4 +140,14 @@ func (c *conn) keysAbout() int64 {
 		copies += m.Keys
 	}
 	return copies / int64(max(1, r.Copies()))
+}
+
+// infoTransactions describes the executor of journal 0, and then has a line for each journal that has one.
+func infoTransactions(c *conn) []string {
+	first, all := c.s.service.Transactions.Locate(c.ctx)
+	lines := []string{"executor:" + first.Node, "executor_state:" + string(first.State)}
+	for _, e := range all {
+		lines = append(lines, fmt.Sprintf("journal%d:executor=%s,state=%s", e.Journal, e.Node, e.State))
+	}
+	return lines
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -39,7 +40,7 @@ func newExplainCommand() *cobra.Command {
 
 func writeExplanation(w io.Writer, e *client.Explanation) error {
 	place := fmt.Sprintf("key %q is in partition %d, owned by %s under ring version %d", e.RawKey(), e.Partition, e.Owner, e.RingVersion)
-	lines := append([]string{place}, executorLines(e.Executor, e.ExecutorState)...)
+	lines := append([]string{place}, executorLine(e.Executor, e.ExecutorState, strconv.Itoa(e.Journal))...)
 	if _, err := fmt.Fprint(w, strings.Join(lines, "\n"), "\n\n"); err != nil {
 		return err
 	}

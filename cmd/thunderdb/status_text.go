@@ -125,7 +125,7 @@ func details(s *client.Cluster, now time.Time) string {
 		}
 		lines = append(lines, line)
 	}
-	lines = append(lines, executorLines(s.Executor, s.ExecutorState)...)
+	lines = append(lines, executorLines(s)...)
 	var tombstones []string
 	for _, m := range s.Members {
 		if m.Tombstones > 0 {
@@ -146,22 +146,6 @@ func details(s *client.Cluster, now time.Time) string {
 		return ""
 	}
 	return strings.Join(lines, "\n") + "\n"
-}
-
-// executorLines describes the transaction executor in one line, or in none if the node reports no state.
-func executorLines(name string, state client.ExecutorState) []string {
-	switch state {
-	case "":
-		return nil
-	case client.ExecutorDown:
-		name += ", which is down; another node takes over automatically"
-	case client.ExecutorNone:
-		name = "none; one starts on demand"
-	case client.ExecutorUnknown:
-		name = "unknown; no quorum of its journal's replicas answered"
-	case client.ExecutorActive:
-	}
-	return []string{"transaction executor: " + name}
 }
 
 // evictionLines returns a line for each eviction policy in use.

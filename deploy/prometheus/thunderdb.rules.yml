@@ -139,22 +139,22 @@ groups:
       # A busy executor is not enough: under load it commits larger batches, and requests need not wait long.
       - alert: ThunderDBExecutorSaturated
         expr: |
-          sum by (job) (rate(thunderdb_txn_wait_seconds_total[5m])) / sum by (job) (rate(thunderdb_txn_requests_total[5m])) > 0.05
-            and sum by (job) (rate(thunderdb_txn_busy_seconds_total[5m])) > 0.9
+          rate(thunderdb_txn_wait_seconds_total[5m]) / rate(thunderdb_txn_requests_total[5m]) > 0.05
+            and rate(thunderdb_txn_busy_seconds_total[5m]) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Transactions of {{ $labels.job }} wait {{ $value | humanizeDuration }} for the executor on average.
-          description: "`thunderdb top` names the commands and scripts that keep it busy. More nodes do not help."
+          summary: Transactions wait {{ $value | humanizeDuration }} on average for the executor on {{ $labels.instance }}.
+          description: "`thunderdb top` names the commands and scripts that keep it busy. Hash tags or separate databases spread independent keys over the nodes."
 
-      # A rolling restart moves the executor a few times.
+      # In a rolling restart each node takes over a few times, whatever the size of the cluster.
       - alert: ThunderDBExecutorUnstable
-        expr: sum by (job) (increase(thunderdb_txn_takeovers_total[15m])) > 10
+        expr: increase(thunderdb_txn_takeovers_total[15m]) > 6
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The transaction executor of {{ $labels.job }} was replaced {{ $value | printf "%.0f" }} times in 15 minutes.
-          description: Transactions pause each time. Look for "no longer the transaction executor" in the logs, which give the cause.
+          summary: '{{ $labels.instance }} has taken over a transaction journal {{ $value | printf "%.0f" }} times in 15 minutes.'
+          description: The journal's transactions pause each time. Look for "no longer the transaction executor" in the logs, which give the cause.
 
       - alert: ThunderDBTombstonesNotPurged
         expr: thunderdb_tombstones > 10000 and rate(thunderdb_purged_tombstones_total[15m]) == 0

@@ -111,6 +111,19 @@ tests:
       - {series: 'thunderdb_work_memory_refusals_total{job="thunderdb", instance="a"}', values: 0x357 90x2}
       - {series: 'thunderdb_size_refusals_total{job="thunderdb", instance="a"}', values: 0x357 90x2}
       - {series: 'thunderdb_redis_dropped_connections_total{job="thunderdb", instance="a"}', values: 0x357 90x2}
+      # Executors that are each half busy, and that a rolling restart has moved.
+      - {series: 'thunderdb_txn_busy_seconds_total{job="spread", instance="a"}', values: 0+30x360}
+      - {series: 'thunderdb_txn_requests_total{job="spread", instance="a"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="spread", instance="a"}', values: 0+120x360}
+      - {series: 'thunderdb_txn_takeovers_total{job="spread", instance="a"}', values: 1x348 1+1x4 5x7}
+      - {series: 'thunderdb_txn_busy_seconds_total{job="spread", instance="b"}', values: 0+30x360}
+      - {series: 'thunderdb_txn_requests_total{job="spread", instance="b"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="spread", instance="b"}', values: 0+120x360}
+      - {series: 'thunderdb_txn_takeovers_total{job="spread", instance="b"}', values: 1x348 1+1x4 5x7}
+      - {series: 'thunderdb_txn_busy_seconds_total{job="spread", instance="c"}', values: 0+30x360}
+      - {series: 'thunderdb_txn_requests_total{job="spread", instance="c"}', values: 0+600x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="spread", instance="c"}', values: 0+120x360}
+      - {series: 'thunderdb_txn_takeovers_total{job="spread", instance="c"}', values: 1x348 1+1x4 5x7}
       # A few requests wait long at an executor that is mostly idle.
       - {series: 'thunderdb_txn_busy_seconds_total{job="idle", instance="a"}', values: 0+6x360}
       - {series: 'thunderdb_txn_requests_total{job="idle", instance="a"}', values: 0+10x360}
@@ -124,6 +137,10 @@ tests:
       - {series: 'thunderdb_txn_busy_seconds_total{job="saturated", instance="a"}', values: 0+59x360}
       - {series: 'thunderdb_txn_requests_total{job="saturated", instance="a"}', values: 0+600x360}
       - {series: 'thunderdb_txn_wait_seconds_total{job="saturated", instance="a"}', values: 0+120x360}
+      # Its quick neighbor must not hide it.
+      - {series: 'thunderdb_txn_busy_seconds_total{job="saturated", instance="b"}', values: 0+20x360}
+      - {series: 'thunderdb_txn_requests_total{job="saturated", instance="b"}', values: 0+60000x360}
+      - {series: 'thunderdb_txn_wait_seconds_total{job="saturated", instance="b"}', values: 0+60x360}
       - {series: 'thunderdb_txn_takeovers_total{job="unstable", instance="a"}', values: 0+0.5x360}
       - {series: 'thunderdb_txn_takeovers_total{job="unstable", instance="b"}', values: 0+0.5x360}
       - {series: 'thunderdb_tombstones{job="tombstones", instance="a"}', values: 20000+100x360}
@@ -137,7 +154,7 @@ tests:
         eval_time: 6h
         exp_samples:
           - {labels: '{job="saturated", alertname="ThunderDBExecutorSaturated"}', value: 1}
-          - {labels: '{job="unstable", alertname="ThunderDBExecutorUnstable"}', value: 1}
+          - {labels: '{job="unstable", alertname="ThunderDBExecutorUnstable"}', value: 2}
           - {labels: '{job="tombstones", alertname="ThunderDBTombstonesNotPurged"}', value: 1}
           - {labels: '{job="waits", alertname="ThunderDBMemoryWaits"}', value: 1}
           - {labels: '{job="memory", alertname="ThunderDBMemoryRefusals"}', value: 1}

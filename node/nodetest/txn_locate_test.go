@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,8 +57,48 @@ func TestExecutorIsReportedDownUntilItIsReplaced(t *testing.T) {
 		}
 		c.Kill(executor)
 		c.Await("the executor to be reported down", func() error {
-			if name, state := c.process(others[0]).layer.Locate(t.Context()); name != executor || state != api.ExecutorDown {
-				return fmt.Errorf("the executor is %q, %s", name, state)
+			if first, _ := c.process(others[0]).layer.Locate(t.Context()); first.Node != executor || first.State != api.ExecutorDown {
+				return fmt.Errorf("the executor is %+v", first)
+			}
+			return nil
+		})
+	})
+}
+
+func TestEachJournalIsReportedWithItsExecutor(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
+		tags := c.tags(3)
+		slices.SortFunc(tags, func(a, b string) int { return int(c.home(a)) - int(c.home(b)) })
+		var want []api.Executor
+		info := "executor:\r\nexecutor_state:none\r\n"
+		for _, tag := range tags[:2] {
+			c.do(five[0], "MSETNX", tag+"a", "1", tag+"b", "2")
+			e := api.Executor{Journal: int(c.home(tag)), Node: c.executorOf(c.home(tag)), State: api.ExecutorActive}
+			want, info = append(want, e), info+fmt.Sprintf("journal%d:executor=%s,state=active\r\n", e.Journal, e.Node)
+		}
+		for _, asked := range five {
+			if got := c.do(asked, "INFO", "transactions"); !strings.Contains(got, info) || strings.Count(got, "journal") != len(want) {
+				t.Errorf("%s reports %q, want %q", asked, got, info)
+			}
+			for i, home := range append(want, api.Executor{Journal: int(c.home(tags[2])), State: api.ExecutorNone}) {
+				if got := c.process(asked).layer.LocateKey(t.Context(), 0, []byte("any"+tags[i])); got != home {
+					t.Errorf("%s locates %s at %+v, want %+v", asked, tags[i], got, home)
+				}
+			}
+		}
+
+		victim := want[0].Node
+		for _, name := range five {
+			if name != victim {
+				c.process(name).stop() // its transaction layer, so that it cannot take over
+			}
+		}
+		c.Kill(victim)
+		want[0].State = api.ExecutorDown
+		c.Await("the executor to be reported down", func() error {
+			if _, all := c.process(want[1].Node).layer.Locate(t.Context()); !slices.Contains(all, want[0]) {
+				return fmt.Errorf("the executors are %+v", all)
 			}
 			return nil
 		})
@@ -75,6 +116,10 @@ func TestLocatingTheExecutorWithoutAQuorumIsBounded(t *testing.T) {
 			c.expectExecutor(others[1:], "", api.ExecutorUnknown)
 			if took := time.Since(began); took >= time.Second { // of simulated time
 				t.Errorf("INFO took %v", took)
+			}
+			// Without the registry, any home may have an executor.
+			if got := c.do(others[1], "INFO", "transactions"); strings.Count(got, "executor=,state=unknown") != 3 {
+				t.Errorf("INFO reports %q, want three unknown journals", got)
 			}
 		})
 	}
