@@ -11,16 +11,18 @@ import (
 
 // Load describes the last five to ten seconds of a node. Commands are named without their keys.
 type Load struct {
-	// Executor is set for the transaction executor, with the share of the time in which it was busy, and a
+	// Executor is set for a node that runs transactions, with the share of the time in which it was busy, and a
 	// request's mean wait for it.
 	Executor     bool          `json:"executor,omitempty"`
 	ExecutorBusy float64       `json:"executor_busy,omitempty"`
 	ExecutorWait time.Duration `json:"executor_wait,omitempty"`
-	// LongRunning is the share of the time in which it ran long transactions in the background.
-	LongRunning float64 `json:"long_running,omitempty"`
+	// ExecutorRunning and LongRunning are the shares of the time in which it ran transactions in batches, and long
+	// ones in the background.
+	ExecutorRunning float64 `json:"executor_running,omitempty"`
+	LongRunning     float64 `json:"long_running,omitempty"`
 	// Unfinished names the commands of this node's clients that have been in progress for over a second.
 	Unfinished []string `json:"unfinished,omitempty"`
-	// ExecutorCommands has the commands of this node's clients that ran longest at the executor, in seconds per second.
+	// ExecutorCommands has the commands of this node's clients that ran longest at any executor, in seconds per second.
 	ExecutorCommands map[string]float64 `json:"executor_commands,omitempty"`
 	// MemoryWaiters is the mean number of requests waiting for memory.
 	MemoryWaiters float64 `json:"memory_waiters,omitempty"`
@@ -31,20 +33,22 @@ type Load struct {
 // Loads holds the Load of each node that has reported one.
 type Loads map[string]*Load
 
-// The executor is saturated if commands run for saturatedRunning of the time, or if it is busy with
+// An executor is saturated if commands run for saturatedRunning of the time, or if it is busy with
 // anything and requests wait long. The alert in deploy/prometheus uses the second rule.
 const (
 	saturatedRunning, saturatedBusy, saturatedWait = 0.6, 0.9, 50 * time.Millisecond
 	noticedWaiters                                 = 0.3
-	named                                          = 3 // commands in a warning
+	dominantPart                                   = 0.75 // of all executors' work, above which the cluster's commands count as one executor's
+	named                                          = 3    // commands in a warning
 )
 
-// Warnings reports a saturated executor, and the nodes on which requests wait for memory.
+// Warnings reports the saturated executors, and the nodes on which requests wait for memory.
 func (all Loads) Warnings() (out []Problem) {
-	running, waiting, finished := map[string]float64{}, map[string]float64{}, 0.0
+	running, waiting := map[string]float64{}, map[string]float64{}
+	var finished, allRunning float64
 	var unfinished []string
 	for _, l := range all {
-		unfinished = append(unfinished, l.Unfinished...)
+		unfinished, allRunning = append(unfinished, l.Unfinished...), allRunning+l.ExecutorRunning+l.LongRunning
 		for command, share := range l.ExecutorCommands {
 			running[command], finished = running[command]+share, finished+share
 		}
@@ -59,16 +63,21 @@ func (all Loads) Warnings() (out []Problem) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		l := all[name]
-		if total := max(finished, l.LongRunning); l.Executor && (total >= saturatedRunning || l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait) {
+		if total := l.ExecutorRunning + l.LongRunning; l.Executor && (total >= saturatedRunning || l.ExecutorBusy >= saturatedBusy && l.ExecutorWait >= saturatedWait) {
 			what := fmt.Sprintf("the transaction executor on %s is saturated", name)
-			if total < saturatedRunning/4 {
-				what += ", mostly waiting for replicas" + leading(running, " while it runs ")
-			} else if finished >= saturatedRunning/4 {
+			switch {
+			case total < saturatedRunning/4:
+				what += ", mostly waiting for replicas" + leading(running, " while executors run ")
+			case finished < saturatedRunning/4:
+			case total < dominantPart*allRunning: // a client's node does not report where its commands ran
+				what += leading(running, "; all executors together mostly run ")
+			default:
 				what += leading(running, ", mostly by ")
 			}
 			out = append(out, Problem{
 				State: OK, Warning: "executor", Node: name, What: what + inProgress,
-				Do: "Transactions, scripts and queues are delayed. `thunderdb top` shows the clients and keys, and any slow disk.",
+				Do: "Its transactions, scripts and queues are delayed. Spread independent keys over the nodes with hash tags or separate databases. " +
+					"`thunderdb top` shows the clients and keys, and any slow disk.",
 			})
 		}
 		if l.MemoryWaiters >= noticedWaiters {

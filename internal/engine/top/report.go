@@ -133,7 +133,7 @@ func (m *Monitor) Load() *health.Load {
 	if t, before := &now.transactions, &first.transactions; t.Executor {
 		load.Executor, load.ExecutorBusy = true, min(1, ((t.Busy-before.Busy).Seconds()+float64(executing))/seconds)
 		load.ExecutorWait = (t.Waited - before.Waited) / time.Duration(max(1, t.Requests-before.Requests))
-		load.LongRunning = float64(executing) / seconds
+		load.ExecutorRunning, load.LongRunning = (t.Running-before.Running).Seconds()/seconds, float64(executing)/seconds
 	}
 	flying := map[string]int64{}
 	m.eachFlight(func(r *Request, age time.Duration, blocked bool) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -281,8 +282,12 @@ func TestSlowStoreComesBeforeItsEffects(t *testing.T) {
 }
 
 func TestSaturatedExecutorNamesTheCommandsOfAllNodes(t *testing.T) {
-	simulate(t, func(s *Sources) { s.Transactions = func() txn.Stats { return txn.Stats{Executor: true} } }, func(_ *testing.T, c *cluster) {
+	var running atomic.Int64
+	simulate(t, func(s *Sources) {
+		s.Transactions = func() txn.Stats { return txn.Stats{Executor: true, Running: time.Duration(running.Load())} }
+	}, func(_ *testing.T, c *cluster) {
 		for range 6 {
+			running.Add(int64(200 * 4 * time.Millisecond))
 			for range 200 {
 				c.a.Record(request("evalsha", "k", "abc"), ran(3*time.Millisecond))
 				c.b.Record(request("sunionstore", "k", ""), ran(time.Millisecond))
