@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 )
 
 // RawKey returns the key, which may hold any bytes.
@@ -19,9 +20,16 @@ func (e *Explanation) RawKey() string {
 
 // Explain returns the partition and replicas of key, and the version on each replica.
 func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) {
+	return c.ExplainIn(ctx, 0, key)
+}
+
+// ExplainIn is [Client.Explain] for a key of any database.
+func (c *Client) ExplainIn(ctx context.Context, db int, key string) (*Explanation, error) {
 	var doc Explanation
 	r := &request{method: http.MethodGet, path: "/v1/explain/"}
-	r.setKey(key)
+	if r.setKey(key); db != 0 {
+		r.addQuery("db=" + strconv.Itoa(db))
+	}
 	if err := c.send(ctx, r, func(resp *http.Response) error { return json.NewDecoder(resp.Body).Decode(&doc) }); err != nil {
 		return nil, fmt.Errorf("explain %q: %w", key, err)
 	}

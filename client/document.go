@@ -109,7 +109,7 @@ type Explanation struct {
 	Replicas    []Replica `json:"replicas"`
 	RingVersion uint64    `json:"ring_version"`
 	// Journal is the key's home among the transaction journals. Executor and ExecutorState describe it as in [Executor].
-	Journal       int           `json:"journal"`
+	Journal       int           `json:"journal,omitempty"`
 	Executor      string        `json:"executor,omitempty"`
 	ExecutorState ExecutorState `json:"executor_state,omitempty"`
 }

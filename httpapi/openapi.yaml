@@ -845,7 +845,7 @@ components:
         owner: {type: string}
         replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
         ring_version: {type: integer}
-        journal: {type: integer, description: "The key's home among the transaction journals"}
+        journal: {type: integer, default: 0, description: "The key's home among the transaction journals"}
         executor: {type: string, description: "The node that runs that journal, if executor_state is active or down"}
         executor_state: {$ref: "#/components/schemas/ExecutorState"}
     Executor:

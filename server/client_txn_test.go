@@ -157,7 +157,7 @@ func TestTxnMetricsAndKeyCounts(t *testing.T) {
 		}
 		text, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		for _, want := range []string{"thunderdb_txn_executor 1", "thunderdb_txn_takeovers_total 1", "thunderdb_keys 3"} {
+		for _, want := range []string{"thunderdb_txn_executor 1", "thunderdb_txn_journals 1", "thunderdb_txn_moves_total 0", "thunderdb_txn_takeovers_total 1", "thunderdb_keys 3"} {
 			if name, _, _ := strings.Cut(want, " "); !strings.Contains(string(text), "\n"+want+"\n") {
 				t.Errorf("%s: %s, want %s", store, regexp.MustCompile("(?m)^"+name+" .*").Find(text), want)
 			}
