@@ -154,7 +154,7 @@ func TestKeysReturnHomeAfterTransactionsAcrossHomes(t *testing.T) {
 		c.expectHolder(a, c.home(a))
 		run(true)
 		c.expectHolder(a, 0)
-		if got := c.handoffs(); got > 2 {
+		if got := c.handoffs(); got > 3 { // it returns once before that is known
 			t.Errorf("%d handoffs, although the key should stay at journal 0 while it is shared", got)
 		}
 		run(false)

@@ -245,7 +245,7 @@ func (b *batch) evaluate(ctx context.Context, r *request, mode guessMode) (tx *T
 		allowance
 	}{Tx{ctx: ctx, w: &b.workspace, b: b, id: b.cache.run, meter: unmetered{}, patient: mode == guessNone, woken: r.ticket != 0, err: r.err}, b.allowance}
 	tx, program, began := &run.Tx, b.l.own[r.program], time.Now()
-	tx.scope = scope{e: b.e, group: r.group, internal: program != nil}
+	tx.scope = scope{request: r, group: r.group, internal: program != nil}
 	if r.step != nil {
 		program = r.step.program
 	} else if program == nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,8 +19,8 @@ import (
 // Then either its request moves, or the executor pulls the item: it asks the holder for a handoff (handoff.go),
 // and parks the requests that use the item until it has arrived. Batches never wait for another executor.
 //
-// Journal 0 runs the requests on several groups. It gets whatever they need, and retains those groups while they
-// go on, so that shared keys stay in one place. A request that has moved maxMoves times counts as one of them,
+// Journal 0 runs the requests on several groups. It gets whatever they need, and retains the groups that they use
+// repeatedly, so that shared keys stay in one place. A request that has moved maxMoves times counts as one of them,
 // and therefore none can starve.
 
 const (
@@ -70,13 +71,11 @@ var (
 
 // scope is what a run may use at its journal.
 type scope struct {
-	e        *executor // a background run may only use its migration.retained
-	group    Group     // 0 once it has used several
-	internal bool      // it runs one of the layer's own programs, which may use any group anywhere
-	handoff  *handoff  // if it is one, it commits even in a paused journal or a full cluster
-	// The last that were checked:
-	retained Group
-	tree     collection.TreeID
+	request  *request          // nil in the background
+	group    Group             // 0 once it has used several
+	internal bool              // it runs one of the layer's own programs, which may use any group anywhere
+	handoff  *handoff          // if it is one, it commits even in a paused journal or a full cluster
+	tree     collection.TreeID // the last that was checked
 }
 
 // migration is an executor's state of handoffs.
@@ -84,8 +83,10 @@ type migration struct {
 	arriving map[string]int // counts the pulls of each item
 	pulls    map[*pull]bool
 	leaving  bool // a journal waits for a tree that is not written back
-	// At journal 0, the groups that it keeps. At the others, the groups that were found there, and that it has kept.
-	retained, found, refused recentGroups
+	// At journal 0, the groups that requests on several groups have used once, and again.
+	shared, retained recentGroups
+	// At the others, the groups that were at journal 0, and that it has refused to give back.
+	found, refused recentGroups
 }
 
 func newMigration() migration {
@@ -94,28 +95,49 @@ func newMigration() migration {
 
 // enter reports whether a run may use a key at this journal, and otherwise aborts it.
 func (tx *Tx) enter(key []byte) bool {
-	s := &tx.scope
-	if tx.b != nil && len(s.e.migration.arriving) > 0 && s.e.migration.arriving[string(key)] > 0 {
+	if tx.b != nil && len(tx.b.e.migration.arriving) > 0 && tx.b.e.migration.arriving[string(key)] > 0 {
 		tx.Abort(errArriving)
 		return false
 	}
-	switch g := GroupOf(namespace.Split(key)); {
+	switch g, s := GroupOf(namespace.Split(key)), &tx.scope; {
 	case s.internal, g == s.group:
 	case tx.w.journal != 0:
 		tx.Abort(errSpans)
 		return false
 	default:
-		tx.retain(s.group)
-		tx.retain(g)
-		s.group = 0
+		s.span(g)
 	}
 	return true
 }
 
-func (tx *Tx) retain(g Group) {
-	if s := &tx.scope; g != 0 && g != s.retained {
-		s.retained = g
-		s.e.migration.retained.add(g, tx.w.l.node.Now(), tx.w.l.cfg.Retain)
+// span records that a run at journal 0 uses a further group.
+func (s *scope) span(g Group) {
+	if r := s.request; r != nil {
+		if r.groups == nil {
+			r.groups = map[Group]bool{}
+		}
+		r.groups[s.group], r.groups[g] = true, true
+	}
+	s.group = 0
+}
+
+// expect notes the group of a key that a run on several groups has announced, so that one pull gets all its keys.
+func (tx *Tx) expect(key []byte) {
+	if s := &tx.scope; s.group == 0 && tx.w.journal == 0 {
+		if g := GroupOf(namespace.Split(key)); g != 0 {
+			s.span(g)
+		}
+	}
+}
+
+// retain records the groups of a request that has finished.
+func (e *executor) retain(r *request, now int64) {
+	m := &e.migration
+	for g := range r.groups {
+		if m.shared.has(g, now) {
+			m.retained.add(g, now, e.l.cfg.Retain)
+		}
+		m.shared.add(g, now, e.l.cfg.Retain)
 	}
 }
 
@@ -145,7 +167,7 @@ func (b *batch) resolve(ctx context.Context, r *request, tx *Tx, f *foreignError
 		return movedError{}
 	}
 	r.pulls++
-	b.startPulls(ctx, g, f)
+	b.startPulls(ctx, r, g, f)
 	return errArriving
 }
 
@@ -162,13 +184,11 @@ func (m *migration) add(p *pull, item string) {
 	p.items, p.needed[GroupOf(namespace.Split([]byte(item)))] = append(p.items, item), true
 }
 
-// startPulls pulls an item, and the other foreign keys that the batch has met, unless they are outside a group.
-func (b *batch) startPulls(ctx context.Context, g Group, first *foreignError) {
+// startPulls pulls an item, and the other foreign keys of the request's groups that the batch has met.
+func (b *batch) startPulls(ctx context.Context, r *request, g Group, first *foreignError) {
 	e, m := b.e, &b.e.migration
-	needed, pulls := map[Group]bool{}, map[claim.Journal]*pull{}
-	for i := 0; i < len(b.keys) && b.journal == 0; i++ {
-		needed[GroupOf(namespace.Split(b.keys[i].entry.Key))] = true
-	}
+	needed, pulls := map[Group]bool{g: true}, map[claim.Journal]*pull{}
+	maps.Copy(needed, r.groups)
 	add := func(f *foreignError) {
 		if pulls[f.holder] == nil {
 			pulls[f.holder] = &pull{holder: f.holder, group: g, needed: needed}
@@ -180,7 +200,7 @@ func (b *batch) startPulls(ctx context.Context, g Group, first *foreignError) {
 		e.sweeper.set(headerOf(first.header.Key), knownTree{owner: bytes.Clone(h.owner)}, false)
 	}
 	for key, err := range b.failed {
-		if f, ok := errors.AsType[*foreignError](err); ok && f.header.Key == nil && m.arriving[key] == 0 && (g == 0 || g == GroupOf(namespace.Split([]byte(key)))) {
+		if f, ok := errors.AsType[*foreignError](err); ok && f.header.Key == nil && m.arriving[key] == 0 && needed[GroupOf(namespace.Split([]byte(key)))] {
 			add(f)
 		}
 	}
@@ -241,15 +261,8 @@ func (e *executor) finishPull(p *pull, refused bool) {
 			e.leftovers.doubt([]byte(item), true) // so that it is released even if no request uses it
 		}
 	}
-	if refused {
-		m.refused.add(p.group, now, e.l.awayFor())
-	}
-	if e.at.number != 0 {
-		m.found.add(p.group, now, steadyUse)
-	} else {
-		for g := range p.needed {
-			m.retained.add(g, now, e.l.cfg.Retain)
-		}
+	if m.found.add(p.group, now, steadyUse); refused {
+		m.refused.add(p.group, now, e.l.cfg.Retain)
 	}
 	e.clients.unpark()
 	sortByTicket(e.clients.queue)

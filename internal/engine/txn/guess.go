@@ -156,7 +156,7 @@ func (b *batch) claimAhead() {
 func (g *background) execute() (*Tx, []byte) {
 	r, w := &g.template, g.w
 	for g.guessAfter = firstGuess; ; {
-		tx := &Tx{ctx: g.ctx, w: w, background: g, scope: scope{e: g.e, group: r.group}, id: w.cache.run, meter: backgroundMeter{g.task, g}, woken: r.ticket != 0}
+		tx := &Tx{ctx: g.ctx, w: w, background: g, scope: scope{group: r.group}, id: w.cache.run, meter: backgroundMeter{g.task, g}, woken: r.ticket != 0}
 		g.fetches = 0
 		answer := tx.execute(r.program, w.l.cfg.Programs[r.program], r.args, r.maxAnswer)
 		if !tx.guesses.made {

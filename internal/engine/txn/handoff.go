@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -158,6 +159,7 @@ func (b *batch) completeHandoffs(ctx context.Context, outcomes []*outcome) {
 				continue
 			}
 			s.releasing, s.heir, keys = true, []byte{byte(h.to)}, append(keys, string(s.entry.Key))
+			b.e.migration.found.add(GroupOf(namespace.Split(s.entry.Key)), b.now, steadyUse)
 			for _, r := range c.waiters.on(string(s.entry.Key)) {
 				c.withdraw(r)
 				c.enqueue(&request{wireRequest: r.wireRequest, session: r.session, sent: b.opened, err: movedError{to: h.to}})

@@ -110,8 +110,8 @@ type Config struct {
 	ShortBytes func() int
 	// StageBytes is the size above which a background run writes its own journal segments; 0 means 4 MiB.
 	StageBytes int
-	// Retain is how long journal 0 keeps a group after a request on several groups has used it. 0 means 1 s, which is
-	// also the most.
+	// Retain is how long journal 0 keeps a group that two requests on several groups have used within that time.
+	// 0 means 1 s, which is also the most.
 	Retain time.Duration
 	// Upgraded reports whether the cluster has enabled feature.LargeAnswers, LargeTransactions and Journals; nil means that it has.
 	Upgraded func() bool

@@ -60,6 +60,9 @@ func (b *batch) publish(ctx context.Context) {
 	replicas, waited := max(0, time.Since(b.opened)-b.running), time.Duration(0)
 	for i := range b.outcomes {
 		o := &b.outcomes[i]
+		if o.groups != nil && b.l.own[o.program] == nil {
+			e.retain(o.request, b.now)
+		}
 		if o.counted {
 			waited += max(0, b.opened.Sub(o.sent))
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
@@ -79,6 +80,10 @@ func (b *batch) runSequence(ctx context.Context, r *request, mayMiss bool) (miss
 		// The whole answer stays small, so it needs no lease.
 		part.maxAnswer = work.Free - binary.MaxVarintLen32 - len(b.outcomes[q.outcome].result.data)
 		tx, o, growth := b.evaluate(ctx, part, guessAll)
+		if part.groups != nil && r.groups == nil {
+			r.groups = map[Group]bool{}
+		}
+		maps.Copy(r.groups, part.groups)
 		r.times.Running, part.times = r.times.Running+part.times.Running, work.Times{}
 		o.result.lease.Release()
 		if errors.Is(tx.err, errMissed) && mayMiss {

@@ -55,7 +55,8 @@ type request struct {
 	settled uint64
 	// The time of its runs that missed the cache, and of those that guessed.
 	spent, guessed time.Duration
-	pulls          int // the handoffs that it has caused
+	groups         map[Group]bool // at journal 0, those that it has used, if they are several
+	pulls          int            // the handoffs that it has caused
 	sequence       *sequence
 	times          work.Times // so far, for its result
 

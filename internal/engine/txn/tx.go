@@ -130,6 +130,7 @@ func (tx *Tx) Woken() bool { return tx.woken }
 // Prefetch announces a key that the program may use, so that it is fetched with others.
 func (tx *Tx) Prefetch(key []byte) {
 	if s := tx.w.cache.keys[string(key)]; s == nil || s.releasing {
+		tx.expect(key)
 		tx.announce(key, missedKey)
 	}
 }
