@@ -29,6 +29,7 @@ type txnLoad struct {
 	*clients
 	c    *txnCluster
 	tags []string // nil unless its keys have several homes
+	jobs *jobLoad // the same, and nil once it is verified
 
 	mu       sync.Mutex // guards what follows
 	now      int64      // a logical clock
@@ -46,6 +47,9 @@ func (c *txnCluster) startLoad(tags ...string) *txnLoad {
 	for id := range txnClients {
 		dice := l.dice(id)
 		l.start(dice, func(context.Context) { l.session(dice, id) })
+	}
+	if tags != nil {
+		l.jobs = l.startJobs()
 	}
 	return l
 }
@@ -313,6 +317,10 @@ func (l *txnLoad) awaitCommits(n int) {
 // deleteLists adds the state of each group to its history, and deletes its lists.
 func (l *txnLoad) deleteLists() {
 	l.c.t.Helper()
+	if l.jobs != nil {
+		l.jobs.verify()
+		l.jobs = nil
+	}
 	s := &txnSession{txnLoad: l, conn: l.c.dial(l.c.Live()[0]), random: l.dice(txnClients), client: txnClients}
 	defer s.conn.close()
 	l.mu.Lock()

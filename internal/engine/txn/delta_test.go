@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 func FuzzDelta(f *testing.F) {
@@ -56,6 +58,8 @@ func FuzzDecode(f *testing.F) {
 		_, _ = Decode(data).reply()
 		_, _ = (&logReader{tail: data}).next(t.Context())
 		Decode(data).op()
+		_, _ = decodeHeader(data)
+		_, _, _ = updateRegistry(&kv.Entry{Value: data}, [][]byte{data}, 0)
 		if h, err := decodeHead(data); err == nil {
 			if again, err := decodeHead(h.encode()); err != nil || again.epoch != h.epoch || !bytes.Equal(again.tail, h.tail) {
 				t.Errorf("the head %+v became %+v, %v", h, again, err)

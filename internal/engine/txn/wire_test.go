@@ -19,6 +19,7 @@ func TestFrameExtendsThatOfLevel1(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	want.capacity, want.parts, want.requests[0].brief, want.requests[0].maxReply = 1<<30, []wantedPart{{2, 1 << 20}}, true, 9
+	want.requests[0].group = 1<<63 | 5
 	encoded := want.encode(nil)
 	if got, err := decodeFrame(encoded[1:]); err != nil || !reflect.DeepEqual(got, want) || !bytes.HasPrefix(encoded, level1) {
 		t.Errorf("got %+v, %v from %v", got, err, encoded)
