@@ -33,7 +33,6 @@ func TestLargeSearches(t *testing.T) {
 		"by a majority, join":             {Rings: join, ByMajority: true, MayFail: A | B | C | D},
 		"by a majority, leave":            {Rings: leave, ByMajority: true, MayFail: B | C | D},
 		"the key stays, then moves":       {Rings: []Ring{three, four, withD}, Overlap: true},
-		"the key moves, then stays":       {Rings: []Ring{three, withD, {B | C | D, B | C | D, A}}, Overlap: true},
 		"two members are forgotten":       {Rings: twoForgets},
 	} {
 		t.Run(name, func(t *testing.T) { mustHold(t, scenario) })

@@ -28,6 +28,7 @@ func TestRebalanceIsSafeAndCompletes(t *testing.T) {
 		"fewer replicas, full":       {Rings: fewerReplicas, Full: A | B | C},
 		"the key does not move":      {Rings: joinElsewhere, Reads: true},
 		"the key stays, then moves":  {Rings: stayThenMove, Overlap: true},
+		"the key moves, then stays":  {Rings: moveThenStay, Overlap: true},
 		"two nodes join":             {Rings: twoJoin},
 		"leave":                      {Rings: leave},
 		"forget":                     {Rings: forget, MayFail: A},
