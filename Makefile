@@ -72,7 +72,7 @@ soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member
 	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 3h -v $(E2E)
 	$(MAKE) --no-print-directory thousand
 
-thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: about 3 minutes and 2 GiB
+thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: 5 minutes of CPU and 2 GiB
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
 check: fmt build apidiff test heavy # what CI runs; the others beside e2e, which mostly waits
@@ -118,7 +118,7 @@ bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into do
 bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/scale.md unless ARGS is set: about eight minutes, on Linux
 	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
 
-scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
+scale: # 5 to 100 nodes on this machine, into docs/scale.md: about ten minutes, on Linux
 	cd bench && $(GO) run . scale --docs ../docs
 
 ringmodel: # the full model check of ring changes: about three minutes
