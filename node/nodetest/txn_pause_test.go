@@ -181,3 +181,18 @@ func TestNoJournalCarriesAnythingAcrossASmallFlush(t *testing.T) {
 		}
 	})
 }
+
+func TestExportLeavesTreesAtTheirHomes(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		tags := c.tags(2)
+		for _, list := range tags {
+			c.accept("n1", pushes(list, 0, 600)...)
+			c.accept("n1", pushes(list, 600, 610)...) // these pages are only in the journal
+		}
+		found, err := c.export("n2", func() {})
+		if err != nil || found[tags[0]] != 610 || found[tags[1]] != 610 || c.handoffs() != 0 {
+			t.Errorf("exported %v with %d handoffs: %v", found, c.handoffs(), err)
+		}
+	})
+}

@@ -114,7 +114,7 @@ func (e *executor) keeps(g Group, items [][]byte) bool {
 			return true
 		}
 	}
-	return e.migration.retained.has(g, e.l.node.Now()) || slices.ContainsFunc(items, func(item []byte) bool {
+	return len(e.snapshots) > 0 || e.migration.retained.has(g, e.l.node.Now()) || slices.ContainsFunc(items, func(item []byte) bool {
 		return e.backgrounds.pins[string(item)] > 0 || e.backgrounds.locked(item, nil) || len(e.backgrounds.snapshots[headerOf(item)]) > 0 ||
 			slices.ContainsFunc(e.clients.waiters.on(string(item)), func(r *request) bool { return r.group == 0 })
 	})

@@ -175,7 +175,7 @@ type pausing struct {
 	id uint64
 }
 
-// pauseOthers returns once only journal 0 commits changes, and optionally once the keys of the others are written back.
+// pauseOthers returns once only journal 0 commits changes, and optionally once the commits of the others are written back.
 func (l *Layer) pauseOthers(ctx context.Context, writtenBack bool) (*pausing, error) {
 	p := &pausing{l: l}
 	if !l.cfg.Upgraded() {
@@ -212,7 +212,7 @@ func (at *endpoint) pause(ctx context.Context, writtenBack bool) error {
 	}
 }
 
-// pauseJournal answers whether it has paused its executor and, with an argument, whether all keys are written back.
+// pauseJournal answers whether it has paused its executor and, with an argument, whether all is written back.
 func pauseJournal(tx *Tx, args [][]byte) ([]byte, error) {
 	e := tx.b.e
 	if e.at.number == 0 {
@@ -223,6 +223,9 @@ func pauseJournal(tx *Tx, args [][]byte) ([]byte, error) {
 	clean := e.paused
 	if clean && len(args) > 0 {
 		for _, s := range e.cache.keys {
+			clean = clean && !s.dirty && s.next == nil
+		}
+		for _, s := range e.cache.pages {
 			clean = clean && !s.dirty && s.next == nil
 		}
 		e.writer.hurry = !clean

@@ -91,7 +91,7 @@ func serveSnapshot(tx *Tx, args [][]byte) (_ []byte, err error) {
 		s.appendKeys(tx, &answer, d.position())
 	case kind == snapshotPart:
 		var part []byte
-		part, err = readPart(snapshotPages{(*pages)(tx), s}, collection.Type(d.Uint()), d.Bytes(), d.Int())
+		part, err = readPart(&snapshotPages{pages: (*pages)(tx), of: s}, collection.Type(d.Uint()), d.Bytes(), d.Int())
 		answer.Bytes(part)
 	}
 	return answer, errors.Join(err, d.Err())
@@ -152,28 +152,64 @@ func (s *snapshot) appendKeys(tx *Tx, answer *Encoder, end position) {
 // snapshotPages reads pages as of a snapshot. It must not be written to.
 type snapshotPages struct {
 	*pages
-	of *snapshot
+	of     *snapshot
+	stored map[collection.PageID]*slot // of the tree, as read from the stores
 }
 
-func (p snapshotPages) Page(tree collection.TreeID, id collection.PageID) ([]byte, error) {
+// elsewhere reports whether a tree belongs to another journal. That is paused and has stored its pages, so they need no handoff.
+func (p *snapshotPages) elsewhere(tree collection.TreeID) bool {
+	if p.err == nil && !p.owns(tree) && isForeign(p.err) && isForeign(p.w.failed[string(pageKey(nil, tree, 0))]) {
+		p.err = nil // the stored header says so, not one that this executor has yet to store
+		return true
+	}
+	return false
+}
+
+func (p *snapshotPages) Prefetch(tree collection.TreeID, ids ...collection.PageID) {
+	if p.elsewhere(tree) {
+		p.readStored(tree, ids...)
+	} else {
+		p.pages.Prefetch(tree, ids...)
+	}
+}
+
+// readStored bypasses the cache. It aborts the run after an error.
+func (p *snapshotPages) readStored(tree collection.TreeID, ids ...collection.PageID) {
+	if p.stored == nil {
+		p.stored = map[collection.PageID]*slot{}
+	}
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id collection.PageID) bool { return p.stored[id] != nil })
+	ops := make([]kv.Op, len(ids))
+	for i, id := range ids {
+		ops[i] = readOp(pageKey(nil, tree, id))
+	}
+	for i, r := range p.w.l.doAll(p.ctx, ops) {
+		if err := readError(&r); err != nil {
+			(*Tx)(p.pages).Abort(notApplied(err))
+		}
+		p.stored[ids[i]] = pageSlot(ops[i].Key, &r)
+	}
+}
+
+func (p *snapshotPages) Page(tree collection.TreeID, id collection.PageID) ([]byte, error) {
 	if t := p.of.trees[tree]; t != nil && t.pages[id] != nil {
 		return t.pages[id], nil
 	}
-	if p.read(tree, id) == nil {
-		return nil, p.err
-	}
-	s := p.b.e.cache.pages[string(pageKey(nil, tree, id))]
-	if s.unread { // an earlier request of this batch is overwriting it
-		r := p.b.e.l.doAll(p.ctx, []kv.Op{readOp(s.entry.Key)})[0]
-		if err := readError(&r); err != nil {
-			return nil, notApplied(err)
+	var s *slot
+	if !p.elsewhere(tree) {
+		if p.read(tree, id) == nil {
+			return nil, p.err
 		}
-		s = pageSlot(s.entry.Key, &r)
+		s = p.w.cache.pages[string(pageKey(nil, tree, id))]
 	}
-	if s.entry.Deleted {
+	if s == nil || s.unread { // in the second case, an earlier request of this batch is overwriting it
+		p.readStored(tree, id)
+		s = p.stored[id]
+	}
+	if p.err == nil && s.entry.Deleted {
 		return nil, errDamaged
 	}
-	return s.entry.Value, nil
+	return s.entry.Value, p.err
 }
 
 // readPart returns the elements of a tree from an index on, as an inline collection.

@@ -30,7 +30,7 @@ type writer struct {
 	lastWrite    uint64 // the journal's, when the last job started
 	// exempt is the pressure of background runs, which wait for memory instead of holding up all requests.
 	exempt float64
-	hurry  bool // a pause waits for the next job
+	hurry  bool // a pause waits for a checkpoint
 }
 
 // job writes back the commits up to a seq.
@@ -86,7 +86,7 @@ func (e *executor) startWriteBack(ctx context.Context) {
 		return
 	}
 	idle := w.lastWrite == e.journal.lastWrite
-	checkpoint := idle || w.pressure(e) > 1 || time.Since(w.checkpointed) > checkpointEvery || e.sweeper.freed.Swap(false)
+	checkpoint := idle || w.hurry || w.pressure(e) > 1 || time.Since(w.checkpointed) > checkpointEvery || e.sweeper.freed.Swap(false)
 	job := e.planWriteBack(checkpoint, func(s *slot) bool {
 		return s.uses <= 1 && !s.pinned && !e.clients.waiters.any(string(s.entry.Key)) && e.backgrounds.pins[string(s.entry.Key)] == 0
 	})
