@@ -98,6 +98,7 @@ type process struct {
 	port      *redisPort
 	requests  *budget.Budget
 	memory    atomic.Int64 // unless it is 0, replaces that of the cluster
+	lagging   atomic.Bool  // it is still upgrading
 	done      chan struct{}
 }
 
@@ -109,7 +110,7 @@ func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
 	}
 	layerCfg.Retain = c.opts.retain
 	layerCfg.Memory = work.NewPool(func() int { return int(cmp.Or(p.memory.Load(), c.memory.Load())) })
-	layerCfg.Upgraded = func() bool { return !c.upgrading.Load() }
+	layerCfg.Upgraded = func() bool { return !c.upgrading.Load() && !p.lagging.Load() }
 	layerCfg.ShortBytes = func() int {
 		if every := c.longEvery.Load(); every > 0 && c.attempts.Add(1)%every == 0 {
 			return 0

@@ -83,7 +83,7 @@ func countClaims(tx *Tx, _ [][]byte) ([]byte, error) {
 		}
 	}
 	var answer Encoder
-	answer.Bool(e.leftovers.none() && exact)
+	answer.Bool(e.leftovers.none() && len(e.migration.pulls) == 0 && exact)
 	for db := range namespace.Databases {
 		answer.Int(missing[db])
 		answer.Int(expiring[db])

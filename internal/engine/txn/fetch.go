@@ -178,9 +178,7 @@ func (b *batch) fetchedPage(s *slot) {
 		}
 		b.e.sweeper.learn(&s.entry)
 	}
-	if j := &b.e.journal; s.seq > j.seq && b.l.cfg.Upgraded() {
-		j.floor = max(j.floor, s.seq)
-	}
+	b.e.journal.floor = max(b.e.journal.floor, s.seq)
 	s.touched = b.cache.attempt
 	b.cache.addPage(s)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // A key that another journal has claimed, or a tree that belongs to one, is foreign. A run that meets one ends.
@@ -221,7 +222,9 @@ func (e *executor) pull(ctx context.Context, p *pull) {
 		}
 	}
 	if err != nil {
-		e.leftovers.scans.Add(1) // the handoff may still happen
+		if !errors.Is(err, peer.ErrNotSent) {
+			e.leftovers.scans.Add(1) // the handoff may still happen
+		}
 		pause(ctx, pullPatience)
 	}
 	for limit, done := time.Now().Add(2*heartbeat), false; ; {

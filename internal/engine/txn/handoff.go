@@ -131,9 +131,8 @@ func (tx *Tx) handOffTree(tree collection.TreeID, to claim.Journal) (pending boo
 		tx.scope.tree = 0
 	}
 	s := e.cache.pages[string(pageKey(nil, tree, 0))]
-	if pending = s != nil && leaving(s.current(), e.at.number); pending {
-		e.migration.leaving = true
-	}
+	pending = s != nil && leaving(s.current(), e.at.number)
+	e.migration.leaving = e.migration.leaving || pending
 	return pending
 }
 
@@ -177,7 +176,11 @@ func (b *batch) completeHandoffs(ctx context.Context, outcomes []*outcome) {
 	b.finishReleases(ctx, keys)
 	for _, o := range outcomes {
 		h := o.handoff
-		h.pending = h.pending || slices.ContainsFunc(h.keys, func(s *slot) bool { return b.failed[string(s.entry.Key)] != nil })
+		for _, s := range h.keys {
+			if b.failed[string(s.entry.Key)] != nil {
+				s.heir, h.pending = nil, true // by the next write-back, the receiver may no longer look for it
+			}
+		}
 		o.result.data = h.encode()
 	}
 }

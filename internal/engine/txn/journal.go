@@ -122,7 +122,7 @@ func (at *endpoint) readHead(ctx context.Context) (head, error) {
 type journal struct {
 	head
 	number       claim.Journal
-	floor        uint64 // commits count above it, because another journal has written a page with this seq
+	floor        uint64 // commits count above it, because another journal may have written a page with this seq
 	tailThrough  uint64 // the seq of the tail's last record
 	savedThrough uint64 // keysThrough as stored
 	lastSegment  uint64

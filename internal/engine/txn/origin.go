@@ -153,8 +153,10 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	o.mu.Lock()
 	o.lastErr, o.exchanged = err, time.Now()
 	if errors.Is(err, peer.ErrNotSent) || err == nil && r.ignored {
-		for _, c := range sent {
-			c.sends--
+		for i, c := range sent {
+			if o.calls[f.requests[i].id] == c { // unless it has moved or been postponed meanwhile
+				c.sends--
+			}
 		}
 	}
 	switch {

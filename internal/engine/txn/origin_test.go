@@ -21,6 +21,9 @@ func (remote) Enabled(bool) error       { return nil }
 func (remote) Replicas([]byte) []string { return []string{"executor"} }
 
 func (r remote) SendOn(_ context.Context, _ string, _ uint8, message []byte) ([]byte, error) {
+	if message[0] == journalMessage {
+		message = message[2:]
+	}
 	f, err := decodeFrame(message[1:])
 	var answer Encoder
 	answer.reply(new(r.executor(f)))
@@ -60,3 +63,24 @@ type patient struct{}
 
 func (patient) Gone() <-chan struct{}    { return nil }
 func (patient) Expired() <-chan struct{} { return nil }
+
+// A pushed result moves a call while a frame that has it again is on its way, and that frame is ignored.
+func TestIgnoredFrameDoesNotCountForAMovedCall(t *testing.T) {
+	t.Parallel()
+	l := New(Config{})
+	from, to := l.endpoints.of(1).origin, l.endpoints.of(0).origin
+	l.Attach(remote{executor: func(f *frame) reply {
+		if f.session == to.session {
+			return reply{executor: "executor"}
+		}
+		status, data := failure(errSpans)
+		from.deliver(from.session, &reply{results: []result{{id: f.requests[0].id, status: status, data: data}}})
+		to.exchange(t.Context(), false)
+		return reply{executor: "executor", token: 1, ignored: true}
+	}})
+	c, _ := from.enqueue(t.Context(), &Request{Program: "write"})
+	from.exchange(t.Context(), false)
+	if l.abandon(c, context.DeadlineExceeded); !errors.Is(c.err, peer.ErrUnavailable) || errors.Is(c.err, peer.ErrNotSent) {
+		t.Errorf("got %v, want an unknown outcome", c.err)
+	}
+}

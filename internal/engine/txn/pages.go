@@ -130,6 +130,7 @@ func (p *pages) owns(tree collection.TreeID) bool {
 	if p.b.e.migration.arriving[string(pageKey(space[:0], tree, 0))] > 0 {
 		(*Tx)(p).Abort(errArriving)
 	} else if h := p.load(tree, 0); h != nil && leaving(h, p.w.journal) {
+		p.b.e.migration.leaving = true // its receiver may not be asking any more
 		(*Tx)(p).Abort(foreignTree(h, p.w.journal))
 	} else if h != nil {
 		p.scope.tree = tree

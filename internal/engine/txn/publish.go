@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -110,7 +111,7 @@ func (b *batch) settleStep(o *outcome) bool {
 		for i, key := range s.shares {
 			shared[i] = b.cache.keys[key]
 		}
-		s.w.now = b.now
+		s.w.now = cmp.Or(s.w.now, b.now) // a run that has started keeps its time
 		s.give(shared)
 		s.done <- nil
 		return false

@@ -1,0 +1,97 @@
+package nodetest
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+)
+
+// executorsOf starts the executors of journal 0 and of a tag's home. It returns them, and the other nodes.
+func (c *txnCluster) executorsOf(tag string) (first, home string, rest []string) {
+	first, rest = c.someExecutor()
+	c.accept("n1", incrAll(tag+"a", tag+"b")...)
+	home = c.executorOf(c.home(tag))
+	return first, home, slices.DeleteFunc(rest, func(name string) bool { return name == home })
+}
+
+func TestTimeStandsStillWhileALongScriptWaitsForAHandoff(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		const script = `local before = redis.call('PTTL', 'lock') redis.call('LLEN', ARGV[1]) return {before, redis.call('PTTL', 'lock')}`
+		list := c.tags(1)[0]
+		c.expect("40", "n1", pushes(list, 0, 40)...)
+		c.expect("OK", "n1", "SET", "lock", "token", "PX", "100000")
+		c.Network().TransitAll(Transit{Delay: 5 * time.Millisecond})
+		c.longEvery.Store(1)
+		if got := elements(c.do("n1", "EVAL", script, "0", list)); len(got) != 2 || got[0] != got[1] {
+			t.Errorf("one script saw the TTLs %s", got)
+		}
+	})
+}
+
+// Nodes enable a feature level at different moments.
+func TestExecutorThatLagsInAnUpgradeKeepsWritesToAPulledTree(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		list := c.tags(1)[0]
+		executor, others := c.someExecutor()
+		c.Pass(time.Second)
+		c.process(executor).lagging.Store(true)
+		c.expect("40", others[0], pushes(list, 0, 40)...)
+		conn := c.dial(others[0])
+		defer conn.close()
+		conn.multi([]string{"LSET", list, "0", pad("changed")}, []string{"INCR", "untagged"})
+		c.Stop(executor)
+		c.expect("changed", others[0], "LINDEX", list, "0")
+	})
+}
+
+// Journal 0 has committed a header that gives a tree away, and both executors crash before it is stored. Other
+// writes keep its successor from an early checkpoint.
+func TestInterruptedTreeHandoffCompletesOnDemand(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: five, Partitions: 64, retain: brief}, func(t *testing.T, c *txnCluster) {
+		list := c.tags(1)[0]
+		first, home, rest := c.executorsOf(list)
+		conn := c.dial(rest[0])
+		defer conn.close()
+		conn.multi(pushes(list, 0, 40), []string{"INCR", "untagged"})
+		c.Pass(3 * time.Second)
+		c.trap.arm(txn.StepHandOff, 0, func(string) { c.Kill(first); c.Kill(home) })
+		for range 2 {
+			c.start(func() string { return c.do(home, "LINDEX", list, "0") })
+			c.Pass(300 * time.Millisecond)
+		}
+		c.awaitVictim()
+		c.Restart(home)
+		c.Restart(first)
+		busy := c.newClients(nil, 50*time.Millisecond)
+		defer busy.stop()
+		busy.start(busy.dice(0), func(context.Context) { c.do(rest[0], incrAll("x", "y")...) })
+		c.Network().TransitAll(Transit{Delay: time.Millisecond})
+		c.Pass(3 * time.Second)
+		if got := conn.multi([]string{"LPOP", list}, []string{"INCR", "untagged"}); got != "[0 2]" {
+			t.Errorf("got %s", got)
+		}
+	})
+}
+
+// The claim of a missing key waits at journal 0 for its waiter, whose node is slow.
+func TestCountDuringAHandoff(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: five, Partitions: 64}, func(_ *testing.T, c *txnCluster) {
+		queue := c.tags(1)[0]
+		first, _, rest := c.executorsOf(queue)
+		c.block(rest[0], "BLPOP", queue, "5")
+		c.Pass(3 * time.Second)
+		c.Network().Transit(rest[0], first, Transit{Delay: 150 * time.Millisecond})
+		c.start(func() string { return c.do(rest[1], "SMOVE", queue, "untagged", "member") })
+		for range 10 {
+			c.Pass(10 * time.Millisecond)
+			c.expect("4", rest[1], "DBSIZE")
+		}
+	})
+}
