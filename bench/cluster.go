@@ -132,13 +132,13 @@ func (c *cluster) cpuDuring(do func() error) (float64, error) {
 	return after - before, err
 }
 
-// awaitIdle waits until the nodes use under a tenth of a core, so that compactions and checkpoints do
-// not slow the next measurement.
+// awaitIdle waits until the nodes use under a tenth of a core per three of them, so that compactions and
+// checkpoints do not slow the next measurement.
 func (c *cluster) awaitIdle(ctx context.Context) error {
 	const window = 700 * time.Millisecond // longer than the period of write-backs
 	return launch.Await(ctx, 0, 3*time.Minute, func() error {
 		cpu, err := c.cpuDuring(func() error { return launch.Sleep(ctx, window) })
-		if cpu > window.Seconds()/10 {
+		if cpu > window.Seconds()*float64(max(3, len(c.processes)))/30 {
 			return fmt.Errorf("%s is still busy", c.name)
 		}
 		return err

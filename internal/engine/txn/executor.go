@@ -14,6 +14,8 @@ import (
 const (
 	// maintainEvery is the period of write-backs and other background work.
 	maintainEvery = 500 * time.Millisecond
+	// An executor with nothing to look after checks its epoch only in one of so many periods.
+	idleCheckEvery = 4
 	// handOverAfter is how long an executor stays on a node that does not coordinate the head.
 	handOverAfter = 10 * time.Second
 	// storageTimeout bounds each request to the node, and resignTimeout the last write-back.
@@ -232,6 +234,9 @@ func (e *executor) maintain(ctx context.Context) error {
 	e.startWriteBack(ctx)
 	e.at.claims.Store(int64(e.cache.claims()))
 	e.at.journalBytes.Store(int64(e.journal.bytes))
+	if len(e.cache.keys)+len(e.clients.waiters)+e.journal.bytes == 0 && e.room.ticks%idleCheckEvery != 0 {
+		return nil
+	}
 	// This batch notices a rival, and a blind write over a claim that has waiters.
 	e.clients.recheck = true
 	return e.runBatch(ctx)

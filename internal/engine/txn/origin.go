@@ -117,6 +117,13 @@ func (o *origin) run(ctx context.Context) {
 		case <-tick.C:
 			due = true
 		}
+		if due && o.idle() { // a node has an origin for each journal, and their timers would add up
+			select {
+			case <-ctx.Done():
+			case <-o.wake:
+			}
+			tick.Reset(heartbeat)
+		}
 		for ctx.Err() == nil && o.exchange(ctx, due) {
 			due = false
 		}
@@ -128,6 +135,13 @@ func (o *origin) run(ctx context.Context) {
 	for _, c := range o.calls {
 		o.fail(c, errStopped)
 	}
+}
+
+// idle reports whether there is nothing to send, even with a heartbeat.
+func (o *origin) idle() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.calls)+len(o.acks)+len(o.cancels)+len(o.abandoned) == 0
 }
 
 // exchange sends one frame if there is a reason to, and reports whether it did.
@@ -339,7 +353,9 @@ func (o *origin) deliver(session uint64, r *reply) presence {
 	if session != o.session || r.token != o.token {
 		return presence{}
 	}
-	o.receive(r)
+	if o.receive(r); len(o.calls) == 0 && len(r.results) > 0 {
+		o.signal() // it may be idle, and has something to acknowledge
+	}
 	// Release 85f0f7e does not read the list, and may be about to serve an abandoned call.
 	return presence{!o.closed && len(o.abandoned) == 0, append(slices.Collect(maps.Keys(o.stopped)), o.abandoned...)}
 }
