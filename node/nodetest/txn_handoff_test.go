@@ -234,6 +234,7 @@ func TestLongReadOfATreeThatLeavesItsJournal(t *testing.T) {
 }
 
 // A deposed executor of journal 0 has restored a tree that it had handed off, and that its receiver has freed.
+// It has also restored a page that the header does not cover.
 func TestScanFreesARestoredTreeOfAnotherJournal(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
@@ -250,6 +251,8 @@ func TestScanFreesARestoredTreeOfAnotherJournal(t *testing.T) {
 		c.awaitNoPages()
 		header := page.Entries[0].Entry
 		late := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: namespace.Internal.Key(header.Key), Value: header.Value, ContentType: header.ContentType}}
+		must(t, substrate.DoAll(t.Context(), []kv.Op{late})[0].Err)
+		late.Key = namespace.Internal.Key(slices.Concat([]byte("txn/page/"), header.Key[len("txn/tree/"):], []byte{0, 0, 1, 0}))
 		must(t, substrate.DoAll(t.Context(), []kv.Op{late})[0].Err)
 		c.Kill(executor)
 		c.awaitNoPages()

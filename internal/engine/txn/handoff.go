@@ -211,7 +211,8 @@ func (e *executor) forgetTrees(headers []*slot) {
 	for _, s := range headers {
 		if tree := headerOf(s.entry.Key); !s.dirty {
 			trees[tree] = true
-			e.sweeper.forget(tree)
+			// After a replay, it may have restored a tree that the receiver has freed.
+			e.sweeper.set(tree, knownTree{owner: e.sweeper.owner(tree), polls: foreignPolls}, true)
 		}
 	}
 	if len(trees) == 0 {

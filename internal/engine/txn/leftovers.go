@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -169,8 +170,7 @@ func (e *executor) removePages(ctx context.Context) bool {
 	})
 }
 
-// deleteStrayPages deletes those of the given pages that their tree's header does not cover, unless that
-// names another journal.
+// deleteStrayPages deletes those of the given pages that their tree's header does not cover.
 func deleteStrayPages(tx *Tx, keys [][]byte) ([]byte, error) {
 	p := (*pages)(tx)
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return len(key) != len(pagePrefix)+12 || !bytes.HasPrefix(key, pagePrefix) })
@@ -183,13 +183,10 @@ func deleteStrayPages(tx *Tx, keys [][]byte) ([]byte, error) {
 	keys = slices.DeleteFunc(keys, func(key []byte) bool {
 		tree, id := splitPageKey(key)
 		stored := p.read(tree, 0)
-		if foreign, ok := errors.AsType[*foreignError](tx.err); ok && !foreign.header.Deleted {
-			tx.err = nil
+		if foreign, ok := errors.AsType[*foreignError](tx.err); ok && covers(&foreign.header, id) {
+			tx.err = nil // it needs no handoff
 		}
-		if stored == nil {
-			return true
-		}
-		if h, err := decodeHeader(stored.Value); !stored.Deleted && (err != nil || id <= h.last) {
+		if stored == nil || covers(stored, id) {
 			return true
 		}
 		p.Prefetch(tree, id)
@@ -201,6 +198,12 @@ func deleteStrayPages(tx *Tx, keys [][]byte) ([]byte, error) {
 		}
 	}
 	return nil, nil
+}
+
+// covers reports whether a page may belong to the tree of a header.
+func covers(header *kv.Entry, id collection.PageID) bool {
+	h, err := decodeHeader(header.Value)
+	return !header.Deleted && (err != nil || id <= h.last)
 }
 
 // scan visits the stored entries with a prefix at a gentle pace, a page at a time, and repeats a page

@@ -29,6 +29,8 @@ const (
 	sweepKeys  = 512 // per round
 	sweepPages = 512 // per transaction
 	sweepTrees = 64  // that are freed at once
+	// foreignPolls allows for replicas that do not answer, or are behind.
+	foreignPolls = 16
 	// orphanedFor is how long a tree must be unreferenced. Until then, a slower clock may find its key live.
 	orphanedFor = 2 * kv.MaxAhead
 )
@@ -48,7 +50,7 @@ type sweeper struct {
 type knownTree struct {
 	owner   []byte
 	changed uint64 // sweeper.changes, when it last gained or lost a page
-	once    bool   // it is another journal's, and is dropped once its key is found to refer to it
+	polls   int    // unless it is 0, the tree is another journal's, and is dropped after so many polls without suspicion
 }
 
 // observe takes note of a committed page if it is a tree's header.
@@ -79,7 +81,7 @@ func (s *sweeper) set(tree collection.TreeID, t knownTree, replace bool) {
 	if s.trees == nil {
 		s.trees = map[collection.TreeID]knownTree{}
 	}
-	if old, known := s.trees[tree]; replace || !known || old.once {
+	if old, known := s.trees[tree]; replace || !known || old.polls > 0 {
 		s.changes++
 		t.changed = s.changes
 		s.trees[tree] = t
@@ -153,7 +155,11 @@ func (e *executor) loadTrees(ctx context.Context, others int) bool {
 		for i := range headers {
 			stored := &headers[i]
 			if h, _ := decodeHeader(stored.Value[min(seqBytes, len(stored.Value)):]); others != skipOthers || h.journal == e.at.number {
-				e.sweeper.set(headerOf(stored.Key), knownTree{owner: bytes.Clone(h.owner), once: others == checkOthers && h.journal != e.at.number}, false)
+				t := knownTree{owner: bytes.Clone(h.owner)}
+				if others == checkOthers && h.journal != e.at.number {
+					t.polls = foreignPolls
+				}
+				e.sweeper.set(headerOf(stored.Key), t, false)
 			}
 		}
 		return nil
@@ -170,8 +176,13 @@ func (e *executor) findSuspects(ctx context.Context, trees []collection.TreeID, 
 	e.sweeper.mu.Lock()
 	defer e.sweeper.mu.Unlock()
 	for _, tree := range trees {
-		if e.sweeper.trees[tree].once && suspects[tree].IsZero() {
+		switch t := e.sweeper.trees[tree]; {
+		case t.polls == 0 || !suspects[tree].IsZero():
+		case t.polls == 1:
 			delete(e.sweeper.trees, tree)
+		default:
+			t.polls--
+			e.sweeper.trees[tree] = t
 		}
 	}
 }
