@@ -36,6 +36,7 @@ type batch struct {
 	// newestEpoch is the highest of the claims seen.
 	newestEpoch uint64
 	readBytes   int
+	absent      []*slot       // pages
 	opened      time.Time     // when the first attempt began
 	running     time.Duration // of all programs, without their fetches
 	attempt
@@ -96,6 +97,7 @@ func (e *executor) runBatch(ctx context.Context) error {
 				c.postpone()
 			}
 		}
+		b.forgetAbsent()
 		took := time.Since(b.opened)
 		e.linger.start(int(e.submitted.Load()), took)
 		e.l.stats.busy.Add(int64(took))

@@ -180,7 +180,18 @@ func (b *batch) fetchedPage(s *slot) {
 	}
 	b.e.journal.floor = max(b.e.journal.floor, s.seq)
 	s.touched = b.cache.attempt
-	b.cache.addPage(s)
+	if b.cache.addPage(s); s.entry.Deleted {
+		b.absent = append(b.absent, s)
+	}
+}
+
+// forgetAbsent drops the pages that the batch has found missing. A late write may restore one, which must then be freed.
+func (b *batch) forgetAbsent() {
+	for _, s := range b.absent {
+		if !s.dirty {
+			b.cache.drop(s)
+		}
+	}
 }
 
 // finishReleases makes sure that keys are no longer being released, or have failed.
