@@ -115,10 +115,10 @@ bench-cache: tools build # the cache hit rate beside Redis: about a minute, on L
 bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
 	cd bench && $(GO) run . keyspace --docs ../docs
 
-bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/scale.md unless ARGS is set: about eight minutes, on Linux
+bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/scale.md unless ARGS is set: about ten minutes, on Linux
 	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
 
-scale: # 5 to 100 nodes on this machine, into docs/scale.md: about ten minutes, on Linux
+scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run . scale --docs ../docs
 
 ringmodel: # the full model check of ring changes: about three minutes

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // executorsOf starts the executors of journal 0 and of a tag's home. It returns them, and the other nodes.
@@ -93,5 +96,21 @@ func TestCountDuringAHandoff(t *testing.T) {
 			c.Pass(10 * time.Millisecond)
 			c.expect("4", rest[1], "DBSIZE")
 		}
+	})
+}
+
+// Two journals may both sweep a tree, and the second finds its header missing. Then a late write restores that.
+func TestScanFreesAHeaderThatWasMissingBefore(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		p, tree := c.process("n1"), "\x00\x00\x00\x00\x00\x00\x00\x01"
+		_, err := p.layer.Do(t.Context(), txn.Request{Program: "sweep", Args: [][]byte{[]byte(tree)}})
+		must(t, err)
+		// Its seq is 1, and it has no pages and no key.
+		header := kv.Entry{Key: namespace.Internal.Key([]byte("txn/tree/" + tree)), Value: []byte(tree + "\x00\x00\x00"), ContentType: claim.Internal}
+		must(t, p.substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: header}})[0].Err)
+		_, err = p.layer.Do(t.Context(), txn.Request{Program: "scan"})
+		must(t, err)
+		c.awaitNoPages()
 	})
 }

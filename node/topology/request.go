@@ -159,8 +159,8 @@ func refuse(err error) refusal {
 	return refusal{Code: "other", Text: err.Error()}
 }
 
-// free returns nil if a change may begin that people ask for: no other is under way, and at most
-// a routine few members are down. The error is ErrBlocked if people have to do something first, and says
+// free returns nil if an operator's topology change may begin: no other is in progress, and at most 2 % of the
+// members are down. The error is ErrBlocked if the operator has to do something first, and says
 // what; ErrTooFew if a majority is down; and ErrBusy if it is enough to wait.
 func (k *Keeper) free(s *State) error {
 	var down, back, leaving []string

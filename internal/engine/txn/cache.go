@@ -27,7 +27,7 @@ type slot struct {
 	ceiling   uint64     // the time in the claim's stored version, or less; see version.go
 	renewed   int64      // when the claim was last written
 	releasing bool       // the claim must not be used again
-	heir      []byte     // unless it is nil, the release hands the key to this journal
+	receiver  []byte     // unless it is nil, the release hands the key to this journal
 	uses      int        // commits since the last write-back
 	pinned    bool       // the claim stays for another period
 	fetched   uint64     // the batch that read it

@@ -29,14 +29,14 @@ const (
 func (l *Layer) Clear(ctx context.Context, list func() node.Page) (ok bool, err error) {
 	short, cancel := context.WithTimeout(ctx, clearPatience)
 	defer cancel()
-	paused, unpaused := l.pauseOthers(short, false)
-	if unpaused != nil {
-		return false, nil //nolint:nilerr // the caller has another way
+	var mark []byte
+	paused, unmarked := l.pauseOthers(short, false)
+	if unmarked == nil {
+		defer paused.end(ctx)
+		mark, unmarked = l.Do(short, Request{Program: clearProgram})
 	}
-	defer paused.end(ctx)
-	mark, unmarked := l.Do(short, Request{Program: clearProgram})
 	if unmarked != nil {
-		return false, nil //nolint:nilerr // as above
+		return false, nil //nolint:nilerr // the caller has another way
 	}
 	page := list()
 	args, size := [][]byte{mark}, 0

@@ -28,6 +28,8 @@ const (
 	cacheShare = 16
 	// exhaustedFor is how long requests are not kept waiting after a search for victims has failed.
 	exhaustedFor = 500 * time.Millisecond
+	// surveyTimeout keeps eviction going while a journal or a partition is unavailable.
+	surveyTimeout = 3 * time.Second
 	// pageEstimate is about the bytes of a stored page.
 	pageEstimate = 3 << 10
 )
@@ -100,6 +102,8 @@ func (e *executor) survey(ctx context.Context) {
 	if time.Since(e.room.surveyed) < exhaustedFor {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
 	if others, _ := e.l.runningJournals(ctx, 1); len(others) > 0 { // after an error, it evicts what it knows
 		each(others, func(_ int, at *endpoint) { at.checkpoint(ctx, 0) })
 		e.loadTrees(ctx, keepOthers)

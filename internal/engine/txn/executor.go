@@ -41,7 +41,7 @@ type executor struct {
 
 	backgrounds     backgrounds
 	migration       migration
-	pausing, paused bool // it starts no pulls, and it commits only handoffs; see registry.go
+	pausing, paused bool // it starts no pulls, and it commits only handoffs; see pause.go
 	// overflow is the memory that the cache takes beyond its share, until it is written back.
 	overflow    *work.Lease
 	overflowing int // its size

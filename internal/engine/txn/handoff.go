@@ -157,7 +157,7 @@ func (b *batch) completeHandoffs(ctx context.Context, outcomes []*outcome) {
 			if s.releasing {
 				continue
 			}
-			s.releasing, s.heir, keys = true, []byte{byte(h.to)}, append(keys, string(s.entry.Key))
+			s.releasing, s.receiver, keys = true, []byte{byte(h.to)}, append(keys, string(s.entry.Key))
 			b.e.migration.found.add(GroupOf(namespace.Split(s.entry.Key)), b.now, steadyUse)
 			for _, r := range c.waiters.on(string(s.entry.Key)) {
 				c.withdraw(r)
@@ -178,7 +178,7 @@ func (b *batch) completeHandoffs(ctx context.Context, outcomes []*outcome) {
 		h := o.handoff
 		for _, s := range h.keys {
 			if b.failed[string(s.entry.Key)] != nil {
-				s.heir, h.pending = nil, true // by the next write-back, the receiver may no longer look for it
+				s.receiver, h.pending = nil, true // by the next write-back, the receiver may no longer look for it
 			}
 		}
 		o.result.data = h.encode()

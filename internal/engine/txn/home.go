@@ -108,7 +108,7 @@ func newPlacement(r *ring.Ring, self string) *placement {
 	return p
 }
 
-// homeOf deals the databases out in turn. For tags it uses rendezvous hashing, so that a change of the ring moves few.
+// homeOf assigns databases round-robin, and tags by rendezvous hashing, so that a rebalance moves few of them.
 func (p *placement) homeOf(g Group) (home claim.Journal) {
 	if g < namespace.Databases {
 		return p.homes[int(g)%len(p.homes)]

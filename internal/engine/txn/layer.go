@@ -6,7 +6,8 @@
 // docs/design/transactions.md explains the protocol, and package txnmodel checks it.
 //
 //   - home.go chooses a request's journal, and endpoint.go is a node's part in one.
-//   - foreign.go gets keys from other journals, handoff.go gives them away, and registry.go lists and pauses journals.
+//   - foreign.go decides about the keys of other journals, and pull.go and handoff.go move them.
+//   - registry.go lists the journals, and pause.go pauses them.
 //   - origin.go sends a node's requests, and route.go finds or becomes the executor.
 //   - executor.go, session.go, batch.go and validate.go run them, and waiters.go wakes those that block;
 //     tx.go and pages.go are what a Program sees.

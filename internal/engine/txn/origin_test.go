@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,9 +21,13 @@ func (remote) Name() string             { return "origin" }
 func (remote) Enabled(bool) error       { return nil }
 func (remote) Replicas([]byte) []string { return []string{"executor"} }
 
-func (r remote) SendOn(_ context.Context, _ string, _ uint8, message []byte) ([]byte, error) {
+func (r remote) SendOn(_ context.Context, _ string, channel uint8, message []byte) ([]byte, error) {
+	var journal uint8
 	if message[0] == journalMessage {
-		message = message[2:]
+		journal, message = message[1], message[2:]
+	}
+	if channel != journal {
+		return nil, fmt.Errorf("a frame for journal %d is on channel %d", journal, channel)
 	}
 	f, err := decodeFrame(message[1:])
 	var answer Encoder
@@ -79,7 +84,9 @@ func TestIgnoredFrameDoesNotCountForAMovedCall(t *testing.T) {
 		return reply{executor: "executor", token: 1, ignored: true}
 	}})
 	c, _ := from.enqueue(t.Context(), &Request{Program: "write"})
-	from.exchange(t.Context(), false)
+	if from.exchange(t.Context(), false); c.origin != to {
+		t.Fatalf("the call has not moved: %v", from.lastErr)
+	}
 	if l.abandon(c, context.DeadlineExceeded); !errors.Is(c.err, peer.ErrUnavailable) || errors.Is(c.err, peer.ErrNotSent) {
 		t.Errorf("got %v, want an unknown outcome", c.err)
 	}

@@ -58,7 +58,8 @@ func newTreeID(creator claim.Journal) collection.TreeID {
 	if creator == 0 {
 		return collection.TreeID(rand.Uint64() | 1)
 	}
-	return collection.TreeID(creator.Mark(rand.Uint64()>>9<<1) | rand.Uint64()>>62<<62)
+	taken := claim.Journal(claim.Journals - 1).Mark(1) // all other bits are random
+	return collection.TreeID(creator.Mark(rand.Uint64() &^ taken))
 }
 
 func creatorOf(tree collection.TreeID) claim.Journal {

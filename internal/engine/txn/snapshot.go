@@ -14,9 +14,9 @@ import (
 )
 
 // A snapshot is the state that the commits before one batch of journal 0 have left. While it is open, the
-// other journals are paused (registry.go). The executor
-// saves each key and page before its first change, in memory, and frees no tree. Writes that bypass
-// the executor are not part of it. export.go is the reader's side, and snapshot_read.go serves it.
+// other journals are paused (pause.go). The executor saves each key and page before its first change, in
+// memory, and frees no tree. Writes that bypass the executor are not part of it. export.go is the reader's
+// side, and snapshot_read.go serves it.
 
 // snapshotTimeout is how long the executor keeps the snapshot of a silent reader.
 const snapshotTimeout = time.Minute

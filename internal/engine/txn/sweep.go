@@ -304,12 +304,15 @@ func (e *executor) purge(ctx context.Context, tree collection.TreeID) {
 	}
 }
 
-// treeArg returns the first argument of a program on a tree: the tree, and the journal that asks.
+// treeArg returns the first argument of a program on a tree: the tree, and the journal that asks unless that is 0.
 func (e *executor) treeArg(tree collection.TreeID) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, uint64(tree)), byte(e.at.number))
+	arg := binary.BigEndian.AppendUint64(nil, uint64(tree))
+	if e.at.number != 0 {
+		arg = append(arg, byte(e.at.number))
+	}
+	return arg
 }
 
-// decodeTreeArg also accepts the form of release 85f0f7e, which names no journal.
 func decodeTreeArg(args [][]byte) (tree collection.TreeID, asker claim.Journal, err error) {
 	if len(args) == 0 || len(args[0]) < 8 {
 		return 0, 0, errMalformed

@@ -167,7 +167,7 @@ func storeOp(s *slot, contended bool) kv.Op {
 		}
 	} else {
 		stored := (&claim.Claim{ID: s.claim, Seq: s.seq, Contended: contended, Entry: s.entry}).Stored()
-		change = kv.Change{Func: keyFunction, Args: [][]byte{[]byte(stored.ContentType), stored.Value, s.heir}}
+		change = kv.Change{Func: keyFunction, Args: [][]byte{[]byte(stored.ContentType), stored.Value, s.receiver}}
 		if !s.releasing {
 			change.Args = change.Args[:2]
 		}
