@@ -59,6 +59,8 @@ type Options struct {
 
 	// disabled is a rule of tombstone collection that all nodes ignore.
 	disabled gcrule.Rule
+	// saveTime is how long a store takes to save metadata.
+	saveTime time.Duration
 	// extend adds a layer to each process. It may change the node's configuration.
 	extend func(*life, *node.Config) layer
 	// redisConnections limits those of each process that extend gives a Redis port.

@@ -105,7 +105,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		name: name, boot: boot,
 		host: c.net.Host(name),
 		store: &store{
-			Store: memory, lasts: !c.opts.Forgetful,
+			Store: memory, lasts: !c.opts.Forgetful, saves: c.opts.saveTime,
 			fail:    func() error { return c.failing(name) },
 			hanging: func() *hang { return c.hanging(name) }, gone: make(chan struct{}),
 		},

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -84,6 +85,7 @@ type store struct {
 
 	hanging func() *hang  // see Cluster.Hang
 	gone    chan struct{} // closed by kill
+	saves   time.Duration // see Options.saveTime
 
 	mu   sync.RWMutex // guards dead; held while something is written
 	dead bool
@@ -195,6 +197,7 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 
 // SaveMeta implements kv.Metadata.
 func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
+	time.Sleep(s.saves)
 	return s.unlessDead(false, func() error {
 		if err := s.fail(); errors.Is(err, ErrBrimful) {
 			return err

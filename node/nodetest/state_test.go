@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
@@ -55,6 +56,27 @@ func TestStateOfACluster(t *testing.T) {
 		}
 		must(t, errors.Join(n.Ready(), n.Started())) // it could do its part, and must live on
 	})
+}
+
+// Below feature level 1, listings have no positions and writes are not forwarded exactly once.
+func TestNewNodeIsReadyOnlyWithItsFeatures(t *testing.T) {
+	t.Parallel()
+	for _, names := range [][]string{{"n1"}, three} {
+		Bubble(t, func(t *testing.T) {
+			c := New(t, Options{saveTime: 100 * time.Millisecond})
+			for _, name := range names {
+				c.Start(name)
+			}
+			for _, name := range names {
+				n := c.Node(name)
+				c.Await(name+" to be ready", n.Ready)
+				began := time.Now()
+				if err := n.CheckFeature(feature.Supported, "the test"); err != nil || time.Since(began) > 0 {
+					t.Errorf("%s of %d was ready %v before its features: %v", name, len(names), time.Since(began), err)
+				}
+			}
+		})
+	}
 }
 
 // Who restarts has forgotten what the others missed. Until the replicas have been compared

@@ -20,14 +20,14 @@ func (m *Monitor) Ready() error {
 	if err := m.TakesPart(); err != nil {
 		return err
 	}
-	err := m.missesWrites()
+	err := errors.Join(m.Self.Levels.Pending(), m.missesWrites())
 	if err == nil {
 		m.wasReady.Store(true)
 	}
 	return member.NotReadyBecause(err)
 }
 
-// TakesPart is Ready without regard to writes that a full store has rejected.
+// TakesPart is Ready without regard to the feature level, or to writes that a full store has rejected.
 func (m *Monitor) TakesPart() error {
 	if err := m.Self.Serves(); err != nil {
 		return err

@@ -47,6 +47,7 @@ type Negotiator struct {
 	cfg     Config
 	levels  atomic.Pointer[membership.Levels]
 	waitEnd atomic.Pointer[time.Time] // set by the first call of await
+	readyBy atomic.Pointer[time.Time] // set by the first call of Pending
 	older   atomic.Bool               // see Upgrading
 }
 
@@ -78,6 +79,24 @@ func (n *Negotiator) AssumeOlderData() { n.older.Store(true) }
 // Upgrading reports whether the supported level is not enabled, and the cluster may hold data of an
 // older build. It is false in a new cluster.
 func (n *Negotiator) Upgrading() bool { return n.older.Load() && !n.Enabled(n.Levels().Supported) }
+
+// pendingLimit is how long Pending waits. A member that is down or cannot save its level blocks the
+// negotiation, and must not keep the others out of a load balancer.
+const pendingLimit = 10 * time.Second
+
+// Pending returns an error while a new cluster has yet to enable the supported level, for at most
+// pendingLimit after the first call. An upgrade is never pending, because it waits for the operator.
+func (n *Negotiator) Pending() error {
+	level := n.Levels().Supported
+	if n.Enabled(level) || n.older.Load() {
+		return nil
+	}
+	n.readyBy.CompareAndSwap(nil, new(time.Now().Add(pendingLimit)))
+	if time.Now().Before(*n.readyBy.Load()) {
+		return fmt.Errorf("the new cluster is still enabling feature level %d", level)
+	}
+	return nil
+}
 
 // Check returns nil if a level is enabled. Otherwise the error is feature.ErrDisabled, and names
 // the operation, what, and the members to upgrade.

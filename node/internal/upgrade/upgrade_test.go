@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -119,6 +121,25 @@ func TestDisabledFeatureNamesTheMembersToUpgrade(t *testing.T) {
 	if err := n.Check(1, "X"); !errors.Is(err, feature.ErrDisabled) || !strings.HasSuffix(err.Error(), "upgrade b, d") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestOnlyANewClusterIsPendingAndNotForLong(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		stuck, upgrading := negotiator(t), negotiator(t)
+		upgrading.AssumeOlderData()
+		if err := upgrading.Pending(); err != nil {
+			t.Errorf("during an upgrade: %v", err)
+		}
+		<-time.After(time.Hour) // a node may take long to join
+		if stuck.Pending() == nil {
+			t.Error("a new cluster is not pending")
+		}
+		<-time.After(pendingLimit)
+		if err := stuck.Pending(); err != nil {
+			t.Errorf("after the limit: %v", err)
+		}
+	})
 }
 
 func TestRefusesANewerCluster(t *testing.T) {
