@@ -258,3 +258,22 @@ func TestScanFreesARestoredTreeOfAnotherJournal(t *testing.T) {
 		c.awaitNoPages()
 	})
 }
+
+// The tree's own pages need no handoff, but a stray one in the same batch does.
+func TestStrayPageOfALiveTreeOfAnotherJournalIsFreed(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		list, p := c.tags(1)[0], c.process("n1")
+		c.expect("40", "n1", pushes(list, 0, 40)...)
+		c.Pass(2 * time.Second)
+		pages, err := c.stored(int(namespace.Internal), func(e *kv.Entry) bool { return strings.HasPrefix(string(e.Key), "txn/page/") })
+		must(t, err)
+		own, stray := pages[0], pages[0][:len(pages[0])-1]+"\xff"
+		late := kv.Entry{Key: namespace.Internal.Key([]byte(stray)), Value: make([]byte, 9), ContentType: claim.Internal}
+		must(t, p.substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
+		_, err = p.layer.Do(t.Context(), txn.Request{Program: "stray pages", Args: [][]byte{late.Key, namespace.Internal.Key([]byte(own))}})
+		must(t, err)
+		c.awaitNone("stray pages", int(namespace.Internal), func(e *kv.Entry) bool { return string(e.Key) == stray })
+		c.expect(numbers(0, 40), "n2", "LRANGE", list, "0", "-1")
+	})
+}

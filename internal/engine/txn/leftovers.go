@@ -181,6 +181,9 @@ func deleteStrayPages(tx *Tx, keys [][]byte) ([]byte, error) {
 		}
 	}
 	keys = slices.DeleteFunc(keys, func(key []byte) bool {
+		if tx.err != nil { // it is about an earlier page, and must not be cleared
+			return true
+		}
 		tree, id := splitPageKey(key)
 		stored := p.read(tree, 0)
 		if foreign, ok := errors.AsType[*foreignError](tx.err); ok && covers(&foreign.header, id) {
