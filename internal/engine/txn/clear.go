@@ -44,6 +44,8 @@ func (l *Layer) Clear(ctx context.Context, list func() node.Page) (ok bool, err 
 		e := &page.Entries[i]
 		args, size = append(args, namespace.ID(e.DB).Key(e.Key)), size+e.Size
 	}
+	ctx, stop := context.WithTimeout(ctx, snapshotTimeout/2) // the deletion must commit before the renewed pause expires
+	defer stop()
 	if !page.Complete || size > maxClearBytes || paused.renew(ctx) != nil {
 		return false, nil
 	}

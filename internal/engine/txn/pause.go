@@ -9,7 +9,7 @@ import (
 
 // During a pause only journal 0 commits changes, so that one executor can keep a snapshot or clear a database.
 // The pause's owner notifies the running executors, and later ones find it in the registry. It expires if its
-// owner is silent, so an export checks it after its last read, and a flush renews it just before it deletes.
+// owner is silent, so an export checks it after its last read. A flush renews it, and deletes with an earlier deadline.
 
 var errPauseLost = errors.New("other transaction journals have resumed, or an upgrade has started them")
 
