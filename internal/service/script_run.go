@@ -152,6 +152,8 @@ func (r *scriptRun) runLong() (done command.Outcome, err error) {
 	switch {
 	case err == nil:
 		r.keep(lease, &done)
+	case errors.Is(err, work.ErrNoCPU):
+		err = resp.Error("TRYAGAIN script aborted, nothing was changed: " + work.ErrNoCPU.Error())
 	case errors.Is(err, work.ErrDeadline):
 		err = script.ErrTime
 	case errors.Is(err, work.ErrBusy), errors.Is(err, work.ErrTooLarge):

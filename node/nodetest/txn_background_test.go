@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -264,6 +265,57 @@ func TestEndlessTransactionFailsBeforeItsDeadline(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		c.awaitFreeMemory()
+	})
+}
+
+func TestScriptThatGetsNoCPUReportsTheOverload(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: []string{"n1"}}, func(t *testing.T, c *txnCluster) {
+		const script = "local large = string.rep('x', 16e6) return redis.call('INCR', KEYS[1])"
+		busy, stop := context.WithCancel(t.Context())
+		defer stop()
+		for range runtime.GOMAXPROCS(0) {
+			c.running.Go(func() {
+				_, _ = c.process("n1").layer.Memory().Run(busy, 0, func(*work.Task) error {
+					<-busy.Done()
+					return busy.Err()
+				})
+			})
+		}
+		synctest.Wait()
+		for _, keys := range [][]string{{"1", "a"}, {"2", "a", "b"}} { // at the client's node, and at an executor
+			got := c.do("n1", append([]string{"EVAL", script}, keys...)...)
+			got = strings.Replace(got, "-UNAVAILABLE", "-TRYAGAIN", 1) // its code where resending may be unsafe
+			if !strings.HasPrefix(got, "-TRYAGAIN") || !strings.Contains(got, "waited for other long scripts") {
+				t.Errorf("with the keys %v: %s", keys[1:], got)
+			}
+		}
+		stop()
+		c.expect("1", "n1", "EVAL", script, "2", "a", "b")
+	})
+}
+
+// If each kept its CPU until it had committed, a node with two cores would need a batch for each.
+func TestSmallBackgroundRunsCommitTogether(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		const clients = 200
+		executor, _ := c.someExecutor()
+		c.longEvery.Store(1)
+		before := c.claimSteps.Load()
+		var replies []<-chan string
+		for i := range clients {
+			replies = append(replies, c.start(func() string { return c.do(executor, incrAll(fmt.Sprint("a", i), fmt.Sprint("b", i))...) }))
+		}
+		for _, reply := range replies {
+			if got := <-reply; got != "[1 1]" {
+				t.Fatalf("got %s", got)
+			}
+		}
+		batches, long := c.claimSteps.Load()-before, c.total(func(s txn.Stats) int64 { return s.Background })
+		if long < clients || batches > clients/2 {
+			t.Errorf("%d background runs committed in %d batches", long, batches)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -8,11 +9,22 @@ import (
 	"time"
 )
 
-// firstLevel is how long a task runs before it drops to the next level. Each lasts eight times as long.
-const firstLevel = 16 * time.Millisecond
+const (
+	// firstLevel is how long a task runs before it drops to the next level. Each lasts eight times as long.
+	firstLevel = 16 * time.Millisecond
+	// backlogAge is the age of a waiting task from which the scheduler counts as overloaded.
+	backlogAge = 2 * time.Second
+	// timeSlice is how long a promoted task runs at a time, and so how long it can delay a short one.
+	timeSlice = firstLevel / 2
+	// compareEvery is how long a running task may overlook one that outranks it.
+	compareEvery = time.Millisecond / 2
+)
 
 // scheduler shares CPUs between tasks with a multilevel feedback queue, and leaves one CPU to
 // everything else. A short task overtakes long ones, and tasks of a level finish in order.
+//
+// Under overload, short tasks would starve the long ones, and those would advance evenly until all miss their
+// deadlines. So the scheduler then promotes one long task at a time, which goes first in every other time slice.
 type scheduler struct {
 	mu      sync.Mutex // guards what follows, and the turns
 	free    int
@@ -22,11 +34,15 @@ type scheduler struct {
 
 // turn is a task's place in the scheduler.
 type turn struct {
-	began   time.Time
-	ran     time.Duration // before since
-	since   time.Time     // zero unless it has a CPU
-	urgent  bool
-	granted chan struct{}
+	began            time.Time
+	ran              time.Duration // before since
+	since            time.Time     // zero unless it has a CPU
+	urgent, promoted bool
+	granted          chan struct{}
+
+	// Of the task's goroutine:
+	queued   time.Duration
+	compared time.Time
 }
 
 func newScheduler() scheduler {
@@ -34,38 +50,71 @@ func newScheduler() scheduler {
 	return scheduler{free: min(max(1, runtime.GOMAXPROCS(0)-1), maxCPUs), watched: map[*turn]chan struct{}{}}
 }
 
-func (t *turn) level() (level int) {
-	if t.urgent {
-		return -1
-	}
+// rank orders the turns that compete for a CPU. The lowest goes first.
+type rank int
+
+const (
+	rankUrgent rank = iota
+	rankShortRunning
+	rankPromoted
+	rankShortWaiting
+	rankSecondLevel // the other levels follow
+)
+
+// promotes reports whether a time is in a slice for promoted tasks.
+func promotes(now time.Time) bool { return now.UnixNano()/int64(timeSlice)%2 == 0 }
+
+func (t *turn) rank(now time.Time) rank {
 	ran := t.ran
 	if !t.since.IsZero() {
-		ran += time.Since(t.since)
+		ran += now.Sub(t.since)
 	}
-	for limit := firstLevel; ran > limit; limit *= 8 {
-		level++
+	switch {
+	case t.urgent:
+		return rankUrgent
+	case ran <= firstLevel && t.since.IsZero():
+		return rankShortWaiting
+	case ran <= firstLevel:
+		return rankShortRunning
+	case t.promoted && promotes(now):
+		return rankPromoted
 	}
-	return level
+	r := rankSecondLevel
+	for limit := 8 * firstLevel; ran > limit; limit *= 8 {
+		r++
+	}
+	return r
 }
 
-func compareTurns(a, b *turn) int {
-	if d := a.level() - b.level(); d != 0 {
-		return d
+func compareTurns(a, b *turn, now time.Time) int {
+	return cmp.Or(cmp.Compare(a.rank(now), b.rank(now)), compareAges(a, b))
+}
+
+// compareAges puts the older turn first.
+func compareAges(a, b *turn) int { return a.began.Compare(b.began) }
+
+// expired returns the error for a task whose context has ended.
+func (t *turn) expired() error {
+	if 2*t.queued > time.Since(t.began) {
+		return ErrNoCPU
 	}
-	return a.began.Compare(b.began)
+	return ErrDeadline
 }
 
 // enter waits for a CPU. The caller must call leave, even after an error.
 func (s *scheduler) enter(ctx context.Context, t *turn) error {
+	began := time.Now()
 	s.mu.Lock()
 	t.granted, s.waiting = make(chan struct{}), append(s.waiting, t)
 	s.grant()
 	s.mu.Unlock()
 	select {
 	case <-t.granted:
+		t.queued += time.Since(began)
 		return nil
 	case <-ctx.Done():
-		return ErrDeadline
+		t.queued += time.Since(began)
+		return t.expired()
 	}
 }
 
@@ -85,18 +134,44 @@ func (s *scheduler) remove(t *turn) {
 
 func (s *scheduler) grant() {
 	for ; s.free > 0 && len(s.waiting) > 0; s.free-- {
-		next := slices.MinFunc(s.waiting, compareTurns)
+		now := time.Now()
+		next := slices.MinFunc(s.waiting, func(a, b *turn) int { return compareTurns(a, b, now) })
+		if next.rank(now) > rankPromoted && promotes(now) {
+			next = cmp.Or(s.promote(now), next)
+		}
 		s.remove(next)
-		next.since = time.Now()
+		next.since = now
 		close(next.granted)
 	}
 }
 
-// outranked reports whether a running task should give its CPU to another.
+// promote returns nil unless the scheduler is overloaded. It chooses the newest long task, which has the most time left.
+func (s *scheduler) promote(now time.Time) (newest *turn) {
+	if now.Sub(slices.MinFunc(s.waiting, compareAges).began) <= backlogAge {
+		return nil
+	}
+	for _, t := range s.waiting {
+		if t.ran > firstLevel && (newest == nil || t.began.After(newest.began)) {
+			newest = t
+		}
+	}
+	if newest != nil {
+		newest.promoted = true
+	}
+	return newest
+}
+
+// outranked reports whether a running task should give its CPU to another. That looks at all waiting tasks,
+// so it is false for compareEvery after each comparison.
 func (s *scheduler) outranked(t *turn) bool {
+	if time.Since(t.compared) < compareEvery {
+		return false
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.waiting, func(other *turn) bool { return compareTurns(other, t) < 0 })
+	now := time.Now()
+	t.compared = now
+	return slices.ContainsFunc(s.waiting, func(other *turn) bool { return compareTurns(other, t, now) < 0 })
 }
 
 func (s *scheduler) setUrgent(t *turn, urgent bool) {

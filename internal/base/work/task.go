@@ -3,6 +3,7 @@ package work
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -45,6 +46,8 @@ func (u *Usage) Raise(k Kind, bytes int) int {
 var (
 	// ErrDeadline stops a task whose context has ended.
 	ErrDeadline = errors.New("it exceeded the time limit")
+	// ErrNoCPU is the ErrDeadline of a task that has spent most of its time waiting for a CPU.
+	ErrNoCPU = fmt.Errorf("%w while it waited for other long scripts and transactions", ErrDeadline)
 
 	errShort = errors.New("the task must wait for memory")
 )
@@ -143,7 +146,7 @@ func (t *Task) Lease() *Lease { return t.lease }
 // Yield implements [Meter].
 func (t *Task) Yield() (waited time.Duration, err error) {
 	if t.ctx.Err() != nil {
-		return 0, ErrDeadline
+		return 0, t.turn.expired()
 	}
 	if t.pool.cpu.outranked(t.turn) {
 		if t.preempted = true; t.lease.class == Small && t.granted > Free {

@@ -3,8 +3,10 @@ package work
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,6 +102,91 @@ func TestTasksOfALevelFinishInOrderAndLearnTheirWaits(t *testing.T) {
 	})
 }
 
+// The clients ask for five times as much as the CPU can do within their timeout.
+func TestOverloadedPoolKeepsFinishingTasks(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		const each, timeout, total = 200 * time.Millisecond, 8 * time.Second, 24 * time.Second
+		var finished, wrong atomic.Int64
+		var clients sync.WaitGroup
+		for range 200 {
+			clients.Go(func() {
+				for began := time.Now(); time.Since(began) < total; {
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					lease, err := p.Run(ctx, 0, func(task *Task) error {
+						if err := task.Idle(func() { time.Sleep(time.Millisecond) }); err != nil { // reads a key
+							return err
+						}
+						_, err := compute(task, each)
+						return err
+					})
+					lease.Release()
+					if cancel(); err == nil {
+						finished.Add(1)
+					} else if !errors.Is(err, ErrNoCPU) {
+						wrong.Add(1)
+					}
+				}
+			})
+		}
+		if clients.Wait(); finished.Load() < int64(total/each/4) || wrong.Load() > 0 {
+			t.Errorf("%d of %d possible tasks finished, and %d failed with another error than ErrNoCPU", finished.Load(), total/each, wrong.Load())
+		}
+	})
+}
+
+func TestEndlessTasksTakeAtMostHalfOfTheCPUFromAShorterOne(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		ctx, stop := context.WithCancel(t.Context())
+		var endless sync.WaitGroup
+		for range 4 {
+			endless.Go(func() {
+				_, _ = p.Run(ctx, 0, func(task *Task) error {
+					_, err := compute(task, time.Hour)
+					return err
+				})
+			})
+		}
+		time.Sleep(2 * backlogAge)
+		began := time.Now()
+		lease, err := p.Run(ctx, 0, func(task *Task) error {
+			_, err := compute(task, 100*time.Millisecond)
+			return err
+		})
+		if lease.Release(); err != nil || time.Since(began) > 220*time.Millisecond {
+			t.Errorf("got %v after %v of simulated time", err, time.Since(began))
+		}
+		stop()
+		endless.Wait()
+	})
+}
+
+func TestShortTasksDoNotStarveALongerOne(t *testing.T) {
+	bubble(t, func(t *testing.T, p *Pool) {
+		ctx, stop := context.WithTimeout(t.Context(), 2*backlogAge)
+		run := func(d time.Duration) error {
+			lease, err := p.Run(ctx, 0, func(task *Task) error {
+				_, err := compute(task, d)
+				return err
+			})
+			lease.Release()
+			return err
+		}
+		var clients sync.WaitGroup
+		for range 20 {
+			clients.Go(func() {
+				for run(3*time.Millisecond) == nil {
+					continue
+				}
+			})
+		}
+		if err := run(100 * time.Millisecond); err != nil {
+			t.Error(err)
+		}
+		stop()
+		clients.Wait()
+	})
+}
+
 func TestUrgentTaskIsNotPreempted(t *testing.T) {
 	bubble(t, func(t *testing.T, p *Pool) {
 		lease, _ := p.Run(t.Context(), 0, func(task *Task) error {
@@ -133,4 +220,23 @@ func TestTaskEndsWithItsContextOrAnInterrupt(t *testing.T) {
 			t.Error("no task was interrupted")
 		}
 	})
+}
+
+// A script yields every few instructions, so that must not get slower as more tasks wait.
+func BenchmarkYield(b *testing.B) {
+	for _, waiting := range []int{0, 1000} {
+		b.Run(fmt.Sprint("waiting=", waiting), func(b *testing.B) {
+			p := Fixed(16 * mib)
+			p.cpu.free = 0
+			for range waiting {
+				p.cpu.waiting = append(p.cpu.waiting, &turn{ran: time.Hour})
+			}
+			task := &Task{ctx: b.Context(), pool: p, turn: &turn{since: time.Now()}}
+			for b.Loop() {
+				if _, err := task.Yield(); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 }

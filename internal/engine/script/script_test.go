@@ -246,6 +246,22 @@ func (limit refusingMeter) Use(_ work.Kind, bytes int) error {
 
 func (refusingMeter) Yield() (time.Duration, error) { return 0, nil }
 
+// expiredMeter stops a run with its error.
+type expiredMeter struct{ err error }
+
+func (expiredMeter) Use(work.Kind, int) error        { return nil }
+func (m expiredMeter) Yield() (time.Duration, error) { return 0, m.err }
+
+func TestWaitingForACPUIsNotTheScriptsFault(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]error{work.ErrDeadline: ErrTime, work.ErrNoCPU: work.ErrNoCPU} {
+		budget := Budget{Meter: expiredMeter{cause}, Deadline: time.Now().Add(time.Hour)}
+		if err := budget.Check(); !errors.Is(err, want) {
+			t.Errorf("after %v: got %v, want %v", cause, err, want)
+		}
+	}
+}
+
 func TestMeterLearnsOfLiveMemoryButNotOfAllGarbage(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -119,6 +120,8 @@ func (g *background) explain(err error) error {
 		return err
 	case g.template.ticket != 0:
 		return notApplied(err) // it keeps waiting
+	case errors.Is(err, work.ErrNoCPU):
+		return kv.Refusal("TRYAGAIN the transaction was aborted, nothing was changed: " + work.ErrNoCPU.Error())
 	case g.wanted != nil:
 		return errConflict
 	}
@@ -191,14 +194,17 @@ func (g *background) attempt() error {
 }
 
 // start gives an attempt its time, and what keeps it from repeating a conflict.
-func (g *background) start() error {
+func (g *background) start() (err error) {
 	if g.reread != nil {
 		return g.shareInBatch(g.reread)
 	}
 	if err := g.lock(); err != nil {
 		return err
 	}
-	return g.call(func(context.Context) { g.w.now = g.e.journal.monotonic(g.e.l.node.Now()) })
+	stopped := g.task.Idle(func() {
+		err = g.call(func(context.Context) { g.w.now = g.e.journal.monotonic(g.e.l.node.Now()) })
+	})
+	return cmp.Or(err, stopped)
 }
 
 // call runs f on the executor's goroutine, between batches, unless ctx ends first. It reports whether f has run.
@@ -210,6 +216,18 @@ func (e *executor) call(ctx context.Context, f func(context.Context)) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// runWaitingCalls lets many background runs advance between two batches, but not so many that the next is late.
+func (all *backgrounds) runWaitingCalls(ctx context.Context) {
+	for began := time.Now(); time.Since(began) < minTime; {
+		select {
+		case call := <-all.calls:
+			call(ctx)
+		default:
+			return
+		}
 	}
 }
 

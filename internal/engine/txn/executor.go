@@ -170,6 +170,7 @@ func (e *executor) serve(ctx context.Context) (err error) {
 			err = e.runBatch(ctx)
 		case call := <-e.backgrounds.calls:
 			call(ctx)
+			e.backgrounds.runWaitingCalls(ctx)
 		case job := <-e.writer.finished:
 			e.finishWriteBack(job)
 		case <-tick.C:

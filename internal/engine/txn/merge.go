@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -29,10 +30,8 @@ func (g *background) commit(run *Tx, answer []byte) (err error) {
 	}
 	if reads && (wide || simultaneous) {
 		// It has taken effect already. The batch only checks the epoch.
-		_ = g.task.Idle(func() { err = g.submit(&step{final: true, body: func(*Tx) []byte { return answer }}, nil) })
-		return err
+		return g.submitIdly(&step{final: true, body: func(*Tx) []byte { return answer }})
 	}
-	// The run keeps its CPU from here on, which limits how many steps share a batch.
 	if err := g.awaitWriteBack(run); err != nil {
 		return err
 	}
@@ -57,7 +56,17 @@ func (g *background) commit(run *Tx, answer []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	return g.submit(&step{final: true, body: func(tx *Tx) []byte { g.merge(tx, run, keys, began); return answer }}, nil)
+	last := &step{final: true, body: func(tx *Tx) []byte { g.merge(tx, run, keys, began); return answer }}
+	if len(g.w.keys) <= minKeys && run.used.read+run.used.written+len(answer) <= work.Free { // it costs no more than a short request
+		return g.submitIdly(last)
+	}
+	return g.submit(last, nil) // it keeps its CPU, which limits how many large steps share a batch
+}
+
+// submitIdly submits a final step without holding a CPU.
+func (g *background) submitIdly(s *step) (err error) {
+	_ = g.task.Idle(func() { err = g.submit(s, nil) }) // the step's outcome stands, even after the deadline
+	return err
 }
 
 // claimAll claims keys in steps, until at most a number of them are left.
