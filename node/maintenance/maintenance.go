@@ -32,6 +32,8 @@ const (
 	// promiseAge is how old a promise is before its writer is taken for dead. It is longer
 	// than any operation may take.
 	promiseAge = 30 * time.Second
+	// maxSettleRetries bounds the promises that are retried in the next round. The others wait for promiseAge.
+	maxSettleRetries = 256
 	// Each sweepEvery, sweepBudget entries are examined for whether they have expired.
 	sweepEvery  = time.Second
 	sweepBudget = 20_000
@@ -172,9 +174,13 @@ func (m *Maintenance) Run(ctx context.Context) error {
 // settlePromises ends promises that were not kept for a while. Its error is that of the last one
 // that could not be.
 func (m *Maintenance) settlePromises(ctx context.Context) (err error) {
+	retries := maxSettleRetries
 	for _, key := range m.Replica.Promises.Overdue(time.Now().Add(-promiseAge)) {
 		if failed := m.Coordinator.Settle(ctx, key); failed != nil {
 			err = failed
+			if retries--; retries >= 0 { // the attempt has renewed the promise, which blocks repairs
+				m.Replica.Promises.MarkOverdue(key)
+			}
 		}
 	}
 	return err

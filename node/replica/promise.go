@@ -134,6 +134,16 @@ func (p *Promises) Overdue(before time.Time) [][]byte {
 	return keys
 }
 
+// MarkOverdue makes a key's promise overdue, if it has one.
+func (p *Promises) MarkOverdue(key []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if made, ok := p.byKey[string(key)]; ok {
+		made.given = time.Time{}
+		p.byKey[string(key)] = made
+	}
+}
+
 // withdraw takes promises back.
 func (r *Replica) withdraw(ops []kv.Op, results []kv.Result) {
 	for i := range ops {
