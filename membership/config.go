@@ -36,6 +36,9 @@ type Config struct {
 	// "" means the one that is bound, or where all are bound, the first private
 	// IP of the machine.
 	Advertise string
+	// AdvertisePort is the port at which others reach Listen, as behind NAT. 0 means the
+	// port that is bound.
+	AdvertisePort uint16
 	// Seeds are other nodes as host:port or host. A name may stand for many
 	// nodes; it is resolved anew at each attempt.
 	Seeds []string
@@ -180,7 +183,9 @@ func CheckZone(zone string) error {
 func splitSeed(seed string) (host, port string, err error) {
 	bare := strings.TrimSuffix(strings.TrimPrefix(seed, "["), "]")
 	switch {
-	case net.ParseIP(bare) != nil, seed != "" && !strings.Contains(seed, ":"):
+	case seed == "":
+		return "", "", errors.New("it is empty: check for a stray comma or an unset variable")
+	case net.ParseIP(bare) != nil, !strings.Contains(seed, ":"):
 		return bare, DefaultPort, nil
 	}
 	host, port, err = net.SplitHostPort(seed)

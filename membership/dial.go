@@ -17,6 +17,7 @@ const maxDials = 16
 // time: one that is silent keeps nobody from hearing the others.
 type dialer struct {
 	ml      *memberlist.Memberlist
+	net     *transport
 	running *sync.WaitGroup
 	slots   chan struct{}
 	ended   chan struct{} // a dial has ended
@@ -26,9 +27,10 @@ type dialer struct {
 }
 
 // newDialer returns a dialer whose goroutines are counted in running.
-func newDialer(ml *memberlist.Memberlist, running *sync.WaitGroup) *dialer {
+func newDialer(ml *memberlist.Memberlist, net *transport, running *sync.WaitGroup) *dialer {
 	return &dialer{
 		ml:      ml,
+		net:     net,
 		running: running,
 		slots:   make(chan struct{}, maxDials),
 		ended:   make(chan struct{}, 1),
@@ -47,6 +49,7 @@ func (d *dialer) dial(addrs []string) {
 		d.busy[addr] = true
 		d.running.Go(func() {
 			d.slots <- struct{}{}
+			d.net.beacon(addr)
 			// It logs why it failed, and counts this node as a success: what
 			// came of it is seen by NotifyMerge.
 			_, _ = d.ml.Join([]string{addr})

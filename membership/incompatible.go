@@ -1,12 +1,9 @@
 package membership
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -96,32 +93,13 @@ func (p *Pool) sight(addr string, dialed bool, protocol int) {
 	}
 }
 
-// diagnose finds out whether a stream failed to deliver its stamp because the other end speaks
-// another protocol.
-func (s *stream) diagnose(err error) {
-	dialed := s.stop != nil
-	if protocol, ok := errors.AsType[protocolError](err); ok {
-		s.t.gate.incompatible(s.addr, dialed, int(protocol))
-	} else if dialed && !errors.Is(err, os.ErrDeadlineExceeded) && s.t.isFirstRelease(s.addr) {
-		s.t.gate.incompatible(s.addr, dialed, firstReleaseGossip)
-	}
-}
-
 // isFirstRelease reports whether a node of 87364f8 listens at addr. That release closes the
 // connection silently on today's stamp, but answers a stamp in its own format whose key it does
 // not know. The probe holds no secret, and is too short for later releases to take for a stamp.
 func (t *transport) isFirstRelease(addr string) bool {
-	dialer := net.Dialer{Deadline: time.Now().Add(2 * time.Second)}
-	conn, err := dialer.DialContext(t.ctx, "tcp", addr)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(dialer.Deadline) // fails only on a closed connection, as the write does then
-	if _, err := conn.Write(append([]byte{stampMagic, firstReleaseGossip, 0}, "version?"...)); err != nil {
-		return false
-	}
 	var head [2]byte
-	_, err = io.ReadFull(conn, head[:])
-	return err == nil && head == [2]byte{stampMagic, firstReleaseGossip}
+	t.probe(addr, append([]byte{stampMagic, firstReleaseGossip, 0}, "version?"...), func(answer io.Reader) {
+		_, _ = io.ReadFull(answer, head[:]) // a short answer does not match
+	})
+	return head == [2]byte{stampMagic, firstReleaseGossip}
 }

@@ -90,6 +90,7 @@ func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
 	stranger := ""      // who was dialed last and has another key
 	for {
 		seeds := p.resolveAll(ctx)
+		p.table.resolve(p.describeSeeds(seeds))
 		targets := p.targets(slices.Concat(seeds...))
 		dialer.dial(targets)
 		dialer.wait(ctx, p.cfg.Timing.Join)

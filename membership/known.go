@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -32,6 +33,12 @@ type savedPeer struct {
 }
 
 const knownFormat = 1
+
+// SavedAddrs returns the gossip addresses that a pool has saved, sorted. It is for package server.
+func SavedAddrs(from PeerStore) ([]string, error) {
+	known, err := loadKnown(from)
+	return slices.Sorted(maps.Values(known)), err
+}
 
 // loadKnown returns the gossip addresses of the nodes that were met in an
 // earlier life, by name.

@@ -101,6 +101,7 @@ func New(cfg Config) (*Pool, error) {
 		refused:  p.refuse,
 		drop:     p.drop,
 		heard:    p.table.hear,
+		received: p.table.receive,
 
 		incompatible: p.sight,
 	})
@@ -124,9 +125,11 @@ func (p *Pool) View() *View { return p.view.Load() }
 // that. Signals do not pile up: after one, look at the newest view.
 func (p *Pool) Watch() (changed <-chan struct{}, stop func()) { return p.watchers.add() }
 
-// Addr returns the gossip host:port that others are told: the advertised IP
-// and the port that is bound.
+// Addr returns the gossip ip:port that this node announces.
 func (p *Pool) Addr() string { return p.net.advertise.String() }
+
+// ListenAddr returns the ip:port that is bound.
+func (p *Pool) ListenAddr() string { return p.net.tcp.Addr().String() }
 
 // Keep names the members of the cluster, as far as this node's caller is sure of
 // them: of other nodes that are down the pool remembers nothing after a while, and
@@ -187,6 +190,7 @@ func (p *Pool) publishLocked() {
 	others := slices.DeleteFunc(p.table.foreigners(), func(other string) bool { return SameCluster(other, facts.Cluster) })
 	next := NewView(nodes, others...).WithSeeds(p.table.found())
 	next.incompatible = p.sightings.current(time.Now(), nodes)
+	next.network = p.observe(nodes, facts.Cluster)
 	old := p.view.Load()
 	if old != nil && old.Equal(next) {
 		return
@@ -195,6 +199,7 @@ func (p *Pool) publishLocked() {
 	p.watchers.signal()
 	if old != nil {
 		p.logChanges(old, next)
+		p.logWrongSeeds(old, next)
 	}
 }
 
@@ -298,7 +303,7 @@ func (p *Pool) Run(ctx context.Context) error {
 		<-ctx.Done()
 		p.net.hangUp() // so that nobody need wait for a dial
 	})
-	err = p.keepJoining(ctx, newDialer(ml, &working))
+	err = p.keepJoining(ctx, newDialer(ml, p.net, &working))
 	cancel()
 	working.Wait()
 	if err == nil && p.joined.Load() {

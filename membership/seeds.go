@@ -122,18 +122,23 @@ func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 	})
 }
 
-// counted returns the seeds as a founder counts them: each address once. A machine
-// often has one of each family, and its node goes by one.
+// ofOwnFamily returns the addresses of this node's IP version, or all if there are none. A machine
+// often has an address of each version, and its node announces only one.
+func (p *Pool) ofOwnFamily(addrs []string) []string {
+	ours := slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool {
+		return netip.MustParseAddrPort(addr).Addr().Is4() != p.net.advertise.Addr().Is4()
+	})
+	if len(ours) == 0 {
+		return addrs
+	}
+	return ours
+}
+
+// counted returns the seeds as a founder counts them: each address once.
 func (p *Pool) counted(seeds [][]string) []Seed {
 	var out []Seed
 	for i, addrs := range seeds {
-		ours := slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool {
-			return netip.MustParseAddrPort(addr).Addr().Is4() != p.net.advertise.Addr().Is4()
-		})
-		if len(ours) == 0 {
-			ours = addrs
-		}
-		for _, addr := range ours {
+		for _, addr := range p.ofOwnFamily(addrs) {
 			out = append(out, Seed{Addr: addr, Boot: p.answers.mutual(addr)})
 		}
 		if len(addrs) == 0 {
@@ -167,23 +172,34 @@ func (p *Pool) resolveAll(ctx context.Context) [][]string {
 
 // resolve returns every ip:port that a seed stands for now.
 func (p *Pool) resolve(ctx context.Context, seed string) ([]string, error) {
-	host, port, err := splitSeed(seed)
-	if err != nil {
-		return nil, err
-	}
-	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	ips, err := p.cfg.lookup(ctx, host)
+	addrs, err := ResolveSeed(ctx, seed, p.cfg.lookup)
+	out := make([]string, 0, len(addrs))
+	for _, addr := range addrs {
+		out = append(out, addr.String())
+	}
+	return out, err
+}
+
+// ResolveSeed returns every address that a seed stands for, with lookup as the resolver of its
+// host. It is for package server.
+func ResolveSeed(ctx context.Context, seed string, lookup func(ctx context.Context, host string) ([]netip.Addr, error)) ([]netip.AddrPort, error) {
+	host, service, err := splitSeed(seed)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]string, 0, len(ips))
+	port, err := strconv.ParseUint(service, 10, 16)
+	if err != nil {
+		return nil, err
+	}
+	ips, err := lookup(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]netip.AddrPort, 0, len(ips))
 	for _, ip := range ips {
-		out = append(out, netip.AddrPortFrom(ip.Unmap(), uint16(n)).String())
+		out = append(out, netip.AddrPortFrom(ip.Unmap(), uint16(port)))
 	}
 	return out, nil
 }

@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/reach"
 )
 
 const (
@@ -83,6 +85,7 @@ func (s *stream) receive() error {
 	dialed := s.stop != nil
 	key := s.t.keys.find(theirs.key)
 	if key == nil {
+		s.record(contact{outcome: reach.OtherKey})
 		s.t.gate.barred(s.addr, dialed)
 		return s.refuse(fmt.Errorf("%s: %w", s.addr, ErrKey))
 	}
@@ -94,6 +97,7 @@ func (s *stream) receive() error {
 		s.t.gate.drop(s.addr, dialed, err)
 		return err
 	}
+	s.record(contact{outcome: reach.Answered, stamp: theirs})
 	if err := s.t.gate.judge(&theirs, s.addr, dialed); err != nil {
 		return s.refuse(err)
 	}
@@ -109,6 +113,13 @@ func (s *stream) receive() error {
 	}
 	s.message.Reset(body)
 	return nil
+}
+
+// record saves how a stream ended, if this node has opened it.
+func (s *stream) record(result contact) {
+	if s.stop != nil {
+		s.t.contacts.set(s.addr, result)
+	}
 }
 
 // refuse tells the other side whom it has met. memberlist hangs up without a word, and the

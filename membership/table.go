@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/reach"
 )
 
 // table is what is known of the other nodes, from memberlist's events.
@@ -17,11 +19,13 @@ import (
 type table struct {
 	mu     sync.Mutex // guards all below
 	nodes  map[string]*record
-	loaded map[string]string // gossip addresses by name, of nodes of the last run not met yet
+	byBoot map[uint64]*record // the same records, as of the last snapshot
+	loaded map[string]string  // gossip addresses by name, of nodes of the last run not met yet
 	// foreign is the other clusters that were met, the latest last.
-	foreign []string
-	seeds   []Seed          // see Pool.recognize
-	members map[string]bool // by name, whom to know though they are down; nil before keep
+	foreign  []string
+	seeds    []Seed          // see Pool.recognize
+	resolved []reach.Seed    // the seeds' latest addresses, without outcomes
+	members  map[string]bool // by name, whom to know though they are down; nil before keep
 }
 
 // maxForeign is how many other clusters are remembered.
@@ -34,10 +38,13 @@ type record struct {
 	since time.Time // when up last changed
 	// doubt is when a probe of the node's went unanswered; zero since it was
 	// last heard of.
-	doubt time.Time
+	doubt   time.Time
+	packets packets
 }
 
-func newTable() *table { return &table{nodes: make(map[string]*record)} }
+func newTable() *table {
+	return &table{nodes: make(map[string]*record), byBoot: make(map[uint64]*record)}
+}
 
 // recall takes in the gossip addresses, by name, of nodes of an earlier life.
 func (t *table) recall(loaded map[string]string) {
@@ -75,7 +82,9 @@ func (t *table) lose(name string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if r := t.nodes[name]; r != nil && r.up {
-		r.up, r.since = false, now
+		r.up = false
+		r.since = now
+		r.packets = packets{}
 	}
 }
 
@@ -83,7 +92,12 @@ func (t *table) lose(name string, now time.Time) {
 func (t *table) doubt(name string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r := t.nodes[name]; r != nil && r.doubt.IsZero() {
+	r := t.nodes[name]
+	if r == nil {
+		return
+	}
+	r.packets.misses++
+	if r.doubt.IsZero() {
 		r.doubt = now
 	}
 }
@@ -94,6 +108,7 @@ func (t *table) hear(name string) {
 	defer t.mu.Unlock()
 	if r := t.nodes[name]; r != nil {
 		r.doubt = time.Time{}
+		r.packets.tcpOnly = r.packets.misses >= missesForNoUDP
 	}
 }
 
@@ -124,6 +139,20 @@ func (t *table) found() []Seed {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.seeds
+}
+
+// resolve records the latest addresses of the seeds.
+func (t *table) resolve(seeds []reach.Seed) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.resolved = seeds
+}
+
+// resolvedSeeds returns what resolve has recorded. The caller must not change it.
+func (t *table) resolvedSeeds() []reach.Seed {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.resolved
 }
 
 // foreigners returns the other clusters that were met.
@@ -167,7 +196,9 @@ func (t *table) snapshot(now time.Time, by rules) []Node {
 		return gone || !SameCluster(by.cluster, r.node.Cluster)
 	})
 	out := make([]Node, 0, len(t.nodes)+1)
+	clear(t.byBoot)
 	for _, r := range t.nodes {
+		t.byBoot[r.node.Boot] = r
 		n := r.node
 		switch {
 		case !r.up:

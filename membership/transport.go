@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/vocab/reach"
 )
 
 // transport carries memberlist's packets by UDP and its streams by TCP, on one
@@ -33,6 +35,7 @@ type transport struct {
 	cut       func() bool                         // nil where it never is
 	lose      func(addr string, packet bool) bool // nil, but in tests
 	inspector *inspector
+	contacts  contacts
 	callers   connlimit.Conns // the connections that others have opened
 	room      *budget.Budget  // for the messages of streams
 
@@ -54,6 +57,7 @@ type gate struct {
 	refused  func(cluster, addr string, dialed bool)   // contact with a node of another cluster
 	drop     func(addr string, dialed bool, why error) // what came from there is not for memberlist
 	heard    func(name string)                         // a sign of life of a node that was dialed by name
+	received func(boot uint64, now time.Time)          // a UDP packet from a node of this cluster
 
 	incompatible func(addr string, dialed bool, protocol int) // contact with another gossip protocol
 }
@@ -117,7 +121,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 	if err != nil {
 		return nil, errors.Join(err, t.tcp.Close(), t.udp.Close())
 	}
-	t.advertise = netip.AddrPortFrom(ip, actual)
+	t.advertise = netip.AddrPortFrom(ip, cmp.Or(cfg.AdvertisePort, actual))
 	return t, nil
 }
 
@@ -253,6 +257,7 @@ func (t *transport) receive() {
 		if body == nil {
 			continue
 		}
+		t.gate.received(theirs.boot, now)
 		packet := &memberlist.Packet{
 			Buf:       append([]byte(nil), body...), // memberlist keeps it
 			From:      net.UDPAddrFromAddrPort(from),
@@ -331,6 +336,13 @@ func (t *transport) WriteTo(body []byte, addr string) (time.Time, error) {
 	return time.Now(), err
 }
 
+// beacon sends a packet that memberlist ignores: a negative acknowledgement without fields. If the
+// connection that follows fails, the receiver still learns that this node is running.
+func (t *transport) beacon(addr string) {
+	const emptyMap = 0x80                             // in MessagePack
+	_, _ = t.WriteTo([]byte{nackMsg, emptyMap}, addr) // the connection reports any failure
+}
+
 // WriteToAddress implements memberlist.NodeAwareTransport.
 func (t *transport) WriteToAddress(body []byte, addr memberlist.Address) (time.Time, error) {
 	return t.WriteTo(body, addr.Addr)
@@ -355,11 +367,13 @@ var errLost = errors.New("connection lost")
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if t.loses(to.Addr, false) {
+		t.contacts.set(to.Addr, contact{outcome: reach.Unreachable})
 		return nil, errLost
 	}
 	dialer := net.Dialer{Timeout: timeout}
 	conn, err := dialer.DialContext(t.ctx, "tcp", to.Addr)
 	if err != nil {
+		t.contacts.set(to.Addr, contact{outcome: reach.OfDial(err)})
 		return nil, err
 	}
 	stop := context.AfterFunc(t.ctx, func() { _ = conn.Close() })

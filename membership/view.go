@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/reach"
 )
 
 // Status is what the pool makes of a node.
@@ -44,6 +46,7 @@ type View struct {
 	seeds   []Seed
 
 	incompatible []Incompatible
+	network      reach.Gossip
 }
 
 // NewView returns a view of nodes, whose names differ, and of the identities of
@@ -57,8 +60,21 @@ func NewView(nodes []Node, foreign ...string) *View {
 
 // WithSeeds returns a view that shows the same, and seeds.
 func (v *View) WithSeeds(seeds []Seed) *View {
-	return &View{nodes: v.nodes, foreign: v.foreign, seeds: seeds, incompatible: v.incompatible}
+	next := *v
+	next.seeds = seeds
+	return &next
 }
+
+// WithNetwork returns a view that shows the same, and network.
+func (v *View) WithNetwork(network reach.Gossip) *View {
+	next := *v
+	next.network = network
+	return &next
+}
+
+// Network returns what the pool has observed of its seeds and of the links to other nodes. It is for
+// package node, and the caller must not change it.
+func (v *View) Network() *reach.Gossip { return &v.network }
 
 // Incompatible returns the nodes of incompatible versions that were seen recently. The caller
 // must not change them.
@@ -71,7 +87,7 @@ func (v *View) Seeds() []Seed { return v.seeds }
 // Equal reports whether two views show the same.
 func (v *View) Equal(o *View) bool {
 	return slices.Equal(v.nodes, o.nodes) && slices.Equal(v.foreign, o.foreign) && slices.Equal(v.seeds, o.seeds) &&
-		slices.Equal(v.incompatible, o.incompatible)
+		slices.Equal(v.incompatible, o.incompatible) && v.network.Equal(&o.network)
 }
 
 // Foreign returns the identities of the other clusters of which this node has met

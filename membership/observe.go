@@ -1,0 +1,95 @@
+package membership
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+)
+
+// This file turns the pool's contacts into the diagnosis that [View.Network] returns.
+
+// observe returns what is known of the network. nodes are those of the next view.
+func (p *Pool) observe(nodes []Node, cluster string) reach.Gossip {
+	var out reach.Gossip
+	out.NoUDP, out.OneWay = p.table.packetFaults(&p.cfg.Timing)
+	relevant := map[string]bool{}
+	present := map[string]bool{}
+	for _, n := range nodes {
+		relevant[n.Gossip] = true
+		present[n.Gossip] = n.Status != Down
+		if outcome := p.dialOutcome(&n); outcome.Failed() {
+			out.Failed = append(out.Failed, reach.FailedDial{Node: n.Name, Outcome: outcome})
+		}
+	}
+	slices.SortFunc(out.Failed, func(a, b reach.FailedDial) int { return strings.Compare(a.Node, b.Node) })
+	for _, seed := range p.table.resolvedSeeds() {
+		relevant[seed.Addr] = true
+		switch {
+		case seed.Addr == "":
+		case present[seed.Addr] && cluster != "": // it is not dialed any more
+			seed.Outcome = reach.Answered
+		case seed.Addr == p.Addr():
+			seed.Outcome = reach.Answered
+		default:
+			last := p.net.contacts.get(seed.Addr)
+			seed.Outcome = last.outcome
+			if cluster != "" && last.stamp.member && !SameCluster(last.stamp.cluster, cluster) {
+				seed.Cluster = last.stamp.cluster
+			}
+		}
+		out.Seeds = append(out.Seeds, seed)
+	}
+	absent, _ := p.table.addresses()
+	for _, addr := range absent {
+		relevant[addr] = true
+	}
+	p.net.contacts.retain(relevant)
+	return out
+}
+
+// dialOutcome returns how the latest connection to a node's gossip address ended.
+func (p *Pool) dialOutcome(n *Node) reach.Outcome {
+	if n.Name == p.cfg.Name {
+		return reach.Answered
+	}
+	if n.Gossip == p.Addr() {
+		return reach.OtherNode
+	}
+	last := p.net.contacts.get(n.Gossip)
+	if last.outcome == reach.Answered && last.stamp.boot != n.Boot {
+		return reach.OtherNode
+	}
+	return last.outcome
+}
+
+// describeSeeds returns an element for each of addrs, which holds the addresses of each seed.
+func (p *Pool) describeSeeds(addrs [][]string) []reach.Seed {
+	var out []reach.Seed
+	for i, given := range p.cfg.Seeds {
+		if len(addrs[i]) == 0 {
+			out = append(out, reach.Seed{Given: given, Outcome: reach.Unresolved})
+		}
+		for _, addr := range slices.Sorted(slices.Values(p.ofOwnFamily(addrs[i]))) {
+			out = append(out, reach.Seed{Given: given, Addr: addr, Listed: isDNSName(given)})
+		}
+	}
+	return out
+}
+
+// isDNSName reports whether the addresses of a seed can change.
+func isDNSName(seed string) bool {
+	host, _, _ := splitSeed(seed)
+	_, err := netip.ParseAddr(host)
+	return err != nil && !strings.EqualFold(host, "localhost")
+}
+
+// logWrongSeeds warns of seeds that can never work. Other seeds may hide that until they are down.
+func (p *Pool) logWrongSeeds(old, next *View) {
+	for _, seed := range next.network.Seeds {
+		if seed.Outcome.WrongPort() && !slices.Contains(old.network.Seeds, seed) && p.logged.Allow("seed "+seed.Addr) {
+			p.log.Warn("a seed cannot be used", "seed", seed.String(), "reason", "it "+seed.Outcome.Predicate(), "advice", seed.Remedy())
+		}
+	}
+}
