@@ -105,6 +105,9 @@ type Config struct {
 	// empty.
 	Founder      bool
 	FoundingWait time.Duration
+	// Expect is how many nodes, this one included, must be up and in no cluster before this node
+	// founds one. 0 leaves that to the seeds.
+	Expect int
 	// Partitions is the number of partitions of the cluster. This node's store is made for
 	// it. 0 means kv.DefaultPartitions.
 	Partitions int

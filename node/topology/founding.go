@@ -2,9 +2,6 @@ package topology
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
@@ -16,71 +13,14 @@ import (
 // of them and of itself has to be up, in no cluster, and to have this node for a seed. A
 // living cluster has a majority that knows it, and a node that does not answer may know one.
 // If several nodes are about to found a cluster, the first by name does.
+//
+// A majority of the seeds means little if they come from a DNS name that does not list all nodes
+// yet: each node would be a majority of what it sees. So the founder also waits until it sees
+// Config.Expect nodes. Without that setting, it waits much longer for a name with few addresses.
 
 // noticeAfter is how much longer than FoundingWait a node looks for a cluster before it says
 // why it has none.
 const noticeAfter = 2 * time.Second
-
-// Unfounded says why a node is in no cluster and will not found one, and what people can do.
-type Unfounded struct{ Why, Do string }
-
-func (u *Unfounded) Error() string { return u.Why + ". " + u.Do }
-
-// Unfounded returns an [Unfounded] if that is so, else nil.
-func (k *Keeper) Unfounded() error {
-	view := k.pool.View()
-	if self, _ := view.Find(k.cfg.Name); self.Cluster == "" || k.Leftovers() == HoldLeftovers {
-		return k.unfounded(&self, view)
-	}
-	return nil
-}
-
-// unfounded does so for a node that knows no cluster.
-func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
-	for _, seed := range view.Incompatible() {
-		if seed.Dialed {
-			return &Unfounded{"this node will not bootstrap or join, because the seed " + seed.String(), seed.Advice()}
-		}
-	}
-	fresh, silent := census(self, view)
-	switch {
-	case k.Leftovers() == HoldLeftovers:
-		return &Unfounded{"the store has lost data and is quarantined", "Run `thunderdb recover` to continue from the remaining keys"}
-	case !k.cfg.Founder && k.Leftovers() != MergeLeftovers:
-		return &Unfounded{
-			"no reachable node in --join belongs to a cluster, and this node has no --bootstrap",
-			"Start those nodes, at least one with --bootstrap",
-		}
-	case fresh == 1 && len(view.Seeds()) > 0 && len(silent) == 0 && len(view.Foreign()) > 0:
-		return &Unfounded{
-			fmt.Sprintf("--join lists only this node, but cluster %s expects a member at its address", view.Foreign()[0]),
-			"To rejoin, add another member to --join; for a new cluster, omit --join",
-		}
-	case fresh <= len(silent):
-		return &Unfounded{
-			"--bootstrap waits until a majority of the nodes in --join are up and in no cluster; missing: " + strings.Join(silent, ", "),
-			"Start them with this node in their --join, or omit --join for a single-node cluster",
-		}
-	}
-	return nil
-}
-
-// census counts the nodes that are up and in no cluster: this one, and those at its seeds. It
-// also returns the addresses of the other seeds.
-func census(self *membership.Node, view *membership.View) (fresh int, silent []string) {
-	counted := map[uint64]bool{self.Boot: true}
-	for _, seed := range view.Seeds() {
-		there := slices.ContainsFunc(view.Nodes(), func(n membership.Node) bool {
-			return n.Boot == seed.Boot && up(n) && n.Cluster == ""
-		})
-		if there {
-			counted[seed.Boot] = true
-		} else {
-			silent = append(silent, seed.Addr)
-		}
-	}
-	return len(counted), silent
-}
 
 // prepare finds out whether this node is about to found a cluster, and tells the pool. If it
 // stays without a cluster, it logs why.
@@ -90,6 +30,7 @@ func (d *driver) prepare(view *membership.View) {
 		d.founding = time.Time{}
 		return
 	}
+	d.noteListing(view)
 	err := d.unfounded(&self, view)
 	switch {
 	case err != nil:

@@ -97,8 +97,8 @@ func TestUnfounded(t *testing.T) {
 		"one is down":                 {seeds: seeds(1, 3, 0), want: "missing: b, c."},
 		"one is on its way elsewhere": {seeds: seeds(1, 4, 0), want: "missing: b, c."},
 		"one node at two addresses":   {seeds: seeds(1, 1, 2, 2, 0, 0), want: "missing: e, f."},
-		"all, and may not":            {seeds: seeds(1, 2), joins: true, want: "at least one with --bootstrap"},
-		"silent, and may not":         {seeds: seeds(1, 0), joins: true, want: "at least one with --bootstrap"},
+		"all, and may not":            {seeds: seeds(1, 2), joins: true, want: "Only to create a new one, set --bootstrap-expect"},
+		"silent, and may not":         {seeds: seeds(1, 0), joins: true, want: "Check that the nodes in --join are running"},
 	} {
 		k := &Keeper{cfg: Config{Name: "n1", Founder: !c.joins}}
 		err := k.unfounded(&self, membership.NewView(slices.Clone(nodes), c.foreign...).WithSeeds(c.seeds))

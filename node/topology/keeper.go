@@ -41,6 +41,7 @@ type Keeper struct {
 	mayShrink func(context.Context) error // see BeforeShrinking; may be nil
 	leftovers atomic.Int32                // a Leftovers
 	queue     atomic.Pointer[Queue]
+	listing   atomic.Pointer[listing] // of the seeds, while this node knows no cluster
 
 	poke       chan struct{}        // capacity 1: look again now
 	fatal      chan error           // capacity 1: what Run is to end with
