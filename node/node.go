@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
@@ -24,6 +25,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/identity"
 	"github.com/thunderdb/thunderdb/node/internal/keycount"
 	"github.com/thunderdb/thunderdb/node/internal/legacy"
+	"github.com/thunderdb/thunderdb/node/internal/links"
 	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
@@ -120,6 +122,9 @@ func (cfg *Config) applyDefaults() {
 	if cfg.Deliver == nil {
 		cfg.Deliver = func(*kv.Op) int { return 0 }
 	}
+	if cfg.Dial == nil {
+		cfg.Dial = socket.Dial
+	}
 	if cfg.OutageGrace <= 0 {
 		cfg.OutageGrace = maintenance.DefaultGrace
 	}
@@ -177,6 +182,7 @@ type Node struct {
 	recovery recovery.Manager
 	admin    *admin.Admin
 	monitor  monitor.Monitor
+	links    *links.Checker
 
 	background sync.WaitGroup // goroutines that outlive their request
 	calling    sync.WaitGroup // the connections to other nodes, which hangUp closes
@@ -292,6 +298,10 @@ func (n *Node) assemble() {
 		Self: self, Log: &n.seeds, Keyspace: path, Loader: n.loader, Retention: n.retention,
 		HLC: n.hlc, Now: n.Now, Stalled: n.stall.Stalled, MaxGrace: cfg.TombstoneGrace,
 	}
+	n.links = links.New(links.Config{
+		Pool: n.pool, Logger: n.logger.Named("network"),
+		Client: peer.ClientConfig{Self: n.identity(), Clock: n.hlc, Dial: cfg.Dial},
+	})
 	n.monitor = monitor.Monitor{
 		Self: self, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,
 		Annotate: func(stats *health.Stats) {

@@ -51,6 +51,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	for _, part := range []interface{ Register(*peer.Server) }{n.counter, &n.flusher, &n.recovery, n.retention, &n.seeder, &n.monitor} {
 		part.Register(server)
 	}
+	n.links.Register(server, l.Addr())
 	// The connections outlive ctx, because the last requests need them.
 	calling, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	n.hangUp = hangUp
@@ -59,7 +60,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run,
-		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run,
+		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.links.Run,
 		func(ctx context.Context) error { return n.clock.Run(ctx, n.keeper, n.peers, n.logger) },
 		func(ctx context.Context) error { return n.replica.Lacks.Watch(ctx, n.logger, n.monitor.Lacking) },
 		func(ctx context.Context) error { return n.replica.PurgeFlushed(ctx, n.logger) },

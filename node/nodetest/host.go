@@ -3,7 +3,6 @@ package nodetest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"syscall"
 	"time"
@@ -75,7 +74,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	if err := h.handshake(ctx, name); err != nil {
-		return nil, fmt.Errorf("dial %s: %w", addr, err)
+		return nil, dialError(addr, err)
 	}
 	n := h.net
 	n.mu.Lock()
@@ -85,13 +84,18 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	case h.gone:
 		return nil, errCrashed
 	case to == nil, !to.listening, len(to.queue) >= backlog, n.link(h.name, name).refused:
-		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
+		return nil, dialError(addr, syscall.ECONNREFUSED)
 	}
 	p := newPipe(n, h, to)
 	n.conns[p] = struct{}{}
 	to.queue = append(to.queue, &p.ends[1])
 	to.wake.ring()
 	return &p.ends[0], nil
+}
+
+// dialError returns an error of the type that package net returns.
+func dialError(addr string, cause error) error {
+	return &net.OpError{Op: "dial", Net: addr, Err: cause}
 }
 
 // handshake waits for a packet to have gone to a host and back.

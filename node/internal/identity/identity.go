@@ -51,6 +51,12 @@ func load(ctx context.Context, meta kv.Metadata) (id Identity, found bool, err e
 	return id, found, cmp.Or(feature.CheckFormat(id.Format, identityFormat), err)
 }
 
+// Name returns the name of the node that a store belongs to, or "" if it has none yet.
+func Name(ctx context.Context, meta kv.Metadata) (string, error) {
+	id, _, err := load(ctx, meta)
+	return id.Node, err
+}
+
 // NewNegotiator returns a negotiator whose levels are saved with the store's identity.
 func NewNegotiator(ctx context.Context, meta kv.Metadata, cfg upgrade.Config) (*upgrade.Negotiator, error) {
 	id, _, err := load(ctx, meta)

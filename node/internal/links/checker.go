@@ -1,0 +1,201 @@
+// Package links checks that a node can reach the others at the addresses that they announce, and
+// finds out why when it cannot.
+//
+// A check opens a new connection, and exchanges a small and two large messages. Receiving a check
+// confirms that the receiver's own address works. Nodes are checked in rotation, so the traffic of a
+// node does not grow with the cluster. The findings are for operators: no request is routed by them.
+package links
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+const (
+	tick = time.Second
+	// rotateEvery is the interval between routine checks, each of the next node.
+	rotateEvery = 5 * time.Second
+	// smallPool is the number of nodes up to which a new node is checked at once by all others.
+	smallPool = 9
+	// maxChecks is how many checks run at a time.
+	maxChecks = 4
+	// maxFaults bounds a report. A node that has more faults is itself the cause.
+	maxFaults = 8
+)
+
+// Config connects a Checker to its node.
+type Config struct {
+	Pool peer.Pool
+	// Client is how to connect to peers. Its Self names this node.
+	Client peer.ClientConfig
+	Logger hclog.Logger
+}
+
+// Checker checks the links from one node to the others. It is safe for concurrent use.
+type Checker struct {
+	cfg    Config
+	name   string
+	logged logthrottle.Throttle
+
+	mu       sync.Mutex // guards what follows
+	links    map[string]*link
+	cursor   string    // the node of the latest routine check
+	rotated  time.Time // when that began
+	loopback bool      // this node's peer listener is bound to loopback
+	reached  bool      // another node has checked this one
+	answered time.Time // when the latest check began that another node has answered
+}
+
+// New returns a checker that has found nothing yet.
+func New(cfg Config) *Checker {
+	name := cfg.Client.Self.Name
+	return &Checker{cfg: cfg, name: name, links: map[string]*link{}, cursor: name}
+}
+
+// Run checks links and logs their faults until ctx ends.
+func (c *Checker) Run(ctx context.Context) error {
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	for range sleep.Ticks(ctx, tick) {
+		for _, target := range c.schedule(c.cfg.Pool.View(), time.Now()) {
+			checking.Go(func() { c.finish(target, c.check(ctx, &target)) })
+		}
+		c.log()
+	}
+	return nil
+}
+
+// schedule updates the links from a view, and returns the nodes to check now.
+func (c *Checker) schedule(view *membership.View, now time.Time) (due []membership.Node) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.links, func(name string, _ *link) bool {
+		_, known := view.Find(name)
+		return !known
+	})
+	var idle []*link // in the order of their names
+	busy := 0
+	for i := range view.Nodes() {
+		n := &view.Nodes()[i]
+		if n.Name == c.name || n.Peer == "" {
+			continue
+		}
+		l := c.linkTo(n, len(view.Nodes()) <= smallPool)
+		l.observe(n, now)
+		if l.busy {
+			busy++
+		} else {
+			idle = append(idle, l)
+		}
+	}
+	if len(idle) > 0 && now.Sub(c.rotated) >= rotateEvery {
+		next := max(0, slices.IndexFunc(idle, func(l *link) bool { return l.node.Name > c.cursor }))
+		idle[next].wanted = true
+		c.cursor = idle[next].node.Name
+		c.rotated = now
+	}
+	slices.SortStableFunc(idle, func(a, b *link) int { return a.began.Compare(b.began) })
+	for _, l := range idle {
+		if busy+len(due) < maxChecks && l.isDue(now) {
+			l.begin(now)
+			due = append(due, l.node)
+		}
+	}
+	return due
+}
+
+// linkTo returns the link to a node. A new process gets a new link, which is checked at once if eager is set.
+func (c *Checker) linkTo(n *membership.Node, eager bool) *link {
+	l := c.links[n.Name]
+	if l == nil || l.node.Boot != n.Boot {
+		l = &link{node: *n, wanted: eager}
+		c.links[n.Name] = l
+	}
+	return l
+}
+
+// finish records the result of a check.
+func (c *Checker) finish(target membership.Node, r result) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.links[target.Name]
+	if l == nil || l.node.Boot != target.Boot {
+		return
+	}
+	l.end(r, time.Now())
+	if r.outcome == reach.Answered && l.began.After(c.answered) {
+		c.answered = l.began
+	}
+}
+
+// Contact reports whether any node has connected to this node's announced peer address, and when
+// this node last began a check that another one answered.
+func (c *Checker) Contact() (reached bool, answered time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reached, c.answered
+}
+
+// Report returns what this node has found wrong with the network, or nil if nothing is.
+func (c *Checker) Report() *reach.Report {
+	view := c.cfg.Pool.View()
+	report := &reach.Report{Faults: c.faults(view, time.Now())}
+	report.Faults = report.Faults[:min(len(report.Faults), maxFaults)]
+	for _, seed := range view.Network().Seeds {
+		if (seed.Cluster != "" || seed.Outcome.WrongPort()) && len(report.Seeds) < maxFaults {
+			report.Seeds = append(report.Seeds, seed)
+		}
+	}
+	if len(report.Faults) == 0 && len(report.Seeds) == 0 {
+		return nil
+	}
+	return report
+}
+
+// faults returns the faults that this node has found itself, sorted by their nodes.
+func (c *Checker) faults(view *membership.View, now time.Time) (faults []reach.Fault) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.links {
+		faults = append(faults, l.faults(c.name, view.Network(), now)...)
+	}
+	slices.SortFunc(faults, func(a, b reach.Fault) int {
+		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From), cmp.Compare(a.Kind, b.Kind))
+	})
+	return faults
+}
+
+// log warns of this node's findings, and of those that other nodes have told it about their links to it.
+func (c *Checker) log() {
+	report := cmp.Or(c.Report(), &reach.Report{})
+	faults := report.Faults
+	c.mu.Lock()
+	for _, l := range c.links {
+		faults = append(faults, l.told...)
+		l.told = nil
+	}
+	c.mu.Unlock()
+	for _, d := range reach.Diagnose(faults) {
+		if c.logged.Allow(string(d.Kind) + " " + d.Node) {
+			c.cfg.Logger.Warn("network fault", "reason", d.What, "advice", d.Do)
+		}
+	}
+	for _, seed := range report.OtherClusters() {
+		if c.logged.Allow("cluster " + seed.Cluster) {
+			what, do := reach.OtherCluster(c.name, seed)
+			c.cfg.Logger.Error("a seed answers for another cluster", "reason", what, "advice", do)
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/identity"
+)
+
+// This file is what package server needs to choose the name and the address that a node announces.
+
+// StoredName returns the name of the node that has used a store, or "" for a new store.
+func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
+	return identity.Name(ctx, meta)
+}
+
+// Contact reports whether another node has confirmed that it reaches this node's peer address, and
+// when this node last began a check of a link that another node answered. Earlier releases answer,
+// but confirm nothing.
+func (n *Node) Contact() (reached bool, answered time.Time) { return n.links.Contact() }
