@@ -20,7 +20,8 @@ import (
 // Config configures a node. The zero value is a single node with the memory store, listening on
 // free loopback ports.
 type Config struct {
-	// Name identifies the node and must be unique in the cluster. The default is the host name.
+	// Name identifies the node and must be unique in the cluster. The default is the name in the
+	// disk store, if a node has used that before, and otherwise the host name.
 	Name string
 	// Token is the cluster token. It authenticates nodes and fully privileged clients, and
 	// encrypts gossip. If it is empty, anyone who can reach the node has full access.
@@ -71,8 +72,12 @@ type Listen struct {
 	Gossip string // membership, UDP and TCP; 127.0.0.1:0 by default
 	Peer   string // replication between nodes; 127.0.0.1:0 by default
 	// Advertise is the IP address or host name at which others reach the node. The default is
-	// the listen address, or the machine's first private IP address for a wildcard.
+	// the listen address. For a wildcard, it is the local address that routes to the other nodes,
+	// and the node follows a change of that address.
 	Advertise string
+	// GossipAdvertise, PeerAdvertise and HTTPAdvertise say where others reach one listener, if that
+	// is not its port at Advertise, as behind NAT. Each is host:port, :port or a host.
+	GossipAdvertise, PeerAdvertise, HTTPAdvertise string
 	// AllowHost lists additional names to accept in the Host header, such as a proxy's. To
 	// prevent DNS rebinding, a node without a Token accepts only these, Name, Advertise, the
 	// machine's host name, localhost and IP addresses.
@@ -85,8 +90,13 @@ type Cluster struct {
 	// name may resolve to several. Without seeds, the node bootstraps a new cluster.
 	Join []string
 	// Bootstrap lets a node with seeds create a cluster, once a majority of them is up and none
-	// is in a cluster. It is safe to leave set on every node.
+	// is in a cluster. If DNS names in Join give fewer addresses than Replicas, the node first waits
+	// a minute for more. Nodes that DNS hides from each other for longer create separate clusters,
+	// so prefer BootstrapExpect.
 	Bootstrap bool
+	// BootstrapExpect lets the node create a cluster once this many nodes, itself included, are up
+	// and in no cluster. A majority of its seeds must be among them. It can stay set on every node.
+	BootstrapExpect int
 	// Replicas is the replication factor, 1 to MaxReplicas; 3 by default. It applies only when
 	// this node bootstraps the cluster. A key never has more replicas than there are members.
 	Replicas int
@@ -164,11 +174,20 @@ func (c Config) withDefaults() (Config, error) {
 	for _, addr := range []*string{&c.Listen.HTTP, &c.Listen.Gossip, &c.Listen.Peer} {
 		*addr = cmp.Or(*addr, "127.0.0.1:0")
 	}
+	c.Cluster.Join = trimAll(c.Cluster.Join)
 	c.Store.URL = cmp.Or(c.Store.URL, storeMemory)
 	c.Cluster.Weight = cmp.Or(c.Cluster.Weight, 1)
 	c.Cluster.ForgetAfter = cmp.Or(c.Cluster.ForgetAfter, time.Hour)
 	c.Cluster.ReplaceAfter = cmp.Or(c.Cluster.ReplaceAfter, time.Minute) // longer than a restart takes
 	return c, c.check()
+}
+
+// trimAll returns a copy of a list without the spaces around its items.
+func trimAll(list []string) (trimmed []string) {
+	for _, item := range list {
+		trimmed = append(trimmed, strings.TrimSpace(item))
+	}
+	return trimmed
 }
 
 // check returns what is wrong with a configuration whose defaults are filled.
@@ -231,6 +250,8 @@ func (c *Cluster) check(name settingNames) error {
 		return fmt.Errorf("%s %d: want at least 1", name("Cluster.Weight"), c.Weight)
 	case c.Replicas < 0 || c.Replicas > MaxReplicas:
 		return fmt.Errorf("%s %d: want 1 to %d", name("Cluster.Replicas"), c.Replicas, MaxReplicas)
+	case c.BootstrapExpect < 0:
+		return fmt.Errorf("%s %d: want at least 1", name("Cluster.BootstrapExpect"), c.BootstrapExpect)
 	case len(c.Replace) > 0 && len(c.Join) == 0:
 		return fmt.Errorf("%s is for a node that joins a cluster: it needs %s", name("Cluster.Replace"), name("Cluster.Join"))
 	}

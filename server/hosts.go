@@ -19,6 +19,10 @@ func (c *Config) knownHost(open func() bool) func(host string) bool {
 	for _, name := range append([]string{"", "localhost", machine, c.Name, listens, c.Listen.Advertise}, c.Listen.AllowHost...) {
 		names[strings.ToLower(name)] = true
 	}
+	for _, a := range c.Listen.advertised() {
+		host, _, _ := splitAdvertised(a.addr) // Listen.check has passed
+		names[strings.ToLower(host)] = true
+	}
 	return func(host string) bool {
 		if !open() {
 			return true

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"strconv"
+	"net/netip"
 	"time"
-
-	"github.com/hashicorp/go-sockaddr"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
@@ -39,6 +37,13 @@ type start struct {
 	// handoff prepares the store when it is reopened: see node.Node.Handoff. It is nil otherwise.
 	handoff func(context.Context, kv.Store) error
 	seeder  *seeder // shared by all instances
+
+	defaultName bool // Config.Name was not given, so the store's name takes precedence
+	restarted   bool // this is not the first instance
+	// others and inherited come from an instance that has ended with errReannounce: the gossip
+	// addresses of the nodes that it knew, and its store, which this instance has to close.
+	others    []netip.AddrPort
+	inherited nodeStore
 }
 
 // instance is a node as one member of its cluster, with its listeners, store and place in
@@ -52,6 +57,11 @@ type instance struct {
 	boot       uint64       // see membership.NodeMeta
 	pool       *membership.Pool
 	known      keepsake
+
+	bound     bound
+	seeds     []netip.AddrPort // as they resolved when the addresses were chosen
+	announced announcement
+	successor *successor // set before errReannounce is returned
 
 	// Those are there once it is open.
 	store  nodeStore
@@ -77,11 +87,7 @@ func newInstance(from start) (*instance, error) {
 	return i, nil
 }
 
-func (i *instance) listen() error {
-	err := i.resolveAdvertised()
-	if err != nil {
-		return err
-	}
+func (i *instance) listen() (err error) {
 	if i.tls, err = i.TLS.open(i.Logger.Named("tls")); err != nil {
 		return err
 	}
@@ -96,13 +102,13 @@ func (i *instance) listen() error {
 			return err
 		}
 	}
-	facts, err := i.facts()
-	if err != nil {
+	if err := i.chooseAddresses(); err != nil {
 		return err
 	}
 	i.pool, err = membership.New(membership.Config{
-		Name: i.Name, Listen: i.Listen.Gossip, Advertise: i.Listen.Advertise, Seeds: i.Cluster.Join,
-		Known: &i.known, Facts: facts, Keys: &i.secret.gossip, Identify: i.identify, Cut: i.Cut, Logger: i.Logger.Named("membership"),
+		Name: i.Name, Listen: i.bound.gossip.String(), Seeds: i.Cluster.Join,
+		Advertise: i.announced.gossip.Addr().String(), AdvertisePort: i.announced.gossip.Port(),
+		Known: &i.known, Facts: i.facts(), Keys: &i.secret.gossip, Identify: i.identify, Cut: i.Cut, Logger: i.Logger.Named("membership"),
 	})
 	if cannot := (*net.OpError)(nil); errors.As(err, &cannot) {
 		return i.listenFault("Gossip", i.Listen.Gossip, cannot)
@@ -110,43 +116,36 @@ func (i *instance) listen() error {
 	return err
 }
 
+// chooseAddresses sets what the node announces for its listeners.
+func (i *instance) chooseAddresses() error {
+	n := thisNetwork()
+	n.resolveSeeds(i.Cluster.Join)
+	n.others = i.others
+	gossip, err := i.gossipBind(n)
+	if err != nil {
+		return err
+	}
+	i.seeds = n.seeds
+	i.bound = bound{gossip: gossip, peer: addrOf(i.peer), http: addrOf(i.http), redis: addrOf(i.redis)}
+	if i.announced, err = i.announce(i.bound, n); err != nil {
+		return err
+	}
+	if i.restarted {
+		return nil // its seeds include the nodes that it has met, whatever they announce
+	}
+	return i.checkLoopback(i.bound, i.announced, n)
+}
+
 // facts returns what this node says of itself by gossip.
-func (i *instance) facts() (membership.NodeMeta, error) {
-	httpAddr, err := i.advertised(i.http)
-	if err != nil {
-		return membership.NodeMeta{}, err
-	}
-	peerAddr, err := i.advertised(i.peer)
-	if err != nil {
-		return membership.NodeMeta{}, err
-	}
+func (i *instance) facts() membership.NodeMeta {
 	facts := membership.NodeMeta{
-		Boot: i.boot, HTTP: httpAddr, Peer: peerAddr,
+		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer,
 		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
 	}
 	if i.rejoins != "" {
 		facts.Cluster = membership.Newcomer(i.rejoins)
 	}
-	return facts, nil
-}
-
-// advertised returns the host:port at which others reach a listener: at Listen.Advertise
-// where it is given, else where it listens, else, where it listens on every
-// interface, at the machine's first private IP.
-func (c *Config) advertised(l net.Listener) (string, error) {
-	host := c.Listen.Advertise
-	addr := l.Addr().(*net.TCPAddr)
-	if host == "" {
-		host = addr.IP.String()
-		if addr.IP.IsUnspecified() {
-			private, err := sockaddr.GetPrivateIP()
-			if err != nil || private == "" {
-				return "", fmt.Errorf("%s: no private IP address to advertise to other nodes: set %s", addr, c.setting("Listen.Advertise"))
-			}
-			host = private
-		}
-	}
-	return net.JoinHostPort(host, strconv.Itoa(addr.Port)), nil
+	return facts
 }
 
 // identify asks the node behind a peer address who it is.
@@ -164,6 +163,9 @@ func (i *instance) open(ctx context.Context) error {
 		return err
 	}
 	i.known.meta = i.store
+	if err := i.adoptStore(ctx); err != nil {
+		return err
+	}
 	if err := i.announceValue(); err != nil {
 		return err
 	}
@@ -173,10 +175,10 @@ func (i *instance) open(ctx context.Context) error {
 	i.node, err = node.New(ctx, node.Config{
 		Name: i.Name, Boot: i.boot, Quarantine: true,
 		Ring: topology.Config{
-			Founder: i.founds(), FoundingWait: i.foundingWait(), Replicas: i.Cluster.Replicas,
+			Founder: i.founds(), FoundingWait: i.foundingWait(), Expect: i.Cluster.BootstrapExpect, Replicas: i.Cluster.Replicas,
 			ForgetAfter: max(0, i.Cluster.ForgetAfter), ReplaceAfter: max(0, i.Cluster.ReplaceAfter), Replace: i.Cluster.Replace,
 		},
-		Others:       len(i.Cluster.Join) > 0 || i.Cluster.Replicas > 0,
+		Others:       len(i.Cluster.Join) > 0 || i.Cluster.Replicas > 0 || i.Cluster.BootstrapExpect > 1,
 		TransferRate: i.Limits.Transfer, HintDir: i.Store.hintDir(),
 		Secrets: i.secret.peerSecrets, Dial: i.dialPeer,
 		KnownHost: i.knownHost(i.secret.open),
@@ -247,12 +249,12 @@ func (n served) Load(ctx context.Context, report func(node.Failure)) httpapi.Loa
 
 // founds reports whether the node may found a cluster.
 func (s *start) founds() bool {
-	return s.rejoins == "" && (s.Cluster.Bootstrap || len(s.Cluster.Join) == 0)
+	return s.rejoins == "" && (s.Cluster.Bootstrap || s.Cluster.BootstrapExpect > 0 || len(s.Cluster.Join) == 0)
 }
 
 // foundingWait is nothing where there is nobody to wait for.
 func (s *start) foundingWait() time.Duration {
-	if len(s.Cluster.Join) == 0 {
+	if len(s.Cluster.Join) == 0 && s.Cluster.BootstrapExpect <= 1 {
 		return 0
 	}
 	return foundingWait
@@ -294,6 +296,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 	parts := []part{
 		{"membership", i.pool.Run},
 		{"node", func(ctx context.Context) error { return i.node.Run(ctx, i.peers()) }},
+		{"address", i.watchAddress},
 		{"transactions", i.local.Transactions.Run},
 		{"watch", i.local.Watches.Run},
 		{"notifications", i.local.Notifications.Run},

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
@@ -23,12 +22,18 @@ func (l *Listen) check(name settingNames) error {
 	}
 	host, err := advertisedHost(l.Advertise)
 	if errors.Is(err, errHasPort) {
-		err = fmt.Errorf("%w: the ports come from %s, %s and %s", err, name("Listen.HTTP"), name("Listen.Gossip"), name("Listen.Peer"))
+		err = fmt.Errorf("%w: the ports come from %s, %s and %s; to announce other ports, set %s and %s", err,
+			name("Listen.HTTP"), name("Listen.Gossip"), name("Listen.Peer"), name("Listen.GossipAdvertise"), name("Listen.PeerAdvertise"))
 	}
 	if err != nil {
 		return fmt.Errorf("%s %q: %w", name("Listen.Advertise"), l.Advertise, err)
 	}
 	l.Advertise = host
+	for _, a := range l.advertised() {
+		if _, _, err := splitAdvertised(a.addr); err != nil {
+			return fmt.Errorf("%s %q: %w", name("Listen."+a.field), a.addr, err)
+		}
+	}
 	for _, allowed := range l.AllowHost {
 		if host, err := advertisedHost(allowed); err != nil || host == "" {
 			return fmt.Errorf("%s %q: want a host name without a scheme or port, as in db.example.org", name("Listen.AllowHost"), allowed)
@@ -46,6 +51,30 @@ func (l *Listen) all() []address {
 		all = append(all, address{"Redis", l.Redis})
 	}
 	return all
+}
+
+// advertised returns the advertise settings of single listeners.
+func (l *Listen) advertised() []address {
+	return []address{{"GossipAdvertise", l.GossipAdvertise}, {"PeerAdvertise", l.PeerAdvertise}, {"HTTPAdvertise", l.HTTPAdvertise}}
+}
+
+// gossipBind returns the address that Listen.Gossip names.
+func (c *Config) gossipBind(n *network) (netip.AddrPort, error) {
+	host, port, _ := splitPort(c.Listen.Gossip) // Listen.check has passed
+	ip, err := n.resolve(cmp.Or(host, "0.0.0.0"))
+	if err != nil {
+		return netip.AddrPort{}, c.listenFault("Gossip", c.Listen.Gossip, err)
+	}
+	return netip.AddrPortFrom(ip, uint16(port)), nil
+}
+
+// addrOf returns the address of a listener, or the zero value for nil.
+func addrOf(l net.Listener) netip.AddrPort {
+	if l == nil {
+		return netip.AddrPort{}
+	}
+	addr := l.Addr().(*net.TCPAddr).AddrPort()
+	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }
 
 // listenAt opens the listener that a field of Listen names.
@@ -100,20 +129,6 @@ func advertisedHost(text string) (string, error) {
 		return "", errors.New("want one host, as in 10.0.0.5 or db1.example.org")
 	}
 	return host, nil
-}
-
-// resolveAdvertised returns an error where the host of Listen.Advertise has no address.
-func (c *Config) resolveAdvertised() error {
-	host := c.Listen.Advertise
-	if host == "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	if _, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
-		return fmt.Errorf("%s %s: the name does not resolve, so other nodes could not reach this one: %w", c.setting("Listen.Advertise"), host, err)
-	}
-	return nil
 }
 
 // splitPort splits host:port, whose port may be the name of a service.

@@ -16,6 +16,9 @@ import (
 // next returns what a node goes on with whose instance has ended with an error, nil and that
 // error where it does not. It listens at the same addresses.
 func (i *instance) next(ctx context.Context, err error) (*start, error) {
+	if errors.Is(err, errReannounce) {
+		return i.reannounce(), nil
+	}
 	next := i.rejoin()
 	switch {
 	case errors.Is(err, node.ErrRemoved):
@@ -42,6 +45,11 @@ func (i *instance) next(ctx context.Context, err error) (*start, error) {
 // openStore opens the store and applies the previous instance's handoff, if any. It retries that
 // until ctx ends, because the handoff may hold the only copy of the node's ring state.
 func (i *instance) openStore(ctx context.Context) (err error) {
+	if i.inherited != nil {
+		i.store = i.inherited
+		i.inherited = nil
+		return nil
+	}
 	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
 		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"), i.setting)
 		if i.handoff == nil {
@@ -67,9 +75,14 @@ func (i *instance) openStore(ctx context.Context) (err error) {
 const portPatience = 30 * time.Second
 
 // nextInstance is newInstance for what next has returned.
-func nextInstance(ctx context.Context, from start) (*instance, error) {
+func nextInstance(ctx context.Context, from start) (_ *instance, err error) {
 	ctx, cancel := context.WithTimeout(ctx, portPatience)
 	defer cancel()
+	defer func() {
+		if err != nil && from.inherited != nil {
+			err = errors.Join(err, from.inherited.Close())
+		}
+	}()
 	for told := false; ; told = true {
 		i, err := newInstance(from)
 		if !errors.Is(err, syscall.EADDRINUSE) {
@@ -87,12 +100,13 @@ func nextInstance(ctx context.Context, from start) (*instance, error) {
 // again returns what the instance began with, at the addresses that it has.
 func (i *instance) again() start {
 	next := i.start
+	next.restarted = true
 	next.Listen.HTTP = atPort(next.Listen.HTTP, i.http.Addr().String())
 	next.Listen.Peer = atPort(next.Listen.Peer, i.peer.Addr().String())
 	if i.redis != nil {
 		next.Listen.Redis = atPort(next.Listen.Redis, i.redis.Addr().String())
 	}
-	next.Listen.Gossip = atPort(next.Listen.Gossip, i.pool.Addr())
+	next.Listen.Gossip = atPort(next.Listen.Gossip, i.pool.ListenAddr())
 	return next
 }
 

@@ -55,15 +55,10 @@ func (i *instance) sentinelAddr() string {
 	if i.Sentinel.Advertise != "" {
 		return i.Sentinel.Advertise
 	}
-	// The listener may be on another interface than the one that is advertised to nodes.
-	if bound := i.redis.Addr().(*net.TCPAddr); !bound.IP.IsUnspecified() && net.ParseIP(i.Listen.Advertise) != nil {
-		return bound.String()
+	if i.announced.redis == "" {
+		i.Logger.Warn("Sentinel clients will not be sent to this node, because it has no private IP address; set " + i.setting("Sentinel.Advertise"))
 	}
-	addr, err := i.advertised(i.redis)
-	if err != nil {
-		i.Logger.Warn("Sentinel clients will not be sent to this node; set "+i.setting("Sentinel.Advertise"), "error", err)
-	}
-	return addr
+	return i.announced.redis
 }
 
 func (i *instance) newSentinel() (s *sentinel.Sentinel) {

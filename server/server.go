@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
@@ -16,6 +17,7 @@ import (
 // concurrent use.
 type Server struct {
 	first   *instance
+	current atomic.Pointer[instance] // the latest one
 	clients *clientsFile
 	client  Client
 	ended   chan struct{} // closed when Run has returned
@@ -28,6 +30,7 @@ var ErrEnded = errors.New("the node has shut down")
 // New validates cfg, reads its token and TLS files, and binds the listeners, so the addresses are
 // known before [Server.Run] starts the node. A configuration error names the field at fault.
 func New(cfg Config) (*Server, error) {
+	defaultName := cfg.Name == ""
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -44,11 +47,13 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := newInstance(start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients})
+	first, err := newInstance(start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, defaultName: defaultName})
 	if err != nil {
 		return nil, err
 	}
-	return &Server{first: first, clients: clients, ended: make(chan struct{})}, nil
+	s := &Server{first: first, clients: clients, ended: make(chan struct{})}
+	s.current.Store(first)
+	return s, nil
 }
 
 // Close releases the listeners of a node that will not be run. To stop a running node, cancel
@@ -75,7 +80,10 @@ func (s *Server) RedisAddr() string {
 }
 
 // GossipAddr returns the host:port that other nodes list in Cluster.Join.
-func (s *Server) GossipAddr() string { return s.first.pool.Addr() }
+func (s *Server) GossipAddr() string { return s.current.Load().pool.Addr() }
+
+// Name returns the node's name. Without Config.Name, it is final only once the node is ready.
+func (s *Server) Name() string { return s.current.Load().Name }
 
 // PeerAddr returns the host:port of the listener for replication between nodes.
 func (s *Server) PeerAddr() string { return s.first.peer.Addr().String() }
@@ -137,6 +145,7 @@ func (s *Server) Run(ctx context.Context) error {
 			}
 			return err
 		}
+		s.current.Store(i)
 	}
 }
 
@@ -147,6 +156,8 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	switch err := i.open(ctx); {
 	case err != nil && ctx.Err() != nil: // it was stopped before it began
 		return nil, nil
+	case errors.Is(err, errReannounce):
+		return i.reannounce(), nil
 	case err != nil:
 		return nil, err
 	}
@@ -167,6 +178,9 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 		err = fmt.Errorf("%w: all nodes of a cluster need the same %s", err, i.setting("Token"))
 	case errors.Is(err, membership.ErrTwoClusters):
 		err = fmt.Errorf("%w: list the nodes of only one cluster in %s", err, i.setting("Cluster.Join"))
+	}
+	if errors.Is(err, errReannounce) && ctx.Err() != nil {
+		return nil, nil
 	}
 	if err == nil || ctx.Err() != nil {
 		return nil, err

@@ -29,7 +29,23 @@ func bindEnv(cmd *cobra.Command) error {
 			errs = append(errs, fmt.Errorf("environment variable %s: %w", envName(f), err))
 		}
 	})
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		errs = append(errs, trimList(f))
+	})
 	return errors.Join(errs...)
+}
+
+// trimList removes the spaces around the items of a comma-separated flag.
+func trimList(f *pflag.Flag) error {
+	list, ok := f.Value.(pflag.SliceValue)
+	if !ok || f.Value.Type() != "stringSlice" {
+		return nil
+	}
+	var items []string
+	for _, item := range list.GetSlice() {
+		items = append(items, strings.TrimSpace(item))
+	}
+	return list.Replace(items)
 }
 
 // strayEnv returns the variables of an environment that are named as those of flags

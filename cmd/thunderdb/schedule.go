@@ -35,9 +35,10 @@ func (b *backupFlags) schedule() (*backup.Schedule, error) {
 
 // runSchedule makes backups through this node's own HTTP, once it is ready.
 func runSchedule(ctx context.Context, schedule *backup.Schedule, s *server.Server, cfg *server.Config) {
-	schedule.Node, schedule.Logger = cfg.Name, cfg.Logger.Named("backup")
+	schedule.Logger = cfg.Logger.Named("backup")
 	schedule.Connect = func() (*client.Client, error) { return connectOwn(s, cfg) }
 	if s.AwaitReady(ctx) == nil {
+		schedule.Node = s.Name()
 		schedule.Run(ctx)
 	}
 }

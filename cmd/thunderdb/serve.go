@@ -24,7 +24,8 @@ func newServeCommand() *cobra.Command {
 		SuggestFor: []string{"start", "run", "server", "join"},
 		Short:      "Start a node",
 		Long: `Start a node. Without --join it bootstraps a new cluster. With --join it joins the
-cluster of the seed nodes, and retries until one of them answers.`,
+cluster of the seed nodes, and retries until one of them answers. To create a cluster
+of several nodes, give all of them the same --join and --bootstrap-expect.`,
 		Example: `  thunderdb serve
   thunderdb serve --name n2 --join 127.0.0.1:7946 \
       --http 127.0.0.1:8081 --gossip 127.0.0.1:7956 --peer 127.0.0.1:7957`,
@@ -61,8 +62,8 @@ cluster of the seed nodes, and retries until one of them answers.`,
 // checkServe checks flags of which a zero or empty value would stand for a default in a
 // server.Config, and has the others say so.
 func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
-	for _, name := range []string{"name", "http", "gossip", "peer", "store"} {
-		if f.Lookup(name).Value.String() == "" {
+	for _, name := range []string{"name", "http", "gossip", "peer", "store", "gossip-advertise", "peer-advertise", "http-advertise"} {
+		if f.Changed(name) && f.Lookup(name).Value.String() == "" {
 			return fmt.Errorf("--%s is empty", name)
 		}
 	}
@@ -71,6 +72,8 @@ func checkServe(f *pflag.FlagSet, c *server.Cluster) error {
 		return errors.New("--join is empty: list seed nodes, or omit it to bootstrap a new cluster")
 	case f.Changed("advertise") && f.Lookup("advertise").Value.String() == "":
 		return errors.New("--advertise is empty: specify a host that other nodes can reach, or omit it")
+	case f.Changed("bootstrap-expect") && c.BootstrapExpect < 1:
+		return fmt.Errorf("--bootstrap-expect %d: want the number of nodes of the new cluster, at least 1", c.BootstrapExpect)
 	case c.Weight < 1:
 		return fmt.Errorf("--weight %d: want at least 1", c.Weight)
 	case c.Replicas < 1:

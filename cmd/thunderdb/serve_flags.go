@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +38,10 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.cfg.RedisStrictOrder, "redis-strict-order", false, "run pipelined Redis commands strictly in order, also across keys (slower)")
 	f.StringVar(&l.Gossip, "gossip", "127.0.0.1:7946", "`HOST:PORT` for gossip, UDP and TCP")
 	f.StringVar(&l.Peer, "peer", "127.0.0.1:7947", "`HOST:PORT` for replication between nodes")
-	f.StringVar(&l.Advertise, "advertise", "", "`HOST` at which others reach this node (default: the listen address)")
+	f.StringVar(&l.Advertise, "advertise", "", "`HOST` at which others reach this node (default: the listen address or, for 0.0.0.0, the local address that routes to the other nodes)")
+	f.StringVar(&l.GossipAdvertise, "gossip-advertise", "", "`[HOST]:PORT` at which other nodes reach --gossip, behind NAT or a published container port")
+	f.StringVar(&l.PeerAdvertise, "peer-advertise", "", "`[HOST]:PORT` at which other nodes reach --peer, behind NAT or a published container port")
+	f.StringVar(&l.HTTPAdvertise, "http-advertise", "", "`[HOST]:PORT` at which clients reach --http, as status and the console show it")
 }
 
 func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {
@@ -51,10 +53,10 @@ func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {
 
 func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
 	c := &o.cfg.Cluster
-	f.StringVar(&o.cfg.Name, "name", "", "node `NAME`, unique in the cluster (default: the host name)")
-	o.cfg.Name, _ = os.Hostname() // set afterwards, so that the help is the same on every machine
+	f.StringVar(&o.cfg.Name, "name", "", "node `NAME`, unique in the cluster (default: the name in the disk store, or else the host name)")
 	f.StringSliceVar(&c.Join, "join", nil, "gossip `HOST:PORT` of a seed node; repeatable or comma-separated, and a DNS name may resolve to several")
-	f.BoolVar(&c.Bootstrap, "bootstrap", false, "create a cluster once a majority of the --join nodes has been up for 5 s and none is in a cluster; safe to leave set on every node; implied without --join")
+	f.IntVar(&c.BootstrapExpect, "bootstrap-expect", 0, "create a cluster once `N` nodes, including a majority of the --join nodes, have been up for 5 s and none is in a cluster; can stay set on every node")
+	f.BoolVar(&c.Bootstrap, "bootstrap", false, "as --bootstrap-expect, but a majority of the --join nodes is enough, so a DNS name that omits nodes for over a minute can split the cluster; implied without --join")
 	f.IntVar(&c.Replicas, "replicas", 3, "replication factor of a new cluster, 1 to 7; change it later with thunderdb replicas")
 	f.IntVar(&c.Weight, "weight", 1, "this node's share of the keys, relative to other nodes")
 	f.StringVar(&c.Zone, "zone", "", "failure `ZONE` of this node, such as a rack; replicas are spread across zones")
