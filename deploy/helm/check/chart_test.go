@@ -103,7 +103,7 @@ func (o *objects) node() *corev1.Container { return &o.set.Spec.Template.Spec.Co
 func TestNodesFindEachOther(t *testing.T) {
 	o := read(t, "")
 	seeds := "--join=db-thunderdb-0.db-thunderdb-nodes.shop.svc:7946,db-thunderdb-1.db-thunderdb-nodes.shop.svc:7946,db-thunderdb-2.db-thunderdb-nodes.shop.svc:7946"
-	if args := o.node().Args; !slices.Contains(args, seeds) || !slices.Contains(args, "--bootstrap") {
+	if args := o.node().Args; !slices.Contains(args, seeds) || !slices.Contains(args, "--bootstrap-expect=2") {
 		t.Errorf("the nodes are started with %q", args)
 	}
 	if o.set.Name != "db-thunderdb" || o.set.Spec.ServiceName != "db-thunderdb-nodes" {

@@ -54,7 +54,8 @@ spec:
             - --advertise=$(POD_IP)
             - --store=disk:/data
             - --join={{ include "thunderdb.seeds" . }}
-            - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
+            # Create a cluster if a majority of the seeds is up and none belongs to one.
+            - --bootstrap-expect={{ min 2 .Values.replicaCount }}
             {{- if .Values.clients }}
             - --tokens=/etc/thunderdb/secret/clients
             {{- end }}
