@@ -188,7 +188,9 @@ type Fault struct {
 	State string `json:"state"`          // the cluster state it causes
 	Node  string `json:"node,omitempty"` // the affected node; empty if several
 	What  string `json:"what"`           // description
-	Do    string `json:"do,omitempty"`   // suggested action; empty if it resolves automatically
+	Do    string `json:"do,omitempty"`   // suggested action, if any
+	// Transient means that the problem is known to end without any action. Earlier releases never set it.
+	Transient bool `json:"transient,omitempty"`
 	// Warning is "certificate", "store", "backup" or "version" for a problem that needs action although
 	// its State is ok, and "" otherwise. Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`

@@ -17,10 +17,20 @@ export function showState(cluster) {
   put(byId("why"), problems, () => problems.map((problem, i) => showProblem(problem, i, names)));
 }
 
-function showProblem({ what, do: todo, state }, i, names) {
-  const advice = todo || (state && state !== "ok" && "No action needed: this resolves automatically.");
+/**
+ * Returns the advice for a problem, or "" if it needs none.
+ * @param {{state?: string, do?: string, transient?: boolean}} problem
+ * @returns {string}
+ */
+function adviceFor({ state = "ok", do: todo = "", transient = false }) {
+  if (todo || state === "ok") return todo;
+  return transient ? "No action needed: this resolves automatically." : "If this persists, check the logs of the nodes.";
+}
+
+function showProblem(problem, i, names) {
+  const advice = adviceFor(problem);
   return el("div", { class: i ? "also" : "first" },
-    el("p", {}, prose(sentence(what, names))),
+    el("p", {}, prose(sentence(problem.what, names))),
     advice && el("p", { class: "todo" }, prose(advice)));
 }
 

@@ -903,7 +903,8 @@ components:
         node: {type: string}
         warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, backup, size, version, executor or memory"}
         what: {type: string, description: Description of the problem}
-        do: {type: string, description: Suggested action; absent if the problem resolves automatically}
+        do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
+        transient: {type: boolean, description: True if the problem is known to end without any action}
     Change:
       description: A rebalance in progress
       type: object

@@ -60,7 +60,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run,
-		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.links.Run,
+		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.monitor.Run, n.links.Run,
 		func(ctx context.Context) error { return n.clock.Run(ctx, n.keeper, n.peers, n.logger) },
 		func(ctx context.Context) error { return n.replica.Lacks.Watch(ctx, n.logger, n.monitor.Lacking) },
 		func(ctx context.Context) error { return n.replica.PurgeFlushed(ctx, n.logger) },

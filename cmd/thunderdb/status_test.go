@@ -60,7 +60,10 @@ ignoring nodes of other clusters: c2
 			State: "ok", Problems: []client.Fault{{State: "ok", Warning: "backup", What: "backups fail", Do: "Fix them."}},
 		},
 		"DOWN: n1 has been waiting for a cluster for 3 seconds.\nNo action needed: this resolves automatically.\n\n": {
-			State: "down", Problems: []client.Fault{{State: "down", What: "n1 has been waiting for a cluster for 3 seconds"}},
+			State: "down", Problems: []client.Fault{{State: "down", What: "n1 has been waiting for a cluster for 3 seconds", Transient: true}},
+		},
+		"DEGRADED: an earlier release is blocking the rebalance.\nIf this persists, check the logs of the nodes.\n\n": {
+			State: "degraded", Problems: []client.Fault{{State: "degraded", What: "an earlier release is blocking the rebalance"}},
 		},
 	} {
 		var out bytes.Buffer

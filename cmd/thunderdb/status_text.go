@@ -87,14 +87,26 @@ func headline(s *client.Cluster) string {
 	if len(s.Problems) > 0 && s.Problems[0].Warning == "" {
 		p = s.Problems[0]
 	}
-	if p.Do == "" && s.State != client.StateOK {
-		p.Do = "No action needed: this resolves automatically."
+	if s.State != client.StateOK {
+		p.Do = adviceFor(p)
 	}
 	text := fmt.Sprintf("%s: %s.\n", strings.ToUpper(s.State), p.What)
 	if p.Do != "" {
 		text += p.Do + "\n"
 	}
 	return text
+}
+
+// adviceFor returns the advice for a problem that affects the state. Only a node of an earlier
+// release reports one that is neither transient nor has advice.
+func adviceFor(p client.Fault) string {
+	switch {
+	case p.Do != "":
+		return p.Do
+	case p.Transient:
+		return "No action needed: this resolves automatically."
+	}
+	return "If this persists, check the logs of the nodes."
 }
 
 // untagged is the version of a program that was built between two releases. The commit is enough.

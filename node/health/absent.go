@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -107,7 +106,8 @@ func (v *View) absences() []Problem {
 	}
 	var out []Problem
 	for _, m := range away {
-		out = append(out, Problem{State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect), Do: v.remedy(m)})
+		p := Problem{State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect)}
+		out = append(out, v.advise(p, m))
 	}
 	return out
 }
@@ -126,7 +126,6 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 		}
 	}
 	var how, lost, stopped []string
-	advice := ""
 	for _, m := range away {
 		if v.lapseOf(m) == gone {
 			lost = append(lost, m.Name)
@@ -134,15 +133,13 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 		if isDown(v.Pool, m.Name) { // a removed member still has its data
 			stopped = append(stopped, m.Name)
 		}
-		advice = cmp.Or(advice, v.remedy(m))
 		if m.Name != v.Self || v.lapseOf(m) != starting || len(away) == 1 { // else it waits for the others
 			how = append(how, m.Name+" "+v.how(m))
 		}
 	}
 	p := Problem{State: Down, What: fmt.Sprintf("%s: %s; %s sees %d of %d members", share, strings.Join(how, ", "), v.Self, there, len(members))}
 	if len(lost) == 0 {
-		p.Do = advice
-		return p
+		return v.advise(p, away...)
 	}
 	slices.Sort(stopped)
 	stopped = slices.Compact(stopped)
@@ -174,7 +171,26 @@ func (v *View) how(m *ring.Member) string {
 	return "is not serving (" + v.Stats[m.Name].Waits + ")"
 }
 
-// remedy says what to do about a member that does not do its part.
+// advise gives p the first remedy for any of the members that are away. If none needs one, p ends
+// when they have started, or have been replaced by a rebalance.
+func (v *View) advise(p Problem, away ...*ring.Member) Problem {
+	var tasks []task
+	for _, m := range away {
+		p.Do = v.remedy(m)
+		if p.Do != "" {
+			return p
+		}
+		if v.lapseOf(m) == forgotten {
+			tasks = append(tasks, v.rebalance())
+		} else {
+			tasks = append(tasks, v.startup(m.Name))
+		}
+	}
+	return p.endedBy(tasks...)
+}
+
+// remedy says what to do about a member that does not do its part, or returns "" if a background
+// task deals with it.
 func (v *View) remedy(m *ring.Member) string {
 	switch v.lapseOf(m) {
 	case gone:
@@ -183,6 +199,10 @@ func (v *View) remedy(m *ring.Member) string {
 		return reach(v.Self, m.Name)
 	case hanging:
 		return fmt.Sprintf("Check the disk or storage server of %s.", m.Name)
+	case starting:
+		if v.Stats[m.Name].Stopping {
+			return fmt.Sprintf("Start %s again when it has stopped. If it does not stop, its log says why.", m.Name)
+		}
 	}
 	return ""
 }

@@ -39,10 +39,17 @@ type Problem struct {
 	State State  // what it makes of the cluster
 	Node  string // that it is about; "" where it is about none, or several
 	What  string // is wrong, in a sentence
-	Do    string // about it: sentences, with the command; "" where it ends by itself
+	// Do is the advice: sentences, with the command, and with the remedies that lose no data first.
+	// It is "" only if the problem is Transient or its State is OK.
+	Do string
+	// Transient means that the problem is known to end without any action; see transient.go.
+	Transient bool
 	// Warning is "certificate", "store" or "backup" for a problem that needs action but does
 	// not affect availability yet, and "" otherwise. Warnings have State OK and come last.
 	Warning string
+
+	// undiagnosed means that Do only says where to look, so another problem's remedy takes precedence.
+	undiagnosed bool
 }
 
 // View is what a node sees of its cluster at one moment. What is wrong with that, its
@@ -78,22 +85,6 @@ func (v *View) Problems() []Problem {
 
 func worstFirst(problems []Problem) []Problem {
 	slices.SortStableFunc(problems, func(a, b Problem) int { return cmp.Compare(b.State.Severity(), a.State.Severity()) })
-	return problems
-}
-
-// withAdvice makes sure that the first problem has advice if any fault needs action, because it is
-// the headline, and a headline without advice says that the cluster recovers automatically. Such a
-// problem usually waits for a rebalance, which the other fault blocks.
-func withAdvice(problems []Problem) []Problem {
-	switch at := slices.IndexFunc(problems, func(p Problem) bool { return p.Do != "" && p.State != OK }); {
-	case at <= 0:
-	case problems[at].State == problems[0].State:
-		urgent := problems[at]
-		copy(problems[1:], problems[:at])
-		problems[0] = urgent
-	default:
-		problems[0].Do = problems[at].Do
-	}
 	return problems
 }
 
@@ -177,32 +168,6 @@ func (v *View) lacks() []Problem {
 	return out
 }
 
-// missed finds that members have yet to get what they missed. Where some are away that is
-// said already.
-func (v *View) missed() []Problem {
-	var hints int64
-	var comparing []string
-	for _, m := range v.State.Ring.Members() {
-		st := v.Stats[m.Name]
-		hints += st.Hints
-		if st.Unchecked {
-			comparing = append(comparing, m.Name)
-		}
-	}
-	var out []Problem
-	if len(v.away()) > 0 {
-		return nil
-	}
-	if hints > 0 {
-		out = append(out, Problem{State: Degraded, What: fmt.Sprintf("hinted handoff is delivering %s", english.Plural(int(hints), "missed write", ""))})
-	}
-	if len(comparing) > 0 {
-		out = append(out, Problem{State: Degraded, What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair",
-			list(comparing), english.PluralWord(len(comparing), "is", "are"))})
-	}
-	return out
-}
-
 // since returns in words how long ago something was, such as 4 minutes.
 func (v *View) since(t time.Time) string { return inWords(v.Now.Sub(t)) }
 
@@ -254,8 +219,11 @@ func Outside(node string, since time.Duration, unfounded error, silent []string)
 	} else if len(silent) > 0 {
 		p.What += fmt.Sprintf(": %s %s not answer it", list(silent), english.PluralWord(len(silent), "does", "do"))
 		p.Do = reach(node, silent[0])
-	} else {
+	} else if since < stallAfter {
 		p.What += " and is about to join or bootstrap one"
+		p.Transient = true
+	} else {
+		p.Do = investigate(node)
 	}
 	return p
 }

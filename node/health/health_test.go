@@ -28,7 +28,7 @@ func sightOf(t *testing.T, storages ...uint64) *View {
 		nodes = append(nodes, membership.Node{
 			Name: name, Gossip: name + ":7946", Status: membership.Alive, NodeMeta: membership.NodeMeta{Storage: s},
 		})
-		v.Stats[name] = Stats{}
+		v.Stats[name] = Stats{Stalls: &Stalls{}}
 	}
 	v.Pool = membership.NewView(nodes)
 	return v
@@ -180,14 +180,19 @@ func TestProblems(t *testing.T) {
 		c.see(v)
 		problems := v.Problems()
 		if got := Worst(problems); got != c.state {
-			t.Errorf("%s: %s, want %s: %q", name, got, c.state, problems)
+			t.Errorf("%s: %s, want %s: %+v", name, got, c.state, problems)
+		}
+		for _, p := range problems {
+			if p.State != OK && p.Transient == (p.Do != "") {
+				t.Errorf("%s: %+v must either be transient or have advice", name, p)
+			}
 		}
 		if settled := v.Settled(); settled && c.state != OK && c.members > 2 && v.State.Overtaken == "" {
 			t.Errorf("%s: settled", name)
 		}
 		if len(c.want) == 0 {
 			if len(problems) > 0 {
-				t.Errorf("%s: %q", name, problems)
+				t.Errorf("%s: %+v", name, problems)
 			}
 			continue
 		}
@@ -217,17 +222,17 @@ func TestProblemsOfAChange(t *testing.T) {
 	}
 	filling := change(1, 2, 3, 4)
 	if p := filling.Problems(); Worst(p) != OK || len(p) != 1 || p[0].What != "s4 is joining and receiving data (40%)" || filling.Settled() {
-		t.Errorf("a newcomer: %q", p)
+		t.Errorf("a newcomer: %+v", p)
 	}
 	blocked := change(1, 2, 3, 4)
 	blocked.kill(0, 3)
 	if p := blocked.Problems(); Worst(p) != Degraded || !strings.HasPrefix(p[0].Do, "Start it, or run `thunderdb forget s3`: s4 cannot") {
-		t.Errorf("a newcomer while a member is down: %q", p)
+		t.Errorf("a newcomer while a member is down: %+v", p)
 	}
 	died := change(1, 2, 3, 4)
 	died.kill(0, 4)
 	if p := died.Problems(); !strings.Contains(p[0].Do, "`thunderdb forget s4`") || strings.Contains(p[0].Do, "s4 cannot") {
-		t.Errorf("a newcomer that died: %q", p)
+		t.Errorf("a newcomer that died: %+v", p)
 	}
 }
 
@@ -244,8 +249,8 @@ func TestOutside(t *testing.T) {
 		"it founds, but cannot": {&topology.Unfounded{Why: "few", Do: "Start more"}, []string{"s2"}, ": few", "Start more."},
 	} {
 		p := Outside("s1", 9*time.Second, c.unfounded, c.silent)
-		if !strings.HasSuffix(p.What, c.what) || !strings.Contains(p.Do, c.do) || (c.do == "") != (p.Do == "") {
-			t.Errorf("%s: %q", name, p)
+		if !strings.HasSuffix(p.What, c.what) || !strings.Contains(p.Do, c.do) || (c.do == "") != (p.Do == "") || p.Transient != (c.do == "") {
+			t.Errorf("%s: %+v", name, p)
 		}
 	}
 }

@@ -81,7 +81,10 @@ func (v *View) hindrances() []Problem {
 	var out []Problem
 	for _, name := range v.Change.WaitingFor {
 		if why := v.Change.Reasons[name]; why != "" {
-			out = append(out, Problem{State: Degraded, Node: name, What: fmt.Sprintf("%s is blocking the rebalance: %s", name, why)})
+			out = append(out, Problem{
+				State: Degraded, Node: name, What: fmt.Sprintf("%s is blocking the rebalance: %s", name, why),
+				Do: investigate(name) + " The rebalance continues once the cause is fixed.", undiagnosed: true,
+			})
 		}
 	}
 	return out
@@ -93,8 +96,14 @@ func (v *View) moving() []Problem {
 	if v.Change == nil || len(v.away()) > 0 {
 		return nil
 	}
+	p := Problem{State: OK, What: v.purpose() + v.Change.moved()}
+	return []Problem{p.endedBy(v.rebalance())}
+}
+
+// purpose says what the current rebalance does.
+func (v *View) purpose() string {
 	if names := v.joining(); len(names) > 0 {
-		return []Problem{{State: OK, What: fmt.Sprintf("%s %s joining and receiving data%s", list(names), english.PluralWord(len(names), "is", "are"), v.Change.moved())}}
+		return fmt.Sprintf("%s %s joining and receiving data", list(names), english.PluralWord(len(names), "is", "are"))
 	}
 	var leaving []string
 	for _, m := range v.State.Read.Members() {
@@ -103,9 +112,9 @@ func (v *View) moving() []Problem {
 		}
 	}
 	if len(leaving) > 0 {
-		return []Problem{{State: OK, What: fmt.Sprintf("%s %s being decommissioned%s", list(leaving), english.PluralWord(len(leaving), "is", "are"), v.Change.moved())}}
+		return fmt.Sprintf("%s %s being decommissioned", list(leaving), english.PluralWord(len(leaving), "is", "are"))
 	}
-	return []Problem{{State: OK, What: "a rebalance is in progress" + v.Change.moved()}}
+	return "a rebalance is in progress"
 }
 
 // joining returns the names of the members that a change of the ring brings in.
@@ -131,6 +140,7 @@ func (v *View) newcomers() []Problem {
 				p.What, p.Do = fmt.Sprintf("%s is up but does not answer %s, so it cannot join", seen.Name, v.Self), reach(v.Self, seen.Name)
 			} else if st.Waits != "" {
 				p.What = fmt.Sprintf("%s is waiting to join: %s", seen.Name, st.Waits)
+				p = p.endedBy(v.startup(seen.Name))
 			}
 			out = append(out, p)
 		}

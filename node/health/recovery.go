@@ -107,5 +107,5 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	if s == nil {
 		return []Problem{p} // it explains why there is no ring
 	}
-	return slices.Insert(problems, 0, p)
+	return withAdvice(slices.Insert(problems, 0, p))
 }

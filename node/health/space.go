@@ -41,5 +41,6 @@ func SpaceFirst(problems []Problem, stats map[string]Stats) []Problem {
 	}
 	problems[0].Do = strings.TrimSpace(fmt.Sprintf("%s Give the store of %s more space first: it cannot save a topology change.",
 		problems[0].Do, full[0]))
+	problems[0].Transient = false
 	return problems
 }

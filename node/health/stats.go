@@ -19,6 +19,10 @@ type Stats struct {
 	Unwritable bool `json:"unwritable,omitempty"`
 	// Waits is why it does not serve; "" where it does.
 	Waits string `json:"waits,omitempty"`
+	// Stopping says that it is shutting down.
+	Stopping bool `json:"stopping,omitempty"`
+	// Stalls is nil for an earlier release.
+	Stalls *Stalls `json:"stalls,omitempty"`
 	// Quarantine is set from when its store lost data until it is a member again.
 	Quarantine Quarantine `json:"quarantine,omitempty"`
 	// Unchecked says that hints are lost which this node kept, and that it has not

@@ -25,12 +25,12 @@ func TestWarningsLeaveClusterOKAndSettled(t *testing.T) {
 		v.Stats["s2"], v.Stats["s3"] = c.stats, c.stats
 		got := v.Problems()
 		if len(got) != len(c.want) || Worst(got) != OK || !v.Settled() {
-			t.Errorf("%s: got %q, settled %t", name, got, v.Settled())
+			t.Errorf("%s: got %+v, settled %t", name, got, v.Settled())
 			continue
 		}
 		for i, p := range got {
 			if !strings.Contains(p.What, c.want[i]) || p.Warning == "" || p.Do == "" {
-				t.Errorf("%s: got %q, want a warning with %q", name, p, c.want[i])
+				t.Errorf("%s: got %+v, want a warning with %q", name, p, c.want[i])
 			}
 		}
 	}

@@ -127,10 +127,15 @@ func (m *Maintenance) giveHints(ctx context.Context, full map[uint64]time.Time) 
 		to := s.Member(target)
 		if to == nil {
 			m.hints.Drop(target)
+			m.stalls.clear(target)
 			continue
 		}
 		client, err := m.Peers.To(to)
-		if err != nil || time.Since(full[target]) < fullPause {
+		if err != nil { // it is down, which status reports anyway
+			m.stalls.clear(target)
+			continue
+		}
+		if time.Since(full[target]) < fullPause {
 			continue
 		}
 		delete(full, target)
@@ -138,6 +143,7 @@ func (m *Maintenance) giveHints(ctx context.Context, full map[uint64]time.Time) 
 			full[target] = time.Now()
 		}
 		if err != nil {
+			m.stalls.pending(target, to.Name, err)
 			m.Logger.Debug("hinted handoff failed; will retry", "member", to.Name, "error", err)
 		}
 	}
@@ -151,6 +157,7 @@ func (m *Maintenance) giveHinted(ctx context.Context, s *topology.State, to *rin
 		if len(batch) == 0 {
 			return nil
 		}
+		m.stalls.pending(to.Storage, to.Name, nil)
 		var given []hints.Hint
 		var ops []kv.Op
 		for size, i := 0, 0; i < len(batch) && size < hintedBytes; i++ {
@@ -168,6 +175,7 @@ func (m *Maintenance) giveHinted(ctx context.Context, s *topology.State, to *rin
 		if err := m.give(ctx, s, to, client, given, ops); err != nil {
 			return err
 		}
+		m.stalls.clear(to.Storage)
 	}
 }
 

@@ -99,6 +99,7 @@ type Maintenance struct {
 	deferred atomic.Bool // a repair found no pairs, because the ring was changing
 
 	hints  *hints.Log
+	stalls hintStalls
 	hinted bool // as saveHints has saved it
 }
 

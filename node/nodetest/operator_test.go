@@ -138,6 +138,15 @@ func (o *operator) recovers(d time.Duration) bool {
 	return true
 }
 
+// mustRecover fails the test unless all nodes come to report OK without any action.
+func (o *operator) mustRecover() {
+	if !o.recovers(3 * time.Minute) {
+		stuck := o.unwell()[0]
+		st := o.status(stuck)
+		o.t.Fatalf("there was nothing to do, but %s still reports %+v, %+v", stuck, st.Problems, st.Change)
+	}
+}
+
 // repair asks a random node for its status and follows the advice, until all nodes report OK.
 func (o *operator) repair() {
 	const steps = 20
@@ -154,12 +163,15 @@ func (o *operator) repair() {
 			headline = st.Problems[0]
 		}
 		o.t.Logf("status of %s: %s: %s. %s", asked, st.State, headline.What, headline.Do)
-		if headline.Do != "" {
+		for _, p := range st.Problems {
+			if p.State != health.OK && p.Transient == (p.Do != "") {
+				o.t.Fatalf("%+v must either be transient or have advice", p)
+			}
+		}
+		if headline.Do == "" {
+			o.mustRecover()
+		} else {
 			o.follow(asked, headline.What, headline.Do)
-		} else if !o.recovers(3 * time.Minute) {
-			stuck := o.unwell()[0]
-			st = o.status(stuck)
-			o.t.Fatalf("no action was needed, but %s still reports %+v, %+v", stuck, st.Problems, st.Change)
 		}
 	}
 	st := o.status(o.c.Live()[0])
@@ -213,6 +225,8 @@ func (o *operator) follow(asked, what, advice string) {
 		if err := o.run(asked, args); err != nil {
 			o.t.Fatalf("thunderdb %s, against %s: %v", strings.Join(args, " "), asked, err)
 		}
+	case strings.Contains(advice, "Check the log"): // every injected fault has its own remedy
+		o.mustRecover()
 	default:
 		o.t.Fatalf("cannot follow the advice %q", advice)
 	}

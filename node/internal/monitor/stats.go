@@ -1,5 +1,5 @@
-// Package monitor collects what nodes report about themselves (this file), and decides whether the
-// local node is ready (ready.go).
+// Package monitor collects what nodes report about themselves (this file), notices background tasks
+// that make no progress (stalls.go), and decides whether the local node is ready (ready.go).
 package monitor
 
 import (
@@ -46,6 +46,7 @@ type Monitor struct {
 	nanos       atomic.Int64             // the total latency of Requests
 	stored      atomic.Pointer[kv.Stats] // the store's last answer
 	wasReady    atomic.Bool
+	timers      stallTimers
 
 	mu       sync.Mutex // guards what follows; held during All, so that concurrent calls share a round
 	asked    time.Time
@@ -109,6 +110,8 @@ func (m *Monitor) Own() health.Stats {
 	if err := m.Self.Idle(); err != nil {
 		out.Waits = err.Error()
 	}
+	out.Stopping = m.Self.Stopping.Load()
+	out.Stalls = m.stalls()
 	m.Annotate(&out)
 	out.Unchecked, out.Unwritable = m.Upkeep.Unchecked(), m.Clock.Full() != nil
 	if err := cmp.Or(m.Clock.Full(), m.Lacking()); err != nil {

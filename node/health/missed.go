@@ -1,0 +1,71 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+)
+
+// missed finds writes that members have yet to receive. If a member is away, that is reported instead.
+func (v *View) missed() []Problem {
+	if len(v.away()) > 0 {
+		return nil
+	}
+	return append(v.hints(), v.unchecked()...)
+}
+
+// hints reports hinted handoff, and each member that cannot deliver its hints.
+func (v *View) hints() (out []Problem) {
+	var count int64
+	var deliveries []task
+	for _, m := range v.State.Ring.Members() {
+		st := v.Stats[m.Name]
+		if st.Hints == 0 {
+			continue
+		}
+		delivery := v.taskOf(m.Name, hintsStallAfter, func(s *Stalls) time.Duration { return s.Hints })
+		if delivery.reported && !delivery.progressing() {
+			out = append(out, undeliverable(m.Name, st.Stalls))
+			continue
+		}
+		count += st.Hints
+		deliveries = append(deliveries, delivery)
+	}
+	if count > 0 {
+		p := Problem{State: Degraded, What: "hinted handoff is delivering " + english.Plural(int(count), "missed write", "")}
+		out = append(out, p.endedBy(deliveries...))
+	}
+	return out
+}
+
+// undeliverable is the problem of a member whose hinted handoff has stalled.
+func undeliverable(from string, s *Stalls) Problem {
+	p := Problem{
+		State: Degraded, Node: s.HintTarget, undiagnosed: true,
+		What: fmt.Sprintf("%s has been unable to deliver missed writes to %s for %s", from, s.HintTarget, inWords(s.Hints)),
+		Do:   fmt.Sprintf("Check the log and the store of %s, and that %s can reach its --peer address.", s.HintTarget, from),
+	}
+	if s.HintError != "" {
+		p.What += ": " + s.HintError
+	}
+	return p
+}
+
+// unchecked reports the members that have lost hints, and have not completed a repair since.
+func (v *View) unchecked() []Problem {
+	var names []string
+	var repairs []task
+	for _, m := range v.State.Ring.Members() {
+		if v.Stats[m.Name].Unchecked {
+			names = append(names, m.Name)
+			repairs = append(repairs, v.repair(m.Name))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	p := Problem{State: Degraded, What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair",
+		list(names), english.PluralWord(len(names), "is", "are"))}
+	return []Problem{p.endedBy(repairs...)}
+}
