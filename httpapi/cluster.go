@@ -69,8 +69,8 @@ func (s *Server) leaveCluster(w http.ResponseWriter, r *http.Request) error {
 }
 
 // forceMeans is what whoever is refused for want of a majority has to know.
-const forceMeans = "force=true (thunderdb forget --force) removes this member " +
-	"and every other member that is down; writes that only they acknowledged are lost, " +
+const forceMeans = "start the members that are down, which loses nothing; as a last resort, force=true (thunderdb forget --force) removes this member " +
+	"and every other member that is down; keys and writes that only they hold are lost, " +
 	"and they can rejoin only with an empty store"
 
 // forgetMember serves POST /v1/cluster/forget/{name}.

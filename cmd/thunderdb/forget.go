@@ -3,23 +3,24 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// forceWarning is shown before a forced removal. %s is the member's name.
-const forceWarning = `Force-removing %s also removes all other members that are down. If they are a
+// forceWarning is shown before a forced removal, with the member's name and the result of describeLoss.
+const forceWarning = `If the members that are down still have their disks or volumes, start them
+instead: that loses nothing. thunderdb status lists them.
+
+Force-removing %s also removes all other members that are down. If they are a
 majority, or too few replicas are left to have every write:
 
-  - writes that only they acknowledged are lost;
+  - keys and writes that only they hold are lost;
   - the remaining members start a new generation of the cluster, which a removed
     node can join only with an empty store.
-
-If those members may come back, wait for them instead. thunderdb status lists
-them.
-`
+%s`
 
 func newForgetCommand() *cobra.Command {
 	var force, yes bool
@@ -41,12 +42,16 @@ are down, after asking for confirmation.`,
 			if args[0] == "" {
 				return usageError{errors.New("the NAME is empty")}
 			}
-			if force && !yes {
-				if err := confirmForce(cmd, args[0]); err != nil {
-					return err
-				}
+			confirm := force && !yes
+			if confirm && !isTerminal(cmd.InOrStdin()) {
+				return usageError{errors.New("--force may lose data, and there is no terminal for confirmation: add --yes")}
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				if confirm {
+					if err := confirmForce(cmd, c, args[0]); err != nil {
+						return err
+					}
+				}
 				return c.Forget(cmd.Context(), args[0], force)
 			})
 		},
@@ -56,10 +61,33 @@ are down, after asking for confirmation.`,
 	return cmd
 }
 
-// confirmForce says what may be lost and asks whether to go on, on a terminal.
-func confirmForce(cmd *cobra.Command, name string) error {
-	if !isTerminal(cmd.InOrStdin()) {
-		return usageError{errors.New("--force may lose data, and there is no terminal for confirmation: add --yes")}
+// confirmForce says what may be lost and asks whether to go on.
+func confirmForce(cmd *cobra.Command, c *client.Client, name string) error {
+	state, err := c.Cluster(cmd.Context())
+	if err != nil {
+		return err
 	}
-	return ask(cmd, fmt.Sprintf(forceWarning, name), name)
+	ring, err := c.Ring(cmd.Context())
+	if err != nil {
+		return err
+	}
+	return ask(cmd, fmt.Sprintf(forceWarning, name, describeLoss(state, ring)), name)
+}
+
+// describeLoss returns a paragraph on the keys whose replicas are all down, or "" if there are none.
+func describeLoss(state *client.Cluster, ring *client.Ring) string {
+	survives := func(at int) bool {
+		m := state.Member(ring.Members[at].Name)
+		return m != nil && m.Status != "down"
+	}
+	lost := 0
+	for _, replicas := range ring.Table {
+		if !slices.ContainsFunc(replicas, survives) {
+			lost++
+		}
+	}
+	if lost == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\nAbout %d%% of the keys WILL BE LOST: all of their replicas are down.\n", max(1, 100*lost/len(ring.Table)))
 }

@@ -154,7 +154,8 @@ func (e *engine) mapError(op string, err error) error {
 
 // whatToDo is what helps where a store is damaged. A copy in place of a replica
 // would break what that has promised to the others.
-const whatToDo = "in a cluster restart it with an empty directory to rebuild it from the other replicas; restore a copy only on a single node"
+const whatToDo = "keep the damaged files, which may hold the only copy of some keys; " +
+	"in a cluster whose other members are healthy, restart it with an empty directory to rebuild it from the other replicas; restore a copy only on a single node"
 
 // plain returns the text of an error of Pebble's without the details for its own
 // log, which have lines of their own.

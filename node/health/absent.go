@@ -114,10 +114,7 @@ func (v *View) absences() []Problem {
 
 // outage is that some partitions are not served.
 func (v *View) outage(away []*ring.Member, unserved int) Problem {
-	share := "all keys are unavailable"
-	if all := v.State.Ring.Partitions(); unserved < all {
-		share = fmt.Sprintf("%d%% of the keys are unavailable", max(1, 100*unserved/all))
-	}
+	share := shareOfKeys(unserved, v.State.Ring.Partitions()) + " are unavailable"
 	members := v.State.Ring.Members()
 	there := 0
 	for i := range members {
@@ -143,8 +140,10 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	}
 	slices.Sort(stopped)
 	stopped = slices.Compact(stopped)
-	p.Do = fmt.Sprintf("Start %s. If %s, %s is in a network partition: ask another node with --addr. "+
-		"If the data is permanently lost, run `thunderdb forget %s --force`.", list(stopped), english.PluralWord(len(stopped), "it is running", "they are running"), v.Self, lost[0])
+	p.Do = fmt.Sprintf("Start %s. No data is lost if %s, so look for the disks or volumes. If %s, %s is in a network partition: ask another node with --addr. ",
+		list(stopped), english.PluralWord(len(stopped), "it returns with its store", "they return with their stores"),
+		english.PluralWord(len(stopped), "it is running", "they are running"), v.Self)
+	p.Do += v.forceAdvice(lost[0])
 	return p
 }
 
@@ -210,7 +209,7 @@ func (v *View) remedy(m *ring.Member) string {
 // revive says what to do about a member that is down.
 func (v *View) revive(m *ring.Member) string {
 	if !v.State.Intact(UpIn(v.Pool)) {
-		return fmt.Sprintf("Start it. If it is permanently lost, run `thunderdb forget %s --force`.", m.Name)
+		return "Start it. " + v.forceAdvice(m.Name)
 	}
 	forget := fmt.Sprintf("`thunderdb forget %s`", m.Name)
 	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) {

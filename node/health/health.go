@@ -104,7 +104,8 @@ func (v *View) overtaken() []Problem {
 	return []Problem{{
 		State: Down, Node: v.Self,
 		What: fmt.Sprintf("%s was force-removed from the cluster and has stopped serving", v.Self),
-		Do:   "Ask another node with --addr. To rejoin, restart this node with an empty store.",
+		Do: "Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. " +
+			"To rejoin, restart this node with an empty store.",
 	}}
 }
 

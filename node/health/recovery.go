@@ -98,11 +98,11 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		State: state,
 		What: fmt.Sprintf("the %s of %s lost data that no healthy majority can rebuild; the remaining keys are kept",
 			english.PluralWord(len(names), "store", ""), list(names)),
-		Do: "Run `thunderdb recover` to continue from them. Recent writes may be missing.",
+		Do: "Run `thunderdb recover` to continue from them. It deletes nothing, but writes that no store has stay lost.",
 	}
 	if len(down) > 0 {
 		p.Do = fmt.Sprintf("Start %s, then run `thunderdb recover` to continue from the remaining keys. "+
-			"To continue without %[1]s, add --force.", list(down))
+			"Recent writes may be missing. %s, add --force to continue without %[1]s. That loses the data that no other member holds.", list(down), lastResort)
 	}
 	if s == nil {
 		return []Problem{p} // it explains why there is no ring

@@ -39,8 +39,12 @@ func SpaceFirst(problems []Problem, stats map[string]Stats) []Problem {
 	if len(full) == 0 || len(problems) == 0 || problems[0].Warning != "" || slices.Contains(full, problems[0].Node) && problems[0].Do != "" {
 		return problems
 	}
-	problems[0].Do = strings.TrimSpace(fmt.Sprintf("%s Give the store of %s more space first: it cannot save a topology change.",
-		problems[0].Do, full[0]))
+	safe, lossy := problems[0].Do, ""
+	if at := strings.Index(safe, lastResort); at >= 0 {
+		lossy = safe[at:]
+		safe = strings.TrimSpace(safe[:at])
+	}
+	problems[0].Do = strings.TrimSpace(fmt.Sprintf("%s Give the store of %s more space first: it cannot save a topology change. %s", safe, full[0], lossy))
 	problems[0].Transient = false
 	return problems
 }

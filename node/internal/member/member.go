@@ -89,7 +89,8 @@ func (me *Self) Idle() error {
 	case !me.Pool.Joined():
 		return errors.New("not in the gossip pool yet: no member has answered")
 	case s.Overtaken != "":
-		return fmt.Errorf("this node was force-removed from cluster %s, which is now %s; restart it with an empty store to rejoin", s.Cluster(), s.Overtaken)
+		return fmt.Errorf("this node was force-removed from cluster %s, which is now %s; "+
+			"keep a copy of its store, which may hold writes that the cluster lost, and restart it with an empty store to rejoin", s.Cluster(), s.Overtaken)
 	case !s.Confirmed:
 		return fmt.Errorf("ring %d is not confirmed yet by a majority of its members", s.Version())
 	case s.Self < 0 && (s.Read.IndexOf(me.ID) < 0 || s.Forgotten(me.ID)):

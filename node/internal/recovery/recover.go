@@ -73,14 +73,15 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 		return err
 	case len(d.missing) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "unavailable members may have newer data: start %s, "+
-			"or run `thunderdb recover --force` to continue without them", strings.Join(d.missing, ", "))
+			"or as a last resort run `thunderdb recover --force`, which loses the data that only they hold", strings.Join(d.missing, ", "))
 	case self.Cluster == "" && len(view.Foreign()) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "%s has lost the addresses of its peers: restart it with --join, "+
-			"or run `thunderdb recover --force` to start a separate cluster", r.Self.Name)
+			"or as a last resort run `thunderdb recover --force`, which starts a separate cluster without their data", r.Self.Name)
 	case d.held:
 		_, err = r.orderAll(ctx, d.order)
 	case len(d.missing) > 0:
-		return validate.Errorf(topology.ErrBlocked, "too few members are left: start %s, or run `thunderdb forget %s --force`",
+		return validate.Errorf(topology.ErrBlocked, "too few members are left: start %s, "+
+			"or as a last resort run `thunderdb forget %s --force`, which loses the data that only they hold",
 			strings.Join(d.missing, ", "), d.missing[0])
 	default:
 		if err := r.checkWritable(ctx); err != nil {
