@@ -50,6 +50,9 @@ const (
 // It returns the length of that prefix, at least 1.
 func (a acceptors) propose(ctx context.Context, ops []kv.Op, results []kv.Result) int {
 	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, a.n.id)
+	if err == nil {
+		err = a.n.checkClock(a.s, ops)
+	}
 	var unlock func()
 	if err == nil {
 		unlock, err = a.n.locks.all(ctx, ops)

@@ -77,6 +77,7 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *callOfOne, dst [
 		parts[at] = []int{0}
 		d.run(ctx, d.review(ctx, parts))
 		s = d.s
+		n.blameClock(c.Results)
 	}
 	return s
 }
@@ -231,6 +232,7 @@ func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t ti
 		d.runWave(ctx, wave, layer)
 		s = d.s
 	}
+	n.blameClock(results)
 	return s, nil
 }
 

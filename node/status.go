@@ -62,6 +62,9 @@ func (n *Node) StoreHangs() time.Duration {
 // [clock.Clock.Offset].
 func (n *Node) ClockOffset() time.Duration { return n.clock.Offset() }
 
+// ClockSkew returns the largest difference between this node's clock and another member's.
+func (n *Node) ClockSkew() time.Duration { return n.clock.LargestSkew() }
+
 // MemberState is one node of the cluster, as the node asked sees it.
 type MemberState struct {
 	Name, HTTP, Peer, Gossip string

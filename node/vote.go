@@ -126,7 +126,7 @@ func (r *round) remind(op *kv.Op, v *vote) {
 
 // missed reports whether a replica that failed so is to be told later.
 func missed(err error) bool {
-	return errors.Is(err, peer.ErrUnavailable) || errors.Is(err, peer.ErrOverloaded) ||
+	return errors.Is(err, peer.ErrUnavailable) || errors.Is(err, peer.ErrOverloaded) || errors.Is(err, peer.ErrClock) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 

@@ -28,6 +28,10 @@ import (
 // writeAll coordinates operations of one kind: Write or Create on distinct keys, or Blind, of which
 // the last on a key wins.
 func (n *Node) writeAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
+	if err := n.checkClock(a.s, ops); err != nil {
+		kv.FailAll(results, err)
+		return
+	}
 	unlock, err := n.locks.all(ctx, ops)
 	if err != nil {
 		kv.FailAll(results, unbegun(err))

@@ -114,6 +114,7 @@ func readiness(n *node.Node) *metrics {
 		gauge("thunderdb_ready", "1 when this node is ready for clients, else 0."),
 		gauge("thunderdb_store_hanging_seconds", "How long the store has been unresponsive; 0 if it responds."),
 		gauge("thunderdb_clock_offset_seconds", "Clock skew of this node relative to the majority; positive if it is ahead."),
+		gauge("thunderdb_clock_skew_seconds", "Largest difference between this node's clock and another member's, without the network delay."),
 	}, func() ([]float64, error) {
 		version := uint64(0)
 		if r := n.Ring(); r != nil {
@@ -121,6 +122,7 @@ func readiness(n *node.Node) *metrics {
 		}
 		return []float64{
 			float64(version), oneIf(n.Ready() == nil && n.Reaches() == nil), n.StoreHangs().Seconds(), n.ClockOffset().Seconds(),
+			n.ClockSkew().Seconds(),
 		}, nil
 	}}
 }

@@ -103,6 +103,14 @@ groups:
           summary: The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off.
           description: Other nodes reject its writes once it is 0.5 s ahead. Synchronize the clock with NTP.
 
+      - alert: ThunderDBClockSkew
+        expr: max by (job) (thunderdb_clock_skew_seconds) > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}.
+          description: Replicas reject writes across this skew. `thunderdb status` names the node. Synchronize its clock with NTP.
+
       - alert: ThunderDBBackupFailing
         expr: max by (job) (thunderdb_backup_failing) > 0
         for: 10m

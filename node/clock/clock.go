@@ -41,7 +41,7 @@ func (c *Clock) Run(ctx context.Context, ring *topology.Keeper, peers *peer.Dire
 	if c.bound != nil {
 		group.Go(func() error { return c.bound.run(ctx, logger) })
 	}
-	group.Go(func() error { return c.majority.run(ctx, ring, peers, logger) })
+	group.Go(func() error { return c.majority.run(ctx, c.node, ring, peers, logger) })
 	return group.Wait()
 }
 

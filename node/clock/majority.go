@@ -3,7 +3,6 @@ package clock
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -57,7 +57,10 @@ type majority struct {
 	met    bool               // a majority has answered once, which says how much time has passed since the last process
 	agreed bool               // a majority has answered, and each answer agrees with this node's clock
 	said   map[uint64]reading // the last answers, by storage identity
-	next   int                // who is asked next, by the index in the ring's members
+	// offsets holds how far the clocks in said were from this node's, and skews their summary.
+	offsets map[uint64]health.ClockOffset
+	skews   atomic.Pointer[skews]
+	next    int // who is asked next, by the index in the ring's members
 }
 
 // reading is what another member's clock has shown, in Unix milliseconds, at some moment between
@@ -78,6 +81,8 @@ type others struct {
 // followed that until the last stamp that it gave.
 func newMajority(own *kv.Clock) *majority {
 	m := &majority{own: own, asked: make(chan struct{}), steady: steady{at: time.Now(), time: own.Now()}}
+	m.offsets = map[uint64]health.ClockOffset{}
+	m.skews.Store(&skews{})
 	if last := own.Last(); last > 0 {
 		m.steady.time = kv.Version{Time: last}.Wall().UnixMilli()
 	}
@@ -140,9 +145,8 @@ func (o *others) correct(own int64, at time.Time) int64 {
 	return own
 }
 
-// hear takes in what other members' clocks have shown. It returns by how many milliseconds they
-// contradict this node's.
-func (m *majority) hear(said iter.Seq[reading], members int) (off int64) {
+// hear takes in what other members' clocks have shown.
+func (m *majority) hear(said iter.Seq[reading], members int) {
 	own, at, need := m.own.Now(), time.Now(), quorum.Majority(members)
 	var least, most []int64 // that each shows now
 	for r := range said {
@@ -165,7 +169,6 @@ func (m *majority) hear(said iter.Seq[reading], members int) (off int64) {
 		m.met, m.steady = true, steady{time: ms, at: at}
 	}
 	m.passed.Store(m.steady.follow(ms, at))
-	return own - o.correct(own, at)
 }
 
 // steady follows a clock, but not at once where that leaps ahead.
@@ -190,31 +193,31 @@ func (s *steady) follow(ms int64, at time.Time) int64 {
 
 // run asks the other members for the time until ctx ends, as soon as a majority of them can
 // be reached.
-func (m *majority) run(ctx context.Context, ring *topology.Keeper, peers *peer.Directory, logger hclog.Logger) error {
+func (m *majority) run(ctx context.Context, self string, ring *topology.Keeper, peers *peer.Directory, logger hclog.Logger) error {
 	if _, err := ring.Wait(ctx, func(s *topology.State) bool { return s.Confirmed }); err != nil {
 		return nil // ctx has ended
 	}
-	ask := func(ctx context.Context) error { return m.ask(ctx, ring.State(), peers) }
+	ask := func(ctx context.Context) error { return m.ask(ctx, self, ring.State(), peers) }
 	_ = ask(ctx) // the next one says what is wrong
 	close(m.asked)
-	return logthrottle.Every(ctx, logger, clockEvery, "clock skew: this node's clock disagrees with a majority of the members; check NTP", ask)
+	return logthrottle.Every(ctx, logger, clockEvery, "clock skew: replicas reject writes from nodes whose clocks are ahead of theirs", ask)
 }
 
-// ask asks other members for the time. Its error is that they contradict this node's clock.
-func (m *majority) ask(ctx context.Context, s *topology.State, peers *peer.Directory) error {
+// ask asks other members for the time. Its error is that of [Clock.Skew].
+func (m *majority) ask(ctx context.Context, self string, s *topology.State, peers *peer.Directory) error {
 	ctx, cancel := context.WithTimeout(ctx, clockEvery)
 	defer cancel()
 	members := s.Ring.Members()
-	var mu sync.Mutex // guards m.said
+	var mu sync.Mutex // guards m.said and m.offsets
 	var asking sync.WaitGroup
 	for _, other := range m.turn(s) {
 		asking.Go(func() {
-			r := reading{asked: time.Now()}
+			var r reading
+			var offset health.ClockOffset
 			client, err := peers.To(other)
 			if err == nil {
-				err = client.Ask(ctx, Question, struct{}{}, &r.ms)
+				r, offset, err = read(ctx, m.own, client)
 			}
-			r.answered = time.Now()
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -222,13 +225,18 @@ func (m *majority) ask(ctx context.Context, s *topology.State, peers *peer.Direc
 				return
 			}
 			m.said[other.Storage] = r
+			m.offsets[other.Storage] = offset
 		})
 	}
 	asking.Wait()
-	if off := m.hear(maps.Values(m.said), len(members)); off != 0 {
-		return fmt.Errorf("the clock is off by %v", (time.Duration(off) * time.Millisecond).Round(100*time.Millisecond))
-	}
-	return nil
+	m.hear(maps.Values(m.said), len(members))
+	maps.DeleteFunc(m.offsets, func(storage uint64, _ health.ClockOffset) bool {
+		_, current := m.said[storage]
+		return !current
+	})
+	known := summarize(self, s.Ring, m.offsets)
+	m.skews.Store(known)
+	return known.err
 }
 
 // turn returns the members that are to be asked now: all others at first, so that a majority can

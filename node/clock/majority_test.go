@@ -47,7 +47,7 @@ func clocksAreOutvoted(t *testing.T) {
 		"three against two, they may be": {5, hour, []int64{hour, hour, 0, 0}, hour, hour},
 	} {
 		m := newMajority(kv.NewClock(func() time.Time { return time.UnixMilli(now + c.own) }))
-		off := m.hear(func(yield func(reading) bool) {
+		m.hear(func(yield func(reading) bool) {
 			for _, shown := range c.others {
 				yield(reading{now + shown, time.Now(), time.Now()})
 			}
@@ -55,7 +55,7 @@ func clocksAreOutvoted(t *testing.T) {
 		if got := m.now() - now; got != c.want {
 			t.Errorf("%s: it is %d, want %d", name, got, c.want)
 		}
-		if (off != 0) != (c.want != c.own) {
+		if off := m.others.Load().offset(now+c.own, time.Now()); (max(off, -off) > kv.MaxAhead.Milliseconds()) != (c.want != c.own) {
 			t.Errorf("%s: the clock is said to be off by %d", name, off)
 		}
 		if got := m.passed.Load() - now; got != c.passed {

@@ -44,7 +44,7 @@ type Problem struct {
 	Do string
 	// Transient means that the problem is known to end without any action; see transient.go.
 	Transient bool
-	// Warning is "certificate", "store" or "backup" for a problem that needs action but does
+	// Warning is "certificate", "store", "clock" or the like for a problem that needs action but does
 	// not affect availability yet, and "" otherwise. Warnings have State OK and come last.
 	Warning string
 
@@ -75,7 +75,7 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).fullDuringOutage, (*View).absences, (*View).lacks, (*View).tooFew, (*View).missed,
+		(*View).overtaken, (*View).fullDuringOutage, (*View).absences, (*View).skewedClocks, (*View).lacks, (*View).tooFew, (*View).missed,
 		(*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)

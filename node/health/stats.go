@@ -1,5 +1,7 @@
 package health
 
+import "time"
+
 // Stats is what a node holds, and how far it is with fetching what a change of the
 // ring brings it.
 type Stats struct {
@@ -23,6 +25,10 @@ type Stats struct {
 	Stopping bool `json:"stopping,omitempty"`
 	// Stalls is nil for an earlier release.
 	Stalls *Stalls `json:"stalls,omitempty"`
+	// Clock is measured by the node that collects the reports. It is nil if that has failed.
+	Clock *ClockOffset `json:"-"`
+	// Future is how far its timestamps are ahead of its clock, if that is unusual.
+	Future time.Duration `json:"future,omitempty"`
 	// Quarantine is set from when its store lost data until it is a member again.
 	Quarantine Quarantine `json:"quarantine,omitempty"`
 	// Unchecked says that hints are lost which this node kept, and that it has not

@@ -111,6 +111,7 @@ func (m *Monitor) Own() health.Stats {
 		out.Waits = err.Error()
 	}
 	out.Stopping = m.Self.Stopping.Load()
+	out.Future = m.Clock.Future()
 	out.Stalls = m.stalls()
 	m.Annotate(&out)
 	out.Unchecked, out.Unwritable = m.Upkeep.Unchecked(), m.Clock.Full() != nil
@@ -137,6 +138,8 @@ func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
 	defer cancel()
 	own := make(chan health.Stats, 1) // the store may be a server that does not respond
 	go func() { own <- m.Own() }()
+	clocks := make(chan map[string]*health.ClockOffset, 1)
+	go func() { clocks <- m.measureClocks(ctx) }()
 	all, _, _ := member.AskAll[health.Stats](ctx, m.Self, statsQuestion, struct{}{})
 	select {
 	case all[m.Self.Name] = <-own:
@@ -145,8 +148,38 @@ func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
 			all[m.Self.Name] = <-own
 		}
 	}
+	for name, offset := range <-clocks {
+		if st, answered := all[name]; answered {
+			st.Clock = offset
+			all[name] = st
+		}
+	}
 	m.asked, m.byNode = time.Now(), all
 	return all
+}
+
+// measureClocks returns the clock offsets of the nodes that answer in time, including this one.
+func (m *Monitor) measureClocks(ctx context.Context) map[string]*health.ClockOffset {
+	offsets := map[string]*health.ClockOffset{m.Self.Name: {}}
+	var mu sync.Mutex // guards offsets
+	var asking sync.WaitGroup
+	for _, seen := range m.Self.Pool.View().Nodes() {
+		client, err := m.Self.Peers.Client(seen.Name)
+		if err != nil { // it is down, or it is this node
+			continue
+		}
+		asking.Go(func() {
+			offset, err := m.Clock.Measure(ctx, client)
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			offsets[seen.Name] = &offset
+		})
+	}
+	asking.Wait()
+	return offsets
 }
 
 // Change returns the progress of the current topology change and whom it waits for, or nil.
