@@ -179,7 +179,7 @@ type Member struct {
 const (
 	StateOK       = "ok"       // all keys are available and fully replicated
 	StateDegraded = "degraded" // replicas are missing, or no further failure is tolerated
-	StateDown     = "down"     // some keys are unavailable
+	StateDown     = "down"     // some keys cannot be read, or cannot be written
 )
 
 // Fault is a problem found in the cluster. One with [StateOK] does not affect the cluster's

@@ -140,7 +140,11 @@ func (a acceptors) run(ctx context.Context, ops []kv.Op) *round {
 		}
 	}
 	r := a.n.newRound(a.s, ops, to, nil)
-	r.run(ctx)
+	if len(ops) > 0 && ops[0].Verb == kv.Apply { // each proposal has a new version
+		r.runNewWrites(ctx)
+	} else {
+		r.run(ctx)
+	}
 	return r
 }
 
@@ -206,6 +210,8 @@ func (p *promises) Result(ctx context.Context, i int) kv.Result {
 		return kv.Result{Entry: p.found[i].entry, Receipt: kv.Receipt{N: p.to[i].N, Need: p.to[i].Read.Need, Ring: p.s.Version()}}
 	case said.barred && !errors.Is(err, peer.ErrStale):
 		return kv.Result{Entry: kv.Entry{Version: said.met}, Err: fmt.Errorf("%q: %w", p.ops[i].Key, kv.ErrConflict)}
+	case said.onlyFull() && !p.to[i].Write.Lost(said.no&^said.full): // no space to save a promise
+		return kv.Result{Err: said.fullError()}
 	}
 	return kv.Result{Err: unbegun(err)}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -68,7 +67,7 @@ func (d *dispatch) assign(todo []int) [][]int {
 		} else if own, ok := d.own[i]; ok {
 			d.results[i] = own // it names the replicas that this node could not reach
 		} else {
-			d.results[i].Err = fmt.Errorf("no replica of %q can be reached: %w", d.ops[i].Key, d.results[i].Err)
+			d.results[i].Err = d.n.noCoordinator(d.s, &d.ops[i], d.results[i].Err)
 		}
 	}
 	return parts

@@ -100,16 +100,20 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 		n.eviction.Touch(op.Key)
 		return foundAlone(s, e, err)
 	}
-	receipt := kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
 	to, err := topology.ReplicasOf(s, p, op.Need, n.id)
 	if err != nil {
-		return kv.Entry{}, receipt, err
+		return kv.Entry{}, kv.Receipt{N: 1, Need: 1, Ring: s.Version()}, err
 	}
-	receipt.N, receipt.Need = to.N, to.Read.Need
-	answers, err := n.collect(ctx, s, &to, op, dst)
+	return n.findAmong(ctx, s, &to, op, dst)
+}
+
+// findAmong is find for a key with several replicas.
+func (n *Node) findAmong(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, op *kv.Op, dst []byte) (kv.Entry, kv.Receipt, error) {
+	receipt := kv.Receipt{N: to.N, Need: to.Read.Need, Ring: s.Version()}
+	answers, err := n.collect(ctx, s, to, op, dst)
 	receipt.Answered = len(answers)
 	if err == nil {
-		answers, err = n.dropEvicted(ctx, s, &to, op.Key, answers)
+		answers, err = n.dropEvicted(ctx, s, to, op.Key, answers)
 	}
 	if err != nil {
 		return kv.Entry{}, receipt, err
@@ -121,7 +125,7 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 	e := answers[at].Entry
 	firm := !to.Certain() || to.Write.Reached(holders)
 	if !e.Deleted && !answers[at].Full && (opkind.WantsValue(op) || !firm) {
-		if e, holders, err = n.fetch(ctx, s, &to, &e, holders); err != nil {
+		if e, holders, err = n.fetch(ctx, s, to, &e, holders); err != nil {
 			return kv.Entry{}, receipt, err
 		}
 		firm = !to.Certain() || to.Write.Reached(holders)
@@ -130,7 +134,10 @@ func (n *Node) find(ctx context.Context, s *topology.State, op *kv.Op, dst []byt
 	if firm {
 		return e, receipt, nil
 	}
-	e, receipt.Repaired, err = n.confirm(ctx, s, &to, e, holders)
+	e, receipt.Repaired, err = n.confirm(ctx, s, to, e, holders)
+	if errors.Is(err, errUnrepairable) && (to.Read.Of&^holders).Count() >= to.Read.Need {
+		return n.findWithout(ctx, s, *to, op, dst, holders)
+	}
 	return e, receipt, err
 }
 
@@ -209,6 +216,8 @@ func (n *Node) confirm(
 		return e, 0, errPromised
 	case to.Write.Reached(n.holders(ctx, s, to, &held, holders)):
 		return e, 0, nil
+	case said.full != 0:
+		return kv.Entry{}, 0, fmt.Errorf("%w: %w", errUnrepairable, err)
 	}
 	return kv.Entry{}, 0, fmt.Errorf("read repair: %w", err)
 }

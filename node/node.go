@@ -32,6 +32,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/internal/seed"
+	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -156,6 +157,7 @@ type Node struct {
 	upkeep    *maintenance.Maintenance
 	retention *retention.Policy
 	eviction  eviction.Controller
+	space     *space.Tracker
 
 	// The request path.
 	locks     *keyLocks
@@ -302,8 +304,11 @@ func (n *Node) assemble() {
 		Pool: n.pool, Logger: n.logger.Named("network"),
 		Client: peer.ClientConfig{Self: n.identity(), Clock: n.hlc, Dial: cfg.Dial},
 	})
+	n.space = space.New(space.Config{
+		Self: self, Store: n.store, Room: n.Room, Unwritable: n.clock.Full, Freed: n.replica.Lacks.NoteSpace, CatchUp: n.upkeep.Wake,
+	})
 	n.monitor = monitor.Monitor{
-		Self: self, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,
+		Self: self, Space: n.space, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,
 		Annotate: func(stats *health.Stats) {
 			_, stats.Evicted = n.eviction.Stats()
 			if stats.Quarantine = n.recovery.State(); cfg.Process != nil {

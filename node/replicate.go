@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -37,6 +38,7 @@ type round struct {
 	decided   chan struct{}
 	ended     chan struct{} // closed when nothing of it is on its way any more
 	contested chan struct{} // signalled when a concurrent write has cost a vote
+	answered  chan struct{} // signalled by each answer if entries are withheld, and nil otherwise
 	stale     string        // a node that knows a newer ring than s; "" for none
 }
 
@@ -95,16 +97,32 @@ func (n *Node) newRound(s *topology.State, ops []kv.Op, to []topology.ReplicaPla
 
 // run performs the round. It returns when all is decided, or when ctx ends.
 func (r *round) run(ctx context.Context) {
-	calls := r.calls()
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(r.node.cfg.Timeout)
 	}
+	r.node.background.Add(1) // the calls continue when nobody waits any more
+	r.running.Store(1)
+	r.send(ctx, r.calls(), deadline)
+	if r.answered != nil {
+		r.sendWithheld(ctx, deadline)
+	}
+	r.end()
+	select {
+	case <-r.decided:
+	case <-r.contested:
+		r.awaitContested(ctx)
+	case <-ctx.Done():
+	}
+}
+
+// send starts calls, and performs this node's own.
+func (r *round) send(ctx context.Context, calls []*replicaCall, deadline time.Time) {
 	var own *replicaCall
 	var out peer.Fanout
-	r.node.background.Add(1) // the calls continue when nobody waits any more
-	r.running.Store(int32(len(calls)) + 1)
+	r.running.Add(int32(len(calls)))
 	for _, c := range calls {
+		c.call.Lane, c.call.Ring = peer.ReplicaWrites, r.s.Version()
 		if c.member.Storage == r.node.id {
 			own = c
 		} else {
@@ -114,13 +132,6 @@ func (r *round) run(ctx context.Context) {
 	out.Send()
 	if own != nil {
 		r.here(ctx, own, deadline)
-	}
-	r.end()
-	select {
-	case <-r.decided:
-	case <-r.contested:
-		r.awaitContested(ctx)
-	case <-ctx.Done():
 	}
 }
 
@@ -204,16 +215,18 @@ func (r *round) start(out *peer.Fanout, c *replicaCall, deadline time.Time) {
 func (r *round) calls() []*replicaCall {
 	calls := make([]*replicaCall, 0, r.s.Ring.Copies())
 	for i := range r.ops {
-		for bit, m := range r.to[i].Members {
-			if !r.votes[i].yes.Has(bit) {
-				callOf(&calls, m).add(i, bit, &r.ops[i])
-			}
-		}
-	}
-	for _, c := range calls {
-		c.call.Lane, c.call.Ring = peer.ReplicaWrites, r.s.Version()
+		r.addCalls(&calls, i, ^(r.votes[i].yes | r.votes[i].withheld))
 	}
 	return calls
+}
+
+// addCalls adds an operation to the calls of some of its replicas.
+func (r *round) addCalls(calls *[]*replicaCall, at int, replicas quorum.Mask) {
+	for bit, m := range r.to[at].Members {
+		if replicas.Has(bit) {
+			callOf(calls, m).add(at, bit, &r.ops[at])
+		}
+	}
 }
 
 // took counts what came of a call, and frees it; err is why it got no results.
@@ -227,6 +240,9 @@ func (r *round) took(c *replicaCall, err error) {
 			*result = kv.Result{Err: err}
 		}
 		r.count(at, c.bit[i], c.member, result)
+	}
+	if r.answered != nil {
+		sleep.Wake(r.answered)
 	}
 }
 

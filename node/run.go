@@ -48,7 +48,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	}
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
 	server.Answer(clock.Question, n.clock.Answer)
-	for _, part := range []interface{ Register(*peer.Server) }{n.counter, &n.flusher, &n.recovery, n.retention, &n.seeder, &n.monitor} {
+	for _, part := range []interface{ Register(*peer.Server) }{n.counter, &n.flusher, &n.recovery, n.retention, &n.seeder, &n.monitor, n.space} {
 		part.Register(server)
 	}
 	n.links.Register(server, l.Addr())
@@ -60,7 +60,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run,
-		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.monitor.Run, n.links.Run,
+		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.monitor.Run, n.space.Run, n.links.Run,
 		func(ctx context.Context) error { return n.clock.Run(ctx, n.keeper, n.peers, n.logger) },
 		func(ctx context.Context) error { return n.replica.Lacks.Watch(ctx, n.logger, n.monitor.Lacking) },
 		func(ctx context.Context) error { return n.replica.PurgeFlushed(ctx, n.logger) },

@@ -35,6 +35,8 @@ type vote struct {
 	refused []refusal
 	answers []quorum.Answer // of those who did anything but an Apply: what they hold, as far as they say
 	faults  []error
+
+	withheld quorum.Mask // who has not been sent the entry yet; see full.go
 }
 
 // contended reports whether a concurrent write of the key has made the operation fail.
@@ -45,9 +47,12 @@ func (v *vote) onlyFloors() bool { return v.floored != 0 && !v.pending && !v.new
 
 // onlyFull reports whether some replicas are full, and the operation was sent to no other that failed.
 func (v *vote) onlyFull() bool {
-	return v.full != 0 && !slices.ContainsFunc(v.faults, func(err error) bool {
-		return !errors.Is(err, kv.ErrFull) && !errors.Is(err, peer.ErrNotSent)
-	})
+	return v.full != 0 && !slices.ContainsFunc(v.faults, otherThanFull)
+}
+
+// fullError returns the error of the first replica that was full. There must be one.
+func (v *vote) fullError() error {
+	return v.faults[slices.IndexFunc(v.faults, func(err error) bool { return errors.Is(err, kv.ErrFull) })]
 }
 
 // refusal is a replica whose store has not taken an entry, and why.
@@ -82,6 +87,7 @@ func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
 		switch {
 		case errors.Is(result.Err, kv.ErrFull):
 			v.full = v.full.With(bit)
+			r.node.space.NoteRefusal(m.Storage)
 		case errors.Is(result.Err, peer.ErrStale):
 			r.stale = m.Name
 		case op.Verb == kv.Apply && replica.RefusedByFloor(result):
@@ -171,7 +177,7 @@ func (r *round) outcome(ctx context.Context, at int) (kv.Receipt, error) {
 	case v.no.Count() == len(to.Members) && all(v.faults, kv.ErrTooLarge):
 		return receipt, v.faults[0]
 	case v.no.Count() == len(to.Members) && v.onlyFull() && !to.Write.Lost(v.no&^v.full):
-		return receipt, v.faults[slices.IndexFunc(v.faults, func(err error) bool { return errors.Is(err, kv.ErrFull) })]
+		return receipt, v.fullError()
 	case !v.over && ctx.Err() != nil:
 		return receipt, fmt.Errorf("%d of %d replicas hold %q, %d are needed: %w",
 			receipt.Answered, to.N, r.ops[at].Key, newest.Need, ctx.Err())

@@ -189,7 +189,6 @@ func (w *batchWrite) apply(ctx context.Context, a *admission, results []kv.Resul
 			return nil
 		}
 		to := w.reach(a.s, results)
-		w.own()
 		return w.replicate(ctx, a.s, to, results)
 	})
 	if err != nil {
@@ -250,8 +249,14 @@ func (w *batchWrite) own() {
 
 // replicate runs one round. If the ring has changed, it keeps the refused entries and returns peer.ErrStale.
 func (w *batchWrite) replicate(ctx context.Context, s *topology.State, to []topology.ReplicaPlan, results []kv.Result) (stale error) {
+	resent := w.shared
+	w.own()
 	r := w.n.newRound(s, w.ops, to, nil)
-	r.run(ctx)
+	if resent {
+		r.run(ctx)
+	} else {
+		r.runNewWrites(ctx)
+	}
 	var left []int
 	for i, at := range w.at {
 		receipt, err := r.outcome(ctx, i)

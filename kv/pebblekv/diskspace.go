@@ -183,6 +183,18 @@ func (s *Store) Room() (free, total int64) {
 	return max(0, int64(usage.AvailBytes)-kept), int64(usage.TotalBytes) - kept
 }
 
+// Full returns [kv.ErrFull] with the reason if the store is read-only, or has next to no space for values.
+func (s *Store) Full() error {
+	if e := s.now.Load().engine; e != nil && e.readOnly {
+		return s.room.refusal()
+	}
+	free, total := s.Room()
+	if free < min(total/100, 1<<20) || time.Now().UnixNano() < s.room.short.Load() {
+		return fmt.Errorf("%w: %s", kv.ErrFull, s.room.describe())
+	}
+	return nil
+}
+
 // roomy reports whether so many bytes can be written. It tries, for a quota or the
 // number of files may forbid what the free space allows.
 func (r *room) roomy(size int64) bool {

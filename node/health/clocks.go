@@ -65,7 +65,8 @@ func (v *View) skewedClocks() (out []Problem) {
 		default: // it is reported for the other node
 			continue
 		}
-		p.Do = fmt.Sprintf("Synchronize the clock on %s with NTP; no restart is needed. Replicas reject writes across a skew of more than %v.", wrong, kv.MaxAhead)
+		p.Do = fmt.Sprintf("Synchronize the clock on %s with NTP, or if that changes nothing, on all nodes. "+
+			"No restart is needed. Replicas reject writes across a skew of more than %v.", wrong, kv.MaxAhead)
 		out = append(out, p)
 	}
 	return out

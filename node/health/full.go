@@ -1,28 +1,68 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
 
-// fullDuringOutage finds stores that are full while a member is away. The other replicas cannot
-// make up for them then, so writes fail.
-func (v *View) fullDuringOutage() []Problem {
-	var away, full []string
-	for _, m := range v.away() {
-		away = append(away, m.Name)
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Exhausted reports whether a store with so many free and total bytes counts as full.
+func Exhausted(free, total int64) bool { return free < min(total/100, 1<<20) }
+
+// full reports whether the node's store refuses new values.
+func (st Stats) full() bool {
+	if st.Full != nil {
+		return *st.Full
 	}
-	for _, m := range v.State.Ring.Members() {
-		if st := v.Stats[m.Name]; st.StoreFree < min(st.StoreSize/100, 1<<20) {
+	return st.Unwritable || Exhausted(st.StoreFree, st.StoreSize)
+}
+
+// fullStores finds keys that can be read but not written, because too few of their replicas have space.
+func (v *View) fullStores() []Problem {
+	var full []string
+	for _, m := range holders(v.State) {
+		if v.lapseOf(&m) == present && v.Stats[m.Name].full() {
 			full = append(full, m.Name)
 		}
 	}
-	if len(away) == 0 || len(full) == 0 {
+	if len(full) == 0 {
 		return nil
 	}
-	stores, advice := "the stores of %s are full", "Give them more space, or delete unneeded keys."
-	if len(full) == 1 {
-		stores, advice = "the store of %s is full", "Give it more space, or delete unneeded keys."
+	unwritable := Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present && !v.Stats[m.Name].full() }).Unserved
+	if unwritable == Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present }).Unserved {
+		return nil
 	}
-	return []Problem{{
-		State: Degraded, Node: full[0], Do: advice,
-		What: fmt.Sprintf(stores+", so writes fail without %s", list(full), list(away)),
-	}}
+	slices.Sort(full)
+	full = slices.Compact(full)
+	stores := fmt.Sprintf("the %s of %s", english.PluralWord(len(full), "store", ""), list(full))
+	p := Problem{
+		State: Down, asksForSpace: true,
+		What: fmt.Sprintf("writes to %s fail: %s %s full",
+			shareOfKeys(unwritable, v.State.Ring.Partitions()), stores, english.PluralWord(len(full), "is", "are")),
+		Do: v.Stats[full[0]].spaceAdvice(fmt.Sprintf("Give %s more space, or delete unneeded keys.", stores)),
+	}
+	if len(full) == 1 {
+		p.Node = full[0]
+	}
+	if slices.ContainsFunc(full, func(name string) bool { return v.Stats[name].Unwritable }) {
+		p.Do = fmt.Sprintf("Give %s more space: remove other files or enlarge the disk. Until then, deletes can fail too.", stores)
+	}
+	for _, m := range v.away() {
+		p.What += fmt.Sprintf(", and %s %s", m.Name, v.how(m))
+	}
+	return []Problem{p}
+}
+
+// catchingUp finds members whose stores were full, and that have yet to receive the writes they refused.
+func (v *View) catchingUp() (out []Problem) {
+	for _, m := range v.State.Ring.Members() {
+		if v.Stats[m.Name].CatchingUp {
+			p := Problem{State: Degraded, Node: m.Name, What: m.Name + " has space again and is catching up on missed writes"}
+			out = append(out, p.endedBy(v.repair(m.Name)))
+		}
+	}
+	return out
 }

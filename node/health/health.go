@@ -26,7 +26,7 @@ const (
 	// Degraded: every key is served, but copies are missing, or no other node may be
 	// lost.
 	Degraded State = "degraded"
-	// Down: some keys are not served.
+	// Down: some keys cannot be read, or cannot be written.
 	Down State = "down"
 )
 
@@ -50,6 +50,8 @@ type Problem struct {
 
 	// undiagnosed means that Do only says where to look, so another problem's remedy takes precedence.
 	undiagnosed bool
+	// asksForSpace means that Do already names all full stores.
+	asksForSpace bool
 }
 
 // View is what a node sees of its cluster at one moment. What is wrong with that, its
@@ -75,8 +77,8 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).fullDuringOutage, (*View).absences, (*View).skewedClocks, (*View).lacks, (*View).tooFew, (*View).missed,
-		(*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
+		(*View).overtaken, (*View).absences, (*View).fullStores, (*View).skewedClocks, (*View).lacks, (*View).tooFew,
+		(*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)
 	}
@@ -143,7 +145,7 @@ func (v *View) tooFew() []Problem {
 func (v *View) lacks() []Problem {
 	var out []Problem
 	for _, m := range v.State.Ring.Members() {
-		if why := v.Stats[m.Name].Lacks; why != "" {
+		if why := v.Stats[m.Name].Lacks; why != "" && !v.Stats[m.Name].CatchingUp {
 			out = append(out, Problem{
 				State: Degraded, Node: m.Name, What: fmt.Sprintf("%s is missing some of its data: %s", m.Name, why),
 				Do: v.Stats[m.Name].spaceAdvice(fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", m.Name)),

@@ -36,7 +36,10 @@ func Unwritable(stats map[string]Stats) []string {
 // removal, replacement or recovery can complete before that node has space.
 func SpaceFirst(problems []Problem, stats map[string]Stats) []Problem {
 	full := Unwritable(stats)
-	if len(full) == 0 || len(problems) == 0 || problems[0].Warning != "" || slices.Contains(full, problems[0].Node) && problems[0].Do != "" {
+	if len(full) == 0 || len(problems) == 0 || problems[0].Warning != "" {
+		return problems
+	}
+	if problems[0].asksForSpace || slices.Contains(full, problems[0].Node) && problems[0].Do != "" {
 		return problems
 	}
 	safe, lossy := problems[0].Do, ""

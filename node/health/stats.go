@@ -17,6 +17,10 @@ type Stats struct {
 	Trouble string `json:"trouble,omitempty"`
 	// Lacks is why it does not hold all that it is a replica of; "" where it does.
 	Lacks string `json:"lacks,omitempty"`
+	// CatchingUp says that the cause of Lacks has gone, so that repair ends it.
+	CatchingUp bool `json:"catching_up,omitempty"`
+	// Full says whether its store refuses new values. It is nil for an earlier release.
+	Full *bool `json:"full,omitempty"`
 	// Unwritable says that its store has no space even for the node's own state.
 	Unwritable bool `json:"unwritable,omitempty"`
 	// Waits is why it does not serve; "" where it does.

@@ -110,6 +110,7 @@ func (m *Maintenance) replayHints(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		case <-m.woken:
+			clear(full) // a member may have space again
 		}
 	}
 }

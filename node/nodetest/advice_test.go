@@ -28,15 +28,77 @@ func TestStatusAdviceLeadsToOK(t *testing.T) {
 				o.write("before", 64)
 				o.startRebalance()
 				destroyed := o.injectFaults()
-				o.repair()
-				if !o.forced || destroyed <= 1 {
-					must(t, o.c.CheckSet())
-				}
-				if written := o.write("after", 32); written != 32 {
-					t.Errorf("status is OK, but only %d of 32 writes succeed", written)
-				}
+				o.repairAndVerify(destroyed)
 			})
 		})
+	}
+	// Each fault also strikes alone, on a minority and on a majority, and must not leave the status OK.
+	for _, fault := range nodeFaults {
+		for _, victims := range [][]string{{"n3"}, {"n2", "n3"}} {
+			t.Run(fmt.Sprint(fault.name, victims), func(t *testing.T) {
+				t.Parallel()
+				Bubble(t, func(t *testing.T) {
+					o := newOperator(t, 3, Options{Seed: 1, Partitions: 32})
+					o.write("before", 64)
+					destroyed := 0
+					for _, name := range victims {
+						fault.inject(o, name)
+						if fault.destroys {
+							destroyed++
+						}
+					}
+					o.pass(5 * time.Second)
+					if st := o.status("n1"); st.State == health.OK && !fault.heals {
+						t.Errorf("status is OK: %+v", st.Problems)
+					}
+					o.repairAndVerify(destroyed)
+				})
+			})
+		}
+	}
+}
+
+// nodeFault is something that can happen to one node. To add one, add it to nodeFaults, and its remedy
+// to remedies.
+type nodeFault struct {
+	name     string
+	inject   func(o *operator, node string)
+	destroys bool // the node's store is gone for good
+	heals    bool // the cluster may recover from it without an operator
+}
+
+var nodeFaults = []nodeFault{
+	{name: "down", inject: func(o *operator, node string) { o.kill(node, false) }},
+	{name: "lost", inject: func(o *operator, node string) { o.kill(node, true) }, destroys: true},
+	{name: "wiped", inject: (*operator).wipe, destroys: true, heals: true},
+	{name: "full", inject: fillStore(kv.ErrFull)},
+	{name: "brimful", inject: fillStore(ErrBrimful)},
+	{name: "an hour ahead", inject: setClock(time.Hour)},
+	{name: "seconds behind", inject: setClock(-3 * time.Second)},
+}
+
+func fillStore(err error) func(*operator, string) {
+	return func(o *operator, node string) {
+		o.c.FailStore(node, err)
+		o.write(node, 16)
+	}
+}
+
+func setClock(offset time.Duration) func(*operator, string) {
+	return func(o *operator, node string) {
+		o.c.Clock(node).Set(offset)
+		o.write(node, 16)
+	}
+}
+
+// repairAndVerify follows the advice, and checks the data. destroyed is how many stores are gone for good.
+func (o *operator) repairAndVerify(destroyed int) {
+	o.repair()
+	if !o.forced || destroyed <= 1 {
+		must(o.t, o.c.CheckSet())
+	}
+	if written := o.write("after", 32); written != 32 {
+		o.t.Errorf("status is OK, but only %d of 32 writes succeed", written)
 	}
 }
 
@@ -83,21 +145,13 @@ func (o *operator) injectFaults() (destroyed int) {
 			continue
 		}
 		faults--
-		fault := []string{"down", "down", "lost", "lost", "wiped", "wiped", "full", "brimful"}[o.dice.IntN(8)]
-		switch fault {
-		case "full", "brimful":
-			o.c.FailStore(name, map[string]error{"full": kv.ErrFull, "brimful": ErrBrimful}[fault])
-			o.write(name, 16)
-		case "wiped":
-			o.wipe(name)
-		default:
-			o.kill(name, fault == "lost")
-		}
-		if fault == "lost" || fault == "wiped" {
+		fault := nodeFaults[o.dice.IntN(len(nodeFaults))]
+		fault.inject(o, name)
+		if fault.destroys {
 			destroyed++
 		}
 		pause := []time.Duration{0, 0, 2 * time.Second, forgetAfter + 2*time.Second}[o.dice.IntN(4)]
-		o.t.Logf("%s is %s; %v pass", name, fault, pause)
+		o.t.Logf("%s is %s; %v pass", name, fault.name, pause)
 		o.pass(pause)
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.stopped)) {

@@ -178,58 +178,105 @@ func (o *operator) repair() {
 	o.t.Fatalf("not OK after following the advice %d times: %+v, %+v", steps, st.Change, st.Problems)
 }
 
-var (
-	nodeName     = regexp.MustCompile(`\bn\d+\b`)
-	startAdvice  = regexp.MustCompile(`\b[Ss]tart (it|n\d+(?:(?:,| and|, and) n\d+)*)`)
-	growAdvice   = regexp.MustCompile(`Start (\d) more nodes? with --join`)
-	spaceAdvice  = regexp.MustCompile(`Give the store of (n\d+) more space`)
-	commandInUse = regexp.MustCompile("`thunderdb ([^`]*)`")
-)
+var nodeName = regexp.MustCompile(`\bn\d+\b`)
 
-// follow takes the first option in the advice that is possible.
-func (o *operator) follow(asked, what, advice string) {
-	if m := startAdvice.FindStringSubmatch(advice); m != nil {
-		names := nodeName.FindAllString(m[1], -1)
-		if m[1] == "it" {
-			names = nodeName.FindAllString(what, 1)
+// nodeList matches "n1", "n1 and n2" and so on.
+const nodeList = `n\d+(?:(?:,| and|, and) n\d+)*`
+
+// advice is a headline of status that matches a remedy.
+type advice struct {
+	asked, what, do string
+	match           string // the remedy's first group
+}
+
+func (a advice) nodes() []string { return nodeName.FindAllString(a.match, -1) }
+
+// remedies is what the operator can do, with the safe remedies first. apply reports whether it was possible.
+var remedies = []struct {
+	pattern *regexp.Regexp // with one group
+	apply   func(*operator, advice) bool
+}{
+	{regexp.MustCompile(`\b[Ss]tart (it|` + nodeList + `)`), (*operator).startStopped},
+	{regexp.MustCompile(`Give the stores? of (` + nodeList + `) more space`), func(o *operator, a advice) bool {
+		for _, name := range a.nodes() {
+			o.c.FailStore(name, nil)
 		}
-		if names = slices.DeleteFunc(names, func(name string) bool { return !o.stopped[name] }); len(names) > 0 {
-			o.t.Log("starting", names)
-			for _, name := range names {
-				o.start(name)
-			}
-			return
-		}
-	}
-	grow, space, command := growAdvice.FindStringSubmatch(advice), spaceAdvice.FindAllStringSubmatch(advice, -1), commandInUse.FindStringSubmatch(advice)
-	switch {
-	case space != nil:
-		for _, m := range space {
-			o.c.FailStore(m[1], nil)
-		}
-		o.pass(30 * time.Second) // status repeats this advice until the next repair
-	case grow != nil:
-		more, _ := strconv.Atoi(grow[1])
+		return true
+	}},
+	{regexp.MustCompile(`Synchronize the clock on (` + nodeList + `)`), func(o *operator, a advice) bool {
+		return o.synchronize(a.nodes())
+	}},
+	{regexp.MustCompile(`(if that changes nothing, on all nodes)`), func(o *operator, _ advice) bool {
+		return o.synchronize(o.c.Live())
+	}},
+	{regexp.MustCompile(`Start (\d) more nodes? with --join`), func(o *operator, a advice) bool {
+		more, _ := strconv.Atoi(a.match)
 		for range more {
 			o.start(o.newName())
 		}
-	case strings.Contains(advice, "restart this node with an empty store"):
-		o.wipe(asked)
-	case strings.Contains(advice, "or wait: "):
+		return true
+	}},
+	{regexp.MustCompile(`(restart this node with an empty store)`), func(o *operator, a advice) bool {
+		o.wipe(a.asked)
+		return true
+	}},
+	{regexp.MustCompile(`(or wait: )`), func(o *operator, _ advice) bool {
 		o.pass(replaceAfter)
-	case command != nil:
-		args := strings.Fields(command[1])
-		if strings.Contains(advice, "add --force") { // nobody could be started
-			args = append(args, "--force")
+		return true
+	}},
+	{regexp.MustCompile("`thunderdb ([^`]*)`"), (*operator).runAdvised},
+	{regexp.MustCompile(`(Check the log)`), func(o *operator, _ advice) bool {
+		o.mustRecover() // every injected fault has a remedy of its own
+		return true
+	}},
+}
+
+// follow takes the first remedy in the advice that is possible.
+func (o *operator) follow(asked, what, do string) {
+	for _, remedy := range remedies {
+		m := remedy.pattern.FindStringSubmatch(do)
+		if m != nil && remedy.apply(o, advice{asked: asked, what: what, do: do, match: m[1]}) {
+			return
 		}
-		if err := o.run(asked, args); err != nil {
-			o.t.Fatalf("thunderdb %s, against %s: %v", strings.Join(args, " "), asked, err)
-		}
-	case strings.Contains(advice, "Check the log"): // every injected fault has its own remedy
-		o.mustRecover()
-	default:
-		o.t.Fatalf("cannot follow the advice %q", advice)
 	}
+	o.t.Fatalf("cannot follow the advice %q", do)
+}
+
+// startStopped starts the advised nodes that still have their stores.
+func (o *operator) startStopped(a advice) bool {
+	names := a.nodes()
+	if a.match == "it" {
+		names = nodeName.FindAllString(a.what, 1)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !o.stopped[name] })
+	for _, name := range names {
+		o.t.Log("starting", name)
+		o.start(name)
+	}
+	return len(names) > 0
+}
+
+// synchronize corrects the clocks of some nodes, and reports whether any was wrong.
+func (o *operator) synchronize(names []string) (changed bool) {
+	for _, name := range names {
+		clock := o.c.Clock(name)
+		if clock.offset.Load() != 0 {
+			clock.Set(0)
+			changed = true
+		}
+	}
+	return changed
+}
+
+func (o *operator) runAdvised(a advice) bool {
+	args := strings.Fields(a.match)
+	if strings.Contains(a.do, "add --force") { // nobody could be started
+		args = append(args, "--force")
+	}
+	if err := o.run(a.asked, args); err != nil {
+		o.t.Fatalf("thunderdb %s, against %s: %v", strings.Join(args, " "), a.asked, err)
+	}
+	return true
 }
 
 // run runs a thunderdb command against a node.

@@ -155,6 +155,14 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	})
 }
 
+// Full is like the disk store's.
+func (s *store) Full() error {
+	if err := s.fail(); errors.Is(err, kv.ErrFull) {
+		return err
+	}
+	return s.Store.Full()
+}
+
 // Purge implements kv.Purger.
 func (s *store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	return s.unlessDead(false, func() error { return s.Store.Purge(ctx, refs, purged) })

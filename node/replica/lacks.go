@@ -37,9 +37,10 @@ const (
 type Lacks struct {
 	meta kv.Metadata // of the store; nil where it keeps none
 
-	mu  sync.Mutex // guards what follows
-	why error      // nil: it has refused none
-	at  time.Time  // of the last refusal
+	mu    sync.Mutex // guards what follows
+	why   error      // nil: it has refused none
+	at    time.Time  // of the last refusal
+	freed bool       // the store has gained space since then
 }
 
 // Refuses reports whether an error says that a store does not take an entry, and would
@@ -54,6 +55,21 @@ func (l *Lacks) Note(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.why, l.at = err, time.Now()
+	l.freed = false
+}
+
+// NoteSpace records that the store has gained space.
+func (l *Lacks) NoteSpace() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.freed = true
+}
+
+// HasSpaceAgain reports whether the last refusal was for lack of space, and the store has gained some since.
+func (l *Lacks) HasSpaceAgain() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.freed && errors.Is(l.why, kv.ErrFull)
 }
 
 // Since returns why an entry was refused, unless that was before a moment.

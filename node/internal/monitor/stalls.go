@@ -75,7 +75,7 @@ func (m *Monitor) stalls() *health.Stalls {
 		at.waitingFor = len(m.Self.Keeper.Waiting(m.Self.Pool.View()))
 	}
 	starting := m.Self.Idle() != nil
-	repairing := m.Upkeep.Unchecked()
+	repairing := m.Upkeep.Unchecked() || m.Replica.Lacks.HasSpaceAgain()
 	repairs, _ := m.Upkeep.Repairs()
 
 	out := &health.Stalls{}

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -38,6 +39,7 @@ type Monitor struct {
 	Replica *replica.Replica
 	Clock   *clock.Clock
 	Upkeep  *maintenance.Maintenance
+	Space   *space.Tracker
 	// Annotate adds what only other components know to this node's report.
 	Annotate func(*health.Stats)
 
@@ -114,11 +116,29 @@ func (m *Monitor) Own() health.Stats {
 	out.Future = m.Clock.Future()
 	out.Stalls = m.stalls()
 	m.Annotate(&out)
-	out.Unchecked, out.Unwritable = m.Upkeep.Unchecked(), m.Clock.Full() != nil
-	if err := cmp.Or(m.Clock.Full(), m.Lacking()); err != nil {
-		out.Lacks = err.Error()
-	}
+	out.Unchecked = m.Upkeep.Unchecked()
+	m.describeSpace(&out)
 	return out
+}
+
+// describeSpace adds whether the store is full and has missed writes. It gives the store's current state as
+// the reason, because that of the last refusal may be outdated.
+func (m *Monitor) describeSpace(out *health.Stats) {
+	var full error
+	if m.Stall.Stalled() == nil {
+		full = m.Space.Full()
+	}
+	out.Full = new(full != nil)
+	unwritable := m.Clock.Full()
+	out.Unwritable = unwritable != nil
+	switch lacking := cmp.Or(unwritable, m.Lacking()); {
+	case lacking == nil:
+	case full == nil && m.Replica.Lacks.HasSpaceAgain():
+		out.CatchingUp = true
+		out.Lacks = "it has space again and is catching up"
+	default:
+		out.Lacks = cmp.Or(full, lacking).Error()
+	}
 }
 
 // Register makes a server answer with Own.
