@@ -268,7 +268,8 @@ func (e *executor) commit(ctx context.Context, c *commit) error {
 	// Shutting down does not interrupt it, which would leave its outcome unknown.
 	r := e.l.doAll(context.WithoutCancel(ctx), []kv.Op{{Verb: kv.Update, Entry: kv.Entry{Key: e.at.headKey}, Change: change}})[0]
 	if r.Err != nil {
-		if j.doubtful = true; errors.Is(r.Err, kv.ErrRefused) {
+		j.doubtful = !errors.Is(r.Err, kv.ErrFull) || r.Receipt.Answered > 0
+		if errors.Is(r.Err, kv.ErrRefused) {
 			return errDeposed
 		}
 		return fmt.Errorf("commit to the transaction journal: %w", r.Err)

@@ -166,10 +166,15 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 
 	o.mu.Lock()
 	o.lastErr, o.exchanged = err, time.Now()
-	if errors.Is(err, peer.ErrNotSent) || err == nil && r.ignored {
+	if unexecuted(err) || err == nil && r.ignored {
+		noSpace := errors.Is(err, kv.ErrFull) && o.route.failures >= fullAttempts
 		for i, c := range sent {
-			if o.calls[f.requests[i].id] == c { // unless it has moved or been postponed meanwhile
-				c.sends--
+			if o.calls[f.requests[i].id] != c { // it has moved or been postponed meanwhile
+				continue
+			}
+			c.sends--
+			if noSpace && c.sends == 0 {
+				o.fail(c, err)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -24,6 +25,15 @@ const (
 )
 
 var errNotExecutor = notApplied(errors.New("the node is not the transaction executor"))
+
+// fullAttempts is how many frames must fail in a row before requests fail for lack of space. The first
+// may have gone to the only node that is full.
+const fullAttempts = 3
+
+// unexecuted reports whether a frame has failed with an error of notApplied, so that no executor has run it.
+func unexecuted(err error) bool {
+	return errors.Is(err, peer.ErrNotSent) || errors.Is(err, kv.ErrFull)
+}
 
 // route is where an origin sends its frames.
 type route struct {
@@ -164,7 +174,7 @@ func (r *router) serve(ctx context.Context, message []byte, local bool) (*reply,
 			if err == nil {
 				return answer, nil
 			}
-			if !errors.Is(err, peer.ErrNotSent) { // the frame may have run, and its origin must learn that
+			if !unexecuted(err) { // the frame may have run, and its origin must learn that
 				r.start(ctx, &h)
 				return nil, uncertain(err)
 			}

@@ -59,6 +59,9 @@ func (l *Layer) doChunk(ctx context.Context, ops []kv.Op) []kv.Result {
 			break
 		}
 		for i, r := range l.node.DoAll(ctx, again) {
+			if errors.Is(r.Err, kv.ErrFull) && !errors.Is(results[at[i]].Err, peer.ErrNotSent) {
+				continue // kv.ErrFull would say that nothing was applied, but the earlier try may have been
+			}
 			results[at[i]] = r
 		}
 	}

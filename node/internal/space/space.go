@@ -31,7 +31,7 @@ const (
 	// reportAge is how long a report counts unless it is renewed.
 	reportAge = 5 * time.Second
 	// catchUpEvery limits the repairs that a store triggers if it keeps filling up.
-	catchUpEvery = 10 * time.Second
+	catchUpEvery = 3 * time.Second
 	// A store is low on space with less than lowBytes, and less than one lowShare-th of its size, free.
 	lowBytes, lowShare = 64 << 20, 4
 	// margin allows for other writes since a report, in bytes.
