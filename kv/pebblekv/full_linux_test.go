@@ -260,3 +260,23 @@ func TestFullBeforeCompactions(t *testing.T) {
 	}
 	m.check(t, s)
 }
+
+// The store knows that other files have filled its disk before any write has failed.
+func TestFullNeedsNoWrite(t *testing.T) {
+	t.Parallel()
+	mount := mountSmall(t, 16<<20)
+	s := mustOpen(t, small(filepath.Join(mount, "store"), vfs.Default))
+	defer s.Close()
+	if err := s.Full(); err != nil {
+		t.Errorf("an empty disk: %v", err)
+	}
+	filler := filepath.Join(mount, "filler")
+	fillUp(t, filler)
+	if err := s.Full(); !errors.Is(err, kv.ErrFull) {
+		t.Errorf("a full disk: %v", err)
+	}
+	if err := os.Remove(filler); err != nil {
+		t.Fatal(err)
+	}
+	await(t, upkeepPatience, "the store to have space", s.Full)
+}

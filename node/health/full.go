@@ -42,16 +42,21 @@ func (v *View) fullStores() []Problem {
 		State: Down, asksForSpace: true,
 		What: fmt.Sprintf("writes to %s fail: %s %s full",
 			shareOfKeys(unwritable, v.State.Ring.Partitions()), stores, english.PluralWord(len(full), "is", "are")),
-		Do: v.Stats[full[0]].spaceAdvice(fmt.Sprintf("Give %s more space, or delete unneeded keys.", stores)),
 	}
 	if len(full) == 1 {
 		p.Node = full[0]
 	}
-	if slices.ContainsFunc(full, func(name string) bool { return v.Stats[name].Unwritable }) {
-		p.Do = fmt.Sprintf("Give %s more space: remove other files or enlarge the disk. Until then, deletes can fail too.", stores)
-	}
+	remedies := fmt.Sprintf("Give %s more space", stores)
 	for _, m := range v.away() {
 		p.What += fmt.Sprintf(", and %s %s", m.Name, v.how(m))
+		if v.lapseOf(m) == gone {
+			remedies += ", or start " + m.Name
+		}
+	}
+	if slices.ContainsFunc(full, func(name string) bool { return v.Stats[name].Unwritable }) {
+		p.Do = remedies + ". Deletes need some space too, so remove other files or enlarge the disk."
+	} else {
+		p.Do = v.Stats[full[0]].spaceAdvice(remedies + ", or delete unneeded keys.")
 	}
 	return []Problem{p}
 }

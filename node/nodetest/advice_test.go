@@ -268,8 +268,9 @@ func TestNoAutomaticRemovalWithoutSpace(t *testing.T) {
 		o.write("before", 64)
 		o.kill("n4", false)
 		o.pass(2 * forgetAfter)
-		if st := o.status("n1"); st.Change != nil || !strings.Contains(st.Problems[0].Do, "--replace n4") {
-			t.Errorf("change = %+v, problems = %+v; want advice to replace n4", st.Change, st.Problems)
+		st := o.status("n1")
+		if st.Change != nil || !strings.Contains(st.Problems[0].Do, "n2 more space, or start n4") || !strings.Contains(st.Problems[1].Do, "--replace n4") {
+			t.Errorf("change = %+v, problems = %+v; want advice to start or replace n4", st.Change, st.Problems)
 		}
 		o.c.FailStore("n2", nil)
 		o.c.Await("n4 to be removed", func() error {

@@ -284,10 +284,9 @@ func TestStaleReplicaIsOutrankedBeforeItsRepair(t *testing.T) {
 		awaitNoTombstones(c)
 		c.Kill("n2")
 		c.Lose("n3") // its first repair finds nothing to discard, and cannot save a mark
-		c.FailStore("n3", ErrBrimful)
+		c.FailStore("n3", errNoMarks)
 		c.Restart("n3")
 		c.Pass(10 * time.Second)
-		c.FailStore("n3", nil)
 		must(t, c.Store("n3").Apply(t.Context(), stale, nil))
 		must(t, c.CheckGone())
 		for _, e := range stale {

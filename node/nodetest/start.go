@@ -148,7 +148,9 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	return s.unlessDead(false, func() error {
-		if err := s.fail(); err != nil && (!errors.Is(err, errOnlyHeadroom) || !headroom.Allowed(ctx)) {
+		err := s.fail()
+		exempt := errors.Is(err, errNoMarks) || errors.Is(err, errOnlyHeadroom) && headroom.Allowed(ctx)
+		if err != nil && !exempt {
 			return err
 		}
 		return s.Store.Apply(ctx, entries, done)
@@ -207,7 +209,7 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	time.Sleep(s.saves)
 	return s.unlessDead(false, func() error {
-		if err := s.fail(); errors.Is(err, ErrBrimful) {
+		if err := s.fail(); errors.Is(err, ErrBrimful) || errors.Is(err, errNoMarks) && name == "marks" {
 			return err
 		}
 		return s.Store.SaveMeta(ctx, name, data)
@@ -219,6 +221,9 @@ func (s *store) Close() error {
 	s.kill()
 	return nil
 }
+
+// errNoMarks makes [Cluster.FailStore] simulate a store that works, but cannot save its marks.
+var errNoMarks = errors.New("the marks cannot be saved")
 
 // errOnlyHeadroom makes [Cluster.FailStore] simulate a full store that still has its headroom.
 var errOnlyHeadroom = fmt.Errorf("%w: only the headroom is left", kv.ErrFull)
