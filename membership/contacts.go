@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 // contacts remembers how the latest gossip connection to each address ended. It is safe for
@@ -25,8 +25,8 @@ type contacts struct {
 
 // contact is the result of one gossip connection.
 type contact struct {
-	outcome reach.Outcome
-	stamp   stamp     // of the node that answered, if the outcome is reach.Answered
+	outcome netdiag.Outcome
+	stamp   stamp     // of the node that answered, if the outcome is netdiag.Answered
 	probed  time.Time // when the service at the address was last identified, or zero
 }
 
@@ -74,16 +74,16 @@ func (s *stream) diagnose(err error) {
 		s.t.gate.incompatible(s.addr, dialed, firstReleaseGossip)
 		return
 	}
-	result := contact{outcome: reach.Silent}
+	result := contact{outcome: netdiag.Silent}
 	switch last := s.t.contacts.get(s.addr); {
-	case s.name != "", last.outcome == reach.Answered:
+	case s.name != "", last.outcome == netdiag.Answered:
 		// A node has just been at this address, so it is probably stopping or paused.
 	case time.Since(last.probed) < probeEvery:
 		result = last
 	default:
 		result = contact{outcome: s.t.identifyService(s.addr), probed: time.Now()}
-		if result.outcome == reach.Silent && errors.Is(err, errBadStamp) {
-			result.outcome = reach.OtherService
+		if result.outcome == netdiag.Silent && errors.Is(err, errBadStamp) {
+			result.outcome = netdiag.OtherService
 		}
 	}
 	s.t.contacts.set(s.addr, result)
@@ -91,8 +91,8 @@ func (s *stream) diagnose(err error) {
 
 // identifyService finds out which of a node's other listeners is at addr, because the wrong port is
 // the most common mistake in a seed. It sends one HTTP request, which changes nothing on any of them.
-func (t *transport) identifyService(addr string) reach.Outcome {
-	outcome := reach.Silent
+func (t *transport) identifyService(addr string) netdiag.Outcome {
+	outcome := netdiag.Silent
 	t.probe(addr, []byte("GET /healthz HTTP/1.0\r\n\r\n"), func(answer io.Reader) {
 		outcome = serviceOf(bufio.NewReader(io.LimitReader(answer, maxAnswer)))
 	})
@@ -100,26 +100,26 @@ func (t *transport) identifyService(addr string) reach.Outcome {
 }
 
 // serviceOf tells from its answer to an HTTP request what kind of listener has sent it.
-func serviceOf(answer *bufio.Reader) reach.Outcome {
+func serviceOf(answer *bufio.Reader) netdiag.Outcome {
 	first, err := answer.Peek(1)
 	if err != nil {
-		return reach.Silent
+		return netdiag.Silent
 	}
 	if first[0] == '-' {
-		return reach.RedisPort
+		return netdiag.RedisPort
 	}
 	response, err := http.ReadResponse(answer, nil)
 	if err != nil {
-		return reach.OtherService
+		return netdiag.OtherService
 	}
 	defer response.Body.Close()
 	switch {
 	case response.Header.Get("Thunderdb-Boot") != "":
-		return reach.PeerPort
+		return netdiag.PeerPort
 	case strings.Contains(response.Status, "requires TLS"):
-		return reach.TLSPort
+		return netdiag.TLSPort
 	}
-	return reach.HTTPPort
+	return netdiag.HTTPPort
 }
 
 // probe sends a request on a new connection. Unless that fails, it calls read with the answer.

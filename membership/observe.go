@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 // This file turns the pool's contacts into the diagnosis that [View.Network] returns.
 
 // observe returns what is known of the network. nodes are those of the next view.
-func (p *Pool) observe(nodes []Node, cluster string) reach.Gossip {
-	var out reach.Gossip
+func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
+	var out netdiag.Gossip
 	out.NoUDP, out.OneWay = p.table.packetFaults(&p.cfg.Timing)
 	relevant := map[string]bool{}
 	present := map[string]bool{}
@@ -20,18 +20,18 @@ func (p *Pool) observe(nodes []Node, cluster string) reach.Gossip {
 		relevant[n.Gossip] = true
 		present[n.Gossip] = n.Status != Down
 		if outcome := p.dialOutcome(&n); outcome.Failed() {
-			out.Failed = append(out.Failed, reach.FailedDial{Node: n.Name, Outcome: outcome})
+			out.Failed = append(out.Failed, netdiag.FailedDial{Node: n.Name, Outcome: outcome})
 		}
 	}
-	slices.SortFunc(out.Failed, func(a, b reach.FailedDial) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(out.Failed, func(a, b netdiag.FailedDial) int { return strings.Compare(a.Node, b.Node) })
 	for _, seed := range p.table.resolvedSeeds() {
 		relevant[seed.Addr] = true
 		switch {
 		case seed.Addr == "":
 		case present[seed.Addr] && cluster != "": // it is not dialed any more
-			seed.Outcome = reach.Answered
+			seed.Outcome = netdiag.Answered
 		case seed.Addr == p.Addr():
-			seed.Outcome = reach.Answered
+			seed.Outcome = netdiag.Answered
 		default:
 			last := p.net.contacts.get(seed.Addr)
 			seed.Outcome = last.outcome
@@ -50,29 +50,29 @@ func (p *Pool) observe(nodes []Node, cluster string) reach.Gossip {
 }
 
 // dialOutcome returns how the latest connection to a node's gossip address ended.
-func (p *Pool) dialOutcome(n *Node) reach.Outcome {
+func (p *Pool) dialOutcome(n *Node) netdiag.Outcome {
 	if n.Name == p.cfg.Name {
-		return reach.Answered
+		return netdiag.Answered
 	}
 	if n.Gossip == p.Addr() {
-		return reach.OtherNode
+		return netdiag.OtherNode
 	}
 	last := p.net.contacts.get(n.Gossip)
-	if last.outcome == reach.Answered && last.stamp.boot != n.Boot {
-		return reach.OtherNode
+	if last.outcome == netdiag.Answered && last.stamp.boot != n.Boot {
+		return netdiag.OtherNode
 	}
 	return last.outcome
 }
 
 // describeSeeds returns an element for each of addrs, which holds the addresses of each seed.
-func (p *Pool) describeSeeds(addrs [][]string) []reach.Seed {
-	var out []reach.Seed
+func (p *Pool) describeSeeds(addrs [][]string) []netdiag.Seed {
+	var out []netdiag.Seed
 	for i, given := range p.cfg.Seeds {
 		if len(addrs[i]) == 0 {
-			out = append(out, reach.Seed{Given: given, Outcome: reach.Unresolved})
+			out = append(out, netdiag.Seed{Given: given, Outcome: netdiag.Unresolved})
 		}
 		for _, addr := range slices.Sorted(slices.Values(p.ofOwnFamily(addrs[i]))) {
-			out = append(out, reach.Seed{Given: given, Addr: addr, Listed: isDNSName(given)})
+			out = append(out, netdiag.Seed{Given: given, Addr: addr, Listed: isDNSName(given)})
 		}
 	}
 	return out

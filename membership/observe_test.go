@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 // answering returns the address of a server that sends the same answer on each connection.
@@ -39,15 +39,15 @@ func answering(t *testing.T, answer string) string {
 
 func TestSeedOutcomes(t *testing.T) {
 	t.Parallel()
-	for want, seed := range map[reach.Outcome]string{
-		reach.HTTPPort:     answering(t, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n"),
-		reach.PeerPort:     answering(t, "HTTP/1.1 404 Not Found\r\nThunderdb-Boot: 7\r\nContent-Length: 0\r\n\r\n"),
-		reach.TLSPort:      answering(t, "HTTP/1.1 400 This port requires TLS\r\nContent-Length: 0\r\n\r\n"),
-		reach.RedisPort:    answering(t, "-ERR unknown command, with args\r\n"),
-		reach.OtherService: answering(t, "SSH-2.0-OpenSSH_9.2p1 Debian\r\n"),
-		reach.Silent:       answering(t, ""),
-		reach.Refused:      "127.0.0.1:1",
-		reach.Unresolved:   "nowhere",
+	for want, seed := range map[netdiag.Outcome]string{
+		netdiag.HTTPPort:     answering(t, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n"),
+		netdiag.PeerPort:     answering(t, "HTTP/1.1 404 Not Found\r\nThunderdb-Boot: 7\r\nContent-Length: 0\r\n\r\n"),
+		netdiag.TLSPort:      answering(t, "HTTP/1.1 400 This port requires TLS\r\nContent-Length: 0\r\n\r\n"),
+		netdiag.RedisPort:    answering(t, "-ERR unknown command, with args\r\n"),
+		netdiag.OtherService: answering(t, "SSH-2.0-OpenSSH_9.2p1 Debian\r\n"),
+		netdiag.Silent:       answering(t, ""),
+		netdiag.Refused:      "127.0.0.1:1",
+		netdiag.Unresolved:   "nowhere",
 	} {
 		t.Run(string(want), func(t *testing.T) {
 			t.Parallel()

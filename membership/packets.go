@@ -36,7 +36,7 @@ func (t *table) receive(boot uint64, now time.Time) {
 	}
 }
 
-// packetFaults returns the lists NoUDP and OneWay of reach.Gossip.
+// packetFaults returns the lists NoUDP and OneWay of netdiag.Gossip.
 func (t *table) packetFaults(timing *Timing) (noUDP, oneWay []string) {
 	// A node that looks for this one sends a packet before each connection, which then times out.
 	round := timing.Stream + timing.Rejoin

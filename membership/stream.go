@@ -9,7 +9,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 const (
@@ -85,7 +85,7 @@ func (s *stream) receive() error {
 	dialed := s.stop != nil
 	key := s.t.keys.find(theirs.key)
 	if key == nil {
-		s.record(contact{outcome: reach.OtherKey})
+		s.record(contact{outcome: netdiag.OtherKey})
 		s.t.gate.barred(s.addr, dialed)
 		return s.refuse(fmt.Errorf("%s: %w", s.addr, ErrKey))
 	}
@@ -97,7 +97,7 @@ func (s *stream) receive() error {
 		s.t.gate.drop(s.addr, dialed, err)
 		return err
 	}
-	s.record(contact{outcome: reach.Answered, stamp: theirs})
+	s.record(contact{outcome: netdiag.Answered, stamp: theirs})
 	if err := s.t.gate.judge(&theirs, s.addr, dialed); err != nil {
 		return s.refuse(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 // table is what is known of the other nodes, from memberlist's events.
@@ -24,7 +24,7 @@ type table struct {
 	// foreign is the other clusters that were met, the latest last.
 	foreign  []string
 	seeds    []Seed          // see Pool.recognize
-	resolved []reach.Seed    // the seeds' latest addresses, without outcomes
+	resolved []netdiag.Seed  // the seeds' latest addresses, without outcomes
 	members  map[string]bool // by name, whom to know though they are down; nil before keep
 }
 
@@ -142,14 +142,14 @@ func (t *table) found() []Seed {
 }
 
 // resolve records the latest addresses of the seeds.
-func (t *table) resolve(seeds []reach.Seed) {
+func (t *table) resolve(seeds []netdiag.Seed) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.resolved = seeds
 }
 
 // resolvedSeeds returns what resolve has recorded. The caller must not change it.
-func (t *table) resolvedSeeds() []reach.Seed {
+func (t *table) resolvedSeeds() []netdiag.Seed {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.resolved

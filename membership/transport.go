@@ -18,7 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/budget"
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 // transport carries memberlist's packets by UDP and its streams by TCP, on one
@@ -367,13 +367,13 @@ var errLost = errors.New("connection lost")
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if t.loses(to.Addr, false) {
-		t.contacts.set(to.Addr, contact{outcome: reach.Unreachable})
+		t.contacts.set(to.Addr, contact{outcome: netdiag.Unreachable})
 		return nil, errLost
 	}
 	dialer := net.Dialer{Timeout: timeout}
 	conn, err := dialer.DialContext(t.ctx, "tcp", to.Addr)
 	if err != nil {
-		t.contacts.set(to.Addr, contact{outcome: reach.OfDial(err)})
+		t.contacts.set(to.Addr, contact{outcome: netdiag.OfDial(err)})
 		return nil, err
 	}
 	stop := context.AfterFunc(t.ctx, func() { _ = conn.Close() })

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
 
 // Status is what the pool makes of a node.
@@ -46,7 +46,7 @@ type View struct {
 	seeds   []Seed
 
 	incompatible []Incompatible
-	network      reach.Gossip
+	network      netdiag.Gossip
 }
 
 // NewView returns a view of nodes, whose names differ, and of the identities of
@@ -66,7 +66,7 @@ func (v *View) WithSeeds(seeds []Seed) *View {
 }
 
 // WithNetwork returns a view that shows the same, and network.
-func (v *View) WithNetwork(network reach.Gossip) *View {
+func (v *View) WithNetwork(network netdiag.Gossip) *View {
 	next := *v
 	next.network = network
 	return &next
@@ -74,7 +74,7 @@ func (v *View) WithNetwork(network reach.Gossip) *View {
 
 // Network returns what the pool has observed of its seeds and of the links to other nodes. It is for
 // package node, and the caller must not change it.
-func (v *View) Network() *reach.Gossip { return &v.network }
+func (v *View) Network() *netdiag.Gossip { return &v.network }
 
 // Incompatible returns the nodes of incompatible versions that were seen recently. The caller
 // must not change them.

@@ -8,7 +8,8 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/identity"
 )
 
-// This file is what package server needs to choose the name and the address that a node announces.
+// This file is what package server needs to choose the name and the address that a node announces, and
+// for its metrics of the network.
 
 // StoredName returns the name of the node that has used a store, or "" for a new store.
 func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
@@ -19,3 +20,13 @@ func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
 // when this node last began a check of a link that another node answered. Earlier releases answer,
 // but confirm nothing.
 func (n *Node) Contact() (reached bool, answered time.Time) { return n.links.Contact() }
+
+// NetworkFaults returns how many of this node's links it has found faulty, and how many of its seeds
+// answer for another cluster.
+func (n *Node) NetworkFaults() (links, foreignSeeds int) {
+	report := n.links.Report()
+	if report == nil {
+		return 0, 0
+	}
+	return len(report.Faults), len(report.OtherClusters())
+}

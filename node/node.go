@@ -311,6 +311,7 @@ func (n *Node) assemble() {
 		Self: self, Space: n.space, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,
 		Annotate: func(stats *health.Stats) {
 			_, stats.Evicted = n.eviction.Stats()
+			stats.Network = n.links.Report()
 			if stats.Quarantine = n.recovery.State(); cfg.Process != nil {
 				stats.Process = cfg.Process()
 			}

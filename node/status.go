@@ -126,7 +126,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	}
 	c := v.Coverage()
 	out := Status{
-		Problems: v.Problems(), Cluster: s.Cluster(), Ring: s.Version(), Foreign: view.Foreign(),
+		Problems: v.WithNetwork(v.Problems()), Cluster: s.Cluster(), Ring: s.Version(), Foreign: view.Foreign(),
 		Change: v.Change, Settled: v.Settled(), UnderReplicated: c.Lacking, Unserved: c.Unserved,
 	}
 	out.Problems = health.SpaceFirst(health.WithDataLoss(out.Problems, s, view, held, nil), held)
@@ -175,8 +175,10 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 		silent = nil
 	}
 	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.self.Started), n.keeper.Unfounded(), silent)}
+	v := health.View{Self: n.cfg.Name, Pool: view, Stats: held, Now: time.Now()}
+	out.Problems = v.WithNetwork(out.Problems)
 	out.Problems = health.WithDataLoss(out.Problems, nil, view, held, n.recovery.FormerMembers())
-	out.Problems = append(out.Problems, (&health.View{Stats: held, Now: time.Now()}).Warnings()...)
+	out.Problems = append(out.Problems, v.Warnings()...)
 	return out
 }
 

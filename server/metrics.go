@@ -22,7 +22,7 @@ func newRegistry(n *node.Node, layer *txn.Layer, watches *watch.Hub, further pro
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), transactionMetrics(layer.Stats), workMetrics(layer.Memory().Stats),
-		watchMetrics(watches.Stats),
+		watchMetrics(watches.Stats), networkMetrics(n),
 	)
 	if further != nil {
 		registry.MustRegister(further)
@@ -124,6 +124,17 @@ func readiness(n *node.Node) *metrics {
 			float64(version), oneIf(n.Ready() == nil && n.Reaches() == nil), n.StoreHangs().Seconds(), n.ClockOffset().Seconds(),
 			n.ClockSkew().Seconds(),
 		}, nil
+	}}
+}
+
+// networkMetrics describes what a node has found wrong with its links and seeds.
+func networkMetrics(n *node.Node) *metrics {
+	return &metrics{[]metric{
+		gauge("thunderdb_network_faults", "Faults of this node's links to running nodes, such as a blocked port; at most 8."),
+		gauge("thunderdb_foreign_seeds", "Seeds of this node that answer for another cluster."),
+	}, func() ([]float64, error) {
+		links, foreignSeeds := n.NetworkFaults()
+		return []float64{float64(links), float64(foreignSeeds)}, nil
 	}}
 }
 

@@ -62,7 +62,7 @@ func TestWarningsReachOtherNodesAndMetrics(t *testing.T) {
 	check(err)
 	for _, want := range []string{"CA certificate of n1 and n2 expires", "TLS certificate of n1 expires", "backups fail"} {
 		if !slices.ContainsFunc(status.Problems, func(p client.Fault) bool { return p.Warning != "" && strings.Contains(p.What, want) }) {
-			t.Errorf("no warning %q in %q", want, status.Problems)
+			t.Errorf("no warning %q in %+v", want, status.Problems)
 		}
 	}
 	scraped, err := db.Document(t.Context(), "/metrics")

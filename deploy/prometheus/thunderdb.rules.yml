@@ -111,6 +111,22 @@ groups:
           summary: The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}.
           description: Replicas reject writes across this skew. `thunderdb status` names the node. Synchronize its clock with NTP.
 
+      - alert: ThunderDBTwoClusters
+        expr: max by (job) (thunderdb_foreign_seeds) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A seed of {{ $labels.job }} belongs to another cluster.
+          description: The two clusters have separate keys, and can each grant the same lock. `thunderdb status` names the seed.
+
+      - alert: ThunderDBNetworkFault
+        expr: max by (job) (thunderdb_network_faults) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A link between running nodes of {{ $labels.job }} is faulty.
+          description: A port is blocked, an address is wrong or large packets are lost. `thunderdb status` names the link and the remedy.
+
       - alert: ThunderDBBackupFailing
         expr: max by (job) (thunderdb_backup_failing) > 0
         for: 10m

@@ -16,6 +16,8 @@ tests:
       - {series: 'thunderdb_last_comparison_timestamp_seconds{job="thunderdb", instance="a"}', values: 0+60x180 0 0+0x10 11460+60x48}
       - {series: 'thunderdb_clock_offset_seconds{job="thunderdb", instance="a"}', values: -0.01x240}
       - {series: 'thunderdb_clock_skew_seconds{job="thunderdb", instance="a"}', values: 0.02x240}
+      - {series: 'thunderdb_foreign_seeds{job="thunderdb", instance="a"}', values: 0x240}
+      - {series: 'thunderdb_network_faults{job="thunderdb", instance="a"}', values: 0x237 1x2}
       - {series: 'thunderdb_store_hanging_seconds{job="thunderdb", instance="a"}', values: 0x240}
       - {series: 'thunderdb_store_free_bytes{job="thunderdb", instance="a"}', values: 25e9-1e6x240}
       - {series: 'thunderdb_store_size_bytes{job="thunderdb", instance="a"}', values: 100e9x240}
@@ -40,6 +42,8 @@ tests:
       - {series: 'thunderdb_backup_last_timestamp_seconds{job="backup", instance="a"}', values: 60x240}
       - {series: 'thunderdb_clock_offset_seconds{job="clock", instance="a"}', values: -0.3x240}
       - {series: 'thunderdb_clock_skew_seconds{job="skew", instance="a"}', values: 3600x240}
+      - {series: 'thunderdb_foreign_seeds{job="split", instance="a"}', values: 1x240}
+      - {series: 'thunderdb_network_faults{job="link", instance="a"}', values: 2x240}
 
       - {series: 'thunderdb_store_free_bytes{job="full", instance="a"}', values: 4e9x240}
       - {series: 'thunderdb_store_size_bytes{job="full", instance="a"}', values: 100e9x240}
@@ -85,6 +89,8 @@ tests:
           - {labels: '{job="backup", alertname="ThunderDBBackupOld"}', value: 1}
           - {labels: '{job="clock", alertname="ThunderDBClockOff"}', value: 1}
           - {labels: '{job="skew", alertname="ThunderDBClockSkew"}', value: 1}
+          - {labels: '{job="split", alertname="ThunderDBTwoClusters"}', value: 1}
+          - {labels: '{job="link", alertname="ThunderDBNetworkFault"}', value: 1}
           - {labels: '{job="full", alertname="ThunderDBStoreFills"}', value: 1}
           - {labels: '{job="fills", alertname="ThunderDBStoreFills"}', value: 1}
           - {labels: '{job="slow", alertname="ThunderDBSlow"}', value: 1}

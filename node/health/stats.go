@@ -1,6 +1,10 @@
 package health
 
-import "time"
+import (
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+)
 
 // Stats is what a node holds, and how far it is with fetching what a change of the
 // ring brings it.
@@ -45,6 +49,8 @@ type Stats struct {
 	Tombstones int64 `json:"tombstones,omitempty"`
 	// Evicted counts the keys evicted since the node started.
 	Evicted int64 `json:"evicted,omitempty"`
+	// Network is what it has found wrong with its seeds and links, or nil.
+	Network *netdiag.Report `json:"network,omitempty"`
 	Work
 	Process
 }

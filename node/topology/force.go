@@ -189,6 +189,10 @@ func nextGeneration(cluster string) string {
 	return g.String()
 }
 
+// SameLineage reports whether one of two cluster IDs is the other, or a later generation of it. At
+// most one of two such clusters serves, once their nodes have met.
+func SameLineage(a, b string) bool { return follows(a, b) || follows(b, a) }
+
 // follows reports whether cluster b is a, or a later generation of it.
 func follows(a, b string) bool {
 	if a == b {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -96,10 +96,10 @@ func (k *Keeper) whyNotFounder(self *membership.Node, view *membership.View) err
 // from census.
 func whyNotJoined(view *membership.View, silent []string) error {
 	seeds := view.Network().Seeds
-	if causes, remedies := reach.Explain(seeds); causes != "" {
+	if causes, remedies := netdiag.Explain(seeds); causes != "" {
 		return &Unfounded{causes, strings.TrimSuffix(remedies, ".")}
 	}
-	untried := len(seeds) == 0 || slices.ContainsFunc(seeds, func(s reach.Seed) bool { return s.Outcome == reach.Untried })
+	untried := len(seeds) == 0 || slices.ContainsFunc(seeds, func(s netdiag.Seed) bool { return s.Outcome == netdiag.Untried })
 	if untried && len(silent) > 0 {
 		return &Unfounded{"no member of a cluster has answered at --join yet", "Check that the nodes in --join are running"}
 	}
@@ -111,7 +111,7 @@ func whyNotJoined(view *membership.View, silent []string) error {
 
 // withFailedSeeds adds to u what is wrong with the seeds, and the remedies for that.
 func withFailedSeeds(view *membership.View, u Unfounded) error {
-	causes, remedies := reach.Explain(view.Network().Seeds)
+	causes, remedies := netdiag.Explain(view.Network().Seeds)
 	if causes != "" {
 		u.Why += "; " + causes
 		u.Do = strings.TrimSuffix(remedies, ".")

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -17,14 +17,14 @@ import (
 func freshPool(up, listed int) (*membership.Node, *membership.View) {
 	var nodes []membership.Node
 	var seeds []membership.Seed
-	var network reach.Gossip
+	var network netdiag.Gossip
 	for i := range up {
 		boot := uint64(i + 1)
 		addr := fmt.Sprintf("10.0.0.%d:7946", boot)
 		nodes = append(nodes, membership.Node{Name: fmt.Sprint("n", boot), NodeMeta: membership.NodeMeta{Boot: boot}, Status: membership.Joining})
 		if i < listed {
 			seeds = append(seeds, membership.Seed{Addr: addr, Boot: boot})
-			network.Seeds = append(network.Seeds, reach.Seed{Given: "db", Addr: addr, Outcome: reach.Answered, Listed: true})
+			network.Seeds = append(network.Seeds, netdiag.Seed{Given: "db", Addr: addr, Outcome: netdiag.Answered, Listed: true})
 		}
 	}
 	self := nodes[0]
@@ -90,17 +90,17 @@ func TestEachChangeOfAShortListRestartsTheWait(t *testing.T) {
 // A seed that fails may belong to a cluster, so bootstrapping could create a second one.
 func TestAFailedSeedIsNamedWithoutAdviceToBootstrap(t *testing.T) {
 	t.Parallel()
-	for outcome, want := range map[reach.Outcome]string{
-		reach.Unresolved:  "does not resolve. Correct the name",
-		reach.Refused:     "refuses connections. Start the seed node",
-		reach.Unreachable: "is unreachable. Check that the seed's host is up",
-		reach.HTTPPort:    "is an HTTP port, not a gossip port. Set --join",
-		reach.PeerPort:    "is a peer port, not a gossip port. Set --join",
+	for outcome, want := range map[netdiag.Outcome]string{
+		netdiag.Unresolved:  "does not resolve. Correct the name",
+		netdiag.Refused:     "refuses connections. Start the seed node",
+		netdiag.Unreachable: "is unreachable. Check that the seed's host is up",
+		netdiag.HTTPPort:    "is an HTTP port, not a gossip port. Set --join",
+		netdiag.PeerPort:    "is a peer port, not a gossip port. Set --join",
 	} {
 		for _, founder := range []bool{false, true} {
 			self, view := freshPool(1, 0)
 			view = view.WithSeeds([]membership.Seed{{Addr: "10.0.0.9:1"}})
-			view = view.WithNetwork(reach.Gossip{Seeds: []reach.Seed{{Given: "10.0.0.9:1", Outcome: outcome}}})
+			view = view.WithNetwork(netdiag.Gossip{Seeds: []netdiag.Seed{{Given: "10.0.0.9:1", Outcome: outcome}}})
 			err := (&Keeper{cfg: Config{Name: "n1", Founder: founder}}).unfounded(self, view)
 			wantUnfounded(t, err, "the seed 10.0.0.9:1 "+want)
 			why, _ := errors.AsType[*Unfounded](err)

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -39,14 +39,14 @@ type request struct {
 }
 
 type reply struct {
-	Faults  []reach.Fault `json:"faults,omitempty"` // of the way from the replying node to the sender
-	Padding string        `json:"padding,omitempty"`
+	Faults  []netdiag.Fault `json:"faults,omitempty"` // of the way from the replying node to the sender
+	Padding string          `json:"padding,omitempty"`
 }
 
 // finding is what one check has shown.
 type finding struct {
-	// outcome is reach.Untried if the check has failed for a reason other than the network.
-	outcome                   reach.Outcome
+	// outcome is netdiag.Untried if the check has failed for a reason other than the network.
+	outcome                   netdiag.Outcome
 	lostOutbound, lostInbound bool // a large message
 }
 
@@ -55,7 +55,7 @@ func (f finding) failed() bool { return f.outcome.Failed() || f.lostOutbound || 
 // result is a finding, and the faults that the other node has reported.
 type result struct {
 	finding
-	told []reach.Fault
+	told []netdiag.Fault
 }
 
 // Register makes a server, which listens at addr, answer the checks of other nodes.
@@ -110,7 +110,7 @@ func (c *Checker) check(ctx context.Context, target *membership.Node) result {
 	if err != nil {
 		return result{finding: finding{outcome: c.explain(ctx, s, target, err)}}
 	}
-	r := result{finding: finding{outcome: reach.Answered}, told: first.Faults}
+	r := result{finding: finding{outcome: netdiag.Answered}, told: first.Faults}
 	outbound := s.base
 	outbound.Padding = strings.Repeat("x", largeMessage)
 	r.lostOutbound = s.loses(ctx, outbound)
@@ -155,25 +155,25 @@ func (s *session) loses(ctx context.Context, large request) bool {
 }
 
 // explain returns the outcome of a check whose first message has failed with err.
-func (c *Checker) explain(ctx context.Context, s *session, target *membership.Node, err error) reach.Outcome {
+func (c *Checker) explain(ctx context.Context, s *session, target *membership.Node, err error) netdiag.Outcome {
 	if dialErr := s.dialErr.Load(); dialErr != nil {
-		outcome := reach.OfDial(*dialErr)
-		if outcome == reach.Untried && errors.Is(*dialErr, context.DeadlineExceeded) {
-			return reach.Silent // in the TLS handshake, whose messages are large
+		outcome := netdiag.OfDial(*dialErr)
+		if outcome == netdiag.Untried && errors.Is(*dialErr, context.DeadlineExceeded) {
+			return netdiag.Silent // in the TLS handshake, whose messages are large
 		}
 		return outcome
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return reach.Silent
+		return netdiag.Silent
 	case !errors.Is(err, peer.ErrUnavailable) && !errors.Is(err, peer.ErrForeign):
-		return reach.Answered // by an earlier release, which does not know the question
+		return netdiag.Answered // by an earlier release, which does not know the question
 	}
 	ctx, cancel := context.WithTimeout(ctx, smallTimeout)
 	defer cancel()
 	name, _, _, identifyErr := peer.Identify(ctx, c.cfg.Client, target.Peer)
 	if identifyErr == nil && name != target.Name {
-		return reach.OtherNode
+		return netdiag.OtherNode
 	}
-	return reach.Untried
+	return netdiag.Untried
 }

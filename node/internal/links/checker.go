@@ -18,9 +18,10 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 const (
@@ -135,7 +136,7 @@ func (c *Checker) finish(target membership.Node, r result) {
 		return
 	}
 	l.end(r, time.Now())
-	if r.outcome == reach.Answered && l.began.After(c.answered) {
+	if r.outcome == netdiag.Answered && l.began.After(c.answered) {
 		c.answered = l.began
 	}
 }
@@ -149,12 +150,14 @@ func (c *Checker) Contact() (reached bool, answered time.Time) {
 }
 
 // Report returns what this node has found wrong with the network, or nil if nothing is.
-func (c *Checker) Report() *reach.Report {
+func (c *Checker) Report() *netdiag.Report {
 	view := c.cfg.Pool.View()
-	report := &reach.Report{Faults: c.faults(view, time.Now())}
+	report := &netdiag.Report{Faults: c.faults(view, time.Now())}
 	report.Faults = report.Faults[:min(len(report.Faults), maxFaults)]
+	self, _ := view.Find(c.name)
 	for _, seed := range view.Network().Seeds {
-		if (seed.Cluster != "" || seed.Outcome.WrongPort()) && len(report.Seeds) < maxFaults {
+		foreign := seed.Cluster != "" && !topology.SameLineage(seed.Cluster, self.Cluster)
+		if (foreign || seed.Outcome.WrongPort()) && len(report.Seeds) < maxFaults {
 			report.Seeds = append(report.Seeds, seed)
 		}
 	}
@@ -165,13 +168,13 @@ func (c *Checker) Report() *reach.Report {
 }
 
 // faults returns the faults that this node has found itself, sorted by their nodes.
-func (c *Checker) faults(view *membership.View, now time.Time) (faults []reach.Fault) {
+func (c *Checker) faults(view *membership.View, now time.Time) (faults []netdiag.Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, l := range c.links {
 		faults = append(faults, l.faults(c.name, view.Network(), now)...)
 	}
-	slices.SortFunc(faults, func(a, b reach.Fault) int {
+	slices.SortFunc(faults, func(a, b netdiag.Fault) int {
 		return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.From, b.From), cmp.Compare(a.Kind, b.Kind))
 	})
 	return faults
@@ -179,7 +182,7 @@ func (c *Checker) faults(view *membership.View, now time.Time) (faults []reach.F
 
 // log warns of this node's findings, and of those that other nodes have told it about their links to it.
 func (c *Checker) log() {
-	report := cmp.Or(c.Report(), &reach.Report{})
+	report := cmp.Or(c.Report(), &netdiag.Report{})
 	faults := report.Faults
 	c.mu.Lock()
 	for _, l := range c.links {
@@ -187,14 +190,14 @@ func (c *Checker) log() {
 		l.told = nil
 	}
 	c.mu.Unlock()
-	for _, d := range reach.Diagnose(faults) {
+	for _, d := range netdiag.Diagnose(faults) {
 		if c.logged.Allow(string(d.Kind) + " " + d.Node) {
 			c.cfg.Logger.Warn("network fault", "reason", d.What, "advice", d.Do)
 		}
 	}
 	for _, seed := range report.OtherClusters() {
 		if c.logged.Allow("cluster " + seed.Cluster) {
-			what, do := reach.OtherCluster(c.name, seed)
+			what, do := netdiag.OtherCluster(c.name, seed)
 			c.cfg.Logger.Error("a seed answers for another cluster", "reason", what, "advice", do)
 		}
 	}

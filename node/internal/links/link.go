@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -37,7 +37,7 @@ type link struct {
 	heard    time.Time // when it last checked this node
 	loopback bool      // it has said that its peer listener is bound to loopback
 
-	told []reach.Fault // what the node has found wrong with its way to this one, until that is logged
+	told []netdiag.Fault // what the node has found wrong with its way to this one, until that is logged
 }
 
 // series is the latest checks of a link that have all had the same finding.
@@ -107,7 +107,7 @@ func (l *link) end(r result, now time.Time) {
 	if !s.proof.IsZero() && !l.began.Before(s.proof) {
 		s.confirmed = true
 	}
-	if r.outcome == reach.Answered && l.node.Status == membership.Down {
+	if r.outcome == netdiag.Answered && l.node.Status == membership.Down {
 		if now.Sub(s.lastMissed) >= proofAge {
 			s.firstMissed = now
 		}
@@ -116,7 +116,7 @@ func (l *link) end(r result, now time.Time) {
 }
 
 // faults returns what is wrong between the node called self and this link's node.
-func (l *link) faults(self string, gossip *reach.Gossip, now time.Time) (faults []reach.Fault) {
+func (l *link) faults(self string, gossip *netdiag.Gossip, now time.Time) (faults []netdiag.Fault) {
 	other := l.node.Name
 	if f, ok := l.addressFault(gossip, now); ok {
 		f.From = self
@@ -124,33 +124,33 @@ func (l *link) faults(self string, gossip *reach.Gossip, now time.Time) (faults 
 		faults = append(faults, f)
 	}
 	if s := &l.series; s.count >= lossesForFault && s.lostOutbound {
-		faults = append(faults, reach.Fault{Kind: reach.LargePackets, From: self, To: other})
+		faults = append(faults, netdiag.Fault{Kind: netdiag.LargePackets, From: self, To: other})
 	}
 	if s := &l.series; s.count >= lossesForFault && s.lostInbound {
-		faults = append(faults, reach.Fault{Kind: reach.LargePackets, From: other, To: self})
+		faults = append(faults, netdiag.Fault{Kind: netdiag.LargePackets, From: other, To: self})
 	}
 	if slices.Contains(gossip.NoUDP, other) {
-		faults = append(faults, reach.Fault{Kind: reach.NoUDP, From: other, To: self})
+		faults = append(faults, netdiag.Fault{Kind: netdiag.NoUDP, From: other, To: self})
 	}
 	return faults
 }
 
 // addressFault returns why an address of the node cannot be used although the node is running.
-func (l *link) addressFault(gossip *reach.Gossip, now time.Time) (reach.Fault, bool) {
+func (l *link) addressFault(gossip *netdiag.Gossip, now time.Time) (netdiag.Fault, bool) {
 	s := &l.series
-	mayBeOverload := s.outcome == reach.Silent && now.Sub(s.firstEnded) < silenceDelay
+	mayBeOverload := s.outcome == netdiag.Silent && now.Sub(s.firstEnded) < silenceDelay
 	if s.outcome.Failed() && s.confirmed && !mayBeOverload && now.Sub(l.running) < proofAge {
-		return reach.Fault{
-			Kind: reach.PeerAddress, Addr: l.node.Peer, Outcome: s.outcome, Loopback: l.loopback,
-			Reverse: l.heard.After(s.firstEnded) && s.outcome == reach.Unreachable,
+		return netdiag.Fault{
+			Kind: netdiag.PeerAddress, Addr: l.node.Peer, Outcome: s.outcome, Loopback: l.loopback,
+			Reverse: l.heard.After(s.firstEnded) && s.outcome == netdiag.Unreachable,
 		}, true
 	}
-	dial := slices.IndexFunc(gossip.Failed, func(d reach.FailedDial) bool { return d.Node == l.node.Name })
+	dial := slices.IndexFunc(gossip.Failed, func(d netdiag.FailedDial) bool { return d.Node == l.node.Name })
 	if dial >= 0 && s.lastMissed.Sub(s.firstMissed) >= gossipDelay && now.Sub(s.lastMissed) < proofAge {
-		return reach.Fault{Kind: reach.GossipAddress, Addr: l.node.Gossip, Outcome: gossip.Failed[dial].Outcome}, true
+		return netdiag.Fault{Kind: netdiag.GossipAddress, Addr: l.node.Gossip, Outcome: gossip.Failed[dial].Outcome}, true
 	}
 	if slices.Contains(gossip.OneWay, l.node.Name) && s.outcome.Failed() {
-		return reach.Fault{Kind: reach.OneWay, Addr: l.node.Gossip}, true
+		return netdiag.Fault{Kind: netdiag.OneWay, Addr: l.node.Gossip}, true
 	}
-	return reach.Fault{}, false
+	return netdiag.Fault{}, false
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/reach"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -16,10 +16,10 @@ type moment struct {
 }
 
 // replay runs a link through a minute, and returns the kinds of fault that were reported at any time.
-func replay(at func(second int) moment) map[reach.Kind]bool {
+func replay(at func(second int) moment) map[netdiag.Kind]bool {
 	l := &link{wanted: true}
-	gossip := &reach.Gossip{Failed: []reach.FailedDial{{Node: "b", Outcome: reach.Unreachable}}}
-	seen := map[reach.Kind]bool{}
+	gossip := &netdiag.Gossip{Failed: []netdiag.FailedDial{{Node: "b", Outcome: netdiag.Unreachable}}}
+	seen := map[netdiag.Kind]bool{}
 	for second := range 60 {
 		now := time.Unix(int64(1000+second), 0)
 		m := at(second)
@@ -40,9 +40,9 @@ func replay(at func(second int) moment) map[reach.Kind]bool {
 
 func TestAFaultNeedsProofThatTheNodeRuns(t *testing.T) {
 	t.Parallel()
-	healthy := moment{status: membership.Alive, finding: finding{outcome: reach.Answered}, calls: true}
+	healthy := moment{status: membership.Alive, finding: finding{outcome: netdiag.Answered}, calls: true}
 	// outage returns a node that fails at second 10 and answers again at second 40. Gossip notices both late.
-	outage := func(outcome reach.Outcome) func(int) moment {
+	outage := func(outcome netdiag.Outcome) func(int) moment {
 		return func(second int) moment {
 			m := healthy
 			if second >= 10 && second < 40 {
@@ -58,12 +58,12 @@ func TestAFaultNeedsProofThatTheNodeRuns(t *testing.T) {
 	always := func(m moment) func(int) moment { return func(int) moment { return m } }
 	for name, c := range map[string]struct {
 		at   func(second int) moment
-		want reach.Kind
+		want netdiag.Kind
 	}{
 		"healthy":           {at: always(healthy)},
-		"crashed":           {at: outage(reach.Refused)},
-		"paused":            {at: outage(reach.Silent)},
-		"network partition": {at: outage(reach.Unreachable)},
+		"crashed":           {at: outage(netdiag.Refused)},
+		"paused":            {at: outage(netdiag.Silent)},
+		"network partition": {at: outage(netdiag.Unreachable)},
 		"two large messages are late": {at: func(second int) moment {
 			m := healthy
 			m.lostOutbound = second >= 10 && second < 14
@@ -72,17 +72,17 @@ func TestAFaultNeedsProofThatTheNodeRuns(t *testing.T) {
 		"overloaded for ten seconds": {at: func(second int) moment {
 			m := healthy
 			if second >= 10 && second < 20 {
-				m.outcome = reach.Silent
+				m.outcome = netdiag.Silent
 			}
 			return m
 		}},
-		"only gossip works": {always(moment{status: membership.Alive, finding: finding{outcome: reach.Refused}}), reach.PeerAddress},
+		"only gossip works": {always(moment{status: membership.Alive, finding: finding{outcome: netdiag.Refused}}), netdiag.PeerAddress},
 		"only its own connections work": {
-			always(moment{status: membership.Down, finding: finding{outcome: reach.Unreachable}, calls: true}), reach.PeerAddress,
+			always(moment{status: membership.Down, finding: finding{outcome: netdiag.Unreachable}, calls: true}), netdiag.PeerAddress,
 		},
-		"only the peer port works": {always(moment{status: membership.Down, finding: healthy.finding}), reach.GossipAddress},
+		"only the peer port works": {always(moment{status: membership.Down, finding: healthy.finding}), netdiag.GossipAddress},
 		"large replies are lost": {
-			always(moment{status: membership.Alive, finding: finding{outcome: reach.Answered, lostInbound: true}}), reach.LargePackets,
+			always(moment{status: membership.Alive, finding: finding{outcome: netdiag.Answered, lostInbound: true}}), netdiag.LargePackets,
 		},
 	} {
 		seen := replay(c.at)

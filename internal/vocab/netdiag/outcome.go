@@ -1,6 +1,6 @@
-// Package reach describes why a node cannot reach a seed or another node, and what an operator can
+// Package netdiag describes why a node cannot reach a seed or another node, and what an operator can
 // do about it. The log, the status and the metrics all take their wording from here.
-package reach
+package netdiag
 
 import (
 	"errors"

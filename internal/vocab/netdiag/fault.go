@@ -1,4 +1,4 @@
-package reach
+package netdiag
 
 // Kind is the way in which a link between two running nodes fails. Its values travel between nodes.
 type Kind string

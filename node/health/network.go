@@ -1,0 +1,99 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+)
+
+// WithNetwork adds what the nodes have found wrong with the network to problems, which are sorted
+// worst first. A network fault comes before the other problems of its state, because they are
+// usually its symptoms. Only Self, Pool and Stats have to be set, and State if there is a ring.
+func (v *View) WithNetwork(problems []Problem) []Problem {
+	var faults []netdiag.Fault
+	var found, warnings []Problem
+	for _, name := range slices.Sorted(maps.Keys(v.Stats)) {
+		report := v.Stats[name].Network
+		if report == nil {
+			continue
+		}
+		faults = append(faults, report.Faults...)
+		for _, seed := range report.Seeds {
+			switch p := v.seedProblem(name, seed); {
+			case p.Warning == "":
+				found = append(found, p)
+			case v.State != nil: // a node that is still looking for its cluster explains its seeds already
+				warnings = append(warnings, p)
+			}
+		}
+	}
+	for _, d := range netdiag.Diagnose(faults) {
+		p := Problem{State: OK, Node: d.Node, What: d.What, Do: d.Do}
+		if d.Kind == netdiag.NoUDP {
+			p.Warning = "network"
+			warnings = append(warnings, p)
+			continue
+		}
+		p.State = v.effectOf(d, Worst(problems))
+		found = append(found, p)
+		v.deferTo(d, problems)
+	}
+	if len(found) > 0 {
+		problems = withAdvice(worstFirst(append(found, problems...)))
+	}
+	return append(problems, warnings...)
+}
+
+// seedProblem describes a seed of a node that answers for another cluster, or is not a gossip address.
+func (v *View) seedProblem(node string, seed netdiag.Seed) Problem {
+	if seed.Cluster == "" {
+		return Problem{
+			State: OK, Warning: "network", Node: node, Do: seed.Remedy(),
+			What: fmt.Sprintf("the seed %s of %s %s", seed, node, seed.Outcome.Predicate()),
+		}
+	}
+	p := Problem{State: Degraded, Node: node}
+	p.What, p.Do = netdiag.OtherCluster(node, seed)
+	if node != v.Self {
+		// The remedy may be a rolling restart, which must be able to wait for OK at the restarted node.
+		p.State = OK
+		p.Warning = "cluster"
+	}
+	return p
+}
+
+// effectOf returns the state that a broken link causes. worst is the state by all other problems.
+func (v *View) effectOf(d netdiag.Diagnosis, worst State) State {
+	ends := append([]string{d.Node}, d.Others...)
+	involvesSelf := slices.Contains(ends, v.Self)
+	isMember := func(name string) bool { return v.State != nil && v.State.Ring.Index(name) >= 0 }
+	betweenMembers := isMember(d.Node) && slices.ContainsFunc(d.Others, isMember)
+	keepsSelfOut := involvesSelf && !isMember(v.Self)
+	switch {
+	case !betweenMembers && !keepsSelfOut:
+		return OK // it only keeps another node from joining
+	case worst == Down && (keepsSelfOut || slices.ContainsFunc(ends, v.outOfReach)):
+		return Down
+	}
+	return Degraded
+}
+
+// outOfReach reports whether a node seems down, or has not answered.
+func (v *View) outOfReach(name string) bool {
+	_, answered := v.Stats[name]
+	return !answered || isDown(v.Pool, name)
+}
+
+// deferTo replaces the advice to start or replace a node that a diagnosis shows to be running.
+func (v *View) deferTo(d netdiag.Diagnosis, problems []Problem) {
+	for i := range problems {
+		p := &problems[i]
+		if p.Node == d.Node && p.Warning == "" && v.outOfReach(d.Node) {
+			p.Do = "Resolve the network fault first."
+			p.Transient = false
+			p.undiagnosed = true
+		}
+	}
+}
