@@ -73,20 +73,19 @@ func runSentinelFaults(t *testing.T, faults ...string) {
 	}
 }
 
-// awaitUpgradedSentinels waits until the nodes on loopback that run this build name one of themselves.
-func awaitUpgradedSentinels(t *testing.T, nodes []*node) {
+// awaitSentinelsAgree waits until all the nodes name the same one of them as the master.
+func awaitSentinelsAgree(t *testing.T, sentinels []*node) {
 	t.Helper()
-	upgraded := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.program != binary })
 	await(t, time.Minute, func() error {
 		named := map[string]bool{}
-		for _, n := range upgraded {
+		for _, n := range sentinels {
 			c := redis.NewSentinelClient(&redis.Options{Addr: n.ip + ":6379"})
 			addr, err := c.GetMasterAddrByName(t.Context(), "app").Result()
 			if c.Close(); err != nil {
 				return fmt.Errorf("%s: %w", n.name, err)
 			}
-			if named[addr[0]] = true; len(named) > 1 || !slices.ContainsFunc(upgraded, func(n *node) bool { return n.ip == addr[0] }) {
-				return fmt.Errorf("the upgraded nodes name %v", named)
+			if named[addr[0]] = true; len(named) > 1 || !slices.ContainsFunc(sentinels, func(n *node) bool { return n.ip == addr[0] }) {
+				return fmt.Errorf("the Sentinels name %v", named)
 			}
 		}
 		return nil

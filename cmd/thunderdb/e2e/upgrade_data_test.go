@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 // The data and the workloads that releases have supported since 85f0f7e.
@@ -50,17 +52,53 @@ func largeCommand(head, element string) []any {
 	return args
 }
 
-// writeCollections stores every type, small and large, in two databases. It returns a check that a
-// node serves them unchanged.
-func writeCollections(t *testing.T, n *node) func(*node) {
+// samples are commands that store data, and commands that read all of it.
+type samples struct {
+	writes [][]any
+	reads  []string
+}
+
+func (s *samples) write(lines ...string) {
+	for _, line := range lines {
+		s.writes = append(s.writes, commandOf(line))
+	}
+}
+
+// collectionsOf returns samples of every type and format of a release, small and large.
+func collectionsOf(r *release) samples {
+	s := samples{
+		writes: [][]any{
+			largeCommand("RPUSH large-list", "%d%s"), largeCommand("ZADD large-zset", "%d %[1]d%s"), largeCommand("HSET large-hash", "%d %s"),
+		},
+		reads: []string{
+			"GET string", "HGETALL hash", "PEXPIRETIME hash", "LRANGE list 0 -1", "SORT set ALPHA", "ZRANGE zset 0 -1 WITHSCORES", "PFCOUNT hll",
+			"XRANGE stream - +", "XPENDING stream group", "LRANGE large-list 0 -1", "ZRANGE large-zset 0 -1 WITHSCORES", "HLEN large-hash", "HGET large-hash 299",
+		},
+	}
+	s.write("HSET hash f v", "EXPIRE hash 3600", "RPUSH list a b", "SADD set a b", "ZADD zset 1.5 a", "PFADD hll a b c",
+		"XADD stream 1-1 f v", "XADD stream 2-1 f w", "XGROUP CREATE stream group 0", "XREADGROUP GROUP group consumer COUNT 1 STREAMS stream >")
+	if r.has(feature.FieldExpiry) {
+		s.writes = append(s.writes, largeCommand("HSET {c}large-fields", "%d %s"))
+		s.write("HEXPIRE {c}large-fields 3600 FIELDS 2 0 299", "HSET fields f v g w", "HEXPIRE fields 3600 FIELDS 1 f")
+		s.reads = append(s.reads, "HPEXPIRETIME {c}large-fields FIELDS 3 0 1 299", "HMGET {c}large-fields 0 1 299", "HLEN {c}large-fields",
+			"HPEXPIRETIME fields FIELDS 2 f g", "HMGET fields f g")
+	}
+	if r.has(feature.Geo) {
+		s.write("GEOADD places 13.4 52.5 berlin")
+		s.reads = append(s.reads, "GEOPOS places berlin")
+	}
+	return s
+}
+
+// writeCollections stores a release's samples in two databases. It returns a check that a node
+// serves them unchanged.
+func writeCollections(t *testing.T, n *node, r *release) func(*node) {
 	t.Helper()
+	s := collectionsOf(r)
 	read := func(n *node) (all []string) {
 		for _, db := range []int{0, 3} {
 			c := redisOf(t, n, db)
-			for _, line := range []string{
-				"GET string", "HGETALL hash", "PEXPIRETIME hash", "LRANGE list 0 -1", "SORT set ALPHA", "ZRANGE zset 0 -1 WITHSCORES", "PFCOUNT hll",
-				"XRANGE stream - +", "XPENDING stream group", "LRANGE large-list 0 -1", "ZRANGE large-zset 0 -1 WITHSCORES", "HLEN large-hash", "HGET large-hash 299",
-			} {
+			for _, line := range s.reads {
 				all = append(all, fmt.Sprint(db, " ", line, ": ", doRedis(t, c, commandOf(line)...)))
 			}
 		}
@@ -69,15 +107,10 @@ func writeCollections(t *testing.T, n *node) func(*node) {
 	for _, db := range []int{0, 3} {
 		c := redisOf(t, n, db)
 		await(t, time.Minute, func() error { return c.HLen(t.Context(), "missing").Err() })
-		for _, line := range []string{
-			fmt.Sprint("SET string ", db), "HSET hash f v", "EXPIRE hash 3600", "RPUSH list a b", "SADD set a b", "ZADD zset 1.5 a", "PFADD hll a b c",
-			"XADD stream 1-1 f v", "XADD stream 2-1 f w", "XGROUP CREATE stream group 0", "XREADGROUP GROUP group consumer COUNT 1 STREAMS stream >",
-		} {
-			doRedis(t, c, commandOf(line)...)
+		doRedis(t, c, "SET", "string", db)
+		for _, command := range s.writes {
+			doRedis(t, c, command...)
 		}
-		doRedis(t, c, largeCommand("RPUSH large-list", "%d%s")...)
-		doRedis(t, c, largeCommand("ZADD large-zset", "%d %[1]d%s")...)
-		doRedis(t, c, largeCommand("HSET large-hash", "%d %s")...)
 	}
 	want := read(n)
 	return func(n *node) {

@@ -61,15 +61,19 @@ func checkMarked(t *testing.T, n *node, keys []string, value string) {
 
 func TestMarkedKeysSurviveUpgrades(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ releases, keys []string }{
-		{[]string{rollingRelease}, markedKeys},
-		{[]string{rollingRelease, latestRelease}, unclaimedKeys},
+	for _, c := range []struct {
+		name     string
+		releases []*release
+		keys     []string
+	}{
+		{"directly", []*release{rollingRelease}, markedKeys},
+		{"through " + txnRelease.commit, []*release{rollingRelease, txnRelease}, unclaimedKeys},
 	} {
-		t.Run(strings.Join(c.releases, "-"), func(t *testing.T) {
+		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			nodes, target := newNodes(t, 2), t.TempDir()
 			n, restored := nodes[0], nodes[1]
-			n.program = released(t, c.releases[0])
+			n.program = c.releases[0].program(t)
 			n.args = append(append(n.args, "--redis", n.ip+":6379"), onDisk(t.TempDir())...)
 			n.start()
 			awaitReady(t, n)
@@ -84,8 +88,8 @@ func TestMarkedKeysSurviveUpgrades(t *testing.T) {
 			expect(t, 204, http.MethodDelete, n.key(marker+"deleted"), "")
 			gone, inDB1 := marker+"gone", int64(0)
 			expect(t, 201, http.MethodPut, n.key(gone), "")
-			for _, commit := range c.releases[1:] {
-				n.restartAs(released(t, commit))
+			for _, r := range c.releases[1:] {
+				n.restartAs(r.program(t))
 				await(t, time.Minute, func() error { return redisOf(t, n, 1).Set(t.Context(), "mine", "v", 0).Err() })
 				expect(t, 201, http.MethodPut, n.key(c.keys[1]), "newer")
 				inDB1++

@@ -8,68 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
-
-const (
-	firstRelease   = "87364f8" // cannot share a cluster with later ones, and has no backups
-	rollingRelease = "5c5d0bd" // the oldest that upgrades node by node
-	latestRelease  = "85f0f7e" // the first with transactions, collections and databases
-)
-
-// releases builds each release from git history on first use. Add every new release.
-var releases = map[string]func() (string, error){
-	firstRelease:   builder(firstRelease),
-	rollingRelease: builder(rollingRelease),
-	latestRelease:  builder(latestRelease),
-}
-
-func builder(commit string) func() (string, error) {
-	return sync.OnceValues(func() (string, error) {
-		dir := filepath.Join(filepath.Dir(binary), commit)
-		build := exec.Command("sh", "-ec", `mkdir "$2"; git -C ../../.. archive -o "$2/src.tar" "$1"; cd "$2"; tar xf src.tar
-			go build -trimpath -ldflags='-s -w' -o thunderdb ./cmd/thunderdb`, "sh", commit, dir)
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build %s: %w\n%s", commit, err, out)
-		}
-		return filepath.Join(dir, "thunderdb"), nil
-	})
-}
-
-// released returns the path of a release's binary.
-func released(t *testing.T, commit string) string {
-	t.Helper()
-	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
-		lack(t, "release %s is not in the git history; run git fetch --unshallow", commit)
-	}
-	path, err := releases[commit]()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-// startReleased starts three nodes of a release, configured as in the compose file.
-func startReleased(t *testing.T, commit string, store backing) []*node {
-	t.Helper()
-	nodes := newNodes(t, 3)
-	seeds := fmt.Sprintf("%s:7946,%s:7946,%s:7946", nodes[0].ip, nodes[1].ip, nodes[2].ip)
-	for _, n := range nodes {
-		n.program = released(t, commit)
-		n.args = append(append(n.args, "--bootstrap", "--join", seeds), store.flags(t)...)
-		if commit != firstRelease {
-			n.args = append(n.args, "--redis", n.ip+":6379")
-		}
-		n.start()
-	}
-	awaitMembers(t, nodes, 3)
-	return nodes
-}
 
 // restartAs shuts the node down and starts another program with the same arguments.
 func (n *node) restartAs(program string) {
@@ -111,25 +54,34 @@ func mentions(output string, texts ...string) error {
 
 func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{rollingRelease, latestRelease} {
+	for _, r := range releases[1:] {
 		for _, store := range backings()[:2] {
-			t.Run(commit+"/"+store.name, func(t *testing.T) {
+			t.Run(r.commit+"/"+store.name, func(t *testing.T) {
 				t.Parallel()
-				nodes := startReleased(t, commit, store)
+				nodes := r.start(t, store)
 				bulk(t, nodes[0], 2000)
-				upgradeUnderLoad(t, nodes, commit)
-				checkDowngradeIsRefused(t, nodes, released(t, commit), store)
+				upgradeUnderLoad(t, nodes, r)
+				if r.allowsRollback() {
+					nodes[2].restartAs(r.program(t))
+					awaitMembers(t, nodes, 3)
+				} else {
+					checkDowngradeIsRefused(t, nodes, r, store)
+				}
 				checkBulk(t, nodes, 2000)
 			})
 		}
 	}
 }
 
-func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
+func upgradeUnderLoad(t *testing.T, nodes []*node, from *release) {
 	var queues *orders
 	checkCollections := func(*node) {}
-	if commit == latestRelease {
-		checkCollections, queues = writeCollections(t, nodes[0]), startOrders(t, nodes)
+	if from.has(feature.Transactions) {
+		checkCollections = writeCollections(t, nodes[0], from)
+		queues = startOrders(t, nodes)
+	}
+	if from.has(feature.Journals) {
+		awaitSeveralExecutors(t, nodes)
 	}
 	writeMarked(t, nodes[0], markedKeys, "0-")
 	load := startTraffic(t, seeded(t), true, nodes...)
@@ -141,7 +93,9 @@ func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
 			queues = startOrders(t, nodes)
 		}
 		awaitMembers(t, nodes, 3)
-		awaitUpgradedSentinels(t, nodes)
+		awaitSentinelsAgree(t, slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
+			return n.program != binary && !from.has(feature.Sentinel)
+		}))
 		if load.more(100); queues != nil {
 			queues.more()
 		}
@@ -157,15 +111,18 @@ func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
 		}
 	}
 	roll(nodes[0], binary)
-	nodes[0].awaitStatusSays("OK", "Upgrade n2 and n3")
-	roll(nodes[0], released(t, commit)) // a rollback works until the last member is upgraded
+	nodes[0].awaitStatusSays("OK")
+	if from.level < feature.Supported {
+		nodes[0].awaitStatusSays("OK", "Upgrade n2 and n3")
+	}
+	roll(nodes[0], from.program(t)) // a rollback works until the last member is upgraded
 	for _, n := range nodes {
 		roll(n, binary)
 	}
 	for _, n := range nodes {
 		n.awaitLevel()
 	}
-	if commit == latestRelease { // whose large collections are all at journal 0
+	if from == txnRelease { // whose large collections are all at journal 0
 		awaitHandoff(t, nodes)
 	}
 	awaitSeveralExecutors(t, nodes)
@@ -179,17 +136,17 @@ func upgradeUnderLoad(t *testing.T, nodes []*node, commit string) {
 	checkCollections(nodes[1])
 }
 
-func checkDowngradeIsRefused(t *testing.T, nodes []*node, old string, store backing) {
+func checkDowngradeIsRefused(t *testing.T, nodes []*node, old *release, store backing) {
 	args := nodes[2].args
 	if store.lasts {
-		nodes[2].restartAs(old)
+		nodes[2].restartAs(old.program(t))
 		nodes[2].awaitLogged("a newer version of ThunderDB")
 	} else {
 		// Under its previous name, 5c5d0bd can lose the metadata update that makes it visible:
 		// see TestLostMetadataUpdateIsRepeated in membership.
 		nodes[2].args = append(slices.Clone(args), "--name", "n4")
-		nodes[2].restartAs(old)
-		if old == released(t, latestRelease) { // it knows about levels, and exits
+		nodes[2].restartAs(old.program(t))
+		if old.level > 0 { // it knows about levels, and exits
 			nodes[2].awaitLogged("the cluster requires feature level")
 		} else {
 			nodes[0].awaitStatusSays("n4 is refused", "Upgrade it")
@@ -204,7 +161,7 @@ func checkDowngradeIsRefused(t *testing.T, nodes []*node, old string, store back
 
 func TestNeverBootstrapsBesideTheFirstRelease(t *testing.T) {
 	t.Parallel()
-	nodes := startReleased(t, firstRelease, backings()[0])
+	nodes := firstRelease.start(t, backings()[0])
 	for _, n := range nodes[:2] { // a majority of the seeds
 		n.kill()
 		n.program = binary
@@ -228,11 +185,11 @@ func TestNeverBootstrapsBesideTheFirstRelease(t *testing.T) {
 }
 
 // writeSamples stores each kind of entry that a release has, and returns a check that a node serves them unchanged.
-func writeSamples(t *testing.T, n *node, commit string) func(*node) {
+func writeSamples(t *testing.T, n *node, r *release) func(*node) {
 	t.Helper()
 	checkCollections := func(*node) {}
-	if commit == latestRelease && !strings.Contains(fmt.Sprint(n.args), "memcached:") { // which has no large collections
-		checkCollections = writeCollections(t, n)
+	if r.has(feature.Collections) && !strings.Contains(fmt.Sprint(n.args), "memcached:") { // which has no large collections
+		checkCollections = writeCollections(t, n, r)
 	}
 	bulk(t, n, 2000)
 	expect(t, 201, http.MethodPut, n.key("typed"), `{"a":1}`, "Content-Type", "application/json")
@@ -264,17 +221,20 @@ func writeSamples(t *testing.T, n *node, commit string) func(*node) {
 
 func TestOpensTheStoresOfEachRelease(t *testing.T) {
 	t.Parallel()
-	for commit := range releases {
+	for _, r := range releases {
 		for _, store := range backings()[1:] {
-			t.Run(commit+"/"+store.name, func(t *testing.T) {
+			t.Run(r.commit+"/"+store.name, func(t *testing.T) {
 				t.Parallel()
-				nodes := startReleased(t, commit, store)
-				check := writeSamples(t, nodes[0], commit)
+				nodes := r.start(t, store)
+				check := writeSamples(t, nodes[0], r)
 				writeMarked(t, nodes[0], markedKeys, "v")
 				var interrupted *orders
-				if commit == latestRelease && store.name == "disk" { // a crash leaves claims, and a journal to replay
+				if r.has(feature.Transactions) && store.name == "disk" { // a crash leaves claims, and a journal to replay
 					interrupted = startOrders(t, nodes)
 					interrupted.more()
+					if r.has(feature.Journals) {
+						awaitSeveralExecutors(t, nodes)
+					}
 					awaitJournal(t, nodes)
 				}
 				for _, n := range nodes {
@@ -286,7 +246,8 @@ func TestOpensTheStoresOfEachRelease(t *testing.T) {
 				}
 				for _, n := range nodes {
 					n.kill()
-					if n.program = binary; commit == firstRelease {
+					n.program = binary
+					if r == firstRelease {
 						n.args = append(n.args, "--redis", n.ip+":6379")
 					}
 					n.start()
@@ -301,11 +262,16 @@ func TestOpensTheStoresOfEachRelease(t *testing.T) {
 				if store.name != "memcached" { // which cannot list the keys to move
 					checkMarked(t, nodes[0], markedKeys, "v")
 				}
-				if commit == firstRelease {
+				if r == firstRelease {
 					nodes[0].args = nodes[0].args[:len(nodes[0].args)-2]
 				}
-				nodes[0].restartAs(released(t, commit))
-				nodes[0].awaitLogged("a newer version of ThunderDB")
+				nodes[0].restartAs(r.program(t))
+				if r.allowsRollback() {
+					awaitMembers(t, nodes, 3)
+					check(nodes[0])
+				} else {
+					nodes[0].awaitLogged("a newer version of ThunderDB")
+				}
 			})
 		}
 	}
@@ -313,13 +279,13 @@ func TestOpensTheStoresOfEachRelease(t *testing.T) {
 
 func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 	t.Parallel()
-	for commit := range releases {
-		t.Run(commit, func(t *testing.T) {
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
 			nodes, target := newNodes(t, 2), t.TempDir()
-			nodes[0].program = released(t, commit)
+			nodes[0].program = r.program(t)
 			for _, n := range nodes {
-				if commit != firstRelease {
+				if r != firstRelease {
 					n.args = append(n.args, "--redis", n.ip+":6379")
 				}
 				n.start()
@@ -332,7 +298,7 @@ func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 				}
 				return out
 			}
-			if commit == firstRelease { // an export is its only backup
+			if r == firstRelease { // an export is its only backup
 				bulk(t, nodes[0], 2000)
 				file := filepath.Join(target, "export.ndjson")
 				if err := os.WriteFile(file, run(nodes[0], "export"), 0o600); err != nil {
@@ -343,15 +309,27 @@ func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 				return
 			}
 			expect(t, 201, http.MethodPut, nodes[0].key("old"), "v")
-			check := writeSamples(t, nodes[0], commit)
+			check := writeSamples(t, nodes[0], r)
 			writeMarked(t, nodes[0], markedKeys, "v")
+			var busy *orders
+			if r.has(feature.Journals) { // the full backup is taken while several journals commit
+				busy = startOrders(t, nodes[:1])
+				busy.more()
+			}
 			run(nodes[0], "backup", target)
+			if busy != nil {
+				busy.more()
+				busy.stop()
+			}
 			expect(t, 204, http.MethodDelete, nodes[0].key("old"), "")
 			run(nodes[0], "backup", target)
 			// A restore keeps versions that are over a second old, and this takes two.
 			run(nodes[1], "status", "--wait")
 			run(nodes[1], "restore", "--yes", "--keep-versions", target)
 			check(nodes[1])
+			if busy != nil {
+				busy.check(nodes[1])
+			}
 			checkMarked(t, nodes[1], markedKeys, "v")
 			expect(t, 404, http.MethodGet, nodes[1].key("old"), "")
 		})

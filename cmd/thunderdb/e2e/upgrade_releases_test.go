@@ -1,0 +1,77 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+)
+
+// release is an earlier version. Its own binary writes the stores and backups that the tests open.
+type release struct {
+	commit string
+	level  feature.Level          // the highest that it supports
+	build  func() (string, error) // builds it from the git history on first use
+}
+
+var (
+	firstRelease   = newRelease("87364f8", 0) // cannot share a cluster with later ones, and has no backups
+	rollingRelease = newRelease("5c5d0bd", 0) // the oldest that upgrades node by node
+	txnRelease     = newRelease("85f0f7e", 1) // the first with transactions, collections and databases
+
+	// releases lists every release, oldest first.
+	releases = []*release{firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2)}
+)
+
+func newRelease(commit string, level feature.Level) *release {
+	return &release{commit: commit, level: level, build: sync.OnceValues(func() (string, error) {
+		dir := filepath.Join(filepath.Dir(binary), commit)
+		build := exec.Command("sh", "-ec", `mkdir "$2"; git -C ../../.. archive -o "$2/src.tar" "$1"; cd "$2"; tar xf src.tar
+			go build -trimpath -ldflags='-s -w' -o thunderdb ./cmd/thunderdb`, "sh", commit, dir)
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := build.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build %s: %w\n%s", commit, err, out)
+		}
+		return filepath.Join(dir, "thunderdb"), nil
+	})}
+}
+
+// program returns the path of the release's binary.
+func (r *release) program(t *testing.T) string {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
+		lack(t, "release %s is not in the git history; run git fetch --unshallow", r.commit)
+	}
+	path, err := r.build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// has reports whether the release supports a feature.
+func (r *release) has(f feature.Level) bool { return r.level >= f }
+
+// allowsRollback reports whether the release can rejoin a cluster that is fully upgraded.
+func (r *release) allowsRollback() bool { return r.has(feature.Supported) }
+
+// start starts three nodes of the release, configured as in the compose file.
+func (r *release) start(t *testing.T, store backing) []*node {
+	t.Helper()
+	nodes := newNodes(t, 3)
+	seeds := fmt.Sprintf("%s:7946,%s:7946,%s:7946", nodes[0].ip, nodes[1].ip, nodes[2].ip)
+	for _, n := range nodes {
+		n.program = r.program(t)
+		n.args = append(append(n.args, "--bootstrap", "--join", seeds), store.flags(t)...)
+		if r != firstRelease {
+			n.args = append(n.args, "--redis", n.ip+":6379")
+		}
+		n.start()
+	}
+	awaitMembers(t, nodes, 3)
+	return nodes
+}
