@@ -25,6 +25,7 @@ func newDemoCommand() *cobra.Command {
 		Use:   "demo",
 		Short: "Run a temporary cluster on this machine",
 		Long: `Demo runs a cluster in one process on loopback, with a replication factor of up to 3.
+It prints the addresses for HTTP and Redis clients, and a command that adds a node.
 Press Ctrl-C to stop it and discard its data.
 
 With --chaos, each node is a separate process with a disk store and no token or TLS, and

@@ -2,66 +2,98 @@ package e2e
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
-// What the README says is typed at a terminal prints what it says it prints,
-// against the cluster that it says to start. In its output … stands for
-// anything.
-func TestTheReadmesTour(t *testing.T) {
+// fencedBlock matches the README's sh blocks, which start nodes, and its console blocks, which use them.
+var fencedBlock = regexp.MustCompile("(?s)```(sh|console)\n(.*?)```")
+
+// The README's commands run in order as they are written, except for the loopback address.
+func TestReadmeCommandsRunAsWritten(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "curl")
-	ip := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(254), rand.IntN(256))
-	demo := newNode(t, "demo", ip)
-	demo.args = []string{"demo", "--http", ip + ":8080"}
-	demo.start()
-	await(t, 2*time.Minute, func() error {
-		text, err := os.ReadFile(demo.log)
-		if err == nil && !strings.Contains(string(text), "3 nodes are up") {
-			err = fmt.Errorf("the demo printed %q", text)
+	page := read(t, "../../../README.md")
+	if first := regexp.MustCompile("(?m)^(```|    ).*\n.*").FindString(page); first != "```sh\ngo run ./cmd/thunderdb demo" {
+		t.Fatalf("the README's first command is %q, want one that needs only Go", first)
+	}
+	term := terminal{t, newNodes(t, 1)[0].ip}
+	started, typed := 0, 0
+	for _, block := range fencedBlock.FindAllStringSubmatch(page, -1) {
+		if block[1] == "sh" {
+			term.startNodes(block[2])
+			started++
 		}
-		return err
-	})
-	await(t, 2*time.Minute, func() error {
-		st, err := demo.status()
-		if err == nil && (!st.Settled || st.LastRepair == nil) {
-			err = fmt.Errorf("the demo is in %+v", st)
+		for _, step := range tour(block[0]) {
+			term.check(step)
+			typed++
 		}
-		return err
-	})
-	text, err := os.ReadFile("../../../README.md")
-	if err != nil {
+	}
+	if started < 2 || typed < 10 {
+		t.Errorf("the README starts %d programs and has %d further commands", started, typed)
+	}
+	awaitMembers(t, []*node{{t: t, base: "http://" + term.ip + ":8083"}}, 4)
+}
+
+// terminal runs commands in the repository's root, with its own address in place of 127.0.0.1.
+type terminal struct {
+	t  *testing.T
+	ip string
+}
+
+func (term terminal) command(line string) *exec.Cmd {
+	// The function hides a thunderdb that is installed on this machine.
+	shell := exec.Command("bash", "-c", "thunderdb() { return 127; }\n"+strings.ReplaceAll(line, "127.0.0.1", term.ip))
+	shell.Dir = "../../.."
+	shell.Env = append(os.Environ(), "THUNDERDB_HTTP="+term.ip+":8080", "THUNDERDB_REDIS="+term.redisFor(line), "THUNDERDB_ADDR="+term.ip+":8080")
+	return shell
+}
+
+// redisFor keeps the demo from taking the Redis ports of localhost.
+func (term terminal) redisFor(line string) string {
+	if strings.Contains(line, " demo") {
+		return term.ip + ":6379"
+	}
+	return ""
+}
+
+// startNodes runs a command until the test ends, and waits until it reports that its nodes are up.
+func (term terminal) startNodes(line string) {
+	t := term.t
+	t.Helper()
+	shell, log := term.command(line), filepath.Join(t.TempDir(), "log")
+	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run starts the program as a child
+	if err := launch.Start(shell, log); err != nil {
 		t.Fatal(err)
 	}
-	steps := tour(string(text))
-	if len(steps) < 8 {
-		t.Fatalf("the README has %d commands", len(steps))
-	}
-	for _, step := range steps {
-		line := strings.ReplaceAll(step.command, "127.0.0.1", ip)
-		run := func() error {
-			shell := exec.CommandContext(t.Context(), "bash", "-c", line)
-			shell.Env = append(os.Environ(),
-				"THUNDERDB_ADDR="+demo.base, "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
-			out, err := shell.Output()
-			got := plain(strings.ReplaceAll(string(out), ip, "127.0.0.1"))
-			if err != nil || !step.want.MatchString(got) {
-				return fmt.Errorf("$ %s\n%s\n(%w) want, by the README:\n%v", step.command, got, err, step.want)
-			}
-			return nil
+	t.Cleanup(func() {
+		syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
+		shell.Wait()
+	})
+	up := regexp.MustCompile(`3 nodes are up| ready: `)
+	await(t, 5*time.Minute, func() error {
+		if output := read(t, log); !up.MatchString(output) {
+			return fmt.Errorf("$ %s%s", line, output)
 		}
-		if strings.HasSuffix(line, "status") { // what it counts is up to 2 s old
-			await(t, time.Minute, run)
-		} else if err := run(); err != nil {
-			t.Error(err)
-		}
+		return nil
+	})
+}
+
+// check runs a step and compares its output with the README's.
+func (term terminal) check(s step) {
+	term.t.Helper()
+	out, err := term.command(s.command).Output()
+	got := plain(strings.ReplaceAll(string(out), term.ip, "127.0.0.1"))
+	if err != nil || !s.want.MatchString(got) {
+		term.t.Errorf("$ %s\n%s\n(%v) want, by the README:\n%v", s.command, got, err, s.want)
 	}
 }
 

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,28 +8,6 @@ import (
 	"testing"
 	"time"
 )
-
-func TestReadmeJoinFormsACluster(t *testing.T) {
-	t.Parallel()
-	ip := newNodes(t, 1)[0].ip
-	page := strings.ReplaceAll(read(t, "../../../README.md"), "127.0.0.1", ip)
-	var nodes []*node
-	for line := range strings.Lines(strings.Join(shellBlocks(page), "")) {
-		if args, found := strings.CutPrefix(line, "thunderdb "); found && strings.HasPrefix(args, "serve ") {
-			n := newNode(t, fmt.Sprint("n", len(nodes)+1), ip)
-			n.args = strings.Fields(strings.TrimSuffix(args, "&\n"))
-			n.start()
-			nodes = append(nodes, n)
-		}
-	}
-	if len(nodes) != 3 {
-		t.Fatalf("the README starts %d nodes, want 3", len(nodes))
-	}
-	awaitMembers(t, nodes[:1], len(nodes))
-	if out, errs, code := nodes[0].try("status", "--wait", "--timeout", "2m"); code != 0 || !strings.HasPrefix(out, "OK") {
-		t.Errorf("status exited with %d:\n%s%s", code, out, errs)
-	}
-}
 
 // The curl command must work in the shell that has just exported THUNDERDB_TOKEN=@FILE.
 func TestSecurityPageSetsUpTLS(t *testing.T) {

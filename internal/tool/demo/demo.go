@@ -9,7 +9,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"runtime/debug"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -49,7 +52,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 		}
 	}
 	if cfg.Listen.Redis == "" {
-		cfg.Listen.Redis = "127.0.0.1:0"
+		cfg.Listen.Redis = anyPort
 		if usual := (ports{"127.0.0.1", 6379}); http.first != 0 && usual.free(nodes) == nil {
 			cfg.Listen.Redis = usual.of(0)
 		}
@@ -58,6 +61,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 	if err != nil {
 		return nil, err
 	}
+	cfg.Listen.Gossip = seedAddr(http)
 	logger := cfg.Logger
 	cfg.Store.Discard = true
 	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes)
@@ -74,6 +78,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 		}
 		servers = append(servers, s)
 		cfg.Cluster.Join = []string{servers[0].GossipAddr()}
+		cfg.Listen.Gossip = anyPort
 	}
 	return servers, nil
 }
@@ -102,8 +107,21 @@ Or put a value through one node, and get it through another:
   %[4]s %[5]s://%[3]s/v1/kv/greeting
   redis-cli -p %[6]s get greeting
 
-Kill nodes while clients write to them: thunderdb demo --chaos
+Add a node, in another terminal:
+
+  %[7]s serve --name n%[8]d --join %[9]s \
+    --http 127.0.0.1:0 --gossip 127.0.0.1:0 --peer 127.0.0.1:0
+
+Kill nodes while clients write to them: %[7]s demo --chaos
 Ctrl-C stops these. Nothing is kept.
-`, len(servers), first, last, curl, scheme, redisPort)
+`, len(servers), first, last, curl, scheme, redisPort, invocation(os.Args[0]), len(servers)+1, servers[0].GossipAddr())
 	return err
+}
+
+// invocation returns the command that runs the program again. Go run keeps it in a directory of its own.
+func invocation(program string) string {
+	if strings.Contains(filepath.ToSlash(program), "/go-build") {
+		return "go run ./cmd/thunderdb"
+	}
+	return program
 }

@@ -10,6 +10,30 @@ import (
 // AddrError says that an address to listen at is no host:port.
 type AddrError struct{ error }
 
+// anyPort lets the system choose a port on loopback.
+const anyPort = "127.0.0.1:0"
+
+// seedAddr returns the first node's gossip address. A demo on the default HTTP port also takes the
+// default gossip port, if that is free, so that documented commands can join it.
+func seedAddr(http ports) string {
+	if http.first != 8080 {
+		return anyPort
+	}
+	seed := ports{"127.0.0.1", 7946}
+	if ip := net.ParseIP(http.host).To4(); ip.IsLoopback() {
+		seed.host = http.host
+	}
+	if seed.free(1) != nil {
+		return anyPort
+	}
+	udp, err := net.ListenPacket("udp", seed.of(0))
+	if err != nil {
+		return anyPort
+	}
+	_ = udp.Close()
+	return seed.of(0)
+}
+
 // ports are those of the nodes for one protocol.
 type ports struct {
 	host  string
