@@ -3,7 +3,11 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -buildvcs=false -ldflags='-s -w' -o /out/thunderdb ./cmd/thunderdb \
+# --build-arg VERSION=… overrides the version that .ci/version finds.
+ARG VERSION
+RUN version=${VERSION:-$(.ci/version)} \
+ && CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -buildvcs=false -o /out/thunderdb \
+    -ldflags="-s -w -X github.com/thunderdb/thunderdb/server.linkedVersion=$version" ./cmd/thunderdb \
  && .ci/licenses >/out/LICENSES \
  && mkdir /out/data
 

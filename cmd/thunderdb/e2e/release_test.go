@@ -27,6 +27,7 @@ func TestRelease(t *testing.T) {
 	if read(t, filepath.Join(dir, "README.md")) != read(t, "../../../README.md") {
 		t.Error("the archive has a different README")
 	}
+	checkArchiveSource(t, dir)
 	program, err := elf.Open(filepath.Join(dir, "thunderdb"))
 	if err != nil {
 		t.Fatal(err)
@@ -47,6 +48,22 @@ func TestRelease(t *testing.T) {
 		if !strings.Contains(contents, module.Path+"\t"+module.Version) {
 			t.Errorf("CONTENTS lacks %s", module.Path)
 		}
+	}
+}
+
+// checkArchiveSource checks that an archive has what its Dockerfile and its README's commands need.
+func checkArchiveSource(t *testing.T, dir string) {
+	t.Helper()
+	check := exec.Command("sh", "-ec", `ls Dockerfile .dockerignore docker-compose.yml .ci/licenses >/dev/null
+		go list -deps -json=EmbedFiles ./cmd/thunderdb >/dev/null; .ci/version; ./thunderdb version`)
+	check.Dir = dir
+	out, err := check.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// Go finds no version outside a clone.
+	if words := strings.Fields(string(out)); words[2] != "devel" && words[0] != words[2] {
+		t.Errorf("an image of the archive has version %s, and its program %s", words[0], words[2])
 	}
 }
 
