@@ -7,6 +7,11 @@
 #
 #   docker compose run -d node
 #
+# Compose does not recreate such a container, so the service `added` takes over. Each time it
+# starts, as after `down` and `up` or a reboot, it runs the added members whose containers are
+# stopped or gone. To make it look again, run `docker compose restart added`. Compose v2 removes
+# the containers of `run` only with `down --remove-orphans`; until then they keep running.
+#
 # Without a token, anyone who can reach a port, including other containers on this network, can
 # read and write. Set one before you publish the ports beyond localhost:
 #
@@ -21,10 +26,22 @@
 #
 #   docker exec CONTAINER /thunderdb leave
 #
-# An added node then exits. The first three restart and rejoin, so follow up with
+# For a node that runs in `added`, append `--addr` and its HTTP address from `thunderdb status`.
+# An added node then exits for good. The first three restart and rejoin, so follow up with
 # `docker compose stop SERVICE`.
 
+x-container: &container
+  environment: &environment
+    THUNDERDB_TOKEN: ${THUNDERDB_TOKEN:-}
+    THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-none} # an added node publishes no port
+  stop_grace_period: 30s # draining takes up to 10 s; a memory store also needs time to move its data
+  restart: unless-stopped
+  read_only: true # except /data
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
 x-node: &node
+  <<: *container
   command:
     - serve
     - --http=0.0.0.0:8080
@@ -32,12 +49,9 @@ x-node: &node
     - --gossip=0.0.0.0:7946
     - --peer=0.0.0.0:7947
     - --store=disk:/data
-    - --join=thunder1:7946,thunder2:7946,thunder3:7946
+    - &join --join=thunder1:7946,thunder2:7946,thunder3:7946
     - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
     - --insecure # allow running without a token on this private network
-  environment: &environment
-    THUNDERDB_TOKEN: ${THUNDERDB_TOKEN:-}
-    THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-none} # an added node publishes no port
   healthcheck:
     test: [CMD, /thunderdb, health]
     interval: 5s
@@ -46,11 +60,6 @@ x-node: &node
     # A joining node is unhealthy until it has received its data. Keep Swarm and similar
     # supervisors from restarting it meanwhile.
     start_period: 24h
-  stop_grace_period: 30s # draining takes up to 10 s; a memory store also needs time to move its data
-  restart: unless-stopped
-  read_only: true # except /data
-  cap_drop: [ALL]
-  security_opt: ["no-new-privileges:true"]
 
 # Each service builds its own tag, because parallel builds of one tag race in Compose v2. The
 # builds share their layers.
@@ -90,10 +99,37 @@ services:
     <<: *node
     image: thunderdb # built for thunder1
     profiles: [more]
-    volumes: [/data] # an anonymous volume for each container
+    command:
+      - serve-added
+      - /data # the store is /data/NAME
+      - --
+      - --http=0.0.0.0:8080
+      - --redis=0.0.0.0:6379
+      - --gossip=0.0.0.0:7946
+      - --peer=0.0.0.0:7947
+      - *join
+      - --insecure
+    volumes: ["added:/data"]
     restart: "no"
+
+  added:
+    <<: *container
+    build: .
+    command:
+      - resume-added
+      - --addr=thunder1:8080,thunder2:8080,thunder3:8080
+      - /data
+      - --
+      - --http=0.0.0.0:0 # the nodes share this container, so each takes free ports
+      - --redis=0.0.0.0:0
+      - --gossip=0.0.0.0:0
+      - --peer=0.0.0.0:0
+      - *join
+      - --insecure
+    volumes: ["added:/data"]
 
 volumes:
   thunder1:
   thunder2:
   thunder3:
+  added:

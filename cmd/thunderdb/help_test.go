@@ -3,6 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -28,6 +31,42 @@ func TestHelpFits(t *testing.T) {
 	})
 	if !strings.Contains(root.UsageString(), "[$THUNDERDB_ADDR]") {
 		t.Error("the help of --addr does not name its variable")
+	}
+}
+
+func TestHelpOpensWithTheDemoAndMentionsRedis(t *testing.T) {
+	t.Parallel()
+	root := newRootCommand()
+	for _, text := range []string{root.Long, root.Example} {
+		first, _, _ := strings.Cut(text, "\n")
+		if !strings.Contains(first, "thunderdb demo") || !strings.Contains(strings.ToLower(text), "redis") {
+			t.Errorf("want the demo in the first line, and Redis:\n%s", text)
+		}
+	}
+}
+
+// The kinds of warning are string literals in the packages that raise them.
+func TestStatusHelpListsEveryKindOfWarning(t *testing.T) {
+	t.Parallel()
+	_, listed, _ := strings.Cut(newStatusCommand().Long, "Their kinds are")
+	listed, _, _ = strings.Cut(listed, ".")
+	literal := regexp.MustCompile(`\bWarning(?::| =| = OK,) "(\w+)"`)
+	found := 0
+	err := filepath.WalkDir("../../node", func(path string, _ os.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		for _, match := range literal.FindAllStringSubmatch(string(source), -1) {
+			found++
+			if !strings.Contains(listed, match[1]) {
+				t.Errorf("status --help lacks the warning %q of %s", match[1], path)
+			}
+		}
+		return err
+	})
+	if err != nil || found == 0 {
+		t.Errorf("found %d warnings in the source: %v", found, err)
 	}
 }
 

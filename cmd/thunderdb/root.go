@@ -32,17 +32,21 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "thunderdb COMMAND",
-		Short: "A symmetric peer-to-peer key-value cluster",
-		Long: `ThunderDB is a symmetric peer-to-peer key-value cluster. Any node accepts any request
-and routes it to the replicas of the key.
+		Short: "A distributed key-value store for HTTP and Redis clients",
+		Long: `Try it: thunderdb demo starts three nodes on this machine, and prints what to do next.
+
+ThunderDB is a distributed key-value store with an HTTP API and Redis protocol support.
+Any node accepts any request and routes it to the replicas of the key.
 
 Each flag has an environment variable, such as THUNDERDB_ADDR for --addr; the flag takes
 precedence. Results go to standard output and messages to standard error. On a terminal,
 control characters are shown as escapes; output to a pipe or file is unchanged.
 
 ` + exitCodeHelp(),
-		Example: `  thunderdb put greeting 'good morning'
+		Example: `  thunderdb demo
+  thunderdb put greeting 'good morning'    # in a second terminal
   thunderdb get greeting
+  redis-cli get greeting
   thunderdb status --addr http://10.0.0.7:8080`,
 		SilenceErrors: true, // report prints them
 		SilenceUsage:  true,
@@ -65,7 +69,8 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 		newWatchCommand(), newTxnCommand(), newDataCommand(), newExplainCommand(), newImportCommand(), newExportCommand())
 	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),
 		newReplicasCommand(), newBackupCommand(), newBackupsCommand(), newRestoreCommand())
-	addGroup(root, "Tools:", newBenchCommand(), newChaosCommand(), newVersionCommand(), newDemoNodeCommand())
+	addGroup(root, "Tools:", newBenchCommand(), newChaosCommand(), newVersionCommand(),
+		newDemoNodeCommand(), newServeAddedCommand(), newResumeAddedCommand())
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)
 	addCompletion(root)

@@ -29,9 +29,11 @@ func newStatusCommand() *cobra.Command {
   DEGRADED  all keys are available, but replicas are missing  exit code 4
   DOWN      some keys are unavailable                         exit code 5
 
-The exit code is 6 if no node answers. Warnings about expiring certificates, nearly
-full stores and failing backups do not change the state or the exit code. With -o json,
-status prints the response of /v1/cluster.
+The exit code is 6 if no node answers. With -o json, status prints the response of
+/v1/cluster.
+
+Warnings need action, but do not change the state or the exit code. Their kinds are
+backup, certificate, cluster, executor, memory, network, size, store and version.
 
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
 it before you restart, replace or remove the next node.`,

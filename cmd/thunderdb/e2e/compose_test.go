@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -19,7 +20,7 @@ import (
 )
 
 // The image and the compose file, for real: three containers whose volumes
-// outlive them, one recreated at a new address, a fourth that joins.
+// outlive them, one recreated at a new address, and added nodes that return with `up`.
 func TestCompose(t *testing.T) {
 	t.Parallel() // beside the network that is cut
 	c := newCompose(t)
@@ -33,7 +34,7 @@ func TestCompose(t *testing.T) {
 	c.run("build")
 	c.checkImage()
 	c.checkMachines()
-	c.run("up", "-d", "thunder1", "thunder2", "thunder3")
+	c.run("up", "-d")
 	c.awaitAlive(3)
 	for i := range composeKeys {
 		if r := send(http.MethodPut, c.url(i%3, fmt.Sprint("key-", i)), fmt.Sprint("value-", i)); r.status != 201 {
@@ -45,7 +46,7 @@ func TestCompose(t *testing.T) {
 
 	// All of it goes away but the volumes.
 	c.run("down")
-	c.run("up", "-d", "thunder1", "thunder2", "thunder3")
+	c.run("up", "-d")
 	c.awaitAlive(3)
 	c.checkKeys()
 
@@ -53,7 +54,6 @@ func TestCompose(t *testing.T) {
 	was := c.address("thunder3")
 	c.run("rm", "-sf", "thunder3")
 	fourth := c.run("run", "-d", "node")
-	t.Cleanup(func() { c.docker("rm", "-f", "-v", fourth) })
 	c.run("up", "-d", "thunder3")
 	if now := c.address("thunder3"); now == was {
 		t.Errorf("thunder3 is back at %s: another address was meant", now)
@@ -69,6 +69,50 @@ func TestCompose(t *testing.T) {
 			t.Errorf("get %s: %+v", key, r)
 		}
 	}
+	c.checkAddedNodesReturn(fourth)
+}
+
+// checkAddedNodesReturn adds nodes until the first three are no majority, and removes all containers.
+func (c *compose) checkAddedNodesReturn(fourth string) {
+	c.t.Helper()
+	for _, name := range []string{"fifth", "sixth", "lost"} {
+		c.run("run", "-d", "--name", c.name+"-"+name, "-e", "THUNDERDB_NAME="+name, "node")
+	}
+	c.awaitAlive(7)
+	c.docker("rm", "-f", c.name+"-lost")
+	await(c.t, time.Minute, func() error {
+		if out, errs, code := c.node(0).try("forget", "lost", "--yes"); code != 0 {
+			return errors.New(out + errs)
+		}
+		return nil
+	})
+	c.awaitAlive(6)
+
+	c.run("restart", "added")
+	c.awaitAddedLogs("fifth | not running here", "lost | not running here")
+	if running := c.docker("inspect", "-f", "{{.State.Running}}", fourth); running != "true" {
+		c.t.Error("the fourth node no longer runs in its own container")
+	}
+
+	c.run("down", "--remove-orphans") // without the flag, Compose v2 would leave the added containers running
+	c.run("up", "-d")
+	c.awaitAddedLogs("lost | not running here: it is not a member")
+	c.awaitAlive(6)
+	c.checkKeys()
+
+	state, err := c.node(0).status()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.run("exec", "-T", "added", "/thunderdb", "leave", "--addr", state.Member("fifth").HTTP)
+	c.run("up", "-d", "--force-recreate")
+	c.awaitAlive(5)
+	c.checkKeys()
+}
+
+func (c *compose) awaitAddedLogs(texts ...string) {
+	c.t.Helper()
+	await(c.t, time.Minute, func() error { return mentions(c.run("logs", "added"), texts...) })
 }
 
 // composeKeys is how many keys are written at first.
@@ -103,6 +147,7 @@ func (c *compose) checkKeys() {
 // ports of this machine that it publishes: they may be in use.
 type compose struct {
 	t             *testing.T
+	name          string   // of the project
 	line, project []string // the command, and its options
 	// Ports of this machine, by node.
 	ports, redis [3]string
@@ -111,7 +156,7 @@ type compose struct {
 func newCompose(t *testing.T) *compose {
 	t.Helper()
 	need(t, "docker")
-	c := &compose{t: t, line: []string{"docker", "compose"}}
+	c := &compose{t: t, name: fmt.Sprint("thunderdbtest", os.Getpid()), line: []string{"docker", "compose"}}
 	if exec.Command("docker", "compose", "version").Run() != nil {
 		need(t, "docker-compose")
 		c.line = []string{"docker-compose"}
@@ -125,7 +170,7 @@ func newCompose(t *testing.T) *compose {
 	}
 	file := filepath.Join(t.TempDir(), "docker-compose.yml")
 	write(t, file, c.publish(filepath.Join(root, "docker-compose.yml")))
-	c.project = append(c.project, "-p", fmt.Sprintf("thunderdbtest%d", os.Getpid()), "--project-directory", root, "-f", file)
+	c.project = append(c.project, "-p", c.name, "--project-directory", root, "-f", file)
 	if exec.Command("docker", "image", "inspect", "golang:1.26").Run() != nil {
 		c.standIn()
 	}
@@ -193,6 +238,13 @@ func (c *compose) checkImage() {
 	if len(fields) < 2 || fields[1] == "root" || strings.HasPrefix(fields[1], "0") {
 		c.t.Errorf("the image runs as %q", fields[1:])
 	}
+	want := c.output("../../../.ci/version") + " "
+	if strings.HasPrefix(want, "source-") { // the digest depends on what .dockerignore omits
+		want = "source-"
+	}
+	if got := c.docker("run", "--rm", "--network", "none", "thunderdb", "version"); !strings.HasPrefix(got, "thunderdb "+want) {
+		c.t.Errorf("the image reports %q, want version %s", got, want)
+	}
 }
 
 // checkMachines starts the compose file for three machines at three addresses of this one.
@@ -233,6 +285,10 @@ func (c *compose) url(i int, key string) string {
 
 func (c *compose) base(i int) string { return "http://127.0.0.1:" + c.ports[i] }
 
+func (c *compose) node(i int) *node {
+	return &node{t: c.t, name: fmt.Sprintf("thunder%d", i+1), base: c.base(i)}
+}
+
 func (c *compose) address(service string) string {
 	c.t.Helper()
 	return c.docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", c.run("ps", "-q", service))
@@ -244,7 +300,7 @@ func (c *compose) awaitAlive(members int) {
 	c.t.Helper()
 	var nodes []*node
 	for i := range 3 {
-		nodes = append(nodes, &node{t: c.t, name: fmt.Sprintf("thunder%d", i+1), base: c.base(i)})
+		nodes = append(nodes, c.node(i))
 	}
 	awaitMembers(c.t, nodes, members)
 }
