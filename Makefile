@@ -1,5 +1,5 @@
-# `make test` installs from apt what the tests need, where it can, and says what
-# it skipped where it cannot; with CI=true a missing part is a failure.
+# A target first names the Debian packages that it needs and lacks, and gets them with apt-get. It starts
+# no daemon; see .ci/install. What cannot be had is skipped, but with CI=true that is a failure.
 GO ?= go
 LINT = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 E2E = ./cmd/thunderdb/e2e
@@ -20,18 +20,25 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz tools
+.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
 	.ci/licenses >bin/LICENSES
 
 PLATFORMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
-release: tools # an archive for each of PLATFORMS in dist/, and their checksums
+release: # an archive for each of PLATFORMS in dist/, and their checksums
+	@.ci/install install zip:zip
 	.ci/release dist $(PLATFORMS)
 
-test: tools # all but the end-to-end tests: minutes, with an empty cache too
-	$(TEST) $(UNITS)
+DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
+test: servers # all but the end-to-end tests and deploycheck: minutes, with an empty cache too
+	$(TEST) -skip '$(DEPLOY_CHECKS)' $(UNITS)
+
+deploycheck: # the alert rules and dashboard with promtool, and the systemd unit with systemd-analyze
+	@.ci/install unpack promtool:prometheus
+	@.ci/install install systemd-analyze:systemd
+	$(TEST) -count 1 -run '$(DEPLOY_CHECKS)' ./deploy
 
 # One client sends tens of MiB in these. The race detector slows that to near the request timeout.
 SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsALargeCollection
@@ -43,7 +50,7 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # Only soak uses it for AT_SIZE, for the packages that wait for a disk or another server, and for those whose tests mostly compute on one goroutine.
 SLOW_PACKAGES = ./backup ./kv/pebblekv ./kv/rediskv ./kv/memcachekv ./deploy ./internal/tool/doccheck
 SLOW_PACKAGES += $(addprefix ./internal/data/,geo hyperloglog jsonvalue rdb) ./internal/engine/command ./internal/engine/script
-race: tools # the same under the race detector, with fewer simulations
+race: servers # the same under the race detector, with fewer simulations
 	NODETEST_ROUNDS=1 $(RACE) -run '$(RACE_SIMULATIONS)' ./node/nodetest
 	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
 
@@ -65,7 +72,7 @@ soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member
 	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode|ReachesNoPeer|OnePeer' -timeout 4h ./node/nodetest
 	$(RACE) -count 1 -timeout 2h ./node/nodetest
 	$(RACE) -count 1 -run '$(AT_SIZE)' ./redisapi
-	$(RACE) -count 1 $(SLOW_PACKAGES)
+	$(RACE) -count 1 -skip '$(DEPLOY_CHECKS)' $(SLOW_PACKAGES)
 	NODETEST_ROUNDS=1000 $(GO) test -count 1 -run StatusAdvice -timeout 1h ./node/nodetest
 	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
@@ -75,7 +82,7 @@ soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member
 thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: 5 minutes of CPU and 2 GiB
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
-check: fmt build apidiff test heavy # what CI runs; the others beside e2e, which mostly waits
+check: fmt build apidiff test deploycheck heavy # what CI runs; the others beside e2e, which mostly waits
 	$(MAKE) --no-print-directory -j2 e2e race lint
 
 fmt:
@@ -97,19 +104,21 @@ docs: # regenerates docs/configuration.md from the commands, and the README's fi
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
 	cd deploy/helm/check && $(TEST) .
 
-bench: tools # speed, as ratios taken in one run
+bench: servers # speed, as ratios taken in one run
+	@.ci/install install wrk:wrk
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
-bench-peers: tools build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 40 minutes, on Linux
+bench-peers: servers build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 40 minutes, on Linux
+	@.ci/install unpack etcd:etcd-server
 	cd bench && $(GO) run . peers --docs ../docs
 	$(MAKE) docs
 
-bench-pairs: tools build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about ten minutes, on Linux
+bench-pairs: servers build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about ten minutes, on Linux
 	cd bench && $(GO) run . pairs --docs ../docs
 	$(MAKE) docs
 
-bench-cache: tools build # the cache hit rate beside Redis: about a minute, on Linux
+bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)
 
 bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
@@ -133,17 +142,17 @@ fuzz: # each fuzz target for FUZZ_TIME
 		for name in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\).*/\1/p' $$f); do \
 			$(GO) test -run '^$$' -fuzz "^$$name$$" -fuzztime $(FUZZ_TIME) ./$$(dirname $$f) || exit 1; done; done
 
-# What tests and benchmarks run, and the Debian packages that it is in.
-SERVERS = redis-server:redis-server memcached:memcached
-CLIENTS = django-admin:python3-django-redis php:php-cli php:php-redis php:python3-redis # those without a command go with PHP
-QUEUES = sidekiq:ruby-sidekiq rq:python3-rq /usr/lib/python3/dist-packages/celery:python3-celery /usr/lib/python3/dist-packages/channels_redis:python3-channels-redis
-TOOLS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium nginx:nginx $(CLIENTS) $(QUEUES) $(SERVERS)
-test: TOOLS = promtool:prometheus systemd-analyze:systemd $(SERVERS)
-release: TOOLS = zip:zip
-bench-cache bench-pairs: TOOLS = $(SERVERS)
-bench-peers: TOOLS = etcd:etcd-server $(SERVERS)
-bench: TOOLS = wrk:wrk $(SERVERS)
+# What tests and benchmarks run, as FILE:PACKAGE. Servers are only unpacked, and clients are installed.
+SERVERS = redis-server:redis-server redis-cli:redis-tools redis-check-rdb:redis-tools memcached:memcached
+PYTHON = /usr/lib/python3/dist-packages
+CLIENTS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium
+CLIENTS += django-admin:python3-django-redis $(PYTHON)/redis:python3-redis php:php-cli /usr/share/doc/php-redis:php-redis
+CLIENTS += sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-celery $(PYTHON)/channels_redis:python3-channels-redis
+export PATH := $(PATH):$(CURDIR)/bin/tools/bin
 
-tools:
-	@missing=$$(for t in $(TOOLS); do command -v $${t%%:*} >/dev/null || [ -d /$${t%%:*} ] || echo $${t##*:}; done); \
-	[ -z "$$missing" ] || .ci/install $$missing || echo "not installed, so some of it is skipped:" $$missing
+servers:
+	@.ci/install unpack $(SERVERS)
+
+tools: servers # all that the end-to-end tests need
+	@.ci/install unpack nginx:nginx
+	@.ci/install install $(CLIENTS)

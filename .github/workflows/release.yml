@@ -24,9 +24,7 @@ jobs:
           go-version: '1.26'
           check-latest: true
       - run: make chart
-      # The runner already has PHP, so `make tools` would skip these.
-      - run: sudo .ci/install php-redis python3-redis
-      # Root is needed to install test servers and to create network namespaces.
+      # Root is needed to install test clients and to create network namespaces.
       - run: sudo env "PATH=$PATH" CI=true make check
 
   build:
