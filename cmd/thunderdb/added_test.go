@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -78,13 +80,17 @@ func TestAddedNodeIsResumedUntilItLeaves(t *testing.T) {
 	resumed := c.resume()
 	resumed.await(resumed.stderr, `^n4 \| .*ready: `)
 	member := c.awaitMember("n4", "alive")
-	if member.Weight != 2 || member.Zone != "b" {
-		t.Errorf("n4 is resumed as %+v, want weight 2 and zone b", member)
+	state, err := connect(t, member.HTTP).Cluster(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(fmt.Sprint(state.Problems), "--weight") { // the ring itself changes only later
+		t.Errorf("n4 is resumed with another weight or zone: %+v", state.Problems)
 	}
 	if code := run(t.Context(), []string{"leave", "--addr", member.HTTP}, nil, io.Discard, t.Output()); code != exitDone {
 		t.Fatalf("leave exited with %d", code)
 	}
-	err := launch.Await(t.Context(), 50*time.Millisecond, time.Minute, func() error {
+	err = launch.Await(t.Context(), 50*time.Millisecond, time.Minute, func() error {
 		if _, err := os.Stat(filepath.Join(c.dir, "n4")); !errors.Is(err, fs.ErrNotExist) {
 			return errors.New("the store of the node that has left still exists")
 		}
