@@ -70,6 +70,7 @@ func (term terminal) startNodes(line string) {
 	t := term.t
 	t.Helper()
 	shell, log := term.command(line), filepath.Join(t.TempDir(), "log")
+	shell.Env = append(shell.Env, "GOTMPDIR="+t.TempDir())  // a killed go run does not clean up
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run starts the program as a child
 	if err := launch.Start(shell, log); err != nil {
 		t.Fatal(err)
