@@ -101,6 +101,21 @@ func otherThanFull(err error) bool {
 // errUnrepairable marks the failure of a read repair that full stores have refused.
 var errUnrepairable = errors.New("read repair refused by full stores")
 
+// repairLacksSpace reports whether a read repair has failed because of full stores. They may have refused
+// it, or be unable to take the write that would end a promise in its way.
+func (n *Node) repairLacksSpace(to *topology.ReplicaPlan, err error) bool {
+	if !errors.Is(err, errPromised) {
+		return errors.Is(err, errUnrepairable)
+	}
+	var full quorum.Mask
+	for bit, m := range to.Members {
+		if n.space.MayRefuse(m.Storage, 0) {
+			full = full.With(bit)
+		}
+	}
+	return to.Write.Lost(full)
+}
+
 // findWithout reads a key from a quorum that excludes the holders of an entry that cannot be repaired.
 // Any quorum gives a linearizable result: no read has returned that entry, or a quorum would hold it.
 func (n *Node) findWithout(

@@ -35,7 +35,10 @@ func (n *Node) get(ctx context.Context, s *topology.State, op *kv.Op, dst []byte
 		case e.Version != blocked:
 			blocked, since = e.Version, time.Now()
 		case time.Since(since) > promisePatience:
-			err = cmp.Or(acceptors{n: n, s: s}.restamp(ctx, op.Key), err)
+			failed := acceptors{n: n, s: s}.restamp(ctx, op.Key)
+			if !errors.Is(failed, kv.ErrFull) { // otherwise the next attempt knows which stores are full
+				err = cmp.Or(failed, err)
+			}
 		}
 		if !errors.Is(err, errOvertaken) || !backOff(ctx, attempt) {
 			return n.shown(op, e, receipt, err)
@@ -135,7 +138,7 @@ func (n *Node) findAmong(ctx context.Context, s *topology.State, to *topology.Re
 		return e, receipt, nil
 	}
 	e, receipt.Repaired, err = n.confirm(ctx, s, to, e, holders)
-	if errors.Is(err, errUnrepairable) && (to.Read.Of&^holders).Count() >= to.Read.Need {
+	if n.repairLacksSpace(to, err) && (to.Read.Of&^holders).Count() >= to.Read.Need {
 		return n.findWithout(ctx, s, *to, op, dst, holders)
 	}
 	return e, receipt, err

@@ -73,7 +73,11 @@ func (v *View) skewedClocks() (out []Problem) {
 }
 
 // futureTimestamps reports the nodes whose clocks were set back after they had issued timestamps.
+// While clocks disagree, it is the clock that may be wrong, and not the timestamps.
 func (v *View) futureTimestamps(nodes []string) (out []Problem) {
+	if len(v.skewedClocks()) > 0 {
+		return nil
+	}
 	for _, name := range nodes {
 		if ahead := v.Stats[name].Future; ahead > 0 {
 			out = append(out, Problem{

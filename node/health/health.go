@@ -77,7 +77,7 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).absences, (*View).fullStores, (*View).skewedClocks, (*View).lacks, (*View).tooFew,
+		(*View).overtaken, (*View).skewedClocks, (*View).absences, (*View).fullStores, (*View).lacks, (*View).tooFew,
 		(*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)

@@ -89,19 +89,30 @@ func TestWritesFailCleanlyWhileAQuorumIsFull(t *testing.T) {
 	}
 }
 
-// The stores fill up just before the writes, so that the first of them reach the third replica.
+// The stores fill up just before a write, which therefore reaches the third replica. Its coordinator
+// then tries to settle the outcome, and leaves promises behind.
 func TestKeysStayReadableAfterAWriteReachesOnlyAMinority(t *testing.T) {
 	t.Parallel()
-	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
-		putNumbered(t, c, "old")
-		c.FailStore("n2", kv.ErrFull)
-		c.FailStore("n3", kv.ErrFull)
-		for i := range 12 {
-			e := kv.Entry{Key: fmt.Append(nil, i), Value: []byte("new"), Version: kv.Version{Time: kv.Reading(time.Now().UnixMilli() + 100), Node: 1}}
-			must(t, c.Store("n1").Apply(t.Context(), []kv.Entry{e}, nil))
-		}
-		wantNumbered(t, c, func(string) string { return "old" })
-	})
+	for name, need := range map[string]int{"with promises": 0, "without": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			scenario(t, Options{}, func(t *testing.T, c *Cluster) {
+				putNumbered(t, c, "old")
+				ops := make([]kv.Op, 12)
+				for i := range ops {
+					ops[i] = kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: fmt.Append(nil, i), Value: []byte("new")}, Need: need}
+				}
+				c.FailStore("n2", kv.ErrFull)
+				c.FailStore("n3", kv.ErrFull)
+				for _, reply := range c.DoAll(t.Context(), "n1", ops) {
+					if reply.Err == nil {
+						t.Fatal("full stores have acknowledged a write")
+					}
+				}
+				wantNumbered(t, c, func(string) string { return "old" })
+			})
+		})
+	}
 }
 
 func TestDeletesFreeSpaceInFullMemoryStores(t *testing.T) {

@@ -65,6 +65,9 @@ func TestClockSkewIsReportedUntilItIsCorrected(t *testing.T) {
 					if p := headline(t, c, name); p.State != health.Degraded || !strings.HasPrefix(p.What, test.want) || !strings.Contains(p.Do, "NTP") {
 						t.Errorf("status of %s: %+v", name, p)
 					}
+					if st, _ := c.Node(name).Status(t.Context()); strings.Contains(fmt.Sprint(st.Problems), "Leave the clock") {
+						t.Errorf("%s advises to keep a wrong clock: %+v", name, st.Problems)
+					}
 					if got := c.Node(name).ClockSkew(); (got - test.offset.Abs()).Abs() > 100*time.Millisecond {
 						t.Errorf("%s measures a skew of %v", name, got)
 					}
