@@ -268,6 +268,7 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 	ended, anyEnded := context.WithCancel(context.WithoutCancel(ctx))
 	defer anyEnded()
 	running := i.startParts(context.WithoutCancel(ctx), local, anyEnded)
+	unasked := false
 	select {
 	case <-ctx.Done():
 		i.Logger.Info("stopping")
@@ -276,6 +277,7 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 		i.Logger.Info("stopping: this node has left the cluster")
 	case <-ended.Done():
 		i.Logger.Info("stopping")
+		unasked = true
 	}
 	i.node.Stopping()
 	var errs []error
@@ -283,7 +285,11 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 		errs = append(errs, running[n]())
 	}
 	i.node.Close()
-	return errors.Join(errs...)
+	err := errors.Join(errs...)
+	if err == nil && unasked {
+		return errors.New("a part of the node has stopped unexpectedly") // nil would say that the node has left
+	}
+	return err
 }
 
 // startParts starts all parts, and calls ended whenever one of them has ended.

@@ -117,7 +117,7 @@ func (s *Server) AwaitReady(ctx context.Context) error {
 
 // Run opens the store, joins or bootstraps a cluster, and serves until ctx is canceled, the node
 // is decommissioned, or a fatal error occurs. It returns once all its goroutines have exited, with
-// nil after a clean shutdown.
+// nil only if ctx was canceled or the node was decommissioned.
 //
 // A node with the memory store drains its data to the other members before it shuts down. It
 // gives up after 15 seconds, unless too few other nodes hold the data. Store.Discard skips this.

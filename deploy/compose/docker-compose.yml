@@ -28,7 +28,7 @@ services:
       - --gossip=${ADDRESS}:7946
       - --peer=${ADDRESS}:7947
       - --store=disk:/data
-      - --bootstrap # create a cluster if a majority of the seeds is up and none belongs to one
+      - --bootstrap-expect=3 # create a cluster once three nodes are up and none belongs to one
     environment: # also used by CLI commands in the container
       THUNDERDB_NAME: ${NODE:?set NODE in .env to the name of this node}
       THUNDERDB_ADDR: ${ADDRESS:?set ADDRESS in .env to the IP address of this machine}:8080
