@@ -35,6 +35,7 @@ type conn struct {
 type half struct {
 	link   *link
 	dialed *link // the direction in which the connection was opened
+	uplink *uplink
 	from   string
 	queue  []packet
 	size   int       // bytes in queue
@@ -49,6 +50,7 @@ func (h *half) stalled() bool { return h.link.cut == Stall || h.dialed.dropped }
 // packet is bytes that were written together.
 type packet struct {
 	data    []byte
+	departs time.Time // when it has left the uplink
 	arrives time.Time
 	end     bool // nothing follows
 	lost    bool // the connection breaks when it is due
@@ -59,8 +61,8 @@ type packet struct {
 func newPipe(n *Network, from, to *Host) *pipe {
 	p := &pipe{}
 	p.halves = [2]half{
-		{link: n.link(from.name, to.name), dialed: n.link(from.name, to.name), from: from.name},
-		{link: n.link(to.name, from.name), dialed: n.link(from.name, to.name), from: to.name},
+		{link: n.link(from.name, to.name), dialed: n.link(from.name, to.name), uplink: n.uplink(from.name), from: from.name},
+		{link: n.link(to.name, from.name), dialed: n.link(from.name, to.name), uplink: n.uplink(to.name), from: to.name},
 	}
 	p.ends = [2]conn{
 		{pipe: p, net: n, host: from, peer: to.name, in: &p.halves[1], out: &p.halves[0]},
@@ -173,6 +175,12 @@ func (c *conn) write(b []byte, now time.Time) (int, time.Time, error) {
 		return 0, c.writeBy, nil
 	}
 	n := min(len(b), window-h.size)
+	if h.uplink.rate > 0 && n > smallWrite {
+		if at := h.nextSegmentAt(); now.Before(at) {
+			return 0, first(at, c.writeBy), nil
+		}
+		n = min(n, segmentBytes)
+	}
 	h.send(c.net, now, packet{data: append([]byte(nil), b[:n]...)})
 	return n, never, nil
 }
@@ -186,7 +194,8 @@ func (c *conn) hears() bool {
 // send puts a packet on its way.
 func (h *half) send(n *Network, now time.Time, p packet) {
 	d, lost := n.underway(h.link)
-	p.arrives, p.lost, p.held = now.Add(d), lost, n.paused[h.from]
+	p.departs = h.uplink.send(now, len(p.data))
+	p.arrives, p.lost, p.held = p.departs.Add(d), lost, n.paused[h.from]
 	if p.arrives.Before(h.last) {
 		p.arrives = h.last
 	}

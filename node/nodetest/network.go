@@ -43,14 +43,15 @@ const (
 // connections that are open and for those to come, until they are taken back.
 // Its methods are safe for concurrent use.
 type Network struct {
-	mu     sync.Mutex // guards what follows, and all hosts, connections and links
-	dice   *rand.Rand
-	base   Transit // of links that have none of their own
-	hosts  map[string]*Host
-	links  map[direction]*link
-	paused map[string]bool
-	conns  map[*pipe]struct{} // until both ends are closed
-	wake   signal             // rung when faults change
+	mu      sync.Mutex // guards what follows, and all hosts, connections and links
+	dice    *rand.Rand
+	base    Transit // of links that have none of their own
+	hosts   map[string]*Host
+	links   map[direction]*link
+	paused  map[string]bool
+	uplinks map[string]*uplink
+	conns   map[*pipe]struct{} // until both ends are closed
+	wake    signal             // rung when faults change
 }
 
 // direction is the way from one host to another.
@@ -68,11 +69,12 @@ type link struct {
 // NewNetwork returns a network without faults.
 func NewNetwork(seed uint64) *Network {
 	return &Network{
-		dice:   rand.New(rand.NewPCG(seed, 1)),
-		hosts:  make(map[string]*Host),
-		links:  make(map[direction]*link),
-		paused: make(map[string]bool),
-		conns:  make(map[*pipe]struct{}),
+		dice:    rand.New(rand.NewPCG(seed, 1)),
+		hosts:   make(map[string]*Host),
+		links:   make(map[direction]*link),
+		paused:  make(map[string]bool),
+		uplinks: make(map[string]*uplink),
+		conns:   make(map[*pipe]struct{}),
 	}
 }
 
