@@ -159,7 +159,7 @@ func (t *session) serve(parent context.Context, deadline time.Time, c wireCall) 
 		room = min(room, c.room)
 	}
 	t.server.handler.Serve(ctx, &Call{
-		Lane: t.lane, Ring: c.ring, Read: c.read, Ops: t.req.ops[c.lo:c.hi], Results: results, Room: room,
+		Lane: t.lane, From: t.peer, Ring: c.ring, Read: c.read, Ops: t.req.ops[c.lo:c.hi], Results: results, Room: room,
 	})
 	return results
 }
@@ -169,6 +169,9 @@ func (t *session) append(results []kv.Result) error {
 	cfg := &t.server.cfg
 	for i := range results {
 		r := &results[i]
+		if t.withholds {
+			withhold(r)
+		}
 		size := resultSize(r)
 		if size > cfg.MaxFrame-frameOverhead {
 			*r = kv.Result{Err: fmt.Errorf("%w: above the %d bytes of a frame", kv.ErrTooLarge, cfg.MaxFrame)}

@@ -71,6 +71,11 @@ type Call struct {
 	Lane Lane
 	// Channel, unless it is 0, selects a separate connection of the lane. Only the sender knows it.
 	Channel uint8
+	// Bulk selects the connection for large calls, for a small call that expects large results. Only the
+	// sender knows it.
+	Bulk bool
+	// From is the name of the sender. Only the receiver knows it.
+	From string
 	// Ring is the newest ring version that the sender knows, and Read the one
 	// that it reads under.
 	Ring, Read uint64

@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // Control calls and scans are ordinary HTTP requests, on connections of their
@@ -77,9 +79,10 @@ func (c *Client) Scan(ctx context.Context, req ScanRequest) (ScanPage, error) {
 // post sends a request to the peer and returns the body of its answer. Its
 // error begins with the peer's name.
 func (c *Client) post(ctx context.Context, path, media string, body []byte) ([]byte, error) {
+	progress := &download{c: c}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.cfg.Timeout)
+		ctx, cancel = transfer.WithTimeout(ctx, c.cfg.Timeout, progress.lastProgress)
 		defer cancel()
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -88,7 +91,7 @@ func (c *Client) post(ctx context.Context, path, media string, body []byte) ([]b
 	if c.ctx.Err() != nil {
 		return nil, c.failure(errClosed)
 	}
-	answer, err := c.exchange(ctx, path, media, body)
+	answer, err := c.exchange(ctx, path, media, body, progress)
 	switch {
 	case err == nil:
 		return answer, nil
@@ -103,14 +106,17 @@ func (c *Client) post(ctx context.Context, path, media string, body []byte) ([]b
 }
 
 // exchange is post without judging how ctx ended.
-func (c *Client) exchange(ctx context.Context, path, media string, body []byte) ([]byte, error) {
+func (c *Client) exchange(ctx context.Context, path, media string, body []byte, progress *download) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.addr+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, c.failure(err)
 	}
-	deadline, _ := ctx.Deadline()
+	left := c.cfg.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		left = time.Until(deadline)
+	}
 	req.Header.Set("Content-Type", media)
-	req.Header.Set(headerTimeout, strconv.FormatInt(max(1, time.Until(deadline).Milliseconds()), 10))
+	req.Header.Set(headerTimeout, strconv.FormatInt(max(1, left.Milliseconds()), 10))
 	c.introduce(req.Header)
 	resp, err := c.http.Do(req)
 	if err != nil {
@@ -124,7 +130,12 @@ func (c *Client) exchange(ctx context.Context, path, media string, body []byte) 
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: %w", c.name, refusal(resp))
 	}
-	answer, err := readBody(resp.Body, resp.ContentLength, c.cfg.MaxFrame)
+	var from io.Reader = resp.Body
+	if resp.ContentLength >= transfer.Large {
+		progress.body = resp.Body
+		from = progress
+	}
+	answer, err := readBody(from, resp.ContentLength, c.cfg.MaxFrame)
 	if err != nil {
 		return nil, c.failure(err)
 	}

@@ -34,9 +34,10 @@ type Client struct {
 	ahead   atomic.Bool // what Ahead returns
 	full    error       // of a call that there is no room for
 
-	suspected atomic.Int64 // the client's age when the peer was last found unresponsive; see Suspect
-	failed    atomic.Int64 // its age when a connection last failed
-	reports   cutOffReports
+	suspected   atomic.Int64 // the client's age when the peer was last found unresponsive; see Suspect
+	failed      atomic.Int64 // its age when a connection last failed
+	transferred atomic.Int64 // its age when a transfer last made progress; see progress.go
+	reports     cutOffReports
 
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc
@@ -70,10 +71,25 @@ func NewClient(cfg ClientConfig, name, addr string, storage uint64) *Client {
 // It is ErrNotSent besides where nothing of the call can have reached the peer.
 // As soon as Do has returned, the call's buffers are the caller's again.
 func (c *Client) Do(ctx context.Context, call *Call) error {
+	return c.complete(ctx, call, c.doOnce(ctx, call))
+}
+
+// complete returns the error of a call that has ended with err. It first fetches any values that were withheld.
+func (c *Client) complete(ctx context.Context, call *Call, err error) error {
+	if err != nil {
+		return err
+	}
+	if again := repetition(call); again != nil {
+		return c.doOnce(ctx, again)
+	}
+	return nil
+}
+
+func (c *Client) doOnce(ctx context.Context, call *Call) error {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.cfg.Timeout)
+		ctx, cancel = context.WithTimeout(ctx, c.timeout(call))
 		defer cancel()
 		deadline, _ = ctx.Deadline()
 	}
@@ -81,7 +97,7 @@ func (c *Client) Do(ctx context.Context, call *Call) error {
 	if p == nil {
 		return err
 	}
-	return c.await(ctx, c.lanes.of(call), p)
+	return c.await(ctx, p)
 }
 
 // DoWithin is [Client.Do] for a caller that has something else to do if the call takes longer than
@@ -90,19 +106,22 @@ func (c *Client) Do(ctx context.Context, call *Call) error {
 func (c *Client) DoWithin(ctx context.Context, call *Call, patience time.Duration) (rest func() error, err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(c.cfg.Timeout)
+		deadline = time.Now().Add(c.timeout(call))
 	}
 	p, err := c.begin(ctx, call, deadline)
 	if p == nil {
 		return nil, err
 	}
 	if p.endsWithin(min(patience, time.Until(deadline)), nil) {
-		return nil, c.calls.put(p)
+		if err := c.calls.put(p); err != nil || repetition(call) == nil {
+			return nil, err
+		}
+		return func() error { return c.complete(ctx, call, nil) }, nil
 	}
 	return func() error {
-		ctx, cancel := context.WithDeadline(ctx, deadline)
+		limited, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		return c.await(ctx, c.lanes.of(call), p)
+		return c.complete(ctx, call, c.await(limited, p))
 	}, nil
 }
 
@@ -115,7 +134,8 @@ func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pe
 		return nil, &unsent{fmt.Errorf("%s: %w", c.name, err)}
 	}
 	p := c.calls.get(call, deadline)
-	s, err := c.lanes.of(call).enter(p)
+	p.lane = c.lanes.of(call, p.size)
+	s, err := p.lane.enter(p)
 	if err != nil {
 		_ = c.calls.put(p)
 		return nil, err
@@ -128,18 +148,18 @@ func (c *Client) begin(ctx context.Context, call *Call, deadline time.Time) (*pe
 }
 
 // await waits for the end of a call, or of ctx.
-func (c *Client) await(ctx context.Context, l *lane, p *pending) error {
+func (c *Client) await(ctx context.Context, p *pending) error {
 	select {
 	case <-p.done:
 		return c.calls.put(p)
 	case <-ctx.Done():
-		return c.abandon(ctx, l, p)
+		return c.abandon(ctx, p)
 	}
 }
 
-// abandon takes p out of l, for ctx has ended, and returns the call's error.
-func (c *Client) abandon(ctx context.Context, l *lane, p *pending) error {
-	why, left := l.leave(p)
+// abandon takes p out of its lane, for ctx has ended, and returns the call's error.
+func (c *Client) abandon(ctx context.Context, p *pending) error {
+	why, left := p.lane.leave(p)
 	if !left {
 		<-p.done
 		return c.calls.put(p)

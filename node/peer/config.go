@@ -64,7 +64,7 @@ type ClientConfig struct {
 	Logger hclog.Logger // nil: silence
 	Dial   DialFunc     // nil: TCP
 
-	// Timeout is the deadline of a call whose context has none; 0 means 10 s.
+	// Timeout is the deadline of a call whose context has none; 0 means 10 s. A large call gets more time.
 	Timeout time.Duration
 	// QueueBytes is how much may wait in one lane, counted in bytes of keys,
 	// values and a little for each operation; 0 means 16 MiB. A call that alone
@@ -131,6 +131,8 @@ type ServerConfig struct {
 	Hangs func() bool
 	// CutOff is [Directory.CutOff], which every reply passes on; nil means false.
 	CutOff func() bool
+	// Receiving is [Directory.Receiving], and may be nil.
+	Receiving func(peer string)
 	// Stall is how long a peer may take nothing of a reply before its
 	// connection is closed; 0 means 3 s. See also ClientConfig.
 	Stall time.Duration

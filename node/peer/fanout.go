@@ -17,7 +17,8 @@ type Fanout struct {
 //
 // Unless Add returns an error, done is called exactly once, on any goroutine, and must not block. The call's
 // buffers are in use until then. Both errors are as for [Client.Do]. The deadline is checked only between
-// frames, so a call to a peer that does not respond ends when its connection fails.
+// frames, so a call to a peer that does not respond ends when its connection fails. A read of a large value
+// fails with ErrLater unless the call has Bulk set.
 func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)) error {
 	if err := c.check(call); err != nil {
 		return err
@@ -31,7 +32,8 @@ func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)
 	}
 	p := c.calls.get(call, deadline)
 	p.callback, p.pool = done, &c.calls
-	s, err := c.lanes.of(call).enter(p)
+	p.lane = c.lanes.of(call, p.size)
+	s, err := p.lane.enter(p)
 	if err != nil {
 		_ = c.calls.put(p)
 	}

@@ -7,7 +7,10 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // A frame is a length (4 bytes) and that many bytes. Which kind of frame it is
@@ -26,7 +29,7 @@ const (
 	// have come: a length is only a claim.
 	growStep = 1 << 20
 	// writeStep is how many bytes are written under one deadline.
-	writeStep = 256 << 10
+	writeStep = transfer.Large
 )
 
 // beginFrame empties buf and leaves room for the length.
@@ -97,35 +100,48 @@ func hasFrame(r *bufio.Reader) bool {
 	return uint64(r.Buffered()-lengthSize) >= uint64(binary.BigEndian.Uint32(head))
 }
 
-// maxArrival is how long a frame may take to come.
+// maxArrival is how far the arrival of a frame may fall behind transfer.MinRate.
 const maxArrival = 30 * time.Second
 
 // stallReader reads from a connection that must not stop within a frame: a read fails
-// once nothing came for about a stall time, and when the frame takes longer than
-// maxArrival. Between frames it waits for ever. It is used by one goroutine.
+// once nothing came for about a stall time, and when the frame is slower than
+// maxArrival allows. Between frames it waits for ever. It is used by one goroutine.
 type stallReader struct {
 	net.Conn
 	expect func(conn net.Conn, until time.Time) // sets the deadline of reading
 	stall  time.Duration
-	last   time.Time // when the frame must have come; zero between frames
+	last   time.Time // maxArrival after the frame began; zero between frames
 	until  time.Time // the connection's read deadline
+
+	// Any goroutine may read these.
+	inFrame  atomic.Bool
+	received atomic.Int64 // bytes since begin
 }
 
-func (r *stallReader) begin() { r.last, r.until = time.Now().Add(maxArrival), time.Time{} }
+func (r *stallReader) begin() {
+	r.last = time.Now().Add(maxArrival)
+	r.until = time.Time{}
+	r.received.Store(0)
+	r.inFrame.Store(true)
+}
 
 func (r *stallReader) end() {
+	r.inFrame.Store(false)
 	r.last = time.Time{}
 	r.expect(r.Conn, r.last)
 }
 
 func (r *stallReader) Read(p []byte) (int, error) {
-	if !r.last.IsZero() {
-		if now := time.Now(); r.until.Sub(now) < r.stall/2 {
-			r.until = earlier(now.Add(r.stall), r.last)
-			r.expect(r.Conn, r.until)
-		}
+	if r.last.IsZero() {
+		return r.Conn.Read(p)
 	}
-	return r.Conn.Read(p)
+	if now := time.Now(); r.until.Sub(now) < r.stall/2 {
+		r.until = earlier(now.Add(r.stall), r.last.Add(transfer.Time(int(r.received.Load()))))
+		r.expect(r.Conn, r.until)
+	}
+	n, err := r.Conn.Read(p)
+	r.received.Add(int64(n))
+	return n, err
 }
 
 // stallWriter writes to a connection that must keep taking bytes: a write

@@ -166,7 +166,7 @@ func (c *Client) connect(l *lane) (*stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := during(ctx, conn, func() error { return c.upgrade(conn, l.id) }); err != nil {
+	if err := during(ctx, conn, func() error { return c.upgrade(conn, l) }); err != nil {
 		_ = conn.Close() // never used
 		return nil, err
 	}
@@ -178,8 +178,11 @@ func (c *Client) connect(l *lane) (*stream, error) {
 }
 
 // upgrade asks for a stream on a fresh connection.
-func (c *Client) upgrade(conn net.Conn, lane Lane) error {
-	h := http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, headerLane: {strconv.Itoa(int(lane))}}
+func (c *Client) upgrade(conn net.Conn, l *lane) error {
+	h := http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, headerLane: {strconv.Itoa(int(l.id))}}
+	if l.id.onlyReads() && !l.bulk {
+		h.Set(headerWithhold, "1")
+	}
 	c.introduce(h)
 	answer, err := c.get(conn, pathStream, h, http.StatusSwitchingProtocols)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // lane is one connection to a peer and what waits for it. At most one frame
@@ -21,6 +23,7 @@ type lane struct {
 	c       *Client
 	id      Lane
 	channel uint8
+	bulk    bool
 
 	// For Silent, in nanoseconds since the client was made; 0 is never.
 	asked atomic.Int64 // since when something is queued or in flight
@@ -182,6 +185,7 @@ func (l *lane) next(s *stream) (bytes int) {
 	l.queue = slices.Delete(l.queue, 0, n)
 	if n > 0 {
 		s.takeOff(now)
+		s.transferring.Store(bytes >= transfer.Large)
 	}
 	return bytes
 }

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// laneSet holds a client's lanes: channel 0 of each, in order, and then the other channels that calls have
-// used. It is safe for concurrent use.
+// laneSet holds a client's lanes: channel 0 of each, in order, and then the other channels and bulk
+// connections that calls have used. It is safe for concurrent use.
 type laneSet struct {
 	lanes atomic.Pointer[[]*lane]
 
@@ -25,18 +25,20 @@ func (s *laneSet) init(c *Client) {
 
 func (s *laneSet) all() []*lane { return *s.lanes.Load() }
 
-// of returns the lane that carries a call.
-func (s *laneSet) of(call *Call) *lane {
-	if call.Channel == 0 {
+// of returns the lane that carries a call of some bytes.
+func (s *laneSet) of(call *Call, size int) *lane {
+	bulk := isBulk(call, size)
+	if call.Channel == 0 && !bulk {
 		return s.all()[call.Lane]
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	lanes := s.all()
-	if i := slices.IndexFunc(lanes, func(l *lane) bool { return l.id == call.Lane && l.channel == call.Channel }); i >= 0 {
+	carries := func(l *lane) bool { return l.id == call.Lane && l.channel == call.Channel && l.bulk == bulk }
+	if i := slices.IndexFunc(lanes, carries); i >= 0 {
 		return lanes[i]
 	}
-	added := &lane{c: lanes[0].c, id: call.Lane, channel: call.Channel, closed: s.closed}
+	added := &lane{c: lanes[0].c, id: call.Lane, channel: call.Channel, bulk: bulk, closed: s.closed}
 	s.lanes.Store(new(append(slices.Clip(lanes), added)))
 	return added
 }

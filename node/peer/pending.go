@@ -27,6 +27,7 @@ type pending struct {
 	total      int // operations
 	size       int // bytes, as the queue counts them
 	deadline   time.Time
+	lane       *lane
 	place      place // guarded by the lane's mu
 
 	// Of the lane, and there of whoever sends or reads its current frame. It is
@@ -59,9 +60,7 @@ func (o *pool) get(call *Call, deadline time.Time) *pending {
 		p = &pending{done: make(chan struct{}, 1)}
 	}
 	p.call, p.ring, p.read, p.room, p.total, p.deadline = call, call.Ring, call.Read, call.Room, len(call.Ops), deadline
-	for i := range call.Ops {
-		p.size += opSize(&call.Ops[i])
-	}
+	p.size = callSize(call)
 	return p
 }
 

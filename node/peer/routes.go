@@ -153,12 +153,16 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request) (ctx context.Conte
 	return ctx, done, body, err
 }
 
-// write sends an answer, which is to be taken within writeTimeout. The asking node sees
+// write sends an answer, of which each writeStep is to be taken within writeTimeout. The asking node sees
 // where it is cut short.
 func write(w http.ResponseWriter, status int, body []byte) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	w.WriteHeader(status)
-	_, _ = w.Write(body)
+	for part := range slices.Chunk(body, writeStep) {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
+		if _, err := w.Write(part); err != nil {
+			return
+		}
+	}
 }
 
 // reply answers with v as JSON.

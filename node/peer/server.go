@@ -18,8 +18,8 @@ import (
 // Limits of the HTTP that everything begins with.
 const (
 	readHeaderTimeout = 5 * time.Second
-	// readTimeout is how long a whole request may take to come, and writeTimeout an
-	// answer to be taken.
+	// readTimeout is how long a whole request may take to come, and writeTimeout a part of
+	// an answer to be taken.
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 10 * time.Second
 	idleTimeout    = 2 * idleConn

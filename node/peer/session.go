@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -35,15 +36,16 @@ var errLate = NotSent(fmt.Errorf("%w: the call came after its deadline", ErrUnav
 // its calls and sends the results; another says every now and then that the
 // first is still at it.
 type session struct {
-	server *Server
-	lane   Lane
-	peer   string // who asks
-	meant  uint64 // the storage identity that it asks; 0 is any
-	level  uint32 // the feature level that it supports
-	conn   net.Conn
-	end    time.Time // when the connection is too old
-	from   stallReader
-	r      *bufio.Reader // of from
+	server    *Server
+	lane      Lane
+	peer      string // who asks
+	meant     uint64 // the storage identity that it asks; 0 is any
+	level     uint32 // the feature level that it supports
+	withholds bool   // see bulk.go
+	conn      net.Conn
+	end       time.Time // when the connection is too old
+	from      stallReader
+	r         *bufio.Reader // of from
 
 	// Of the first goroutine while it is at a frame, else guarded by mu.
 	in, out []byte
@@ -91,12 +93,13 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 	defer func() { _ = conn.Close() }() // it is of no more use, whatever it says
 	t := &session{
 		server: s, lane: Lane(lane), conn: conn,
-		peer:  header(r.Header, headerFrom),
-		level: levelOf(r.Header),
-		meant: storageOf(r.Header, headerToStorage),
-		w:     stallWriter{conn: conn, stall: s.cfg.Stall},
-		end:   time.Now().Add(2 * maxAge), // a node connects anew before that
-		at:    progress{done: true},
+		peer:      header(r.Header, headerFrom),
+		level:     levelOf(r.Header),
+		withholds: r.Header.Get(headerWithhold) != "",
+		meant:     storageOf(r.Header, headerToStorage),
+		w:         stallWriter{conn: conn, stall: s.cfg.Stall},
+		end:       time.Now().Add(2 * maxAge), // a node connects anew before that
+		at:        progress{done: true},
 	}
 	t.r = bufio.NewReaderSize(&t.from, bufferSize)
 	t.from = stallReader{Conn: conn, expect: s.expect, stall: s.cfg.Stall}
@@ -188,8 +191,14 @@ func (t *session) frame(ctx context.Context) error {
 	if !whole {
 		t.from.begin()
 	}
-	err := t.take(ctx)
+	size, err := frameSize(t.r, t.server.cfg.MaxFrame)
 	if err != nil {
+		return t.ending(err)
+	}
+	if size >= transfer.Large {
+		defer t.reportProgress()()
+	}
+	if err := t.take(ctx, size); err != nil {
 		return t.ending(err)
 	}
 	if !whole {
@@ -214,11 +223,8 @@ func (t *session) frame(ctx context.Context) error {
 }
 
 // take reads a frame once there is memory for it.
-func (t *session) take(ctx context.Context) error {
-	size, err := frameSize(t.r, t.server.cfg.MaxFrame)
-	if err == nil {
-		err = t.reserve(ctx, size)
-	}
+func (t *session) take(ctx context.Context, size int) error {
+	err := t.reserve(ctx, size)
 	if err == nil {
 		t.in, err = readFrame(t.r, t.in, t.server.cfg.MaxFrame)
 	}
@@ -292,11 +298,7 @@ func (t *session) beat(seen progress) progress {
 	case t.server.cfg.Hangs != nil && t.server.cfg.Hangs():
 		_ = t.conn.Close()
 	default:
-		frame := beginReply(nil)
-		t.endReply(frame, false)
-		if _, err := t.w.Write(frame); err != nil {
-			_ = t.conn.Close() // or a reply would follow a torn frame
-		}
+		t.sendEmptyReply()
 	}
 	return t.at
 }

@@ -311,7 +311,9 @@ func TestEarlyAnswer(t *testing.T) {
 		ctx := within(t, time.Minute)
 		large := strings.Repeat("v", 1<<20)
 		for _, op := range []kv.Op{get("connect"), put("early", large), put("next", large)} {
-			if err := c.Do(ctx, callOf(Writes, op)); err != nil {
+			call := callOf(Writes, op)
+			call.Bulk = true // so that the small call opens the connection of the large ones
+			if err := c.Do(ctx, call); err != nil {
 				t.Fatalf("%s: %v", op.Key, err)
 			}
 		}

@@ -6,8 +6,10 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -48,6 +50,8 @@ type stream struct {
 	senders sync.WaitGroup
 	frame   frame     // of whoever set flight, then of the reader
 	end     time.Time // when the connection is too old
+	// transferring is set while the frame in flight or its reply is large.
+	transferring atomic.Bool
 
 	// Guarded by the lane's mu.
 	flight bool
@@ -121,7 +125,7 @@ func (s *stream) transmit() {
 	}
 }
 
-// finish sends the frame of a caller. An error is left to the reader, which fails the calls.
+// finish sends a frame for one of the senders. An error is left to the reader, which fails the calls.
 func (s *stream) finish() {
 	defer s.senders.Done()
 	if err := s.send(); err != nil {
@@ -187,6 +191,13 @@ func (s *stream) run() error {
 func (s *stream) receive() (last bool, err error) {
 	_, _ = s.r.Peek(1) // an error is met again by who reads on
 	began := s.heard
+	size, err := frameSize(s.r, s.lane.c.cfg.MaxFrame)
+	if err != nil {
+		return false, err
+	}
+	if size >= transfer.Large {
+		s.transferring.Store(true)
+	}
 	if s.in, err = readFrame(s.r, s.in, s.lane.c.cfg.MaxFrame); err != nil {
 		return false, err
 	}
@@ -194,8 +205,7 @@ func (s *stream) receive() (last bool, err error) {
 		return false, errGoodbye
 	}
 	number, ok := s.answered()
-	s.senders.Wait() // the write may not have returned yet, or its caller left before
-	if again, still := s.answered(); !ok || !still || number != again {
+	if !ok {
 		return false, errUnasked
 	}
 	if err := decodeReply(s.in, &s.rep); err != nil {
@@ -204,6 +214,13 @@ func (s *stream) receive() (last bool, err error) {
 	observe(s.lane.c.cfg.Clock, s.rep.clock, s.rep.wall)
 	s.lane.c.ahead.Store(isAhead(s.rep.wall, s.lane.c.cfg.Clock.Now()))
 	s.lane.c.reports.note(s.rep.cutOff, s.lane.c.age(s.heard))
+	if len(s.rep.results) == 0 && !s.rep.last { // the request may still be being written
+		return false, nil
+	}
+	s.senders.Wait() // the write may not have returned yet, or its caller left before
+	if again, still := s.answered(); !still || number != again {
+		return false, errUnasked
+	}
 	switch n := len(s.rep.results); {
 	case n > s.frame.want:
 		return false, errUnasked
@@ -217,12 +234,18 @@ func (s *stream) receive() (last bool, err error) {
 	return s.rep.last, nil
 }
 
-// pump sends the next frame, where anything waits for one.
+// pump sends the next frame, where anything waits for one. Another goroutine writes a large frame, so that
+// the reader sees the peer's progress.
 func (s *stream) pump() error {
-	if s.lane.next(s) == 0 {
+	switch bytes := s.lane.next(s); {
+	case bytes == 0:
 		return nil
+	case bytes < transfer.Large:
+		return s.send()
 	}
-	return s.send()
+	s.senders.Add(1)
+	s.lane.c.group.Go(s.finish)
+	return nil
 }
 
 // answered notes that a reply has come. It returns the number of the frame in
@@ -266,6 +289,9 @@ func (s *stream) Read(p []byte) (int, error) {
 		if n > 0 {
 			s.heard = time.Now()
 			s.lane.heard.Store(s.lane.c.age(s.heard))
+			if s.transferring.Load() {
+				s.lane.c.noteTransfer(s.heard)
+			}
 			return n, nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -26,28 +26,37 @@ var errUnresponsive = errors.New("no response for " + suspectAfter.String())
 // at all for half a second, or is cut off from the nodes that the call needs. The peer may still
 // perform the call.
 func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
+	if err := c.doOnceWhileResponsive(ctx, call); err != nil {
+		return err
+	}
+	if again := repetition(call); again != nil {
+		return c.doOnceWhileResponsive(ctx, again)
+	}
+	return nil
+}
+
+func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	if c.cannotServe(call.Lane) {
 		return &unsent{c.failure(errCutOff)}
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(c.cfg.Timeout)
+		deadline = time.Now().Add(c.timeout(call))
 	}
 	p, err := c.begin(ctx, call, deadline)
 	if p == nil {
 		return err
 	}
-	l := c.lanes.of(call)
 	// Intervals are counted, not measured: this process may be the one that was paused.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
 		if p.endsWithin(probeEvery, ctx.Done()) {
 			return c.calls.put(p)
 		}
 		if ctx.Err() != nil {
-			return c.abandon(ctx, l, p)
+			return c.abandon(ctx, p)
 		}
 		if c.cannotServe(call.Lane) {
-			return c.giveUp(l, p, errCutOff)
+			return c.giveUp(p, errCutOff)
 		}
 		if silent += probeEvery; c.lastHeard() != heard {
 			heard, silent = c.lastHeard(), 0
@@ -56,7 +65,7 @@ func (c *Client) DoWhileResponsive(ctx context.Context, call *Call) error {
 		}
 	}
 	c.suspected.Store(c.age(time.Now()))
-	return c.giveUp(l, p, errUnresponsive)
+	return c.giveUp(p, errUnresponsive)
 }
 
 // AskWhileResponsive is [Client.Ask], but fails with ErrUnavailable once the peer has sent nothing at all
@@ -89,9 +98,9 @@ func (c *Client) AskWhileResponsive(ctx context.Context, question string, in, ou
 	return c.failure(errUnresponsive)
 }
 
-// giveUp takes p out of l, and returns the call's error.
-func (c *Client) giveUp(l *lane, p *pending, cause error) error {
-	switch why, left := l.leave(p); {
+// giveUp takes p out of its lane, and returns the call's error.
+func (c *Client) giveUp(p *pending, cause error) error {
+	switch why, left := p.lane.leave(p); {
 	case !left:
 		<-p.done
 		return c.calls.put(p)
@@ -109,6 +118,7 @@ func (c *Client) Suspect(now time.Time) bool {
 
 // lastHeard returns the client's age when anything last came from the peer.
 func (c *Client) lastHeard() (age int64) {
+	age = c.transferred.Load()
 	for _, l := range c.lanes.all() {
 		age = max(age, l.heard.Load())
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -136,6 +137,7 @@ func (r *Remote) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Resul
 	}
 	if lane == peer.ReplicaReads {
 		call.Room = pageBytes
+		call.Bulk = len(ops) > 0 && opkind.WantsValue(&ops[0])
 	}
 	if lane == peer.ReplicaWrites && r.tag != nil {
 		for i := range ops {

@@ -1,0 +1,64 @@
+package peer
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// A connection carries one frame at a time, so a large one delays all calls behind it. Each lane therefore
+// has a second, bulk connection, which opens on first use:
+//
+//  1. A large call takes the bulk connection. Transactions do not, because their channels keep an order.
+//  2. The size of a read is unknown until it is served. On the other connection, the peer withholds large
+//     values, and the client repeats the whole call on the bulk connection. Older releases withhold nothing.
+
+// headerWithhold, in the handshake of a stream, asks the peer to withhold large values.
+const headerWithhold = "Thunderdb-Withhold"
+
+// onlyReads reports whether the calls of a lane can be repeated.
+func (l Lane) onlyReads() bool { return l == Reads || l == ReplicaReads }
+
+// isBulk reports whether a call of some bytes takes the bulk connection.
+func isBulk(call *Call, size int) bool {
+	return call.Bulk || size >= transfer.Large && call.Lane != Transactions
+}
+
+// withhold replaces a result that has a large value. No other result with ErrLater has Existed set.
+func withhold(r *kv.Result) {
+	if len(r.Entry.Value) >= transfer.VeryLarge {
+		*r = kv.Result{Err: ErrLater, Existed: true}
+	}
+}
+
+// repetition returns the call to make if the peer has withheld a value of a finished one, and otherwise nil.
+func repetition(call *Call) *Call {
+	isWithheld := func(r kv.Result) bool { return r.Existed && errors.Is(r.Err, ErrLater) }
+	if call.Bulk || !call.Lane.onlyReads() || !slices.ContainsFunc(call.Results, isWithheld) {
+		return nil
+	}
+	again := *call
+	again.Bulk = true
+	return &again
+}
+
+// timeout returns how long a call may take if its context has no deadline. A peer that is silent fails it
+// much sooner.
+func (c *Client) timeout(call *Call) time.Duration {
+	size := callSize(call)
+	if call.Bulk && call.Lane.onlyReads() {
+		size += c.cfg.MaxFrame
+	}
+	return c.cfg.Timeout + transfer.Time(size)
+}
+
+// callSize returns at least the size of a call's operations on the wire.
+func callSize(call *Call) (size int) {
+	for i := range call.Ops {
+		size += opSize(&call.Ops[i])
+	}
+	return size
+}
