@@ -47,8 +47,8 @@ const (
 )
 
 // propose coordinates a prefix of ops, which depend on their keys' entries and have the same Need.
-// It returns the length of that prefix, at least 1.
-func (a acceptors) propose(ctx context.Context, ops []kv.Op, results []kv.Result) int {
+// It returns the length of that prefix, at least 1. from is as in admission.
+func (a acceptors) propose(ctx context.Context, from string, ops []kv.Op, results []kv.Result) int {
 	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, a.n.id)
 	if err == nil {
 		err = a.n.checkClock(a.s, ops)
@@ -63,6 +63,7 @@ func (a acceptors) propose(ctx context.Context, ops []kv.Op, results []kv.Result
 	}
 	defer unlock()
 	local, count := a.localCopies(ctx, ops)
+	a.n.extendTickets(ctx, from, ops[:count])
 	a.n.proposer.Run(ctx, a, ops[:count], results[:count], local)
 	for i := range count {
 		redactFailure(&ops[i], &results[i])

@@ -60,6 +60,7 @@ func (n *Node) coordinateAllHere(ctx context.Context, call *peer.Call) {
 	}
 	defer a.release()
 	a.room = call.Room
+	a.from = call.From
 	n.runAll(ctx, a, call.Ops, call.Results)
 }
 
@@ -93,7 +94,8 @@ func (n *Node) coordinateHere(ctx context.Context, s *topology.State, call *peer
 // admission holds the ring state of coordinated operations. No newer ring is acknowledged until it is released.
 type admission struct {
 	s    *topology.State
-	room int // for the values of reads, see peer.Call
+	room int    // for the values of reads, see peer.Call
+	from string // the node that has forwarded the operations, or ""
 }
 
 // admit waits for the sender's ring versions, and returns an admission that the caller must release.
@@ -125,7 +127,7 @@ func (n *Node) coordinate(ctx context.Context, a *admission, op *kv.Op, dst []by
 		return results[0]
 	}
 	var results [1]kv.Result
-	acceptors{n: n, s: a.s}.propose(ctx, []kv.Op{*op}, results[:])
+	acceptors{n: n, s: a.s}.propose(ctx, a.from, []kv.Op{*op}, results[:])
 	return results[0]
 }
 
@@ -177,7 +179,7 @@ func (n *Node) runAll(ctx context.Context, a *admission, ops []kv.Op, results []
 		case end == 1 && k != opkind.Create:
 			out[0] = n.coordinate(ctx, a, &now[0], nil)
 		case k == opkind.Dependent:
-			end = acceptors{n: n, s: a.s}.propose(ctx, now, out)
+			end = acceptors{n: n, s: a.s}.propose(ctx, a.from, now, out)
 			out = out[:end]
 		case k == single:
 			inParallel(end, func(i int) func() {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -153,7 +154,7 @@ func foundAlone(s *topology.State, e kv.Entry, err error) (kv.Entry, kv.Receipt,
 	return e, receipt, err
 }
 
-// fetchPatience is how long one replica may take to return a value that another may also have.
+// fetchPatience is how long one replica may make no progress in returning a value that another may also have.
 const fetchPatience = 2 * time.Second
 
 // fetch reads e's value from one of its holders. It returns that entry or a newer one, and its known holders.
@@ -163,7 +164,7 @@ func (n *Node) fetch(ctx context.Context, s *topology.State, to *topology.Replic
 		if !holders.Has(at) {
 			continue
 		}
-		short, cancel := context.WithTimeout(ctx, fetchPatience)
+		short, cancel := transfer.WithTimeout(ctx, fetchPatience, func() time.Time { return n.LastTransfer(m.Name) })
 		r := n.transport.ask(short, s, m, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: e.Key}})
 		cancel()
 		switch {
@@ -194,9 +195,17 @@ func (n *Node) confirm(
 	if err != nil {
 		return kv.Entry{}, 0, err
 	}
+	repaired := 0
+	if len(held.Value) >= transfer.Large {
+		holders, repaired = n.repairWithoutTransfer(ctx, s, to, &held, trace, holders)
+		if to.Write.Reached(holders) {
+			n.monitor.ReadRepairs.Add(int64(repaired))
+			return e, repaired, nil
+		}
+	}
 	r := n.repairRound(ctx, s, to, held, trace, holders)
 	receipt, err := r.outcome(ctx, 0)
-	repaired := receipt.Answered - (holders & to.Write[len(to.Write)-1].Of).Count()
+	repaired += receipt.Answered - (holders & to.Write[len(to.Write)-1].Of).Count()
 	switch said := r.said(0); {
 	case err == nil:
 		if said.floored != 0 {

@@ -6,11 +6,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// publishTimeout is how long other nodes have to take a message.
+// publishTimeout is how long other nodes have to take a small message.
 const publishTimeout = 2 * time.Second
 
 // Publish gives messages, each a kv.Publish, to who subscribes to their channels: at this node, and
@@ -20,7 +21,7 @@ const publishTimeout = 2 * time.Second
 // A message is sent once. Whoever subscribes at a node that is not reached, or does not take it in
 // time, does not get it, and is not counted.
 func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
-	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout+transfer.Time(bytesOf(messages)))
 	defer cancel()
 	others := n.peers.Clients()
 	calls := make([]peer.Call, 1+len(others))

@@ -40,6 +40,7 @@ type round struct {
 	contested chan struct{} // signalled when a concurrent write has cost a vote
 	answered  chan struct{} // signalled by each answer if entries are withheld, and nil otherwise
 	stale     string        // a node that knows a newer ring than s; "" for none
+	held      *holdBack     // nil unless this node's own call is delayed
 }
 
 // replicaCall is the part of a round, or of a read of many keys, that one replica performs.
@@ -103,6 +104,9 @@ func (r *round) run(ctx context.Context) {
 	}
 	r.node.background.Add(1) // the calls continue when nobody waits any more
 	r.running.Store(1)
+	if r.answered == nil { // otherwise the full stores decide the order
+		r.held = newHoldBack(r.ops, r.to)
+	}
 	r.send(ctx, r.calls(), deadline)
 	if r.answered != nil {
 		r.sendWithheld(ctx, deadline)
@@ -130,7 +134,9 @@ func (r *round) send(ctx context.Context, calls []*replicaCall, deadline time.Ti
 		}
 	}
 	out.Send()
-	if own != nil {
+	if r.held != nil {
+		r.hereAfterAnother(ctx, own, deadline)
+	} else if own != nil {
 		r.here(ctx, own, deadline)
 	}
 }
@@ -243,6 +249,9 @@ func (r *round) took(c *replicaCall, err error) {
 	}
 	if r.answered != nil {
 		sleep.Wake(r.answered)
+	}
+	if r.held != nil && r.held.isOver(r) {
+		sleep.Wake(r.held.released)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -58,7 +59,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	if len(r.open) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	ctx, cancel := transfer.WithTimeout(ctx, resolveTimeout, d.n.lastTransferOfAny) // a barrier rewrites the value
 	defer cancel()
 	if unanswered { // if a majority has the write, the key needs no new version
 		r.inquire(ctx, glanceTimeout)

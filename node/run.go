@@ -28,8 +28,8 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"),
 		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
 		Hangs:  func() bool { return n.stall.Stalled() != nil },
-		CutOff: n.peers.CutOff,
-		Conns:  func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) },
+		CutOff: n.peers.CutOff, Receiving: n.peers.Receiving,
+		Conns: func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) },
 	}, n)
 	for question, answer := range n.keeper.Answers() {
 		server.Answer(question, answer)
@@ -48,6 +48,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	}
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
 	server.Answer(clock.Question, n.clock.Answer)
+	n.ticketExtensions().Register(server)
 	for _, part := range []interface{ Register(*peer.Server) }{n.counter, &n.flusher, &n.recovery, n.retention, &n.seeder, &n.monitor, n.space} {
 		part.Register(server)
 	}

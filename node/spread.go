@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -81,7 +82,7 @@ func (n *Node) passFloors(ctx context.Context, s *topology.State, e kv.Entry, ho
 
 // rewrite restamps an entry that floors keep from a majority, unless the key has been written since.
 func (a acceptors) rewrite(ctx context.Context, e *kv.Entry) error {
-	ctx, cancel := context.WithTimeout(ctx, fetchPatience) // the holder may have stopped
+	ctx, cancel := transfer.WithTimeout(ctx, fetchPatience, a.n.lastTransferOfAny) // the holder may have stopped
 	defer cancel()
 	return a.barrier(ctx, e.Key, kv.Version{Time: e.Version.Time, Node: e.Version.Node + 1})
 }

@@ -19,8 +19,8 @@ import (
 )
 
 // How long a coordinator has to give a write its version. A barrier may move the hybrid clocks that
-// far ahead. A write that is late is sent again with a longer window, and finally without a ticket,
-// so that overload or a wrong clock cannot block it.
+// far ahead. A write that is late and gets no extension is sent again with a longer window, and finally
+// without a ticket, so that overload or a wrong clock cannot block it.
 const (
 	ticketWindow      = 400 * time.Millisecond
 	ticketWindowPerOp = 200 * time.Microsecond
@@ -54,16 +54,21 @@ func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 		}
 		if tags == nil {
 			t.issued = time.Now()
-			window := min((ticketWindow+time.Duration(len(which))*ticketWindowPerOp)<<t.expiries, maxTicketWindow)
 			now := n.clock.Now()
 			ticket.Floor = kv.Reading(now - skew.WriteLag.Milliseconds())
-			ticket.Limit = max(kv.Reading(now+window.Milliseconds()), n.hlc.Last()+ticketReadings<<t.expiries)
+			ticket.Limit = n.ticketLimit(now, len(which), t.expiries)
 			tags = make([]byte, 0, len(which)*attempt.TicketSize)
 		}
 		ticket.ID = rand.Uint64()
 		tags = ticket.Append(tags)
 		op.Tag = tags[len(tags)-attempt.TicketSize:]
 	}
+}
+
+// ticketLimit returns the limit for a number of tickets whose window starts at a Unix millisecond.
+func (n *Node) ticketLimit(start int64, count, expiries int) uint64 {
+	window := min((ticketWindow+time.Duration(count)*ticketWindowPerOp)<<expiries, maxTicketWindow)
+	return max(kv.Reading(start+window.Milliseconds()), n.hlc.Last()+ticketReadings<<expiries)
 }
 
 // unknownOutcome reports whether a write that failed with err may still take effect.

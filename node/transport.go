@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -21,6 +22,8 @@ type transport struct {
 	peers   *peer.Directory
 	replica *replica.Replica
 	stall   *replica.StallDetector
+
+	outstanding attempt.Outstanding
 }
 
 // call runs a call on a member; see [peer.Client.Do]. A peer's ErrStale becomes a [member.Refused].
@@ -93,6 +96,10 @@ func (t *transport) forward(ctx context.Context, s *topology.State, m *ring.Memb
 		if op.Verb.IsWrite() && op.Tag == nil { // its outcome could not be resolved
 			send = (*peer.Client).Do
 		}
+	}
+	if call.Lane == peer.Writes {
+		t.outstanding.Add(call.Ops)
+		defer t.outstanding.Remove(call.Ops)
 	}
 	if err := t.callBy(ctx, send, m, call); err != nil {
 		for i := range call.Results {

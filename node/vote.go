@@ -103,7 +103,7 @@ func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
 		}
 		if op.Verb == kv.Apply && missed(result.Err) && m.Storage != r.node.id {
 			v.hinted++
-			r.node.upkeep.Hint(m, r.s.Ring.Partition(op.Key), &op.Entry)
+			r.hint(m, &op.Entry)
 		}
 		if op.Verb == kv.Apply && replica.Refuses(result.Err) {
 			v.refused = append(v.refused, refusal{m, result.Err})
@@ -125,7 +125,7 @@ func (r *round) remind(op *kv.Op, v *vote) {
 			continue
 		}
 		v.hinted++
-		r.node.upkeep.Hint(f.member, r.s.Ring.Partition(op.Key), &op.Entry)
+		r.hint(f.member, &op.Entry)
 	}
 	v.refused = nil
 }

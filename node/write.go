@@ -38,6 +38,7 @@ func (n *Node) writeAll(ctx context.Context, a *admission, ops []kv.Op, results 
 		return
 	}
 	defer unlock()
+	n.extendTickets(ctx, a.from, ops)
 	highest := n.replica.Log.Highest()
 	next, olds, err := n.stampAll(ctx, a.s, ops)
 	if err != nil {

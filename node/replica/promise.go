@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -174,7 +175,7 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 				covered = max(covered, op.Version.Time)
 			}
 			r.Promises.give(op.Key, op.Version, !cover)
-			gets = append(gets, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: op.Key}})
+			gets = append(gets, opkind.NewRead(op.Key, opkind.WantsValue(op)))
 		}
 	})
 	if len(gets) == 0 {

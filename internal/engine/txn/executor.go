@@ -18,7 +18,7 @@ const (
 	idleCheckEvery = 4
 	// handOverAfter is how long an executor stays on a node that does not coordinate the head.
 	handOverAfter = 10 * time.Second
-	// storageTimeout bounds each request to the node, and resignTimeout the last write-back.
+	// storageTimeout bounds each small request to the node, and resignTimeout the last write-back.
 	storageTimeout, resignTimeout = 5 * time.Second, 3 * time.Second
 )
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -24,7 +25,7 @@ func (l *Layer) doAll(ctx context.Context, ops []kv.Op) []kv.Result {
 	for from := 0; from < len(ops); {
 		at, to := from, from
 		for size := 0; to < len(ops) && to-from < chunkOps && size < chunkBytes; to++ {
-			size += len(ops[to].Value) + changeBytes(ops[to].Change)
+			size += valueBytes(ops[to : to+1])
 		}
 		do := func() {
 			copy(results[at:], l.doChunk(ctx, ops[at:to]))
@@ -44,7 +45,7 @@ func (l *Layer) doAll(ctx context.Context, ops []kv.Op) []kv.Result {
 // doChunk repeats the operations that fail for a passing reason. The executor's operations allow that.
 func (l *Layer) doChunk(ctx context.Context, ops []kv.Op) []kv.Result {
 	const tries, backOff = 4, 20 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, storageTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storageTimeout+transfer.Time(valueBytes(ops)))
 	defer cancel()
 	results := l.node.DoAll(ctx, ops)
 	for try := 1; try < tries; try++ {
@@ -71,6 +72,13 @@ func (l *Layer) doChunk(ctx context.Context, ops []kv.Op) []kv.Result {
 func mayPass(err error) bool {
 	answers := [...]error{kv.ErrNotFound, kv.ErrPrecondition, kv.ErrRefused, kv.ErrFull, kv.ErrTooLarge, peer.ErrLater}
 	return err != nil && !slices.ContainsFunc(answers[:], func(answer error) bool { return errors.Is(err, answer) })
+}
+
+func valueBytes(ops []kv.Op) (size int) {
+	for i := range ops {
+		size += len(ops[i].Value) + changeBytes(ops[i].Change)
+	}
+	return size
 }
 
 func changeBytes(c *kv.Change) (size int) {

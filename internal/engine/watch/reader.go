@@ -10,14 +10,15 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
 	maxDirtyBytes  = 8 << 20
-	maxRecentBytes = 4 << 20 // of each generation
-	readTimeout    = 3 * time.Second
-	readBytes      = 4 << 20 // the target for one batch
+	maxRecentBytes = 4 << 20      // of each generation
+	readTimeout    = skew.Timeout // as for any client, because values may be large
+	readBytes      = 4 << 20      // the target for one batch
 	minBatch       = 4
 	maxBatch       = 256
 	// rereads is how often a key is read again while it is older than its hint. The pauses double

@@ -68,7 +68,7 @@ func NewRead(key []byte, withValue bool) kv.Op {
 	return kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}, Blind: !withValue}
 }
 
-// OmitValue lets the result of a Get lack the value.
+// OmitValue lets the result of a Get or Promise lack the value.
 func OmitValue(op *kv.Op) { op.Blind = true }
 
 // WantsValue reports whether a Get or Promise must return the value.

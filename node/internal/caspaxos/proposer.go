@@ -2,7 +2,7 @@
 // (CASPaxos: Rystsov, 2018). A version is its own ballot:
 //
 //  1. Prepare: a majority promises to store nothing of the key below a new version, and returns
-//     what it holds.
+//     what it holds. It omits the value if the proposer has a large one, which is probably current.
 //  2. The key's operations are evaluated in order, starting from the newest of these entries.
 //  3. Accept: a majority stores the final entry under the promised version.
 //
@@ -26,7 +26,7 @@ import (
 type Replicas interface {
 	// Read performs linearizable reads.
 	Read(ctx context.Context, ops []kv.Op) []kv.Result
-	// Prepare sends kv.Promise operations.
+	// Prepare sends kv.Promise operations. One that omits the value may still return it.
 	Prepare(ctx context.Context, ops []kv.Op) Promises
 	// Accept sends kv.Apply operations. A result's error is kv.ErrConflict if a concurrent write
 	// won and no replica stored the entry, and attempt.ErrContended if some may have.
@@ -79,7 +79,7 @@ const MaxBatch = 256
 func (p *Proposer) Run(ctx context.Context, replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry) {
 	b := batch{Proposer: p, replicas: replicas, need: ops[0].Need, registers: registersOf(ops, results)}
 	for _, r := range b.registers {
-		r.base = local(r.key)
+		r.setBase(local(r.key))
 		b.plan(r)
 	}
 	b.read(ctx)
@@ -156,7 +156,7 @@ func (b *batch) prepare(ctx context.Context) {
 		}
 		b.recent.forget(r) // this ballot's promises would block the successor
 		registers = append(registers, r)
-		ops = append(ops, kv.Op{Verb: kv.Promise, Entry: kv.Entry{Key: r.key, Version: r.ballot}})
+		ops = append(ops, r.promise())
 	}
 	if len(ops) == 0 {
 		return
@@ -165,13 +165,17 @@ func (b *batch) prepare(ctx context.Context) {
 	var unused []int
 	for i, r := range registers {
 		found := promises.Result(ctx, i)
-		r.base, r.floor = found.Entry, promises.Floor(i)
+		r.floor = promises.Floor(i)
+		complete := found.Err == nil && r.takePromised(found.Entry)
 		switch {
 		case found.Err != nil:
 			r.fail(kv.Result{Err: found.Err})
 			if errors.Is(found.Err, kv.ErrConflict) {
 				r.above, r.step = found.Entry.Version, toPrepare
 			}
+		case !complete:
+			r.fail(kv.Result{Err: kv.ErrConflict})
+			r.above, r.step = r.ballot, toPrepare
 		case r.evaluate(&b.cfg):
 			r.step = toAccept
 		case !r.belowBarrier() && promises.Stable(ctx, i):

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -30,6 +32,7 @@ type register struct {
 	ballot  kv.Version
 	follows int      // how many ballots in a row, up to this one, needed no prepare round
 	base    kv.Entry // what the key holds; zero for nothing
+	large   kv.Entry // a copy whose value the replicas need not send again, or zero
 	next    kv.Entry // what it is to hold
 	changed bool     // next is more than base restamped
 }
@@ -91,6 +94,38 @@ func (r *register) wouldChange(cfg *Config) (changed bool) {
 		}
 	}
 	return changed
+}
+
+// setBase records what the key holds, with its value.
+func (r *register) setBase(e kv.Entry) {
+	r.base, r.large = e, kv.Entry{}
+	if len(e.Value) >= transfer.Large {
+		r.large = e
+	}
+}
+
+// promise returns the operation that prepares the ballot.
+func (r *register) promise() kv.Op {
+	op := kv.Op{Verb: kv.Promise, Entry: kv.Entry{Key: r.key, Version: r.ballot}}
+	if !r.large.Version.IsZero() {
+		opkind.OmitValue(&op)
+	}
+	return op
+}
+
+// takePromised makes the newest entry of a prepare round the base, and reports whether its value is known.
+// If it is not, the next promise asks for it.
+func (r *register) takePromised(e kv.Entry) (known bool) {
+	omitted := !r.large.Version.IsZero() && !e.Version.IsZero() && !e.Deleted && len(e.Value) == 0
+	if omitted && e.Version != r.large.Version {
+		r.large = kv.Entry{}
+		return false
+	}
+	if omitted {
+		e.Value = r.large.Value
+	}
+	r.setBase(e)
+	return true
 }
 
 // evaluate runs the operations on base, fills next and the results, and reports whether the key

@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// This file keeps reads from sending a large value to replicas that are receiving it anyway:
+//
+//  1. The coordinator of a write stores the value only once another replica has. Until then, reads agree
+//     on the old entry, and repair nothing.
+//  2. A read repairs its own replica first, and then asks the others for their versions. It sends the value
+//     only if that still shows no quorum.
+
+// holdBack is the state of a round that delays this node's own call by rule 1. The round's mu guards it.
+type holdBack struct {
+	op       int           // the index of the large entry
+	released chan struct{} // capacity 1
+	// hints wait for the own call, because hinted handoff sends what this node's store holds.
+	hints []delayedHint
+}
+
+type delayedHint struct {
+	member *ring.Member
+	entry  *kv.Entry
+}
+
+// newHoldBack returns nil unless a round has an entry to which rule 1 applies.
+func newHoldBack(ops []kv.Op, to []topology.ReplicaPlan) *holdBack {
+	for i := range ops {
+		if len(ops[i].Value) < transfer.VeryLarge || opkind.IsRepair(&ops[i]) || to[i].Self < 0 {
+			continue
+		}
+		if !to[i].Write.Reached(quorum.Mask(0).With(to[i].Self)) {
+			return &holdBack{op: i, released: make(chan struct{}, 1)}
+		}
+	}
+	return nil
+}
+
+// isOver reports whether the votes so far leave no reason to delay the own call.
+func (h *holdBack) isOver(r *round) bool {
+	v := &r.votes[h.op]
+	othersFailed := v.no.Count() >= len(r.to[h.op].Members)-1
+	return v.yes != 0 || v.over || v.newer || v.barred || othersFailed
+}
+
+// hereAfterAnother is here under rule 1.
+func (r *round) hereAfterAnother(ctx context.Context, own *replicaCall, deadline time.Time) {
+	select {
+	case <-r.held.released:
+	case <-ctx.Done():
+	}
+	r.here(ctx, own, deadline)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	hints := r.held.hints
+	r.held = nil
+	for _, h := range hints {
+		r.hint(h.member, h.entry)
+	}
+}
+
+// hint records that a replica has missed an entry. mu is held.
+func (r *round) hint(m *ring.Member, e *kv.Entry) {
+	if r.held != nil {
+		r.held.hints = append(r.held.hints, delayedHint{m, e})
+		return
+	}
+	r.node.upkeep.Hint(m, r.s.Ring.Partition(e.Key), e)
+}
+
+// repairWithoutTransfer applies rule 2 to an entry. It returns the replicas that are then known to hold it,
+// and how many of them it has repaired.
+func (n *Node) repairWithoutTransfer(
+	ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e *kv.Entry, trace []byte, holders quorum.Mask,
+) (_ quorum.Mask, repaired int) {
+	if to.Self >= 0 && !holders.Has(to.Self) {
+		repair := opkind.NewRepair(*e)
+		repair.Tag = trace
+		call := &peer.Call{Lane: peer.ReplicaWrites, Ring: s.Version(), Ops: []kv.Op{repair}, Results: make([]kv.Result, 1)}
+		err := n.transport.call(ctx, to.Members[to.Self], call)
+		if err == nil && call.Results[0].Err == nil && call.Results[0].Entry.Version == e.Version {
+			holders = holders.With(to.Self)
+			repaired = 1
+		}
+	}
+	if !to.Write.Reached(holders) {
+		holders = n.holders(ctx, s, to, e, holders)
+	}
+	return holders, repaired
+}
+
+// LastTransfer returns when a large value last made progress between this node and another, or the zero
+// time. That shows that the other node is running, even if the transfer delays all other traffic.
+func (n *Node) LastTransfer(name string) time.Time {
+	client, err := n.peers.Client(name)
+	if err != nil {
+		return time.Time{}
+	}
+	return client.LastTransfer()
+}
+
+// lastTransferOfAny is LastTransfer for all nodes together.
+func (n *Node) lastTransferOfAny() (last time.Time) {
+	for _, client := range n.peers.Clients() {
+		if at := client.LastTransfer(); at.After(last) {
+			last = at
+		}
+	}
+	return last
+}
