@@ -10,6 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // demotionPatience is how long an isolated node waits for the replies to commands in flight.
@@ -30,11 +32,21 @@ func isSentinelChannel(k kind, name []byte) bool {
 	return k == channels && slices.Contains([]string{auth.SwitchChannel, "+replica-reconf-done", "+slave-reconf-done"}, string(name))
 }
 
+// transferrer is a Node that tracks its transfers of large values.
+type transferrer interface {
+	LastTransfer(member string) time.Time
+}
+
+var _ transferrer = (*node.Node)(nil)
+
 // RunSentinel takes part in the choice of the nodes for Sentinel clients, until ctx ends. It is for
 // package server, which also calls it on nodes that serve no Redis clients.
 func (s *Server) RunSentinel(ctx context.Context) error {
 	if s.sentinel == nil {
 		return nil
+	}
+	if n, ok := s.node.(transferrer); ok {
+		s.sentinel.WatchTransfers(n.LastTransfer)
 	}
 	return s.sentinel.Run(ctx, sentinelEvents{s})
 }

@@ -19,13 +19,18 @@ type message struct {
 	Beats map[string]beat    `json:"beats"`
 	Slots map[int]assignment `json:"slots,omitempty"`
 	Names map[string]int64   `json:"names,omitempty"`
+	// Transfers has the ages of the sender's state.transfers.
+	Transfers map[string]time.Duration `json:"transfers,omitempty"`
 }
 
 func (s *state) message(now time.Time) *message {
-	m := &message{Beats: map[string]beat{}, Slots: map[int]assignment{}, Names: maps.Clone(s.names)}
+	m := &message{Beats: map[string]beat{}, Slots: map[int]assignment{}, Names: maps.Clone(s.names), Transfers: map[string]time.Duration{}}
 	for node, b := range s.beats {
 		b.Age = now.Sub(b.heard)
 		m.Beats[node] = b
+	}
+	for node, at := range s.transfers {
+		m.Transfers[node] = now.Sub(at)
 	}
 	for slot, a := range s.slots {
 		if a.Node != "" {
@@ -41,7 +46,11 @@ func (s *state) merge(m *message, now time.Time) {
 		b.heard = now.Add(-max(0, b.Age))
 		if node != s.self && (b.Boot == old.Boot && b.Seq > old.Seq || b.Boot != old.Boot && b.heard.After(old.heard)) {
 			s.beats[node] = b
+			s.renew(node, old.heard) // a transfer may be more recent than this heartbeat
 		}
+	}
+	for node, age := range m.Transfers {
+		s.renew(node, now.Add(-max(0, age)))
 	}
 	for slot := range s.slots {
 		a, old := m.Slots[slot], s.slots[slot]

@@ -55,7 +55,8 @@ type Sentinel struct {
 
 	mu sync.Mutex // guards what follows
 	state
-	changed chan struct{} // closed and replaced at each update
+	lastTransfer func(member string) time.Time // nil without WatchTransfers
+	changed      chan struct{}                 // closed and replaced at each update
 }
 
 // New returns a Sentinel that is idle.
@@ -111,6 +112,7 @@ func (s *Sentinel) beat(available bool) {
 	now := time.Now()
 	s.members = members
 	s.checkPause(now)
+	s.checkTransfers(now)
 	s.checkMajority(now)
 	s.beats[s.self] = beat{
 		Boot: s.cfg.Boot, Seq: s.beats[s.self].Seq + 1, Addr: s.cfg.Addr, Serving: available && s.isolatedAt.IsZero(), heard: now,

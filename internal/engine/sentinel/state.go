@@ -52,10 +52,12 @@ type state struct {
 	beats   map[string]beat
 	slots   [slots]assignment
 	names   map[string]int64 // when each was last looked up, in Unix milliseconds
+	// transfers has the last progress of this node's recent transfers, by member.
+	transfers map[string]time.Time
 
 	lastBeat   time.Time // zero while idle
 	began      time.Time // of the first heartbeat, or the first after a pause of the process
-	answered   time.Time // when a call to another member last succeeded
+	answered   time.Time // when a call to another member last succeeded, or a transfer made progress
 	majorityAt time.Time // since when it has heard a majority; zero if it does not
 	isolatedAt time.Time // zero unless it is isolated
 
