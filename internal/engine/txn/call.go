@@ -14,18 +14,21 @@ import (
 // call is a request in progress.
 type call struct {
 	wireRequest
-	origin    *origin // which sends it now
-	moves     int     // between journals, since it last blocked
-	size      int
-	deadline  time.Time
-	firstSent time.Time
+	origin   *origin // which sends it now
+	moves    int     // between journals, since it last blocked
+	size     int
+	deadline time.Time
+	// exposed is the earliest time at which it may have run without a report; see resend.go.
+	exposed time.Time
 	// sends counts the frames that may have brought it to an executor.
-	sends    int
-	blocked  bool
-	times    work.Times // as the executor has reported them
-	download *download
-	events   chan result // at most statusBlocked and then a final result
-	err      error       // replaces the final result
+	sends   int
+	blocked bool
+	// registered says that the executor has reported it as blocked since it was last sent.
+	registered bool
+	times      work.Times // as the executor has reported them
+	download   *download
+	events     chan result // at most statusBlocked and then a final result
+	err        error       // replaces the final result
 }
 
 // wait returns the answer of a call, and leaves its lease with the context's holder. caller may be nil.

@@ -229,7 +229,7 @@ func (e *executor) maintain(ctx context.Context) error {
 	if e.pausing {
 		_ = e.register(ctx) // otherwise it stays paused
 	}
-	e.clients.expire(now)
+	e.clients.expire()
 	e.wakeExpired(e.l.node.Now())
 	e.room.refresh(ctx, e)
 	e.startWriteBack(ctx)

@@ -43,11 +43,11 @@ type origin struct {
 	queue          []*call          // to send, in order
 	postponed      []*call          // to send with the next heartbeat
 	acks, cancels  []uint64
-	frees          bool      // an acknowledgement frees memory at the executor
-	abandoned      []uint64  // cancelled in every frame until one is answered
-	linger         linger    // for the callers that the last reply has answered
-	gathering      bool      // the sender waits for them
-	accepted       time.Time // when the last frame that an executor took was sent
+	frees          bool     // an acknowledgement frees memory at the executor
+	abandoned      []uint64 // cancelled in every frame until one is answered
+	linger         linger   // for the callers that the last reply has answered
+	gathering      bool     // the sender waits for them
+	contact        contact
 	resending      bool      // no executor has taken a frame since resendAll
 	lastErr        error     // of the last frame
 	exchanged      time.Time // when that ended
@@ -183,9 +183,11 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 		o.resendAll()
 	case r.ignored, r.token != o.token:
 		o.token = r.token
+		o.failDoubtful(o.exchanged)
 		o.resendAll()
 	default:
-		o.abandoned, o.accepted, o.resending = o.abandoned[abandoned:], began, false
+		o.abandoned, o.resending = o.abandoned[abandoned:], false
+		o.contact.frameAccepted(began, !r.more)
 		waiting := len(o.calls)
 		o.receive(r)
 		o.linger.start(len(o.queue)+waiting-len(o.calls), time.Since(began))
@@ -200,8 +202,9 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 // nextFrame returns the frame to send, or nil, with its calls and its deadline. The caller holds mu.
 func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline time.Time) {
 	now := time.Now()
-	if o.resending {
-		o.failSilent(now)
+	if o.resending && o.mustCheckSession(now) {
+		f = o.newFrame(now)
+		return f, nil, now.Add(f.timeout())
 	}
 	if heartbeatDue {
 		o.queue, o.postponed = append(o.queue, o.postponed...), nil
@@ -210,11 +213,10 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 	if len(o.queue)+len(o.cancels)+len(o.abandoned)+len(parts) == 0 && !o.frees && (!heartbeatDue || len(o.calls)+len(o.acks) == 0) {
 		return nil, nil, now
 	}
-	o.frames++
-	f = &frame{
-		session: o.session, member: o.l.node.Name(), token: o.token, number: o.frames,
-		acks: o.acks, cancels: append(o.cancels, o.abandoned...), capacity: o.l.cfg.Memory.Capacity(), parts: parts,
-	}
+	f = o.newFrame(now)
+	f.acks = o.acks
+	f.cancels = append(o.cancels, f.cancels...)
+	f.parts = parts
 	o.acks, o.cancels, o.frees = nil, nil, false
 	taken := 0
 	for size := 0; taken < len(o.queue) && size < frameBytes && len(sent) < frameRequests; taken++ {
@@ -225,25 +227,20 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 		if c.left = c.deadline.Sub(now); c.blocked {
 			c.left = requestTimeout
 		}
-		if c.sends++; c.sends == 1 {
-			c.firstSent = now
-		}
+		o.noteSent(c, now)
 		f.requests, sent, size = append(f.requests, c.wireRequest), append(sent, c), size+c.size
 	}
 	o.queue = slices.Delete(o.queue, 0, taken)
 	return f, sent, now.Add(f.timeout())
 }
 
-// failSilent ends the calls that the executor may have forgotten, because it drops the results of
-// silent sessions. Sending one again could run it twice. The caller holds mu.
-func (o *origin) failSilent(now time.Time) {
-	if now.Sub(o.accepted) < sessionTimeout/2 {
-		return
-	}
-	for _, c := range o.calls {
-		if c.sends > 0 && now.Sub(c.firstSent) >= sessionTimeout/2 {
-			o.fail(c, peer.ErrUnavailable)
-		}
+// newFrame returns a frame that only cancels the abandoned calls. The caller holds mu, and sends it.
+func (o *origin) newFrame(now time.Time) *frame {
+	o.frames++
+	o.contact.offer(now)
+	return &frame{
+		session: o.session, member: o.l.node.Name(), token: o.token, number: o.frames,
+		cancels: slices.Clone(o.abandoned), capacity: o.l.cfg.Memory.Capacity(),
 	}
 }
 
@@ -281,6 +278,9 @@ func (o *origin) receive(r *reply) {
 		c := o.calls[result.id]
 		if c != nil && result.times != (work.Times{}) {
 			c.times = result.times
+		}
+		if c != nil {
+			c.registered = result.status == statusBlocked && c.download == nil
 		}
 		switch {
 		case c == nil && result.status == statusBlocked:
@@ -358,6 +358,7 @@ func (o *origin) deliver(session uint64, r *reply) presence {
 	if session != o.session || r.token != o.token {
 		return presence{}
 	}
+	o.contact.probeAnswered(time.Now())
 	if o.receive(r); len(o.calls) == 0 && len(r.results) > 0 {
 		o.signal() // it may be idle, and has something to acknowledge
 	}

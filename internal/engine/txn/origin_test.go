@@ -42,12 +42,14 @@ func TestBlockedRequestIsNotResentAfterALongPause(t *testing.T) {
 		l, token, runs := New(Config{}), uint64(1), 0
 		l.Attach(remote{executor: func(f *frame) reply {
 			r := reply{executor: "executor", token: token, ignored: f.token != token}
+			origin := l.endpoints.of(0).origin
 			switch {
 			case r.ignored:
 			case len(f.requests) > 0:
 				runs++
 				r.results = []result{(&request{wireRequest: f.requests[0]}).notice()}
 			case token == 1: // the reply to this heartbeat waits for the paused node
+				origin.deliver(f.session, &reply{token: token}) // the executor asks before it serves a waiter
 				time.Sleep(2 * sessionTimeout)
 				token++
 			}

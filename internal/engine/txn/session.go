@@ -34,7 +34,8 @@ type session struct {
 	member    string
 	capacity  int    // as in its last frame
 	frame     uint64 // the highest number seen
-	heard     time.Time
+	// silence counts periods of maintenance instead of time, because the executor may be the one that is paused.
+	silence time.Duration
 	// unreachable suspends its waiters until its next frame.
 	unreachable bool
 	requests    map[uint64]*request // without a result
@@ -88,7 +89,7 @@ func (c *clients) busy() bool { return len(c.queue)+len(c.ready) > 0 }
 func (c *clients) session(id uint64) *session {
 	s := c.sessions[id]
 	if s == nil {
-		s = &session{id: id, token: rand.Uint64() | 1, heard: time.Now(), requests: map[uint64]*request{}, results: map[uint64]keptResult{}}
+		s = &session{id: id, token: rand.Uint64() | 1, requests: map[uint64]*request{}, results: map[uint64]keptResult{}}
 		c.sessions[id] = s
 	}
 	return s
@@ -96,7 +97,7 @@ func (c *clients) session(id uint64) *session {
 
 // accept takes in a frame.
 func (e *executor) accept(x *exchange) {
-	c, now := &e.clients, time.Now()
+	c := &e.clients
 	s := c.session(x.session)
 	if x.token != s.token || x.number <= s.frame {
 		// The origin may have been to a successor, which would outdate the results that were not committed.
@@ -114,7 +115,7 @@ func (e *executor) accept(x *exchange) {
 		s.exchange.err = uncertain(context.Canceled)
 		close(s.exchange.done)
 	}
-	s.member, s.frame, s.heard, s.exchange, s.capacity = x.member, x.number, now, x, x.capacity
+	s.member, s.frame, s.silence, s.exchange, s.capacity = x.member, x.number, 0, x, x.capacity
 	if s.unreachable {
 		s.unreachable = false
 		for _, r := range s.requests {
@@ -259,10 +260,11 @@ func (c *clients) wake(r *request) {
 	}
 }
 
-// expire drops the sessions that have been silent for long.
-func (c *clients) expire(now time.Time) {
+// expire ends a period of maintenance, and drops the sessions that have been silent for long.
+func (c *clients) expire() {
 	for _, s := range c.sessions {
-		if s.queued == 0 && now.Sub(s.heard) > sessionTimeout {
+		s.silence += maintainEvery
+		if s.queued == 0 && s.silence > sessionTimeout {
 			for _, r := range s.requests {
 				c.withdraw(r)
 			}
@@ -287,7 +289,7 @@ func (s *session) release() {
 func (e *executor) answerFrames() {
 	for _, s := range e.clients.sessions {
 		if x := s.exchange; x != nil && s.queued == 0 {
-			x.reply, s.exchange, s.heard = s.reply(e.l.node.Name(), x), nil, time.Now()
+			x.reply, s.exchange, s.silence = s.reply(e.l.node.Name(), x), nil, 0
 			close(x.done)
 		}
 	}
