@@ -23,6 +23,8 @@ const (
 	margin = int64(skew.CommitLag / time.Millisecond)
 	// maxSilence is how long watchers wait for a node that is partitioned, in milliseconds.
 	maxSilence = 10_000
+	// minPause is the gap between two ticks that shows a pause of this process, in milliseconds.
+	minPause = 2000
 
 	tickEvery = 100 * time.Millisecond
 	pinEvery  = 15 * time.Second
@@ -126,6 +128,10 @@ type session struct {
 	behind     bool // hints were lost, so a catch-up is due
 	relist     bool // keys without a timer may have expired
 	catchingUp bool
+
+	ticked int64
+	// resumed is the end of the last pause of this process, which explains any silence before it.
+	resumed int64
 }
 
 // open returns the session, which it starts if necessary. The caller holds mu.
@@ -138,7 +144,7 @@ func (h *Hub) open() *session {
 	s := &session{
 		hub: h, node: h.node, stop: stop, watchers: newIndex[map[*Watcher]struct{}](), links: map[string]*link{},
 		changed: make(chan struct{}), reader: newReader(), expiries: expiries{at: map[string]int64{}},
-		flushes: h.node.Flushes(), progress: now - margin,
+		flushes: h.node.Flushes(), progress: now - margin, ticked: now,
 	}
 	h.session = s
 	s.updateLinks(ctx, now, true)
@@ -230,13 +236,17 @@ func (s *session) tick(ctx context.Context) {
 		return
 	}
 	now := s.node.Now()
+	if now-s.ticked > minPause {
+		s.resumed = now
+	}
+	s.ticked = now
 	s.updateLinks(ctx, now, false)
 	s.expire(now)
 	s.checkHistory()
 	s.checkFlushes()
 	oldest := s.retry(now)
 	switch covered := s.covered(); {
-	case now-covered > maxSilence:
+	case now-max(covered, s.resumed) > maxSilence:
 		s.fail(errPartitioned)
 	case s.catchingUp:
 	case s.behind || s.relist:
