@@ -2,12 +2,15 @@ package nodetest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -356,4 +359,75 @@ func TestLargeValueInATransactionOnASlowLink(t *testing.T) {
 			expectStored(c.Cluster, "a", large("a"), three...)
 		})
 	}
+}
+
+// Such a list needs pages, so the key's coordinator would only pass the elements on to the executor.
+func TestLargePushGoesStraightToTheExecutor(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{Timeout: skew.Timeout, RepairEvery: time.Hour}, func(t *testing.T, c *txnCluster) {
+		const count = largeValue / elementBytes
+		executor, _ := c.someExecutor()
+		key := ownedBy(c.Cluster, c.others(executor)[0], 1)[0]
+		before, atJournal := c.Network().Sent(), 0
+		c.trap.arm(txn.StepSpill, 0, func(string) { atJournal = c.Network().Sent() })
+		c.expect(fmt.Sprint(count), executor, pushes(key, 0, count)...)
+		if sent := atJournal - before; sent < 0 || sent > largeValue/2 {
+			t.Errorf("%d bytes were sent before the journal was written", sent)
+		}
+	})
+}
+
+func TestHintSurvivesUntilTheCoordinatorHoldsALargeValue(t *testing.T) {
+	t.Parallel()
+	slowScenario(t, three, func(t *testing.T, c *Cluster) {
+		key := ownedBy(c, "n2", 1)[0]
+		limitUplinks(c, slowRate/3)
+		c.Network().RefuseDials("n2", "n3")
+		var writer sync.WaitGroup
+		writer.Go(func() { mustDo(c, "n2", setTo(key, large("a"))) })
+		c.Pass(100 * time.Millisecond)
+		c.Heal()
+		writer.Wait()
+		c.Pass(10 * time.Second)
+		expectStored(c, key, large("a"), three...)
+	})
+}
+
+func TestCoordinatorThatPausesDuringATransferIsAbandonedQuickly(t *testing.T) {
+	t.Parallel()
+	slowScenario(t, three, func(t *testing.T, c *Cluster) {
+		key := ownedBy(c, "n2", 1)[0]
+		limitUplinks(c, slowRate)
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		writer.Go(func() { mustDo(c, "n1", setTo(key, large("a"))) })
+		c.Pass(time.Second)
+		if age := time.Since(c.Node("n2").LastTransfer("n1")); age > 200*time.Millisecond {
+			t.Errorf("the receiver saw the last progress %v ago", age)
+		}
+		if age := time.Since(c.Node("n1").LastTransfer("n2")); age > 200*time.Millisecond {
+			t.Errorf("the sender saw the last progress %v ago", age)
+		}
+		c.Pause("n2")
+		defer c.Resume("n2")
+		c.Pass(900 * time.Millisecond)
+		if _, err := c.Store("n3").Get(t.Context(), []byte(key), nil); err != nil {
+			t.Errorf("no barrier has been stored: %v", err)
+		}
+	})
+}
+
+func TestLargeMessageIsPublishedOnASlowLink(t *testing.T) {
+	t.Parallel()
+	Bubble(t, func(t *testing.T) {
+		subscribe := func(cfg *node.Config) func(context.Context, *node.Node) func() {
+			cfg.Deliver = func(*kv.Op) int { return 1 }
+			return func(context.Context, *node.Node) func() { return func() {} }
+		}
+		c := New(t, Options{Nodes: three, Partitions: 16}.With(subscribe))
+		limitUplinks(c, slowRate)
+		if got := c.Node("n1").Publish(t.Context(), []kv.Op{opkind.NewPublish([]byte("c"), []byte(large("a")), false)}); got[0] != len(three) {
+			t.Errorf("%d subscribers got the message", got[0])
+		}
+	})
 }

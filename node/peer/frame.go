@@ -28,8 +28,9 @@ const (
 	// growStep is how many bytes of room are made for a frame before as many
 	// have come: a length is only a claim.
 	growStep = 1 << 20
-	// writeStep is how many bytes are written under one deadline.
-	writeStep = transfer.Large
+	// writeStep is how many bytes are written under one deadline, which is at least half a stall time away.
+	// That allows for transfer.MinRate.
+	writeStep = 96 << 10
 )
 
 // beginFrame empties buf and leaves room for the length.

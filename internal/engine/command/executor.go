@@ -66,6 +66,10 @@ func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 		cfg.Shrinks[exec.commands.ByName[name].function] = true
 	}
 	cfg.Shrinks[execFunction], cfg.Shrinks[scriptFunction] = true, true
+	cfg.Adds = map[string]bool{}
+	for _, name := range [...]string{"lpush", "rpush", "lpushx", "rpushx", "linsert", "lset", "hset", "hmset", "hsetnx", "sadd", "zadd", "xadd"} {
+		cfg.Adds[exec.commands.ByName[name].function] = true
+	}
 	return &engine.cluster
 }
 

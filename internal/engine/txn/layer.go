@@ -97,6 +97,8 @@ type Config struct {
 	Bounded map[string]kv.Func
 	// Shrinks names the functions that can free space, which a full store leaves to the executor.
 	Shrinks map[string]bool
+	// Adds names the functions that add their arguments to a collection.
+	Adds map[string]bool
 	// MaxValue is the largest value in bytes; 0 means 1 MiB.
 	MaxValue int
 	// ValueLimit, if set, returns a limit for new values that may be below MaxValue, and may change.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -25,7 +26,19 @@ var errOvertaken = notApplied(errors.New("a transaction was using the key, and a
 
 // Expects implements [node.TransactionLayer].
 func (l *Layer) Expects(op *kv.Op) bool {
+	if l.outgrowsEntry(op) {
+		return true
+	}
 	return !l.hints.Empty(l.node.Now) && (op.Verb != kv.Put || opkind.Of(op) != opkind.Blind && opkind.Of(op) != opkind.Create) && l.hints.Has(op.Key, l.node.Now())
+}
+
+// outgrowsEntry reports whether an operation adds so much to a collection that it will need pages. The
+// key's coordinator would then receive the elements only to refuse them.
+func (l *Layer) outgrowsEntry(op *kv.Op) bool {
+	if op.Verb != kv.Update || changeBytes(op.Change) <= transfer.VeryLarge {
+		return false
+	}
+	return l.cfg.Adds[op.Change.Func] && !l.cfg.Lossy && l.node.Enabled(false) == nil
 }
 
 // needsExecutor reports whether a result is not the operation's real one.

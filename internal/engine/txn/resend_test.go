@@ -95,3 +95,19 @@ func TestBlockedRequestAfterAPause(t *testing.T) {
 		})
 	}
 }
+
+func TestExecutorDoesNotCountItsOwnPauseAsSilence(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newClients()
+		c.session(1)
+		time.Sleep(2 * sessionTimeout)
+		periods := 0
+		for ; len(c.sessions) > 0; periods++ {
+			c.expire()
+		}
+		if silence := time.Duration(periods) * maintainEvery; silence != sessionTimeout+maintainEvery {
+			t.Errorf("the session was dropped after %v of running time", silence)
+		}
+	})
+}

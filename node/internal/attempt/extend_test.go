@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func ticketed(ids ...uint64) (ops []kv.Op) {
+func withTickets(ids ...uint64) (ops []kv.Op) {
 	for _, id := range ids {
 		ops = append(ops, kv.Op{Verb: kv.Put, Tag: Ticket{ID: id, Floor: 1, Limit: 10}.Append(nil)})
 	}
@@ -25,7 +25,7 @@ func limitsOf(ops []kv.Op) (limits []uint64) {
 func TestCoordinatorNeverGetsAHigherLimitThanTheSenderKeeps(t *testing.T) {
 	t.Parallel()
 	var outstanding Outstanding
-	sender, coordinator := ticketed(1, 2), ticketed(1, 2, 3)
+	sender, coordinator := withTickets(1, 2), withTickets(1, 2, 3)
 	forwarded := slices.Clone(sender)
 	extend := func(limit uint64, ids ...uint64) {
 		granted := outstanding.Extend(ids, limit)
