@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -35,11 +36,16 @@ func TestWriteWaitsForSpaceInAReplicasQueue(t *testing.T) {
 	c.startOver("n2", gated)
 	c.awaitRing(2)
 	n := c.node("n1")
-	value := make([]byte, 1<<20)
+	value := make([]byte, transfer.VeryLarge-1) // a larger one would be stored here last
 	writes := n.memory.QueueBytes()/len(value) + 1
 	done := make(chan error, writes)
-	for i := range writes {
-		op := &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte(c.keyOf("n1", "k", i)), Value: value}}
+	keys := map[uint64][]byte{} // by lock, so that no write waits for another
+	for i := 0; len(keys) < writes; i++ {
+		key := []byte(c.keyOf("n1", "k", i))
+		keys[stripeOf(key)] = key
+	}
+	for _, key := range keys {
+		op := &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: key, Value: value}}
 		go func() { // not by Do, which would repair a failed write
 			call := newCallOfOne(n.keeper.State(), op)
 			n.coordinateAllHere(t.Context(), &call.Call)
