@@ -57,7 +57,9 @@ func (h *holdBack) isOver(r *round) bool {
 func (r *round) hereAfterAnother(ctx context.Context, own *replicaCall, deadline time.Time) {
 	select {
 	case <-r.held.released:
-	case <-ctx.Done():
+	case <-ctx.Done(): // the others may still store it, and a coordinator must hold what it has sent
+		ctx = context.WithoutCancel(ctx)
+		deadline = time.Now().Add(r.node.cfg.Timeout)
 	}
 	r.here(ctx, own, deadline)
 	r.mu.Lock()

@@ -3,6 +3,7 @@ package nodetest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -429,5 +430,19 @@ func TestLargeMessageIsPublishedOnASlowLink(t *testing.T) {
 		if got := c.Node("n1").Publish(t.Context(), []kv.Op{opkind.NewPublish([]byte("c"), []byte(large("a")), false)}); got[0] != len(three) {
 			t.Errorf("%d subscribers got the message", got[0])
 		}
+	})
+}
+
+func TestLargeWriteThatTimesOutIsCompletedWithoutResending(t *testing.T) {
+	t.Parallel()
+	slowScenario(t, three, func(t *testing.T, c *Cluster) {
+		key := ownedBy(c, "n2", 1)[0]
+		limitUplinks(c, 2*crawlRate)
+		expectCopies(c, 2, func() {
+			if err := c.Put("n2", key, large("a"), ""); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v, want a timeout", err)
+			}
+		})
+		expectStored(c, key, large("a"), three...)
 	})
 }

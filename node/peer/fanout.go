@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"runtime"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // Fanout starts calls to several peers, without a goroutine or a timer for each. The zero value is ready to
@@ -17,7 +19,8 @@ type Fanout struct {
 //
 // Unless Add returns an error, done is called exactly once, on any goroutine, and must not block. The call's
 // buffers are in use until then. Both errors are as for [Client.Do]. The deadline is checked only between
-// frames, so a call to a peer that does not respond ends when its connection fails. A read of a large value
+// frames, so a call to a peer that does not respond ends when its connection fails. A large call that has
+// started in time may finish late, because it would otherwise have to be sent again. A read of a large value
 // fails with ErrLater unless the call has Bulk set.
 func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)) error {
 	if err := c.check(call); err != nil {
@@ -32,6 +35,7 @@ func (f *Fanout) Add(c *Client, call *Call, deadline time.Time, done func(error)
 	}
 	p := c.calls.get(call, deadline)
 	p.callback, p.pool = done, &c.calls
+	p.overtime = transfer.Time(p.size)
 	p.lane = c.lanes.of(call, p.size)
 	s, err := p.lane.enter(p)
 	if err != nil {

@@ -27,8 +27,10 @@ type pending struct {
 	total      int // operations
 	size       int // bytes, as the queue counts them
 	deadline   time.Time
-	lane       *lane
-	place      place // guarded by the lane's mu
+	// overtime is how long the call may go on after its deadline, once it has been sent.
+	overtime time.Duration
+	lane     *lane
+	place    place // guarded by the lane's mu
 
 	// Of the lane, and there of whoever sends or reads its current frame. It is
 	// changed under mu.
@@ -142,7 +144,7 @@ func (p *pending) encode(dst []byte, now time.Time, room, ops int, must bool) ([
 		n++
 	}
 	if n > 0 {
-		dst = appendCall(dst, p.deadline.Sub(now), p.ring, p.read, p.room, rest[:n])
+		dst = appendCall(dst, p.deadline.Add(p.overtime).Sub(now), p.ring, p.read, p.room, rest[:n])
 		p.sent += n
 	}
 	return dst, n

@@ -90,7 +90,8 @@ func (s *stream) takeOff(now time.Time) {
 	s.watch.number++
 	var last time.Time
 	for i := range s.frame.parts {
-		if d := s.frame.parts[i].p.deadline; d.After(last) {
+		p := s.frame.parts[i].p
+		if d := p.deadline.Add(p.overtime); d.After(last) {
 			last = d
 		}
 	}
