@@ -139,7 +139,7 @@ func (c *conn) read(b []byte, now time.Time) (int, time.Time, error) {
 	}
 	p := &h.queue[0]
 	switch {
-	case p.held && c.net.paused[h.from]:
+	case p.held && c.net.paused[h.from], h.link.mtu > 0 && len(p.data) > h.link.mtu:
 		return 0, c.readBy, nil
 	case now.Before(p.arrives):
 		return 0, first(p.arrives, c.readBy), nil

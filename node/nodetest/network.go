@@ -62,6 +62,7 @@ type link struct {
 	cut     Cut
 	refused bool // see RefuseDials
 	dropped bool // see StallDials
+	mtu     int  // see LimitPackets
 	own     bool // transit is this link's own
 	transit Transit
 }
@@ -120,6 +121,15 @@ func (n *Network) StallDials(from, to string) {
 	n.ring()
 }
 
+// LimitPackets makes a direction lose every write of more than so many bytes, as a path with a smaller
+// MTU does. The connection stalls there until the limit is lifted with 0.
+func (n *Network) LimitPackets(from, to string, bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link(from, to).mtu = bytes
+	n.ring()
+}
+
 // Partition cuts both directions between hosts of different groups. What is
 // cut already stays so.
 func (n *Network) Partition(kind Cut, groups ...[]string) {
@@ -142,6 +152,7 @@ func (n *Network) Heal() {
 	defer n.mu.Unlock()
 	for _, l := range n.links {
 		l.cut, l.refused, l.dropped = Open, false, false
+		l.mtu = 0
 	}
 	n.ring()
 }

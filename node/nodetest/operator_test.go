@@ -120,11 +120,12 @@ func (o *operator) status(name string) node.Status {
 	return st
 }
 
-// unwell returns the nodes on which `status --wait` would still wait.
+// unwell returns the nodes on which `status --wait` would still wait, or that warn of the network.
 func (o *operator) unwell() []string {
 	return slices.DeleteFunc(o.c.Live(), func(name string) bool {
 		st := o.status(name)
-		return st.State == health.OK && st.Settled
+		warned := slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return p.Warning == "network" })
+		return st.State == health.OK && st.Settled && !warned
 	})
 }
 
@@ -196,6 +197,9 @@ var remedies = []struct {
 	pattern *regexp.Regexp // with one group
 	apply   func(*operator, advice) bool
 }{
+	{regexp.MustCompile(`Allow TCP from (` + nodeList + ` to n\d+)`), (*operator).allowConnections},
+	{regexp.MustCompile(`Lower the MTU .* the link of (n\d+)`), (*operator).lowerMTU},
+	{regexp.MustCompile(`(Allow UDP|Set --join to that node's --gossip)`), (*operator).fixGossip},
 	{regexp.MustCompile(`\b[Ss]tart (it|` + nodeList + `)`), (*operator).startStopped},
 	{regexp.MustCompile(`Give the stores? of (` + nodeList + `) more space`), func(o *operator, a advice) bool {
 		for _, name := range a.nodes() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -24,6 +25,7 @@ type pool struct {
 	alone   bool                 // there was nobody to ask when it started
 	gone    bool                 // its process has ended
 	foreign map[string]bool      // other clusters of which it has met nodes
+	network netdiag.Gossip       // as a test has set it
 	view    *membership.View
 	watches map[chan struct{}]struct{}
 }
@@ -108,7 +110,7 @@ func (p *pool) publish(now time.Time) {
 		}
 		nodes = append(nodes, n)
 	}
-	next := membership.NewView(nodes, slices.Collect(maps.Keys(p.foreign))...).WithSeeds(p.seeds())
+	next := membership.NewView(nodes, slices.Collect(maps.Keys(p.foreign))...).WithSeeds(p.seeds()).WithNetwork(p.network)
 	if p.view != nil && p.view.Equal(next) {
 		return
 	}
