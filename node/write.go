@@ -268,6 +268,9 @@ func (w *batchWrite) replicate(ctx context.Context, s *topology.State, to []topo
 			left, stale = append(left, i), err
 			continue
 		}
+		if resent && errors.Is(err, kv.ErrFull) { // a replica may have stored it under the older ring
+			results[at].Err = member.Unclear(err)
+		}
 		results[at].Entry, results[at].Existed = kv.Entry{Version: w.ops[i].Version}, false
 		if said := r.said(i); said.contended() {
 			results[at].Err = contended(err)

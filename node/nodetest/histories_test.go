@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // roundsVariable is the environment variable that says how many seeds the
@@ -63,6 +65,16 @@ var faults = map[string]func(c *Cluster, dice *rand.Rand){
 		c.Network().Partition(kind, three[at:at+1], slices.Delete(slices.Clone(three), at, at+1))
 		c.Pass(within(dice, 6*time.Second))
 		c.Heal()
+	},
+	// Two stores fill up in turn, so that some writes reach only the third.
+	"full quorum": func(c *Cluster, dice *rand.Rand) {
+		spared := dice.IntN(3)
+		for _, fault := range []error{[]error{kv.ErrFull, ErrBrimful}[dice.IntN(2)], nil} {
+			for _, name := range slices.Delete(slices.Clone(three), spared, spared+1) {
+				c.FailStore(name, fault)
+				c.Pass(within(dice, time.Second))
+			}
+		}
 	},
 	"one way": func(c *Cluster, dice *rand.Rand) {
 		at := dice.IntN(3)

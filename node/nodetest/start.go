@@ -72,7 +72,7 @@ var words = []struct {
 // NotApplied reports whether an operation that returned err has left the key
 // as it was, for certain.
 func NotApplied(err error) bool {
-	return slices.ContainsFunc([]error{ErrGone, node.ErrNotReady, peer.ErrNotSent, kv.ErrPrecondition, kv.ErrConflict}, func(certain error) bool {
+	return slices.ContainsFunc([]error{ErrGone, node.ErrNotReady, peer.ErrNotSent, kv.ErrPrecondition, kv.ErrConflict, kv.ErrFull}, func(certain error) bool {
 		return errors.Is(err, certain)
 	})
 }
