@@ -110,3 +110,20 @@ func TestErrorsNameTheSkewedClock(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowAnswersAreNotClockSkew(t *testing.T) {
+	t.Parallel()
+	scenario(t, Options{}, func(t *testing.T, c *Cluster) {
+		c.Pass(2 * time.Second)
+		c.Network().Transit("n3", "n1", Transit{Delay: 700 * time.Millisecond})
+		for range 5 {
+			c.Pass(time.Second)
+			for _, name := range three {
+				st, err := c.Node(name).Status(t.Context())
+				if skew := c.Node(name).ClockSkew(); err != nil || skew > time.Millisecond || strings.Contains(fmt.Sprint(st.Problems), "clock") {
+					t.Errorf("%s measures a skew of %v, and reports %+v, %v", name, skew, st.Problems, err)
+				}
+			}
+		}
+	})
+}
