@@ -2,6 +2,7 @@ package health
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -28,5 +29,15 @@ func TestFullStoresThatBlockWritesAreAnOutage(t *testing.T) {
 		if c.want == "" && Worst(got) != OK || c.want != "" && (Worst(got) != Down || !regexp.MustCompile(c.want).MatchString(got[0].What)) {
 			t.Errorf("%s: got %+v, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestNoAdviceToStopAMemberWhileWritesFail(t *testing.T) {
+	t.Parallel()
+	v := sightOf(t, 1, 2, 3)
+	v.Stats["s2"] = Stats{Full: new(true), Lacks: "store full"}
+	v.Stats["s3"] = Stats{Full: new(true)}
+	if got := v.Problems(); len(got) != 2 || strings.Contains(got[1].Do, "--replace") {
+		t.Errorf("problems = %+v", got)
 	}
 }

@@ -165,7 +165,7 @@ func (v *View) lacks() []Problem {
 		}
 		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
-	if len(out) == 1 && len(v.away()) == 0 {
+	if len(out) == 1 && len(v.away()) == 0 && len(v.fullStores()) == 0 {
 		out[0].Do += fmt.Sprintf(" Or stop it and start a larger replacement: `thunderdb serve --replace %s ...`", out[0].Node)
 	}
 	return out

@@ -20,7 +20,7 @@ func (c *Cluster) awaitState(through string, want health.State) node.Status {
 	c.Await("the cluster to be "+string(want), func() error {
 		var err error
 		if got, err = c.Node(through).Status(c.t.Context()); err == nil && got.State != want {
-			err = fmt.Errorf("it is %s: %q", got.State, got.Problems)
+			err = fmt.Errorf("it is %s: %+v", got.State, got.Problems)
 		}
 		return err
 	})
@@ -35,7 +35,7 @@ func TestStateOfACluster(t *testing.T) {
 		c := New(t, Options{Nodes: three})
 		must(t, c.Put("n1", "k", "v", "all"))
 		if st := c.awaitState("n1", health.OK); len(st.Problems) > 0 {
-			t.Errorf("all is well, but for %q", st.Problems)
+			t.Errorf("all is well, but for %+v", st.Problems)
 		}
 		c.Kill("n3")
 		c.Pass(time.Minute)
