@@ -159,6 +159,9 @@ const fetchPatience = 2 * time.Second
 
 // fetch reads e's value from one of its holders. It returns that entry or a newer one, and its known holders.
 func (n *Node) fetch(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e *kv.Entry, holders quorum.Mask) (kv.Entry, quorum.Mask, error) {
+	if own, ok := n.awaitArrival(ctx, s, to, e); ok {
+		return own, holders.With(to.Self), nil
+	}
 	var faults []error
 	for at, m := range to.Members {
 		if !holders.Has(at) {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -19,6 +21,8 @@ import (
 //     on the old entry, and repair nothing.
 //  2. A read repairs its own replica first, and then asks the others for their versions. It sends the value
 //     only if that still shows no quorum.
+//  3. While its node is receiving a slow transfer or applies rule 1, a read that lacks a recent value waits
+//     for it instead of fetching it.
 
 // holdBack is the state of a round that delays this node's own call by rule 1. The round's mu guards it.
 type holdBack struct {
@@ -55,6 +59,8 @@ func (h *holdBack) isOver(r *round) bool {
 
 // hereAfterAnother is here under rule 1.
 func (r *round) hereAfterAnother(ctx context.Context, own *replicaCall, deadline time.Time) {
+	r.node.transport.heldBack.Add(1)
+	defer r.node.transport.heldBack.Add(-1)
 	select {
 	case <-r.held.released:
 	case <-ctx.Done(): // the others may still store it, and a coordinator must hold what it has sent
@@ -99,6 +105,47 @@ func (n *Node) repairWithoutTransfer(
 		holders = n.holders(ctx, s, to, e, holders)
 	}
 	return holders, repaired
+}
+
+const (
+	// arrivalGap is how long after its last progress a transfer counts as arriving.
+	arrivalGap = 500 * time.Millisecond
+	// arrivalPatience leaves a read the time to fetch a value after all.
+	arrivalPatience = skew.Timeout / 2
+	arrivalPoll     = 10 * time.Millisecond
+)
+
+// noteReceiving records that a request from another node has been arriving for a noticeable time.
+func (n *Node) noteReceiving(from string) {
+	n.transport.receiving.Store(new(time.Now()))
+	n.peers.Receiving(from)
+}
+
+// awaitArrival applies rule 3 to an entry without its value. It returns the whole entry, or false if
+// this node's replica does not get that version.
+func (n *Node) awaitArrival(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e *kv.Entry) (kv.Entry, bool) {
+	isRecent := time.UnixMilli(n.clock.Now()).Sub(e.Version.Wall()) < skew.Timeout
+	if to.Self < 0 || !isRecent || n.stall.Silent() > hedgeAfter {
+		return kv.Entry{}, false
+	}
+	for end := time.Now().Add(arrivalPatience); ; {
+		expected := n.transport.expectsValue() && time.Now().Before(end)
+		var own [1]kv.Result
+		n.replica.Recall(ctx, []kv.Op{opkind.NewRead(e.Key, false)}, own[:])
+		if own[0].Entry.Version.Compare(e.Version) >= 0 {
+			r := n.transport.ask(ctx, s, to.Members[to.Self], opkind.NewRead(e.Key, true))
+			return r.Entry, r.Err == nil && r.Entry.Version == e.Version
+		}
+		if !expected || !sleep.For(ctx, arrivalPoll) {
+			return kv.Entry{}, false
+		}
+	}
+}
+
+// expectsValue reports whether this node's replica is about to store some large value.
+func (t *transport) expectsValue() bool {
+	last := t.receiving.Load()
+	return t.heldBack.Load() > 0 || last != nil && time.Since(*last) < arrivalGap
 }
 
 // LastTransfer returns when a large value last made progress between this node and another, or the zero

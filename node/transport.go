@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -24,6 +25,8 @@ type transport struct {
 	stall   *replica.StallDetector
 
 	outstanding attempt.Outstanding
+	receiving   atomic.Pointer[time.Time] // when a slow request last made progress; nil if none has
+	heldBack    atomic.Int32              // the rounds that delay their own call; see holdBack
 }
 
 // call runs a call on a member; see [peer.Client.Do]. A peer's ErrStale becomes a [member.Refused].

@@ -446,3 +446,19 @@ func TestLargeWriteThatTimesOutIsCompletedWithoutResending(t *testing.T) {
 		expectStored(c, key, large("a"), three...)
 	})
 }
+
+func TestReadWaitsForALargeValueThatIsArrivingAtItsNode(t *testing.T) {
+	t.Parallel()
+	slowScenario(t, three, func(t *testing.T, c *Cluster) {
+		key := ownedBy(c, "n2", 1)[0]
+		limitUplinks(c, slowRate)
+		expectCopies(c, 2, func() {
+			c.Network().Cut("n2", "n3", Stall) // n1 gets a head start
+			time.AfterFunc(400*time.Millisecond, c.Heal)
+			mustDo(c, "n2", setTo(key, large("a")))
+			if got := mustDo(c, "n3", readOf(key)); string(got.Value) != large("a") {
+				t.Errorf("read %d bytes", len(got.Value))
+			}
+		})
+	})
+}

@@ -131,7 +131,7 @@ type ServerConfig struct {
 	Hangs func() bool
 	// CutOff is [Directory.CutOff], which every reply passes on; nil means false.
 	CutOff func() bool
-	// Receiving is [Directory.Receiving], and may be nil.
+	// Receiving, if set, is called every 100 ms while a large request arrives; see [Directory.Receiving].
 	Receiving func(peer string)
 	// Stall is how long a peer may take nothing of a reply before its
 	// connection is closed; 0 means 3 s. See also ClientConfig.
