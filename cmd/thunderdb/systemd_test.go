@@ -33,6 +33,7 @@ func TestSystemd(t *testing.T) {
 			t.Setenv(name, here.Replace(value))
 		}
 	}
+	t.Setenv("THUNDERDB_BOOTSTRAP_EXPECT", "1") // the file expects the nodes at its seeds, which are left out here
 	if stray := strayEnv(newRootCommand(), os.Environ()); len(stray) > 0 {
 		t.Errorf("no flags: %v", stray)
 	}

@@ -47,10 +47,18 @@ func large(letter string) string { return strings.Repeat(letter, largeValue) }
 // expectCopies runs work, and fails the test if more than a number of large values cross the network.
 func expectCopies(c *Cluster, want float64, work func()) {
 	c.t.Helper()
-	before := c.Network().Sent()
+	before, began := c.Network().Sent(), time.Now()
 	work()
 	c.Pass(12 * time.Second) // for slow replicas and hints
-	if got := float64(c.Network().Sent()-before) / largeValue; got > want+0.4 {
+	after, took := c.Network().Sent(), time.Since(began)
+	// An idle cluster's traffic grows with the time that the work takes, and is no copy.
+	const idleTime = 10 * time.Second
+	c.Pass(idleTime)
+	idle := float64(c.Network().Sent() - after)
+	if idle > largeValue/4 {
+		c.t.Errorf("%.0f bytes crossed the network long after the work", idle)
+	}
+	if got := (float64(after-before) - idle*took.Seconds()/idleTime.Seconds()) / largeValue; got > want+0.3 {
 		c.t.Errorf("%.1f copies of the value crossed the network, want %.1f", got, want)
 	}
 }

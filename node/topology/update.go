@@ -174,7 +174,7 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 func (k *Keeper) logChange(old, next *State) {
 	if next.Overtaken != "" && (old == nil || old.Overtaken != next.Overtaken) {
 		k.logger.Error("this node was force-removed and has stopped serving; "+
-			"restart it with an empty store to rejoin", "cluster", next.Cluster(), "successor", next.Overtaken)
+			"keep a copy of its store, which may hold lost writes, and restart it with an empty one to rejoin", "cluster", next.Cluster(), "successor", next.Overtaken)
 	}
 	if old != nil && old.Version() == next.Version() {
 		if !old.Settled() && next.Settled() {

@@ -20,8 +20,9 @@ import (
 
 const (
 	question = "link"
-	// largeMessage is more than one packet on any link, also with jumbo frames.
-	largeMessage = 10 << 10
+	// largeMessage fills a packet on an ordinary link, and jumboMessage on one with jumbo frames.
+	largeMessage = 1600
+	jumboMessage = 10 << 10
 
 	dialTimeout  = 2 * time.Second
 	smallTimeout = dialTimeout + time.Second
@@ -35,7 +36,7 @@ type request struct {
 	Boot     uint64 `json:"boot,string"`
 	Loopback bool   `json:"loopback,omitempty"` // the sender's peer listener is bound to loopback
 	Padding  string `json:"padding,omitempty"`
-	Large    bool   `json:"large,omitempty"` // asks for a large reply
+	Reply    int    `json:"reply,omitempty"` // asks for so many bytes of padding
 }
 
 type reply struct {
@@ -72,10 +73,7 @@ func (c *Checker) answer(_ context.Context, raw json.RawMessage) (any, error) {
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return nil, fmt.Errorf("decode a link check: %w", err)
 	}
-	var out reply
-	if in.Large {
-		out.Padding = strings.Repeat("x", largeMessage)
-	}
+	out := reply{Padding: strings.Repeat("x", min(max(in.Reply, 0), jumboMessage))}
 	view := c.cfg.Pool.View()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,8 +100,15 @@ type session struct {
 	dialErr atomic.Pointer[error] // of the latest connection that did not open
 }
 
+// plan is a check that is due.
+type plan struct {
+	node membership.Node
+	size int // of its large messages
+}
+
 // check checks the way to a node.
-func (c *Checker) check(ctx context.Context, target *membership.Node) result {
+func (c *Checker) check(ctx context.Context, p plan) result {
+	target := &p.node
 	s := c.newSession(target)
 	defer s.client.Close()
 	first, err := s.ask(ctx, smallTimeout, s.base)
@@ -112,10 +117,10 @@ func (c *Checker) check(ctx context.Context, target *membership.Node) result {
 	}
 	r := result{finding: finding{outcome: netdiag.Answered}, told: first.Faults}
 	outbound := s.base
-	outbound.Padding = strings.Repeat("x", largeMessage)
+	outbound.Padding = strings.Repeat("x", p.size)
 	r.lostOutbound = s.loses(ctx, outbound)
 	inbound := s.base
-	inbound.Large = true
+	inbound.Reply = p.size
 	r.lostInbound = s.loses(ctx, inbound)
 	return r
 }

@@ -70,16 +70,16 @@ func (c *Checker) Run(ctx context.Context) error {
 	var checking sync.WaitGroup
 	defer checking.Wait()
 	for range sleep.Ticks(ctx, tick) {
-		for _, target := range c.schedule(c.cfg.Pool.View(), time.Now()) {
-			checking.Go(func() { c.finish(target, c.check(ctx, &target)) })
+		for _, p := range c.schedule(c.cfg.Pool.View(), time.Now()) {
+			checking.Go(func() { c.finish(p.node, c.check(ctx, p)) })
 		}
 		c.log()
 	}
 	return nil
 }
 
-// schedule updates the links from a view, and returns the nodes to check now.
-func (c *Checker) schedule(view *membership.View, now time.Time) (due []membership.Node) {
+// schedule updates the links from a view, and returns the checks to run now.
+func (c *Checker) schedule(view *membership.View, now time.Time) (due []plan) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.links, func(name string, _ *link) bool {
@@ -110,8 +110,7 @@ func (c *Checker) schedule(view *membership.View, now time.Time) (due []membersh
 	slices.SortStableFunc(idle, func(a, b *link) int { return a.began.Compare(b.began) })
 	for _, l := range idle {
 		if busy+len(due) < maxChecks && l.isDue(now) {
-			l.begin(now)
-			due = append(due, l.node)
+			due = append(due, l.begin(now))
 		}
 	}
 	return due

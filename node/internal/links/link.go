@@ -23,6 +23,8 @@ const (
 	proofAge = 30 * time.Second
 	// lossesForFault is how many checks in a row must lose a large message.
 	lossesForFault = 3
+	// jumboEvery is how many checks of a healthy link there are for one with jumbo messages.
+	jumboEvery = 6
 )
 
 // link is what is known of the way to one process. Its Checker's mutex guards it.
@@ -31,6 +33,7 @@ type link struct {
 	wanted bool            // a check is due, whatever the results so far
 	busy   bool            // a check is running
 	began  time.Time       // when the latest check began
+	checks int             // how many have begun
 	series series
 
 	running  time.Time // the latest proof that the node was running
@@ -89,10 +92,16 @@ func (l *link) isDue(now time.Time) bool {
 	return l.wanted || suspicious && now.Sub(l.began) >= recheckEvery
 }
 
-func (l *link) begin(now time.Time) {
+// begin returns the next check, which the caller must end.
+func (l *link) begin(now time.Time) plan {
 	l.wanted = false
 	l.busy = true
 	l.began = now
+	l.checks++
+	if l.checks%jumboEvery == 0 || l.series.lostOutbound || l.series.lostInbound {
+		return plan{node: l.node, size: jumboMessage}
+	}
+	return plan{node: l.node, size: largeMessage}
 }
 
 // end takes in the result of the check that is running.
