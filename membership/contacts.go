@@ -102,7 +102,7 @@ func (t *transport) identifyService(addr string) netdiag.Outcome {
 // serviceOf tells from its answer to an HTTP request what kind of listener has sent it.
 func serviceOf(answer *bufio.Reader) netdiag.Outcome {
 	first, err := answer.Peek(1)
-	if err != nil {
+	if err != nil || first[0] == stampMagic { // a gossip port may have been too slow before
 		return netdiag.Silent
 	}
 	if first[0] == '-' {

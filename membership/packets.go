@@ -48,10 +48,12 @@ func (t *table) packetFaults(timing *Timing) (noUDP, oneWay []string) {
 		}
 		// After a network partition, packets arrive for less than a round before the node is up again.
 		keepsSending := !r.packets.first.IsZero() && r.packets.last.Sub(r.packets.first) > round
+		// A node that third nodes still reach stays up, but none of its probes is answered.
+		neverAnswers := !r.doubt.IsZero() && r.packets.last.Sub(r.doubt) > round
 		switch {
 		case r.up && r.packets.tcpOnly:
 			noUDP = append(noUDP, name)
-		case !r.up && keepsSending:
+		case !r.up && keepsSending, r.up && neverAnswers:
 			oneWay = append(oneWay, name)
 		}
 	}

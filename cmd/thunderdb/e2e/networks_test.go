@@ -19,6 +19,7 @@ func TestRealNetworks(t *testing.T) {
 	}{
 		{"large packets are lost", largePacketsLost},
 		{"nothing reaches a host", nothingReachesAHost},
+		{"one direction of one link is cut", oneDirectionCut},
 		{"a host accepts no connections", hostAcceptsNoConnections},
 		{"the gossip port is closed", gossipPortClosed},
 		{"UDP is blocked", udpBlocked},
@@ -281,6 +282,18 @@ func nothingReachesAHost(t *testing.T) {
 	h1, h3 := s.hosts[0], s.hosts[2]
 	h3.drop("")
 	h1.awaitHeadline("h3 is running, but the link works in one direction only", "Allow traffic from h1")
+	h3.dropNothing()
+	s.awaitOK()
+}
+
+func oneDirectionCut(t *testing.T) {
+	s := formedSite(t)
+	h1, h3 := s.hosts[0], s.hosts[2]
+	h3.drop("ip saddr " + h1.ip)
+	for _, h := range s.hosts[:2] {
+		h.awaitHeadline("h3 is running", "works in one direction only", "from h1 to")
+	}
+	h3.awaitHeadline("h1 is running, but h3 cannot connect to it")
 	h3.dropNothing()
 	s.awaitOK()
 }

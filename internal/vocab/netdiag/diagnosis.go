@@ -25,6 +25,7 @@ var kinds = []Kind{PeerAddress, GossipAddress, OneWay, LargePackets, NoUDP}
 // Diagnose groups faults by their likely cause, the most serious first. It omits faults that are
 // symptoms of others, and kinds that this release does not know.
 func Diagnose(faults []Fault) []Diagnosis {
+	faults = withoutEchoes(faults)
 	var out []Diagnosis
 	unreachable := map[string]bool{}
 	for _, kind := range kinds {
@@ -43,6 +44,21 @@ func Diagnose(faults []Fault) []Diagnosis {
 		}
 	}
 	return out
+}
+
+// withoutEchoes removes the faults of links whose packets are known to arrive. Their connections fail
+// only because nothing comes back.
+func withoutEchoes(faults []Fault) []Fault {
+	type link struct{ from, to string }
+	delivers := map[link]bool{}
+	for _, f := range faults {
+		if f.Reverse || f.Kind == OneWay {
+			delivers[link{from: f.To, to: f.From}] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool {
+		return f.Kind == PeerAddress && f.Outcome == Unreachable && !f.Reverse && delivers[link{f.From, f.To}]
+	})
 }
 
 // isOfAddress reports whether faults of this kind are about an address of their target.
@@ -137,7 +153,7 @@ func peerRemedy(f Fault, from string) string {
 	case f.Outcome == Silent:
 		return fmt.Sprintf("Check that %s is not overloaded, and that its link carries full-size packets (MTU).", f.To)
 	}
-	return fmt.Sprintf("Allow TCP from %s to %s in the firewalls. If other nodes reach %s at a different address or port, "+
+	return fmt.Sprintf("Allow TCP from %s to %s in the firewalls and routes. If other nodes reach %s at a different address or port, "+
 		"restart it with --advertise or --peer-advertise.", from, f.Addr, f.To)
 }
 

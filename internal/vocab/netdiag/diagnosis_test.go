@@ -23,6 +23,13 @@ func TestDiagnose(t *testing.T) {
 			[]Fault{{Kind: NoUDP, From: "a", To: "c"}, {Kind: OneWay, From: "b", To: "c"}, peer("a", Unreachable)},
 			[]string{"c:--advertise or --peer-advertise"},
 		},
+		"one direction is cut": {
+			[]Fault{
+				{Kind: PeerAddress, From: "c", To: "a", Outcome: Unreachable},
+				{Kind: PeerAddress, From: "a", To: "c", Outcome: Unreachable, Reverse: true},
+			},
+			[]string{"c:works in one direction only"},
+		},
 		"a listener on loopback": {
 			[]Fault{{Kind: PeerAddress, From: "a", To: "c", Addr: "10.0.0.3:7947", Outcome: Refused, Loopback: true}},
 			[]string{"c:The --peer listener of c is on loopback"},

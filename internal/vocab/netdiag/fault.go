@@ -20,7 +20,7 @@ type Fault struct {
 	// Addr is the address that To announces, and Outcome what happens there.
 	Addr    string  `json:"addr,omitempty"`
 	Outcome Outcome `json:"outcome,omitempty"`
-	// Reverse says that To can connect to From.
+	// Reverse says that the packets of To reach From.
 	Reverse bool `json:"reverse,omitempty"`
 	// Loopback says that the peer listener of To is bound to a loopback address.
 	Loopback bool `json:"loopback,omitempty"`

@@ -8,7 +8,7 @@ type Gossip struct {
 	Seeds []Seed
 	// NoUDP names the nodes that answer probes over TCP, while none of their UDP packets arrive.
 	NoUDP []string
-	// OneWay names the nodes that count as down, although their UDP packets keep arriving.
+	// OneWay names the nodes that answer no probe, although their UDP packets keep arriving.
 	OneWay []string
 	// Failed lists the nodes whose gossip address has failed the latest connection.
 	Failed []FailedDial

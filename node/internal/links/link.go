@@ -17,6 +17,8 @@ const (
 	recheckEvery = 2 * time.Second
 	// gossipDelay is how long gossip may take to notice that a node has gone, or has returned.
 	gossipDelay = 10 * time.Second
+	// suspectDelay is how long a node stays suspect only if third nodes reach it.
+	suspectDelay = 15 * time.Second
 	// silenceDelay is how long a node may accept connections without answering, as under overload.
 	silenceDelay = 15 * time.Second
 	// proofAge is how long a sign that a node is running counts.
@@ -65,7 +67,11 @@ func (l *link) observe(n *membership.Node, now time.Time) {
 		l.wanted = true
 	}
 	returned := wasDown && !isDown
-	staysUp := !isDown && n.Status != membership.Suspect && now.Sub(l.series.firstEnded) >= gossipDelay
+	patience := gossipDelay
+	if n.Status == membership.Suspect {
+		patience = suspectDelay
+	}
+	staysUp := !isDown && now.Sub(l.series.firstEnded) >= patience
 	if returned || staysUp {
 		l.prove(now)
 	}
@@ -147,18 +153,19 @@ func (l *link) faults(self string, gossip *netdiag.Gossip, now time.Time) (fault
 // addressFault returns why an address of the node cannot be used although the node is running.
 func (l *link) addressFault(gossip *netdiag.Gossip, now time.Time) (netdiag.Fault, bool) {
 	s := &l.series
+	packetsArrive := slices.Contains(gossip.OneWay, l.node.Name)
 	mayBeOverload := s.outcome == netdiag.Silent && now.Sub(s.firstEnded) < silenceDelay
 	if s.outcome.Failed() && s.confirmed && !mayBeOverload && now.Sub(l.running) < proofAge {
 		return netdiag.Fault{
 			Kind: netdiag.PeerAddress, Addr: l.node.Peer, Outcome: s.outcome, Loopback: l.loopback,
-			Reverse: l.heard.After(s.firstEnded) && s.outcome == netdiag.Unreachable,
+			Reverse: (packetsArrive || l.heard.After(s.firstEnded)) && s.outcome == netdiag.Unreachable,
 		}, true
 	}
 	dial := slices.IndexFunc(gossip.Failed, func(d netdiag.FailedDial) bool { return d.Node == l.node.Name })
 	if dial >= 0 && s.lastMissed.Sub(s.firstMissed) >= gossipDelay && now.Sub(s.lastMissed) < proofAge {
 		return netdiag.Fault{Kind: netdiag.GossipAddress, Addr: l.node.Gossip, Outcome: gossip.Failed[dial].Outcome}, true
 	}
-	if slices.Contains(gossip.OneWay, l.node.Name) && s.outcome.Failed() {
+	if packetsArrive && s.outcome.Failed() {
 		return netdiag.Fault{Kind: netdiag.OneWay, Addr: l.node.Gossip}, true
 	}
 	return netdiag.Fault{}, false

@@ -76,7 +76,8 @@ func TestAFaultNeedsProofThatTheNodeRuns(t *testing.T) {
 			}
 			return m
 		}},
-		"only gossip works": {always(moment{status: membership.Alive, finding: finding{outcome: netdiag.Refused}}), netdiag.PeerAddress},
+		"only gossip works":         {always(moment{status: membership.Alive, finding: finding{outcome: netdiag.Refused}}), netdiag.PeerAddress},
+		"only third nodes reach it": {always(moment{status: membership.Suspect, finding: finding{outcome: netdiag.Unreachable}}), netdiag.PeerAddress},
 		"only its own connections work": {
 			always(moment{status: membership.Down, finding: finding{outcome: netdiag.Unreachable}, calls: true}), netdiag.PeerAddress,
 		},
