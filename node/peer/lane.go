@@ -23,7 +23,7 @@ type lane struct {
 	c       *Client
 	id      Lane
 	channel uint8
-	bulk    bool
+	bulk    bool // see bulk.go
 
 	// For Silent, in nanoseconds since the client was made; 0 is never.
 	asked atomic.Int64 // since when something is queued or in flight
