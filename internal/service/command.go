@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -192,7 +193,7 @@ func (t *trace) transaction(err error) {
 	if t.sent, t.wrote = true, t.wrote || command.MayHaveCommitted(err); t.script {
 		t.cause, t.last = nil, command.WriteFailure(err)
 	}
-	if err != nil && !errors.Is(err, kv.ErrRefused) {
+	if err != nil && !errors.Is(err, kv.ErrRefused) || errors.Is(err, txn.ErrNoCPU) {
 		t.cause = err
 	}
 }
@@ -229,7 +230,7 @@ func (t *trace) classifyScript(reply error) error {
 		return nil
 	case t.cause != nil && t.last != nil && t.last.Error() == reply.Error():
 		return t.cause
-	case errors.Is(reply, work.ErrBusy), errors.Is(reply, work.ErrTooLarge):
+	case errors.Is(reply, work.ErrBusy), errors.Is(reply, work.ErrTooLarge), errors.Is(reply, work.ErrNoCPU):
 		return reply
 	case resp.Error(reply.Error()).Code() == "NOPERM":
 		return replyError{reply, client.ErrForbidden}

@@ -153,7 +153,7 @@ func (r *scriptRun) runLong() (done command.Outcome, err error) {
 	case err == nil:
 		r.keep(lease, &done)
 	case errors.Is(err, work.ErrNoCPU):
-		err = resp.Error("TRYAGAIN script aborted, nothing was changed: " + work.ErrNoCPU.Error())
+		err = replyError{resp.Error("TRYAGAIN script aborted, nothing was changed: " + work.NoCPUText), work.ErrNoCPU}
 	case errors.Is(err, work.ErrDeadline):
 		err = script.ErrTime
 	case errors.Is(err, work.ErrBusy), errors.Is(err, work.ErrTooLarge):
@@ -223,9 +223,15 @@ func (r *scriptRun) perform(op kv.Op) (replies []node.Reply, err error) {
 }
 
 func (r *scriptRun) update(op kv.Op, replies int) (command.Outcome, error) {
+	wasUnrepeatable := r.s.Unrepeatable
 	results, err := r.perform(op)
 	if err != nil {
 		return command.Outcome{}, err
 	}
-	return command.DecodeAnswer(results[0].Entry.Value, replies)
+	done, err := command.DecodeAnswer(results[0].Entry.Value, replies)
+	_, wrongKey := errors.AsType[command.WrongKeyError](err)
+	if wrongKey || errors.Is(err, command.ErrRunAgain) || errors.Is(err, command.ErrSecondKey) {
+		r.s.Unrepeatable = wasUnrepeatable // the update has changed nothing, so clients may retry a later failure
+	}
+	return done, err
 }

@@ -48,8 +48,9 @@ const (
 
 // Pool is a node's memory and CPU for expensive requests. It is safe for concurrent use.
 type Pool struct {
-	size func() int
-	cpu  scheduler
+	size    func() int
+	cpu     scheduler
+	cpuUsed func() time.Duration // may be nil; see MeasureCPU
 
 	mu       sync.Mutex // guards what follows, and the leases
 	used     [2]int     // by class

@@ -128,6 +128,14 @@ func (s *scheduler) leave(t *turn) {
 	}
 }
 
+// stall records that a task has not run for a part of the time in which it had a CPU.
+func (s *scheduler) stall(t *turn, stalled time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t.ran -= stalled
+	t.queued += stalled
+}
+
 func (s *scheduler) remove(t *turn) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(other *turn) bool { return other == t })
 }

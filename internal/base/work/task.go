@@ -3,7 +3,6 @@ package work
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -47,10 +46,20 @@ var (
 	// ErrDeadline stops a task whose context has ended.
 	ErrDeadline = errors.New("it exceeded the time limit")
 	// ErrNoCPU is the ErrDeadline of a task that has spent most of its time waiting for a CPU.
-	ErrNoCPU = fmt.Errorf("%w while it waited for other long scripts and transactions", ErrDeadline)
+	ErrNoCPU error = noCPUError{}
 
 	errShort = errors.New("the task must wait for memory")
 )
+
+// noCPUError matches ErrDeadline, but its text does not blame the task.
+type noCPUError struct{}
+
+// NoCPUText is the text of ErrNoCPU.
+const NoCPUText = "the node is overloaded, and the request has waited for other long scripts and transactions, or for a CPU, until its deadline"
+
+func (noCPUError) Error() string { return NoCPUText }
+
+func (noCPUError) Unwrap() error { return ErrDeadline }
 
 // Task is one attempt of a long run, and its [Meter]. It is not safe for concurrent use.
 type Task struct {
@@ -67,6 +76,7 @@ type Task struct {
 	turn      *turn
 	preempted bool
 	waited    time.Duration
+	stalls    stallMeter
 }
 
 // Run calls f when a CPU is free. If f runs short of memory, Run waits for more and calls it again, so f
@@ -145,6 +155,10 @@ func (t *Task) Lease() *Lease { return t.lease }
 
 // Yield implements [Meter].
 func (t *Task) Yield() (waited time.Duration, err error) {
+	if stalled := t.stalls.giveWay(t.pool.cpuUsed); stalled > 0 {
+		t.waited += stalled
+		t.pool.cpu.stall(t.turn, stalled)
+	}
 	if t.ctx.Err() != nil {
 		return 0, t.turn.expired()
 	}
@@ -169,7 +183,11 @@ func (t *Task) Idle(f func()) error {
 }
 
 // Exclude makes the time since a start count as waiting.
-func (t *Task) Exclude(since time.Time) { t.waited += time.Since(since) }
+func (t *Task) Exclude(since time.Time) {
+	waited := time.Since(since)
+	t.waited += waited
+	t.stalls.known += waited
+}
 
 // SetUrgent puts a task ahead of all others, while they may be waiting for it.
 func (t *Task) SetUrgent(urgent bool) { t.pool.cpu.setUrgent(t.turn, urgent) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -32,6 +33,8 @@ var rules = []rule{
 	{err: peer.ErrLate, class: client.ErrUnavailable},
 	{err: node.ErrBadNeed, class: client.ErrBadRequest},
 	{err: work.ErrBusy, class: client.ErrOverloaded},
+	{err: work.ErrNoCPU, class: client.ErrOverloaded},
+	{err: txn.ErrNoCPU, class: client.ErrOverloaded},
 	{err: work.ErrTooLarge, class: client.ErrTooLarge},
 	{err: peer.ErrNotSent, also: peer.ErrOverloaded, class: client.ErrOverloaded},
 	{err: peer.ErrNotSent, class: client.ErrUnavailable},

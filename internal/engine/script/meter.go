@@ -80,11 +80,13 @@ func (m *machine) check() {
 		return
 	}
 	m.nextYield = b.steps + 4096
+	if b.Cancel == nil { // otherwise the meter is a work.Task, which does this and counts it as a wait
+		runtime.Gosched()
+	}
 	select {
 	case <-b.Cancel:
 		panic(abort{ErrKilled})
 	default:
-		runtime.Gosched()
 	}
 }
 

@@ -22,6 +22,9 @@ var errConflict = &classified{"other clients kept changing its keys while the tr
 
 const errTooSlow = kv.Refusal("ERR the transaction was aborted, nothing was changed: it exceeded the time limit")
 
+// ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.
+const ErrNoCPU = kv.Refusal("TRYAGAIN the transaction was aborted, nothing was changed: " + work.NoCPUText)
+
 // loggedRun is the duration from which a run appears in the log.
 const loggedRun = time.Second
 
@@ -121,7 +124,7 @@ func (g *background) explain(err error) error {
 	case g.template.ticket != 0:
 		return notApplied(err) // it keeps waiting
 	case errors.Is(err, work.ErrNoCPU):
-		return kv.Refusal("TRYAGAIN the transaction was aborted, nothing was changed: " + work.ErrNoCPU.Error())
+		return ErrNoCPU
 	case g.wanted != nil:
 		return errConflict
 	}
