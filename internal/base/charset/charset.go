@@ -15,7 +15,7 @@ const Mark = "\ufeff"
 
 // NewReader returns a reader of what r has. Where that begins with the byte order mark of
 // UTF-16, it comes in UTF-8 and without the mark; anything else comes as it is.
-func NewReader(r io.Reader) io.Reader { return &reader{from: bufio.NewReader(r)} }
+func NewReader(r io.Reader) io.Reader { return &reader{from: bufio.NewReader(Sticky(r))} }
 
 type reader struct {
 	from *bufio.Reader
@@ -26,7 +26,7 @@ type reader struct {
 func (r *reader) Read(p []byte) (int, error) {
 	if r.text == nil {
 		r.text = r.from
-		mark, _ := r.from.Peek(2) // an error is met again by who reads on
+		mark, _ := r.from.Peek(2) // the next Read repeats any error
 		if string(mark) == "\xff\xfe" || string(mark) == "\xfe\xff" {
 			r.text = unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(r.from)
 		}
