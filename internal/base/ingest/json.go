@@ -1,12 +1,15 @@
 package ingest
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
+
+	"github.com/thunderdb/thunderdb/internal/base/charset"
 )
 
 // documentStart matches an array of objects, or an object that continues on the next line.
@@ -15,6 +18,18 @@ var documentStart = regexp.MustCompile(`^\s*(\[\s*(\{|\]?\s*$)|\{([^\n]*,)?[ \t\
 // IsJSONDocument reports whether input that starts with head is a JSON array or indented JSON,
 // as opposed to NDJSON.
 func IsJSONDocument(head []byte) bool { return documentStart.Match(head) }
+
+// TrimMarks skips the byte order marks at the start of the input, which JSON does not allow.
+func TrimMarks(input io.Reader) io.Reader {
+	r := bufio.NewReader(charset.Sticky(input))
+	for {
+		head, _ := r.Peek(len(charset.Mark)) // the next Read repeats any error
+		if string(head) != charset.Mark {
+			return r
+		}
+		_, _ = r.Discard(len(head)) // it is buffered
+	}
+}
 
 // FlattenJSON converts JSON objects, which may be indented and enclosed in arrays, to NDJSON.
 // It holds one object in memory at a time. Reading fails at the first syntax error.

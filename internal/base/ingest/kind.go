@@ -1,0 +1,213 @@
+package ingest
+
+import (
+	"cmp"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Almost any line with a space is a valid record of the text format, so other kinds of files would be
+// stored as garbage. They are recognized by these rules:
+//
+//   - Content decides. Lines of a key and a value are text under any file name.
+//   - A kind needs its syntax on the first few lines, apart from comments and continuations. The first
+//     other line ends the search, so ordinary text in a stream is not delayed.
+//   - Syntax that is also plausible as text, such as "a=1 b", needs more evidence: a comment, or an
+//     unmistakable line. Without that, it is read as text with a warning.
+//   - If the file name suggests a kind, half of the first lines are enough.
+
+// Kind is a kind of file that must not be read as text.
+type Kind struct {
+	Name   string // completes "the file looks like"
+	Advice string // how to import it
+
+	extensions []string
+	// sure and plausible match lines of this kind. Only the latter are plausible as text too.
+	sure, plausible *regexp.Regexp
+	// enough is the number of sure lines that settles the matter whatever follows.
+	enough int
+	// repeats is set if plausible lines count toward enough. As text, they would overwrite each other.
+	repeats bool
+	// multiline is set if quoted values and a final backslash continue on the next line.
+	multiline bool
+}
+
+const (
+	convertAdvice = "convert it to a JSON object of keys and values"
+	envName       = `[A-Za-z_]\w*`
+	settingName   = `([\pL\d_./-]|\\.)+`
+	redisCommand  = `([MP]?SETEX|M?SET(NX)?|HM?SET|HSETNX|[LR]PUSH|[SZX]ADD|GEOADD|PFADD|SETBIT|DEL|UNLINK|P?EXPIRE(AT)?|SELECT|` +
+		`[HZ]?INCRBY(FLOAT)?|INCR|DECR(BY)?|[HX]DEL|[LSZ]REM|XGROUP|` +
+		`(BF|CF|CMS|TOPK|TDIGEST|TS|JSON|FT|GRAPH)\.(M?ADD(NX)?|M?SET|INSERT|RESERVE|CREATE|\w*INCRBY|INITBY\w+|ARRAPPEND|MERGE|SUGADD|LOADCHUNK|QUERY))`
+)
+
+// comment also matches the fence around a file that was copied from Markdown.
+var comment = regexp.MustCompile("^([#!;]|// |```)")
+
+// kinds is in order of preference.
+var kinds = []Kind{
+	{
+		Name: "JSON", Advice: "import it as NDJSON", enough: 1,
+		sure: regexp.MustCompile(`^\s*(\[\s*)?\{\s*"([^"\\]|\\.)*"\s*:|^\s*(\[\s*\{?|\{)\s*$`),
+	},
+	{Name: "XML", Advice: convertAdvice, enough: 1, sure: regexp.MustCompile(`^<(\?xml|!DOCTYPE) `)},
+	{
+		Name: "Redis commands", Advice: "pipe it to redis-cli", enough: 2, repeats: true, extensions: []string{".redis"},
+		sure:      regexp.MustCompile(`^(` + redisCommand + ` \S+ |(MULTI|FLUSHALL|FLUSHDB)$)`),
+		plausible: regexp.MustCompile(`^((?i)` + redisCommand + `|APPEND|RENAME|RESTORE|AUTH) .`),
+	},
+	{
+		Name: "a .env file", Advice: convertAdvice, enough: 3, extensions: []string{".env"}, multiline: true,
+		sure:      regexp.MustCompile(`^(export\s+` + envName + `=|[A-Z]+_[A-Z\d_]*=[^\s=]|[A-Z\d]+=[^\s=]+\s|` + envName + `=(["']|\S*$))`),
+		plausible: regexp.MustCompile(`^` + envName + `=`),
+	},
+	{
+		Name: "YAML", Advice: convertAdvice + ", as with yq -o json", enough: 3, extensions: []string{".yaml", ".yml"},
+		sure:      regexp.MustCompile(`^(---( |$)|%YAML |(- +)?("[^"]*"|'[^']*'|[^\s:=]+):([ \x{a0}]|$))`),
+		plausible: regexp.MustCompile(`^(- |[^\s=]+: )`),
+	},
+	{
+		Name: "a .properties, INI or TOML file", Advice: convertAdvice, enough: 3, multiline: true,
+		extensions: []string{".properties", ".ini", ".toml", ".conf", ".cfg", ".env"},
+		sure:       regexp.MustCompile(`^(\[+[^\]]+\]+\s*$|[a-z][\w-]*(\.[\w-]+)+=[^\s=]|(export\s+)?(` + settingName + `|"[^"]*")(\s+[=:](\s|$)|: |=(["']|\S*$)))`),
+		plausible:  regexp.MustCompile(`^(` + settingName + `\s*=|[\]}],?$)`),
+	},
+}
+
+// DetectKind returns the kind of the input, or nil if it is text. If certain is false, it could be either.
+// name is the file's, or "". It consumes no line, and leaves read errors for the next read to report.
+func (l *Lines) DetectKind(name string) (kind *Kind, certain bool) {
+	l.hold()
+	defer l.rewind(l.number)
+	candidates := make([]*evidence, len(kinds))
+	for i := range kinds {
+		candidates[i] = &evidence{kind: &kinds[i], named: kinds[i].suggestedBy(name)}
+	}
+	for l.held < sampleBytes && slices.ContainsFunc(candidates, (*evidence).undecided) {
+		piece, ends, err := l.piece()
+		if err != nil {
+			break
+		}
+		line := sampleText(piece)
+		for _, e := range candidates {
+			if e.undecided() && !Blank([]byte(line)) {
+				e.add(line)
+			}
+		}
+		if !ends {
+			break
+		}
+	}
+	best := slices.MaxFunc(candidates, func(a, b *evidence) int { return cmp.Compare(a.verdict(), b.verdict()) })
+	if best.verdict() == unlikely {
+		return nil, false
+	}
+	return best.kind, best.verdict() >= likely
+}
+
+// Doubt is the warning for input that is read as text although it could be of this kind.
+func (k *Kind) Doubt() string {
+	return "the input could be " + k.Name + ", but is read as text: the first space of each line ends the key"
+}
+
+// suggestedBy reports whether a file name has one of the kind's extensions, as in app.yaml or .env.local.
+func (k *Kind) suggestedBy(name string) bool {
+	name = strings.ToLower(filepath.Base(name)) + "."
+	return slices.ContainsFunc(k.extensions, func(extension string) bool { return strings.Contains(name, extension+".") })
+}
+
+// evidence counts the lines that speak for and against one kind.
+type evidence struct {
+	kind  *Kind
+	named bool // the file name suggests the kind
+
+	sure, plausible, against int
+	comments                 int
+
+	continued bool // the last line ended with a backslash
+	quote     byte // opened a value that is not closed yet, or 0
+}
+
+func (e *evidence) matches() int { return e.sure + e.plausible }
+
+// settled reports whether enough lines have matched.
+func (e *evidence) settled() bool {
+	if e.kind.repeats {
+		return e.matches() >= e.kind.enough
+	}
+	return e.sure >= e.kind.enough
+}
+
+// undecided reports whether further lines matter.
+func (e *evidence) undecided() bool {
+	if e.settled() || e.matches()+e.against >= sampleRows {
+		return false
+	}
+	return e.against == 0 || e.named
+}
+
+// verdict is how well the evidence supports a kind, in increasing order.
+type verdict int
+
+const (
+	unlikely verdict = iota
+	possible
+	likely
+	likelyAndNamed
+)
+
+func (e *evidence) verdict() verdict {
+	switch {
+	case e.matches() == 0:
+		return unlikely
+	case e.named && e.matches() >= e.against:
+		return likelyAndNamed
+	case e.against > 0:
+		return unlikely
+	case e.sure > 0 || e.comments > 0 || e.settled():
+		return likely
+	}
+	return possible
+}
+
+// add takes the next line that is not blank.
+func (e *evidence) add(line string) {
+	trimmed := strings.TrimLeft(line, " \t")
+	switch {
+	case e.quote != 0:
+		if strings.Count(line, string(e.quote))%2 == 1 {
+			e.quote = 0
+		}
+		return
+	case e.continued:
+	case comment.MatchString(trimmed):
+		e.comments++
+		return
+	case e.kind.sure.MatchString(trimmed):
+		e.sure++
+	case e.kind.plausible != nil && e.kind.plausible.MatchString(trimmed):
+		e.plausible++
+	case e.matches() > 0 && (trimmed != line || !strings.ContainsAny(line, " \t")):
+		return // it is no record of text either
+	default:
+		e.against++
+		return
+	}
+	if e.kind.multiline {
+		e.continued = strings.HasSuffix(line, `\`)
+		e.quote = openQuote(line)
+	}
+}
+
+// openQuote returns the quote that starts the value of an assignment and is not closed, or 0.
+func openQuote(line string) byte {
+	_, value, _ := strings.Cut(line, "=")
+	value = strings.TrimSpace(value)
+	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
+	if quoted && strings.Count(value, value[:1])%2 == 1 {
+		return value[0]
+	}
+	return 0
+}

@@ -1,0 +1,72 @@
+package ingest
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+func TestDetectKind(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ name, in, want string }{
+		{"", "# settings\nMOTD=good morning\n", ".env"},
+		{"", "\ufeffexport HOST=db1\r\nexport PORT=5432\r\n", ".env"},
+		{"", "KEY=\"-----BEGIN KEY-----\nsome text\n-----END KEY-----\"\nA=1", ".env"},
+		{"", "motd=good morning\nport=1\n", ".env"},
+		{".env.local", "motd=good morning\n", ".env"},
+		{"", "host = db1\nport = 5432\n", ".properties"},
+		{"", "! note\napp.motd=good \\\nmorning all\napp.port: 1\n", ".properties"},
+		{"", "[db]\nhosts = [\n  \"a\", \"b\"\n]\n", "TOML"},
+		{"a.properties", "host db1\nport = 5432\nuser = ada\n", ".properties"},
+		{"a.properties", "host: db1\n", ".properties"},
+		{"", "host: db1\nport: 5432\n", "YAML"},
+		{"", "---\ndb:\n  motd: |\n    good morning\nlist:\n- a b\n", "YAML"},
+		{"", strings.Repeat("# license\n", 100) + "- name: a\n  port: 1\n", "YAML"},
+		{"", "```yaml\nhost:\u00a0db1\nmotd: good morning\n```\n", "YAML"},
+		{"", "a: 1\nb: 2\nc: 3\nlog level: debug\n", "YAML"},
+		{"", "app.name=My App\n", ".properties"},
+		{"", "// note\n{\"a\":1}\n", "JSON"},
+		{"", "BF.ADD seen u1\n", "Redis"},
+		{"", "json.set a $ 1\nincr b\nany thing\n", "Redis"},
+		{"", "[\n  {\"key\": \"a\"}\n]", "JSON"},
+		{"", "<?xml version=\"1.0\"?>\n<a b=\"c\"/>\n", "XML"},
+
+		{"a.env", "HOST db1\nPORT 5432\n", ""},
+		{"a.yaml", "user:1 Ada\nerror not found: a\n", ""},
+		{"a.properties", "# note\nhost db1\nsum a = b\n", ""},
+		{"a.redis", "user:1 Ada\n", ""},
+		{"", "YWJj= one\nQQ== two\n", ""},
+		{"", "cn=ada,dc=org admin\nyear=2024/month=1 sum\n", ""},
+		{"", "CN=ada,DC=org admin\n", ""},
+		{"", "[a] [b]\n", ""},
+		{"", "/p?id=1 page\n", ""},
+		{"", "note: first\nplain second\n", ""},
+		{"", "total =A1+B1\n", ""},
+		{"", "#tag one\n#other two\n", ""},
+		{"", "{user}:1 Ada\n[a] b\n", ""},
+		{"", "ts.host db1\nts.port 1\n", ""},
+		{"", "set a group\n", ""},
+		{"", "fe80:: router\n", ""},
+		{"", "", ""},
+	} {
+		lines := NewLines(iotest.OneByteReader(strings.NewReader(test.in)), nil, 1<<20)
+		kind, certain := lines.DetectKind(test.name)
+		if certain != (test.want != "") || certain && !strings.Contains(kind.Name, test.want) {
+			t.Errorf("%s %q: got %+v, want %q", test.name, test.in, kind, test.want)
+		}
+		if line, _ := lines.Line(); !strings.HasPrefix(strings.TrimPrefix(test.in, "\ufeff"), string(line)) || lines.Number() != 1 {
+			t.Errorf("%q: the first line is now %q", test.in, line)
+		}
+	}
+}
+
+func TestDetectKindReadsOnlyOneLineOfText(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"a 1\n", "nospace\n"} {
+		rest := strings.NewReader("b 2\n")
+		if kind, _ := NewLines(io.MultiReader(strings.NewReader(line), rest), nil, 1<<20).DetectKind(""); kind != nil || rest.Len() == 0 {
+			t.Errorf("%q: got %+v with %d bytes left", line, kind, rest.Len())
+		}
+	}
+}
