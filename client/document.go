@@ -59,8 +59,10 @@ type BulkLine struct {
 	Line     int64     `json:"line,omitempty"` // counts from 1
 	Error    string    `json:"error,omitempty"`
 	Until    time.Time `json:"until,omitzero"`    // as in Problem
-	Warning  string    `json:"warning,omitempty"` // a CSV row or column was skipped or may not be data
+	Warning  string    `json:"warning,omitempty"` // a CSV row or column was skipped, or the input may be misread
 	Done     bool      `json:"done,omitempty"`
+	// TooLarge is set if the record was rejected for exceeding the node's value limit.
+	TooLarge bool `json:"too_large,omitempty"`
 }
 
 // BatchOp is one operation of [Client.Batch]. Create it with [GetOp], [PutOp] or [DeleteOp].

@@ -63,6 +63,9 @@ func (c *Client) Import(
 		r.path += "/check"
 	}
 	r.ask(append(opts[:len(opts):len(opts)], ContentType(string(format))))
+	if format.is(Text) {
+		r.addQuery("verbatim=true") // the caller has chosen the format
+	}
 	var err error
 	if proxied {
 		parts := importParts{client: c, request: r, progress: progress, opts: opts, ndjson: format.is(NDJSON)}

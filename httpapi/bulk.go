@@ -23,6 +23,9 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
+// bulkParams are the query parameters of an import.
+var bulkParams = []string{"r", "w", "versions", "half_duplex", "import", "verbatim"}
+
 // bulk serves POST /v1/bulk and bulkCheckPath. It reads records and hands them to the node as
 // fast as that takes them, and answers meanwhile. Nothing is kept but what is
 // under way: a node that is slow slows the reading of the body, and so does a
@@ -38,9 +41,15 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	answer := s.newBulkAnswer(w, cancel)
 	answer.dry = r.URL.Path == bulkCheckPath
+	verbatim, err := parseSwitch(r.URL.Query(), "verbatim")
+	if err != nil {
+		return err
+	}
+	id := r.URL.Query().Get("import")
 	parser, err := records.NewParser(s.service, in, records.Options{
 		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), Warn: answer.warn,
-		ID: r.URL.Query().Get("import"), DryRun: answer.dry,
+		ID: id, DryRun: answer.dry,
+		CheckKind: !verbatim && id == "", // a request with an ID may start in the middle of a file
 	})
 	if err != nil {
 		return err
@@ -83,6 +92,9 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	line, err := s.readRecords(r, parser, terms, answer)
 	loaded()
 	beside.Wait()
+	if errors.Is(err, client.ErrMediaType) && !answer.started() {
+		return err
+	}
 	return answer.end(line, err)
 }
 

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -40,6 +42,7 @@ type bulkAnswer struct {
 	out    *bufio.Writer
 	flush  func() error
 	held   *heldLines // not nil while the response must not start
+	begun  bool       // a line has been written to out
 	err    error      // why nothing can be answered any more
 }
 
@@ -48,6 +51,8 @@ type bulkError struct {
 	Line  int64     `json:"line"`
 	Error string    `json:"error"`
 	Until time.Time `json:"until,omitzero"`
+
+	TooLarge bool `json:"too_large,omitempty"`
 }
 
 func (s *Server) newBulkAnswer(w http.ResponseWriter, cancel context.CancelFunc) *bulkAnswer {
@@ -65,7 +70,14 @@ func (a *bulkAnswer) report(f node.Failure) {
 		a.sizes.Note("import", f.Err)
 	}
 	text, until := failure{err: f.Err, write: true, acked: f.Answered > 0, until: over(f.Until)}.describe()
-	_ = a.write(bulkError{f.Line, text[:min(len(text), maxBulkError)], until}, false) // it ends the load
+	line := bulkError{Line: f.Line, Error: text[:min(len(text), maxBulkError)], Until: until, TooLarge: exceedsValueLimit(f.Err)}
+	_ = a.write(line, false) // it ends the load
+}
+
+// exceedsValueLimit reports whether a record failed only because of a limit that --max-value raises.
+func exceedsValueLimit(err error) bool {
+	err = validate.Cause(err)
+	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, kv.ErrTooLarge) || errors.Is(err, ingest.ErrLongLine)
 }
 
 // warn sends a warning about the input's layout. It precedes all records, so the counts are 0.
@@ -126,6 +138,7 @@ func (a *bulkAnswer) write(line any, flush bool) error {
 		return nil
 	}
 	if err == nil {
+		a.begun = true
 		_, err = a.out.Write(append(text, '\n'))
 	}
 	if err == nil && flush {
@@ -136,6 +149,13 @@ func (a *bulkAnswer) write(line any, flush bool) error {
 		a.cancel()
 	}
 	return a.err
+}
+
+// started reports whether the response may have begun, so that its status cannot change.
+func (a *bulkAnswer) started() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.begun
 }
 
 // broken returns why nothing can be answered any more, or nil.

@@ -265,6 +265,10 @@ paths:
           in: query
           description: A random ID. The parts of a large collection may span consecutive requests that have the same one
           schema: {type: string}
+        - name: verbatim
+          in: query
+          description: Import text or CSV even if it looks like another kind of file, such as YAML
+          schema: {type: boolean}
         - name: versions
           in: query
           description: Preserve record versions if possible. Requires If-None-Match and the admin permission
@@ -290,6 +294,7 @@ paths:
       parameters:
         - {name: half_duplex, in: query, description: As for /v1/bulk, schema: {type: boolean}}
         - {name: import, in: query, description: As for /v1/bulk, schema: {type: string}}
+        - {name: verbatim, in: query, description: As for /v1/bulk, schema: {type: boolean}}
       requestBody:
         required: true
         content:
@@ -729,7 +734,9 @@ components:
       properties:
         key: {type: string}
         key_b64: {$ref: "#/components/schemas/Base64"}
-        value: {type: string}
+        value:
+          type: [string, number, boolean, object, array]
+          description: Always a string in an export. An import stores other values as their JSON text
         value_b64: {$ref: "#/components/schemas/Base64"}
         content_type: {type: string}
         content_type_b64: {$ref: "#/components/schemas/Base64"}
@@ -752,7 +759,8 @@ components:
         line: {type: integer, description: "Line of the rejected record, from 1"}
         error: {type: string}
         until: {type: string, format: date-time, description: "The write may still be applied until this time"}
-        warning: {type: string, description: A CSV row or column was skipped or may not be data}
+        too_large: {const: true, description: The record exceeds the node's value limit}
+        warning: {type: string, description: "A CSV row or column was skipped, or the input may be misread"}
         done: {const: true, description: These are the totals}
     BatchOp:
       type: object

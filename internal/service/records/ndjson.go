@@ -19,7 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// jsonParser reads a client.Record a line. All members but elements, db, part and more are strings,
+// jsonParser reads a client.Record a line. Most members are strings,
 // which makes for a parser several times as fast as encoding/json; and unlike
 // that, it takes no text that it would have to change.
 type jsonParser struct {
@@ -29,6 +29,7 @@ type jsonParser struct {
 	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
 	space   []byte                     // for strings that do not stand in the line as they are
 	typ     string                     // the last content type, for most records have the same
+	isJSON  bool                       // the member value is not a string, and is kept as JSON
 	piece   piece                      // of the last record
 }
 
@@ -36,6 +37,7 @@ type jsonParser struct {
 var recordMembers = [...]string{"key", "key_b64", "value", "value_b64", "content_type", "expires", "ttl", "version", memberTypeB64: "content_type_b64", memberType: "type", memberElements: "elements", memberDB: "db", memberPart: "part", memberMore: "more"}
 
 const (
+	memberValue       = 2
 	memberContentType = 4
 	memberTypeB64     = 8
 	memberType        = 9
@@ -47,7 +49,7 @@ const (
 
 var (
 	errNotObject = ingest.BadLine(errors.New("expected one complete JSON object per line; for indented JSON or an array, use thunderdb import or jq -c"))
-	errNotString = ingest.BadLine(errors.New("field names and values must be JSON strings"))
+	errNotString = ingest.BadLine(errors.New("expected a JSON string"))
 	errBadEscape = ingest.BadLine(errors.New("a JSON string has a bad escape"))
 	errLineUTF8  = ingest.BadLine(jsonvalue.ErrNotUTF8)
 )
@@ -165,7 +167,12 @@ func (p *jsonParser) value(rec *node.Record) (err error) {
 		}
 		p.typ = string(name)
 	}
-	if rec.ContentType = p.typ; len(name) == 0 {
+	switch {
+	case len(name) > 0:
+		rec.ContentType = p.typ
+	case p.isJSON:
+		rec.ContentType = "application/json"
+	default:
 		rec.ContentType = service.DefaultType(m[3])
 	}
 	return nil
@@ -210,6 +217,7 @@ func (p *jsonParser) choose(name string, text, b64 []byte) ([]byte, error) {
 // object sets p's members to those of the JSON object that line is.
 func (p *jsonParser) object(line []byte) error {
 	p.members, p.space = [len(recordMembers)][]byte{}, p.space[:0]
+	p.isJSON = false
 	rest, ok := cutByte(skipSpace(line), '{')
 	if !ok {
 		return errNotObject
@@ -252,7 +260,7 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	}
 	at := memberIndex(name)
 	if at < 0 {
-		return nil, ingest.BadLine(fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}`, name))
+		return nil, ingest.BadLine(unknownField(string(name)))
 	}
 	rest, ok := cutByte(rest, ':')
 	if !ok {
@@ -264,7 +272,11 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	if p.members[at] != nil {
 		return nil, ingest.BadLine(fmt.Errorf("duplicate field %q", name))
 	}
-	if at >= memberElements {
+	jsonValue := at == memberValue && !bytes.HasPrefix(rest, []byte(`"`))
+	if jsonValue {
+		p.isJSON = true
+	}
+	if at >= memberElements || jsonValue {
 		d := json.NewDecoder(bytes.NewReader(rest))
 		if err := d.Decode(new(skippedJSON)); err != nil {
 			return nil, ingest.BadLine(errors.New(recordMembers[at] + ": invalid JSON: " + err.Error())) // io.EOF would end the import
@@ -274,6 +286,18 @@ func (p *jsonParser) member(rest []byte) ([]byte, error) {
 	}
 	p.members[at], rest, err = p.text(rest)
 	return rest, err
+}
+
+// unknownField returns the error for a member that records do not have. It names the exports of other
+// stores, because removing their fields would store base64 as the value.
+func unknownField(name string) error {
+	switch name {
+	case "flags", "Flags", "LockIndex":
+		return fmt.Errorf("unknown field %q; Consul's values are base64, so give its whole export to thunderdb import", name)
+	case "header", "kvs", "create_revision", "mod_revision", "lease":
+		return fmt.Errorf("unknown field %q; etcd's keys and values are base64, so give its whole response to thunderdb import", name)
+	}
+	return fmt.Errorf(`unknown field %q; a record is {"key":"...","value":"..."}; for an object of keys, use thunderdb import --format object`, name)
 }
 
 // skippedJSON discards the value that is decoded into it.

@@ -33,13 +33,16 @@ type Options struct {
 	Layout client.CSVLayout
 	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
-	// Warn receives remarks about the layout of a CSV file.
+	// Warn receives remarks about the kind of the input, and the layout of a CSV file.
 	Warn func(string)
 	// ID is set if the input is one of several requests of an import, and may start or end between the
 	// parts of a collection.
 	ID string
 	// DryRun makes the Store of a large collection only check it.
 	DryRun bool
+	// CheckKind makes the first Next fail with client.ErrMediaType if text or CSV is really another kind of
+	// file, such as an archive or YAML.
+	CheckKind bool
 }
 
 // NewParser returns a parser of input, or client.ErrMediaType.
@@ -56,18 +59,20 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	}
 	switch longest := s.Key + s.Value; client.Format(format) {
 	case client.Text:
-		return &textParser{lines(longest + len(" \r\n")), s}, nil
+		text := lines(longest + len(" \r\n"))
+		return &kindChecker{Parser: &textParser{text, s}, lines: text, text: true, warn: opts.Warn, checked: !opts.CheckKind}, nil
 	case client.CSV:
 		// Every byte may be a quote, which is written twice.
-		table := ingest.NewTable(lines(2*longest+len("\"\",\"\"\r\n")), ingest.Layout{}, opts.Warn)
+		rows := lines(2*longest + len("\"\",\"\"\r\n"))
+		table := ingest.NewTable(rows, ingest.Layout{}, opts.Warn)
 		table.SetLayout(ingest.Layout(opts.Layout))
-		return &csvParser{table, s}, nil
+		return &kindChecker{Parser: &csvParser{table, s}, lines: rows, checked: !opts.CheckKind}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
 		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
 		return &partsParser{jsonParser: &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve}, id: opts.ID, dry: opts.DryRun}, nil
 	}
-	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson")
+	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson; thunderdb import reads more formats")
 }
 
 // Read parses trusted input. It calls add for each valid record, whose bytes are valid only during the call,

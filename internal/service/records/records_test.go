@@ -142,7 +142,7 @@ func TestParsers(t *testing.T) {
 				`5: expires "10000-01-01T00:00:00Z": want an RFC 3339 timestamp`,
 				`6: ttl "2562048h": want a duration above zero and up to 292 years, such as 60s or 12h`}},
 		"ndjson errors": {client.NDJSON, strings.Join([]string{
-			`[]`, `{`, `{}`, `{"key":"a"}`, `{"key":"a","key_b64":"YQ==","value":"1"}`, `{"key":"a","value":1}`,
+			`[]`, `{`, `{}`, `{"key":"a"}`, `{"key":"a","key_b64":"YQ==","value":"1"}`, `{"key":1,"value":"1"}`,
 			`{"key":"a","value":"1","extra":"2"}`, `{"key":"a","key":"b","value":"1"}`, `{"key":"a","value":"1"}x`,
 			`{"key":"a","value":"1",}`, `{"key":"a" "value":"1"}`, `{"key":"\ud800","value":"1"}`, `{"key":"\x","value":"1"}`,
 			`{"key":"` + "\xff" + `","value":"1"}`, `{"key_b64":"Y","value":"1"}`, `{"key":"a","value":"1","expires":"soon"}`,
@@ -150,7 +150,7 @@ func TestParsers(t *testing.T) {
 			`{"key":"a","value":"` + "\t" + `"}`, `{"key":"a`, `{"key":"ok","value":"1"}`}, "\n"),
 			[]string{"1: " + errNotObject.Error(), "2: " + errNotObject.Error(), "3: neither key nor key_b64 is given",
 				"4: neither value nor value_b64 is given", "5: key and key_b64 are both given", "6: " + errNotString.Error(),
-				`7: unknown field "extra"; a record is {"key":"...","value":"..."}`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
+				`7: unknown field "extra"; a record is {"key":"...","value":"..."}; for an object of keys, use thunderdb import --format object`, `8: duplicate field "key"`, "9: " + errNotObject.Error(),
 				"10: JSON allows no comma before a closing brace", "11: " + errNotObject.Error(), "12: " + "the JSON has an unpaired UTF-16 surrogate",
 				"13: " + errBadEscape.Error(), "14: " + jsonvalue.ErrNotUTF8.Error(), "15: key_b64: illegal base64 data at input byte 0",
 				`16: expires "soon": want an RFC 3339 timestamp`,
@@ -325,6 +325,7 @@ func FuzzNDJSON(f *testing.F) {
 	f.Add([]byte(` {"key_b64":"/w==" , "value_b64":"", "content_type":"a/b", "expires":"2033-05-18T03:33:20Z"} `))
 	f.Add([]byte(`{"key":null,"key_b64":"YQ==","value":"","ttl":"5s"}`))
 	f.Add([]byte(`{"key":"\ud800","value":"\q"}`))
+	f.Add([]byte(`{"key":"a","value":{"b": [1]}}`))
 	s := newService(1024, 1<<20)
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if bytes.ContainsAny(in, "\r\n\x1a") || utf16Marked(in) {
@@ -339,10 +340,17 @@ func FuzzNDJSON(f *testing.F) {
 			return
 		}
 		taken := strings.HasPrefix(got[0], `1: "`)
-		var want client.Record
+		var doc struct {
+			client.Record
+			Value json.RawMessage `json:"value"`
+		}
 		strict := json.NewDecoder(bytes.NewReader(in))
 		strict.DisallowUnknownFields()
-		err := strict.Decode(&want)
+		err := strict.Decode(&doc)
+		want := doc.Record
+		if doc.Value != nil && json.Unmarshal(doc.Value, &want.Value) != nil {
+			want.Value = new(string(doc.Value)) // not a string
+		}
 		if taken && err != nil {
 			t.Fatalf("%q is taken as %q; encoding/json says %v", in, got[0], err)
 		}

@@ -1,0 +1,77 @@
+package httpapi
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestBulkCutAtAnyByteIsNotDone(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	addr := start(t, f.serve(t, Config{}))
+	for contentType, body := range map[string]string{
+		"text/plain": "k 12\n", "text/csv": "k,12\n", "application/x-ndjson": `{"key":"k","value":"12"}` + "\n",
+	} {
+		for framing, sent := range map[string]string{
+			fmt.Sprint("Content-Length: ", len(body)): body,
+			"Transfer-Encoding: chunked":              fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(body), body),
+		} {
+			for _, query := range []string{"", "?half_duplex=true"} {
+				for end := range len(sent) {
+					c := dial(t, addr).(*net.TCPConn)
+					fmt.Fprintf(c, "POST /v1/bulk%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: %s\r\n%s\r\n\r\n%s", query, contentType, framing, sent[:end])
+					c.CloseWrite()
+					response, _ := io.ReadAll(c)
+					c.Close()
+					if strings.Contains(string(response), `"done"`) || !strings.Contains(string(response), "import aborted") {
+						t.Errorf("%s%s, %s, cut after %q: %s", contentType, query, framing, sent[:end], response)
+					}
+				}
+			}
+		}
+	}
+	for _, e := range f.sorted() {
+		if string(e.Value) != "12" {
+			t.Errorf("a partial record was stored: %q = %q", e.Key, e.Value)
+		}
+	}
+}
+
+func TestBulkRefusesOtherKindsOfFiles(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ contentType, body, kind string }{
+		{"text/plain", "host: db1\nport: 5432\n", "YAML"},
+		{"text/plain", "# settings\nMOTD=good morning\n", ".env"},
+		{"text/plain", `{"key": "a", "value": "1"}`, "JSON"},
+		{"text/plain", "\x1f\x8b\x08\x00\nstored block\n", "gzip"},
+		{"text/csv", "\x1f\x8b\x08\x00\nstored,block\n", "gzip"},
+	} {
+		f := newFake(t)
+		w := ask(f.serve(t, Config{}), "POST", "/v1/bulk", test.body, "Content-Type: "+test.contentType)
+		// A slow machine may have sent progress, and with it the status.
+		refused := w.Code == http.StatusUnsupportedMediaType || strings.Contains(w.Body.String(), "import aborted")
+		if !refused || !strings.Contains(w.Body.String(), test.kind) || len(f.sorted()) > 0 {
+			t.Errorf("%q: %d %s, %d stored", test.body, w.Code, w.Body, len(f.sorted()))
+		}
+	}
+	s := newFake(t).serve(t, Config{})
+	ask(s, "POST", "/v1/bulk?verbatim=true", "host: db1\n", "Content-Type: text/plain")
+	if got := ask(s, "GET", "/v1/kv/host:", "").Body.String(); got != "db1" {
+		t.Errorf("verbatim: %s", got)
+	}
+}
+
+func TestBulkStoresOtherValuesAsJSON(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	for _, value := range []string{`{"name": "db1"}`, `[1,"}"]`, "12345678901234567890.50", "false"} {
+		ask(s, "POST", "/v1/bulk", `{"value":`+value+` ,"key":"k"}`, "Content-Type: application/x-ndjson")
+		if w := ask(s, "GET", "/v1/kv/k", ""); w.Body.String() != value || header(w, "Content-Type") != "application/json" {
+			t.Errorf("%s is stored as %s of type %s", value, w.Body, header(w, "Content-Type"))
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package records
+
+import (
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// kindChecker fails before the first record if the input is another kind of file than its format says.
+type kindChecker struct {
+	Parser
+	lines   *ingest.Lines // those of Parser
+	text    bool          // the format is client.Text
+	warn    func(string)
+	checked bool // or no check is wanted
+}
+
+func (c *kindChecker) Next(rec *node.Record) error {
+	if !c.checked {
+		c.checked = true
+		if err := c.check(); err != nil {
+			return err
+		}
+	}
+	return c.Parser.Next(rec)
+}
+
+func (c *kindChecker) check() error {
+	head := c.lines.PeekFirst()
+	if rdb.IsFile(head) || rdb.IsCompressed(head) {
+		return validate.Errorf(client.ErrMediaType, "the input is a Redis or Valkey snapshot; use thunderdb import")
+	}
+	if what := ingest.Archive(head); what != "" {
+		return validate.Errorf(client.ErrMediaType, "the input is %s; unpack it first", what)
+	}
+	if !c.text {
+		return nil
+	}
+	kind, certain := c.lines.DetectKind("")
+	if certain {
+		return validate.Errorf(client.ErrMediaType,
+			"the input looks like %s; %s, or add ?verbatim=true to import the lines as they are", kind.Name, kind.Advice)
+	}
+	if kind != nil {
+		c.warn(kind.Doubt())
+	}
+	return nil
+}
