@@ -92,9 +92,14 @@ func TestTypeCannotBeForged(t *testing.T) {
 	wantResponse(t, ask(s, "GET", "/v1/kv/k", ""), 404, "")
 
 	ask(s, "PUT", "/v1/kv/put", stored, headerType+": list")
-	ask(s, "PATCH", "/v1/kv/patch?type=list", `{"append_b64":"AQEBYQ=="}`, "Content-Type: \x00l")
-	ask(s, "POST", "/put?type=list", `{"legacy":["a"]}`, "Content-Type: \x00l")
-	ask(s, "POST", bulkPath+"?type=list", "text "+stored, "Content-Type: text/plain")
+	for _, write := range []struct{ method, path, body, contentType string }{
+		{"PATCH", "/v1/kv/patch", `{"append_b64":"AQEBYQ=="}`, "\x00l"},
+		{"POST", "/put", `{"legacy":["a"]}`, "\x00l"},
+		{"POST", bulkPath, "text " + stored, "text/plain"},
+	} {
+		wantResponse(t, ask(s, write.method, write.path+"?type=list", write.body, "Content-Type: "+write.contentType), 400, "type applies only")
+		ask(s, write.method, write.path, write.body, "Content-Type: "+write.contentType)
+	}
 	ask(s, "POST", bulkPath, "key,value,type\ncsv,"+stored+",list\n", "Content-Type: text/csv")
 	for _, key := range []string{"put", "patch", "legacy", "text", "csv"} {
 		if w := ask(s, "GET", keyPrefix+key, ""); w.Code != 200 || header(w, headerType) != "" {

@@ -55,9 +55,6 @@ func demands() map[string]demand {
 // checkDemands returns an error for a write that asks for what is not done here. onKey
 // says that it is a PUT, PATCH or DELETE of a key.
 func (s *Server) checkDemands(r *http.Request, onKey bool) error {
-	if !onKey && r.URL.Query().Has("ttl") {
-		return invalid("ttl: %s", s.demands[requestTTL].advice)
-	}
 	for name, values := range r.Header {
 		d, found := s.demands[name]
 		if !found || onKey && d.onKeys || r.Header[d.beside] != nil || harmless(r, name, values) {

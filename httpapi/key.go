@@ -103,7 +103,11 @@ func (s *Server) readKeyRequest(r *http.Request, x *exchange) error {
 		return err
 	}
 	if query.Has("type") && x.op.Verb == kv.Put {
-		if x.typ, err = service.ParseType(query.Get("type")); err != nil {
+		name, err := alike("type is given twice", query["type"])
+		if err != nil {
+			return err
+		}
+		if x.typ, err = service.ParseType(name); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,11 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		return client.ErrMethod
 	}
 	err = cmp.Or(checkRequest(w.grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
-	if err == nil && w.route.prefix != keyPrefix && r.Method != http.MethodGet && r.Method != http.MethodHead {
+	writes := r.Method != http.MethodGet && r.Method != http.MethodHead
+	if err == nil && writes {
+		err = checkWriteParams(r, w.route, do.params)
+	}
+	if err == nil && writes && w.route.prefix != keyPrefix {
 		err = s.checkDemands(r, false)
 	}
 	if err != nil {

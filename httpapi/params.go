@@ -79,9 +79,13 @@ func parseSwitch(query url.Values, name string) (bool, error) {
 	if !query.Has(name) {
 		return false, nil
 	}
-	on, err := strconv.ParseBool(query.Get(name))
+	text, err := alike(name+" is given twice", query[name])
 	if err != nil {
-		return false, invalid("%s=%q: want true or false", name, query.Get(name))
+		return false, err
+	}
+	on, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, invalid("%s=%q: want true or false", name, text)
 	}
 	return on, nil
 }

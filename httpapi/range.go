@@ -47,6 +47,9 @@ func (s *Server) parseRange(query url.Values, by *auth.Grant) (keyRange, error) 
 	return req, service.CheckRange(by, &req.ListRequest)
 }
 
+// deletionParams are the query parameters of DELETE /v1/keys.
+var deletionParams = []string{"db", "prefix", "match", "start", "end", "cursor", "dry_run"}
+
 // parseDeletion is strict, because a misspelled parameter would delete more than intended.
 func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun bool, err error) {
 	query, err := parseQuery(u)
@@ -56,10 +59,9 @@ func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun
 	if req, err = s.parseRange(query, by); err != nil {
 		return req, false, err
 	}
-	known := []string{"db", "prefix", "match", "start", "end", "cursor", "dry_run"}
 	for name, values := range query {
-		if !slices.Contains(known, name) || len(values) > 1 {
-			return req, false, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
+		if !slices.Contains(deletionParams, name) || len(values) > 1 {
+			return req, false, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(deletionParams, ", "))
 		}
 	}
 	if query.Get("prefix")+query.Get("match")+query.Get("start")+query.Get("end") == "" {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -139,6 +140,12 @@ func TestPrefix(t *testing.T) {
 			}
 			for _, query := range []string{"", "?prefix=", "?prefix=min", "?prefix=other/&prefix=mine/", "?scope=cluster"} {
 				w := ask(s, method, path+query, body, as("shop"), "Content-Type: text/plain")
+				name, _, _ := strings.Cut(strings.TrimPrefix(query, "?"), "=")
+				writes := method != http.MethodGet && method != http.MethodHead
+				misplaced := writes && name != "" && !slices.Contains(rt.methods[method].params, name)
+				if misplaced && w.Code == http.StatusBadRequest {
+					continue // refused before its keys were read
+				}
 				filters := rt.path == "/v1/top" || rt.path == "/v1/slowlog" // package top tests what they leave out
 				aboutKeys := rt.methods[method].needs&(auth.Read|auth.Write) != 0 && !filters
 				if told := strings.Contains(w.Body.String(), `client shop may only `); told != aboutKeys {
@@ -212,9 +219,12 @@ func TestActsAreLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	each(s, "3", func(method string, rt *route, path string) {
+		if slices.Contains(rt.methods[method].params, "force") {
+			path += "?force=true"
+		}
 		for by, shown := range map[string]string{"client=ops": tokenOf("ops"), `client="cluster token"`: clusterToken} {
 			log.Reset()
-			ask(s, method, path+"?force=true", "", "Authorization: Bearer "+shown)
+			ask(s, method, path, "", "Authorization: Bearer "+shown)
 			want := rt.methods[method].needs == auth.Admin
 			said := log.String()
 			if got := strings.Contains(said, by+" remote=192.0.2.1:1234 method="+method); got != want || strings.Contains(said, shown) {

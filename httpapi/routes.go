@@ -29,15 +29,25 @@ type handler func(w http.ResponseWriter, r *http.Request) error
 type action struct {
 	needs  auth.Permission
 	handle handler
+	params []string // the query parameters that a write reads: see checkWriteParams
+}
+
+func read(needs auth.Permission, h handler) action { return action{needs: needs, handle: h} }
+
+func write(needs auth.Permission, h handler, params ...string) action {
+	return action{needs: needs, handle: h, params: params}
 }
 
 // methods are the actions of a route.
 type methods map[string]action
 
 func get(needs auth.Permission, h handler) methods {
-	return methods{http.MethodGet: {needs, h}, http.MethodHead: {needs, h}}
+	return methods{http.MethodGet: read(needs, h), http.MethodHead: read(needs, h)}
 }
-func post(needs auth.Permission, h handler) methods { return methods{http.MethodPost: {needs, h}} }
+
+func post(needs auth.Permission, h handler, params ...string) methods {
+	return methods{http.MethodPost: write(needs, h, params...)}
+}
 
 // route is a path with what it does for each method. A path that ends in
 // {key} or another name stands for all that begin so.
@@ -59,28 +69,31 @@ type route struct {
 func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 	all := []route{
 		{path: keyPrefix + "{key}", databases: true, methods: methods{
-			http.MethodGet: {auth.Read, s.onKey(kv.Get, s.getKey)}, http.MethodHead: {auth.Read, s.onKey(kv.Get, s.getKey)},
-			http.MethodPut: {auth.Write, s.onKey(kv.Put, s.putKey)}, http.MethodPatch: {auth.Write, s.onKey(kv.Update, s.patchKey)},
-			http.MethodDelete: {auth.Write, s.onKey(kv.Delete, s.deleteKey)},
+			http.MethodGet:    read(auth.Read, s.onKey(kv.Get, s.getKey)),
+			http.MethodHead:   read(auth.Read, s.onKey(kv.Get, s.getKey)),
+			http.MethodPut:    write(auth.Write, s.onKey(kv.Put, s.putKey), "db", "r", "w", "ttl", "type"),
+			http.MethodPatch:  write(auth.Write, s.onKey(kv.Update, s.patchKey), "db", "r", "w", "ttl"),
+			http.MethodDelete: write(auth.Write, s.onKey(kv.Delete, s.deleteKey), "db", "r", "w"),
 		}},
 		{path: "/v1/keys", judges: true, databases: true, methods: methods{
-			http.MethodGet: {auth.Read, s.listKeys}, http.MethodHead: {auth.Read, s.listKeys}, http.MethodDelete: {auth.Write, s.deleteKeys},
+			http.MethodGet: read(auth.Read, s.listKeys), http.MethodHead: read(auth.Read, s.listKeys),
+			http.MethodDelete: write(auth.Write, s.deleteKeys, deletionParams...),
 		}},
-		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch), judges: true},
-		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn), judges: true},
-		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand), judges: true, databases: true},
-		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand), judges: true, databases: true},
-		{path: bulkPath, methods: post(auth.Write, s.bulk), judges: true},
-		{path: bulkCheckPath, methods: post(auth.Write, s.bulk), judges: true},
-		{path: "/v1/export", methods: methods{http.MethodGet: {auth.Read, resetIfKilled(s.export)}}, judges: true},
-		{path: watchPath, methods: methods{http.MethodGet: {auth.Read, s.watchKeys}}, judges: true},
+		{path: "/v1/batch", methods: post(auth.Read|auth.Write, s.batch, "r", "w"), judges: true},
+		{path: "/v1/txn", methods: post(auth.Read|auth.Write, s.runTxn, "r", "w"), judges: true},
+		{path: commandPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w"), judges: true, databases: true},
+		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "dry_run"), judges: true, databases: true},
+		{path: bulkPath, methods: post(auth.Write, s.bulk, bulkParams...), judges: true},
+		{path: bulkCheckPath, methods: post(auth.Write, s.bulk, append([]string{"dry_run"}, bulkParams...)...), judges: true},
+		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, judges: true},
+		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, judges: true},
 		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
 		{path: "/v1/cluster", methods: get(auth.Metrics, s.clusterStatus)},
 		{path: "/v1/cluster/leave", methods: post(auth.Admin, s.leaveCluster)},
-		{path: "/v1/cluster/recover", methods: post(auth.Admin, s.recoverCluster)},
-		{path: "/v1/cluster/forget/{name}", methods: post(auth.Admin, s.forgetMember)},
+		{path: "/v1/cluster/recover", methods: post(auth.Admin, s.recoverCluster, "force")},
+		{path: "/v1/cluster/forget/{name}", methods: post(auth.Admin, s.forgetMember, "force")},
 		{path: "/v1/cluster/replicas/{n}", methods: methods{
-			http.MethodGet: {auth.Metrics, s.planReplicas}, http.MethodPost: {auth.Admin, s.setReplicas},
+			http.MethodGet: read(auth.Metrics, s.planReplicas), http.MethodPost: write(auth.Admin, s.setReplicas),
 		}},
 		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop), judges: true, urgent: true},
 		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog), judges: true, urgent: true},
@@ -95,10 +108,10 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
 
 		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
-		{path: "/put", methods: post(auth.Write, s.legacyPut), judges: true},
-		{path: "/delete/{key}", methods: methods{http.MethodDelete: {auth.Write, s.legacyDelete}}},
-		{path: "/batch", methods: post(auth.Write, s.legacyBatch), judges: true},
-		{path: "/snapshot", methods: methods{http.MethodGet: {auth.Read, resetIfKilled(s.legacySnapshot)}}},
+		{path: "/put", methods: post(auth.Write, s.legacyPut, "r", "w"), judges: true},
+		{path: "/delete/{key}", methods: methods{http.MethodDelete: write(auth.Write, s.legacyDelete, "r", "w")}},
+		{path: "/batch", methods: post(auth.Write, s.legacyBatch, "r", "w"), judges: true},
+		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot))}},
 		{path: "/ping", methods: get(auth.Metrics, s.legacyPing)},
 
 		{path: noRoute},

@@ -1,0 +1,160 @@
+package httpapi
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// A write must not succeed if it ignores a parameter that was meant to change its effect. So a
+// parameter that its action does not read is refused if it is
+//
+//   - a different spelling of one that the action reads, or
+//   - an option of Consul, etcd, Redis or another route, unless its value asks for nothing.
+//
+// All others, such as trace_id, are ignored.
+
+// foreignOption is a group of parameters with the same equivalent here.
+type foreignOption struct {
+	names  string // separated by spaces, and folded as by foldName
+	advice string
+	// neutral lists the values that ask for the default behavior.
+	neutral []string
+	// typos is set if misspellings of the first name are refused too. It suits only names that no
+	// unrelated word resembles: "match" is one edit from "batch".
+	typos bool
+}
+
+var (
+	neutralFalse = []string{"false", "False", "FALSE", "f", "F", "0"}
+	neutralZero  = []string{"0", ""}
+)
+
+const (
+	adviceETag   = "send the key's ETag in If-Match to replace one version, or If-None-Match: * to create a key, on /v1/kv/"
+	advicePrefix = "to delete many keys, use DELETE /v1/keys with prefix, match, start or end"
+	adviceTTL    = "set ttl or ThunderDB-TTL on PUT or PATCH of /v1/kv/, or ttl on each record or operation"
+)
+
+var foreignOptions = []foreignOption{
+	// Options of other routes.
+	{names: "ttl ttlms ttlsec ttlseconds thunderdbttl ex px exat pxat expire expires expiry expiration expiresin expiresat expirationttl",
+		advice: adviceTTL, typos: true},
+	{names: "db database", advice: "db applies only to /v1/kv/, /v1/keys and /v1/command; in an import, set db on each record",
+		neutral: neutralZero, typos: true},
+	{names: "dryrun", neutral: neutralFalse, typos: true,
+		advice: "dry_run applies only to DELETE /v1/keys; the other dry runs are POST /v1/bulk/check, POST /v1/command/check and GET /v1/cluster/replicas/N"},
+	{names: "prefix", advice: advicePrefix, typos: true},
+	{names: "match start end cursor recurse rangeend fromkey", advice: advicePrefix},
+	{names: "key", advice: "put the key in the body or the path, or use /v1/kv/?key=KEY without a key in the path"},
+	{names: "type", advice: "type applies only to PUT of /v1/kv/; in an import, set type on each record"},
+	{names: "r w consistency thunderdbconsistency consistent stale quorum serializable",
+		advice: "select a consistency level with ThunderDB-Consistency, r or w, on the routes that write keys"},
+	{names: "force", advice: "force applies only to /v1/cluster/forget/ and /v1/cluster/recover", neutral: neutralFalse, typos: true},
+	{names: "versions halfduplex import verbatim", advice: "it applies only to POST " + bulkPath, neutral: neutralFalse, typos: true},
+	{names: "limit sort sorted keys separator keysonly countonly sortorder sorttarget", advice: "to list keys, use GET /v1/keys"},
+	{names: "since scope", advice: "to export keys, use GET /v1/export"},
+	{names: "initial values scan wait waitindex index stream", advice: "to wait for changes, use GET /v1/watch"},
+
+	// Options of Consul and etcd, and the conditions of Redis's SET.
+	{names: "cas previndex modifyindex rev revision modrevision createrevision version etag ifmatch ifnonematch", advice: adviceETag},
+	{names: "prevexist nx xx ifexists ifnotexists", advice: "send If-None-Match: * to create a key, or If-Match: * to replace one, on /v1/kv/",
+		typos: true},
+	{names: "prevvalue", advice: "compare the value in a condition of POST /v1/txn", typos: true},
+	{names: "acquire release",
+		advice: "there are no sessions; on /v1/kv/, take a lock with If-None-Match: * and a ttl, and release it with DELETE and If-Match"},
+	{names: "recursive dir", advice: "there are no directories; " + advicePrefix, neutral: neutralFalse},
+	{names: "lease", advice: "there are no leases; " + adviceTTL, neutral: neutralZero},
+	{names: "refresh ignorevalue", advice: "to change only the ttl, send EXPIRE to POST /v1/command", neutral: neutralFalse},
+	{names: "ignorelease keepttl", advice: "to keep the ttl, send SET with KEEPTTL to POST /v1/command", neutral: neutralFalse},
+	{names: "prevkv", advice: "to get the previous value, put a get before the write in POST /v1/txn", neutral: neutralFalse},
+	{names: "value", advice: "send the value as the request body"},
+	{names: "raw novalueonsuccess", advice: "values are never wrapped: GET of /v1/kv/ returns the bytes of a PUT's body", neutral: neutralFalse},
+	{names: "flags contenttype", advice: "the only metadata of a value is its Content-Type header", neutral: neutralZero},
+	{names: "dc datacenter", advice: "send the request to a node of the cluster that should store it", neutral: []string{""}},
+	{names: "ns namespace partition", advice: "separate keys with db or a key prefix", neutral: []string{"", "default"}},
+}
+
+// checkWriteParams returns an error for a parameter that must not be ignored. accepted lists those
+// that the action reads.
+func checkWriteParams(r *http.Request, to *route, accepted []string) error {
+	query, err := parseQuery(r.URL)
+	if err != nil || len(query) == 0 {
+		return err
+	}
+	if to.hasKey {
+		// withQueryKey has moved the parameter into the path, unless that had a key already.
+		inPath := strings.TrimPrefix(r.URL.Path, to.prefix)
+		query["key"] = slices.DeleteFunc(query["key"], func(key string) bool { return key == inPath })
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		if slices.Contains(accepted, name) || len(query[name]) == 0 {
+			continue
+		}
+		if err := checkUnreadParam(name, query[name], accepted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkUnreadParam checks a parameter that is not among the accepted ones.
+func checkUnreadParam(name string, values, accepted []string) error {
+	folded := foldName(name)
+	for _, ours := range accepted {
+		if folded == foldName(ours) || isTypo(folded, foldName(ours)) {
+			return invalid("unknown parameter %.64q; did you mean %q?", name, ours)
+		}
+	}
+	for _, option := range foreignOptions {
+		if option.matches(folded) && !option.isNeutral(values) {
+			return invalid("parameter %.64q is not supported here: %s", name, option.advice)
+		}
+	}
+	return nil
+}
+
+func (o *foreignOption) matches(folded string) bool {
+	for name := range strings.SplitSeq(o.names, " ") {
+		if name == folded {
+			return true
+		}
+	}
+	first, _, _ := strings.Cut(o.names, " ")
+	return o.typos && isTypo(folded, first)
+}
+
+func (o *foreignOption) isNeutral(values []string) bool {
+	return !slices.ContainsFunc(values, func(value string) bool { return !slices.Contains(o.neutral, value) })
+}
+
+var nameSeparators = strings.NewReplacer("_", "", "-", "", " ", "", "[]", "")
+
+// foldName removes the differences between dry_run, dry-run and DryRun. It leaves cache busters such
+// as _r distinct from r.
+func foldName(name string) string {
+	name = strings.ToLower(name)
+	if joined := nameSeparators.Replace(name); len(joined) > 1 {
+		return joined
+	}
+	return name
+}
+
+// isTypo reports whether given is name with one letter added, dropped, replaced or swapped with the
+// next. Short names allow fewer edits, because they would turn into unrelated ones: r into t, db into cb.
+func isTypo(given, name string) bool {
+	if len(name) == 1 || given == name {
+		return false
+	}
+	same := 0
+	for same < min(len(given), len(name)) && given[same] == name[same] {
+		same++
+	}
+	g, n := given[same:], name[same:]
+	added := g != "" && g[1:] == n
+	swapped := len(g) > 1 && len(n) > 1 && g[0] == n[1] && g[1] == n[0] && g[2:] == n[2:]
+	dropped := n != "" && g == n[1:]
+	replaced := g != "" && n != "" && g[1:] == n[1:]
+	return added || swapped || len(name) > 2 && (dropped || replaced)
+}
