@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/keylog"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
@@ -79,7 +80,7 @@ const (
 // Restore stores the values of the keys with a prefix in a cluster, with their content types and
 // expiry, and returns the totals. What has expired since is left out. Keys that are left alone are
 // counted as Existing; no key is ever deleted. Records that fail are counted and reported as
-// [client.Client.Import] does.
+// [client.Client.Import] does, with the key at the start of the error.
 //
 // So are the backup's invalid records, after all others.
 //
@@ -87,14 +88,6 @@ const (
 func (b *Backup) Restore(
 	ctx context.Context, db *client.Client, prefix string, mode Mode, report func(client.BulkLine),
 ) (client.BulkLine, error) {
-	known := b.surveyed()
-	if known == nil {
-		if _, err := b.Check(ctx, prefix); err != nil {
-			return client.BulkLine{}, fmt.Errorf("restore backup %s: %w", b.Name, err)
-		}
-		known = b.surveyed()
-	}
-	var invalid []string
 	var opts []client.Option
 	if mode != Overwrite {
 		opts = append(opts, client.IfNoneMatch("*"))
@@ -102,28 +95,7 @@ func (b *Backup) Restore(
 	if mode == KeepVersions {
 		opts = append(opts, client.KeepVersions())
 	}
-	out, in := io.Pipe()
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		to := bufio.NewWriterSize(in, 256<<10)
-		_, err := b.values(ctx, prefix, known, func(r *record, expired bool) error {
-			if r.invalid != nil {
-				invalid = append(invalid, r.invalid.Error())
-			}
-			if expired || r.invalid != nil {
-				return nil
-			}
-			_, _ = to.Write(r.line) // its error comes again
-			return to.WriteByte('\n')
-		})
-		if err == nil {
-			err = to.Flush()
-		}
-		_ = in.CloseWithError(err) // never fails
-	})
-	totals, err := db.Import(ctx, client.NDJSON, out, report, opts...)
-	_ = out.Close() // never fails
-	reading.Wait()
+	totals, invalid, err := b.send(ctx, db, prefix, report, opts...)
 	for _, text := range invalid {
 		totals.Read++
 		if totals.Failed++; report != nil {
@@ -134,4 +106,77 @@ func (b *Backup) Restore(
 		return totals, fmt.Errorf("restore backup %s: %w", b.Name, err)
 	}
 	return totals, nil
+}
+
+// DryRun reports the records that the cluster would reject in a [Backup.Restore], such as values above
+// its limit, and stores nothing: see [client.ImportDryRun]. It skips the invalid records that Check counts.
+func (b *Backup) DryRun(ctx context.Context, db *client.Client, prefix string, report func(client.BulkLine)) (client.BulkLine, error) {
+	totals, _, err := b.send(ctx, db, prefix, report, client.ImportDryRun())
+	if err != nil {
+		return totals, fmt.Errorf("check backup %s against the cluster: %w", b.Name, err)
+	}
+	return totals, nil
+}
+
+// send imports the valid records of the keys with a prefix, and returns the errors of the invalid ones.
+func (b *Backup) send(
+	ctx context.Context, db *client.Client, prefix string, report func(client.BulkLine), opts ...client.Option,
+) (totals client.BulkLine, invalid []string, err error) {
+	if b.surveyed() == nil {
+		if _, err := b.Check(ctx, prefix); err != nil {
+			return totals, nil, err
+		}
+	}
+	var sent sentKeys
+	out, in := io.Pipe()
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		to := bufio.NewWriterSize(in, 256<<10)
+		_, err := b.values(ctx, prefix, b.surveyed(), func(r *record, expired bool) error {
+			if r.invalid != nil {
+				invalid = append(invalid, r.invalid.Error())
+			}
+			if expired || r.invalid != nil {
+				return nil
+			}
+			sent.add(r)
+			_, _ = to.Write(r.line) // its error comes again
+			return to.WriteByte('\n')
+		})
+		if err == nil {
+			err = to.Flush()
+		}
+		_ = in.CloseWithError(err) // never fails
+	})
+	totals, err = db.Import(ctx, client.NDJSON, out, func(event client.BulkLine) {
+		if report != nil {
+			report(sent.name(event))
+		}
+	}, opts...)
+	_ = out.Close() // never fails
+	reading.Wait()
+	return totals, invalid, err
+}
+
+// sentKeys relates the lines of an import to their keys. It is safe for concurrent use.
+type sentKeys struct {
+	mu  sync.Mutex // guards log
+	log keylog.Log
+}
+
+func (s *sentKeys) add(r *record) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored := []byte(r.key)
+	s.log.Add(int(namespace.Of(stored)), namespace.ClientKey(stored), r.part > 1)
+}
+
+// name puts the key before the error of a rejected record.
+func (s *sentKeys) name(event client.BulkLine) client.BulkLine {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if key, found := s.log.Find(event.Line); found {
+		event.Error = key.String() + ": " + event.Error
+	}
+	return event
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -26,7 +27,8 @@ its value, content type and expiry. Import reads this format. If the export is
 interrupted, the exit code is 1 and the output is incomplete.
 
 The rdb format is a snapshot that Redis 7.0 and later and Valkey load. It has all
-databases, types and expiry times, but no content types.`,
+databases, types and expiry times, but no content types. If a hash has field
+TTLs, only Redis 7.4 and later load it, and export warns.`,
 		Example: `  thunderdb export > backup.ndjson
   thunderdb export session/ | zstd > sessions.ndjson.zst
   thunderdb export --file dump.rdb`,
@@ -70,6 +72,11 @@ func exportRDB(ctx context.Context, c *client.Client, prefix string, out, stderr
 	totals, err := migrate.Export(c.Export(ctx, prefix), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
 	if err == nil && totals.Typed > 0 {
 		bar.message(fmt.Sprintf("warning: RDB has no content types; dropped those of %d of %d keys", totals.Typed, totals.Keys))
+	}
+	if err == nil && totals.FieldTTLs > 0 {
+		bar.message(fmt.Sprintf("warning: only Redis 7.4 and later load this file, because it has field TTLs in %s (first: %s); "+
+			"for older versions or Valkey, remove them with HPERSIST and export again",
+			english.Plural(int(totals.FieldTTLs), "hash", "hashes"), totals.FirstFieldTTL))
 	}
 	return err
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/backup"
-	"github.com/thunderdb/thunderdb/client"
 )
 
 func newRestoreCommand() *cobra.Command {
@@ -53,8 +52,11 @@ It verifies the backup and asks for confirmation before it writes anything.
 				return err
 			}
 			mode := modeOf(overwrite, keepVersions)
-			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+leftOut(all, b, moment), dryRun, yes); err != nil || dryRun {
+			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+leftOut(all, b, moment), dryRun, yes); err != nil {
 				return err
+			}
+			if dryRun {
+				return dryRestore(cmd, c, b, has, prefix)
 			}
 			return restore(cmd, c, b, has, prefix, mode)
 		},
@@ -65,7 +67,7 @@ It verifies the backup and asks for confirmation before it writes anything.
 	f.StringVar(&cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
 	f.BoolVar(&overwrite, "overwrite", false, "replace existing values")
 	f.BoolVar(&keepVersions, "keep-versions", false, "preserve ETags and timestamps, except for keys deleted since the backup")
-	f.BoolVar(&dryRun, "dry-run", false, "verify the backup and show what would be restored")
+	f.BoolVar(&dryRun, "dry-run", false, "verify the backup, and show what would be restored and what the cluster would reject")
 	f.BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
 	return cmd
@@ -141,33 +143,4 @@ func confirmRestore(cmd *cobra.Command, text string, dryRun, yes bool) error {
 		return err
 	}
 	return usageError{errors.New("nothing was restored: no terminal for the confirmation prompt; pass --yes")}
-}
-
-// restore restores, showing what fails and the progress.
-func restore(cmd *cobra.Command, c *client.Client, b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) error {
-	began := time.Now()
-	bar := newProgress(cmd.ErrOrStderr(), max(1, has.Records))
-	told := "" // what all records have in common, such as a full store, is said once
-	totals, err := b.Restore(cmd.Context(), c, prefix, mode, func(l client.BulkLine) {
-		switch l.Error {
-		case "":
-			bar.update(l.Stored+l.Existing+l.Failed, l.Stored, l.Failed)
-		case told:
-		default:
-			bar.message(l.Error)
-			told = l.Error
-		}
-	})
-	bar.finish()
-	if err != nil && totals.Read == 0 {
-		return err // it has not begun
-	}
-	_, printErr := fmt.Fprintf(cmd.OutOrStdout(), "%s restored, %s left unchanged, %s failed in %.2f s\n",
-		humanize.Comma(totals.Stored), humanize.Comma(totals.Existing), humanize.Comma(totals.Failed), time.Since(began).Seconds())
-	if err == nil && totals.Failed > 0 {
-		if err = fmt.Errorf("%d of %d records were not restored", totals.Failed, totals.Read); totals.Failed > has.Invalid {
-			err = fmt.Errorf("%w: try again", err)
-		}
-	}
-	return errors.Join(err, printErr)
 }

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,4 +56,40 @@ func TestRestoreReportsAnInvalidRecordAndLoadsTheRest(t *testing.T) {
 	}
 	n.expectValue("a", "1")
 	n.expectValue("b", "2")
+}
+
+func TestRestoreNamesKeysAboveTheValueLimit(t *testing.T) {
+	t.Parallel()
+	large, small, target := serveNode(t, "large"), serveNode(t, "small", "--max-value", "1KiB"), t.TempDir()
+	large.awaitCluster(settledWith(1))
+	small.awaitCluster(settledWith(1))
+	value := strings.Repeat("x", 2000)
+	for db, args := range [][]string{{"MSET", "video", value, "audio", value, "a", "1"}, {"HSET", "album", "cover", value}} {
+		if _, err := large.db.Command(t.Context(), db, args); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if code := <-start(t, "backup", target, "--addr", large.addr).code; code != exitDone {
+		t.Fatalf("backup exited with %d", code)
+	}
+	restore := func(flag, addr string, wantCode int, texts ...string) {
+		t.Helper()
+		var out bytes.Buffer
+		code := run(t.Context(), []string{"restore", target, flag, "--addr", addr}, nil, &out, &out)
+		for _, text := range texts {
+			if code != wantCode || !strings.Contains(out.String(), text) || strings.Contains(out.String(), "try again") {
+				t.Errorf("%s: exit code %d, want %d and %q in %s", flag, code, wantCode, text, &out)
+			}
+		}
+	}
+	refused := []string{`db 0, key "video"`, `db 0, key "audio"`, `db 1, key "album"`, "3 of 4 records", "--max-value"}
+	restore("--dry-run", small.addr, exitFailed, refused...)
+	small.expectValue("a", "")
+	restore("--yes", small.addr, exitFailed, refused...)
+	small.expectValue("a", "1")
+	restore("--dry-run", large.addr, exitDone, "4 records")
+
+	noNode := httptest.NewServer(http.NotFoundHandler())
+	defer noNode.Close()
+	restore("--dry-run", noNode.URL, exitDone, "warning: the cluster's limits were not checked")
 }

@@ -30,7 +30,7 @@ type Writer struct {
 
 	file      rewritable // nil unless the output is one
 	start     int64      // the offset of the header in file
-	fieldTTLs bool
+	fieldTTLs int64      // hashes that have any
 }
 
 type rewritable interface {
@@ -100,12 +100,16 @@ func (w *Writer) End(db int, key []byte, expires int64) error {
 		body = io.MultiReader(io.NewSectionReader(w.spill, 0, 1<<62), body)
 	}
 	if err == nil && code == typeHashTTL {
-		w.fieldTTLs, err = true, w.value.hash.copyFields(w.out, body, w.value.count)
+		w.fieldTTLs++
+		err = w.value.hash.copyFields(w.out, body, w.value.count)
 	} else if err == nil {
 		_, err = io.Copy(w.out, body)
 	}
 	return errors.Join(err, w.Close())
 }
+
+// FieldTTLs returns the number of hashes so far that have field TTLs.
+func (w *Writer) FieldTTLs() int64 { return w.fieldTTLs }
 
 // Finish completes the file.
 func (w *Writer) Finish() error {
@@ -113,7 +117,7 @@ func (w *Writer) Finish() error {
 	if err := w.out.Flush(); err != nil {
 		return err
 	}
-	if w.fieldTTLs && w.file != nil {
+	if w.fieldTTLs > 0 && w.file != nil {
 		w.raiseVersion()
 	}
 	_, err := w.sum.out.Write(binary.LittleEndian.AppendUint64(nil, w.sum.sum))

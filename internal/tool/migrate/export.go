@@ -10,12 +10,16 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/tool/keylog"
 )
 
 // Exported counts what an export has written.
 type Exported struct {
 	Keys  int64
 	Typed int64 // values that lost a content type other than the one that SET stores
+
+	FieldTTLs     int64  // hashes with field TTLs, which need Redis 7.4
+	FirstFieldTTL string // names the first of them
 }
 
 // Export writes the records of [client.Client.Export] as an RDB file, and calls progress after each key.
@@ -33,6 +37,10 @@ func Export(records iter.Seq2[client.Record, error], out io.Writer, progress fun
 		if record.ContentType != "" && record.ContentType != "application/octet-stream" {
 			totals.Typed++
 		}
+		if totals.FieldTTLs == 0 && w.FieldTTLs() > 0 {
+			totals.FirstFieldTTL = keylog.Key{DB: record.DB, Name: []byte(record.RawKey())}.String()
+		}
+		totals.FieldTTLs = w.FieldTTLs()
 		if !record.More {
 			totals.Keys++
 			progress(totals)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/tool/keylog"
 )
 
 // Source calls visit for each of its items, and stops at the first error. warn receives remarks about data
@@ -76,7 +77,7 @@ type importRun struct {
 	observer Observer
 	finished bool
 	totals   Totals
-	sent     keyLog
+	sent     keylog.Log
 	reported map[int64]bool // the first lines of failed keys that the node may reject again
 }
 
@@ -102,9 +103,9 @@ func (r *importRun) fail(name string, line int64, reason string) {
 
 func (r *importRun) relay(event client.BulkLine) {
 	r.locked(func() {
-		switch key, known := r.sent.find(event.Line); {
-		case known && (key.inParts || r.reported[key.line]):
-			r.fail(key.String(), key.line, event.Error)
+		switch key, known := r.sent.Find(event.Line); {
+		case known && (key.InParts || r.reported[key.Line]):
+			r.fail(key.String(), key.Line, event.Error)
 		case known:
 			r.fail(key.String(), 0, event.Error)
 		case event.Line > 0:

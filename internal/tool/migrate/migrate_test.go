@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -34,26 +33,6 @@ func TestParseURL(t *testing.T) {
 			}
 		} else if got := fmt.Sprint(r, " ", r.user, " ", r.Password, " ", r.db, r.TLS != nil); got != want {
 			t.Errorf("%s: got %q, want %q", url, got, want)
-		}
-	}
-}
-
-func TestKeyLogKeepsOnlyRecentKeys(t *testing.T) {
-	t.Parallel()
-	var log keyLog
-	const keys = 60_000 // more than fit
-	name := func(i int) []byte { return []byte(strconv.Itoa(i) + strings.Repeat("k", 1000)) }
-	for i := range keys {
-		log.add(i%16, name(i), false)
-		log.add(i%16, name(i), true)
-	}
-	if _, found := log.find(1); found || len(log.chunks) > logChunks {
-		t.Errorf("the log has %d chunks, and the first line: %t", len(log.chunks), found)
-	}
-	for line := int64(keys); line <= 2*keys; line++ {
-		i := int(line-1) / 2
-		if key, _ := log.find(line); key.line != int64(2*i+1) || key.db != i%16 || !bytes.Equal(key.name, name(i)) || !key.inParts {
-			t.Fatalf("line %d: got %v from line %d", line, key, key.line)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/tool/keylog"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
@@ -54,7 +55,7 @@ func (w *recordWriter) write(item *rdb.Item) error {
 	case err == nil:
 		return w.send(false)
 	}
-	name := sentKey{db: item.DB, name: item.Key}.String()
+	name := keylog.Key{DB: item.DB, Name: item.Key}.String()
 	if item.Library {
 		name = fmt.Sprintf("function library %.128q", item.Key)
 	}
@@ -107,8 +108,8 @@ func (w *recordWriter) send(more bool) error {
 		line = fmt.Appendf(line, `,"part":%d,"more":%t`, w.parts, more)
 	}
 	w.run.locked(func() {
-		if w.run.sent.add(item.DB, item.Key, w.parts > 1); w.parts == 1 {
-			w.firstLine = w.run.sent.lines
+		if w.run.sent.Add(item.DB, item.Key, w.parts > 1); w.parts == 1 {
+			w.firstLine = w.run.sent.Lines()
 			w.run.totals.Read++
 		}
 	})

@@ -1,4 +1,5 @@
-package migrate
+// Package keylog finds the key of a line of an import, in bounded memory.
+package keylog
 
 import (
 	"fmt"
@@ -7,30 +8,32 @@ import (
 )
 
 const (
-	// A keyLog has at most logChunks of chunkBytes, which is more than a node holds of an import.
+	// A Log has at most logChunks of chunkBytes, which is more than a node holds of an import.
 	logChunks  = 192
 	chunkBytes = 256 << 10
 	// loggedName is how much of a name is kept. It covers every key that can be stored.
 	loggedName = 1024
 )
 
-// sentKey is a key that was sent as one or more lines.
-type sentKey struct {
-	line    int64 // the first
-	db      int
-	name    []byte
-	inParts bool
+// Key is a key that was sent as one or more lines.
+type Key struct {
+	Line    int64 // the first
+	DB      int
+	Name    []byte
+	InParts bool
 }
 
-func (k sentKey) String() string {
-	if len(k.name) > loggedName {
-		return fmt.Sprintf("db %d, key %.64q...", k.db, k.name)
+// String names the key and its database for a message.
+func (k Key) String() string {
+	if len(k.Name) > loggedName {
+		return fmt.Sprintf("db %d, key %.64q...", k.DB, k.Name)
 	}
-	return fmt.Sprintf("db %d, key %q", k.db, k.name)
+	return fmt.Sprintf("db %d, key %q", k.DB, k.Name)
 }
 
-// keyLog remembers the keys of the latest lines, because a node reports failures by line, and later.
-type keyLog struct {
+// Log remembers the keys of the latest lines, because a node reports failures by line, and later.
+// It is not safe for concurrent use.
+type Log struct {
 	chunks []logChunk
 	lines  int64
 }
@@ -46,8 +49,11 @@ type loggedKey struct{ line, nameEnd, db int32 }
 
 const loggedKeyBytes = 12
 
-// add records the next line, which starts a key or continues the previous one.
-func (l *keyLog) add(db int, name []byte, continues bool) {
+// Lines returns the number of lines that were added.
+func (l *Log) Lines() int64 { return l.lines }
+
+// Add records the next line, which starts a key or continues the previous one.
+func (l *Log) Add(db int, name []byte, continues bool) {
 	if l.lines++; continues {
 		return
 	}
@@ -63,8 +69,8 @@ func (l *keyLog) add(db int, name []byte, continues bool) {
 	c.keys = append(c.keys, loggedKey{int32(l.lines - c.first), int32(len(c.names)), int32(db)})
 }
 
-// find returns the key of a line. Its inParts may also be set for the latest key, which could continue.
-func (l *keyLog) find(line int64) (key sentKey, ok bool) {
+// Find returns the key of a line. Its InParts may also be set for the latest key, which could continue.
+func (l *Log) Find(line int64) (key Key, ok bool) {
 	at := sort.Search(len(l.chunks), func(i int) bool { return l.chunks[i].first > line }) - 1
 	if at < 0 || line > l.lines {
 		return key, false
@@ -76,5 +82,5 @@ func (l *keyLog) find(line int64) (key sentKey, ok bool) {
 		nameStart = c.keys[i-1].nameEnd
 	}
 	inParts := i+1 == len(c.keys) || c.keys[i+1].line > k.line+1
-	return sentKey{c.first + int64(k.line), int(k.db), c.names[nameStart:k.nameEnd], inParts}, true
+	return Key{c.first + int64(k.line), int(k.db), c.names[nameStart:k.nameEnd], inParts}, true
 }
