@@ -41,6 +41,9 @@ type Options struct {
 	// The client learns the ring in the background and follows its changes. It falls back to any node
 	// if the owner fails or cannot be reached at its advertised address.
 	RouteToOwner bool
+	// DB selects a database, 0 to 15, for the methods on single keys, listings and DeleteRange. Unless it
+	// is 0, Batch, Txn, Watch, Import and the exports fail with [ErrBadRequest].
+	DB int
 }
 
 // Client is a connection pool for one cluster. It is safe for concurrent use and sends
@@ -54,6 +57,7 @@ type Client struct {
 
 	token        string        // "" for none
 	timeout      time.Duration // 0 where only the context ends a try
+	db           int
 	tries        int
 	repeatWrites bool
 }
@@ -75,6 +79,7 @@ func (o Options) New(addrs ...string) (*Client, error) {
 		http:         httpClient(o.HTTP, o.TLS),
 		token:        o.Token,
 		timeout:      o.Timeout,
+		db:           o.DB,
 		tries:        o.Tries,
 		repeatWrites: o.RepeatWrites,
 	}

@@ -20,7 +20,7 @@ func (e *Explanation) RawKey() string {
 
 // Explain returns the partition and replicas of key, and the version on each replica.
 func (c *Client) Explain(ctx context.Context, key string) (*Explanation, error) {
-	return c.ExplainIn(ctx, 0, key)
+	return c.ExplainIn(ctx, c.db, key)
 }
 
 // ExplainIn is [Client.Explain] for a key of any database.

@@ -18,7 +18,7 @@ type CommandCheck struct {
 // Command runs a Redis data command, such as HSET, ZRANGE or EVAL, and returns its reply as JSON. args
 // starts with the command's name and may hold any bytes. Decode the reply with [json.Unmarshal], into
 // [String], [Hash] or [ScoredMember] values if it may contain binary data or infinite scores. A missing
-// value is null, not an error. db is the database, 0 to 15; the other methods on keys use database 0.
+// value is null, not an error. db is the database, 0 to 15; [Options.DB] does not apply.
 //
 // An error reply matches [ErrBadRequest] or [ErrRefused] and includes Redis's text; other errors are as
 // for [Client.Put]. Every command is treated as a write, and never retried if it may have been applied.

@@ -140,7 +140,7 @@ func (c *Client) try(ctx context.Context, n *endpoint, r *request, use func(*htt
 			unclear: !beforeSending(err),
 		}
 	}
-	req, err := r.build(ctx, n)
+	req, err := c.inDatabase(r).build(ctx, n)
 	if err != nil {
 		return &failure{err: err}
 	}

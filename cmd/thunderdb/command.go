@@ -12,7 +12,6 @@ import (
 
 func newDataCommand() *cobra.Command {
 	var consistency func() []client.Option
-	var db int
 	var fromStdin bool
 	cmd := &cobra.Command{
 		Use:        "command [flags] NAME [ARG...]",
@@ -36,7 +35,7 @@ Flags must come before NAME: everything after it is passed to the command.`,
 					}
 					args = append(args, string(last))
 				}
-				reply, err := c.Command(cmd.Context(), db, args, consistency()...)
+				reply, err := c.Command(cmd.Context(), databaseOf(cmd), args, consistency()...)
 				if err != nil {
 					return err
 				}
@@ -47,7 +46,6 @@ Flags must come before NAME: everything after it is passed to the command.`,
 	}
 	cmd.Flags().SetInterspersed(false) // -inf is an argument
 	cmd.Flags().BoolVar(&fromStdin, "stdin", false, "read the last argument from standard input")
-	cmd.Flags().IntVar(&db, "db", 0, "database number, 0 to 15")
 	consistency = addConsistency(cmd)
 	return cmd
 }

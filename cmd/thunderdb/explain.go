@@ -23,10 +23,9 @@ func newExplainCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	asJSON := addOutput(cmd)
-	db := cmd.Flags().Int("db", 0, "database number, 0 to 15")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			e, err := c.ExplainIn(cmd.Context(), *db, args[0])
+			e, err := c.Explain(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}

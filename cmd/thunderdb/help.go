@@ -125,8 +125,11 @@ func noCommand(cmd *cobra.Command, args []string) error {
 
 // meant asks whether somebody has meant a command under cmd that is called alike, "" where none is.
 func meant(cmd *cobra.Command, name string) string {
-	cmd.SuggestionsMinimumDistance = min(2, len(name)-1)
-	names := cmd.SuggestionsFor(name)
+	var names []string
+	for distance := 1; distance <= 2 && len(names) == 0; distance++ { // only the closest
+		cmd.SuggestionsMinimumDistance = min(distance, len(name)-1)
+		names = cmd.SuggestionsFor(name)
+	}
 	if len(names) == 0 || name == "" {
 		return ""
 	}
@@ -144,7 +147,7 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 	}
 	flags := &cobra.Command{} // cobra knows which of its commands are called alike
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		flags.AddCommand(&cobra.Command{Use: "--" + f.Name, Run: func(*cobra.Command, []string) {}})
+		flags.AddCommand(&cobra.Command{Use: "--" + f.Name, Hidden: f.Hidden, Run: func(*cobra.Command, []string) {}})
 	})
 	return fmt.Errorf("%w%s", err, meant(flags, "--"+unknown.GetSpecifiedName()))
 }

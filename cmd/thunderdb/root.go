@@ -65,11 +65,13 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 	root.PersistentFlags().String(tokenFlag, "", tokenUsage)
 	addTLSFlags(root.PersistentFlags())
 	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand(), newTokenCommand())
-	addGroup(root, "Keys:", newGetCommand(), newPutCommand(), newAddCommand(), newDeleteCommand(), newKeysCommand(),
-		newWatchCommand(), newTxnCommand(), newDataCommand(), newExplainCommand(), newImportCommand(), newExportCommand())
+	addGroup(root, "Keys:", inAnyDatabase(newGetCommand()), inAnyDatabase(newPutCommand()), inAnyDatabase(newAddCommand()),
+		inAnyDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inDatabaseZero(newWatchCommand()),
+		inDatabaseZero(newTxnCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
+		inAllDatabases(newImportCommand()), inAllDatabases(newExportCommand()))
 	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),
-		newReplicasCommand(), newBackupCommand(), newBackupsCommand(), newRestoreCommand())
-	addGroup(root, "Tools:", newBenchCommand(), newChaosCommand(), newVersionCommand(),
+		newReplicasCommand(), newBackupCommand(), newBackupsCommand(), inAllDatabases(newRestoreCommand()))
+	addGroup(root, "Tools:", inDatabaseZero(newBenchCommand()), newChaosCommand(), newVersionCommand(),
 		newDemoNodeCommand(), newServeAddedCommand(), newResumeAddedCommand())
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)
@@ -100,6 +102,7 @@ func newClient(cmd *cobra.Command, opts client.Options) (*client.Client, error) 
 	if opts, err = withSecrets(cmd, opts); err != nil {
 		return nil, err
 	}
+	opts.DB = databaseOf(cmd)
 	c, err := opts.New(addrs...)
 	if err != nil {
 		return nil, usageError{err}
