@@ -3,9 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/certs"
@@ -16,9 +19,7 @@ import (
 // the node keeps serving.
 func load(ctx context.Context, s *server.Server, cfg *server.Config, path string) {
 	logger := cfg.Logger.Named("data")
-	totals, err := loadFile(ctx, s, path, func(line int64, err error) {
-		logger.Warn("not stored", "line", line, "error", err)
-	})
+	totals, err := loadFile(ctx, s, path, logger)
 	switch {
 	case ctx.Err() != nil, errors.Is(err, server.ErrEnded):
 		return // the node is shutting down, and has logged why
@@ -31,7 +32,7 @@ func load(ctx context.Context, s *server.Server, cfg *server.Config, path string
 	}
 }
 
-func loadFile(ctx context.Context, s *server.Server, path string, report func(int64, error)) (server.SeedResult, error) {
+func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.Logger) (server.SeedResult, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return server.SeedResult{}, err
@@ -42,16 +43,30 @@ func loadFile(ctx context.Context, s *server.Server, path string, report func(in
 		}
 		defer func() { _ = os.Remove(path) }()
 	}
-	return s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {
+	report := func(line int64, err error) { logger.Warn("not stored", "line", line, "error", err) }
+	var first *input // is read to its end for the checksum
+	result, err := s.LoadOnce(ctx, server.Seed{Modified: info.ModTime(), Report: report, Open: func() (server.Records, error) {
 		in, err := openInput(path, "", nil)
+		if _, needsFlag := errors.AsType[usageError](err); needsFlag {
+			err = fmt.Errorf("%w (--format is a flag of thunderdb import)", err)
+		}
 		if err != nil {
 			return server.Records{}, err
 		}
 		if in.format == formatRDB {
 			return server.Records{}, errors.Join(errors.New("--data does not read RDB files; use thunderdb import"), in.Close())
 		}
+		if first == nil {
+			first = in
+		}
 		return server.Records{ReadCloser: in, Format: in.format, Layout: client.CSVLayout{Delimiter: in.delimiter}}, nil
 	}})
+	if err == nil && !result.Skipped {
+		for _, warning := range first.warnings() {
+			logger.Warn("check the imported data", "warning", warning)
+		}
+	}
+	return result, err
 }
 
 // spool copies a pipe to a temporary file with the same extension, because a seed is read more

@@ -49,3 +49,20 @@ func TestDataFileLoadsOncePerCluster(t *testing.T) {
 	n4.await(n4.stderr, `loaded: .*stored=1`)
 	n4.expectValue("changed", "edited, again")
 }
+
+func TestDataFileIsConvertedOrRefusedByItsKind(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ content, logged, key, value string }{
+		{`[{"key":"host","flags":1,"value":"ZGIx"}]`, `dropped the flags of 1 key`, "host", "db1"},
+		{"host: db1\n", `load failed.*looks like YAML`, "host:", ""},
+	} {
+		path := filepath.Join(t.TempDir(), "seed")
+		if err := os.WriteFile(path, []byte(test.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n := serveNode(t, "n1", "--data", path)
+		n.await(n.stderr, test.logged)
+		n.awaitCluster(settledWith(1))
+		n.expectValue(test.key, test.value)
+	}
+}

@@ -16,7 +16,7 @@ import (
 )
 
 func newImportCommand() *cobra.Command {
-	format := &choice{words: []string{"text", "csv", "ndjson", "rdb"}}
+	format := &choice{words: []string{"text", "csv", "ndjson", "rdb", "json", "object", "consul", "etcd"}}
 	cmd := &cobra.Command{
 		Use:        "import FILE, - or redis://HOST",
 		SuggestFor: []string{"load", "migrate"},
@@ -27,11 +27,14 @@ comes from --format or from the file extension:
   .csv .tsv              a table with a key column and a value column
   .ndjson .jsonl .json   {"key":...,"value":...} objects, as export writes them;
                          they may also be indented or in an array
+  .json                  also a plain JSON object, or the output of consul kv export
+                         or etcdctl get -w json; these are detected by content
   .rdb                   a Redis or Valkey snapshot; also detected by content
   anything else          text: a key, a space or tab, and a value on each line
 
 Text must be UTF-8, or UTF-16 with a byte order mark. Any file may be compressed
-with gzip or zstd.
+with gzip or zstd. Content that looks like YAML, .env, .properties or Redis
+commands is refused, unless you pass --format text.
 
 redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS, copies a
 running Redis server or Cluster. The password can also be in REDISCLI_AUTH.
@@ -40,6 +43,7 @@ Rejected lines and keys are listed on standard error and the import continues.
 The exit code is 1 if any was rejected.`,
 		Example: `  thunderdb import pairs.txt
   thunderdb import users.csv.zst --key-column id --value-column email
+  consul kv export | thunderdb import -
   thunderdb import dump.rdb --dry-run
   thunderdb import redis://old:6379
   thunderdb export --addr old:8080 | thunderdb import - --format ndjson`,
@@ -136,6 +140,9 @@ func (i *importer) fromText(ctx context.Context, in *input) error {
 		}
 	}, append(i.options(), client.WithCSVLayout(layout))...)
 	bar.finish()
+	for _, warning := range in.warnings() {
+		bar.message("warning: " + warning)
+	}
 	return i.report(totals, err)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/charset"
 	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/data/rdb"
 )
 
 // input is what import reads: the records of a file, unpacked.
@@ -29,10 +30,24 @@ type input struct {
 
 	delimiter byte   // implied by the file name; 0 to detect it
 	unit      string // what positions in error reports count: "line" or "record"
+
+	converter *ingest.Converter // nil unless the file is JSON of another store
+	doubt     string            // says that text may be another kind of file; or ""
+}
+
+// warnings describes what may have been misread or was dropped, once the input has been read.
+func (in *input) warnings() []string {
+	switch {
+	case in.converter != nil:
+		return in.converter.Warnings()
+	case in.doubt != "":
+		return []string{in.doubt}
+	}
+	return nil
 }
 
 // openInput opens the file called name, or stdin where it is "-". Format is
-// text, csv, ndjson or rdb, or "" for what the name says.
+// a value of --format, or "" for what the name and the content say.
 func openInput(name, format string, stdin io.Reader) (*input, error) {
 	in := &input{size: -1, unit: "line"}
 	raw := stdin
@@ -52,10 +67,13 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	}
 	base, packing := splitPacking(name)
 	in.format = formatOf(base, format)
+	if name == "-" {
+		name = "standard input"
+	}
 	if err := in.unpack(raw, packing); err != nil {
 		return nil, errors.Join(fmt.Errorf("decompress %s: %w", name, err), in.Close())
 	}
-	r := bufio.NewReader(in.Reader)
+	r := bufio.NewReader(charset.Sticky(in.Reader))
 	in.Reader = r
 	isRDB, err := sniff(r, name)
 	switch {
@@ -65,7 +83,7 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	case isRDB, in.format == formatRDB:
 		in.format = formatRDB
 	default:
-		err = in.check(name, format == "" && in.format == client.Text)
+		err = in.inspect(name, format)
 	}
 	if err != nil {
 		return nil, errors.Join(err, in.Close())
@@ -73,66 +91,10 @@ func openInput(name, format string, stdin io.Reader) (*input, error) {
 	return in, nil
 }
 
-// check inspects the start of the input. It rejects binary files and, if the format was only
-// guessed, text that looks like another format. It converts CR line endings and indented JSON.
-func (in *input) check(name string, guessed bool) error {
-	r := bufio.NewReaderSize(charset.NewReader(in.Reader), 64<<10)
-	in.Reader = r
-	enough := len(`{"key`) // a pipe may be slow to give more
-	if in.size >= 0 {
-		enough = r.Size()
-	}
-	_, _ = r.Peek(enough) // the next Read returns any error again
-	head, _ := r.Peek(r.Buffered())
-	head = bytes.TrimLeft(head, charset.Mark)
-	line := head
-	if end := bytes.IndexAny(head, "\r\n"); end >= 0 {
-		line = head[:end]
-	}
-	if bytes.IndexByte(line, 0) >= 0 {
-		return fmt.Errorf(`%s is not text; save it as UTF-8 ("CSV UTF-8" in a spreadsheet)`, name)
-	}
-	format, looks := formatBy(string(line))
-	document := ingest.IsJSONDocument(head)
-	if document {
-		format, looks = "ndjson", "JSON"
-	}
-	switch {
-	case guessed && format != "":
-		return usageError{fmt.Errorf("%s looks like %s; use --format %s, or --format text to import the lines as they are", name, looks, format)}
-	case guessed && inlineCommands.Match(head):
-		return usageError{fmt.Errorf("%s looks like Redis commands; pipe it to redis-cli, or use --format text to import the lines as they are", name)}
-	case document && in.format == client.NDJSON:
-		_, _ = r.Discard(r.Buffered() - len(head)) // byte order marks, which are buffered
-		in.Reader, in.unit = ingest.FlattenJSON(r), "record"
-	case ingest.HasCRLineEnds(head):
-		in.Reader = ingest.ConvertCR(r)
-	}
-	if base, _ := splitPacking(name); strings.HasSuffix(base, ".tsv") && bytes.IndexByte(line, '\t') >= 0 {
-		in.delimiter = '\t'
-	}
-	return nil
-}
-
-// formatBy returns the format of a file that begins with line, and its name for messages; "" where
-// that is not certain.
-func formatBy(line string) (format, name string) {
-	line = strings.ToLower(strings.TrimPrefix(line, charset.Mark))
-	line = strings.Join(strings.Fields(strings.ReplaceAll(line, "\t", ";")), "")
-	if strings.HasPrefix(line, `{"`) {
-		return "ndjson", "JSON"
-	}
-	switch strings.ReplaceAll(line, `"`, "") {
-	case "key,value", "key;value", "value,key", "value;key", "sep=,", "sep=;":
-		return "csv", "CSV"
-	}
-	return "", ""
-}
-
 // unpack makes in read what raw packs, and count what it reads of raw. Where the name does
 // not say how it is packed, its first bytes do.
 func (in *input) unpack(raw io.Reader, packing string) error {
-	counted := bufio.NewReaderSize(&countingReader{r: raw, n: &in.read}, 256<<10)
+	counted := bufio.NewReaderSize(charset.Sticky(&countingReader{r: raw, n: &in.read}), 256<<10)
 	if packing == "" {
 		packing = packingBy(counted)
 	}
@@ -144,6 +106,9 @@ func (in *input) unpack(raw io.Reader, packing string) error {
 		}
 		in.Reader = z
 	case ".zst":
+		if _, err := counted.Peek(1); errors.Is(err, io.EOF) {
+			return io.ErrUnexpectedEOF // the decoder would take it for an empty stream
+		}
 		// With one decoder it starts no goroutines, and need not be closed.
 		z, err := zstd.NewReader(counted, zstd.WithDecoderConcurrency(1))
 		if err != nil {
@@ -153,7 +118,19 @@ func (in *input) unpack(raw io.Reader, packing string) error {
 	default:
 		in.Reader = counted
 	}
-	return nil
+	return in.unwrapSnapshot()
+}
+
+// unwrapSnapshot makes in read the RDB file inside a compressed Valkey snapshot, if it is one.
+func (in *input) unwrapSnapshot() (err error) {
+	r := bufio.NewReader(charset.Sticky(in.Reader))
+	in.Reader = r
+	head, _ := r.Peek(rdb.CompressedSniffSize) // the next Read repeats any error
+	if rdb.IsCompressed(head) {
+		in.Reader, err = rdb.Decompress(r)
+		in.format = formatRDB
+	}
+	return err
 }
 
 // packingBy returns how what r gives is packed, "" where it is not.
@@ -197,7 +174,7 @@ func formatOf(name, word string) client.Format {
 	switch word {
 	case "csv", "tsv":
 		return client.CSV
-	case "ndjson", "jsonl", "json":
+	case "ndjson", "jsonl", "json", string(ingest.Object), string(ingest.Consul), string(ingest.Etcd):
 		return client.NDJSON
 	case "rdb":
 		return formatRDB

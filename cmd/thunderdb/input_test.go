@@ -52,7 +52,11 @@ func TestOpenInput(t *testing.T) {
 		{"words", "", "set a group\nsetting a value\n", client.Text, "set a group\nsetting a value\n"},
 		{"stars", "", "*1 one\r\nfile x\r\n", client.Text, "*1 one\r\nfile x\r\n"},
 		{"export", "", "\xef\xbb\xbf" + `{"key":"a b"}`, "", "use --format ndjson"},
-		{"object", "", `{ "id": 1 }`, "", "use --format ndjson"},
+		{"rows", "", `{ "id": 1 } { "id": 2 }`, "", "use --format ndjson"},
+		{"object", "", "\ufeff{\r \"id\": \"1\"\r}\r", client.NDJSON, `{"key":"id","value":"1"}` + "\n"},
+		{"row.ndjson", "", `{"id":"1"}`, client.NDJSON, `{"id":"1"}`},
+		{"bad-first.json", "", "{\"id\":1,}\n{\"key\":\"a\"}\n", client.NDJSON, "{\"id\":1,}\n{\"key\":\"a\"}\n"},
+		{"mac", "", "a: 1\rb: 2\r", "", "looks like YAML"},
 		{"export", "text", `{"key":"a b"}`, client.Text, `{"key":"a b"}`},
 		{"columns", "", "Key\tValue\r\na\tb c\r\n", "", "use --format csv"},
 	} {
