@@ -83,11 +83,12 @@ func TestConsistency(t *testing.T) {
 			return err
 		},
 	} {
+		always := map[string]string{"import": "verbatim=true"}[name]
 		err := do(client.WithConsistency(client.All), client.ReadReplicas(1), client.WriteReplicas(3))
-		if level != "all" || query != "r=1&w=3" || !errors.Is(err, client.ErrBadRequest) {
+		if level != "all" || query != strings.TrimSuffix("r=1&w=3&"+always, "&") || !errors.Is(err, client.ErrBadRequest) {
 			t.Errorf("%s: %q and %q, %v", name, level, query, err)
 		}
-		if _ = do(); level != "" || query != "" {
+		if _ = do(); level != "" || query != always {
 			t.Errorf("%s: %q and %q unasked", name, level, query)
 		}
 	}
