@@ -125,7 +125,9 @@ func (s *Session) scriptStep(cmd *ScriptCommand, args [][]byte) (command.Step, *
 		return command.Step{}, nil, err
 	}
 	if !cmd.bySHA && s.mayStoreScript(program) {
+		wasUnrepeatable := s.Unrepeatable
 		s.Scripts.store.Offer(s, program)
+		s.Unrepeatable = wasUnrepeatable // storing a script twice does no harm
 	}
 	if s.request.Script = cmp.Or(s.request.Script, program.SHA); len(keys) > 0 {
 		s.noteKey(s.DB, keys[0])
