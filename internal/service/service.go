@@ -53,6 +53,8 @@ type Engines struct {
 	// Scripts is shared by the services of a node, so that its limits and SCRIPT FLUSH cover all clients.
 	Scripts *Scripts
 	Sizes   *Sizes
+	// Ledger accounts for the subscriptions, tracked keys and unsent events of all of the node's clients.
+	Ledger *clientmem.Ledger
 }
 
 // Assembled is a Node with engines.
@@ -113,6 +115,9 @@ func New(cfg Config, n Node) *Service {
 	}
 	if s.pool = s.Transactions.Memory(); s.pool == nil {
 		s.pool = work.Fixed(512 << 20)
+	}
+	if s.Ledger == nil {
+		s.Ledger = clientmem.NewLedger(s.pool)
 	}
 	if s.InFlight == nil {
 		s.InFlight = new(atomic.Int64)
