@@ -1,17 +1,21 @@
 package httpapi
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/ingest"
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
@@ -22,6 +26,16 @@ const watchPath = "/v1/watch"
 
 // grantAge is how long a watch may go on after its token is revoked.
 const grantAge = time.Second
+
+const (
+	// eventBuffer is the size of a watch's buffer, and the most that it writes at once.
+	eventBuffer = 32 << 10
+	// lastWrite is how long a watch that has ended may take to finish its response.
+	lastWrite = time.Second
+)
+
+// eventBuffers holds *bufio.Writer, so that an idle watch needs none.
+var eventBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, eventBuffer) }}
 
 // parseWatch is strict, because a misspelled parameter would watch all keys.
 func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
@@ -78,7 +92,12 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer watcher.Close()
-	out := eventStream{server: s, w: w, values: !asked.NoValues, checked: time.Now()}
+	var conn net.Conn
+	if c := httpconn.Of(r); c != nil {
+		conn = c
+	}
+	watcher.SetClient(conn, cancel)
+	out := eventStream{server: s, w: w, watcher: watcher, checked: time.Now()}
 	out.permitted = func() error {
 		g, err := s.authorize(w.(*response).route, r)
 		if err != nil {
@@ -86,66 +105,75 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 		}
 		return permit(g)
 	}
-	return out.run(ctx, r, watcher)
+	return out.run(ctx, r)
 }
 
 // eventStream writes server-sent events. All data is JSON on one line, so no key or value can add a field.
 type eventStream struct {
 	server    *Server
 	w         http.ResponseWriter
-	values    bool
+	watcher   *watch.Watcher
 	permitted func() error
 	checked   time.Time
 	begun     bool
-	buffer    []byte
+	broken    bool // a write has failed, possibly within an event
+
+	mu    sync.Mutex // guards ended and the write deadline
+	ended bool
 }
 
-func (st *eventStream) run(ctx context.Context, r *http.Request, watcher *watch.Watcher) error {
-	controller := http.NewResponseController(st.w)
-	_ = controller.SetReadDeadline(time.Time{}) // a response without deadlines needs none
-	// A write to a stalled client must not delay a shutdown.
-	defer context.AfterFunc(ctx, func() { _ = controller.SetWriteDeadline(time.Now().Add(time.Second)) })()
+func (st *eventStream) run(ctx context.Context, r *http.Request) error {
+	_ = http.NewResponseController(st.w).SetReadDeadline(time.Time{}) // a response without deadlines needs none
+	defer context.AfterFunc(ctx, st.end)()
 	var events []watch.Event
 	for {
 		var err error
 		clear(events)
-		if events, err = watcher.Next(ctx, events[:0]); err == nil {
+		if events, err = st.watcher.Next(ctx, events[:0]); err == nil {
 			err = st.send(ctx, events)
 		}
 		if err == nil {
 			continue
 		}
-		if err = cmp.Or(context.Cause(ctx), err); !st.begun {
+		err = cmp.Or(context.Cause(ctx), err)
+		if !st.begun || st.broken {
 			return err
 		}
 		problem, failed := json.Marshal(st.server.problem(r, asFailure(err)))
-		st.buffer = append(append(append(st.buffer[:0], "event: error\ndata: "...), problem...), "\n\n"...)
-		_, err = st.w.Write(st.buffer)
+		_, err = fmt.Fprintf(st, "event: error\ndata: %s\n\n", problem)
 		return errors.Join(failed, err)
 	}
 }
 
+// send writes events. Unless a write fails, it stops only between two of them.
 func (st *eventStream) send(ctx context.Context, events []watch.Event) (err error) {
-	for i, e := range events {
-		data := []byte("{}")
-		if e.Change != nil {
-			if data, err = e.Change.JSON(st.values); err != nil {
-				return err
-			}
-		}
-		b := append(append(st.buffer, "event: "...), e.Kind...)
-		b = append(append(b, "\nid: "...), e.Cursor.String()...)
-		st.buffer = append(append(append(b, "\ndata: "...), data...), "\n\n"...)
-		if len(st.buffer) >= streamBuffer || i == len(events)-1 {
-			if err := cmp.Or(ctx.Err(), st.authorize()); err != nil {
-				return err
-			}
-			if err := st.flush(); err != nil {
-				return err
-			}
+	out := eventBuffers.Get().(*bufio.Writer)
+	out.Reset(st)
+	defer eventBuffers.Put(out)
+	defer out.Reset(nil)
+	for i := 0; i < len(events) && err == nil; i++ {
+		if err = cmp.Or(ctx.Err(), st.authorize()); err == nil {
+			err = writeEvent(out, events[i])
 		}
 	}
-	return nil
+	if err = cmp.Or(out.Flush(), err); err != nil {
+		return err
+	}
+	return http.NewResponseController(st.w).Flush()
+}
+
+func writeEvent(out *bufio.Writer, e watch.Event) error {
+	// A bufio.Writer keeps its first error, and returns it from all later writes.
+	for _, part := range [...]string{"event: ", string(e.Kind), "\nid: ", e.Cursor.String(), "\ndata: "} {
+		_, _ = out.WriteString(part)
+	}
+	if e.Change == nil {
+		_, _ = out.WriteString("{}")
+	} else if err := e.Change.WriteJSON(out); err != nil {
+		return err
+	}
+	_, err := out.WriteString("\n\n")
+	return err
 }
 
 // authorize checks the token again if the last check is older than grantAge.
@@ -157,14 +185,38 @@ func (st *eventStream) authorize() error {
 	return st.permitted()
 }
 
-func (st *eventStream) flush() error {
+// Write sends b in pieces, so that a slow client's progress shows.
+func (st *eventStream) Write(b []byte) (written int, err error) {
 	if !st.begun {
 		st.begun = true
 		st.w.Header().Set("Content-Type", eventStreamType)
 		st.w.Header().Set("X-Accel-Buffering", "no")
 	}
-	out := st.server.patient(st.w)
-	_, err := out.Write(st.buffer)
-	st.buffer = ingest.Reuse(st.buffer)[:0]
-	return cmp.Or(err, out.controller.Flush())
+	for piece := range slices.Chunk(b, eventBuffer) {
+		st.extendDeadline()
+		n, err := st.w.Write(piece)
+		written += n
+		if err != nil {
+			st.broken = true
+			return written, err
+		}
+		st.watcher.Progressed()
+	}
+	return written, nil
+}
+
+func (st *eventStream) extendDeadline() {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if !st.ended {
+		_ = http.NewResponseController(st.w).SetWriteDeadline(time.Now().Add(st.server.timeouts.Stream))
+	}
+}
+
+// end limits all further writes, so that a stalled client neither delays a shutdown nor keeps its events in memory.
+func (st *eventStream) end() {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.ended = true
+	_ = http.NewResponseController(st.w).SetWriteDeadline(time.Now().Add(lastWrite))
 }

@@ -42,7 +42,7 @@ func (n *notifier) watch(ctx context.Context, databases uint) {
 			continue
 		}
 		began := n.s.cfg.Now()
-		watcher, err := n.hub.Watch(ctx, keywatch.Options{Scope: keywatch.Scope{DB: namespace.ID(db), Prefix: true}, Lossy: true})
+		watcher, err := n.hub.Watch(ctx, keywatch.Options{Scope: keywatch.Scope{DB: namespace.ID(db), Prefix: true}, Lossy: true, NoValues: true})
 		if err != nil {
 			n.s.logger.Debug("cannot start keyspace notifications; retrying", "db", db, "error", err)
 			continue

@@ -114,14 +114,13 @@ func (v *invalidations) send(keys resp.Value) {
 
 // pushValue sends a RESP3 push, or else a message on a channel unless that is "". It reports whether the client is still there.
 func (s *subscriber) pushValue(kind, channel string, value resp.Value) bool {
-	return s.pushEncoded(func(dst []byte, resp3 bool) []byte {
+	return s.enqueue(func(to *outbox, resp3 bool) {
 		switch {
 		case resp3:
-			return value.Append(resp.String(kind).Append(resp.AppendHeader(dst, '>', 2)))
+			to.text = value.Append(resp.String(kind).Append(resp.AppendHeader(to.text, '>', 2)))
 		case channel != "":
-			return resp.Array(resp.String("message"), resp.String(channel), value).AppendAs(dst, false)
+			to.text = resp.Array(resp.String("message"), resp.String(channel), value).AppendAs(to.text, false)
 		}
-		return dst
 	})
 }
 

@@ -207,34 +207,3 @@ func mayRead(key []byte) func(*subscriber) bool {
 		return grant != nil && grant.CheckKey(key) == nil
 	}
 }
-
-// deliverNamed is deliverIf without the patterns that lack a suffix.
-func (s *subscribers) deliverNamed(permitted func(*subscriber) bool, channel []byte, suffix string, message []byte) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	give := func(to map[*subscriber]struct{}, words ...[]byte) {
-		for who := range to {
-			if permitted(who) {
-				who.push(words...)
-			}
-		}
-	}
-	give(s.byName[channels][string(channel)], []byte("message"), channel, message)
-	for pattern, to := range s.byName[patterns] {
-		if strings.HasSuffix(pattern, suffix) && glob.Match([]byte(pattern), channel) {
-			give(to, []byte("pmessage"), []byte(pattern), channel, message)
-		}
-	}
-}
-
-// databases returns the union of notifiedDatabases over all subscriptions.
-func (s *subscribers) databases() (databases uint) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for k := range s.byName {
-		for name := range s.byName[k] {
-			databases |= notifiedDatabases(kind(k), []byte(name))
-		}
-	}
-	return databases
-}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
-	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 )
 
 // until returns what comes up to the reply to a PING.
@@ -86,8 +86,7 @@ func TestPublishInPipelines(t *testing.T) {
 // takes no memory after that.
 func TestSubscriberThatDoesNotRead(t *testing.T) {
 	t.Parallel()
-	memory := budget.New(1 << 20)
-	addr := start(t, newFake(t), Config{Memory: memory})
+	addr, ledger := startWithLedger(t)
 	lazy, busy, publisher := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
 	lazy.do(t, "SUBSCRIBE", "a")
 	busy.do(t, "SUBSCRIBE", "a")
@@ -104,7 +103,7 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 	if _, err := io.Copy(io.Discard, lazy); err == nil || strings.Contains(err.Error(), "timeout") {
 		t.Errorf("its connection ends with %v", err)
 	}
-	for limit := time.Now().Add(10 * time.Second); !memory.TryAcquire(1 << 20); time.Sleep(time.Millisecond) {
+	for limit := time.Now().Add(10 * time.Second); ledger.Held(clientmem.Messages) != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(limit) {
 			t.Fatal("some memory was not given back")
 		}

@@ -1,42 +1,48 @@
 package redisapi
 
 import (
+	"bufio"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 const (
 	// maxUnread is how many bytes of messages may wait for a client, before the last of them. It is
-	// less where there is little memory, so that one client does not take it from all others.
+	// less on a small node, so that one client does not take the memory of all others.
 	maxUnread = 32 << 20
 	// nameBytes is about what a subscription takes beside the name of its channel.
-	nameBytes = 256
+	nameBytes = 160
+
+	errSubscriptions = resp.Error("OOM command not allowed: subscriptions have reached their share of the node's memory")
 )
 
-// subscriber is what a connection has that has subscribed to something.
+// subscriber is the part of a connection that receives messages.
 //
-// Messages come at any time, so they wait in a queue, and a goroutine of their own writes them.
-// Whoever writes to the connection has the turn: the goroutine that serves it at all times but
-// while it waits for commands. So no message comes within a reply.
+// Messages arrive at any time, so they wait in a queue, and a separate goroutine writes them. Writing to the
+// connection requires the turn. The goroutine that serves the connection holds it except while it waits for
+// commands, so no message interrupts a reply.
 //
-// Who publishes never waits. A client that does not read what it gets is cut off.
+// Publishers never wait. A client that does not read its messages is disconnected.
 type subscriber struct {
-	c       *conn
-	names   [kinds]map[string]struct{} // what it has subscribed to; for who has the turn
-	turn    turn
-	wake    chan struct{} // something is in the queue; capacity 1
-	writing sync.WaitGroup
+	c        *conn
+	names    [kinds]map[string]struct{} // its subscriptions; the turn guards them
+	charged  atomic.Int64               // bytes for names
+	progress atomic.Int64               // when the client last read or had nothing to read, in Unix nanoseconds
+	turn     turn
+	wake     chan struct{} // something is in the queue; capacity 1
+	writing  sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
-	queue []byte
-	resp3 bool           // how messages are written
-	held  int            // bytes of messages, and of names
-	room  clientmem.Room // for those that are not free. It has no Conn: to have some is no standstill
-	gone  bool           // it takes no more messages
-	cut   bool           // for it has not read them
+	mu      sync.Mutex // guards what follows
+	queue   outbox
+	sending outbox
+	resp3   bool // how messages are encoded
+	gone    bool // it takes no more messages
+	cut     bool // it was disconnected because it did not read
 }
 
 // turn is a lock that may be held across I/O. Unlike a mutex, it lets simulated time pass meanwhile.
@@ -45,13 +51,10 @@ type turn chan struct{}
 func (t turn) Lock()   { t <- struct{}{} }
 func (t turn) Unlock() { <-t }
 
-// subscriber returns the connection's, which it makes when it is first wanted.
+// subscriber returns the connection's subscriber, which it creates on first use.
 func (c *conn) subscriber() *subscriber {
 	if c.sub == nil {
 		c.sub = &subscriber{c: c, turn: make(turn, 1), wake: make(chan struct{}, 1), resp3: c.out.RESP3}
-		for k := range c.sub.names {
-			c.sub.names[k] = map[string]struct{}{}
-		}
 		c.sub.turn.Lock()
 		c.sub.writing.Go(c.sub.write)
 		c.receiver.Store(c.sub)
@@ -59,13 +62,25 @@ func (c *conn) subscriber() *subscriber {
 	return c.sub
 }
 
-// add subscribes to a channel, or to a pattern.
+func (s *subscriber) memory() *clientmem.Ledger { return s.c.s.service.Ledger }
+
+// subscriptionBytes allows an eighth of the name for the allocator's rounding.
+func subscriptionBytes(name string) int { return nameBytes + len(name) + len(name)/8 }
+
+// add subscribes to a channel or a pattern. A connection's first few subscriptions always succeed.
 func (s *subscriber) add(k kind, name string) error {
 	if _, known := s.names[k][name]; known {
 		return nil
 	}
-	if !s.hold(nameBytes + len(name)) {
-		return errMemory
+	size := subscriptionBytes(name)
+	if int(s.charged.Load())+size <= small {
+		s.memory().Add(clientmem.Subscriptions, size)
+	} else if !s.memory().TryAdd(clientmem.Subscriptions, size) {
+		return errSubscriptions
+	}
+	s.charged.Add(int64(size))
+	if s.names[k] == nil {
+		s.names[k] = map[string]struct{}{}
 	}
 	s.names[k][name] = struct{}{}
 	s.c.s.subscribers.add(k, name, s)
@@ -78,8 +93,13 @@ func (s *subscriber) remove(k kind, name string) {
 		return
 	}
 	delete(s.names[k], name)
+	if len(s.names[k]) == 0 {
+		s.names[k] = nil // a map never shrinks
+	}
 	s.c.s.subscribers.remove(k, name, s)
-	s.hold(-nameBytes - len(name))
+	size := subscriptionBytes(name)
+	s.charged.Add(-int64(size))
+	s.memory().Add(clientmem.Subscriptions, -size)
 }
 
 // removeAll ends all subscriptions.
@@ -91,126 +111,157 @@ func (s *subscriber) removeAll() {
 	}
 }
 
-// push takes a message in, and reports whether it did.
-func (s *subscriber) push(words ...[]byte) bool {
-	return s.pushEncoded(func(dst []byte, resp3 bool) []byte { return appendMessage(dst, resp3, words) })
+// push queues a message that consists of head and a publication, and reports whether it did.
+func (s *subscriber) push(p *publication, head ...[]byte) bool {
+	return s.enqueue(func(to *outbox, resp3 bool) { to.appendMessage(s.memory(), resp3, head, p) })
 }
 
-func (s *subscriber) pushEncoded(appendTo func(dst []byte, resp3 bool) []byte) bool {
+// enqueue lets appendTo add to the queue, and reports whether the client is still there.
+func (s *subscriber) enqueue(appendTo func(to *outbox, resp3 bool)) bool {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	unread := s.queue.size()
+	if unread > small && unread > min(maxUnread, s.memory().Limit(clientmem.Messages)*3/4) {
+		s.disconnectLocked()
+	}
 	if s.gone {
+		s.mu.Unlock()
 		return false
 	}
-	before := len(s.queue)
-	fits := int64(before) <= min(maxUnread, s.c.s.memory.Size()/8)
-	if fits {
-		s.queue = appendTo(s.queue, s.resp3)
-		fits = s.holdLocked(len(s.queue) - before)
+	if unread+s.sending.size() == 0 {
+		s.progress.Store(time.Now().UnixNano())
 	}
-	if !fits {
-		s.queue = s.queue[:before]
-		s.gone, s.cut = true, true
-		s.c.Reset() // which ends both goroutines
-		return false
+	appendTo(&s.queue, s.resp3)
+	s.queue.charge(s.memory())
+	charged := s.queue.isCharged()
+	if unread == 0 {
+		sleep.Wake(s.wake)
 	}
-	if before == 0 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+	s.mu.Unlock()
+	if charged {
+		s.c.s.shedSubscribers()
 	}
 	return true
 }
 
-func appendMessage(dst []byte, resp3 bool, words [][]byte) []byte {
-	mark := byte('*')
-	if resp3 {
-		mark = '>'
+// holdsMessages reports whether disconnecting the client would help to free memory.
+func (s *subscriber) holdsMessages() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queue.isCharged() || s.sending.isCharged()
+}
+
+// unread returns the size of the messages that have not been sent.
+func (s *subscriber) unread() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queue.size() + s.sending.size()
+}
+
+// disconnect drops the client's messages and resets its connection, which ends both of its goroutines.
+func (s *subscriber) disconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.disconnectLocked()
+}
+
+func (s *subscriber) disconnectLocked() {
+	if s.gone {
+		return
 	}
-	dst = resp.AppendHeader(dst, mark, int64(len(words)))
-	for _, word := range words {
-		dst = append(resp.AppendHeader(dst, '$', int64(len(word))), word...)
-		dst = append(dst, "\r\n"...)
-	}
-	return dst
+	s.gone = true
+	s.cut = true
+	s.queue.release(s.memory())
+	s.sending.release(s.memory())
+	s.c.Reset()
 }
 
 // write writes messages until wake is closed.
 func (s *subscriber) write() {
 	for range s.wake {
 		s.turn.Lock()
-		if messages := s.take(); len(messages) > 0 {
-			s.c.Hold(0) // the client had nothing to read before
-			_ = s.c.SetWriteDeadline(time.Now().Add(writeTimeout))
-			if _, err := s.c.Write(messages); err != nil {
-				s.c.Reset() // which ends the other goroutine
-			}
-			s.written(messages)
+		messages := s.take()
+		if err := s.send(&messages); err != nil {
+			s.c.Reset() // which ends the other goroutine
 		}
+		s.written()
 		s.turn.Unlock()
 	}
 }
 
-// resume takes the turn for commands that have come. What was published before them is written
-// before their replies.
+func (s *subscriber) send(messages *outbox) error {
+	if messages.shared == 0 {
+		return messages.writeTo(socketWriter{s})
+	}
+	// Without a buffer, each payload and each head would take a system call.
+	out := bufio.NewWriterSize(socketWriter{s}, min(messages.size(), small))
+	if err := messages.writeTo(out); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// socketWriter writes messages while the connection waits for commands.
+type socketWriter struct{ *subscriber }
+
+func (w socketWriter) Write(b []byte) (int, error) {
+	now := time.Now()
+	w.progress.Store(now.UnixNano())
+	w.c.Hold(0)                                     // a stall counts from here
+	_ = w.c.SetWriteDeadline(now.Add(writeTimeout)) // if this fails, so does Write
+	return w.c.Write(b)
+}
+
+// replyWriter writes messages between the connection's replies.
+type replyWriter struct{ *subscriber }
+
+func (w replyWriter) Write(b []byte) (int, error) {
+	w.progress.Store(time.Now().UnixNano())
+	w.c.out.Raw(b)
+	w.c.out.FlushIfFull()
+	return len(b), nil
+}
+
+// resume takes the turn for commands that have arrived. Earlier messages precede their replies.
 func (s *subscriber) resume() {
 	s.turn.Lock()
 	s.catchUp()
 }
 
-// catchUp writes the messages that have come so far before the next reply. Those that come from
-// now on are in the version of the protocol that the connection speaks now.
+// catchUp writes the queued messages before the next reply. Later ones use the protocol version that the
+// connection speaks now.
 func (s *subscriber) catchUp() {
 	messages := s.take()
-	s.c.out.Raw(messages)
+	_ = messages.writeTo(replyWriter{s}) // which cannot fail
 	s.c.out.FlushIfFull()
-	s.written(messages)
+	s.written()
 }
 
 // take returns the messages that are to be written. The caller has the turn, and calls written.
-func (s *subscriber) take() []byte {
+func (s *subscriber) take() outbox {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	messages := s.queue
-	s.queue, s.resp3 = nil, s.c.out.RESP3
-	return messages
+	s.sending = s.queue
+	s.queue = outbox{}
+	s.resp3 = s.c.out.RESP3
+	return s.sending
 }
 
-// written gives back what messages took.
-func (s *subscriber) written(messages []byte) {
+// written releases the messages of take.
+func (s *subscriber) written() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.holdLocked(-len(messages))
-	if s.queue == nil && cap(messages) <= small {
-		s.queue = messages[:0]
+	if s.queue.text == nil && cap(s.sending.text) <= small {
+		s.queue.text = s.sending.text[:0]
 	}
-}
-
-// hold has the subscriber hold n bytes more, and reports whether there is memory for them; or
-// fewer, where n is below 0.
-func (s *subscriber) hold(n int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.holdLocked(n)
-}
-
-func (s *subscriber) holdLocked(n int) bool {
-	more := max(0, s.held+n-small) - s.room.Taken()
-	if more > 0 && !s.c.s.memory.TryTake(&s.room, more) {
-		return false
-	}
-	s.c.s.memory.Give(&s.room, -more)
-	s.held += n
-	return true
+	s.sending.release(s.memory())
 }
 
 // end ends the subscriber of a connection that is closed.
 func (s *subscriber) end() {
 	s.removeAll()
 	s.mu.Lock()
-	s.holdLocked(-len(s.queue))
-	s.queue, s.gone = nil, true
+	s.queue.release(s.memory())
+	s.gone = true
 	s.mu.Unlock()
 	close(s.wake)
 	s.turn.Unlock()

@@ -1,66 +1,140 @@
 package redisapi
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 type kind = roster.Kind
 
 const channels, patterns, shards, kinds = roster.Channels, roster.Patterns, roster.Shards, roster.Kinds
 
-// subscribers says who listens at this node. It is safe for concurrent use.
+// subscribers indexes this node's subscriptions. It is safe for concurrent use.
 type subscribers struct {
-	mu     sync.RWMutex // guards what follows; whoever delivers a message holds it for reading
-	byName [kinds]map[string]map[*subscriber]struct{}
+	mu     sync.RWMutex // guards what follows; a delivery holds it for reading
+	byName [kinds]map[string]audience
+	// notified counts, for each database, the names that can match its keyspace notifications.
+	notified [namespace.Databases]int
 }
 
-// add has a subscriber hear of a channel, or of all that fit a pattern.
+// audience is the subscribers of one channel or pattern. Most have only one, which needs no map.
+type audience struct {
+	first  *subscriber // may be nil
+	others map[*subscriber]struct{}
+}
+
+func (a audience) size() int {
+	if a.first == nil {
+		return len(a.others)
+	}
+	return 1 + len(a.others)
+}
+
+// give queues a message for the subscribers that permitted accepts, or for all if it is nil, and returns how
+// many took it.
+func (a audience) give(permitted func(*subscriber) bool, p *publication, head ...[]byte) (taken int) {
+	offer := func(who *subscriber) {
+		if (permitted == nil || permitted(who)) && who.push(p, head...) {
+			taken++
+		}
+	}
+	if a.first != nil {
+		offer(a.first)
+	}
+	for who := range a.others {
+		offer(who)
+	}
+	return taken
+}
+
+// add registers a subscription that the subscriber does not have yet.
 func (s *subscribers) add(k kind, name string, who *subscriber) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byName[k] == nil {
-		s.byName[k] = map[string]map[*subscriber]struct{}{}
+		s.byName[k] = map[string]audience{}
 	}
-	if s.byName[k][name] == nil {
-		s.byName[k][name] = map[*subscriber]struct{}{}
+	a, known := s.byName[k][name]
+	switch {
+	case a.first == nil:
+		a.first = who
+	case a.others == nil:
+		a.others = map[*subscriber]struct{}{who: {}}
+	default:
+		a.others[who] = struct{}{}
 	}
-	s.byName[k][name][who] = struct{}{}
+	s.byName[k][name] = a
+	if !known {
+		s.countNotified(k, name, 1)
+	}
 }
 
-// remove undoes add. Nothing more comes to the subscriber by it once remove has returned.
+// remove undoes add. The subscription receives nothing once remove has returned.
 func (s *subscribers) remove(k kind, name string, who *subscriber) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.byName[k][name], who)
-	if len(s.byName[k][name]) == 0 {
-		delete(s.byName[k], name)
+	a := s.byName[k][name]
+	if a.first == who {
+		a.first = nil
 	}
+	delete(a.others, who)
+	if a.size() > 0 {
+		s.byName[k][name] = a
+		return
+	}
+	delete(s.byName[k], name)
+	if len(s.byName[k]) == 0 {
+		s.byName[k] = nil // a map never shrinks
+	}
+	s.countNotified(k, name, -1)
+}
+
+func (s *subscribers) countNotified(k kind, name string, delta int) {
+	databases := notifiedDatabases(k, []byte(name))
+	for db := range s.notified {
+		if databases&(1<<db) != 0 {
+			s.notified[db] += delta
+		}
+	}
+}
+
+// databases returns the union of notifiedDatabases over all subscriptions.
+func (s *subscribers) databases() (databases uint) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for db, names := range s.notified {
+		if names > 0 {
+			databases |= 1 << db
+		}
+	}
+	return databases
 }
 
 // deliverIf gives a message to the subscribers that permitted accepts, or to all if it is nil, and
 // returns how many took it. A client gets it, and counts, once for the channel and once for each
 // matching pattern.
 func (s *subscribers) deliverIf(permitted func(*subscriber) bool, k kind, channel, message []byte) (taken int) {
+	if k != shards {
+		return s.deliverNamed(permitted, channel, "", message)
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	give := func(to map[*subscriber]struct{}, words ...[]byte) {
-		for who := range to {
-			if (permitted == nil || permitted(who)) && who.push(words...) {
-				taken++
-			}
-		}
-	}
-	if k == shards {
-		give(s.byName[shards][string(channel)], []byte("smessage"), channel, message)
-		return taken
-	}
-	give(s.byName[channels][string(channel)], []byte("message"), channel, message)
+	return s.byName[shards][string(channel)].give(permitted, &publication{data: message}, []byte("smessage"), channel)
+}
+
+// deliverNamed is deliverIf for a channel, and for the matching patterns that end in suffix.
+func (s *subscribers) deliverNamed(permitted func(*subscriber) bool, channel []byte, suffix string, message []byte) (taken int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	p := &publication{data: message}
+	taken = s.byName[channels][string(channel)].give(permitted, p, []byte("message"), channel)
 	for pattern, to := range s.byName[patterns] {
-		if glob.Match([]byte(pattern), channel) {
-			give(to, []byte("pmessage"), []byte(pattern), channel, message)
+		if strings.HasSuffix(pattern, suffix) && glob.Match([]byte(pattern), channel) {
+			taken += to.give(permitted, p, []byte("pmessage"), []byte(pattern), channel)
 		}
 	}
 	return taken
@@ -81,11 +155,11 @@ func (s *subscribers) names(q *roster.Query, add func(string)) {
 func (s *subscribers) count(k kind, channel []byte, withPatterns bool) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	n := len(s.byName[k][string(channel)])
+	n := s.byName[k][string(channel)].size()
 	if withPatterns {
 		for pattern, to := range s.byName[patterns] {
 			if glob.Match([]byte(pattern), channel) {
-				n += len(to)
+				n += to.size()
 			}
 		}
 	}

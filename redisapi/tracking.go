@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/tracking"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
@@ -35,15 +34,9 @@ type tracked struct {
 	pending [][]byte // stored keys that the next commands will read
 }
 
-// newTracker returns a tracker whose keys may take an eighth of the request memory.
 func (s *Server) newTracker() *tracking.Tracker {
-	var room clientmem.Room
 	return tracking.New(tracking.Config{
-		Hub: s.service.Watches, DoAll: s.node.DoAll, Now: func() int64 { return s.cfg.Now().UnixMilli() },
-		Reserve: func(bytes int) bool {
-			s.memory.Give(&room, -bytes)
-			return bytes <= 0 || int64(room.Taken()+bytes) <= s.memory.Size()/8 && s.memory.TryTake(&room, bytes)
-		},
+		Hub: s.service.Watches, DoAll: s.node.DoAll, Now: func() int64 { return s.cfg.Now().UnixMilli() }, Memory: s.service.Ledger,
 	})
 }
 

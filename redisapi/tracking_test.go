@@ -42,7 +42,7 @@ func TestNoLoopReportsAnotherKeyWithTheSameVersion(t *testing.T) {
 	written := kv.Entry{Key: []byte("mine"), Version: kv.Version{Time: 1, Node: 1}}
 	c.wrote([]kv.Op{{Verb: kv.Put, Entry: written}}, []node.Reply{{Result: kv.Result{Entry: written}}})
 	c.to.Invalidate(tracking.Change{Key: "mine", Version: written.Version}, tracking.Change{Key: "theirs", Version: written.Version})
-	if got := string(own.queue); !strings.Contains(got, "theirs") || strings.Contains(got, "mine") {
+	if got := string(own.queue.text); !strings.Contains(got, "theirs") || strings.Contains(got, "mine") {
 		t.Errorf("got %q", got)
 	}
 }

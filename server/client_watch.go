@@ -25,7 +25,7 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 			err = c.watch(ctx, opts, func(e watch.Event) bool {
 				var doc client.Event
 				if e.Change != nil {
-					doc = e.Change.Document(!asked.NoValues)
+					doc = e.Change.Document()
 				}
 				doc.Kind, doc.Cursor = e.Kind, e.Cursor.String()
 				opts.Cursor, started = doc.Cursor, true

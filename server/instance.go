@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
 	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
 	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
@@ -172,6 +173,9 @@ func (i *instance) open(ctx context.Context) error {
 	valueLimit := i.valueLimit()
 	watches, bus := watch.New(), notify.NewBus(i.Logger.Named("notify"))
 	transactions, cluster := i.newTransactions(watches.Committed, valueLimit, bus)
+	if pool := transactions.Memory(); pool != nil {
+		watches.Memory = clientmem.NewLedger(pool)
+	}
 	i.node, err = node.New(ctx, node.Config{
 		Name: i.Name, Boot: i.boot, Quarantine: true,
 		Ring: topology.Config{
@@ -193,6 +197,7 @@ func (i *instance) open(ctx context.Context) error {
 	substrate := i.node.Attach(transactions)
 	transactions.Attach(substrate)
 	i.fields = fieldexpiry.New(i.node, substrate, i.store, int(i.memory.Requests/32))
+	i.fields.Overdue = watches.FieldExpired
 	i.large = largekeys.New(substrate, i.store, kv.DefaultPartitions)
 	watches.Attach(i.node.AttachWatches(i.large.Observing(i.fields.Observing(watches))))
 	bus.Attach(i.node.AttachNotifications(bus))
@@ -202,6 +207,7 @@ func (i *instance) open(ctx context.Context) error {
 	i.served = served{i.node, service.Engines{
 		Transactions: transactions, Watches: watches, Notifications: bus, Sentinel: i.newSentinel(), Roster: cluster.Roster,
 		Scripts: service.NewScripts(i.node, bus), Sizes: i.newSizes(valueLimit), Top: i.newMonitor(transactions, substrate),
+		Ledger: watches.Memory,
 	}}
 	i.local = newLocalService(i.served, i.largestValue(), i.Logger.Named("client"))
 	i.resp = redisapi.New(redisapi.Config{

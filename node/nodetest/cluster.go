@@ -65,6 +65,8 @@ type Options struct {
 	extend func(*life, *node.Config) layer
 	// redisConnections limits those of each process that extend gives a Redis port.
 	redisConnections int
+	// sweeps makes each such process remove expired hash fields.
+	sweeps bool
 	// retain is txn.Config.Retain for each such process.
 	retain time.Duration
 }

@@ -229,6 +229,49 @@ func TestTrackingBroadcastsExpiriesInAnyDatabase(t *testing.T) {
 	})
 }
 
+// The coordinator of a hash removes its expired fields, and the other replicas step in only seconds later.
+func TestTrackingInvalidatesAnExpiredFieldThatIsRemovedLate(t *testing.T) {
+	t.Parallel()
+	for _, options := range []string{"", "BCAST"} {
+		txnRounds(t, options, Options{sweeps: true}, func(t *testing.T, c *txnCluster) {
+			replicas := c.process("n1").substrate.Replicas([]byte("h"))
+			cc := c.cachingClient(replicas[1], options)
+			c.doLine(replicas[1], "HSET h brief 1 lasting 2")
+			c.doLine(replicas[1], "HPEXPIRE h 1000 FIELDS 1 brief")
+			c.Pass(500 * time.Millisecond)
+			cc.fill("h", "HGET h brief")
+			cc.mu.Lock()
+			cc.messages = nil
+			cc.mu.Unlock()
+			cc.expectMessages("an expiry on a healthy cluster", "h")
+
+			c.doLine(replicas[1], "HSET h brief 1")
+			c.doLine(replicas[1], "HPEXPIRE h 1000 FIELDS 1 brief")
+			c.Pass(900 * time.Millisecond)
+			cc.fill("h", "HGET h brief")
+			c.Pause(replicas[0])
+			c.Pass(time.Second)
+			cc.mu.Lock()
+			defer cc.mu.Unlock()
+			if cached, ok := cc.cache["h"]; ok {
+				t.Errorf("the expired field is cached as %q", cached)
+			}
+		})
+	}
+}
+
+func TestTrackingBroadcastsAnExpiryThatPrecedesTheListing(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		c.doLine("n2", "SET b:brief 1 PX 3500")
+		c.Pass(3 * time.Second)
+		cc := c.cachingClient("n1", "BCAST PREFIX a:")
+		c.Pass(200 * time.Millisecond) // the next listing must wait
+		cc.do("CLIENT TRACKING ON BCAST PREFIX b:")
+		cc.expectMessages("the expiry", "b:brief")
+	})
+}
+
 func TestTrackingRedirects(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
@@ -286,8 +329,8 @@ func TestTrackingInvalidatesKeysThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		const read = 300
-		cc, memory := c.cachingClient("n1", ""), c.process("n1").requests
-		memory.TryAcquire(memory.Size() - 100_000)
+		cc := c.cachingClient("n1", "")
+		c.process("n1").memory.Store(400_000)
 		for i := range read {
 			cc.do(fmt.Sprintf("EXISTS k:%01000d", i))
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	rediscommand "github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
+	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
@@ -136,7 +137,13 @@ func (p *process) start() {
 	p.Node = p.life.node
 	p.substrate = p.Attach(p.layer)
 	p.layer.Attach(trappedSubstrate{p.substrate, p})
-	p.watches.Attach(p.AttachWatches(p.watches))
+	var observer node.WatchLayer = p.watches
+	sweeper := fieldexpiry.New(p.Node, p.substrate, nil, 1<<20)
+	sweeper.Overdue = p.watches.FieldExpired
+	if p.c.opts.sweeps {
+		observer = sweeper.Observing(observer)
+	}
+	p.watches.Attach(p.AttachWatches(observer))
 	p.bus.Attach(p.AttachNotifications(p.bus))
 	p.port.closed, p.port.close = context.WithCancel(p.life.clients)
 	server := redisapi.New(redisapi.Config{Memory: p.requests, Now: p.Now, Drain: time.Second, Connections: p.c.opts.redisConnections}, p, p.c.logger(p.life.name))
@@ -146,6 +153,9 @@ func (p *process) start() {
 		var notifying sync.WaitGroup
 		defer notifying.Wait()
 		notifying.Go(func() { _ = p.bus.Run(ctx) })
+		if p.c.opts.sweeps {
+			notifying.Go(func() { _ = sweeper.Run(ctx) })
+		}
 		served := make(chan error, 1)
 		go func() {
 			defer stopLayer()

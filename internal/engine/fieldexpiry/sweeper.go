@@ -1,5 +1,5 @@
-// Package fieldexpiry frees the space of expired hash fields. Commands hide such fields themselves, so
-// nothing else depends on it.
+// Package fieldexpiry frees the space of expired hash fields. Commands hide such fields themselves.
+// Client-side caches learn of them from their removal, or from overdue.go if that is late.
 //
 // Each node learns of its replicas' hashes from the writes to its store, and from a scan after it starts.
 // When a field is due, the hash's coordinator removes it with an ordinary update. The other replicas
@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -55,21 +56,25 @@ type Substrate interface {
 type Sweeper struct {
 	// Notifications, unless it is nil, gets the keyspace events of removals. It must be set before Run.
 	Notifications *notify.Bus
+	// Overdue, unless it is nil, is called about once a second for each stored key that has an expired field
+	// whose removal is late. It must not block, and must be set before the first write.
+	Overdue func(key []byte)
 
 	node     Node
 	local    Substrate
 	store    kv.Scanner // nil if the store cannot be scanned
 	schedule *schedule
+	overdue  *schedule
 
 	// Only for Run:
 	unscanned []int // partitions
 	scanAfter time.Time
 }
 
-// New returns a sweeper whose schedule takes at most about scheduleBytes.
+// New returns a sweeper whose two schedules each take at most about scheduleBytes.
 func New(n Node, local Substrate, store kv.Store, scheduleBytes int) *Sweeper {
 	scanner, _ := store.(kv.Scanner)
-	return &Sweeper{node: n, local: local, store: scanner, schedule: newSchedule(scheduleBytes)}
+	return &Sweeper{node: n, local: local, store: scanner, schedule: newSchedule(scheduleBytes), overdue: newSchedule(scheduleBytes)}
 }
 
 // Observing returns a watch layer that also tells the sweeper of the writes to the store.
@@ -90,8 +95,13 @@ func (o observer) Applied(entries []kv.Entry, applied []kv.Applied) {
 
 // note schedules a stored entry if it has field TTLs.
 func (s *Sweeper) note(e *kv.Entry) {
-	if at := dueTime(e); at != 0 {
-		s.schedule.add(e.Key, at)
+	at := dueTime(e)
+	if at == 0 {
+		return
+	}
+	s.schedule.add(e.Key, at)
+	if s.Overdue != nil {
+		s.overdue.add(e.Key, at+overdueAfter)
 	}
 }
 
@@ -117,6 +127,9 @@ func (s *Sweeper) now() int64 { return min(s.local.Now(), s.local.Passed()+passe
 
 // Run sweeps until ctx is cancelled.
 func (s *Sweeper) Run(ctx context.Context) error {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { s.reportOverdue(ctx) })
 	for wait := tick; ; {
 		select {
 		case <-ctx.Done():
@@ -144,7 +157,7 @@ func (s *Sweeper) scan(ctx context.Context, partitions int) {
 	if began.Before(s.scanAfter) {
 		return
 	}
-	if len(s.unscanned) == 0 && s.schedule.refill(s.now()) && s.store != nil {
+	if len(s.unscanned) == 0 && s.refill() && s.store != nil {
 		for p := range partitions {
 			s.unscanned = append(s.unscanned, p)
 		}
@@ -163,6 +176,13 @@ func (s *Sweeper) scan(ctx context.Context, partitions int) {
 		}
 	}
 	s.scanAfter = began.Add((1 + scanRest) * time.Since(began))
+}
+
+// refill reports whether a schedule may lack a key that is due. The caller must then add all keys again.
+func (s *Sweeper) refill() bool {
+	now := s.now()
+	lacksDue, lacksOverdue := s.schedule.refill(now), s.overdue.refill(now)
+	return lacksDue || lacksOverdue
 }
 
 // reclaim updates the hashes whose turn it is, schedules the others again, and reports whether any has

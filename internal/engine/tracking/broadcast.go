@@ -1,26 +1,25 @@
 package tracking
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
-	// broadcastBytes is about the memory of a prefix: a watch for each database, and its recent changes.
-	broadcastBytes = namespace.Databases*(16<<10) + maxRecentBytes
-	// maxRecentBytes bounds the changes that a prefix remembers, to report each once.
-	maxRecentBytes = 256 << 10
+	// broadcastBytes is about the memory of a prefix beside its copies, including its subscription at the hub.
+	broadcastBytes = 2 << 10
+	// maxRecentBytes bounds the changes that a Tracker remembers, to broadcast each once.
+	maxRecentBytes = 1 << 20
+	recentOverhead = 96
 	// linger is how long a change waits for others of its transaction, to share their message.
 	linger = 5 * time.Millisecond
-	// retryEvery is how often clients flush while a watch cannot be restarted.
+	// retryEvery is how often clients flush while a subscription cannot be restarted.
 	retryEvery = time.Second
 )
 
@@ -29,21 +28,30 @@ var ErrMemory = errors.New("not enough memory to track another prefix")
 
 // broadcast reports the changes of all keys with a prefix, in any database.
 type broadcast struct {
-	prefix   string
-	clients  map[*Client]struct{}
-	stop     context.CancelFunc
-	starting sync.WaitGroup // until each watch has started, or failed to
-
-	pending     []Change // not sent yet
-	recent      map[Change]bool
-	recentBytes int
+	t       *Tracker
+	prefix  string
+	clients map[*Client]struct{}
+	stop    context.CancelFunc
+	started chan struct{} // closed once its first subscription is active, or has failed
+	pending []Change      // not sent yet
 }
+
+// sent is a change that the clients of a broadcast have got.
+type sent struct {
+	to *broadcast
+	Change
+}
+
+func prefixBytes(prefix string) int { return broadcastBytes + 2*len(prefix) }
+
+// memberBytes is the memory of one client's part in a broadcast.
+func memberBytes(prefix string) int { return 2*itemBytes + len(prefix) }
 
 // Broadcast makes the client hear of every change of the keys with a prefix.
 func (c *Client) Broadcast(prefix string) error {
 	b, err := c.join(prefix)
 	if err == nil {
-		b.starting.Wait()
+		<-b.started
 	}
 	return err
 }
@@ -52,110 +60,152 @@ func (c *Client) join(prefix string) (*broadcast, error) {
 	t := c.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := t.broadcasts[prefix]
+	b, size := t.broadcasts[prefix], memberBytes(prefix)
 	if b == nil {
-		if !t.reserve(broadcastBytes) {
-			return nil, ErrMemory
-		}
-		ctx, stop := context.WithCancel(context.Background())
-		b = &broadcast{prefix: prefix, clients: map[*Client]struct{}{}, stop: stop, recent: map[Change]bool{}}
-		t.broadcasts[prefix] = b
-		b.starting.Add(namespace.Databases)
-		for db := range namespace.ID(namespace.Databases) {
-			t.running.Go(func() { t.follow(ctx, b, db) })
-		}
+		size += prefixBytes(prefix)
 	}
-	b.clients[c], c.broadcasts = struct{}{}, append(c.broadcasts, b)
+	if !t.reserve(clientmem.Subscriptions, size) {
+		return nil, ErrMemory
+	}
+	if b == nil {
+		b = t.newBroadcast(prefix)
+	}
+	b.clients[c] = struct{}{}
+	c.broadcasts = append(c.broadcasts, b)
 	return b, nil
 }
 
+func (t *Tracker) newBroadcast(prefix string) *broadcast {
+	ctx, stop := context.WithCancel(context.Background())
+	b := &broadcast{t: t, prefix: prefix, clients: map[*Client]struct{}{}, stop: stop, started: make(chan struct{})}
+	t.broadcasts[prefix] = b
+	t.prefixLengths[len(prefix)]++
+	t.running.Go(func() {
+		defer close(b.started)
+		b.follow(ctx)
+	})
+	return b
+}
+
 func (t *Tracker) leave(b *broadcast, c *Client) {
-	if delete(b.clients, c); len(b.clients) == 0 {
-		b.stop()
-		delete(t.broadcasts, b.prefix)
-		t.cfg.Reserve(-broadcastBytes)
+	delete(b.clients, c)
+	t.cfg.Memory.Add(clientmem.Subscriptions, -memberBytes(b.prefix))
+	if len(b.clients) > 0 {
+		return
+	}
+	b.stop()
+	delete(t.broadcasts, b.prefix)
+	t.prefixLengths[len(b.prefix)]--
+	if t.prefixLengths[len(b.prefix)] == 0 {
+		delete(t.prefixLengths, len(b.prefix))
+	}
+	t.cfg.Memory.Add(clientmem.Subscriptions, -prefixBytes(b.prefix))
+}
+
+// follower is one subscription of a broadcast at the hub. It implements watch.Follower.
+type follower struct {
+	*broadcast
+	ended bool
+	retry func() // starts the next subscription
+}
+
+// follow subscribes to the prefix until ctx ends, and reports whether it did. A subscription that fails or ends
+// is replaced.
+func (b *broadcast) follow(ctx context.Context) bool {
+	attempt, stop := context.WithCancel(ctx)
+	f := &follower{broadcast: b, retry: func() {
+		stop()
+		if sleep.For(ctx, retryEvery) && b.follow(ctx) {
+			b.t.mu.Lock()
+			defer b.t.mu.Unlock()
+			b.flush() // they may have cached keys while nothing was reported
+		}
+	}}
+	err := b.t.cfg.Hub.Follow(attempt, b.prefix, f)
+	if err != nil {
+		f.Lost(true)
+	}
+	return err == nil
+}
+
+// Changed implements watch.Follower.
+func (f *follower) Changed(key string, version kv.Version) {
+	f.t.mu.Lock()
+	defer f.t.mu.Unlock()
+	idle := len(f.pending) == 0
+	f.add(Change{key, version})
+	if idle && len(f.pending) > 0 {
+		time.AfterFunc(linger, func() {
+			f.t.mu.Lock()
+			defer f.t.mu.Unlock()
+			f.send()
+		})
 	}
 }
 
-// follow watches one database until ctx ends. Clients flush whenever they may have missed a change.
-func (t *Tracker) follow(ctx context.Context, b *broadcast, db namespace.ID) {
-	for first := true; ; first = false {
-		w, err := t.cfg.Hub.Watch(ctx, watch.Options{Scope: watch.Scope{DB: db, Key: b.prefix, Prefix: true}, Invalidations: true})
-		if first {
-			b.starting.Done()
-		} else if err == nil {
-			t.flush(b)
-		}
-		if err == nil {
-			t.forward(ctx, b, w)
-		}
-		if t.flush(b); !sleep.For(ctx, retryEvery) {
-			return
-		}
+// Lost implements watch.Follower.
+func (f *follower) Lost(ended bool) {
+	f.t.mu.Lock()
+	defer f.t.mu.Unlock()
+	if f.ended || len(f.clients) == 0 {
+		return
+	}
+	f.flush()
+	if ended {
+		f.ended = true
+		f.t.running.Go(f.retry)
 	}
 }
 
-func (t *Tracker) forward(ctx context.Context, b *broadcast, w *watch.Watcher) {
-	defer w.Close()
-	for {
-		events, err := w.Next(ctx, nil)
-		if err != nil {
-			return
-		}
-		var changes []Change
-		for _, e := range events {
-			if e.Kind == client.EventResync {
-				t.flush(b)
-			}
-			if e.Change == nil {
+// add queues a committed change, unless it has been queued before.
+func (b *broadcast) add(change Change) {
+	t := b.t
+	if _, known := t.recent[sent{b, change}]; known {
+		return
+	}
+	b.pending = append(b.pending, change)
+	if change.Version.IsZero() {
+		return
+	}
+	if t.recent == nil || t.recentBytes > maxRecentBytes {
+		t.recent = map[sent]struct{}{}
+		t.recentBytes = 0
+	}
+	t.recent[sent{b, change}] = struct{}{}
+	t.recentBytes += recentOverhead + len(change.Key)
+}
+
+// broadcastNow sends changes, and any that are pending with them, to the clients of their prefixes.
+func (t *Tracker) broadcastNow(changes []Change) {
+	var matched []*broadcast
+	for _, change := range changes {
+		_, key := namespace.Split([]byte(change.Key))
+		for length := range t.prefixLengths {
+			if length > len(key) {
 				continue
 			}
-			change := Change{Key: string(w.DB.Key(e.Change.Key))}
-			if !e.Change.Deleted || e.Change.Cause == watch.CauseDeleted {
-				change.Version = e.Change.Version
+			if b := t.broadcasts[string(key[:length])]; b != nil {
+				b.add(change)
+				matched = append(matched, b)
 			}
-			changes = append(changes, change)
 		}
-		t.mu.Lock()
-		if idle := len(b.pending) == 0; b.add(changes) && idle {
-			time.AfterFunc(linger, func() {
-				t.mu.Lock()
-				defer t.mu.Unlock()
-				b.send()
-			})
-		}
-		t.mu.Unlock()
 	}
-}
-
-// add queues the committed changes that are new and have the prefix, and reports whether any has it.
-func (b *broadcast) add(changes []Change) (matched bool) {
-	for _, change := range changes {
-		if _, key := namespace.Split([]byte(change.Key)); !bytes.HasPrefix(key, []byte(b.prefix)) {
-			continue
-		}
-		if matched = true; b.recent[change] {
-			continue
-		}
-		b.pending = append(b.pending, change)
-		if b.recentBytes += itemBytes + len(change.Key); b.recentBytes > maxRecentBytes {
-			b.recent, b.recentBytes = map[Change]bool{}, 0
-		}
-		b.recent[change] = !change.Version.IsZero()
+	for _, b := range matched {
+		b.send()
 	}
-	return matched
 }
 
 func (b *broadcast) send() {
+	if len(b.pending) == 0 {
+		return
+	}
 	for c := range b.clients {
 		c.to.Invalidate(b.pending...)
 	}
 	b.pending = nil
 }
 
-func (t *Tracker) flush(b *broadcast) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (b *broadcast) flush() {
 	for c := range b.clients {
 		c.to.Flush()
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -22,7 +23,7 @@ const (
 	// Above maxScopes subscriptions, a node subscribes to whole databases.
 	maxScopes, maxScopeBytes = 256, 32
 	// entryBytes is about the memory of a tracked key, and itemBytes that of each of its clients.
-	entryBytes, itemBytes = 320, 48
+	entryBytes, itemBytes = 152, 40
 )
 
 // entry is a tracked key.
@@ -30,9 +31,10 @@ type entry struct {
 	key     string
 	clients []*Client
 	// Until the key is settled, version is the highest that was hinted. Then no client has read a lower one.
-	version kv.Version
-	settled bool
-	expiry  *time.Timer // nil without a TTL
+	version  kv.Version
+	expires  int64 // 0 unless it is in Tracker.expiring
+	position int32 // its index there
+	settled  bool
 }
 
 // Track makes the client hear of the next change of some stored keys. The client must read them only afterwards,
@@ -102,21 +104,23 @@ func (c *Client) add(ctx context.Context, key []byte) *entry {
 	return nil
 }
 
-// reserve takes memory, and invalidates keys while that is short.
-func (t *Tracker) reserve(bytes int) bool {
+// reserve charges memory. While that is short, it invalidates keys.
+func (t *Tracker) reserve(use clientmem.Use, bytes int) bool {
 	for _, victim := range t.keys { // in random order
-		if t.cfg.Reserve(bytes) {
+		if t.cfg.Memory.TryAdd(use, bytes) {
 			return true
 		}
 		t.invalidate(victim, kv.Version{})
 	}
-	return t.cfg.Reserve(bytes)
+	return t.cfg.Memory.TryAdd(use, bytes)
 }
+
+func (t *Tracker) release(bytes int) { t.cfg.Memory.Add(clientmem.TrackedKeys, -bytes) }
 
 // insert adds the client to a key, if there is memory for that.
 func (c *Client) insert(key string) bool {
 	t := c.t
-	if !t.reserve(entryBytes + len(key) + itemBytes) {
+	if !t.reserve(clientmem.TrackedKeys, entryBytes+len(key)+itemBytes) {
 		return false
 	}
 	e := t.keys[key]
@@ -124,21 +128,10 @@ func (c *Client) insert(key string) bool {
 		e = &entry{key: key}
 		t.keys[key] = e
 	} else {
-		t.cfg.Reserve(-entryBytes - len(key))
+		t.release(entryBytes + len(key))
 	}
 	e.clients, c.keys[e] = append(e.clients, c), struct{}{}
 	return true
-}
-
-func (t *Tracker) expireAt(e *entry, at int64) {
-	const longest = int64(100 * 365 * 24 * time.Hour / time.Millisecond)
-	e.expiry = time.AfterFunc(time.Duration(min(at-t.cfg.Now()+1, longest))*time.Millisecond, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if t.keys[e.key] == e {
-			t.invalidate(e, kv.Version{})
-		}
-	})
 }
 
 // invalidate tells a key's clients, and stops tracking it.
@@ -151,11 +144,12 @@ func (t *Tracker) invalidate(e *entry, version kv.Version) {
 }
 
 func (t *Tracker) drop(e *entry) {
-	if e.expiry != nil {
-		e.expiry.Stop()
-	}
+	t.cancelExpiry(e)
 	delete(t.keys, e.key)
-	t.cfg.Reserve(-entryBytes - len(e.key) - len(e.clients)*itemBytes)
+	if len(t.keys) == 0 {
+		t.keys = map[string]*entry{} // frees the map's memory
+	}
+	t.release(entryBytes + len(e.key) + len(e.clients)*itemBytes)
 }
 
 func (c *Client) forget(e *entry) {
@@ -163,7 +157,7 @@ func (c *Client) forget(e *entry) {
 		return
 	}
 	delete(c.keys, e)
-	c.t.cfg.Reserve(-itemBytes)
+	c.t.release(itemBytes)
 	if e.clients = slices.DeleteFunc(e.clients, func(other *Client) bool { return other == c }); len(e.clients) == 0 {
 		c.t.drop(e)
 	}

@@ -7,7 +7,9 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -33,8 +35,8 @@ type Config struct {
 	DoAll func(ctx context.Context, ops []kv.Op) []node.Reply
 	// Now returns the time by which keys expire, in Unix milliseconds.
 	Now func() int64
-	// Reserve takes memory and reports whether there was enough, or returns it if bytes is negative. Calls do not overlap.
-	Reserve func(bytes int) bool
+	// Memory is charged for keys and prefixes.
+	Memory *clientmem.Ledger
 }
 
 // Tracker holds the tracking state of one node's clients. It is safe for concurrent use.
@@ -43,11 +45,17 @@ type Tracker struct {
 	running sync.WaitGroup
 	used    atomic.Bool // it has clients
 
-	mu         sync.Mutex // guards what follows, and all clients, entries and broadcasts
-	clients    map[*Client]struct{}
-	keys       map[string]*entry // by stored key
-	scopes     map[watch.Scope]*subscription
-	broadcasts map[string]*broadcast // by prefix
+	mu       sync.Mutex // guards what follows, and all clients, entries and broadcasts
+	clients  map[*Client]struct{}
+	keys     map[string]*entry // by stored key
+	scopes   map[watch.Scope]*subscription
+	expiring expiring
+	timer    *time.Timer // for the first of expiring
+
+	broadcasts    map[string]*broadcast // by prefix
+	prefixLengths map[int]int           // the number of broadcasts for each length of a prefix
+	recent        map[sent]struct{}
+	recentBytes   int
 }
 
 // Client is one connection's part of a Tracker. Its methods must not be called concurrently.
@@ -62,7 +70,7 @@ type Client struct {
 func New(cfg Config) *Tracker {
 	return &Tracker{
 		cfg: cfg, clients: map[*Client]struct{}{}, keys: map[string]*entry{},
-		scopes: map[watch.Scope]*subscription{}, broadcasts: map[string]*broadcast{},
+		scopes: map[watch.Scope]*subscription{}, broadcasts: map[string]*broadcast{}, prefixLengths: map[int]int{},
 	}
 }
 
@@ -92,9 +100,20 @@ func (c *Client) Close() {
 		return
 	}
 	t.used.Store(false)
+	t.recent = nil
 	for _, s := range t.scopes {
 		s.end()
 	}
+}
+
+// Size returns the number of the client's keys, and the memory of its prefixes. It may be called concurrently.
+func (c *Client) Size() (keys, bytes int) {
+	c.t.mu.Lock()
+	defer c.t.mu.Unlock()
+	for _, b := range c.broadcasts {
+		bytes += prefixBytes(b.prefix) + memberBytes(b.prefix)
+	}
+	return len(c.keys), bytes
 }
 
 // Flush tells all clients to empty their caches.
@@ -127,11 +146,7 @@ func (t *Tracker) Wrote(ops []kv.Op, replies []node.Reply) {
 	for _, change := range changes {
 		t.hinted(t.keys[change.Key], change.Version)
 	}
-	for _, b := range t.broadcasts {
-		if b.add(changes) {
-			b.send()
-		}
-	}
+	t.broadcastNow(changes)
 }
 
 // Stats counts what a Tracker holds. Items are pairs of a key and a client.

@@ -15,6 +15,7 @@ import (
 
 const (
 	pageKeys       = 1000
+	pageBytes      = 128 << 10 // a stalled watcher keeps the keys of a page
 	listTimeout    = 10 * time.Second
 	maxExpiryBytes = 8 << 20
 	// relistAfter spaces the listings that find expiries which had no timer, in milliseconds.
@@ -80,12 +81,14 @@ func (s *session) expire(now int64) {
 	}
 }
 
-// list returns the stored keys of a page that have changed since req.Since, and schedules the
+// list returns the stored keys of a page that wanted accepts, given req.Since, and schedules the
 // expiries in it. A listing can show uncommitted writes, so the keys must still be read.
-func (s *session) list(ctx context.Context, req *node.ListRequest) (keys []string, complete bool, err error) {
+func (s *session) list(ctx context.Context, req *node.ListRequest, wanted func(*kv.Entry, int64) bool) (keys []string, complete bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	req.Limit, req.Expiring = pageKeys, true
+	req.Limit = pageKeys
+	req.Bytes = pageBytes
+	req.Expiring = true
 	page, err := s.node.List(ctx, *req)
 	if err == nil && req.Since != 0 && page.Complete {
 		err = s.checkBackdated(ctx, req.Since)
@@ -104,11 +107,16 @@ func (s *session) list(ctx context.Context, req *node.ListRequest) (keys []strin
 			continue
 		}
 		s.expiries.add(string(key), &e.Entry, now)
-		if e.Deleted || e.Expires == 0 || e.Version.Wall().UnixMilli() >= req.Since-skew.TxnLag.Milliseconds() {
+		if wanted(&e.Entry, req.Since) {
 			keys = append(keys, string(key))
 		}
 	}
 	return keys, page.Complete, nil
+}
+
+// mayHaveChanged excludes the entries that are listed only because they will expire.
+func mayHaveChanged(e *kv.Entry, since int64) bool {
+	return e.Deleted || e.Expires == 0 || e.Version.Wall().UnixMilli() >= since-skew.TxnLag.Milliseconds()
 }
 
 // checkBackdated returns node.ErrSince if an import has stored keys under their old versions, which a
@@ -125,18 +133,16 @@ func (s *session) checkBackdated(ctx context.Context, since int64) error {
 // database serves all watchers. gap is false if no hints were lost, and only expiries are sought.
 func (s *session) catchUp(ctx context.Context, gap bool) {
 	s.hub.mu.Lock()
-	since, prefixes := s.progress, map[namespace.ID]string{}
+	since, prefixes := s.progress, sharedPrefixes{}
 	var keys []string
 	for scope, same := range s.watchers.scopes {
 		if onlyTaps(same) {
 			continue
 		}
-		if other, ok := prefixes[scope.DB]; !scope.Prefix {
-			keys = append(keys, scope.stored())
-		} else if ok {
-			prefixes[scope.DB] = commonPrefix(other, scope.Key)
+		if scope.Prefix {
+			prefixes.add(scope)
 		} else {
-			prefixes[scope.DB] = scope.Key
+			keys = append(keys, scope.stored())
 		}
 	}
 	s.hub.mu.Unlock()
@@ -145,7 +151,7 @@ func (s *session) catchUp(ctx context.Context, gap bool) {
 		if gap && s.node.Evicts() { // an eviction leaves no tombstone to list
 			s.resync(db)
 		} else {
-			s.catchUpPrefix(ctx, node.ListRequest{DB: int(db), Prefix: []byte(prefix), Since: since})
+			s.catchUpPrefix(ctx, Scope{DB: db, Key: prefix, Prefix: true}, since)
 		}
 	}
 	s.hub.mu.Lock()
@@ -153,12 +159,16 @@ func (s *session) catchUp(ctx context.Context, gap bool) {
 	s.hub.mu.Unlock()
 }
 
-func (s *session) catchUpPrefix(ctx context.Context, req node.ListRequest) {
+func (s *session) catchUpPrefix(ctx context.Context, scope Scope, since int64) {
+	req := node.ListRequest{DB: int(scope.DB), Prefix: []byte(scope.Key), Since: since}
+	if scope.DB == anyDB {
+		req.DB = node.AllDatabases
+	}
 	for ctx.Err() == nil {
-		keys, complete, err := s.list(ctx, &req)
+		keys, complete, err := s.list(ctx, &req, mayHaveChanged)
 		switch {
 		case errors.Is(err, node.ErrSince):
-			s.resync(namespace.ID(req.DB))
+			s.resync(scope.DB)
 			return
 		case errors.Is(err, kv.ErrNoScan): // the watchers fail by their own listings
 			return
@@ -196,6 +206,16 @@ func (s *session) markAll(ctx context.Context, keys []string) {
 			return
 		}
 	}
+}
+
+// sharedPrefixes has, for each database, the longest prefix that some scopes have in common.
+type sharedPrefixes map[namespace.ID]string
+
+func (p sharedPrefixes) add(s Scope) {
+	if other, known := p[s.DB]; known {
+		s.Key = commonPrefix(other, s.Key)
+	}
+	p[s.DB] = s.Key
 }
 
 func commonPrefix(a, b string) string {

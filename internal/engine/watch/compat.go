@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 // Notifications iterates over the Redis events for a change, for clusters below feature.Notifications. They
@@ -31,4 +32,20 @@ func (c *Change) stateEvent() (class notify.Flags, name string) {
 	default:
 		return notify.ClassOf(t), notify.Change
 	}
+}
+
+// legacyWire returns the cover without anyDB, for members that do not know reply.Edits.
+func (c *cover) legacyWire() []wireScope {
+	scopes := map[Scope]struct{}{}
+	for s := range c.counts {
+		if s.DB != anyDB {
+			scopes[s] = struct{}{}
+			continue
+		}
+		for db := range namespace.ID(namespace.Databases) {
+			scopes[Scope{DB: db, Key: s.Key, Prefix: true}] = struct{}{}
+		}
+	}
+	expanded := newCover(scopes)
+	return expanded.wire()
 }

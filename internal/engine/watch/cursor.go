@@ -55,6 +55,7 @@ func (s *session) checkHistory() {
 	}
 	if history := historyOf(cluster); history != s.history {
 		s.history, s.seen = history, recent{}
+		clear(s.shared)
 		s.each(func(w *Watcher) { w.restart(0) })
 	}
 	s.stamps = inCursors

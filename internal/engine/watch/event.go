@@ -3,9 +3,8 @@ package watch
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
-	"sync"
 	"time"
+	"unsafe"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -23,6 +22,9 @@ const (
 	CauseDeleted = "deleted"
 )
 
+// changeOverhead is about the size of a Change and its JSON without the key and value.
+const changeOverhead = 400
+
 // Event is what a watcher receives.
 type Event struct {
 	Kind   client.EventKind
@@ -37,12 +39,14 @@ type Change struct {
 
 	stored   string
 	digest   uint64
-	ttlEvent string      // Redis's name for the change of its TTL since the last known state, if any
-	json     [2]struct { // without and with the value
-		once sync.Once
-		text []byte
-		err  error
-	}
+	ttlEvent string // Redis's name for the change of its TTL since the last known state, if any
+	omitted  bool   // it is for watchers that want no values
+	encoding encoding
+
+	// Hub.mu guards the rest.
+	holders int
+	charged int     // bytes, while it has holders
+	bare    *Change // see withoutValue
 }
 
 func newChange(d *dirty, e kv.Entry, missing bool) *Change {
@@ -66,7 +70,25 @@ func newChange(d *dirty, e kv.Entry, missing bool) *Change {
 	return c
 }
 
-func (c *Change) size() int { return len(c.Value) + 2*len(c.Key) + hintOverhead }
+// withoutValue returns the change for watchers that want no values, so that they do not keep one in memory.
+func (c *Change) withoutValue() *Change {
+	if c.bare == nil {
+		c.bare = &Change{Entry: c.Entry, Cause: c.Cause, stored: c.stored, ttlEvent: c.ttlEvent, omitted: true}
+		c.bare.Value = nil
+	}
+	return c.bare
+}
+
+// size returns about how much memory the change takes, with its encoding.
+func (c *Change) size() int { return len(c.Value) + c.encodingBytes() + 3*len(c.Key) + changeOverhead }
+
+// writeVersion returns the version of the write that caused the change, or zero for an expiry or eviction.
+func (c *Change) writeVersion() kv.Version {
+	if c.Deleted && c.Cause != CauseDeleted {
+		return kv.Version{}
+	}
+	return c.Version
+}
 
 func (c *Change) kind() client.EventKind {
 	if c.Deleted {
@@ -75,11 +97,13 @@ func (c *Change) kind() client.EventKind {
 	return client.EventPut
 }
 
-// Document returns the change as clients see it. It shares no memory with c.
-func (c *Change) Document(values bool) client.Event {
+// Document returns the change as clients see it. It shares no mutable memory with c.
+func (c *Change) Document() client.Event { return c.document(!c.omitted) }
+
+func (c *Change) document(values bool) client.Event {
 	doc := client.Event{Cause: c.Cause}
 	doc.Key, doc.KeyB64 = jsonvalue.TextOrBytes(c.Key)
-	if doc.Deleted = c.Deleted; c.Version.Written() && (!c.Deleted || c.Cause == CauseDeleted) {
+	if doc.Deleted = c.Deleted; c.writeVersion().Written() {
 		doc.Version = c.Version.String()
 	}
 	if c.Expires != 0 {
@@ -89,7 +113,7 @@ func (c *Change) Document(values bool) client.Event {
 	case c.Deleted:
 	case t == collection.String:
 		if doc.ContentType = cmp.Or(c.ContentType, "application/octet-stream"); values {
-			doc.Value, doc.ValueB64 = jsonvalue.TextOrBytes(c.Value)
+			doc.Value, doc.ValueB64 = c.textOrBytes()
 		}
 	default:
 		if doc.Type = t.String(); values && collection.TreeOf(&c.Entry) == 0 {
@@ -103,12 +127,10 @@ func (c *Change) Document(values bool) client.Event {
 	return doc
 }
 
-// JSON returns the Document on one line. It is encoded once for all watchers.
-func (c *Change) JSON(values bool) ([]byte, error) {
-	cached := &c.json[0]
-	if values {
-		cached = &c.json[1]
+// textOrBytes is jsonvalue.TextOrBytes of the value. Embedded watchers share a large text.
+func (c *Change) textOrBytes() (*string, []byte) {
+	if !c.isLargeString() || !jsonvalue.IsText(c.Value) {
+		return jsonvalue.TextOrBytes(c.Value)
 	}
-	cached.once.Do(func() { cached.text, cached.err = json.Marshal(c.Document(values)) })
-	return cached.text, cached.err
+	return new(unsafe.String(unsafe.SliceData(c.Value), len(c.Value))), nil // a Change is never modified
 }

@@ -1,6 +1,7 @@
 // Package watch streams the changes of keys. Replicas send hints that name a key (source.go) to each
 // node that has subscribed to it (link.go). That node reads the key with a quorum (reader.go) and
 // queues its state for the local watchers (watcher.go). Listings fill gaps in the hints (catchup.go).
+// Client-side caching uses the hints (tap.go) or the keys that have changed (follower.go) instead.
 // See docs/design/watch.md.
 package watch
 
@@ -10,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -25,6 +28,9 @@ const (
 	maxSilence = 10_000
 	// minPause is the gap between two ticks that shows a pause of this process, in milliseconds.
 	minPause = 2000
+
+	// defaultMemory is the size of the pool of a hub that shares none with its node.
+	defaultMemory = 512 << 20
 
 	tickEvery = 100 * time.Millisecond
 	pinEvery  = 15 * time.Second
@@ -57,6 +63,9 @@ type Node interface {
 
 // Hub is one node's part in watches. It is safe for concurrent use.
 type Hub struct {
+	// Memory is charged for the events that wait for watchers. It may be replaced before the first watch.
+	Memory *clientmem.Ledger
+
 	node    Node
 	source  source
 	running sync.WaitGroup
@@ -69,9 +78,11 @@ type Hub struct {
 
 // Stats describes the watches of a node, including those behind keyspace notifications and client tracking.
 type Stats struct {
-	Open    int
-	Events  int64 // puts and deletes that watchers have taken
-	Resyncs int64 // other than the one that starts a watch with the current state
+	Open   int
+	Events int64 // puts and deletes that watchers have taken
+	// MemoryWaits counts how often a watcher has had to wait for memory.
+	MemoryWaits int64
+	Resyncs     int64 // other than the one that starts a watch with the current state
 }
 
 // Stats returns the current counts.
@@ -82,7 +93,9 @@ func (h *Hub) Stats() Stats {
 }
 
 // New returns a hub, which must be attached before use.
-func New() *Hub { return &Hub{source: source{stopped: make(chan struct{})}} }
+func New() *Hub {
+	return &Hub{Memory: clientmem.NewLedger(work.Fixed(defaultMemory)), source: source{stopped: make(chan struct{})}}
+}
 
 // Attach gives the hub its node.
 func (h *Hub) Attach(n Node) { h.node = n }
@@ -106,13 +119,17 @@ func (h *Hub) Run(ctx context.Context) error {
 type session struct {
 	hub  *Hub
 	node Node
+	ctx  context.Context // ends with the session
 	stop context.CancelFunc
 
 	watchers   index[map[*Watcher]struct{}]
 	taps       int    // among the watchers
 	joined     uint64 // counts the starts and restarts of watchers
-	generation uint64 // counts changes of the scopes
-	held       int    // bytes of the events in all queues
+	generation uint64 // counts changes of the cover
+	cover      cover
+
+	shared  map[string]*Change    // by stored key: its latest state, if that is large and a watcher holds it
+	starved map[*Watcher]struct{} // those that wait for memory
 
 	links     map[string]*link
 	tolerated int           // how many links may be down
@@ -120,6 +137,8 @@ type session struct {
 
 	reader
 	expiries expiries
+	ttlScans ttlScans
+	pages    map[pageID]*sharedPage // being listed: the listing that is to follow, or nil
 	flushes  [namespace.Databases]uint64
 	history  Cursor // see historyOf
 	stamps   bool   // cursors carry the history
@@ -142,10 +161,13 @@ func (h *Hub) open() *session {
 	ctx, stop := context.WithCancel(context.Background())
 	now := h.node.Now()
 	s := &session{
-		hub: h, node: h.node, stop: stop, watchers: newIndex[map[*Watcher]struct{}](), links: map[string]*link{},
+		hub: h, node: h.node, ctx: ctx, stop: stop, watchers: newIndex[map[*Watcher]struct{}](), links: map[string]*link{},
 		changed: make(chan struct{}), reader: newReader(), expiries: expiries{at: map[string]int64{}},
 		flushes: h.node.Flushes(), progress: now - margin, ticked: now,
+		shared: map[string]*Change{}, starved: map[*Watcher]struct{}{}, ttlScans: ttlScans{waiting: map[*Watcher]int64{}},
+		pages: map[pageID]*sharedPage{},
 	}
+	s.cover = newCover(s.watchers.scopes)
 	h.session = s
 	s.updateLinks(ctx, now, true)
 	h.running.Go(func() { s.read(ctx) })
@@ -161,7 +183,7 @@ func (s *session) announce() {
 func (s *session) add(w *Watcher) {
 	if s.watchers.scopes[w.Scope] == nil {
 		s.watchers.add(w.Scope, map[*Watcher]struct{}{})
-		s.scopesChanged()
+		s.countScope(w.Scope, 1)
 	}
 	s.watchers.scopes[w.Scope][w] = struct{}{}
 	if s.hub.stats.Open++; w.tap != nil {
@@ -179,23 +201,22 @@ func (s *session) remove(w *Watcher, err error) {
 		s.taps--
 		w.tap.Lost(true)
 	}
+	if w.follower != nil {
+		delete(s.ttlScans.waiting, w)
+		w.follower.Lost(true)
+	}
 	w.clear()
+	w.releaseTaken()
+	w.reserve(-w.reserved)
 	sleep.Wake(w.wake)
 	same := s.watchers.scopes[w.Scope]
 	if delete(same, w); len(same) == 0 {
 		s.watchers.remove(w.Scope)
-		s.scopesChanged()
+		s.countScope(w.Scope, -1)
 	}
 	if len(s.watchers.scopes) == 0 {
 		s.stop()
 		s.hub.session = nil
-	}
-}
-
-func (s *session) scopesChanged() {
-	s.generation++
-	for _, l := range s.links {
-		sleep.Wake(l.update)
 	}
 }
 
@@ -244,6 +265,8 @@ func (s *session) tick(ctx context.Context) {
 	s.expire(now)
 	s.checkHistory()
 	s.checkFlushes()
+	s.scanForFollowers(ctx, now)
+	s.relieve()
 	oldest := s.retry(now)
 	switch covered := s.covered(); {
 	case now-max(covered, s.resumed) > maxSilence:
@@ -265,10 +288,11 @@ func (s *session) checkFlushes() {
 		return
 	}
 	s.each(func(w *Watcher) {
-		if flushes[w.DB] != s.flushes[w.DB] {
+		if w.DB == anyDB || flushes[w.DB] != s.flushes[w.DB] {
 			w.restart(0)
 		}
 	})
+	clear(s.shared)
 	s.flushes, s.seen = flushes, recent{}
 	for _, d := range s.reading { // these reads may return flushed values
 		s.mark(&dirty{key: d.key, since: d.since, force: true})

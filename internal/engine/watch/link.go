@@ -14,6 +14,8 @@ import (
 const (
 	callTimeout = pollWait + 2*time.Second
 	redialPause = 250 * time.Millisecond
+	// maxEdits keeps the edits of a subscription within one control call.
+	maxEdits = maxCoverBytes / (maxScopeKey + scopeOverhead)
 )
 
 // link is a session's subscription at one member. Hub.mu guards its fields.
@@ -25,6 +27,45 @@ type link struct {
 	upTo   int64         // all hints from before this time have arrived, or a catch-up is due
 	gap    bool          // hints may have been missed since the session began
 	down   bool          // the last call failed
+
+	takesEdits bool // see reply.Edits
+	// edits has the scopes to add (true) or remove (false) at the member. If it is nil, all scopes must be sent.
+	edits map[Scope]bool
+}
+
+// sendAll has the link send the whole cover.
+func (l *link) sendAll() {
+	l.edits = nil
+	sleep.Wake(l.update)
+}
+
+// sendEdit has the link add or remove one scope.
+func (l *link) sendEdit(scope Scope, add bool) {
+	if l.edits == nil || len(l.edits) >= maxEdits {
+		l.sendAll()
+		return
+	}
+	l.edits[scope] = add
+	sleep.Wake(l.update)
+}
+
+// nextUpdate returns the request that brings the member's scopes up to date.
+func (l *link) nextUpdate(c *cover) (req request) {
+	switch {
+	case !l.takesEdits:
+		return request{Scopes: c.legacyWire()}
+	case l.edits == nil:
+		req.Scopes = c.wire()
+	}
+	for scope, add := range l.edits {
+		if add {
+			req.Add = append(req.Add, scope.wire())
+		} else {
+			req.Remove = append(req.Remove, scope.wire())
+		}
+	}
+	l.edits = map[Scope]bool{}
+	return req
 }
 
 // updateLinks follows the ring. The caller holds Hub.mu.
@@ -76,7 +117,7 @@ func (s *session) subscribed(generation uint64) bool {
 func (s *session) runLink(ctx context.Context, l *link) {
 	for {
 		id := rand.Uint64()
-		if s.subscribe(ctx, l, id, true) == nil {
+		if s.openFeed(ctx, l, id) == nil {
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return s.poll(ctx, l, id) })
 			group.Go(func() error { return s.resubscribe(ctx, l, id) })
@@ -104,11 +145,29 @@ func (s *session) call(ctx context.Context, l *link, req request) (r reply, err 
 	return r, err
 }
 
-func (s *session) subscribe(ctx context.Context, l *link, id uint64, open bool) error {
+// openFeed opens a feed, which also shows in what form the member takes scopes, and then sends them all.
+func (s *session) openFeed(ctx context.Context, l *link, id uint64) error {
+	r, err := s.call(ctx, l, request{Feed: id, Open: true})
+	if err != nil {
+		return err
+	}
 	s.hub.mu.Lock()
-	scopes, generation := s.watchers.wire(), s.generation
+	l.takesEdits = r.Edits
+	l.edits = nil
 	s.hub.mu.Unlock()
-	if _, err := s.call(ctx, l, request{Feed: id, Open: open, Scopes: scopes}); err != nil {
+	return s.subscribe(ctx, l, id)
+}
+
+// subscribe brings the member's scopes up to date.
+func (s *session) subscribe(ctx context.Context, l *link, id uint64) error {
+	s.hub.mu.Lock()
+	req, generation := l.nextUpdate(&s.cover), s.generation
+	s.hub.mu.Unlock()
+	if req.isPoll() { // an earlier call has sent the change
+		return nil
+	}
+	req.Feed = id
+	if _, err := s.call(ctx, l, req); err != nil {
 		return err
 	}
 	s.hub.mu.Lock()
@@ -126,7 +185,7 @@ func (s *session) resubscribe(ctx context.Context, l *link, id uint64) error {
 			return ctx.Err()
 		case <-l.update:
 		}
-		if err := s.subscribe(ctx, l, id, false); err != nil {
+		if err := s.subscribe(ctx, l, id); err != nil {
 			return err
 		}
 	}

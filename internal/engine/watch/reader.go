@@ -9,9 +9,11 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 const (
@@ -41,6 +43,8 @@ type dirty struct {
 	due     int64    // when to retry; 0 while it is in the queue
 	fetch   *Watcher // set if only this watcher asked for it
 	silent  bool     // that watcher needs no event
+	// reserved is the memory that the watcher has charged for the value, in bytes.
+	reserved int
 }
 
 // reader is the state of a session's only reading goroutine. Its reads are linearizable and
@@ -92,6 +96,9 @@ func (r *recent) set(key string, s state) {
 func (s *session) hinted(h *hint, now int64) {
 	if !s.passToTaps(h) {
 		return
+	}
+	if h.FieldExpired {
+		s.fieldExpired(h.Key)
 	}
 	d := &dirty{key: string(h.Key), since: now, version: h.Version, deleted: h.Deleted, force: h.Version.IsZero()}
 	if h.Evicted {
@@ -166,7 +173,10 @@ func (s *session) nextBatch(limit int) []*dirty {
 			batch = append(batch, d)
 		}
 	}
-	n := min(limit, len(s.fetches))
+	n, keys := 0, map[string]struct{}{} // many watchers may ask for the same key, which is read once
+	for ; n < len(s.fetches) && len(keys) < limit; n++ {
+		keys[s.fetches[n].key] = struct{}{}
+	}
 	s.reading, s.fetches = append(batch, s.fetches[:n]...), s.fetches[n:]
 	return s.reading
 }
@@ -197,7 +207,10 @@ func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
 			at[d.key], ops = len(ops), append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte(d.key)}, If: tombstones})
 		}
 	}
-	replies := s.node.DoAll(ctx, ops)
+	// The sizes of the values are unknown, so the node must stop once it has read enough.
+	holder := &work.Holder{MaxRead: readBytes}
+	defer holder.Release()
+	replies := s.node.DoAll(work.WithHolder(ctx, holder), ops)
 	now := s.node.Now()
 	changes := make([]*Change, len(ops))
 	for _, d := range batch {
@@ -209,10 +222,27 @@ func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	for _, d := range batch {
-		s.settle(d, changes[at[d.key]], replies[at[d.key]].Err, now)
+		i := at[d.key]
+		if changes[i] != nil {
+			changes[i] = s.share(changes[i])
+		}
+		if errors.Is(replies[i].Err, peer.ErrLater) {
+			s.postpone(d)
+		} else {
+			s.settle(d, changes[i], replies[i].Err, now)
+		}
 	}
 	s.reading = nil
 	return largest
+}
+
+// postpone queues a key again that did not fit in its batch.
+func (s *session) postpone(d *dirty) {
+	if d.fetch != nil {
+		s.fetches = append(s.fetches, d)
+		return
+	}
+	s.mark(d)
 }
 
 // settle handles the result of a read. c is nil if it failed.
@@ -223,7 +253,7 @@ func (s *session) settle(d *dirty, c *Change, err error, now int64) {
 	}
 	switch {
 	case d.fetch != nil:
-		d.fetch.fetched(c, d.silent, err)
+		d.fetch.fetched(d, c, err)
 	case c == nil, c.Version.Compare(d.version) < 0 && d.tries < rereads:
 		// A hint can precede its commit, and the replica that completes the majority may never send one.
 		d.due, d.force = now+tickEvery.Milliseconds()<<min(d.tries, rereads-1), true
@@ -248,7 +278,7 @@ func (s *session) publish(c *Change, asker *Watcher) {
 	sameValue := c.digest != 0 && c.digest == last.digest
 	equal := known && last.deleted == c.Deleted && (c.Deleted || sameValue && c.Expires == last.expires)
 	switch {
-	case c.Expires == last.expires:
+	case c.Expires == last.expires, c.holders > 0: // watchers may be reading a change that they hold
 	case c.Expires != 0:
 		c.ttlEvent = "expire"
 	case sameValue:
@@ -257,8 +287,12 @@ func (s *session) publish(c *Change, asker *Watcher) {
 	s.seen.set(c.stored, state{c.Version, c.Deleted, c.digest, c.Expires, s.joined})
 	for _, same := range groups {
 		for w := range same {
-			if w != asker && w.tap == nil && (!equal || w.Invalidations || w.number > last.joined) {
-				w.push(c)
+			switch {
+			case w == asker, w.tap != nil:
+			case w.follower != nil:
+				w.follower.Changed(c.stored, c.writeVersion())
+			case !equal || w.number > last.joined:
+				w.push(c, 0)
 			}
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
+// anyDB in a Scope stands for all databases of clients. Only a prefix can have it.
+const anyDB namespace.ID = 255
+
 // Scope is one key, or all keys with a prefix, in one database.
 type Scope struct {
 	DB     namespace.ID
@@ -34,8 +37,10 @@ func (x *index[V]) add(s Scope, v V) {
 }
 
 func (x *index[V]) remove(s Scope) {
-	delete(x.scopes, s)
-	x.count(s, -1)
+	if _, known := x.scopes[s]; known {
+		delete(x.scopes, s)
+		x.count(s, -1)
+	}
 }
 
 func (x *index[V]) count(s Scope, delta int) {
@@ -67,6 +72,9 @@ func (x *index[V]) match(stored []byte) iter.Seq[V] {
 			if v, ok := x.scopes[Scope{db, string(key[:n]), true}]; ok && !yield(v) {
 				return
 			}
+			if v, ok := x.scopes[Scope{anyDB, string(key[:n]), true}]; ok && db != namespace.Internal && !yield(v) {
+				return
+			}
 		}
 	}
 }
@@ -76,32 +84,4 @@ func (x *index[V]) contains(stored []byte) bool {
 		return true
 	}
 	return false
-}
-
-// wireScope is a Scope whose key survives JSON.
-type wireScope struct {
-	DB     namespace.ID `json:"db,omitempty"`
-	Key    []byte       `json:"key,omitempty"`
-	Prefix bool         `json:"prefix,omitempty"`
-}
-
-// wire returns scopes that cover those of x. It widens them until they fit one control call.
-func (x *index[V]) wire() []wireScope {
-	const maxBytes, overhead = 256 << 10, 40
-	for longest := 1024; ; longest /= 2 {
-		var all []wireScope
-		distinct, size := map[Scope]bool{}, 0
-		for s := range x.scopes {
-			if len(s.Key) > longest {
-				s.Key, s.Prefix = s.Key[:longest], true
-			}
-			if !distinct[s] {
-				distinct[s], size = true, size+len(s.Key)+overhead
-				all = append(all, wireScope{s.DB, []byte(s.Key), s.Prefix})
-			}
-		}
-		if size <= maxBytes {
-			return all
-		}
-	}
 }

@@ -36,21 +36,29 @@ type hint struct {
 	Evicted bool       `json:"evicted,omitempty"`
 	// Unchanged is set for a new claim, which repeats the key's state.
 	Unchanged bool `json:"unchanged,omitempty"`
+	// FieldExpired is set for a hash that has an expired field, which no write has removed.
+	FieldExpired bool `json:"field_expired,omitempty"`
 }
 
-// request sets the scopes of a feed if it has any, and otherwise polls the feed.
+// request sets or edits the scopes of a feed if it has any, and otherwise polls the feed.
 type request struct {
 	Node   string      `json:"node"`
 	Feed   uint64      `json:"feed"`
 	Open   bool        `json:"open,omitempty"` // replace the node's feed
 	Scopes []wireScope `json:"scopes,omitempty"`
+	Add    []wireScope `json:"add,omitempty"`
+	Remove []wireScope `json:"remove,omitempty"`
 }
+
+func (r *request) isPoll() bool { return !r.Open && len(r.Scopes)+len(r.Add)+len(r.Remove) == 0 }
 
 // reply answers a poll. Hints are sent once: a node that misses a reply opens a new feed and catches up.
 type reply struct {
 	Hints []hint `json:"hints,omitempty"`
 	More  bool   `json:"more,omitempty"`
 	Lost  bool   `json:"lost,omitempty"` // the feed overflowed
+	// Edits answers Open. The member understands Add, Remove and anyDB, which releases up to 1fd8338 do not.
+	Edits bool `json:"edits,omitempty"`
 }
 
 // feed holds the hints for one subscribing node, one per key.
@@ -60,7 +68,9 @@ type feed struct {
 	wake   chan struct{} // capacity 1
 	expiry *time.Timer
 	delay  *time.Timer // flushes backup hints
-	scopes atomic.Pointer[index[struct{}]]
+
+	scopesMu sync.RWMutex // guards scopes
+	scopes   index[struct{}]
 
 	mu    sync.Mutex // guards what follows
 	hints map[string]*hint
@@ -94,7 +104,7 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 		expired := e.Deleted && e.Expires != 0 // which watchers may not know yet
 		change := hint{Key: e.Key, Version: e.Version, Deleted: e.Deleted, Unchanged: claimed && c.Seq == 0 && !expired}
 		for _, f := range h.source.all() {
-			if f.scopes.Load().contains(e.Key) {
+			if f.contains(e.Key) {
 				f.add(change, f.node != h.node.Name() && h.node.HasReplica(f.node, e.Key))
 			}
 		}
@@ -103,6 +113,9 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 
 // Evicted implements node.WatchLayer.
 func (h *Hub) Evicted(key []byte) { h.source.send(hint{Key: key, Evicted: true}) }
+
+// FieldExpired reports a hash in the local store that has an expired field. It never blocks.
+func (h *Hub) FieldExpired(key []byte) { h.source.send(hint{Key: key, FieldExpired: true}) }
 
 // Committed reports an entry that a transaction has committed. It never blocks.
 func (h *Hub) Committed(e *kv.Entry) {
@@ -127,9 +140,30 @@ func (s *source) all() []*feed {
 
 func (s *source) send(h hint) {
 	for _, f := range s.all() {
-		if f.scopes.Load().contains(h.Key) {
+		if f.contains(h.Key) {
 			f.add(h, false)
 		}
+	}
+}
+
+func (f *feed) contains(key []byte) bool {
+	f.scopesMu.RLock()
+	defer f.scopesMu.RUnlock()
+	return f.scopes.contains(key)
+}
+
+// update applies the scopes of a request.
+func (f *feed) update(req *request) {
+	f.scopesMu.Lock()
+	defer f.scopesMu.Unlock()
+	if req.Open || len(req.Scopes) > 0 {
+		f.scopes = newIndex[struct{}]()
+	}
+	for _, s := range slices.Concat(req.Scopes, req.Add) {
+		f.scopes.add(s.scope(), struct{}{})
+	}
+	for _, s := range req.Remove {
+		f.scopes.remove(s.scope())
 	}
 }
 
@@ -145,8 +179,11 @@ func (f *feed) add(h hint, backup bool) {
 		f.delay.Reset(backupDelay)
 	}
 	switch old := f.hints[string(h.Key)]; {
+	case old != nil && h.FieldExpired:
+		old.FieldExpired = true
 	case old != nil:
 		if !h.Unchanged || h.Version != old.Version {
+			h.FieldExpired = old.FieldExpired
 			h.Key, h.Unchanged = old.Key, false
 			*old = h
 		}
@@ -201,25 +238,21 @@ func (s *source) replace(matches func(*feed) bool, f *feed) {
 }
 
 func (s *source) serve(ctx context.Context, req *request) (reply, error) {
-	scopes := newIndex[struct{}]()
-	for _, scope := range req.Scopes {
-		scopes.add(Scope{scope.DB, string(scope.Key), scope.Prefix}, struct{}{})
-	}
 	if req.Open {
 		f := &feed{id: req.Feed, node: req.Node, wake: make(chan struct{}, 1), hints: map[string]*hint{}}
-		f.scopes.Store(&scopes)
+		f.update(req)
 		f.delay = time.AfterFunc(backupDelay, f.flush)
 		f.expiry = time.AfterFunc(lease, func() { s.replace(func(old *feed) bool { return old == f }, nil) })
 		s.replace(func(old *feed) bool { return old.node == req.Node }, f)
-		return reply{}, nil
+		return reply{Edits: true}, nil
 	}
 	feeds := s.all()
 	at := slices.IndexFunc(feeds, func(f *feed) bool { return f.id == req.Feed && f.node == req.Node })
 	if at < 0 || !feeds[at].expiry.Reset(lease) {
 		return reply{}, errNoFeed
 	}
-	if len(req.Scopes) > 0 {
-		feeds[at].scopes.Store(&scopes)
+	if !req.isPoll() {
+		feeds[at].update(req)
 		return reply{}, nil
 	}
 	return s.poll(ctx, feeds[at])

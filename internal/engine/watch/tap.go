@@ -7,7 +7,7 @@ import (
 )
 
 // Tap receives the hints of a scope as they arrive: with repetitions, possibly ahead of their commit, and
-// without expiries. Its methods run under the hub's lock, so they must neither block nor call the hub.
+// without the expiries of keys. Its methods run under the hub's lock, so they must neither block nor call the hub.
 type Tap interface {
 	// Hinted reports that a stored key may have got a version, which is zero if it is unknown.
 	Hinted(key []byte, version kv.Version)
@@ -31,9 +31,12 @@ func (s *session) passToTaps(h *hint) (watched bool) {
 	}
 	for same := range s.watchers.match(h.Key) {
 		for w := range same {
-			if w.tap == nil {
+			switch {
+			case w.tap == nil:
 				watched = true
-			} else if !h.Unchanged || !h.Version.IsZero() {
+			case h.FieldExpired:
+				w.tap.Hinted(h.Key, kv.Version{})
+			case !h.Unchanged || !h.Version.IsZero():
 				w.tap.Hinted(h.Key, h.Version)
 			}
 		}

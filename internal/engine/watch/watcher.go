@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 const (
@@ -18,7 +19,6 @@ const (
 
 	maxQueueBytes = 512 << 10 // of a watcher's keys; above it, the watcher catches up by a listing
 	maxHeld       = 1 << 20   // of a watcher's values; above it, only keys are queued
-	maxHeldTotal  = 32 << 20  // the same for all watchers together
 	fetchKeys     = 256
 )
 
@@ -34,16 +34,16 @@ type Options struct {
 	SkipScan bool
 	// Lossy drops changes instead of catching up or resyncing.
 	Lossy bool
-	// Invalidations is for a cache. It reports a write even if the value is as last reported, because the cache
-	// may hold one in between. A resync is not followed by the current state.
-	Invalidations bool
+	// NoValues omits values and elements.
+	NoValues bool
 
-	tap Tap
+	tap      Tap
+	follower Follower
 }
 
 // NewOptions validates the options of a client.
 func NewOptions(from client.WatchOptions, maxKey int) (opts Options, err error) {
-	opts = Options{Scope: Scope{Key: from.Key}, Resume: from.Initial || from.Cursor != "", SkipScan: from.SkipScan}
+	opts = Options{Scope: Scope{Key: from.Key}, Resume: from.Initial || from.Cursor != "", SkipScan: from.SkipScan, NoValues: from.NoValues}
 	if from.Key == "" {
 		opts.Scope = Scope{Key: from.Prefix, Prefix: true}
 	}
@@ -65,28 +65,42 @@ type Watcher struct {
 	wake    chan struct{} // capacity 1
 	timer   *time.Timer
 	started Cursor
+	// progress is when the client last took or read events, in Unix nanoseconds.
+	progress atomic.Int64
 
 	// Hub.mu guards the rest.
 	number     uint64 // session.joined at its last restart
 	err        error
 	cursor     Cursor
-	scan       *scan              // nil once the watcher has caught up
-	queue      []string           // stored keys, in the order of their first change
-	changes    map[string]*Change // by the keys in queue; nil if the key must be read again
+	scan       *scan             // nil once the watcher has caught up
+	queue      []string          // stored keys, in the order of their first change
+	changes    map[string]queued // by the keys in queue
 	queueBytes int
-	held       int
-	largest    int // of recent changes, in bytes
-	fetching   int // keys that the reader has yet to deliver
+	held       int         // bytes of the changes in the queue
+	taken      []*Change   // of the last Next, which the caller may still be sending
+	conn       net.Conn    // see SetClient
+	abort      func(error) // likewise
+	largest    int         // of recent changes, in bytes
+	reserved   int         // bytes that are charged for the keys being fetched
+	fetching   int         // keys that the reader has yet to deliver
+}
+
+// queued is the latest change of a key in a watcher's queue.
+type queued struct {
+	change *Change // nil if the key must be read again
+	size   int
 }
 
 // scan is a watcher's pass over its scope.
 type scan struct {
-	req       node.ListRequest
-	silent    bool // it only looks for TTLs
-	initial   bool // the client has asked for the current state
+	since     int64
+	cursor    string      // of the next page
+	page      *sharedPage // while it waits for that
+	silent    bool        // it only looks for TTLs
+	initial   bool        // the client has asked for the current state
 	announced bool
 	listed    bool
-	keys      []string // listed, but not yet read
+	keys      []string // listed, but not yet read; shared with other watchers
 }
 
 // Watch starts a watch. It returns once later writes are certain to be reported. The caller must
@@ -98,7 +112,7 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 	if err := h.node.Enabled(); err != nil {
 		return nil, err
 	}
-	w := &Watcher{Options: opts, wake: make(chan struct{}, 1), timer: time.NewTimer(Heartbeat), changes: map[string]*Change{}}
+	w := &Watcher{Options: opts, wake: make(chan struct{}, 1), timer: time.NewTimer(Heartbeat), changes: map[string]queued{}}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stopped {
@@ -108,13 +122,7 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 	w.s, w.started = s, Cursor(h.node.Now()-margin)
 	s.checkHistory()
 	s.add(w)
-	if opts.tap == nil {
-		w.restart(opts.Cursor.timeIn(s.history))
-	}
-	if !opts.Resume {
-		w.cursor, w.scan = w.started, w.newScan(0, true)
-	}
-	w.scan.initial = opts.Cursor == 0
+	w.start()
 	for generation := s.generation; w.err == nil && !s.subscribed(generation); {
 		changed := s.changed
 		h.mu.Unlock()
@@ -132,6 +140,22 @@ func (h *Hub) Watch(ctx context.Context, opts Options) (*Watcher, error) {
 	return w, nil
 }
 
+// start sets a new watcher's position.
+func (w *Watcher) start() {
+	switch {
+	case w.tap != nil:
+	case w.follower != nil:
+		w.s.ttlScans.waiting[w] = w.s.node.Now()
+	default:
+		w.restart(w.Cursor.timeIn(w.s.history))
+		if !w.Resume {
+			w.cursor = w.started
+			w.scan = w.newScan(0, true)
+		}
+		w.scan.initial = w.Cursor == 0
+	}
+}
+
 // Close ends the watch.
 func (w *Watcher) Close() {
 	w.timer.Stop()
@@ -141,7 +165,7 @@ func (w *Watcher) Close() {
 }
 
 func (w *Watcher) newScan(since Cursor, silent bool) *scan {
-	sc := &scan{req: node.ListRequest{DB: int(w.DB), Prefix: []byte(w.Key), Since: int64(since)}, silent: silent}
+	sc := &scan{since: int64(since), silent: silent}
 	sc.announced, sc.listed = silent || since != 0, !w.Prefix || silent && w.SkipScan
 	if !w.Prefix {
 		sc.keys = []string{w.stored()}
@@ -155,92 +179,104 @@ func (w *Watcher) restart(since Cursor) {
 		w.tap.Lost(false)
 		return
 	}
+	if w.follower != nil {
+		w.s.ttlScans.waiting[w] = w.s.node.Now()
+		w.follower.Lost(false)
+		return
+	}
 	if w.Prefix && w.s.node.Evicts() {
 		since = 0 // an eviction leaves no tombstone to list
 	}
 	w.clear()
 	w.s.joined++
 	w.number = w.s.joined
-	if w.cursor, w.scan = since, w.newScan(since, false); w.Lossy || w.Invalidations {
+	if w.cursor, w.scan = since, w.newScan(since, false); w.Lossy {
 		w.scan = w.newScan(0, true)
-		w.scan.announced = w.Lossy
 	}
 	sleep.Wake(w.wake)
 }
 
 func (w *Watcher) clear() {
-	w.s.held -= w.held
-	w.queue, w.held, w.queueBytes = nil, 0, 0
-	clear(w.changes)
+	for _, key := range w.queue {
+		w.drop(key)
+	}
+	w.queue = nil
+	w.countKeys(-w.queueBytes)
+	w.changes = map[string]queued{} // frees the map's memory
 }
 
-// push queues a change, in place of any earlier one of its key.
-func (w *Watcher) push(c *Change) {
-	old, queued := w.changes[c.stored]
+// push queues a change, in place of any earlier one of its key. reserved is the memory that was set aside for it.
+func (w *Watcher) push(c *Change, reserved int) {
+	if w.NoValues {
+		c = c.withoutValue()
+	}
+	_, known := w.changes[c.stored]
 	switch {
-	case old != nil:
-		w.hold(-old.size())
-	case queued:
-	case w.queueBytes > maxQueueBytes && w.Lossy:
+	case known:
+		w.drop(c.stored)
+	case w.Lossy && w.queueIsFull():
 		return
-	case w.queueBytes > maxQueueBytes:
+	case !w.Lossy && w.queueIsFull():
 		w.restart(w.cursor)
 		return
 	default:
-		w.queue, w.queueBytes = append(w.queue, c.stored), w.queueBytes+len(c.stored)+hintOverhead
+		w.queue = append(w.queue, c.stored)
+		w.countKeys(len(c.stored) + hintOverhead)
 	}
-	w.largest = max(c.size(), w.largest-w.largest/8)
-	if size := c.size(); w.held == 0 || w.held+size <= maxHeld && w.s.held+size <= maxHeldTotal {
-		w.changes[c.stored] = c
-		w.hold(size)
-	} else {
-		w.changes[c.stored] = nil
+	size := c.size()
+	w.largest = max(size, w.largest-w.largest/8)
+	w.changes[c.stored] = queued{size: size}
+	if w.hasSpace(size) && (c.holders > 0 || size <= reserved || w.mayCharge(size)) {
+		w.keep(c)
 	}
 	sleep.Wake(w.wake)
 }
 
-func (w *Watcher) hold(size int) { w.held, w.s.held = w.held+size, w.s.held+size }
+func (w *Watcher) hasSpace(size int) bool { return w.held == 0 || w.held+size <= maxHeld }
 
 // fetchLimit returns about how many values the queue can hold.
-func (w *Watcher) fetchLimit() int {
-	return max(1, min(fetchKeys, min(maxHeld, maxHeldTotal-w.s.held)/(w.largest+1)))
-}
+func (w *Watcher) fetchLimit() int { return max(1, min(fetchKeys, maxHeld/(w.largest+1))) }
 
-// fetch asks the reader for keys.
-func (w *Watcher) fetch(keys []string, silent bool) {
-	now := w.s.node.Now()
-	for _, key := range keys {
-		w.s.fetches = append(w.s.fetches, &dirty{key: key, since: now, fetch: w, silent: silent})
-	}
-	w.fetching += len(keys)
+// fetch asks the reader for a key.
+func (w *Watcher) fetch(d *dirty) {
+	d.since = w.s.node.Now()
+	d.fetch = w
+	w.s.fetches = append(w.s.fetches, d)
+	w.fetching++
 	sleep.Wake(w.s.wake)
 }
 
 // fetched takes the result of a fetch. c is nil if the read failed.
-func (w *Watcher) fetched(c *Change, silent bool, err error) {
+func (w *Watcher) fetched(d *dirty, c *Change, err error) {
 	w.fetching--
 	sleep.Wake(w.wake)
+	if w.err != nil { // remove has released the reservation
+		return
+	}
+	w.reserve(-d.reserved)
 	switch {
-	case w.err != nil:
 	case c == nil:
 		w.s.remove(w, err)
-	case !silent:
-		w.push(c)
+	case !d.silent:
+		w.push(c, d.reserved)
 	}
 }
 
 // Next waits for events, for about Heartbeat at most, and appends them to dst. After an error the
-// watch is over, and can be resumed from the last cursor at any node.
+// watch is over, and can be resumed from the last cursor at any node. The events count against the node's
+// memory until the next call, so the caller should drop them before that.
 func (w *Watcher) Next(ctx context.Context, dst []Event) ([]Event, error) {
 	w.timer.Reset(Heartbeat)
 	for due := false; ; {
 		w.s.hub.mu.Lock()
+		w.releaseTaken()
+		w.Progressed()
 		events, list := w.step(dst, due)
 		w.s.stamp(events[len(dst):])
 		err := w.err
 		w.s.hub.mu.Unlock()
 		if err == nil && list != nil {
-			err = w.listPage(ctx, list)
+			err = w.awaitPage(ctx, list)
 		}
 		if err != nil || len(events) > len(dst) {
 			return events, err
@@ -273,7 +309,10 @@ func (w *Watcher) step(dst []Event, heartbeat bool) (events []Event, list *scan)
 	switch {
 	case w.fetching > 0:
 	case len(w.queue) > 0:
-		w.fetch(w.queue[:min(len(w.queue), w.fetchLimit())], false)
+		if !w.refetch() && len(events) == len(dst) {
+			w.s.starved[w] = struct{}{}
+			w.s.hub.stats.MemoryWaits++
+		}
 	case sc == nil:
 		w.cursor = max(w.cursor, Cursor(w.s.progress))
 		if len(events) > len(dst) {
@@ -281,9 +320,12 @@ func (w *Watcher) step(dst []Event, heartbeat bool) (events []Event, list *scan)
 		}
 	case len(sc.keys) > 0:
 		n := min(len(sc.keys), w.fetchLimit())
-		w.fetch(sc.keys[:n], sc.silent)
+		for _, key := range sc.keys[:n] {
+			w.fetch(&dirty{key: key, silent: sc.silent})
+		}
 		sc.keys = sc.keys[n:]
 	case !sc.listed:
+		sc.page = w.s.requestPage(pageID{w.Scope, sc.since, sc.cursor})
 		list = sc
 	default:
 		w.scan, w.cursor = nil, max(w.started, Cursor(w.s.progress))
@@ -299,30 +341,21 @@ func (w *Watcher) step(dst []Event, heartbeat bool) (events []Event, list *scan)
 func (w *Watcher) drain(dst []Event) []Event {
 	left := w.queue[:0]
 	for _, key := range w.queue {
-		c := w.changes[key]
+		c := w.changes[key].change
+		if c == nil && w.mayTakeShared() {
+			c = w.s.shared[key]
+		}
 		if c == nil {
 			left = append(left, key)
 			continue
 		}
 		dst = append(dst, Event{Kind: c.kind(), Cursor: w.cursor, Change: c})
+		w.s.retain(c)
+		w.taken = append(w.taken, c)
+		w.drop(key)
 		delete(w.changes, key)
-		w.hold(-c.size())
-		w.queueBytes -= len(key) + hintOverhead
+		w.countKeys(-len(key) - hintOverhead)
 	}
 	w.queue = left
 	return dst
-}
-
-func (w *Watcher) listPage(ctx context.Context, sc *scan) error {
-	keys, complete, err := w.s.list(ctx, &sc.req)
-	w.s.hub.mu.Lock()
-	defer w.s.hub.mu.Unlock()
-	if sleep.Wake(w.wake); errors.Is(err, node.ErrSince) {
-		w.restart(0)
-		return nil
-	}
-	if sc.listed = complete; !sc.silent {
-		sc.keys = keys
-	}
-	return err
 }

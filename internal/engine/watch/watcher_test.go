@@ -1,9 +1,9 @@
 package watch
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,7 +24,7 @@ type single struct {
 	entries map[string]kv.Entry
 }
 
-func newSingle(t *testing.T) *single {
+func newSingle(t testing.TB) *single {
 	n := &single{hub: New(), entries: map[string]kv.Entry{}}
 	n.hub.Attach(n)
 	var running sync.WaitGroup
@@ -55,6 +55,7 @@ func (n *single) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
 		if replies[i].Entry = n.entries[string(ops[i].Key)]; replies[i].Entry.Key == nil {
 			replies[i].Err = kv.ErrNotFound
 		}
+		replies[i].Entry.Value = bytes.Clone(replies[i].Entry.Value)
 	}
 	return replies
 }
@@ -142,22 +143,6 @@ func TestHintBeforeCommit(t *testing.T) {
 			t.Errorf("got %v, want only the committed key", got)
 		}
 	})
-}
-
-func TestWireScopesCoverAllKeys(t *testing.T) {
-	t.Parallel()
-	own, sent := newIndex[int](), newIndex[int]()
-	for i := range 1000 {
-		own.add(Scope{DB: 3, Key: fmt.Sprint(i, strings.Repeat("k", 900))}, i)
-	}
-	for _, s := range own.wire() {
-		sent.add(Scope{s.DB, string(s.Key), s.Prefix}, 0)
-	}
-	for s := range own.scopes {
-		if !sent.contains([]byte(s.stored())) || sent.contains([]byte(s.Key)) || slices.Max(sent.sorted) >= 900 {
-			t.Fatalf("%.10s is not covered by a short prefix in its own database", s.Key)
-		}
-	}
 }
 
 func TestBackupHintsShareAPoll(t *testing.T) {
