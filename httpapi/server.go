@@ -79,6 +79,7 @@ func New(cfg Config, n Node, logger hclog.Logger, registry *prometheus.Registry)
 		},
 		Memory: s.memory, InFlight: &s.inFlight, Timeout: s.timeouts.Request, Now: cfg.Now, Logger: logger,
 	}, n)
+	s.service.ReportHolders(s.holders())
 	s.head = appendLine(s.head, "Cache-Control", "no-cache")
 	s.head = appendLine(s.head, headerNosniff, "nosniff")
 	s.head = appendLine(s.head, headerNode, s.name)

@@ -144,6 +144,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	s.notifier.flags.Store(&flags)
 	s.service.Roster.Local = localClients{s}
 	s.tracker = s.newTracker()
+	s.service.ReportHolders(s.holders())
 	s.service.Top.Clients = func() int { return len(s.clientsWhere()) }
 	return s
 }

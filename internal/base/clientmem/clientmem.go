@@ -7,6 +7,8 @@
 //     others waiting.
 //   - While somebody waits, clients are cut off that hold something and have neither sent nor
 //     read anything to speak of for StallPatience.
+//
+// What clients hold between their requests is in a [Ledger] instead.
 package clientmem
 
 import (
@@ -36,6 +38,7 @@ type Memory struct {
 	all      *budget.Budget
 	patience time.Duration
 	waiting  atomic.Int64 // rooms that wait
+	short    atomic.Int64 // see Shortages
 
 	// Largest is about the values that are read for the clients.
 	Largest Largest
@@ -92,9 +95,13 @@ func (m *Memory) Take(ctx context.Context, r *Room, n int) bool {
 	ok := m.take(r, n, func(b *budget.Budget, n int64) bool { return b.Acquire(ctx, n) == nil })
 	if !ok {
 		r.failed = time.Now()
+		m.short.Add(1)
 	}
 	return ok
 }
+
+// Shortages returns a counter that grows while rooms wait, and when one has waited in vain.
+func (m *Memory) Shortages() int64 { return m.short.Load() }
 
 // TryTake is Take where nobody has to wait.
 func (m *Memory) TryTake(r *Room, n int) bool { return m.take(r, n, (*budget.Budget).TryAcquire) }
@@ -176,7 +183,9 @@ func (m *Memory) leave(r *Room) {
 func (m *Memory) Relieve(ctx context.Context, conns *connlimit.Conns, scarce func() bool) {
 	for range sleep.Ticks(ctx, reliefStep) {
 		m.Largest.fade()
-		if m.waiting.Load() > 0 || scarce() {
+		waiting := m.waiting.Load()
+		m.short.Add(waiting)
+		if waiting > 0 || scarce() {
 			cutStalled(conns)
 		}
 	}

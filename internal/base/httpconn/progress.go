@@ -32,6 +32,9 @@ func (c *Conn) Hold(n int) {
 	}
 }
 
+// Held returns the sum of the calls of Hold.
+func (c *Conn) Held() int { return int(c.held.Load()) }
+
 // Queue takes in whether a request of the client waits for memory.
 func (c *Conn) Queue(waits bool) {
 	if c != nil {

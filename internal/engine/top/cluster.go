@@ -82,9 +82,11 @@ func (m *Monitor) Top(ctx context.Context, g *auth.Grant, limit int) *client.Top
 		SlowCommands: []client.SlowCommand{}, Blocked: []client.BlockedClient{},
 	}
 	ops := 0.0
+	var holders []holder
 	for _, r := range reports {
 		ops += r.Node.OpsPerSecond
 		t.Nodes, t.HotKeys, t.LargeKeys = append(t.Nodes, r.Node), append(t.HotKeys, r.Hot...), append(t.LargeKeys, r.Large...)
+		holders = append(holders, r.Holders...)
 		t.SlowCommands, t.Blocked = append(t.SlowCommands, r.Slow...), append(t.Blocked, r.Blocked...)
 	}
 	t.HotKeys = merge(t.HotKeys, func(k *client.HotKey) identity { return identify(k.KeyName) },
@@ -101,7 +103,11 @@ func (m *Monitor) Top(ctx context.Context, g *auth.Grant, limit int) *client.Top
 	t.LargeKeys = largest(t.LargeKeys, limit, func(k *client.LargeKey) float64 { return float64(k.Bytes) })
 	t.SlowCommands = slowest(t.SlowCommands, limit)
 	t.Blocked = largest(t.Blocked, limit, func(b *client.BlockedClient) float64 { return b.Seconds })
+	holders = largest(holders, findingsPerKind, func(h *holder) float64 { return float64(h.Bytes) / float64(h.Size) })
 	if g.Check(auth.Admin) != nil {
+		for i, h := range holders {
+			holders[i].Largest = client.Caller{Node: h.Largest.Node}
+		}
 		for i, c := range t.SlowCommands {
 			t.SlowCommands[i].Caller = client.Caller{Node: c.Node}
 		}
@@ -109,7 +115,7 @@ func (m *Monitor) Top(ctx context.Context, g *auth.Grant, limit int) *client.Top
 			t.Blocked[i].Caller = client.Caller{Node: b.Node}
 		}
 	}
-	t.Findings = findings(t, reports)
+	t.Findings = findings(t, reports, holders)
 	return t
 }
 

@@ -22,7 +22,7 @@ const (
 )
 
 // findings lists causes before their effects. A large key comes last, because it may just be lying there.
-func findings(t *client.Top, reports []*report) []client.Finding {
+func findings(t *client.Top, reports []*report, holders []holder) []client.Finding {
 	all, counts := []client.Finding{}, map[string]int{}
 	add := func(kind, format string, args ...any) {
 		if counts[kind]++; counts[kind] <= findingsPerKind {
@@ -44,6 +44,9 @@ func findings(t *client.Top, reports []*report) []client.Finding {
 		case c.InFlight == c.Calls && c.MaxMillis >= longFlightMillis:
 			add("slow_command", "%s has not returned for %s", describe(c), rounded(c.MaxMillis))
 		}
+	}
+	for i := range holders {
+		add("memory", "%s", holders[i].describe())
 	}
 	loads := health.Loads{}
 	for _, r := range reports {

@@ -2,6 +2,7 @@
 // five to ten seconds of its own clients' requests. A query merges those of all nodes.
 //
 //   - request.go records requests, slowlog.go keeps the slow ones, and tally.go bounds the summaries.
+//   - memory.go names the holders of memory that requests lack.
 //   - report.go describes one node, cluster.go merges the nodes, and findings.go draws conclusions.
 package top
 
@@ -48,12 +49,13 @@ type Monitor struct {
 	// MemoryWaits counts the requests that wait for their front end's memory.
 	MemoryWaits atomic.Int64
 
-	name    string
-	logger  hclog.Logger
-	logged  logthrottle.Throttle
-	flights flights
-	asking  chan struct{} // a semaphore
-	stride  atomic.Uint32 // one in this many keys is sampled; a power of two
+	name      string
+	logger    hclog.Logger
+	logged    logthrottle.Throttle
+	flights   flights
+	shortages shortages
+	asking    chan struct{} // a semaphore
+	stride    atomic.Uint32 // one in this many keys is sampled; a power of two
 
 	mu                sync.Mutex // guards what follows
 	current, previous period
@@ -103,6 +105,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
+		m.checkMemory()
 		now := m.read()
 		m.mu.Lock()
 		m.stride.Store(1 << bits.Len(uint(m.sampled/samplesPerSecond/2)))

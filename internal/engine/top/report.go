@@ -32,6 +32,7 @@ type report struct {
 	Large   []client.LargeKey      `json:",omitempty"`
 	Slow    []client.SlowCommand   `json:",omitempty"`
 	Blocked []client.BlockedClient `json:",omitempty"`
+	Holders []holder               `json:",omitempty"`
 	Entries []client.SlowEntry     `json:",omitempty"`
 }
 
@@ -44,6 +45,7 @@ func (m *Monitor) report(ctx context.Context, q *query) *report {
 		return r
 	}
 	r.Load = m.Load()
+	r.Holders = m.checkMemory()
 	m.addSummaries(r, q)
 	m.addFlights(r, q)
 	r.Slow = slowest(r.Slow, 2*q.Limit)

@@ -319,6 +319,32 @@ func TestWaitsForMemoryNameTheirCommands(t *testing.T) {
 	})
 }
 
+func TestHolderIsNamedForAWhileAfterAShortage(t *testing.T) {
+	simulate(t, nil, func(t *testing.T, c *cluster) {
+		var shortages, held atomic.Int64
+		held.Store(4 << 20)
+		c.b.AddMemorySource(MemorySource{
+			Budget: "work memory", Size: func() int { return 8 << 20 }, Shortages: shortages.Load,
+			Holdings: func() []Holding {
+				h := Holding{What: "subscriptions", Bytes: int(held.Load())}
+				h.Offer(conn{}, "gateway", 2)
+				h.Offer(conn{}, "other", 1)
+				return []Holding{h, {What: "trifles", Bytes: 1000}}
+			},
+		})
+		c.wantFindings()
+		shortages.Add(1)
+		pass(2 * time.Second)
+		held.Store(0)
+		c.wantFindings(`memory: b is short of work memory: subscriptions hold 4.0 MiB of its 8.0 MiB; the largest holder is "gateway" (192.0.2.1:5000)`)
+		if got := c.top(&auth.Grant{}).Findings; len(got) != 1 || strings.Contains(got[0].Text, "holder") {
+			t.Errorf("without the admin permission: %q", got)
+		}
+		pass(shortageAge)
+		c.wantFindings()
+	})
+}
+
 func TestPhasesAddUpToTheDuration(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
