@@ -80,7 +80,7 @@ func heavyKinds() map[string]func(*heavyJob) {
 	for name, read := range reads {
 		kinds[name] = func(j *heavyJob) { j.pipeline(j.between(1, 4), read(j)) }
 	}
-	for _, more := range []map[string]func(*heavyJob){heavyBatches(reads), heavyWrites(), heavyScripts(), heavyHTTP(reads)} {
+	for _, more := range []map[string]func(*heavyJob){heavyBatches(reads), heavyWrites(), heavyScripts(), heavyHTTP(reads), heavyListeners()} {
 		maps.Copy(kinds, more)
 	}
 	return kinds
