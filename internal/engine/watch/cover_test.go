@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,9 @@ func (n *paired) List(ctx context.Context, req node.ListRequest) (node.Page, err
 func (n *paired) Ask(ctx context.Context, _ string, in, out any) error {
 	req := *in.(*request)
 	n.sent.Add(int64(len(req.Scopes) + len(req.Add) + len(req.Remove)))
+	if !req.isPoll() {
+		time.Sleep(time.Millisecond) // concurrent changes share the next call
+	}
 	if n.legacy {
 		req.Add, req.Remove = nil, nil
 		for _, s := range req.Scopes {
@@ -89,7 +93,7 @@ func TestOneMoreWatchSendsOneScope(t *testing.T) {
 			t.Error("the member does not know the new scope")
 		}
 		w.Close()
-		synctest.Wait()
+		time.Sleep(time.Second)
 		if sent := n.sent.Load() - before; sent != 2 || n.hints(0, "last") || !n.hints(0, "0") {
 			t.Errorf("opening and closing a watch sent %d scopes, want 2, and only that one to be removed", sent)
 		}
@@ -102,10 +106,12 @@ func TestMembersOfAnyReleaseHintAllWatchedKeys(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newPaired(t, legacy)
 			key := func(i int) string { return fmt.Sprint(i, strings.Repeat("k", 1000)) }
-			var watchers []*Watcher
-			for i := range 300 { // too many for one call
-				watchers = append(watchers, n.watch(t, Options{Scope: Scope{DB: 3, Key: key(i)}}))
+			watchers := make([]*Watcher, 300) // too many for one call
+			var starting sync.WaitGroup
+			for i := range watchers {
+				starting.Go(func() { watchers[i] = n.watch(t, Options{Scope: Scope{DB: 3, Key: key(i)}}) })
 			}
+			starting.Wait()
 			if err := n.hub.Follow(t.Context(), "p", ignoring{}); err != nil {
 				t.Fatal(err)
 			}
@@ -120,7 +126,7 @@ func TestMembersOfAnyReleaseHintAllWatchedKeys(t *testing.T) {
 			for _, w := range watchers[1:] {
 				w.Close()
 			}
-			synctest.Wait()
+			time.Sleep(time.Second)
 			if !n.hints(3, key(0)) || n.hints(3, key(0)+"sibling") || n.hints(3, key(1)) {
 				t.Errorf("legacy=%v: the scopes were not narrowed again", legacy)
 			}

@@ -17,10 +17,13 @@ import (
 //     A watcher with an empty queue can always get one small value.
 //   - While a watcher waits for memory, those that have stalled lose their queued values. If that is not
 //     enough, they are ended.
-//   - Once clientmem.WatchKeys is full, a watcher with more than an equal share of it catches up by a listing.
+//   - Once clientmem.WatchKeys is full, a lagging watcher with more than an equal share of it catches up by a listing.
 
 // stallPatience is how long a client may leave its events unread while other watchers wait for their memory.
 const stallPatience = 5 * time.Second
+
+// lagPatience is how long a client may leave its events unread before its share of the queued keys applies.
+const lagPatience = time.Second
 
 var errStalled = fmt.Errorf("%w: the watcher did not read its events while others waited for memory", client.ErrOverloaded)
 
@@ -65,12 +68,14 @@ func (w *Watcher) countKeys(bytes int) {
 
 // queueIsFull reports whether the watcher may queue no more keys.
 func (w *Watcher) queueIsFull() bool {
-	if w.queueBytes <= clientmem.Small {
-		return false
+	switch {
+	case w.queueBytes > maxQueueBytes:
+		return true
+	case w.queueBytes <= clientmem.Small, w.fetching > 0, time.Now().UnixNano()-w.progress.Load() < int64(lagPatience):
+		return false // one that is catching up could otherwise never finish
 	}
 	hub := w.s.hub
-	return w.queueBytes > maxQueueBytes ||
-		hub.Memory.Full(clientmem.WatchKeys) && w.queueBytes > hub.Memory.Limit(clientmem.WatchKeys)/hub.stats.Open
+	return hub.Memory.Full(clientmem.WatchKeys) && w.queueBytes > hub.Memory.Limit(clientmem.WatchKeys)/hub.stats.Open
 }
 
 // mayCharge reports whether the watcher may add a value of a size to the node's total.

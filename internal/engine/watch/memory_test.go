@@ -121,6 +121,7 @@ func TestQueuedKeysOfStalledWatchersAreBoundedTogether(t *testing.T) {
 		for range 10 {
 			watchers = append(watchers, n.watchAll(t))
 		}
+		time.Sleep(lagPatience)
 		const keys = 300 // within the limit of one watcher
 		for i := range keys {
 			e := n.entry(fmt.Sprintf("%01000d", i), nil)
