@@ -227,7 +227,8 @@ func heavyWrites() map[string]func(*heavyJob) {
 			}
 			return all
 		}),
-		"write-restore": restoreDump,
+		"write-copy-large": copyLargeValues,
+		"write-restore":    restoreDump,
 		"write-script": storing(func(j *heavyJob) []question {
 			const script = `local v = string.rep('v', 1e5) for i = 1, ARGV[1] do redis.call('RPUSH', KEYS[1], v) end return redis.call('LLEN', KEYS[1])`
 			count := j.between(j.maxWrite/2, j.maxWrite) / 1e5
@@ -243,6 +244,38 @@ func heavyWrites() map[string]func(*heavyJob) {
 			j.store(func() { j.pipeline(1, inMulti(all...)...) }, keys...)
 		},
 	}
+}
+
+// copyLargeValues has many clients copy values of the largest size that the nodes accept.
+func copyLargeValues(j *heavyJob) {
+	n, began := j.anyNode(), time.Now()
+	c := redis.NewClient(&redis.Options{Addr: n.ip + ":6379", MaxRetries: -1, ReadTimeout: heavyPatience})
+	defer c.Close()
+	info := c.InfoMap(j.ctx)
+	if err := info.Err(); err != nil {
+		j.count(n, "INFO", began, errorReply(err.Error()))
+		return
+	}
+	var size int
+	for _, section := range info.Val() {
+		fmt.Sscan(section["max_value_bytes"], &size)
+	}
+	if size < stringBytes {
+		j.t.Errorf("%s: INFO reports a value limit of %d bytes", j.kind, size)
+		return
+	}
+	count := max(1, min(6, j.maxWrite/size/2))
+	sources, targets := numbered(j.key+":source%d", 0, count), numbered(j.key+":target%d", 0, count)
+	var copies []question
+	for i := range 12 {
+		copies = append(copies, ask(digestOf(1), "COPY", sources[i%count], targets[i%count], "REPLACE"))
+	}
+	j.store(func() {
+		for _, key := range sources {
+			j.insist(j.ctx, n, ask(digestOf("OK"), "SET", key, filler(size)))
+		}
+		j.pipeline(12, copies...)
+	}, slices.Concat(sources, targets)...)
 }
 
 func restoreDump(j *heavyJob) {
