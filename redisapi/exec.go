@@ -50,6 +50,9 @@ func execTransaction(c *conn, _ [][]byte) error {
 
 func (c *conn) execOnKey(tx *transaction) error {
 	replies, err := c.session.ExecOnKey(tx.calls)
+	if errors.Is(err, service.ErrNeedsExecutor) {
+		return c.execInParts(tx)
+	}
 	if err != nil {
 		return err
 	}
@@ -81,7 +84,7 @@ func (c *conn) execInParts(tx *transaction) error {
 }
 
 // answerQueued writes the replies of the atomic commands, or err, and runs the others between them.
-func (c *conn) answerQueued(rows []*row, calls []service.Call, replies [][]byte, err error) {
+func (c *conn) answerQueued(rows []*row, calls []service.Call, replies []resp.Value, err error) {
 	took := time.Since(c.about.active)
 	for i, r := range rows {
 		if !calls[i].Atomic() {
@@ -92,7 +95,7 @@ func (c *conn) answerQueued(rows []*row, calls []service.Call, replies [][]byte,
 		if c.s.count(r, took, err); err != nil {
 			c.respond(resp.Value{}, err)
 		} else {
-			c.respond(resp.Encoded(replies[0]), nil)
+			c.respond(replies[0], nil)
 			replies = replies[1:]
 		}
 	}

@@ -1,7 +1,6 @@
 package redisapi
 
 import (
-	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -111,14 +110,14 @@ func (c *conn) runSequence(p *pipeline) bool {
 	first := p.requests[0]
 	began := c.begin(first.row.Name)
 	c.announce(first.row, first.args)
-	var replies [][][]byte
+	var replies [][]resp.Value
 	err := c.session.Guard(func() (err error) {
 		replies, err = c.session.RunSequence(p.jobs)
 		return err
 	})
 	took := c.end(began)
 	if err != nil {
-		replies = make([][][]byte, len(p.jobs))
+		replies = make([][]resp.Value, len(p.jobs))
 	}
 	for _, encoded := range replies {
 		c.answerJob(p.take(), encoded, took, err)
@@ -128,7 +127,7 @@ func (c *conn) runSequence(p *pipeline) bool {
 }
 
 // answerJob writes the replies to a job's requests, or err in place of its result.
-func (c *conn) answerJob(requests []request, replies [][]byte, took time.Duration, err error) {
+func (c *conn) answerJob(requests []request, replies []resp.Value, took time.Duration, err error) {
 	last := len(requests) - 1
 	for i, req := range requests[:last] {
 		if c.s.count(req.row, took, nil); i == 0 {
@@ -141,9 +140,10 @@ func (c *conn) answerJob(requests []request, replies [][]byte, took time.Duratio
 	switch {
 	case err != nil:
 	case last == 0:
-		reply, err = service.DecodeReply(replies[0])
+		reply = replies[0]
+		err = reply.EncodedErr()
 	default:
-		reply = resp.Encoded(slices.Concat(append([][]byte{resp.AppendHeader(nil, '*', int64(len(replies)))}, replies...)...))
+		reply = resp.Array(replies...)
 	}
 	c.s.count(requests[last].row, took, err)
 	c.respond(reply, err)

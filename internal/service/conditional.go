@@ -23,7 +23,7 @@ func (s *Session) Txn(doc []byte) (result []byte, writes bool, err error) {
 		s.sample(namespace.ID(0).Key(key))
 	}
 	s.limitReply()
-	answer, err := request.Run(s.transact)
+	answer, err := request.Run(s.transactJoined)
 	if err != nil {
 		return nil, request.Writes, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -138,6 +139,10 @@ func (s *Session) observe(keys [][]byte, tombstones *kv.Condition) ([]watched, e
 	return states, nil
 }
 
+// ErrNeedsExecutor is returned by ExecOnKey for a MULTI that has changed nothing, and must take the route Executor.
+// An operation returns its replies in one copy, which that route does not need memory for.
+var ErrNeedsExecutor = errors.New("the transaction needs too much memory for an operation on its key")
+
 // ExecOnKey runs a MULTI on the route OneKeyMulti, and returns the array of its replies.
 func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 	commands := make([][][]byte, len(calls))
@@ -160,12 +165,15 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 	if watching && errors.Is(replies[0].Err, kv.ErrPrecondition) && !command.MayHaveWritten(&ops[0], &replies[0]) {
 		return resp.Value{}, kv.ErrPrecondition
 	}
+	if errors.Is(replies[0].Err, txn.ErrTooLarge) {
+		return resp.Value{}, ErrNeedsExecutor
+	}
 	return resp.Encoded(replies[0].Entry.Value), command.Failure(ops, replies)
 }
 
-// Exec runs the atomic ones among calls on the route Executor, and returns their replies for resp.Encoded.
+// Exec runs the atomic ones among calls on the route Executor, and returns their replies.
 // If guarded is set, the watched keys must be unchanged.
-func (s *Session) Exec(calls []Call, guarded bool) ([][]byte, error) {
+func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
 	job := command.Job{Grant: s.Grant, Seed: rand.Uint32(), Traced: s.Traced != nil, Steps: make([]command.Step, 0, len(calls))}
 	if guarded {
 		for key, w := range s.watches.keys {

@@ -170,7 +170,7 @@ func failed(ops []kv.Op, err error) []node.Reply {
 }
 
 // transact sends a request to the executor. One on many keys gets more time, unless the session has a deadline.
-func (s *Session) transact(req txn.Request) ([]byte, error) {
+func (s *Session) transact(req txn.Request) (txn.Answer, error) {
 	s.results() // the answer stays accounted for until Release
 	_, limited := s.ctx.Deadline()
 	req.Extensible, s.request.called = !limited && !s.oneShot, true
@@ -185,7 +185,7 @@ func (s *Session) transact(req txn.Request) ([]byte, error) {
 			timeout += req.Timeout() - new(txn.Request).Timeout()
 		}
 		ctx := httpconn.NewTimeout(s.ctx, s.Arrival, timeout)
-		answer, err := s.Transactions.Do(ctx, req)
+		answer, err := s.Transactions.DoInParts(ctx, req)
 		if req.Waiter == nil {
 			s.end(ctx)
 		} else {
@@ -199,6 +199,12 @@ func (s *Session) transact(req txn.Request) ([]byte, error) {
 		s.trace.transaction(err)
 		return answer, err
 	}
+}
+
+// transactJoined is transact for a program that answers in one part.
+func (s *Session) transactJoined(req txn.Request) ([]byte, error) {
+	answer, err := s.transact(req)
+	return answer.Join(), err
 }
 
 // Publish sends messages that CheckPublish has accepted, even if the client has left. It returns the

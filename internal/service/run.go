@@ -74,7 +74,7 @@ func (s *Session) Run(route Route, j *Job, waiter txn.Waiter) (resp.Value, error
 		return resp.Value{}, err
 	}
 	s.Publish(done.Messages)
-	return DecodeReply(done.Replies[0])
+	return done.Replies[0], done.Replies[0].EncodedErr()
 }
 
 // execute runs a job on about that many keys at the executor. Its error is an error reply,
@@ -86,17 +86,9 @@ func (s *Session) execute(job *command.Job, keys int, waiter txn.Waiter) (comman
 	answer, err := s.transact(req)
 	switch {
 	case err == nil:
-		return command.DecodeAnswer(answer, len(job.Steps))
+		return command.DecodeParts(answer, len(job.Steps))
 	case errors.Is(err, txn.ErrUnblocked), errors.Is(err, kv.ErrPrecondition):
 		return command.Outcome{}, err
 	}
 	return command.Outcome{}, command.WriteFailure(err)
-}
-
-// DecodeReply returns an encoded reply, and its text as an error if it is an error reply.
-func DecodeReply(reply []byte) (resp.Value, error) {
-	if len(reply) > 2 && reply[0] == '-' {
-		return resp.Encoded(reply), resp.Error(reply[1 : len(reply)-2])
-	}
-	return resp.Encoded(reply), nil
 }

@@ -100,7 +100,7 @@ func (s *Session) RunScript(cmd *ScriptCommand, args [][]byte) (resp.Value, erro
 		return resp.Value{}, err
 	}
 	s.conclude(&done)
-	return DecodeReply(done.Replies[0])
+	return done.Replies[0], done.Replies[0].EncodedErr()
 }
 
 // scriptStep returns the step for an EVAL or one of its variants.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -69,10 +70,10 @@ func severalKeys(keys [][]byte) bool {
 // A sequence takes no further jobs once it has this many bytes. Each EVALSHA adds its script's source.
 const sequenceBytes = 4 << 20
 
-// RunSequence runs the first jobs of a pipeline on the route Sequence, and returns the replies of each for
-// resp.Encoded. The other jobs have changed nothing, and the next of them may need its own route. An error
+// RunSequence runs the first jobs of a pipeline on the route Sequence, and returns the replies of each.
+// The other jobs have changed nothing, and the next of them may need its own route. An error
 // reply means that any of the jobs may have run.
-func (s *Session) RunSequence(jobs [][]Call) (replies [][][]byte, err error) {
+func (s *Session) RunSequence(jobs [][]Call) (replies [][]resp.Value, err error) {
 	var parts []command.Job
 	for size := 0; len(parts) < len(jobs) && size < sequenceBytes; {
 		calls := jobs[len(parts)]
@@ -86,7 +87,7 @@ func (s *Session) RunSequence(jobs [][]Call) (replies [][][]byte, err error) {
 		s.noteSteps(steps)
 		parts = append(parts, command.Job{Grant: s.Grant, Seed: rand.Uint32(), Steps: steps})
 	}
-	answer, err := s.transact(command.Sequence(parts))
+	answer, err := s.transactJoined(command.Sequence(parts))
 	switch {
 	case err != nil && command.MayHaveCommitted(err):
 		return nil, command.WriteFailure(err)

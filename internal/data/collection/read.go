@@ -23,6 +23,29 @@ func (c *Collection) Range(from, to int) iter.Seq[Element] {
 	}
 }
 
+// Backward is [Collection.Range] from the last element to the first. It is not for hashes.
+func (c *Collection) Backward(from, to int) iter.Seq[Element] {
+	return func(yield func(Element) bool) {
+		if t := c.tree; t != nil {
+			t.main.walk(walk{from: from, to: to, backward: true, complete: true}, func(_ int, c cell) bool { return yield(t.main.element(&c)) })
+			return
+		}
+		offsets := make([]int, to-from)
+		at := c.offset(from)
+		for i := range offsets {
+			offsets[i] = at
+			at = c.typ.skip(c.data, at, 1)
+		}
+		var e Element
+		for _, at := range slices.Backward(offsets) {
+			c.typ.read(c.data, at, &e)
+			if !yield(e) {
+				return
+			}
+		}
+	}
+}
+
 // elements yields the cells in [from, to) that are not hidden.
 func (b *btree) elements(from, to int) iter.Seq[Element] {
 	return func(yield func(Element) bool) {

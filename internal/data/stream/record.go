@@ -2,6 +2,7 @@ package stream
 
 import (
 	"encoding/binary"
+	"iter"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 )
@@ -84,6 +85,18 @@ func NewEntry(id ID, fields [][]byte) Entry {
 func (e Entry) Size() (fields, bytes int) {
 	r := reader(e.value)
 	return r.length(), len(e.value)
+}
+
+// AllFields yields what Fields returns.
+func (e Entry) AllFields() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		r := reader(e.value)
+		for range r.length() {
+			if !yield(r.sized()) {
+				return
+			}
+		}
+	}
 }
 
 // Fields returns the alternating fields and values.

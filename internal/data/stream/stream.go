@@ -128,12 +128,17 @@ func (r Range[R]) Tail(n int64) Range[R] {
 }
 
 // All yields the records in order.
-func (r Range[R]) All() iter.Seq[R] {
+func (r Range[R]) All() iter.Seq[R] { return r.records((*collection.Collection).Range) }
+
+// Backward yields the records in reverse order.
+func (r Range[R]) Backward() iter.Seq[R] { return r.records((*collection.Collection).Backward) }
+
+func (r Range[R]) records(elements func(c *collection.Collection, from, to int) iter.Seq[collection.Element]) iter.Seq[R] {
 	return func(yield func(R) bool) {
 		if r.Len() == 0 {
 			return
 		}
-		for e := range r.c.Range(r.from, r.to) {
+		for e := range elements(r.c, r.from, r.to) {
 			if !yield(r.decode(e)) {
 				return
 			}

@@ -81,30 +81,26 @@ func (o *operand) weigh(e collection.Element) float64 {
 }
 
 // apply returns the resulting members, unsorted. aggregate combines the weighted scores of a member.
-func (op setOperator) apply(ks Keyspace, operands []operand, aggregate func(a, b float64) float64) (members []collection.Element) {
+func (op setOperator) apply(ks Keyspace, operands []operand, aggregate func(a, b float64) float64) *memberList {
 	if op != difference {
 		sortBySize(operands)
 	}
-	m := meter{ks: ks}
+	members := newMemberList(ks)
 	if op != union {
 		for e := range op.filter(operands, aggregate) {
-			m.addElement(e)
-			members = append(members, e)
+			members.add(e)
 		}
 		return members
 	}
-	indexes := map[string]int{}
-	for _, o := range operands {
-		for e := range o.Range(0, o.Len()) {
-			e.Score = o.weigh(e)
-			if i, found := indexes[string(e.Name)]; found {
-				members[i].Score = aggregate(members[i].Score, e.Score)
-			} else {
-				m.addElement(e)
-				indexes[string(e.Name)], members = len(members), append(members, e)
+	scan(ks, func() {
+		for _, o := range operands {
+			for e := range o.Range(0, o.Len()) {
+				e.Score = o.weigh(e)
+				members.merge(e, aggregate)
 			}
 		}
-	}
+	})
+	members.dropSlots()
 	return members
 }
 
@@ -172,10 +168,8 @@ func setAlgebra(op setOperator) Handler {
 			return resp.Fail(err)
 		}
 		members := op.apply(ks, operands, addScores)
-		if len(members) <= maxIntSet && !slices.ContainsFunc(members, notInteger) {
-			slices.SortFunc(members, compareIntegers)
-		}
-		return resp.Set(project(members, nameReply)...)
+		members.sortIntSet()
+		return members.reply(nameSet)
 	}
 }
 
@@ -185,7 +179,7 @@ func storeSetAlgebra(op setOperator) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		return overwrite(ks, args[1], collection.Set, op.apply(ks, operands, addScores))
+		return op.apply(ks, operands, addScores).store(args[1], collection.Set)
 	}
 }
 
@@ -254,7 +248,7 @@ var aggregates = map[string]func(a, b float64) float64{
 }
 
 // applySorted runs a command in the ZUNION family. args starts with numkeys.
-func (op setOperator) applySorted(ks Keyspace, command string, args [][]byte, store bool) (members []collection.Element, withScores bool, err error) {
+func (op setOperator) applySorted(ks Keyspace, command string, args [][]byte, store bool) (members *memberList, withScores bool, err error) {
 	operands, args, err := openCounted(ks, command, args)
 	if err != nil {
 		return nil, false, err
@@ -281,7 +275,7 @@ func (op setOperator) applySorted(ks Keyspace, command string, args [][]byte, st
 		}
 	}
 	members = op.apply(ks, operands, aggregate)
-	slices.SortFunc(members, collection.Compare)
+	members.sort()
 	return members, withScores, nil
 }
 
@@ -291,7 +285,7 @@ func sortedAlgebra(command string, op setOperator) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		return membersReply(members, withScores)
+		return members.reply(scoredForm(withScores))
 	}
 }
 
@@ -301,6 +295,6 @@ func storeSortedAlgebra(command string, op setOperator) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		return overwrite(ks, args[1], collection.SortedSet, members)
+		return members.store(args[1], collection.SortedSet)
 	}
 }

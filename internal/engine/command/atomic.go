@@ -25,6 +25,8 @@ const (
 	execFunction = "redis exec"
 	// maxExecWork limits the bytes of all intermediate values of a transaction on one key, and so how long it blocks the key.
 	maxExecWork = 32 << 30
+
+	errUnsupported = kv.Refusal("ERR the key's coordinator does not support a command in this transaction; upgrade all nodes")
 )
 
 // Functions returns the functions that every node must have, by name.
@@ -86,7 +88,10 @@ func (c *Command) answer(ks Keyspace, m work.Meter, args [][]byte) ([]byte, erro
 	if err := reply.Err(); err != nil {
 		return nil, kv.Refusal(err.Error())
 	}
-	return encodeReply(m, nil, reply)
+	if err := m.Use(work.Reply, reply.Size()); err != nil {
+		return nil, err
+	}
+	return reply.Portable(), nil
 }
 
 // OnlyKey returns the key of a call that can be part of an Exec, and false for any other call.
@@ -134,34 +139,43 @@ func (x *keyExecutor) exec(ks *register, encoded [][]byte) ([]byte, error) {
 
 // run stops once exhausted is true. As in Redis, a command that fails does not stop the others.
 func (x *keyExecutor) run(ks Keyspace, m work.Meter, encoded [][]byte, exhausted func() bool) ([]byte, error) {
-	const unsupported = kv.Refusal("ERR the key's coordinator does not support a command in this transaction; upgrade all nodes")
-	var replies []byte
-	count := int64(0)
-	for ; len(encoded) > 0; count++ {
-		n, err := strconv.Atoi(string(encoded[0]))
-		if err != nil || n < 1 || n >= len(encoded) {
-			return nil, unsupported
-		}
-		args := encoded[1 : n+1]
-		encoded = encoded[n+1:]
+	commands, ok := splitCommands(encoded)
+	if !ok {
+		return nil, errUnsupported
+	}
+	w := newAnswerWriter(m, viewOf(ks), len(commands))
+	var space [32]byte
+	w.Raw(resp.AppendHeader(space[:0], '*', int64(len(commands))))
+	for _, args := range commands {
 		cmd, err := x.commands.Find(args)
 		if err != nil {
-			return nil, unsupported
+			return nil, errUnsupported
 		}
 		if _, ok := cmd.OnlyKey(args); !ok {
-			return nil, unsupported
+			return nil, errUnsupported
 		}
-		switch replies, err = encodeReply(m, replies, cmd.call(ks, args)); {
-		case err != nil:
+		if err := w.reply(cmd.call(ks, args), 0); err != nil {
 			return nil, err
-		case exhausted():
+		}
+		if exhausted() {
 			return nil, kv.Refusal("ERR the intermediate values of a transaction on one key exceed the limit of 32 GiB; split it")
 		}
 	}
-	if err := m.Use(work.Scratch, len(replies)); err != nil {
-		return nil, err
+	return w.join()
+}
+
+// splitCommands returns the commands in the arguments of an Exec, and whether those are well-formed.
+func splitCommands(encoded [][]byte) (commands [][][]byte, ok bool) {
+	commands = make([][][]byte, 0, len(encoded)/3)
+	for len(encoded) > 0 {
+		n, err := strconv.Atoi(string(encoded[0]))
+		if err != nil || n < 1 || n >= len(encoded) {
+			return nil, false
+		}
+		commands = append(commands, encoded[1:n+1])
+		encoded = encoded[n+1:]
 	}
-	return append(resp.AppendHeader(nil, '*', count), replies...), nil
+	return commands, true
 }
 
 // register is a Keyspace of one key.

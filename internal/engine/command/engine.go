@@ -89,7 +89,10 @@ func (e *Engine) Compile(source []byte) (*script.Program, error) {
 // RunOnKey runs a job on the entry of its key, and returns the next entry and the answer as a kv.Func does.
 func (e *Engine) RunOnKey(j *Job, old *kv.Entry, now int64, budget *script.Budget) (*kv.Entry, []byte, error) {
 	h := &host{register: register{entry: old, now: now}, engine: e, job: j}
-	answer, err := h.run(budget)
+	if err := h.run(budget); err != nil {
+		return old, nil, err
+	}
+	answer, err := h.out.join()
 	if err != nil {
 		return old, nil, err
 	}
@@ -103,6 +106,7 @@ type host struct {
 	engine            *Engine
 	job               *Job
 	meter             work.Meter
+	out               answerWriter
 	short             error // from Reserve
 	messages          []kv.Op
 	usedKey           bool
@@ -116,8 +120,8 @@ type host struct {
 	micros int64 // 0 until TIME is called
 }
 
-// run returns the job's answer. The budget must have a Meter.
-func (h *host) run(budget *script.Budget) ([]byte, error) {
+// run writes the job's answer to out. The budget must have a Meter.
+func (h *host) run(budget *script.Budget) error {
 	h.meter, h.log = budget.Meter, newEventLog(h.engine.Notifications, 0)
 	if h.view != nil {
 		h.view.log = h.log
@@ -125,32 +129,30 @@ func (h *host) run(budget *script.Budget) ([]byte, error) {
 	if h.job.Traced {
 		h.uses = map[string]Use{}
 	}
-	replies := make([]resp.Value, len(h.job.Steps))
-	size, copied := 0, 0
+	h.out = newAnswerWriter(h.meter, h.view, len(h.job.Steps))
+	h.out.number(answerDone)
+	h.out.number(len(h.job.Steps))
 	for i, s := range h.job.Steps {
 		const spread = 0x9e3779b9 // gives each step a distant seed
 		reply, err := h.runStep(s, h.job.Seed+uint32(i)*spread, budget)
-		if size += reply.Size(); err == nil {
-			err = h.meter.Use(work.Reply, size+h.messageBytes())
+		if err == nil {
+			h.out.number(reply.Size())
+			err = h.out.reply(reply, h.messageBytes())
 		}
 		if err == nil && i%16 == 1 {
 			err = budget.Check()
 		}
 		if err != nil {
-			return nil, err
-		}
-		// A string stays where it was read until the answer is built. Elements take less memory encoded.
-		if replies[i] = reply; !reply.Scalar() && i < len(replies)-1 {
-			replies[i], copied = resp.Encoded(reply.Append(nil)), copied+reply.Size()
-		} else if s.Kind != StepCommand {
-			copied += reply.Size()
+			return err
 		}
 	}
-	if err := h.meter.Use(work.Scratch, copied+h.messageBytes()); err != nil {
-		return nil, err
+	if err := h.meter.Use(work.Scratch, h.messageBytes()); err != nil {
+		return err
 	}
 	h.takeEvents()
-	return appendUses(encodeAnswer(replies, h.messages), h.uses), nil
+	h.out.messages(h.messages)
+	h.out.uses(h.uses)
+	return nil
 }
 
 // takeEvents moves the keyspace events so far to the messages.

@@ -35,9 +35,19 @@ func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 	cfg.Bounded[scriptFunction] = func(old *kv.Entry, args [][]byte, now int64) (*kv.Entry, []byte, error) {
 		return engine.apply(coordinatorLimit, old, args, now)
 	}
-	cfg.Programs[jobProgram] = engine.runProgram
+	cfg.Programs[jobProgram] = func(tx *txn.Tx, args [][]byte) ([]byte, error) {
+		out, err := engine.runJob(tx, args)
+		if err != nil {
+			return nil, err
+		}
+		return tx.Return(out.answer()), nil
+	}
 	cfg.Changes[scriptFunction] = func(tx *txn.Tx, _ []byte, args [][]byte) ([]byte, error) {
-		answer, err := engine.runProgram(tx, args)
+		var answer []byte
+		out, err := engine.runJob(tx, args)
+		if err == nil {
+			answer, err = out.join()
+		}
 		tx.Abort(err) // discards its writes
 		return answer, nil
 	}
@@ -83,8 +93,8 @@ func (c *Command) change(bus *notify.Bus) txn.Change {
 	}
 }
 
-// runProgram is jobProgram.
-func (e *Engine) runProgram(tx *txn.Tx, args [][]byte) ([]byte, error) {
+// runJob runs an encoded job at the executor, and returns its answer.
+func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 	j, err := decodeJob(args)
 	if err != nil {
 		return nil, err
@@ -95,12 +105,12 @@ func (e *Engine) runProgram(tx *txn.Tx, args [][]byte) ([]byte, error) {
 			return nil, kv.ErrPrecondition
 		}
 	}
-	run := func(budget script.Budget, limit time.Duration) ([]byte, error) {
+	run := func(budget script.Budget, limit time.Duration) (*answerWriter, error) {
 		budget.Deadline, budget.Meter = time.Now().Add(limit), tx
 		for {
 			h := &host{engine: e, job: j, view: &view{tx: tx, grant: j.Grant}}
-			if answer, err := h.run(&budget); err != nil || !h.contradicted() {
-				return answer, err
+			if err := h.run(&budget); err != nil || !h.contradicted() {
+				return &h.out, err
 			}
 			tx.Reset()
 			budget.Deadline = time.Now().Add(limit)

@@ -22,10 +22,10 @@ func hashCommands() []Command {
 		define("hexists", 3, oneKey, Read, lookupOne(t, foundReply, resp.Int(0)), "Reports whether a field exists."),
 		define("hstrlen", 3, oneKey, Read, lookupOne(t, valueLength, resp.Int(0)), "Returns the length of a field's value."),
 		define("hlen", 2, oneKey, Read, cardinality(t), "Counts the fields of a hash."),
-		define("hgetall", 2, oneKey, Read, listAll(t, resp.Map, nameReply, valueReply), "Returns all fields with their values."),
-		define("hkeys", 2, oneKey, Read, listAll(t, resp.Array, nameReply), "Returns all fields of a hash."),
-		define("hvals", 2, oneKey, Read, listAll(t, resp.Array, valueReply), "Returns all values of a hash."),
-		define("hrandfield", -2, oneKey, Read, randomElements(t, "WITHVALUES", valueReply), "Returns random fields of a hash."),
+		define("hgetall", 2, oneKey, Read, listAll(t, valueMap), "Returns all fields with their values."),
+		define("hkeys", 2, oneKey, Read, listAll(t, nameArray), "Returns all fields of a hash."),
+		define("hvals", 2, oneKey, Read, listAll(t, valueArray), "Returns all values of a hash."),
+		define("hrandfield", -2, oneKey, Read, randomElements(t, "WITHVALUES", valuePairs), "Returns random fields of a hash."),
 		define("hscan", -3, oneKey, Read, scanElements(t, nameReply, valueReply), "Iterates over a hash."),
 	}
 }

@@ -104,7 +104,7 @@ const (
 
 // Outcome is the result of a job that ran to its end.
 type Outcome struct {
-	Replies  [][]byte       // one per step, for resp.Encoded
+	Replies  []resp.Value   // one per step
 	Messages []kv.Op        // to publish
 	Uses     map[string]Use // of a traced job, by stored key
 }
@@ -112,7 +112,7 @@ type Outcome struct {
 // Size returns the bytes of the replies and messages.
 func (o *Outcome) Size() (bytes int) {
 	for _, reply := range o.Replies {
-		bytes += len(reply)
+		bytes += reply.Size()
 	}
 	for key := range o.Uses {
 		bytes += len(key)

@@ -212,47 +212,44 @@ func (e *Engine) apply(l limit, old *kv.Entry, args [][]byte, now int64) (*kv.En
 	return old, []byte{answerRunAgain}, nil
 }
 
-// encodeAnswer is the inverse of DecodeAnswer. It allocates once, because an answer can be large.
-func encodeAnswer(replies []resp.Value, messages []kv.Op) []byte {
-	const lengths = 2 * binary.MaxVarintLen32
-	size := lengths
-	for i := range replies {
-		size += replies[i].Size() + lengths/2
-	}
-	for i := range messages {
-		size += len(messages[i].Key) + len(messages[i].Value) + lengths
-	}
-	answer := append(make(txn.Encoder, 0, size), answerDone)
-	answer.Int(len(replies))
-	for i := range replies {
-		answer.Int(replies[i].Size())
-		answer = replies[i].Append(answer)
-	}
+// messages adds the items for messages to an answer.
+func (w *answerWriter) messages(messages []kv.Op) {
+	var header txn.Encoder
 	for i := range messages {
 		m := &messages[i]
+		header = header[:0]
 		if notify.HasEvents(m) {
-			answer.Uint(eventsMessage)
-			answer.Bytes(m.Value)
-			continue
+			header.Uint(eventsMessage)
+		} else {
+			header.Bool(opkind.IsSharded(m))
+			header.Bytes(m.Key)
 		}
-		answer.Bool(opkind.IsSharded(m))
-		answer.Bytes(m.Key)
-		answer.Bytes(m.Value)
+		header.Int(len(m.Value))
+		w.Raw(header)
+		w.Raw(m.Value)
 	}
-	return answer
 }
 
-func appendUses(answer txn.Encoder, uses map[string]Use) []byte {
+// uses adds the items for the keys of a traced job to an answer.
+func (w *answerWriter) uses(uses map[string]Use) {
+	var item txn.Encoder
 	for key, use := range uses {
-		answer.Uint(useItem)
-		answer.Uint(uint64(use))
-		answer.Text(key)
+		item = item[:0]
+		item.Uint(useItem)
+		item.Uint(uint64(use))
+		item.Text(key)
+		w.Raw(item)
 	}
-	return answer
 }
 
 // DecodeAnswer returns an outcome with the given number of replies.
-func DecodeAnswer(answer []byte, replies int) (o Outcome, err error) {
+func DecodeAnswer(answer []byte, replies int) (Outcome, error) {
+	return DecodeParts(txn.Answer{Head: answer}, replies)
+}
+
+// DecodeParts is DecodeAnswer for an answer in parts. The outcome refers to them.
+func DecodeParts(parts txn.Answer, replies int) (o Outcome, err error) {
+	answer := parts.Head
 	if len(answer) == 0 {
 		return o, resp.Error(errJobFormat)
 	}
@@ -264,8 +261,14 @@ func DecodeAnswer(answer []byte, replies int) (o Outcome, err error) {
 	case answerSecondKey:
 		return o, ErrSecondKey
 	}
-	d := txn.Decode(answer[1:])
-	for o.Replies = d.List(); d.More(); {
+	d := parts.Decode()
+	d.Uint() // the first byte
+	o.Replies = make([]resp.Value, d.Count())
+	for i := range o.Replies {
+		reply := d.Parts()
+		o.Replies[i] = resp.EncodedParts(reply.Head, reply.Tail)
+	}
+	for d.More() {
 		switch kind := d.Uint(); kind {
 		case eventsMessage:
 			o.Messages = append(o.Messages, notify.Message(d.Bytes()))
@@ -319,5 +322,5 @@ func applyCommit(old *kv.Entry, args [][]byte, _ int64) (next *kv.Entry, answer 
 	if !bytes.Equal(args[0], entryDigest(old)) {
 		return old, []byte{answerRunAgain}, nil
 	}
-	return next, encodeAnswer(nil, nil), nil
+	return next, []byte{answerDone, 0}, nil // no replies
 }

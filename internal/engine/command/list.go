@@ -74,12 +74,11 @@ func listPop(command string, end side) Handler {
 			return resp.NullArray()
 		case list.Len() == 0:
 			return resp.Null()
+		case counted:
+			return list.popReply(nameArray, end, count)
 		}
-		popped := list.pop(end, count)
+		popped := list.pop(end, 1)
 		list.save(ks)
-		if counted {
-			return namesReply(popped)
-		}
 		return nameReply(popped[0])
 	}
 }
@@ -187,11 +186,7 @@ func lRange(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	elements, err := list.load(ks, from, to)
-	if err != nil {
-		return resp.Fail(err)
-	}
-	return namesReply(elements)
+	return list.rangeReply(nameArray, from, to, head)
 }
 
 func lTrim(ks Keyspace, args [][]byte) resp.Value {

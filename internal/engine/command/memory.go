@@ -7,7 +7,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -61,14 +60,6 @@ func reserve(ks Keyspace, elements, extra int64) error {
 		return ks.Reserve(int(size))
 	}
 	return nil
-}
-
-// encodeReply returns a reply in the portable form, once the meter allows that.
-func encodeReply(m work.Meter, dst []byte, reply resp.Value) ([]byte, error) {
-	if err := m.Use(work.Reply, len(dst)+reply.Size()); err != nil {
-		return nil, err
-	}
-	return reply.Append(dst), nil
 }
 
 // ReturnsData reports whether the result of an operation may be as large as a value.

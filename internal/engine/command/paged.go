@@ -91,6 +91,9 @@ func (m *meter) add(elements, bytes int) {
 	}
 }
 
+// release lets later data reuse memory that has been freed.
+func (m *meter) release(bytes int) { m.used -= int64(bytes) }
+
 func (m *meter) addElement(e collection.Element) { m.add(1, len(e.Name)+len(e.Value)) }
 
 // collect returns all elements of a sequence, which has about count.

@@ -20,12 +20,35 @@ func parseSide(arg []byte, headName, tailName string) (side, error) {
 	return side(isOption(arg, tailName)), nil
 }
 
+// outermost returns the range of up to count elements at one end.
+func (o *object) outermost(end side, count int64) (from, to int) {
+	n := atMost(count, o.Len())
+	if end == tail {
+		return o.Len() - n, o.Len()
+	}
+	return 0, n
+}
+
+// popReply removes up to count elements, saves the collection, and returns their reply, outermost first.
+func (o *object) popReply(f replyForm, end side, count int64) resp.Value {
+	from, to := o.outermost(end, count)
+	reply := o.rangeReply(f, from, to, end)
+	if reply.Err() != nil {
+		return reply
+	}
+	if o.Type() == collection.SortedSet && o.Paged() { // Splice decodes the members that it removes, or those that stay
+		if err := reserve(o.ks, int64(min(to-from, o.Len()-(to-from))), int64(reply.DataSize())); err != nil {
+			return resp.Fail(err)
+		}
+	}
+	o.Splice(from, to)
+	o.save(o.ks)
+	return reply
+}
+
 // pop removes up to count elements, and returns them outermost first.
 func (o *object) pop(end side, count int64) []collection.Element {
-	from, to := 0, atMost(count, o.Len())
-	if end == tail {
-		from, to = o.Len()-to, o.Len()
-	}
+	from, to := o.outermost(end, count)
 	elements := o.Slice(from, to)
 	o.Splice(from, to)
 	if end == tail {

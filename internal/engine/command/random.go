@@ -22,50 +22,56 @@ func sample(ks Keyspace, count, n int) []int {
 	return indexes
 }
 
-// shuffledAt returns the elements at ascending indexes, which may repeat, in random order.
-func (o *object) shuffledAt(ks Keyspace, indexes []int) []collection.Element {
-	elements, n, m := make([]collection.Element, len(indexes)), 0, meter{ks: ks}
-	for e := range o.Pick(indexes) {
-		if o.Paged() {
-			m.add(1, len(e.Name)+len(e.Value)+o.pinnedBytes(len(indexes)))
-		}
-		other := ks.Random(n + 1)
-		elements[n], elements[other] = elements[other], e
-		n++
-	}
-	return elements
+// reserveIndexes asks for the memory of drawing that many indexes, with or without sample.
+func reserveIndexes(ks Keyspace, count int64) error {
+	const indexBytes, most = 48, 1 << 40 // in a slice and a map
+	return reserve(ks, 0, min(count, most)*indexBytes)
 }
 
-// draw returns up to count distinct random elements, or -count independent ones if it is negative.
-func (o *object) draw(ks Keyspace, count int64) ([]collection.Element, error) {
-	if o.Len() == 0 || count >= int64(o.Len()) {
-		return o.loadAll(ks)
+// shuffledAt returns the elements at ascending indexes, which may repeat, in random order.
+func (o *object) shuffledAt(ks Keyspace, indexes []int) *memberList {
+	const intBytes = 8
+	l := newMemberList(ks)
+	l.meter.add(0, len(indexes)*intBytes)
+	l.addAll(o.Pick(indexes))
+	for n := range l.members {
+		other := ks.Random(n + 1)
+		l.members[n], l.members[other] = l.members[other], l.members[n]
 	}
-	if err := reserve(ks, max(count, -count), 0); err != nil {
-		return nil, err
+	return l
+}
+
+// drawOne returns a random element of a collection that is not empty, and its index.
+func (o *object) drawOne(ks Keyspace) (e collection.Element, index int) {
+	index = ks.Random(o.Len())
+	for e = range o.Pick([]int{index}) {
+		break
+	}
+	return e, index
+}
+
+// drawReply returns the reply for up to count distinct random elements, or -count independent ones if it is negative.
+func (o *object) drawReply(ks Keyspace, f replyForm, count int64) resp.Value {
+	if o.Len() == 0 || count >= int64(o.Len()) {
+		return o.wholeReply(f)
+	}
+	if err := reserveIndexes(ks, max(count, -count)); err != nil {
+		return resp.Fail(err)
 	}
 	if count >= 0 {
-		return o.shuffledAt(ks, sample(ks, int(count), o.Len())), nil
+		return o.shuffledAt(ks, sample(ks, int(count), o.Len())).reply(f)
 	}
 	indexes := make([]int, -count)
 	for i := range indexes {
 		indexes[i] = ks.Random(o.Len())
 	}
 	slices.Sort(indexes)
-	elements := o.shuffledAt(ks, indexes)
-	return elements, reserve(ks, -count, contentSize(elements))
-}
-
-func contentSize(elements []collection.Element) (size int64) {
-	for _, e := range elements {
-		size += int64(len(e.Name) + len(e.Value))
-	}
-	return size
+	return o.shuffledAt(ks, indexes).reply(f)
 }
 
 // randomElements returns the handler of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]].
-// The option, if the command has one, adds a second part to each name.
-func randomElements(t collection.Type, option string, second projection) Handler {
+// The option, if the command has one, selects another form for the reply.
+func randomElements(t collection.Type, option string, withOption replyForm) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		count, err := parseRandomCount(args[2:], option)
 		if err != nil {
@@ -75,18 +81,16 @@ func randomElements(t collection.Type, option string, second projection) Handler
 		if err != nil {
 			return resp.Fail(err)
 		}
-		switch elements, err := o.draw(ks, count); {
-		case err != nil:
-			return resp.Fail(err)
+		switch {
 		case len(args) == 4:
-			return resp.Pairs(project(elements, nameReply, second)...)
+			return o.drawReply(ks, withOption, count)
 		case len(args) == 3:
-			return namesReply(elements)
-		case len(elements) == 0:
+			return o.drawReply(ks, nameArray, count)
+		case o.Len() == 0:
 			return resp.Null()
-		default:
-			return nameReply(elements[0])
 		}
+		e, _ := o.drawOne(ks)
+		return nameReply(e)
 	}
 }
 

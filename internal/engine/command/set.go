@@ -17,8 +17,8 @@ func setCommands() []Command {
 		define("scard", 2, oneKey, Read, cardinality(t), "Counts the members of a set."),
 		define("sismember", 3, oneKey, Read, lookupOne(t, foundReply, resp.Int(0)), "Reports whether a set has a member."),
 		define("smismember", -3, oneKey, Read, lookupMany(t, foundReply, resp.Int(0)), "Reports which of several members a set has."),
-		define("smembers", 2, oneKey, Read, listAll(t, resp.Set, nameReply), "Returns all members of a set."),
-		define("srandmember", -2, oneKey, Read, randomElements(t, "", nil), "Returns random members of a set."),
+		define("smembers", 2, oneKey, Read, listAll(t, nameSet), "Returns all members of a set."),
+		define("srandmember", -2, oneKey, Read, randomElements(t, "", nameArray), "Returns random members of a set."),
 		define("sscan", -3, oneKey, Read, scanElements(t, nameReply), "Iterates over a set."),
 	}
 }
@@ -42,23 +42,34 @@ func sPop(ks Keyspace, args [][]byte) resp.Value {
 	if err != nil {
 		return resp.Fail(err)
 	}
-	n := atMost(count, o.Len())
-	if o.Paged() {
-		if err := reserve(ks, int64(n), 0); err != nil {
-			return resp.Fail(err)
-		}
+	switch {
+	case counted:
+		return o.popRandom(ks, atMost(count, o.Len()))
+	case o.Len() == 0:
+		return resp.Null()
+	}
+	member, index := o.drawOne(ks)
+	o.DeleteAt(index)
+	o.save(ks)
+	return nameReply(member)
+}
+
+// popRandom removes n random members, saves the set, and returns their reply.
+func (o *object) popRandom(ks Keyspace, n int) resp.Value {
+	if err := reserveIndexes(ks, int64(n)); err != nil {
+		return resp.Fail(err)
 	}
 	indexes := sample(ks, n, o.Len())
 	popped := o.shuffledAt(ks, indexes)
-	o.DeleteAt(indexes...)
-	o.save(ks)
-	switch {
-	case counted:
-		return resp.Set(project(popped, nameReply)...)
-	case len(popped) == 0:
-		return resp.Null()
+	if n > 0 {
+		popped.meter.add(0, n*o.pinnedBytes(n)) // the pages that change
 	}
-	return nameReply(popped[0])
+	reply := popped.reply(nameSet)
+	if reply.Err() == nil {
+		o.DeleteAt(indexes...)
+		o.save(ks)
+	}
+	return reply
 }
 
 func sMove(ks Keyspace, args [][]byte) resp.Value {

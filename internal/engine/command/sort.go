@@ -2,7 +2,6 @@ package command
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -95,88 +94,87 @@ func sortElements(mayStore bool) Handler {
 		if options.unsorted && o.Type() == collection.Set && (inScript || options.store != nil) {
 			options.unsorted, options.alpha, options.by = false, true, nil // as in Redis, these get a defined order
 		}
-		elements, err := options.selectFrom(ks, &o)
+		selected, err := options.selectFrom(ks, &o)
 		if err != nil {
 			return resp.Fail(err)
 		}
-		return options.output(ks, elements)
+		return options.output(ks, selected)
 	}
 }
 
 // selectFrom returns the elements within LIMIT, in order.
-func (s *sortOptions) selectFrom(ks Keyspace, o *object) (elements []collection.Element, err error) {
+func (s *sortOptions) selectFrom(ks Keyspace, o *object) (*memberList, error) {
 	from, to := limitRange(s.offset, s.count, o.Len())
+	l := newMemberList(ks)
 	switch {
-	case s.unsorted && s.descending && o.Type() != collection.Set:
-		elements, err = o.load(ks, o.Len()-to, o.Len()-from)
-		slices.Reverse(elements)
-		return elements, err
-	case s.unsorted && !isIntSet(&o.Collection):
-		return o.load(ks, from, to)
+	case !s.unsorted:
+		if err := s.sort(ks, o, l); err != nil {
+			return nil, err
+		}
+	case isIntSet(&o.Collection):
+		l.addAll(o.Range(0, o.Len()))
+		l.sortIntSet()
+	case s.descending && o.Type() != collection.Set:
+		l.addAll(o.Backward(o.Len()-to, o.Len()-from))
+		return l, nil
+	default:
+		l.addAll(o.Range(from, to))
+		return l, nil
 	}
-	if elements, err = o.loadAll(ks); err == nil && !s.unsorted {
-		err = s.sort(ks, elements)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return elements[from:to], nil
+	l.members = l.members[from:to]
+	return l, nil
 }
 
-// sort orders elements by their weights, then names. It overwrites their scores and values.
-func (s *sortOptions) sort(ks Keyspace, elements []collection.Element) (err error) {
-	m := meter{ks: ks}
-	for i := range elements {
-		e := &elements[i]
+// sort adds all elements to an empty list, ordered by their weights, then names. Their scores and values
+// hold the weights.
+func (s *sortOptions) sort(ks Keyspace, o *object, l *memberList) (err error) {
+	for e := range o.Range(0, o.Len()) {
 		weight, found := e.Name, true
 		if s.by != nil {
 			weight, found = lookupPattern(ks, s.by, e.Name)
-			m.add(1, len(e.Name)+len(weight))
 		}
-		switch e.Score = 0; {
-		case !found:
+		weighted := collection.Element{Name: e.Name}
+		switch {
+		case !found, s.alpha && s.by == nil:
 		case s.alpha:
-			e.Score, e.Value = 1, weight // after those without a weight
+			weighted.Score = 1 // after those without a weight
+			weighted.Value = weight
 		default:
-			if e.Score, err = parseLooseFloat(weight); err != nil {
+			if weighted.Score, err = parseLooseFloat(weight); err != nil {
 				return resp.Error("ERR One or more scores can't be converted into double")
 			}
 		}
+		l.add(weighted)
 	}
-	slices.SortFunc(elements, func(a, b collection.Element) int {
-		if a.Score != b.Score {
-			return cmp.Compare(a.Score, b.Score)
-		}
-		return cmp.Or(bytes.Compare(a.Value, b.Value), bytes.Compare(a.Name, b.Name))
-	})
+	l.sort()
 	if s.descending {
-		slices.Reverse(elements)
+		slices.Reverse(l.members)
 	}
 	return nil
 }
 
 // output applies the GET patterns, and returns or stores the results.
-func (s *sortOptions) output(ks Keyspace, elements []collection.Element) resp.Value {
-	var stored []collection.Element
-	var items []resp.Value
-	m := meter{ks: ks}
-	for _, e := range elements {
-		for _, pattern := range s.gets {
-			value, found := lookupPattern(ks, pattern, e.Name)
-			switch m.add(1, len(value)); {
-			case s.store != nil:
-				stored = append(stored, collection.Element{Name: value})
-			case found:
-				items = append(items, resp.Bulk(value))
-			default:
-				items = append(items, resp.Null())
-			}
-		}
+func (s *sortOptions) output(ks Keyspace, selected *memberList) resp.Value {
+	count := selected.len() * len(s.gets)
+	result := func(index int) (value []byte, found bool) {
+		return lookupPattern(ks, s.gets[index%len(s.gets)], selected.at(index/len(s.gets)).Name)
 	}
 	if s.store != nil {
-		return overwrite(ks, s.store, collection.List, stored)
+		return storeElements(&selected.meter, s.store, collection.List, count, func(index int) collection.Element {
+			value, _ := result(index)
+			return collection.Element{Name: value}
+		})
 	}
-	return resp.Array(items...)
+	return buildReply(&selected.meter, selected.bytes+(1+count)*framingBytes, func(b *resp.Builder) {
+		b.Array(count)
+		for i := 0; i < count && !b.Stopped(); i++ {
+			if value, found := result(i); found {
+				b.Bulk(value)
+			} else {
+				b.Value(resp.Null())
+			}
+		}
+	})
 }
 
 // lookupPattern returns what a pattern gives for a name: the name itself for #, otherwise the string

@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/stream"
@@ -212,13 +211,36 @@ func xRange(from side) Handler {
 		case count <= 0:
 			return resp.NullArray(), nil
 		}
-		m := &meter{ks: ks}
-		if from == head {
-			items := showAll(m, s.Entries(low, high).Head(count), m.entry)
-			return resp.Array(items...), nil
+		entries := s.Entries(low, high).Head(count)
+		if from == tail {
+			entries = s.Entries(low, high).Tail(count)
 		}
-		items := showAll(m, s.Entries(low, high).Tail(count), m.entry)
-		slices.Reverse(items)
-		return resp.Array(items...), nil
+		return buildReply(&meter{ks: ks}, entries.Len()*usualEntryBytes, func(b *resp.Builder) { addEntries(b, entries, from) }), nil
 	})
+}
+
+// usualEntryBytes is about the size of an entry in a reply.
+const usualEntryBytes = 128
+
+// addEntries adds the array of entries to a reply, starting at one end.
+func addEntries(b *resp.Builder, entries stream.Range[stream.Entry], start side) {
+	ordered := entries.All()
+	if start == tail {
+		ordered = entries.Backward()
+	}
+	b.Array(entries.Len())
+	var id []byte
+	for e := range ordered {
+		id = e.ID.Append(id[:0])
+		count, _ := e.Size()
+		b.Array(2)
+		b.Bulk(id)
+		b.Array(count)
+		for field := range e.AllFields() {
+			b.Bulk(field)
+		}
+		if b.Stopped() {
+			return
+		}
+	}
 }

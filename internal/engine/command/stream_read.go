@@ -162,33 +162,65 @@ func (c *readCall) run(ks Keyspace, args [][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Null(), err
 	}
-	var found []resp.Value
-	m := &meter{ks: ks}
-	for i, s := range sources {
-		var entries []resp.Value
-		history := c.grouped && s.after != stream.MaxID
-		switch {
-		case history:
-			entries = c.redeliver(m, s)
-		case c.grouped:
-			entries = c.deliver(m, s)
-		case s.exists:
-			entries = showAll(m, s.After(s.after).Head(c.count), m.entry)
-		}
-		if history || len(entries) > 0 {
-			found = append(found, resp.Bulk(c.keys[i]), resp.Array(entries...))
-		}
-	}
+	read := c.read
 	if c.grouped {
-		saveSources(ks, sources)
+		read = c.readGroup
 	}
-	if len(found) > 0 {
-		return resp.NestedMap(found...), nil
+	if reply, found := read(ks, sources); found {
+		return reply, nil
 	}
 	if w, ok := ks.(Waiter); ok && c.blocks {
 		w.Block(c.keys, c.classes(sources), c.pinned(args, sources))
 	}
 	return resp.NullArray(), nil
+}
+
+// read returns the reply of XREAD, if any stream has entries.
+func (c *readCall) read(ks Keyspace, sources []readSource) (reply resp.Value, found bool) {
+	var keys [][]byte
+	var ranges []stream.Range[stream.Entry]
+	count := 0
+	for i, s := range sources {
+		if !s.exists {
+			continue
+		}
+		if entries := s.After(s.after).Head(c.count); entries.Len() > 0 {
+			keys = append(keys, c.keys[i])
+			ranges = append(ranges, entries)
+			count += entries.Len()
+		}
+	}
+	if count == 0 {
+		return reply, false
+	}
+	return buildReply(&meter{ks: ks}, count*usualEntryBytes, func(b *resp.Builder) {
+		b.NestedMap(len(keys))
+		for i, key := range keys {
+			b.NestedPair()
+			b.Bulk(key)
+			addEntries(b, ranges[i], head)
+		}
+	}), true
+}
+
+// readGroup runs XREADGROUP, and returns its reply if there is one.
+func (c *readCall) readGroup(ks Keyspace, sources []readSource) (reply resp.Value, found bool) {
+	var items []resp.Value
+	m := &meter{ks: ks}
+	for i, s := range sources {
+		var entries []resp.Value
+		history := s.after != stream.MaxID
+		if history {
+			entries = c.redeliver(m, s)
+		} else {
+			entries = c.deliver(m, s)
+		}
+		if history || len(entries) > 0 {
+			items = append(items, resp.Bulk(c.keys[i]), resp.Array(entries...))
+		}
+	}
+	saveSources(ks, sources)
+	return resp.NestedMap(items...), len(items) > 0
 }
 
 // saveSources saves each stream once, even if its key is repeated.

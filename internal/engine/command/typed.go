@@ -87,32 +87,34 @@ func (o *object) save(ks Keyspace) {
 	}
 }
 
-// load returns the elements in [from, to), after reserving their memory.
-func (o *object) load(ks Keyspace, from, to int) ([]collection.Element, error) {
-	if err := reserve(ks, int64(to-from), 0); err != nil {
+// loadAll returns all elements, after reserving their memory. As in Redis, a small set of integers is in numeric order.
+func (o *object) loadAll(ks Keyspace) ([]collection.Element, error) {
+	if err := reserve(ks, int64(o.Len()), 0); err != nil {
 		return nil, err
 	}
-	return o.Slice(from, to), nil
-}
-
-// loadAll returns all elements. As in Redis, a small set of integers is in numeric order.
-func (o *object) loadAll(ks Keyspace) ([]collection.Element, error) {
-	elements, err := o.load(ks, 0, o.Len())
+	elements := o.Slice(0, o.Len())
 	if o.Type() == collection.Set && len(elements) <= maxIntSet && !slices.ContainsFunc(elements, notInteger) {
 		slices.SortFunc(elements, compareIntegers)
 	}
-	return elements, err
+	return elements, nil
 }
 
 // overwrite replaces a key of any type with elements, which are in order, and returns their number.
 func overwrite(ks Keyspace, key []byte, t collection.Type, elements []collection.Element) resp.Value {
-	if len(elements) == 0 {
-		ks.Delete(key)
+	m := &meter{ks: ks}
+	return storeElements(m, key, t, len(elements), func(i int) collection.Element { return elements[i] })
+}
+
+// storeElements is overwrite for count elements that need not be in a slice.
+func storeElements(m *meter, key []byte, t collection.Type, count int, at func(index int) collection.Element) resp.Value {
+	if count == 0 {
+		m.ks.Delete(key)
+		return resp.Int(0)
 	}
-	o := object{Collection: collection.New(t), key: key, ks: ks}
-	o.Splice(0, 0, elements...)
-	o.save(ks)
-	return resp.Int(len(elements))
+	o := object{key: key, ks: m.ks}
+	o.Collection = collection.Build(t, count, at, pagesOf(m.ks), func(bytes int) { m.add(0, bytes) })
+	o.save(m.ks)
+	return resp.Int(count)
 }
 
 // cardinality returns the handler of HLEN, LLEN, SCARD or ZCARD.
@@ -158,10 +160,6 @@ func project(elements []collection.Element, parts ...projection) []resp.Value {
 	return items
 }
 
-func namesReply(elements []collection.Element) resp.Value {
-	return resp.Array(project(elements, nameReply)...)
-}
-
 // lookupOne returns the handler of a command that looks up one name, such as HGET.
 func lookupOne(t collection.Type, found projection, missing resp.Value) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
@@ -197,16 +195,12 @@ func lookupMany(t collection.Type, found projection, missing resp.Value) Handler
 }
 
 // listAll returns the handler of a command that returns parts of every element, such as HGETALL.
-func listAll(t collection.Type, aggregate func(...resp.Value) resp.Value, parts ...projection) Handler {
+func listAll(t collection.Type, form replyForm) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		o, err := open(ks, args[1], t)
 		if err != nil {
 			return resp.Fail(err)
 		}
-		elements, err := o.loadAll(ks)
-		if err != nil {
-			return resp.Fail(err)
-		}
-		return aggregate(project(elements, parts...)...)
+		return o.wholeReply(form)
 	}
 }

@@ -19,6 +19,8 @@ type view struct {
 	// grant limits the keys that a command derives from its data, as SORT does. It may be nil.
 	grant *auth.Grant
 	log   *eventLog
+	// replied is the memory that the replies of earlier commands take.
+	replied int
 }
 
 func (v *view) Get(key []byte) *kv.Entry {
@@ -56,13 +58,23 @@ func (v *view) Delete(key []byte) {
 func (v *view) events() *eventLog      { return v.log }
 func (v *view) Selected() namespace.ID { return v.db }
 
-func (v *view) In(db namespace.ID) Keyspace { return &view{v.tx, db, v.grant, v.log} }
+func (v *view) In(db namespace.ID) Keyspace { return &view{v.tx, db, v.grant, v.log, v.replied} }
 
 func (v *view) Now() int64              { return v.tx.Now() }
 func (v *view) Pages() collection.Pages { return v.tx.Pages() }
 func (*view) Random(n int) int          { return rand.IntN(n) }
 
 func (v *view) Reserve(bytes int) error { return v.tx.Use(work.Scratch, bytes) }
+
+func (v *view) transaction() *view { return v }
+
+// viewOf returns the view behind a Keyspace, or nil outside the executor.
+func viewOf(ks Keyspace) *view {
+	if t, ok := ks.(interface{ transaction() *view }); ok {
+		return t.transaction()
+	}
+	return nil
+}
 
 func (v *view) Quietly(f func()) { v.tx.Quietly(f) }
 

@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -62,10 +61,10 @@ func (q *rangeQuery) parseOptions(args [][]byte) (err error) {
 	return nil
 }
 
-// run returns the selected members in ascending order. args starts with the key.
-func (q *rangeQuery) run(ks Keyspace, args [][]byte) ([]collection.Element, error) {
+// locate returns the sorted set and the indexes [from, to) that the query selects. args starts with the key.
+func (q *rangeQuery) locate(ks Keyspace, args [][]byte) (zset object, from, to int, err error) {
 	if err := q.parseOptions(args[3:]); err != nil {
-		return nil, err
+		return zset, 0, 0, err
 	}
 	low, high := args[1], args[2]
 	if q.reverse && q.kind != byIndex {
@@ -73,13 +72,13 @@ func (q *rangeQuery) run(ks Keyspace, args [][]byte) ([]collection.Element, erro
 	}
 	r, err := parseInterval(q.kind, low, high)
 	if err != nil {
-		return nil, err
+		return zset, 0, 0, err
 	}
-	zset, err := open(ks, args[0], collection.SortedSet)
+	zset, err = open(ks, args[0], collection.SortedSet)
 	if err != nil {
-		return nil, err
+		return zset, 0, 0, err
 	}
-	from, to := r.locate(&zset)
+	from, to = r.locate(&zset)
 	switch skip, end := limitRange(q.offset, q.count, to-from); {
 	case q.kind == byIndex && q.reverse:
 		from, to = zset.Len()-to, zset.Len()-from
@@ -91,7 +90,7 @@ func (q *rangeQuery) run(ks Keyspace, args [][]byte) ([]collection.Element, erro
 	default:
 		from, to = from+skip, from+end
 	}
-	return zset.load(ks, from, to)
+	return zset, from, to, nil
 }
 
 // limitRange returns the part [from, to) of length results that LIMIT selects.
@@ -106,24 +105,26 @@ func limitRange(offset, count int64, length int) (from, to int) {
 func zRange(defaults rangeQuery) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		q := defaults
-		members, err := q.run(ks, args[1:])
+		zset, from, to, err := q.locate(ks, args[1:])
 		if err != nil {
 			return resp.Fail(err)
 		}
 		if q.reverse {
-			slices.Reverse(members)
+			return zset.rangeReply(scoredForm(q.withScores), from, to, tail)
 		}
-		return membersReply(members, q.withScores)
+		return zset.rangeReply(scoredForm(q.withScores), from, to, head)
 	}
 }
 
 func zRangeStore(ks Keyspace, args [][]byte) resp.Value {
 	q := rangeQuery{store: true}
-	members, err := q.run(ks, args[2:])
+	zset, from, to, err := q.locate(ks, args[2:])
 	if err != nil {
 		return resp.Fail(err)
 	}
-	return overwrite(ks, args[1], collection.SortedSet, members)
+	members := newMemberList(ks)
+	members.addAll(zset.Range(from, to))
+	return members.store(args[1], collection.SortedSet)
 }
 
 func zCount(kind rangeKind) Handler {

@@ -21,20 +21,13 @@ func sortedSetCommands() []Command {
 		define("zmscore", -3, oneKey, Read, lookupMany(t, scoreReply, resp.Null()), "Returns the scores of several members."),
 		define("zrank", -3, oneKey, Read, zRank("zrank", head), "Returns a member's index by ascending score."),
 		define("zrevrank", -3, oneKey, Read, zRank("zrevrank", tail), "Returns a member's index by descending score."),
-		define("zrandmember", -2, oneKey, Read, randomElements(t, "WITHSCORES", scoreReply), "Returns random members of a sorted set."),
+		define("zrandmember", -2, oneKey, Read, randomElements(t, "WITHSCORES", scorePairs), "Returns random members of a sorted set."),
 		define("zscan", -3, oneKey, Read, scanElements(t, nameReply, scoreText), "Iterates over a sorted set."),
 	}
 }
 
 func memberAndScore(e collection.Element) resp.Value { return resp.Array(nameReply(e), scoreReply(e)) }
 func scoreText(e collection.Element) resp.Value      { return resp.Bulk(resp.AppendDouble(nil, e.Score)) }
-
-func membersReply(members []collection.Element, withScores bool) resp.Value {
-	if withScores {
-		return resp.Pairs(project(members, nameReply, scoreReply)...)
-	}
-	return namesReply(members)
-}
 
 // addOptions are those of ZADD.
 type addOptions struct{ nx, xx, gt, lt, ch, incr bool }
@@ -152,11 +145,11 @@ func zPop(end side) Handler {
 		if err != nil {
 			return resp.Fail(err)
 		}
-		popped := project(zset.pop(end, count), nameReply, scoreReply)
-		zset.save(ks)
 		if counted {
-			return resp.Pairs(popped...)
+			return zset.popReply(scorePairs, end, count)
 		}
+		popped := project(zset.pop(end, 1), nameReply, scoreReply)
+		zset.save(ks)
 		return resp.Array(popped...)
 	}
 }

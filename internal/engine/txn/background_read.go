@@ -114,7 +114,7 @@ func (g *background) fetch(tx *Tx, needed string) (err error) {
 	done, _ := tx.meter.fetching()
 	defer done()
 	if g.w.missed.kinds[needed] == missedPage {
-		err = g.fetchPages(needed)
+		err = g.fetchPages(needed, tx.scanning)
 	} else if err = g.checkTime(); err == nil {
 		err = g.fetchKeys(tx, needed)
 		if g.fetches++; g.fetches >= g.guessAfter {
@@ -252,10 +252,14 @@ func (s *slot) private() *slot {
 	return &slot{entry: s.entry, stored: s.stored, claim: s.claim, ceiling: s.ceiling, renewed: s.renewed, wantClaim: s.wantClaim && !s.held()}
 }
 
-func (g *background) fetchPages(needed string) error {
+func (g *background) fetchPages(needed string, scanning bool) error {
 	w := g.w
 	window := w.l.window()
-	w.cache.evictClean(window)
+	if scanning {
+		w.cache.evictClean(window / 8)
+	} else {
+		w.cache.evictClean(window)
+	}
 	// Pages that were announced together are alike, so small ones say nothing about the next.
 	var ops []kv.Op
 	pages := w.missed.take(needed, min(max(1, window/2/maxPageBytes), 3*chunkOps))

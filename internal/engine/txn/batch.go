@@ -228,6 +228,7 @@ func (b *batch) run(ctx context.Context, r *request, patient bool) *Tx {
 		return tx
 	case tx.err != nil:
 		o.result.status, o.result.data = failure(tx.err)
+		o.result.tail = nil
 		o.cause = tx.err
 	default:
 		o.wrote, o.block, o.handoff = len(tx.undo) > 0, tx.block, tx.scope.handoff
@@ -259,7 +260,8 @@ func (b *batch) evaluate(ctx context.Context, r *request, mode guessMode) (tx *T
 	if tx.err == nil && !r.waits() && began.After(r.deadline) {
 		tx.err = notApplied(errors.New("the transaction could not start in time"))
 	}
-	o = outcome{request: r, result: result{id: r.id, data: tx.execute(r.program, program, r.args, r.maxAnswer)}}
+	answer := tx.execute(r.program, program, r.args, r.maxAnswer)
+	o = outcome{request: r, result: result{id: r.id, data: answer.Head, tail: answer.Tail}}
 	took := time.Since(began)
 	r.times.Running, b.running = r.times.Running+took-run.fetched, b.running+took-run.fetched
 	switch {
@@ -273,7 +275,7 @@ func (b *batch) evaluate(ctx context.Context, r *request, mode guessMode) (tx *T
 	if tx.err == nil {
 		growth, tx.err = tx.check(b.e, b.growth)
 	}
-	if size := tx.retained(o.result.data); tx.err == nil && size > work.Free && (tx.block == nil || !r.waits()) {
+	if size := tx.retained(answer); tx.err == nil && size > work.Free && (tx.block == nil || !r.waits()) {
 		o.result.lease, tx.err = b.lease(r, tx, size)
 	}
 	return tx, o, growth
@@ -312,7 +314,7 @@ func transient(err error) bool {
 func (b *batch) add(tx *Tx, o *outcome, growth int) {
 	const keyBytes = 1 << 10 // stands for the time to claim and validate a key
 	tx.keep()
-	b.bytes += len(o.result.data) + tx.used.keys*keyBytes
+	b.bytes += o.result.answer().Len() + tx.used.keys*keyBytes
 	if tx.expires != 0 && (b.expires == 0 || tx.expires < b.expires) {
 		b.expires = tx.expires
 	}

@@ -32,7 +32,7 @@ type call struct {
 }
 
 // wait returns the answer of a call, and leaves its lease with the context's holder. caller may be nil.
-func (l *Layer) wait(ctx context.Context, c *call, caller Waiter) ([]byte, error) {
+func (l *Layer) wait(ctx context.Context, c *call, caller Waiter) (Answer, error) {
 	began := time.Now()
 	r := l.first(ctx, c, caller)
 	took := time.Since(began)
@@ -45,9 +45,9 @@ func (l *Layer) wait(ctx context.Context, c *call, caller Waiter) ([]byte, error
 		work.HolderOf(ctx).Keep(r.lease)
 	}
 	if err := cmp.Or(c.err, errorOf(r.status, r.data)); err != nil {
-		return nil, err
+		return Answer{}, err
 	}
-	return r.data, nil
+	return r.answer(), nil
 }
 
 // first returns a call's first event. If that takes long, it stops the call once its caller has gone.
@@ -135,9 +135,10 @@ func (o *origin) fail(c *call, cause error) {
 
 // finish passes a final result to its caller, and acknowledges it. The caller holds mu.
 func (o *origin) finish(c *call, r result) {
-	if o.acks = append(o.acks, c.id); len(r.data) > work.Free {
+	o.acks = append(o.acks, c.id)
+	if size := r.answer().Len(); size > work.Free {
 		if r.lease = r.lease.Share(); r.lease == nil { // an older executor has sent it unasked
-			r.lease = o.l.cfg.Memory.Force(len(r.data))
+			r.lease = o.l.cfg.Memory.Force(size)
 		}
 		o.frees = true
 		o.signal()

@@ -47,11 +47,16 @@ func (e *Encoder) Version(v kv.Version) {
 
 // Entry appends an entry without its key.
 func (e *Encoder) Entry(entry *kv.Entry) {
+	e.entryHeader(entry)
+	e.Bytes(entry.Value)
+}
+
+// entryHeader appends what precedes an entry's value.
+func (e *Encoder) entryHeader(entry *kv.Entry) {
 	e.Bool(entry.Deleted)
 	e.Version(entry.Version)
 	e.Uint(uint64(entry.Expires))
 	e.Text(entry.ContentType)
-	e.Bytes(entry.Value)
 }
 
 // Condition appends a condition, which may be nil.
@@ -73,8 +78,10 @@ func (e *Encoder) Condition(c *kv.Condition) {
 
 // Decoder reads what an Encoder has written, without copying it. After an error it returns zeros.
 type Decoder struct {
-	rest   []byte
-	failed bool
+	rest      []byte   // is empty only at the end
+	tail      [][]byte // the parts of an Answer after rest
+	tailBytes int
+	failed    bool
 }
 
 // Decode returns a Decoder of data.
@@ -91,7 +98,19 @@ func (d *Decoder) Err() error {
 // More reports whether data is left.
 func (d *Decoder) More() bool { return len(d.rest) > 0 }
 
-func (d *Decoder) fail() { d.rest, d.failed = nil, true }
+func (d *Decoder) fail() { *d = Decoder{failed: true} }
+
+// take consumes n bytes of the current part.
+func (d *Decoder) take(n int) []byte {
+	taken := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	if len(d.rest) == 0 && len(d.tail) > 0 {
+		d.rest = d.tail[0]
+		d.tail = d.tail[1:]
+		d.tailBytes -= len(d.rest)
+	}
+	return taken
+}
 
 // Uint reads an unsigned integer.
 func (d *Decoder) Uint() uint64 {
@@ -100,7 +119,7 @@ func (d *Decoder) Uint() uint64 {
 		d.fail()
 		return 0
 	}
-	d.rest = d.rest[size:]
+	d.take(size)
 	return n
 }
 
@@ -110,7 +129,7 @@ func (d *Decoder) Int() int { return int(d.Uint()) }
 // Count reads the number of items that follow, each of at least one byte.
 func (d *Decoder) Count() int {
 	n := d.Uint()
-	if n > uint64(len(d.rest)) {
+	if n > uint64(len(d.rest)+d.tailBytes) {
 		d.fail()
 		return 0
 	}
@@ -123,9 +142,23 @@ func (d *Decoder) Bool() bool { return d.Uint() != 0 }
 // Bytes reads a byte string.
 func (d *Decoder) Bytes() []byte {
 	n := d.Count()
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
+	if n <= len(d.rest) {
+		return d.take(n)
+	}
+	return d.parts(n).Join()
+}
+
+// Parts reads a byte string that may span parts of an Answer, without joining them.
+func (d *Decoder) Parts() Answer { return d.parts(d.Count()) }
+
+func (d *Decoder) parts(n int) Answer {
+	a := Answer{Head: d.take(min(n, len(d.rest)))}
+	for n -= len(a.Head); n > 0; {
+		part := d.take(min(n, len(d.rest)))
+		a.Tail = append(a.Tail, part)
+		n -= len(part)
+	}
+	return a
 }
 
 // Text reads a string.

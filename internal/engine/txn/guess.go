@@ -153,7 +153,7 @@ func (b *batch) claimAhead() {
 }
 
 // execute runs the request of a background run until a run has not guessed.
-func (g *background) execute() (*Tx, []byte) {
+func (g *background) execute() (*Tx, Answer) {
 	r, w := &g.template, g.w
 	for g.guessAfter = firstGuess; ; {
 		tx := &Tx{ctx: g.ctx, w: w, background: g, scope: scope{group: r.group}, id: w.cache.run, meter: backgroundMeter{g.task, g}, woken: r.ticket != 0}
@@ -177,7 +177,7 @@ func (g *background) execute() (*Tx, []byte) {
 			tx.Abort(g.fetch(tx, w.missed.order[at]))
 		}
 		if tx.err != nil {
-			return tx, nil
+			return tx, Answer{}
 		}
 	}
 }

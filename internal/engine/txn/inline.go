@@ -78,11 +78,16 @@ func (tx *Tx) InlineValue(e *kv.Entry) (value []byte, err error) {
 	}
 	c.Expire(tx.Now()) // Size still includes those fields
 	if c.Len() <= limit && (c.HasTTLs() || c.Size()-cellOverhead*c.Len() <= limit) && contentsFit(&c, limit) {
-		const decodedBytes = 128 // of an element in a growing slice
-		if err := tx.Use(work.Scratch, c.Len()*decodedBytes+min(c.Size(), limit+cellOverhead*c.Len())); err != nil {
+		size := min(c.Size(), limit+cellOverhead*c.Len())
+		memory := size
+		if c.HasTTLs() {
+			const decodedBytes = 128 // of an element in a growing slice
+			memory += c.Len() * decodedBytes
+		}
+		if err := tx.Use(work.Scratch, memory); err != nil {
 			return nil, err
 		}
-		if value = encodeElements(t, c.Slice(0, c.Len())); len(value) <= limit {
+		if value = c.Inline(size); len(value) <= limit {
 			return value, nil
 		}
 	}

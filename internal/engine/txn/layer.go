@@ -13,7 +13,7 @@
 //     tx.go and pages.go are what a Program sees.
 //   - sequence.go runs the transactions of a pipeline together, and guess.go finds computed keys early.
 //   - meter.go limits a request's part in a batch, and background.go runs those that need more.
-//   - results.go and download.go deliver the answers.
+//   - answer.go keeps large answers in parts, and results.go and download.go deliver them.
 //   - journal.go commits, writeback.go moves the values to their keys, and recover.go takes over.
 //   - operations.go performs plain operations on keys that transactions are using.
 //   - sweep.go frees unused pages, and leftovers.go cleans up after failed executors.
@@ -289,20 +289,31 @@ const (
 // for which it is blocked. Errors are those of a write: the outcome is unknown after
 // peer.ErrUnavailable without peer.ErrNotSent, and nothing was changed after any other.
 func (l *Layer) Do(ctx context.Context, req Request) ([]byte, error) {
+	answer, err := l.DoInParts(ctx, req)
+	return answer.Join(), err
+}
+
+// DoInParts is [Layer.Do] without the copy that joins the parts of a large answer.
+func (l *Layer) DoInParts(ctx context.Context, req Request) (Answer, error) {
 	if err := l.Enabled(); err != nil {
-		return nil, err
+		return Answer{}, err
 	}
-	return l.home(req.Group).do(ctx, req)
+	return l.home(req.Group).doInParts(ctx, req)
 }
 
 // do is [Layer.Do] for a request that starts at this journal.
 func (at *endpoint) do(ctx context.Context, req Request) ([]byte, error) {
+	answer, err := at.doInParts(ctx, req)
+	return answer.Join(), err
+}
+
+func (at *endpoint) doInParts(ctx context.Context, req Request) (Answer, error) {
 	ctx, cancel := withDeadline(ctx, req.Timeout())
 	defer cancel()
 	for tries := 0; ; tries++ {
 		c, err := at.origin.enqueue(ctx, &req)
 		if err != nil {
-			return nil, err
+			return Answer{}, err
 		}
 		if answer, err := at.l.wait(ctx, c, req.Waiter); !awaitEviction(ctx, err, tries) {
 			return answer, err

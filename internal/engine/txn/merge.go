@@ -18,7 +18,7 @@ import (
 const stageKeys = 16 * maxKeys
 
 // commit submits the result of a run. It returns errConflict if the run must start again.
-func (g *background) commit(run *Tx, answer []byte) (err error) {
+func (g *background) commit(run *Tx, answer Answer) (err error) {
 	keys := g.w.keys
 	simultaneous := len(keys) <= 1 || g.reread != nil && len(g.w.cache.keys) == len(g.reread)
 	reads := len(run.undo) == 0 && run.block == nil && !slices.ContainsFunc(keys, func(s *slot) bool { return s.pinned })
@@ -30,7 +30,7 @@ func (g *background) commit(run *Tx, answer []byte) (err error) {
 	}
 	if reads && (wide || simultaneous) {
 		// It has taken effect already. The batch only checks the epoch.
-		return g.submitIdly(&step{final: true, body: func(*Tx) []byte { return answer }})
+		return g.submitIdly(&step{final: true, body: func(tx *Tx) []byte { return tx.Return(answer) }})
 	}
 	if err := g.awaitWriteBack(run); err != nil {
 		return err
@@ -56,8 +56,8 @@ func (g *background) commit(run *Tx, answer []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	last := &step{final: true, body: func(tx *Tx) []byte { g.merge(tx, run, keys, began); return answer }}
-	if len(g.w.keys) <= minKeys && run.used.read+run.used.written+len(answer) <= work.Free { // it costs no more than a short request
+	last := &step{final: true, body: func(tx *Tx) []byte { g.merge(tx, run, keys, began); return tx.Return(answer) }}
+	if len(g.w.keys) <= minKeys && run.used.read+run.used.written+answer.Len() <= work.Free { // it costs no more than a short request
 		return g.submitIdly(last)
 	}
 	return g.submit(last, nil) // it keeps its CPU, which limits how many large steps share a batch

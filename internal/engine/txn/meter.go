@@ -97,13 +97,21 @@ func (unmetered) data(*used) error              { return nil }
 
 // Use implements [work.Meter]. An error also aborts the run.
 func (tx *Tx) Use(k work.Kind, bytes int) error {
-	if k == work.Reply && bytes > tx.maxAnswer {
-		tx.Abort(tooLarge("its reply exceeds the %s that the client's node has memory for", humanize.IBytes(uint64(tx.maxAnswer))))
+	if k == work.Reply {
+		bytes += tx.reply.earlier
+		tx.checkReply(bytes)
 	}
 	if tx.err == nil {
 		tx.err = tx.meter.Use(k, bytes)
 	}
 	return tx.err
+}
+
+// checkReply aborts a run whose answer the client's node could not receive.
+func (tx *Tx) checkReply(bytes int) {
+	if bytes > tx.reply.limit {
+		tx.Abort(tooLarge("its reply exceeds the %s that the client's node has memory for", humanize.IBytes(uint64(tx.reply.limit))))
+	}
 }
 
 // Yield implements [work.Meter]. An error also aborts the run.

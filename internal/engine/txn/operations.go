@@ -112,13 +112,13 @@ func (l *Layer) divert(ctx context.Context, ops []kv.Op, results []kv.Result, gr
 		}
 	}
 	for g, group := range groups {
-		var answer []byte
+		var answer Answer
 		if calls[g] != nil {
 			if answer, errs[g] = l.wait(ctx, calls[g], nil); awaitEviction(ctx, errs[g], 0) {
-				answer, errs[g] = l.Do(ctx, requests[g])
+				answer, errs[g] = l.DoInParts(ctx, requests[g])
 			}
 		}
-		d := Decode(answer)
+		d := answer.Decode()
 		stays, receipt := d.Bool(), d.receipt()
 		for _, i := range group {
 			first := results[i]
@@ -168,6 +168,12 @@ func (d *Decoder) receipt() kv.Receipt {
 const computedType = "\x00a"
 
 func (e *Encoder) opResult(r *kv.Result) {
+	e.opResultHeader(r)
+	e.Bytes(r.Entry.Value)
+}
+
+// opResultHeader appends what precedes a result's value.
+func (e *Encoder) opResultHeader(r *kv.Result) {
 	if r.Computed {
 		r.Entry.ContentType = computedType
 	}
@@ -175,7 +181,7 @@ func (e *Encoder) opResult(r *kv.Result) {
 	e.Uint(uint64(status))
 	e.Bytes(text)
 	e.Replaced(r)
-	e.Entry(&r.Entry)
+	e.entryHeader(&r.Entry)
 }
 
 func (d *Decoder) opResult(op *kv.Op, receipt kv.Receipt) kv.Result {
@@ -205,7 +211,7 @@ func runOperations(tx *Tx, args [][]byte) ([]byte, error) {
 		return nil, errMalformed
 	}
 	key, d := args[0], Decode(args[1])
-	answer := make(Encoder, 1, 64)
+	answer := rope{Encoder: make(Encoder, 1, 64)}
 	answer.receipt(tx.receipt())
 	tx.Prefetch(key)
 	for tx.Get(key); d.More() && tx.err == nil; {
@@ -213,15 +219,19 @@ func runOperations(tx *Tx, args [][]byte) ([]byte, error) {
 		if op.Key = key; d.Err() != nil || op.Verb == kv.Update && op.Change == nil {
 			return nil, errMalformed
 		}
+		tx.reply.earlier = answer.len()
 		r := tx.Perform(&op)
-		if tx.Use(work.Reply, len(answer)+len(r.Entry.Value)) == nil {
-			answer.opResult(&r)
+		if tx.Use(work.Reply, len(r.Entry.Value)) == nil {
+			answer.opResultHeader(&r)
+			answer.value(r.Entry.Value)
 		}
 	}
+	tx.reply.earlier = 0
+	whole := answer.answer()
 	if collection.TreeOf(tx.Entry(key)) != 0 || tx.b != nil && tx.b.e.clients.waiters.any(string(key)) {
-		answer[0] = 1 // the key stays with the executor
+		whole.Head[0] = 1 // the key stays with the executor
 	}
-	return answer, nil
+	return tx.Return(whole), nil
 }
 
 // withReceipt returns an answer of runOperations with the receipt of its commit. The answer in the

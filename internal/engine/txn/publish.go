@@ -155,7 +155,7 @@ func (b *batch) settle(o *outcome, index int) result {
 			o.result.data = append(o.result.data, o.notice().data...)
 		}
 		kept := keptResult{result: o.result}
-		if kept.lease.Set(cap(kept.data)); o.wrote {
+		if kept.lease.Set(kept.answer().retained()); o.wrote {
 			kept.seq, kept.logged = b.e.journal.seq, time.Now()
 		}
 		delete(s.requests, o.id)

@@ -30,7 +30,11 @@ func (e *rope) loggedResult(r *loggedResult) {
 	e.Uint(r.session)
 	e.Uint(r.id)
 	e.Uint(uint64(r.status))
-	e.share(r.data)
+	e.Int(r.answer().Len())
+	e.extend(r.data)
+	for _, part := range r.tail {
+		e.extend(part)
+	}
 }
 
 // record returns the items of an attempt, which are none if it wrote nothing.

@@ -28,18 +28,21 @@ func (s *session) dropResult(id uint64) {
 
 // part returns the result that carries up to n bytes of an answer, from an offset.
 func (k *keptResult) part(offset, n int) result {
-	offset = min(offset, len(k.data))
+	size := k.answer().Len()
+	offset = min(offset, size)
+	n = min(n, size-offset)
 	var data Encoder
-	data.Int(len(k.data))
+	data.Int(size)
 	data.Bool(k.seq != 0)
 	data.Int(offset)
-	data.Bytes(k.data[offset:min(offset+n, len(k.data))])
+	data.Int(n)
+	data = k.answer().appendRange(data, offset, offset+n)
 	return result{id: k.id, status: statusPart, data: data}
 }
 
 // offer returns what an origin is sent of a result without asking.
 func (s *session) offer(k *keptResult, local bool) result {
-	if local || s.capacity == 0 || k.status != statusDone || len(k.data) <= work.Free {
+	if local || s.capacity == 0 || k.status != statusDone || k.answer().Len() <= work.Free {
 		return k.result
 	}
 	first := k.part(0, 0)
@@ -57,7 +60,7 @@ func (s *session) reply(executor string, x *exchange) *reply {
 			break
 		}
 		if r.results = append(r.results, offered); !x.local {
-			size += len(offered.data)
+			size += offered.answer().Len()
 		}
 	}
 	size = 0
@@ -93,7 +96,7 @@ func (c *clients) truncationLimit(seq uint64) uint64 {
 	const large = 256 << 10
 	for _, s := range c.sessions {
 		for _, kept := range s.results {
-			if kept.seq != 0 && len(kept.data) > large && time.Since(kept.logged) < requestTimeout {
+			if kept.seq != 0 && kept.answer().Len() > large && time.Since(kept.logged) < requestTimeout {
 				seq = min(seq, kept.seq-1)
 			}
 		}

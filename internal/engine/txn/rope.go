@@ -13,12 +13,17 @@ func (r *rope) len() int { return r.closed + len(r.Encoder) }
 
 // share is Bytes for a string that does not change while the rope is in use.
 func (r *rope) share(b []byte) {
+	r.Int(len(b))
+	r.extend(b)
+}
+
+// extend is share without the length prefix.
+func (r *rope) extend(b []byte) {
 	const short = 1 << 10
 	if len(b) < short {
-		r.Bytes(b)
+		r.Encoder = append(r.Encoder, b...)
 		return
 	}
-	r.Int(len(b))
 	r.close()
 	r.parts, r.closed = append(r.parts, b), r.closed+len(b)
 }

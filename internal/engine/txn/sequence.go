@@ -106,7 +106,7 @@ func (b *batch) runSequence(ctx context.Context, r *request, mayMiss bool) (miss
 		b.add(tx, &o, growth)
 		whole := &b.outcomes[q.outcome]
 		b.parts += min(1, len(whole.result.data))
-		(*Encoder)(&whole.result.data).Bytes(o.result.data)
+		(*Encoder)(&whole.result.data).Bytes(o.result.answer().Join())
 		whole.wrote = whole.wrote || o.wrote
 		q.spent, q.keys = q.spent+time.Since(began), q.keys+len(b.keys)-keys
 		b.serveWaiters(ctx, b.awaited(nil, tx, r))

@@ -57,18 +57,19 @@ type Tx struct {
 	b          *batch
 	background *background
 
-	scope     scope
-	id        uint64
-	meter     meter
-	maxAnswer int
-	limit     *clusterLimit // nil until it is needed
+	scope scope
+	id    uint64
+	meter meter
+	reply replyState
+	limit *clusterLimit // nil until it is needed
 	// patient makes a run in a batch wait for what it misses.
-	patient bool
-	guesses guesses
-	woken   bool
-	quiet   bool        // see Quietly
-	merges  *background // whose writes it applies
-	err     error
+	patient  bool
+	guesses  guesses
+	woken    bool
+	quiet    bool        // see Quietly
+	scanning bool        // see Scanning
+	merges   *background // whose writes it applies
+	err      error
 
 	undo    []undo
 	used    used
@@ -181,6 +182,9 @@ func (tx *Tx) key(key []byte) *slot {
 	}
 	if tx.w.touch(s); s.reader != tx.id {
 		tx.used.keys++
+		if tx.background != nil {
+			tx.reply.noteValue(s.entry.Value)
+		}
 	}
 	tx.access(s)
 	return s
@@ -288,12 +292,12 @@ func (tx *Tx) rollBack() {
 }
 
 // execute calls a program, and checks its answer against the limit of the request's origin.
-func (tx *Tx) execute(name string, program Program, args [][]byte, maxAnswer int) (answer []byte) {
+func (tx *Tx) execute(name string, program Program, args [][]byte, maxAnswer int) (answer Answer) {
 	if program == nil {
 		tx.Abort(fmt.Errorf("ERR the transaction executor does not support %q; upgrade all nodes", name))
 	}
 	if tx.err != nil {
-		return nil
+		return Answer{}
 	}
 	defer func() {
 		if cause := recover(); cause != nil && tx.guesses.made {
@@ -303,21 +307,23 @@ func (tx *Tx) execute(name string, program Program, args [][]byte, maxAnswer int
 			tx.err = errors.New("ERR internal error; nothing was changed; see the executor's log")
 		}
 	}()
-	tx.maxAnswer = maxAnswer
-	answer, err := program(tx, args)
+	tx.reply = replyState{limit: maxAnswer}
+	head, err := program(tx, args)
+	answer = Answer{head, tx.reply.tail}
 	if tx.Abort(err); tx.block != nil {
 		_ = tx.Use(work.Scratch, tx.block.size()) // it aborts the run
 	}
-	_ = tx.Use(work.Reply, len(answer))
+	_ = tx.Use(work.Reply, len(head)) // the program has charged the tail
+	tx.checkReply(answer.Len())
 	return answer
 }
 
 // retained returns how many bytes the executor keeps for a request after this run.
-func (tx *Tx) retained(answer []byte) int {
+func (tx *Tx) retained(answer Answer) int {
 	if tx.block != nil {
 		return tx.block.size()
 	}
-	return cap(answer)
+	return answer.retained()
 }
 
 // check returns by how many bytes the run's writes grow the stores, or why they are not allowed.

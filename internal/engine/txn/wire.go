@@ -76,9 +76,12 @@ type result struct {
 	id     uint64
 	status status
 	data   []byte      // the answer or the error's text; if blocked, the ticket and the arguments to resend
+	tail   [][]byte    // the rest of an answer in parts
 	lease  *work.Lease // of data, if that is large; it does not travel
 	times  work.Times  // what the executor has spent on it; not stored, and not sent to release 85f0f7e
 }
+
+func (r *result) answer() Answer { return Answer{r.data, r.tail} }
 
 // status is also stored in the journal.
 type status byte
@@ -282,7 +285,9 @@ func (d *Decoder) presence() presence {
 func (e *Encoder) result(r *result) {
 	e.Uint(r.id)
 	e.Uint(uint64(r.status))
-	e.Bytes(r.data)
+	size := r.answer().Len()
+	e.Int(size)
+	*e = r.answer().appendRange(*e, 0, size)
 }
 
 func (d *Decoder) result() result {

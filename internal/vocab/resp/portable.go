@@ -15,20 +15,52 @@ const (
 	nestedPairMarker = '^'
 )
 
-// transcode writes a reply that is in the portable form.
-func (w *Writer) transcode(reply []byte) {
+// encoded writes a reply that is in the portable form.
+func (w *Writer) encoded(v *Value) {
+	switch {
+	case w.portable:
+		w.Raw(v.data)
+		for i := range v.items {
+			w.Raw(v.items[i].data)
+		}
+	case v.kind == kindStrings:
+		header := bytes.IndexByte(v.data, '\n') + 1
+		w.transcode(v.data[:header], 0)
+		w.data(v.data[header:])
+	default:
+		pending := w.transcode(v.data, 0)
+		for i := range v.items {
+			pending = w.transcode(v.items[i].data, pending)
+		}
+	}
+}
+
+// transcode writes a part of a reply. It starts with the pending bytes of a string that began in an earlier
+// part, and returns how many are pending after it.
+func (w *Writer) transcode(reply []byte, pending int) int {
+	if pending > 0 {
+		n := min(pending, len(reply))
+		w.data(reply[:n])
+		reply = reply[n:]
+		pending -= n
+		if w.Send != nil {
+			w.FlushIfFull()
+		}
+	}
 	flatten := 0 // array headers to drop
 	for len(reply) > 0 {
 		end := bytes.IndexByte(reply, '\n') + 1
 		if end < len("_\r\n") {
 			w.Raw(reply)
-			return
+			return 0
 		}
 		marker, line := reply[0], reply[1:end-2]
 		n, _ := atoi(line)
 		body := end
 		if marker == '$' || marker == '=' {
-			end = min(len(reply), end+max(n, 0)+2)
+			end += max(n, 0) + 2
+			pending = max(0, end-len(reply))
+			end -= pending
 		}
 		switch {
 		case marker == '*' && string(line) == "-1":
@@ -63,4 +95,5 @@ func (w *Writer) transcode(reply []byte) {
 			w.FlushIfFull()
 		}
 	}
+	return pending
 }

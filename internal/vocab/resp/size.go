@@ -4,6 +4,9 @@ import "math"
 
 // DataSize returns the total length of the strings in v, without encoding it.
 func (v Value) DataSize() int {
+	if v.kind == kindBuilt || v.kind == kindStrings {
+		return int(v.n)
+	}
 	size := len(v.data)
 	for i := range v.items {
 		size += v.items[i].DataSize()
@@ -20,19 +23,19 @@ func (v Value) Size() (size int) {
 	case kindInt:
 		size = line + digits(v.n)
 	case kindBulk:
-		size = line + digits(int64(len(v.data))) + len(v.data) + len("\r\n")
+		size = bulkSize(len(v.data))
 	case kindArray, kindSet:
-		size = line + digits(int64(n))
+		size = headerSize(n)
 	case kindMap:
-		size = line + digits(int64(n/2))
+		size = headerSize(n / 2)
 	case kindPairs, kindNestedMap:
-		size = line + digits(int64(n/2)) + n/2*len("*2\r\n")
+		size = headerSize(n/2) + n/2*len("*2\r\n")
 	case kindDouble:
 		var space [32]byte
 		size = line + len(AppendDouble(space[:0], math.Float64frombits(uint64(v.n))))
 	case kindNullArray:
 		size = len("*-1\r\n")
-	case kindEncoded:
+	case kindEncoded, kindBuilt, kindStrings:
 		size = len(v.data)
 	}
 	for i := range v.items {
@@ -40,6 +43,9 @@ func (v Value) Size() (size int) {
 	}
 	return size
 }
+
+func headerSize(n int) int { return len("*\r\n") + digits(int64(n)) }
+func bulkSize(n int) int   { return headerSize(n) + n + len("\r\n") }
 
 func digits(n int64) int {
 	count := 1
@@ -51,6 +57,3 @@ func digits(n int64) int {
 	}
 	return count
 }
-
-// Scalar reports whether v has no elements, so that it takes no memory beyond its data.
-func (v Value) Scalar() bool { return len(v.items) == 0 }

@@ -43,7 +43,10 @@ const (
 	kindNestedMap
 	kindDouble
 	kindNullArray
-	kindEncoded
+	// The following kinds have the portable form in data.
+	kindEncoded // continues in the data of its items
+	kindBuilt   // has its DataSize in n
+	kindStrings // is a kindBuilt whose elements are the same in all protocol versions
 )
 
 var okText = []byte("OK")
@@ -101,6 +104,23 @@ func NullArray() Value { return Value{kind: kindNullArray} }
 // Encoded returns a reply that Append has encoded, typically on another node.
 func Encoded(resp3 []byte) Value { return Value{kind: kindEncoded, data: resp3} }
 
+// EncodedParts is Encoded for a reply that [Chunks] has split.
+func EncodedParts(head []byte, tail [][]byte) Value {
+	v := Encoded(head)
+	for _, part := range tail {
+		v.items = append(v.items, Encoded(part))
+	}
+	return v
+}
+
+// EncodedErr returns the Error of an encoded error reply, and nil for any other value.
+func (v Value) EncodedErr() error {
+	if v.kind == kindEncoded && len(v.data) > 2 && v.data[0] == '-' {
+		return Error(v.data[1 : len(v.data)-2])
+	}
+	return nil
+}
+
 // Err returns the Error of a value made by Fail, and nil for any other.
 func (v Value) Err() error {
 	if v.kind == kindError {
@@ -110,8 +130,18 @@ func (v Value) Err() error {
 }
 
 // Append appends v to dst in the portable form, a superset of RESP3 that only Encoded reads.
-func (v Value) Append(dst []byte) []byte {
-	w := Writer{RESP3: true, portable: true, buf: slices.Grow(dst, v.Size())}
+func (v Value) Append(dst []byte) []byte { return v.appendPortable(slices.Grow(dst, v.Size())) }
+
+// Portable returns v in the portable form, without a copy if it is already encoded.
+func (v Value) Portable() []byte {
+	if v.kind >= kindEncoded && len(v.items) == 0 {
+		return v.data
+	}
+	return v.Append(nil)
+}
+
+func (v Value) appendPortable(dst []byte) []byte {
+	w := Writer{RESP3: true, portable: true, buf: dst}
 	w.Value(v)
 	return w.buf
 }

@@ -76,12 +76,9 @@ func (w *Writer) Value(v Value) {
 	case kindNestedMap:
 		w.nestedMap(v.items)
 		return
-	case kindEncoded:
-		if w.portable {
-			w.Raw(v.data)
-		} else {
-			w.transcode(v.data)
-		}
+	case kindEncoded, kindBuilt, kindStrings:
+		w.encoded(&v)
+		return
 	}
 	for i := range v.items {
 		w.element(v.items[i])

@@ -1,0 +1,132 @@
+package command
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// Replies with many elements are encoded as the elements are read, so they take only their encoded size.
+
+// framingBytes is about what a header takes in a reply, or an element beside its contents.
+const framingBytes = 16
+
+// buildReply returns the reply that write produces, or an error reply if there is no memory for it.
+// write may be called twice; see resp.Build.
+func buildReply(m *meter, sizeHint int, write func(*resp.Builder)) (reply resp.Value) {
+	var err error
+	scan(m.ks, func() { reply, err = resp.Build(sizeHint, m.reserveReply, write) })
+	if err != nil {
+		return resp.Fail(err)
+	}
+	return reply
+}
+
+// reserveReply asks for the memory of a reply, beside what the meter has counted. At the executor the reply
+// becomes a part of the answer, unless a script converts and drops it.
+func (m *meter) reserveReply(bytes int) error {
+	_, inScript := m.ks.(scriptKeys)
+	if v := viewOf(m.ks); v != nil && !inScript {
+		return v.tx.Use(work.Reply, v.replied+bytes)
+	}
+	return m.ks.Reserve(int(m.used) + bytes)
+}
+
+// scan calls f, which reads collections in order and keeps no reference to their elements.
+func scan(ks Keyspace, f func()) {
+	if v := viewOf(ks); v != nil {
+		v.tx.Scanning(f)
+	} else {
+		f()
+	}
+}
+
+// replyForm is how a reply presents elements.
+type replyForm uint8
+
+const (
+	nameArray  replyForm = iota // as in LRANGE
+	nameSet                     // as in SMEMBERS
+	valueArray                  // as in HVALS
+	valueMap                    // as in HGETALL
+	valuePairs                  // as in HRANDFIELD with WITHVALUES
+	scorePairs                  // as in ZRANGE with WITHSCORES
+)
+
+// scoredForm returns the form of a sorted set's members.
+func scoredForm(withScores bool) replyForm {
+	if withScores {
+		return scorePairs
+	}
+	return nameArray
+}
+
+func (f replyForm) start(b *resp.Builder, count int) {
+	switch f {
+	case nameArray, valueArray:
+		b.Array(count)
+	case nameSet:
+		b.Set(count)
+	case valueMap:
+		b.Map(count)
+	case valuePairs, scorePairs:
+		b.Pairs(count)
+	}
+}
+
+func (f replyForm) add(b *resp.Builder, e *collection.Element) {
+	switch f {
+	case nameArray, nameSet:
+		b.Bulk(e.Name)
+	case valueArray:
+		b.Bulk(e.Value)
+	case valueMap:
+		b.Bulk(e.Name)
+		b.Bulk(e.Value)
+	case valuePairs:
+		b.Array(2)
+		b.Bulk(e.Name)
+		b.Bulk(e.Value)
+	case scorePairs:
+		b.Array(2)
+		b.Bulk(e.Name)
+		b.Value(resp.Double(e.Score))
+	}
+}
+
+// reply returns the reply for count elements, which have about that many bytes.
+func (f replyForm) reply(m *meter, count, bytes int, elements iter.Seq[collection.Element]) resp.Value {
+	return buildReply(m, bytes+(1+count)*framingBytes, func(b *resp.Builder) {
+		f.start(b, count)
+		for e := range elements {
+			f.add(b, &e)
+			if b.Stopped() {
+				return
+			}
+		}
+	})
+}
+
+// rangeReply returns the reply for the elements in [from, to), starting at one end of that range.
+func (o *object) rangeReply(f replyForm, from, to int, start side) resp.Value {
+	bytes := (to - from) * (o.Size() / max(1, o.Len()))
+	if start == tail {
+		return f.reply(&meter{ks: o.ks}, to-from, bytes, o.Backward(from, to))
+	}
+	return f.reply(&meter{ks: o.ks}, to-from, bytes, o.Range(from, to))
+}
+
+// wholeReply returns the reply for all elements, in the order of loadAll.
+func (o *object) wholeReply(f replyForm) resp.Value {
+	if !isIntSet(&o.Collection) {
+		return o.rangeReply(f, 0, o.Len(), head)
+	}
+	elements, err := o.loadAll(o.ks)
+	if err != nil {
+		return resp.Fail(err)
+	}
+	return f.reply(&meter{ks: o.ks}, len(elements), o.Size(), slices.Values(elements))
+}

@@ -1,0 +1,48 @@
+package txn
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestAnswerInPartsTravelsAsOne(t *testing.T) {
+	t.Parallel()
+	long := bytes.Repeat([]byte("0123456789"), 300)
+	parts := result{id: 7, data: []byte("head"), tail: [][]byte{long, []byte("x"), long[1:]}}
+	whole := result{id: 7, data: bytes.Join(append([][]byte{parts.data}, parts.tail...), nil)}
+	var got, want Encoder
+	got.result(&parts)
+	want.result(&whole)
+	if !bytes.Equal(got, want) {
+		t.Error("the wire format differs")
+	}
+	var gotLog, wantLog rope
+	gotLog.loggedResult(&loggedResult{1, parts})
+	wantLog.loggedResult(&loggedResult{1, whole})
+	if !bytes.Equal(gotLog.take(gotLog.len()), wantLog.take(wantLog.len())) {
+		t.Error("the journal's format differs")
+	}
+	for _, offset := range []int{0, 3, 4, 3003, 3004, 3005, 6003, 6004, 7000} {
+		for _, n := range []int{0, 1, 2, 3001, 9000} {
+			d := Decode((&keptResult{result: parts}).part(offset, n).data)
+			size, _, from, data := d.Int(), d.Bool(), d.Int(), d.Bytes()
+			if size != len(whole.data) || from != min(offset, size) || !bytes.Equal(data, whole.data[from:min(from+n, size)]) {
+				t.Errorf("the download of %d bytes from %d differs", n, offset)
+			}
+		}
+	}
+}
+
+func TestDecoderReadsAcrossParts(t *testing.T) {
+	t.Parallel()
+	d := Answer{Head: []byte{3}, Tail: [][]byte{[]byte("a"), []byte("bc\x02d"), []byte("e"), {9, 1}}}.Decode()
+	if first := d.Parts(); len(first.Tail) != 1 || string(first.Join()) != "abc" {
+		t.Errorf("got %q, want abc in two parts", first)
+	}
+	if second, number := d.Text(), d.Int(); second != "de" || number != 9 || d.Err() != nil {
+		t.Errorf("got %q, %d, %v", second, number, d.Err())
+	}
+	if d.Bytes(); d.Err() == nil {
+		t.Error("a string beyond the last part was accepted")
+	}
+}
