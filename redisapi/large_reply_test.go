@@ -156,3 +156,20 @@ func execLines(t *testing.T, c *redis.Client, lines []string) (scalars []string,
 	}
 	return scalars, err
 }
+
+func TestReadOnlyTransactionDropsCollectionsAsItReplies(t *testing.T) {
+	t.Parallel()
+	c := dialSmallNode(t)
+	var lines, want []string
+	for i := range 100 {
+		value := strings.Repeat(fmt.Sprintf("%03d", i), 8000)
+		c.HSet(t.Context(), strconv.Itoa(i), "f", value)
+		lines = append(lines, "HGETALL "+strconv.Itoa(i))
+		want = append(want, "f", value)
+	}
+	lines = append(lines, "HLEN 0")
+	want = append(want, "1")
+	if got, err := execLines(t, c, lines); err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %d scalars, want %d; %v", len(got), len(want), err)
+	}
+}

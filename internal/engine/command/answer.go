@@ -14,6 +14,7 @@ type answerWriter struct {
 	meter work.Meter
 	view  *view // nil at a key's coordinator
 	owned int   // the bytes of the replies, without the values that they refer to
+	freed int   // the bytes of discarded values, whose memory the replies reuse
 }
 
 // newAnswerWriter returns a writer for about that many replies. v may be nil.
@@ -30,14 +31,22 @@ func newAnswerWriter(m work.Meter, v *view, replies int) answerWriter {
 // reply adds a reply. extra is the size of what will follow the replies.
 func (w *answerWriter) reply(reply resp.Value, extra int) error {
 	w.owned += w.Cost(reply)
-	if err := w.meter.Use(work.Reply, w.owned+extra); err != nil {
+	if err := w.meter.Use(work.Reply, w.owned-w.freed+extra); err != nil {
 		return err
 	}
 	if w.view != nil {
-		w.view.replied = w.owned
+		w.view.replied = w.owned - w.freed
 	}
 	w.Value(reply)
 	return nil
+}
+
+// discard drops the values of stored keys, so that further replies can use their memory.
+func (w *answerWriter) discard(keys [][]byte) {
+	for _, key := range keys {
+		w.freed += w.view.tx.Discard(key)
+	}
+	w.view.replied = w.owned - w.freed
 }
 
 // number adds an integer as txn.Encoder does.

@@ -107,7 +107,8 @@ type host struct {
 	job               *Job
 	meter             work.Meter
 	out               answerWriter
-	short             error // from Reserve
+	discards          [][][]byte // see discardPlan
+	short             error      // from Reserve
 	messages          []kv.Op
 	usedKey           bool
 	listings          listings
@@ -138,6 +139,9 @@ func (h *host) run(budget *script.Budget) error {
 		if err == nil {
 			h.out.number(reply.Size())
 			err = h.out.reply(reply, h.messageBytes())
+		}
+		if err == nil && h.discards != nil {
+			h.out.discard(h.discards[i])
 		}
 		if err == nil && i%16 == 1 {
 			err = budget.Check()

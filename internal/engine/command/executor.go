@@ -99,6 +99,7 @@ func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 	if err != nil {
 		return nil, err
 	}
+	discards := discardPlan(tx, j)
 	scripts := prefetch(tx, j)
 	for _, w := range j.Watches {
 		if !tx.Holds(w.Key, w.Unchanged) {
@@ -108,7 +109,7 @@ func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 	run := func(budget script.Budget, limit time.Duration) (*answerWriter, error) {
 		budget.Deadline, budget.Meter = time.Now().Add(limit), tx
 		for {
-			h := &host{engine: e, job: j, view: &view{tx: tx, grant: j.Grant}}
+			h := &host{engine: e, job: j, discards: discards, view: &view{tx: tx, grant: j.Grant}}
 			if err := h.run(&budget); err != nil || !h.contradicted() {
 				return &h.out, err
 			}

@@ -19,7 +19,7 @@ type view struct {
 	// grant limits the keys that a command derives from its data, as SORT does. It may be nil.
 	grant *auth.Grant
 	log   *eventLog
-	// replied is the memory that the replies of earlier commands take.
+	// replied is the memory that the replies of earlier commands take beyond that of discarded values.
 	replied int
 }
 

@@ -73,6 +73,8 @@ type replyState struct {
 	tail    [][]byte // see Return
 	// values has the length of each large value that a background run has read, by its first byte.
 	values map[*byte]int
+	// discards is set if the run may discard values, and discarded once it has.
+	discards, discarded bool
 }
 
 // minLent is the size from which an answer may refer to a value.

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -154,6 +155,9 @@ func (g *background) fetchKeys(tx *Tx, needed string) (err error) {
 			} else if s, c := keySlot(key, &results[i]); s.wantClaim || collection.TreeOf(&s.entry) != 0 {
 				asking, seen[string(key)] = append(asking, string(key)), c.ID
 			} else {
+				if tx.reply.discards { // it may share a frame with other values
+					s.entry.Value = bytes.Clone(s.entry.Value)
+				}
 				w.cache.addKey(s)
 			}
 		}

@@ -44,6 +44,7 @@ type slot struct {
 
 	// In a background run:
 	versionRead bool // the program may depend on the version, even if the key is missing
+	discarded   bool // the value is gone; see Tx.Discard
 	installed   bool // the executor's cache was offered a copy
 }
 

@@ -22,7 +22,10 @@ func (g *background) commit(run *Tx, answer Answer) (err error) {
 	keys := g.w.keys
 	simultaneous := len(keys) <= 1 || g.reread != nil && len(g.w.cache.keys) == len(g.reread)
 	reads := len(run.undo) == 0 && run.block == nil && !slices.ContainsFunc(keys, func(s *slot) bool { return s.pinned })
-	wide := len(keys) > maxKeys
+	if run.reply.discarded && !reads {
+		return errDiscarded
+	}
+	wide := len(keys) > maxKeys || run.reply.discarded
 	if reads && wide && !simultaneous {
 		if err := g.validateAside(run, nil); err != nil {
 			return err

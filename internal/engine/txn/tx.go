@@ -180,6 +180,10 @@ func (tx *Tx) key(key []byte) *slot {
 		}
 		s = c.keys[string(key)]
 	}
+	if s.discarded {
+		tx.Abort(errDiscarded)
+		return nil
+	}
 	if tx.w.touch(s); s.reader != tx.id {
 		tx.used.keys++
 		if tx.background != nil {
