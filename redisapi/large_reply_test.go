@@ -79,6 +79,7 @@ func TestManyElementsNeedOnlyTheirEncodedSize(t *testing.T) {
 		{"HKEYS h", n, ""},
 		{"HVALS h", n, "v"},
 		{"HRANDFIELD h 23000 WITHVALUES", 46_000, "v"},
+		{"HSCAN h 0 COUNT 24000", 2*n + 1, "v"},
 		{"SMEMBERS a", n, ""},
 		{"ZRANGE z 0 -1 WITHSCORES", 2 * n, "23999"},
 		{"ZREVRANGEBYSCORE z +inf (0 WITHSCORES", 2*n - 2, "1"},
@@ -96,6 +97,7 @@ func TestManyElementsNeedOnlyTheirEncodedSize(t *testing.T) {
 		{"ZRANGESTORE u z 1 -1", 1, "23999"},
 		{"ZPOPMAX u 24000", 2*n - 2, "1"},
 		{"RPOP l 24000", n, "m00000"},
+		{"ZMPOP 1 z MIN COUNT 24000", 2*n + 1, "23999"},
 		{"SPOP a 24000", n, ""},
 	} {
 		reply, err := c.Do(t.Context(), words(test.line)...).Result()

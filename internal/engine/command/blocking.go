@@ -24,10 +24,10 @@ func blockingCommands() []Command {
 		blocking("brpop", -3, allButLast, parseBlockingPop(list, tail), "Pops the last element of a list, or waits for one."),
 		blocking("blmove", 6, twoKeys, parseBLMove, "Moves an element between lists, or waits for one."),
 		blocking("brpoplpush", 4, twoKeys, parseBRPopLPush, "Moves the last element to the head of a list, or waits for one."),
-		blocking("blmpop", -5, timeoutAndCounted, parseBlockingMultiPop(list, "LEFT", "RIGHT", nameReply), "Pops elements from a list, or waits for one."),
+		blocking("blmpop", -5, timeoutAndCounted, parseBlockingMultiPop(list, "LEFT", "RIGHT", nameArray), "Pops elements from a list, or waits for one."),
 		blocking("bzpopmin", -3, allButLast, parseBlockingPop(zset, head), "Pops the member with the lowest score, or waits for one."),
 		blocking("bzpopmax", -3, allButLast, parseBlockingPop(zset, tail), "Pops the member with the highest score, or waits for one."),
-		blocking("bzmpop", -5, timeoutAndCounted, parseBlockingMultiPop(zset, "MIN", "MAX", memberAndScore), "Pops members from a sorted set, or waits for one."),
+		blocking("bzmpop", -5, timeoutAndCounted, parseBlockingMultiPop(zset, "MIN", "MAX", scoreArrays), "Pops members from a sorted set, or waits for one."),
 	}
 }
 
@@ -146,10 +146,10 @@ func parseBlockingPop(t collection.Type, end side) blockingParser {
 }
 
 // parseBlockingMultiPop returns the parser of BLMPOP or BZMPOP, which put a timeout before numkeys.
-func parseBlockingMultiPop(t collection.Type, headName, tailName string, show projection) blockingParser {
+func parseBlockingMultiPop(t collection.Type, headName, tailName string, form replyForm) blockingParser {
 	return func(args [][]byte) (blockingPop, error) {
 		m, err := parseMultiPop(args[2:], headName, tailName)
-		take := func(ks Keyspace, source *object) resp.Value { return m.take(ks, source, show) }
+		take := func(ks Keyspace, source *object) resp.Value { return m.take(ks, source, form) }
 		return blockingPop{typ: t, keys: m.keys, timeout: args[1], take: take, nothing: resp.NullArray()}, err
 	}
 }

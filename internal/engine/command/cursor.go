@@ -1,6 +1,7 @@
 package command
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 
@@ -60,38 +61,75 @@ func scanElements(t collection.Type, parts ...projection) Handler {
 		if err != nil && o.Len() > 0 { // Redis ignores the options if the key is missing
 			return resp.Fail(err)
 		}
-		elements, next, err := o.scan(ks, cursor, options.count)
-		if err != nil {
-			return resp.Fail(err)
-		}
-		elements = slices.DeleteFunc(elements, func(e collection.Element) bool { return !glob.Match(options.pattern, e.Name) })
 		shown := parts
 		if options.namesOnly {
 			shown = parts[:1]
 		}
-		return resp.Array(resp.String(strconv.FormatUint(next%cursorEnd, 10)), resp.Array(project(elements, shown...)...))
+		if o.hasOneSmallPage(cursor) {
+			return o.smallScanReply(options.pattern, shown)
+		}
+		elements, next := o.scan(cursor, options.count)
+		page := newMemberList(ks)
+		scan(ks, func() {
+			for e := range elements {
+				if glob.Match(options.pattern, e.Name) {
+					page.add(e)
+				}
+			}
+		})
+		return scanReply(page, next, shown)
 	}
 }
 
-// scan returns a page of about count elements, and its end. As in Redis, a small collection has only
-// one page.
-func (o *object) scan(ks Keyspace, cursor uint64, count int64) (elements []collection.Element, next uint64, err error) {
-	sparse := o.Paged() && o.expired > max(o.Len(), maxListpackFields) // one page would read all expired fields
+// hasOneSmallPage reports whether a scan returns all elements, whatever its count. Redis does so for small collections.
+func (o *object) hasOneSmallPage(cursor uint64) bool {
+	return cursor < cursorEnd && !o.sparse() && (fitsListpack(&o.Collection) || isIntSet(&o.Collection))
+}
+
+// sparse reports whether a scan of one page would read many expired fields.
+func (o *object) sparse() bool { return o.Paged() && o.expired > max(o.Len(), maxListpackFields) }
+
+// smallScanReply is scanReply for all elements of a small collection that match a pattern.
+func (o *object) smallScanReply(pattern []byte, parts []projection) resp.Value {
+	elements := o.Slice(0, o.Len())
+	if o.Type() == collection.Set {
+		sortIntegers(elements)
+	}
+	elements = slices.DeleteFunc(elements, func(e collection.Element) bool { return !glob.Match(pattern, e.Name) })
+	return resp.Array(resp.String("0"), resp.Array(project(elements, parts...)...))
+}
+
+// scanReply returns the cursor and the given parts of each element of a page.
+func scanReply(page *memberList, next uint64, parts []projection) resp.Value {
+	cursor, count := strconv.AppendUint(nil, next%cursorEnd, 10), page.len()*len(parts)
+	return buildReply(&page.meter, page.bytes+(3+count)*framingBytes, func(b *resp.Builder) {
+		b.Array(2)
+		b.Bulk(cursor)
+		b.Array(count)
+		for i := 0; i < count && !b.Stopped(); i++ {
+			b.Value(parts[i%len(parts)](page.at(i / len(parts))))
+		}
+	})
+}
+
+// scan returns a page of about count elements, and its end.
+func (o *object) scan(cursor uint64, count int64) (elements iter.Seq[collection.Element], next uint64) {
 	switch {
 	case cursor >= cursorEnd:
-		return nil, cursorEnd, nil
-	case !sparse && (count >= int64(o.Len()) && (cursor == 0 || !o.Paged()) || fitsListpack(&o.Collection) || isIntSet(&o.Collection)):
+		return o.Range(0, 0), cursorEnd
+	case !o.sparse() && count >= int64(o.Len()) && (cursor == 0 || !o.Paged()):
 		next = cursorEnd
 	case o.Paged():
-		n := atMost(count, o.Len()+o.expired)
-		page, next := o.Scan(cursor, n)
-		return (&meter{ks: ks}).collect(n, page), next, nil
+		return o.Scan(cursor, atMost(count, o.Len()+o.expired))
 	default:
 		next = min(cursorEnd, cursor+max(cursorEnd/maxPages, cursorEnd*uint64(count)/uint64(o.Len())+1))
 	}
-	elements, err = o.loadAll(ks)
-	return slices.DeleteFunc(elements, func(e collection.Element) bool {
-		position := uint64(collection.Position(e.Name))
-		return position < cursor || position >= next
-	}), next, err
+	return func(yield func(collection.Element) bool) {
+		for e := range o.Range(0, o.Len()) {
+			position := uint64(collection.Position(e.Name))
+			if position >= cursor && position < next && !yield(e) {
+				return
+			}
+		}
+	}, next
 }

@@ -19,7 +19,7 @@ func listCommands() []Command {
 		define("rpushx", -3, oneKey, Modify, listPush(tail, false), "Appends elements to a list that exists."),
 		define("lpop", -2, oneKey, Modify, listPop("lpop", head), "Removes and returns the first elements of a list."),
 		define("rpop", -2, oneKey, Modify, listPop("rpop", tail), "Removes and returns the last elements of a list."),
-		define("lmpop", -4, countedKeys, Modify, popFirst(t, "LEFT", "RIGHT", nameReply), "Pops elements from either end of a list."),
+		define("lmpop", -4, countedKeys, Modify, popFirst(t, "LEFT", "RIGHT", nameArray), "Pops elements from either end of a list."),
 		define("lmove", 5, twoKeys, Modify, lMove, "Pops an element and pushes it again."),
 		define("rpoplpush", 3, twoKeys, Modify, rPopLPush, "Pops the last element and prepends it."),
 		define("linsert", 5, oneKey, Modify, lInsert, "Inserts an element next to another."),

@@ -32,7 +32,7 @@ type member struct {
 
 const (
 	memberBytes, slotBytes       = 16, 4
-	minBlockBytes, maxBlockBytes = 256, 256 << 10
+	minBlockBytes, maxBlockBytes = 64, 256 << 10
 )
 
 func newMemberList(ks Keyspace) *memberList {
@@ -98,7 +98,7 @@ func (l *memberList) addAll(elements iter.Seq[collection.Element]) {
 
 func (l *memberList) growMembers() {
 	old := l.members
-	size := max(16, len(old)+len(old)/2)
+	size := max(4, len(old)+len(old)/2)
 	l.meter.add(0, size*memberBytes)
 	l.members = append(make([]member, 0, size), old...)
 	l.meter.release(cap(old) * memberBytes)
@@ -145,7 +145,7 @@ func (l *memberList) slotOf(name []byte) *uint32 {
 }
 
 func (l *memberList) growSlots() {
-	size := max(32, 2*len(l.slots))
+	size := max(8, 2*len(l.slots))
 	l.dropSlots()
 	l.meter.add(0, size*slotBytes)
 	l.slots = make([]uint32, size)

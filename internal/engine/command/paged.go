@@ -2,7 +2,6 @@ package command
 
 import (
 	"errors"
-	"iter"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -95,16 +94,6 @@ func (m *meter) add(elements, bytes int) {
 func (m *meter) release(bytes int) { m.used -= int64(bytes) }
 
 func (m *meter) addElement(e collection.Element) { m.add(1, len(e.Name)+len(e.Value)) }
-
-// collect returns all elements of a sequence, which has about count.
-func (m *meter) collect(count int, elements iter.Seq[collection.Element]) []collection.Element {
-	all := make([]collection.Element, 0, min(count, minReserved/elementBytes))
-	for e := range elements {
-		m.addElement(e)
-		all = append(all, e)
-	}
-	return all
-}
 
 // Slice returns the elements in [from, to). It reserves the memory of those that it reads from pages.
 func (o *object) Slice(from, to int) []collection.Element {

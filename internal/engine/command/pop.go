@@ -32,7 +32,11 @@ func (o *object) outermost(end side, count int64) (from, to int) {
 // popReply removes up to count elements, saves the collection, and returns their reply, outermost first.
 func (o *object) popReply(f replyForm, end side, count int64) resp.Value {
 	from, to := o.outermost(end, count)
-	reply := o.rangeReply(f, from, to, end)
+	return o.removeReplied(from, to, o.rangeReply(f, from, to, end))
+}
+
+// removeReplied removes the elements in [from, to) and saves the collection, unless their reply is an error.
+func (o *object) removeReplied(from, to int, reply resp.Value) resp.Value {
 	if reply.Err() != nil {
 		return reply
 	}
@@ -103,17 +107,20 @@ func parseMultiPop(args [][]byte, headName, tailName string) (m multiPop, err er
 }
 
 // take pops from a collection that is not empty.
-func (m *multiPop) take(ks Keyspace, source *object, show projection) resp.Value {
-	if err := reserve(ks, min(m.count, int64(source.Len())), 0); err != nil {
-		return resp.Fail(err)
-	}
-	popped := source.pop(m.end, m.count)
-	source.save(ks)
-	return resp.Array(resp.Bulk(source.key), resp.Array(project(popped, show)...))
+func (m *multiPop) take(ks Keyspace, source *object, form replyForm) resp.Value {
+	from, to := source.outermost(m.end, m.count)
+	sizeHint := len(source.key) + source.bytesOf(to-from) + (3+to-from)*framingBytes
+	key, elements := source.key, source.rangeFrom(m.end, from, to)
+	reply := buildReply(&meter{ks: ks}, sizeHint, func(b *resp.Builder) {
+		b.Array(2)
+		b.Bulk(key)
+		form.addAll(b, to-from, elements)
+	})
+	return source.removeReplied(from, to, reply)
 }
 
 // popFirst returns the handler of LMPOP or ZMPOP.
-func popFirst(t collection.Type, headName, tailName string, show projection) Handler {
+func popFirst(t collection.Type, headName, tailName string, form replyForm) Handler {
 	return func(ks Keyspace, args [][]byte) resp.Value {
 		m, err := parseMultiPop(args[1:], headName, tailName)
 		if err != nil {
@@ -125,7 +132,7 @@ func popFirst(t collection.Type, headName, tailName string, show projection) Han
 				return resp.Fail(err)
 			}
 			if o.Len() > 0 {
-				return m.take(ks, &o, show)
+				return m.take(ks, &o, form)
 			}
 		}
 		return resp.NullArray()

@@ -48,12 +48,13 @@ func scan(ks Keyspace, f func()) {
 type replyForm uint8
 
 const (
-	nameArray  replyForm = iota // as in LRANGE
-	nameSet                     // as in SMEMBERS
-	valueArray                  // as in HVALS
-	valueMap                    // as in HGETALL
-	valuePairs                  // as in HRANDFIELD with WITHVALUES
-	scorePairs                  // as in ZRANGE with WITHSCORES
+	nameArray   replyForm = iota // as in LRANGE
+	nameSet                      // as in SMEMBERS
+	valueArray                   // as in HVALS
+	valueMap                     // as in HGETALL
+	valuePairs                   // as in HRANDFIELD with WITHVALUES
+	scoreArrays                  // as in ZMPOP
+	scorePairs                   // as in ZRANGE with WITHSCORES
 )
 
 // scoredForm returns the form of a sorted set's members.
@@ -66,7 +67,7 @@ func scoredForm(withScores bool) replyForm {
 
 func (f replyForm) start(b *resp.Builder, count int) {
 	switch f {
-	case nameArray, valueArray:
+	case nameArray, valueArray, scoreArrays:
 		b.Array(count)
 	case nameSet:
 		b.Set(count)
@@ -90,43 +91,90 @@ func (f replyForm) add(b *resp.Builder, e *collection.Element) {
 		b.Array(2)
 		b.Bulk(e.Name)
 		b.Bulk(e.Value)
-	case scorePairs:
+	case scorePairs, scoreArrays:
 		b.Array(2)
 		b.Bulk(e.Name)
 		b.Value(resp.Double(e.Score))
 	}
 }
 
+// addAll adds the aggregate of count elements.
+func (f replyForm) addAll(b *resp.Builder, count int, elements iter.Seq[collection.Element]) {
+	f.start(b, count)
+	for e := range elements {
+		f.add(b, &e)
+		if b.Stopped() {
+			return
+		}
+	}
+}
+
 // reply returns the reply for count elements, which have about that many bytes.
 func (f replyForm) reply(m *meter, count, bytes int, elements iter.Seq[collection.Element]) resp.Value {
-	return buildReply(m, bytes+(1+count)*framingBytes, func(b *resp.Builder) {
-		f.start(b, count)
-		for e := range elements {
-			f.add(b, &e)
-			if b.Stopped() {
-				return
-			}
-		}
-	})
+	return buildReply(m, bytes+(1+count)*framingBytes, func(b *resp.Builder) { f.addAll(b, count, elements) })
 }
+
+// values returns a reply that refers to elements instead of encoding them, which is faster for a few.
+func (f replyForm) values(elements []collection.Element) resp.Value {
+	switch f {
+	case nameSet:
+		return resp.Set(project(elements, nameReply)...)
+	case valueArray:
+		return resp.Array(project(elements, valueReply)...)
+	case valueMap:
+		return resp.Map(project(elements, nameReply, valueReply)...)
+	case valuePairs:
+		return resp.Pairs(project(elements, nameReply, valueReply)...)
+	case scorePairs:
+		return resp.Pairs(project(elements, nameReply, scoreReply)...)
+	case scoreArrays:
+		return resp.Array(project(elements, memberAndScore)...)
+	default:
+		return resp.Array(project(elements, nameReply)...)
+	}
+}
+
+func memberAndScore(e collection.Element) resp.Value { return resp.Array(nameReply(e), scoreReply(e)) }
+
+// rangeFrom yields the elements in [from, to), starting at one end of that range.
+func (o *object) rangeFrom(start side, from, to int) iter.Seq[collection.Element] {
+	c := o.Collection // only this copy moves to the heap, so small replies allocate less
+	if start == tail {
+		return c.Backward(from, to)
+	}
+	return c.Range(from, to)
+}
+
+// bytesOf returns about how many bytes a number of elements have.
+func (o *object) bytesOf(count int) int { return count * (o.Size() / max(1, o.Len())) }
 
 // rangeReply returns the reply for the elements in [from, to), starting at one end of that range.
 func (o *object) rangeReply(f replyForm, from, to int, start side) resp.Value {
-	bytes := (to - from) * (o.Size() / max(1, o.Len()))
-	if start == tail {
-		return f.reply(&meter{ks: o.ks}, to-from, bytes, o.Backward(from, to))
+	const fewElements = 32
+	if to-from <= fewElements && !o.Paged() {
+		elements := o.Slice(from, to)
+		if start == tail {
+			slices.Reverse(elements)
+		}
+		return f.values(elements)
 	}
-	return f.reply(&meter{ks: o.ks}, to-from, bytes, o.Range(from, to))
+	return f.reply(&meter{ks: o.ks}, to-from, o.bytesOf(to-from), o.rangeFrom(start, from, to))
 }
 
-// wholeReply returns the reply for all elements, in the order of loadAll.
+// wholeReply returns the reply for all elements. As in Redis, a small set of integers is in numeric order.
 func (o *object) wholeReply(f replyForm) resp.Value {
-	if !isIntSet(&o.Collection) {
+	mayBeIntSet := o.Type() == collection.Set && o.Len() <= maxIntSet && o.Len() > 0 && !notInteger(o.At(0))
+	if !mayBeIntSet {
 		return o.rangeReply(f, 0, o.Len(), head)
 	}
-	elements, err := o.loadAll(o.ks)
-	if err != nil {
-		return resp.Fail(err)
+	elements := o.Slice(0, o.Len())
+	sortIntegers(elements)
+	return f.values(elements)
+}
+
+// sortIntegers puts the members of a small set in numeric order, if all are integers.
+func sortIntegers(members []collection.Element) {
+	if !slices.ContainsFunc(members, notInteger) {
+		slices.SortFunc(members, compareIntegers)
 	}
-	return f.reply(&meter{ks: o.ks}, len(elements), o.Size(), slices.Values(elements))
 }

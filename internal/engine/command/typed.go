@@ -87,18 +87,6 @@ func (o *object) save(ks Keyspace) {
 	}
 }
 
-// loadAll returns all elements, after reserving their memory. As in Redis, a small set of integers is in numeric order.
-func (o *object) loadAll(ks Keyspace) ([]collection.Element, error) {
-	if err := reserve(ks, int64(o.Len()), 0); err != nil {
-		return nil, err
-	}
-	elements := o.Slice(0, o.Len())
-	if o.Type() == collection.Set && len(elements) <= maxIntSet && !slices.ContainsFunc(elements, notInteger) {
-		slices.SortFunc(elements, compareIntegers)
-	}
-	return elements, nil
-}
-
 // overwrite replaces a key of any type with elements, which are in order, and returns their number.
 func overwrite(ks Keyspace, key []byte, t collection.Type, elements []collection.Element) resp.Value {
 	m := &meter{ks: ks}

@@ -15,7 +15,7 @@ func sortedSetCommands() []Command {
 		define("zrem", -3, oneKey, Modify, removeNames(t), "Removes members from a sorted set."),
 		define("zpopmin", -2, oneKey, Modify, zPop(head), "Removes and returns the members with the lowest scores."),
 		define("zpopmax", -2, oneKey, Modify, zPop(tail), "Removes and returns the members with the highest scores."),
-		define("zmpop", -4, countedKeys, Modify, popFirst(t, "MIN", "MAX", memberAndScore), "Pops members from either end of a sorted set."),
+		define("zmpop", -4, countedKeys, Modify, popFirst(t, "MIN", "MAX", scoreArrays), "Pops members from either end of a sorted set."),
 		define("zcard", 2, oneKey, Read, cardinality(t), "Counts the members of a sorted set."),
 		define("zscore", 3, oneKey, Read, lookupOne(t, scoreReply, resp.Null()), "Returns the score of a member."),
 		define("zmscore", -3, oneKey, Read, lookupMany(t, scoreReply, resp.Null()), "Returns the scores of several members."),
@@ -26,8 +26,7 @@ func sortedSetCommands() []Command {
 	}
 }
 
-func memberAndScore(e collection.Element) resp.Value { return resp.Array(nameReply(e), scoreReply(e)) }
-func scoreText(e collection.Element) resp.Value      { return resp.Bulk(resp.AppendDouble(nil, e.Score)) }
+func scoreText(e collection.Element) resp.Value { return resp.Bulk(resp.AppendDouble(nil, e.Score)) }
 
 // addOptions are those of ZADD.
 type addOptions struct{ nx, xx, gt, lt, ch, incr bool }
