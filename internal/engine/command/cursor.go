@@ -66,7 +66,7 @@ func scanElements(t collection.Type, parts ...projection) Handler {
 			shown = parts[:1]
 		}
 		if o.hasOneSmallPage(cursor) {
-			return o.smallScanReply(options.pattern, shown)
+			return o.smallScanReply(cursor, options.pattern, shown)
 		}
 		elements, next := o.scan(cursor, options.count)
 		page := newMemberList(ks)
@@ -81,7 +81,7 @@ func scanElements(t collection.Type, parts ...projection) Handler {
 	}
 }
 
-// hasOneSmallPage reports whether a scan returns all elements, whatever its count. Redis does so for small collections.
+// hasOneSmallPage reports whether a scan returns all remaining elements, whatever its count. Redis does so for small collections.
 func (o *object) hasOneSmallPage(cursor uint64) bool {
 	return cursor < cursorEnd && !o.sparse() && (fitsListpack(&o.Collection) || isIntSet(&o.Collection))
 }
@@ -89,13 +89,15 @@ func (o *object) hasOneSmallPage(cursor uint64) bool {
 // sparse reports whether a scan of one page would read many expired fields.
 func (o *object) sparse() bool { return o.Paged() && o.expired > max(o.Len(), maxListpackFields) }
 
-// smallScanReply is scanReply for all elements of a small collection that match a pattern.
-func (o *object) smallScanReply(pattern []byte, parts []projection) resp.Value {
+// smallScanReply is scanReply for a small collection. The cursor is not 0 if the collection has shrunk during the scan.
+func (o *object) smallScanReply(cursor uint64, pattern []byte, parts []projection) resp.Value {
 	elements := o.Slice(0, o.Len())
 	if o.Type() == collection.Set {
 		sortIntegers(elements)
 	}
-	elements = slices.DeleteFunc(elements, func(e collection.Element) bool { return !glob.Match(pattern, e.Name) })
+	elements = slices.DeleteFunc(elements, func(e collection.Element) bool {
+		return uint64(collection.Position(e.Name)) < cursor || !glob.Match(pattern, e.Name)
+	})
 	return resp.Array(resp.String("0"), resp.Array(project(elements, parts...)...))
 }
 
