@@ -132,7 +132,7 @@ func checkTimeout(millis, now int64) (time.Duration, error) {
 // parseBlockingPop returns the parser of BLPOP, BRPOP, BZPOPMIN or BZPOPMAX: key... timeout.
 func parseBlockingPop(t collection.Type, end side) blockingParser {
 	take := func(ks Keyspace, source *object) resp.Value {
-		popped := source.pop(end, 1)[0]
+		popped := source.pop(end)[0]
 		source.save(ks)
 		if t == collection.SortedSet {
 			return resp.Array(resp.Bulk(source.key), nameReply(popped), scoreReply(popped))

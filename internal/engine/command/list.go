@@ -77,7 +77,7 @@ func listPop(command string, end side) Handler {
 		case counted:
 			return list.popReply(nameArray, end, count)
 		}
-		popped := list.pop(end, 1)
+		popped := list.pop(end)
 		list.save(ks)
 		return nameReply(popped[0])
 	}
@@ -105,7 +105,7 @@ func moveItem(ks Keyspace, args [][]byte, from, to side) resp.Value {
 	if source.Len() == 0 {
 		return resp.Null()
 	}
-	item := source.pop(from, 1)[0].Name
+	item := source.pop(from)[0].Name
 	if bytes.Equal(args[1], args[2]) {
 		source.push(to, item)
 		source.save(ks)

@@ -50,14 +50,11 @@ func (o *object) removeReplied(from, to int, reply resp.Value) resp.Value {
 	return reply
 }
 
-// pop removes up to count elements, and returns them outermost first.
-func (o *object) pop(end side, count int64) []collection.Element {
-	from, to := o.outermost(end, count)
+// pop removes the outermost element, if there is one, and returns it.
+func (o *object) pop(end side) []collection.Element {
+	from, to := o.outermost(end, 1)
 	elements := o.Slice(from, to)
 	o.Splice(from, to)
-	if end == tail {
-		slices.Reverse(elements)
-	}
 	return elements
 }
 

@@ -147,7 +147,7 @@ func zPop(end side) Handler {
 		if counted {
 			return zset.popReply(scorePairs, end, count)
 		}
-		popped := project(zset.pop(end, 1), nameReply, scoreReply)
+		popped := project(zset.pop(end), nameReply, scoreReply)
 		zset.save(ks)
 		return resp.Array(popped...)
 	}
