@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -56,7 +58,7 @@ type work struct {
 	places []place
 	locks  []uint32         // the stripes of a piece, sorted
 	key    []byte           // of the database, for the entry at hand
-	value  []byte           // the same
+	header []byte           // its encoding up to the value
 	row    [maxRow]byte     // what the row cache has of it
 	before *pebble.Iterator // while reading, once it is needed
 	batch  *pebble.Batch
@@ -86,7 +88,7 @@ type place struct {
 var works = sync.Pool{New: func() any { return new(work) }}
 
 func (w *work) release() {
-	if cap(w.value) > pieceBytes || cap(w.places) > 4*pieceKeys {
+	if cap(w.places) > 4*pieceKeys {
 		return // too large to be kept
 	}
 	w.engine, w.entries, w.done, w.purged, w.full, w.unread = nil, nil, nil, nil, nil, nil
@@ -110,7 +112,13 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 			return err
 		}
 		n := w.pieceLen(rest)
-		if err := commit(w, rest[:n]); err != nil {
+		large := w.largeBytesOf(rest[:n])
+		if err := w.largeWrites.Enter(ctx, large); err != nil {
+			return err
+		}
+		err := commit(w, rest[:n])
+		w.largeWrites.Leave(large)
+		if err != nil {
 			for _, p := range rest[:n] {
 				w.report(p.index, kv.Applied{})
 				w.reportPurged(p.index, false)
@@ -123,6 +131,15 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 		rest = rest[n:]
 	}
 	return w.full
+}
+
+// largeBytesOf returns the size of the large values that a piece writes or replaces.
+func (w *work) largeBytesOf(places []place) (bytes int) {
+	for _, p := range places {
+		e := w.entry(p)
+		bytes += max(sizegate.Weight(len(e.Value)), w.largeReads.Expected(e.Key))
+	}
+	return bytes
 }
 
 func (w *work) report(index int32, done kv.Applied) {
@@ -260,12 +277,14 @@ func (w *work) held() (*kv.Entry, error) {
 // another. Either may be nil, but not both: there was none, or none is to be.
 // The key is in w.key.
 func (w *work) stage(partition int, old, now *kv.Entry) error {
-	if err := w.stageEntry(now); err != nil {
+	encoded, err := w.stageEntry(now)
+	if err != nil {
 		return w.mapError("write an entry", err)
 	}
+	w.largeReads.Record(w.key[entryHeader:], len(encoded))
 	if now != nil && !w.bulk {
 		w.cached = true
-		w.rows.put(w.key, w.value)
+		w.rows.put(w.key, encoded)
 	} else if old != nil {
 		w.rows.remove(w.key)
 	}
@@ -287,10 +306,33 @@ func (w *work) stage(partition int, old, now *kv.Entry) error {
 	return nil
 }
 
-func (w *work) stageEntry(now *kv.Entry) error {
+// stageEntry encodes an entry directly into the batch, or deletes w.key if it is nil. The encoding is
+// valid until the batch changes.
+func (w *work) stageEntry(now *kv.Entry) (encoded []byte, err error) {
 	if now == nil {
-		return w.batch.Delete(w.key, nil)
+		return nil, w.batch.Delete(w.key, nil)
 	}
-	w.value = kv.AppendEntry(w.value[:0], now)
-	return w.batch.Set(w.key, w.value, nil)
+	described := *now
+	described.Value = nil
+	w.header = kv.AppendEntry(w.header[:0], &described)
+	size := len(w.header) + len(now.Value)
+	if err := w.sizeBatch(size); err != nil {
+		return nil, err
+	}
+	op := w.batch.SetDeferred(len(w.key), size)
+	copy(op.Key, w.key)
+	copy(op.Value, w.header)
+	copy(op.Value[len(w.header):], now.Value)
+	return op.Value, op.Finish()
+}
+
+// sizeBatch allocates the batch for an entry that is a piece by itself. Pebble would round its size up
+// to a power of two, which doubles it for a value at the limit.
+func (w *work) sizeBatch(entryBytes int) error {
+	const otherBytes = 1 << 10 // the counts, and the lengths of the records
+	if entryBytes <= pieceBytes || !w.batch.Empty() {
+		return nil
+	}
+	const keyCopies = 3 // the entry, and its old and new expiry
+	return w.batch.SetRepr(make([]byte, batchrepr.HeaderLen, entryBytes+keyCopies*len(w.key)+otherBytes))
 }

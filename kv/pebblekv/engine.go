@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -32,6 +33,9 @@ type engine struct {
 	seed    maphash.Seed
 	stripes []stripe
 	rows    *rowCache
+	// Pebble holds a large value in a block while it is read, and in a batch while it is written. These
+	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
+	largeReads, largeWrites *sizegate.Gate
 
 	metaMu sync.RWMutex // held while metadata is being saved
 	sweep  sweeper
@@ -51,7 +55,7 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly,
 		disk: newGuard(cfg.fs, room.noteShort, cfg.pace.shortPause), seed: maphash.MakeSeed(), users: newUsers(),
-		groups: newGroups(),
+		groups: newGroups(), largeReads: sizegate.New(cfg.largeBytes()), largeWrites: sizegate.New(cfg.largeBytes()),
 	}
 	e.disk.spare = room.spares
 	if err := e.openDB(); err != nil {

@@ -56,6 +56,11 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	if row, found := e.rows.get(room.key, &room.row); found {
 		return e.entryOf(key, row, dst)
 	}
+	expected := e.largeReads.Expected(key)
+	if err := e.largeReads.Enter(ctx, expected); err != nil {
+		return kv.Entry{}, err
+	}
+	defer e.largeReads.Leave(expected)
 	data, closer, err := e.db.Get(room.key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
@@ -64,6 +69,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return kv.Entry{}, e.mapError("get", err)
 	}
 	defer closer.Close()
+	e.largeReads.Record(key, len(data))
 	e.rows.put(room.key, data)
 	return e.entryOf(key, data, dst)
 }

@@ -115,6 +115,9 @@ func (o Options) config(dir string) (config, error) {
 	return c, nil
 }
 
+// largeBytes returns how many bytes of large values may be read at once, and as many written.
+func (c *config) largeBytes() int64 { return max(2*c.memTable, 4*pieceBytes) }
+
 // path returns that of a file of the store.
 func (c *config) path(name string) string { return c.fs.PathJoin(c.dir, name) }
 
