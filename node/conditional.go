@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -48,31 +49,46 @@ const (
 
 // propose coordinates a prefix of ops, which depend on their keys' entries and have the same Need.
 // It returns the length of that prefix, at least 1. from is as in admission.
-func (a acceptors) propose(ctx context.Context, from string, ops []kv.Op, results []kv.Result) int {
+func (a acceptors) propose(ctx context.Context, from string, ops []kv.Op, results []kv.Result) (count int) {
 	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, a.n.id)
 	if err == nil {
 		err = a.n.checkClock(a.s, ops)
 	}
-	var unlock func()
 	if err == nil {
-		unlock, err = a.n.locks.all(ctx, ops)
+		err = a.n.admitValues(ctx, ops, func(expected int) (err error) {
+			count, err = a.lockAndPropose(ctx, from, ops, results, expected)
+			return err
+		})
 	}
 	if err != nil {
 		kv.FailAll(results, unbegun(err))
 		return len(ops)
 	}
+	return count
+}
+
+// lockAndPropose is propose for operations that admitValues has admitted. After an error none has run.
+func (a acceptors) lockAndPropose(ctx context.Context, from string, ops []kv.Op, results []kv.Result, expected int) (int, error) {
+	unlock, err := a.n.locks.all(ctx, ops)
+	if err != nil {
+		return 0, err
+	}
 	defer unlock()
-	local, count := a.localCopies(ctx, ops)
+	local, count, large := a.localCopies(ctx, ops)
+	if err := a.n.checkEstimate(expected, large); err != nil {
+		return 0, err
+	}
 	a.n.extendTickets(ctx, from, ops[:count])
 	a.n.proposer.Run(ctx, a, ops[:count], results[:count], local)
 	for i := range count {
 		redactFailure(&ops[i], &results[i])
 	}
-	return count
+	return count, nil
 }
 
-// localCopies reads this node's copies of the keys, and returns how many of ops fit into a batch.
-func (a acceptors) localCopies(ctx context.Context, ops []kv.Op) (local func(key []byte) kv.Entry, count int) {
+// localCopies reads this node's copies of the keys. It returns how many of ops fit into a batch, and the
+// bytes of the large values among them.
+func (a acceptors) localCopies(ctx context.Context, ops []kv.Op) (local func(key []byte) kv.Entry, count, large int) {
 	index, gets := make(map[string]int, len(ops)), make([]kv.Op, 0, len(ops))
 	for i := range ops {
 		if _, seen := index[string(ops[i].Key)]; !seen {
@@ -83,11 +99,13 @@ func (a acceptors) localCopies(ctx context.Context, ops []kv.Op) (local func(key
 	a.n.replica.RecallWithin(ctx, gets, found, batchValueBytes)
 	for size := 0; count < len(ops) && size < batchValueBytes; count++ {
 		r := &found[index[string(ops[count].Key)]]
+		a.n.largeValues.Record(ops[count].Key, len(r.Entry.Value))
+		large += sizegate.Weight(len(r.Entry.Value))
 		if size += len(r.Entry.Value); r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound) {
 			size += unknownValueBytes
 		}
 	}
-	return func(key []byte) kv.Entry { return found[index[string(key)]].Entry }, count
+	return func(key []byte) kv.Entry { return found[index[string(key)]].Entry }, count, large
 }
 
 // restamp gives a key's entry a new version, which ends the promises to writers that have failed.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
@@ -105,7 +106,8 @@ type Config struct {
 	// Dial connects to a peer's listener: TCP by default.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Memory, if set, limits the memory for peers' requests and for listings. Only its size is used, and
-	// it must not be shared; see peer.Memory. Bulk loads use an additional sixteenth of that size.
+	// it must not be shared; see peer.Memory. Bulk loads use an additional sixteenth of that size, and
+	// writes that replace large values process a quarter of it at once.
 	Memory *budget.Budget
 
 	// Deprecated: Use Ring.Founder.
@@ -160,18 +162,19 @@ type Node struct {
 	space     *space.Tracker
 
 	// The request path.
-	locks     *keyLocks
-	groups    writeGroups // of unconditional writes
-	batches   writeGroups // of dependent writes
-	proposer  *caspaxos.Proposer
-	transport transport
-	evaluator evaluator
-	ownCopy   ownCopy
-	layer     TransactionLayer           // nil without Attach
-	watches   WatchLayer                 // nil without AttachWatches
-	sentinel  peer.AnswerFunc            // nil without AttachSentinel
-	rosters   map[string]peer.AnswerFunc // see AttachRoster
-	notifier  NotificationLayer          // nil without AttachNotifications
+	locks       *keyLocks
+	largeValues *sizegate.Gate // see admit_values.go
+	groups      writeGroups    // of unconditional writes
+	batches     writeGroups    // of dependent writes
+	proposer    *caspaxos.Proposer
+	transport   transport
+	evaluator   evaluator
+	ownCopy     ownCopy
+	layer       TransactionLayer           // nil without Attach
+	watches     WatchLayer                 // nil without AttachWatches
+	sentinel    peer.AnswerFunc            // nil without AttachSentinel
+	rosters     map[string]peer.AnswerFunc // see AttachRoster
+	notifier    NotificationLayer          // nil without AttachNotifications
 
 	// Everything else; see the package comment.
 	lister   listing.Lister
@@ -199,7 +202,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n := &Node{
 		cfg: cfg, store: store, pool: pool, logger: logger,
 		hlc: kv.NewClock(cfg.Wall), locks: newKeyLocks(), hangUp: func() {},
-		memory: peer.NewMemory(cfg.Memory),
+		memory: peer.NewMemory(cfg.Memory), largeValues: sizegate.New(cfg.Memory.Size() / largeValueShare),
 	}
 	n.groups = writeGroups{coordinate: n.coordinateAllHere, background: &n.background}
 	n.batches = writeGroups{coordinate: n.coordinateAllHere, background: &n.background, room: batchValueBytes, patience: batchPatience}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -32,22 +33,32 @@ func (sc *scratch) free() {
 }
 
 // writeAlone runs one operation that changes a key which nobody else holds.
-func (n *Node) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
+func (n *Node) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) (result kv.Result) {
+	err := n.admitValues(ctx, []kv.Op{*op}, func(expected int) error {
+		result = n.writeUnlessStalled(ctx, s, op, expected)
+		return result.Err
+	})
+	result.Err = err
+	return result
+}
+
+// writeUnlessStalled is writeHere, but does not wait for a store that has stalled.
+func (n *Node) writeUnlessStalled(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
 	if !n.stall.MayStall {
-		return n.writeHere(ctx, s, op)
+		return n.writeHere(ctx, s, op, expected)
 	}
 	if err := n.stall.Stalled(); err != nil {
 		return kv.Result{Err: peer.NotSent(fmt.Errorf("%s: %w", n.cfg.Name, err))}
 	}
 	mine, result := cloneOp(op), new(kv.Result)
-	if err := n.stall.Await(ctx, nil, func() { *result = n.writeHere(ctx, s, &mine) }); err != nil {
+	if err := n.stall.Await(ctx, nil, func() { *result = n.writeHere(ctx, s, &mine, expected) }); err != nil {
 		return kv.Result{Err: fmt.Errorf("%s: %w", n.cfg.Name, err)}
 	}
 	return *result
 }
 
-// writeHere is writeAlone, for as long as the store takes.
-func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.Result {
+// writeHere is writeAlone, for as long as the store takes. expected is as in admitValues.
+func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
 	sc := scratches.Get().(*scratch)
 	defer sc.free()
 	held, err := n.locks.one(ctx, op.Key, !n.stall.MayStall)
@@ -60,6 +71,10 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 		value = nil // what the function answers may refer to it
 	}
 	old, err := n.store.Get(ctx, op.Key, value)
+	n.largeValues.Record(op.Key, len(old.Value))
+	if err := n.checkEstimate(expected, sizegate.Weight(len(old.Value))); err != nil {
+		return kv.Result{Err: err}
+	}
 	if opkind.Of(op).Conditional() {
 		n.eviction.Touch(op.Key)
 	}
@@ -78,6 +93,7 @@ func (n *Node) writeHere(ctx context.Context, s *topology.State, op *kv.Op) kv.R
 	if !do {
 		return result
 	}
+	n.largeValues.Record(op.Key, len(e.Value))
 	sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
 	n.replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
 	return concluded(result, &sc.results[0], e.Version, true)
