@@ -72,6 +72,7 @@ type Task struct {
 	held      int // by the caller
 	granted   int
 	usage     Usage
+	headroom  int // see SetHeadroom
 	short     int // the size that it could not get
 	turn      *turn
 	preempted bool
@@ -117,6 +118,9 @@ func (t *Task) run(f func(*Task) error) error {
 // Use implements [Meter].
 func (t *Task) Use(k Kind, bytes int) error {
 	need := t.usage.Raise(k, bytes)
+	if t.headroom > 0 {
+		need = max(need, min(need+t.headroom, (t.pool.Capacity()-t.held)/2))
+	}
 	if need <= t.granted {
 		return nil
 	}
@@ -130,6 +134,10 @@ func (t *Task) Use(k Kind, bytes int) error {
 	}
 	return t.growLarge(min(need+need/8, capacity), need)
 }
+
+// SetHeadroom makes later calls of Use take that many bytes more, for copies that others make on the task's
+// behalf. It stops at half of the capacity, so it limits how many tasks run at once but not the size of one.
+func (t *Task) SetHeadroom(bytes int) { t.headroom = bytes }
 
 // growLarge gives the task a large lease of the first size that is available. A task counts as small only
 // until it is first preempted, because it may then hold its memory for long.

@@ -240,3 +240,22 @@ func BenchmarkYield(b *testing.B) {
 		})
 	}
 }
+
+func TestHeadroomLimitsConcurrencyButNotSize(t *testing.T) {
+	t.Parallel()
+	p := Fixed(64 * mib)
+	for _, test := range []struct{ use, headroom, atLeast int }{
+		{10 * mib, 10 * mib, 20 * mib},
+		{10 * mib, 100 * mib, p.Capacity() / 2},
+		{p.Capacity(), 10 * mib, p.Capacity()},
+	} {
+		lease, err := p.Run(t.Context(), 0, func(task *Task) error {
+			task.SetHeadroom(test.headroom)
+			return task.Use(Data, test.use)
+		})
+		if err != nil || lease.Bytes() < test.atLeast {
+			t.Errorf("%+v: got %d bytes and %v", test, lease.Bytes(), err)
+		}
+		lease.Release()
+	}
+}

@@ -70,7 +70,7 @@ func (l *Layer) inlineOnly(unbounded, bounded kv.Func) kv.Func {
 			f = bounded
 		}
 		next, answer, err := f(old, args, now)
-		if err == nil && enabled && bounded != nil && !l.mayMake(len(answer)+madeBytes(old, next, args)) {
+		if err == nil && enabled && bounded != nil && !l.mayMake(len(answer), madeBytes(old, next, args)) {
 			err = ErrOutgrown
 		}
 		changed := err == nil && next != nil && next != old && enabled
@@ -88,8 +88,13 @@ func (l *Layer) inlineOnly(unbounded, bounded kv.Func) kv.Func {
 
 // mayMake limits the rate at which a coordinator makes much from little: large answers, and values that
 // grow by more than their arguments. Many can be made at once, and no lease covers them. The executor
-// makes any further ones.
-func (l *Layer) mayMake(bytes int) bool {
+// makes any further ones, and any value that grows by more than a chunk: a rate does not limit how many of
+// those are waiting for a slow store or replica.
+func (l *Layer) mayMake(answer, growth int) bool {
+	if growth > chunkBytes {
+		return false
+	}
+	bytes := answer + growth
 	return bytes <= work.Free/2 || l.made.AllowN(time.Now(), bytes)
 }
 

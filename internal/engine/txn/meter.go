@@ -6,6 +6,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 )
 
@@ -183,6 +184,9 @@ func (m backgroundMeter) data(u *used) error {
 	// The cache's count leaves out the maps and lists that also hold each key, and the key's validation.
 	const missBytes, keyBytes = 256, 512
 	w := m.g.w
+	// Claims and write-backs copy each value on its way to the stores, a few values at a time.
+	const storeCopies = 2
+	m.SetHeadroom(storeCopies * sizegate.Weight(min(u.written, w.l.cfg.MaxValue)))
 	keys := w.missed.len()*missBytes + len(w.cache.keys)*keyBytes
 	return m.Use(work.Data, w.cache.bytes()+u.written+keys+int(m.g.snapshot.bytes.Load()))
 }
