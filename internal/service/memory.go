@@ -67,6 +67,7 @@ func (s *Session) Held() int { return s.usage.held }
 // Release frees the memory of all results so far.
 func (s *Session) Release() {
 	s.fetch.single[0].Entry.Value = nil
+	s.fetch.single[0].Entry.Key = nil // it may be a slice of a large request
 	if s.usage.results != nil {
 		s.usage.results.Release()
 	}

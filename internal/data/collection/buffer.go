@@ -158,7 +158,8 @@ func (t *tree) flushPart(p part) {
 	}
 	ids := p.data[descriptorIDs:]
 	for chunk := range slices.Chunk(t.content(p), t.overflowSize()) {
-		binary.BigEndian.PutUint32(ids, uint32(t.write(0, chunk)))
+		page := slices.Clone(chunk) // otherwise one cached page keeps the whole element in memory
+		binary.BigEndian.PutUint32(ids, uint32(t.write(0, page)))
 		ids = ids[idBytes:]
 	}
 	p.data[descriptorBuffered] = 0

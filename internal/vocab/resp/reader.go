@@ -160,6 +160,7 @@ func (r *Reader) Resize(size int) {
 	buf := make([]byte, size)
 	r.to = copy(buf, r.buf[r.from:r.to])
 	r.buf, r.from = buf, 0
+	r.args = nil // they would keep the old buffer in memory
 }
 
 // More reads into the free end of the buffer. Earlier arguments stay valid.
