@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -71,7 +72,7 @@ func (n *Node) replicaState(ctx context.Context, s *topology.State, m *ring.Memb
 		Name: m.Name, HTTP: seen.HTTP, State: stateUnknown,
 		Alive: known && seen.Status != membership.Down,
 	}
-	held := n.transport.ask(ctx, s, m, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: key}})
+	held := n.transport.ask(ctx, s, m, opkind.NewRead(key, false))
 	switch {
 	case errors.Is(held.Err, kv.ErrNotFound):
 		r.State = stateAbsent
