@@ -22,15 +22,22 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	var b body
 	defer s.release(&b)
 	needs, err := requestNeeds(r)
-	var ops []kv.Op
+	var elements *json.Decoder
 	if err == nil {
-		ops, err = s.readBatch(r, &b)
+		elements, err = s.readJSON(r, &b, "batch")
 	}
 	if err != nil {
 		return validate.BadRequest(err)
 	}
 	session := s.open(w, r, &b.room)
 	defer session.Close()
+	if err := session.ReserveBatch(s.mostOps(&b, '{')); err != nil {
+		return err
+	}
+	ops, err := s.readBatch(elements)
+	if err != nil {
+		return validate.BadRequest(err)
+	}
 	session.Needs, session.Copies = needs, 1+replyCopies
 	w.Header()["Content-Type"] = valueJSON
 	out, separator := bufio.NewWriterSize(w, 32<<10), ""
@@ -56,12 +63,13 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request) error {
 	return out.Flush()
 }
 
-// readBatch returns the operations of a batch, whose body it reads into b.
-func (s *Server) readBatch(r *http.Request, b *body) ([]kv.Op, error) {
-	elements, err := s.readJSON(r, b, "batch")
-	if err != nil {
-		return nil, err
-	}
+// mostOps returns an upper bound of the operations in a body, each of which contains the byte mark.
+func (s *Server) mostOps(b *body, mark byte) int {
+	return min(s.limits.BatchOps, bytes.Count(b.bytes, []byte{mark}))
+}
+
+// readBatch decodes the operations of a batch.
+func (s *Server) readBatch(elements *json.Decoder) ([]kv.Op, error) {
 	elements.DisallowUnknownFields() // or an expiry could get lost
 	if begin, err := elements.Token(); err != nil || begin != json.Delim('[') {
 		return nil, errors.New("want a JSON array of operations")

@@ -124,7 +124,11 @@ const jsonType = "application/json"
 func (s *Server) legacyPut(w http.ResponseWriter, r *http.Request) error {
 	var b body
 	defer s.release(&b)
-	ops, err := s.readPairs(r, &b, grantOf(w))
+	pairs, err := s.readJSON(r, &b, "object")
+	var ops []kv.Op
+	if err == nil {
+		ops, err = s.readPairs(pairs, grantOf(w))
+	}
 	if err == nil && len(ops) != 1 {
 		err = fmt.Errorf("the JSON object has %d pairs, want exactly one", len(ops))
 	}
@@ -163,12 +167,19 @@ func (s *Server) legacyBatch(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ops, err := s.readPairs(r, &b, grantOf(w))
+	pairs, err := s.readJSON(r, &b, "object")
 	if err != nil {
 		return refusedPairs(err)
 	}
 	session := s.open(w, r, &b.room)
 	defer session.Close()
+	if err := session.ReserveBatch(s.mostOps(&b, ':')); err != nil {
+		return err
+	}
+	ops, err := s.readPairs(pairs, grantOf(w))
+	if err != nil {
+		return refusedPairs(err)
+	}
 	session.Needs = need
 	doc := unstored{}
 	err = session.DoAll(ops, func(op *kv.Op, reply *node.Reply) {
@@ -198,13 +209,9 @@ func (s *Server) legacyPing(w http.ResponseWriter, _ *http.Request) error {
 	return s.writeAs(w, valueJSON, []byte(`{"service":"node","status":"OK"}`))
 }
 
-// readPairs returns the operations that store the pairs of a JSON object, read
-// into b, in its order. A name that stands in it twice makes two.
-func (s *Server) readPairs(r *http.Request, b *body, by *auth.Grant) ([]kv.Op, error) {
-	pairs, err := s.readJSON(r, b, "object")
-	if err != nil {
-		return nil, err
-	}
+// readPairs returns the operations that store the pairs of a JSON object, in
+// its order. A name that stands in it twice makes two.
+func (s *Server) readPairs(pairs *json.Decoder, by *auth.Grant) ([]kv.Op, error) {
 	if begin, err := pairs.Token(); err != nil || begin != json.Delim('{') {
 		return nil, errors.New("want a JSON object")
 	}

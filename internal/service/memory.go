@@ -41,6 +41,7 @@ type usage struct {
 	// These hold leases from the pool, and are nil until first used.
 	results *work.Holder // for handlers, scripts and the executor's replies
 	values  *work.Holder // instead of room
+	batch   *work.Holder // see ReserveBatch
 }
 
 func (s *Session) newHolder() *work.Holder {
@@ -76,6 +77,17 @@ func (s *Session) Release() {
 
 // reserve takes temporary memory from the node's pool. Its users run one at a time, so they share it.
 func (s *Session) reserve(bytes int) error { return s.results().Reserve(s.ctx, s.pool, bytes) }
+
+// ReserveBatch takes the memory for up to count operations and their results until the session is closed.
+// Call it once, before decoding them: they take far more than their text. It refuses no batch for its size.
+func (s *Session) ReserveBatch(count int) error {
+	const freeOps, opBytes = 256, 640
+	if count <= freeOps {
+		return nil
+	}
+	s.usage.batch = s.newHolder()
+	return s.usage.batch.Reserve(s.ctx, s.pool, min(count*opBytes, s.pool.Capacity()/2))
+}
 
 // reserveForHandler implements command.Keyspace.Reserve.
 func (s *Session) reserveForHandler(bytes int) error {

@@ -100,6 +100,9 @@ func (s *Session) Close() {
 	}
 	s.Unwatch()
 	s.Release()
+	if s.usage.batch != nil {
+		s.usage.batch.Release()
+	}
 	*s = Session{Service: s.Service, planner: s.planner, fetch: fetch{value: s.fetch.value}}
 	s.sessions.Put(s)
 }
