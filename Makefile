@@ -76,6 +76,7 @@ soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member
 	NODETEST_ROUNDS=1000 $(GO) test -count 1 -run StatusAdvice -timeout 1h ./node/nodetest
 	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
 	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
+	CHARGES_SCALE=large $(GO) test -count 1 -run LargeRequestsAreCharged -timeout 2h ./server
 	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 3h -v $(E2E)
 	$(MAKE) --no-print-directory thousand
 

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
 	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
@@ -73,6 +74,8 @@ type instance struct {
 	local  *service.Service // of the embedded client and --data
 	api    *httpapi.Server
 	resp   *redisapi.Server
+
+	httpMemory, redisMemory *budget.Budget // request memory; nil without a plan
 }
 
 // newInstance opens the listeners. The caller closes the instance.
@@ -194,6 +197,8 @@ func (i *instance) open(ctx context.Context) error {
 		return i.Store.fault(err, i.setting)
 	}
 	clients := i.memory.ofClients(i.redis != nil)
+	i.httpMemory = budgetOf(clients.Requests)
+	i.redisMemory = budgetOf(clients.Requests)
 	substrate := i.node.Attach(transactions)
 	transactions.Attach(substrate)
 	i.fields = fieldexpiry.New(i.node, substrate, i.store, int(i.memory.Requests/32))
@@ -212,7 +217,7 @@ func (i *instance) open(ctx context.Context) error {
 	i.local = newLocalService(i.served, i.largestValue(), i.Logger.Named("client"))
 	i.resp = redisapi.New(redisapi.Config{
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
-		Connections: clients.Connections, Memory: budgetOf(clients.Requests),
+		Connections: clients.Connections, Memory: i.redisMemory,
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
 		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents, PublicSentinel: i.Sentinel.Public,
 	}, i.served, i.Logger.Named("redis"))
@@ -225,7 +230,7 @@ func (i *instance) open(ctx context.Context) error {
 		httpapi.Config{
 			Software: Version(), Accepts: i.secret.check(), Clients: i.clients, KnownHost: i.knownHost(i.secret.open), Now: i.node.Now,
 			Limits: clients.limits(i.largestValue()),
-			Memory: budgetOf(clients.Requests),
+			Memory: i.httpMemory,
 		},
 		i.served,
 		i.Logger.Named("http"), registry)

@@ -4,6 +4,7 @@ package budget
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -17,6 +18,8 @@ import (
 type Budget struct {
 	size int64
 	room *semaphore.Weighted
+	// used is what has been taken, and peak its maximum since TakePeak.
+	used, peak atomic.Int64
 }
 
 // New returns a budget of so many bytes.
@@ -42,13 +45,36 @@ func (b *Budget) Acquire(ctx context.Context, n int64) error {
 	if err := b.room.Acquire(ctx, min(n, b.size)); err != nil {
 		return fmt.Errorf("wait for %d bytes of memory: %w", n, err)
 	}
+	b.count(n)
 	return nil
 }
 
 // TryAcquire takes n bytes if they are there and nobody waits, and reports whether it has.
 // Nothing is always there.
 func (b *Budget) TryAcquire(n int64) bool {
-	return b == nil || n == 0 || b.room.TryAcquire(min(n, b.size))
+	if b == nil || n == 0 {
+		return true
+	}
+	if !b.room.TryAcquire(min(n, b.size)) {
+		return false
+	}
+	b.count(n)
+	return true
+}
+
+func (b *Budget) count(n int64) {
+	used := b.used.Add(min(n, b.size))
+	for peak := b.peak.Load(); used > peak; peak = b.peak.Load() {
+		b.peak.CompareAndSwap(peak, used)
+	}
+}
+
+// TakePeak returns the most bytes that were taken at once since its last call.
+func (b *Budget) TakePeak() int64 {
+	if b == nil {
+		return 0
+	}
+	return b.peak.Swap(b.used.Load())
 }
 
 // Wanted reports whether anybody waits for a part.
@@ -56,7 +82,8 @@ func (b *Budget) Wanted() bool { return b != nil && !b.room.TryAcquire(0) }
 
 // Release gives back n bytes that one call has taken.
 func (b *Budget) Release(n int64) {
-	if b != nil {
+	if b != nil && n != 0 {
+		b.used.Add(-min(n, b.size))
 		b.room.Release(min(n, b.size))
 	}
 }

@@ -54,6 +54,7 @@ type Pool struct {
 
 	mu       sync.Mutex // guards what follows, and the leases
 	used     [2]int     // by class
+	peak     int        // of the sum of used, since TakePeak
 	pinned   int        // of the large leases, those that waiting may not free; see Pin
 	waiting  [2][]*waiter
 	holders  map[*Holder]bool // with leases
@@ -109,6 +110,21 @@ func (p *Pool) Stats() Stats {
 	return Stats{p.size(), p.used[Small] + p.used[Large], len(p.waiting[Small]) + len(p.waiting[Large]), p.refused, p.waited}
 }
 
+// TakePeak returns the most bytes that were leased at once since its last call.
+func (p *Pool) TakePeak() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	peak := p.peak
+	p.peak = p.used[Small] + p.used[Large]
+	return peak
+}
+
+// use adds bytes to a class, or returns them if they are negative. The caller holds mu.
+func (p *Pool) use(c Class, bytes int) {
+	p.used[c] += bytes
+	p.peak = max(p.peak, p.used[Small]+p.used[Large])
+}
+
 // accrue updates waited. The caller holds mu, and calls it before it adds or removes a waiter.
 func (p *Pool) accrue() {
 	now := time.Now()
@@ -141,7 +157,8 @@ func (p *Pool) grant() {
 		for at := p.next(c); at >= 0 && p.fits(c, p.waiting[c][at].bytes); at = p.next(c) {
 			p.accrue()
 			w := p.waiting[c][at]
-			p.waiting[c], p.used[c] = slices.Delete(p.waiting[c], at, at+1), p.used[c]+w.bytes
+			p.waiting[c] = slices.Delete(p.waiting[c], at, at+1)
+			p.use(c, w.bytes)
 			close(w.granted)
 		}
 	}
@@ -200,7 +217,7 @@ func (p *Pool) Wait(ctx context.Context, c Class, bytes int) (*Lease, error) {
 		p.accrue()
 		p.waiting[c] = slices.Delete(p.waiting[c], at, at+1)
 	} else {
-		p.used[c] -= bytes
+		p.use(c, -bytes)
 	}
 	p.grant()
 	p.mu.Unlock()
@@ -262,7 +279,8 @@ func (l *Lease) set(bytes int) {
 }
 
 func (l *Lease) resize(bytes int) {
-	if l.pool.used[l.class] += bytes - l.bytes; l.pinned {
+	l.pool.use(l.class, bytes-l.bytes)
+	if l.pinned {
 		l.pool.pinned += bytes - l.bytes
 	}
 	l.bytes = bytes
