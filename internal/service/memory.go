@@ -81,7 +81,7 @@ func (s *Session) reserve(bytes int) error { return s.results().Reserve(s.ctx, s
 // ReserveBatch takes the memory for up to count operations and their results until the session is closed.
 // Call it once, before decoding them: they take far more than their text. It refuses no batch for its size.
 func (s *Session) ReserveBatch(count int) error {
-	const freeOps, opBytes = 256, 640
+	const freeOps, opBytes = 256, 1 << 10
 	if count <= freeOps {
 		return nil
 	}
