@@ -154,7 +154,7 @@ const exactCollections = "gcstoptheworld=2"
 // rerunWithExactCollections runs a test in a process of its own, which also keeps other tests off its heap.
 func rerunWithExactCollections(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), "GODEBUG="+exactCollections)
+	cmd.Env = append(os.Environ(), "GODEBUG="+exactCollections, "GOMAXPROCS=1") // more CPUs would spin at each stop
 	output, err := cmd.CombinedOutput()
 	t.Logf("%s", output)
 	if err != nil {
