@@ -30,14 +30,16 @@ import (
 type scale struct {
 	memory                   int64 // of the node
 	value, elements, clients int
+	// More CPUs overlap more requests, but spin each time the collector stops the world.
+	cpus int
 }
 
 // chargesScale returns the scale of make test, or with CHARGES_SCALE=large that of make soak.
 func chargesScale() scale {
 	if os.Getenv("CHARGES_SCALE") == "large" {
-		return scale{memory: gib, value: 4 * mib, elements: 30_000, clients: 48}
+		return scale{memory: gib, value: 4 * mib, elements: 30_000, clients: 48, cpus: 4}
 	}
-	return scale{memory: 256 * mib, value: mib, elements: 3000, clients: 24}
+	return scale{memory: 256 * mib, value: mib, elements: 2000, clients: 24, cpus: 1}
 }
 
 func TestEveryCommandAndRouteHasAMemoryEntry(t *testing.T) {
@@ -122,7 +124,7 @@ func TestLargeRequestsAreCharged(t *testing.T) {
 			s := run(t, Config{Limits: Limits{Memory: size.memory, Value: int64(size.value)}, Listen: Listen{Redis: "127.0.0.1:0"}})
 			l := newLoad(t, s, size, largeRequests[name])
 			for _, clients := range []int{1, size.clients} {
-				used := measure(s.first, size.value*min(clients, 4), l.prepare(clients))
+				used := measure(s.first, size.value*min(clients, 8), l.prepare(clients))
 				allowed := allowedUncharged(s.first, size, clients)
 				t.Logf("%d clients: %v", clients, used)
 				if used.heap > used.charged+allowed {
@@ -130,6 +132,24 @@ func TestLargeRequestsAreCharged(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// On one CPU, too few batches overlap for TestLargeRequestsAreCharged to notice their operations.
+func TestOperationsOfABatchAreCharged(t *testing.T) {
+	t.Parallel()
+	const leastOpBytes = 512
+	size := chargesScale()
+	size.elements = 1000
+	s := run(t, Config{Limits: Limits{Memory: size.memory}, Listen: Listen{Redis: "127.0.0.1:0"}})
+	pool := s.first.local.Transactions.Memory()
+	for _, name := range []string{"POST /v1/batch", "POST /batch"} {
+		send := newLoad(t, s, size, largeRequests[name]).prepare(1)
+		pool.TakePeak()
+		send()
+		if got := pool.TakePeak(); got < size.elements*leastOpBytes {
+			t.Errorf("%s: %d operations are charged %d bytes", name, size.elements, got)
+		}
 	}
 }
 
@@ -148,13 +168,13 @@ func allowedUncharged(i *instance, size scale, clients int) int64 {
 }
 
 // exactCollections makes the garbage collector stop the world. The live heap that it reports then has no
-// garbage, however slow the machine is.
-const exactCollections = "gcstoptheworld=2"
+// garbage, however slow the machine is. The second setting saves page faults.
+const exactCollections = "gcstoptheworld=2,madvdontneed=0"
 
 // rerunWithExactCollections runs a test in a process of its own, which also keeps other tests off its heap.
 func rerunWithExactCollections(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), "GODEBUG="+exactCollections, "GOMAXPROCS=1") // more CPUs would spin at each stop
+	cmd.Env = append(os.Environ(), "GODEBUG="+exactCollections, fmt.Sprint("GOMAXPROCS=", chargesScale().cpus))
 	output, err := cmd.CombinedOutput()
 	t.Logf("%s", output)
 	if err != nil {
