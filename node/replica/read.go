@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -51,8 +52,8 @@ func (r *Replica) Read(ctx context.Context, ops []kv.Op, results []kv.Result, ro
 			left.take(len(results[i].Entry.Value))
 			continue
 		}
-		e, err := r.store.Get(ctx, ops[i].Key, unwanted)
-		if cap(e.Value) > cap(unwanted) {
+		e, err := r.getVersion(ctx, ops[i].Key, unwanted)
+		if cap(e.Value) > cap(unwanted) && cap(e.Value) < sizegate.Large { // a large one would outlast its turn
 			unwanted = e.Value[:0]
 		}
 		e.Value = nil
@@ -108,11 +109,31 @@ func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, err
 	if op.If != nil && r.pausesReads(*op) {
 		r.AwaitFlush()
 	}
-	e, err := r.store.Get(ctx, op.Key, dst)
-	r.MaskFlushed(op.Key, &e, &err)
-	if !opkind.WantsValue(op) {
+	var e kv.Entry
+	var err error
+	if opkind.WantsValue(op) {
+		e, err = r.store.Get(ctx, op.Key, dst)
+	} else {
+		e, err = r.getVersion(ctx, op.Key, dst)
 		e.Value = nil
 	}
+	r.MaskFlushed(op.Key, &e, &err)
+	return e, err
+}
+
+// discardedBytes bounds the large values that getVersion reads at once.
+const discardedBytes = 8 << 20
+
+// getVersion is the store's Get for a caller that discards the value. The store copies it all the same, and
+// no request is charged for that.
+func (r *Replica) getVersion(ctx context.Context, key, dst []byte) (kv.Entry, error) {
+	expected := r.discarded.Expected(key)
+	if err := r.discarded.Enter(ctx, expected); err != nil {
+		return kv.Entry{}, err
+	}
+	defer r.discarded.Leave(expected)
+	e, err := r.store.Get(ctx, key, dst)
+	r.discarded.Record(key, len(e.Value))
 	return e, err
 }
 

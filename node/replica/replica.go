@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -69,6 +70,8 @@ type Replica struct {
 	marks      *marks
 	levels     interface{ Enabled(level uint32) bool } // may be nil
 	Disabled   gcrule.Rule                             // only in tests
+
+	discarded *sizegate.Gate // see getVersion
 }
 
 // Observer is told of changes to the store. Its methods must not block or retain their arguments.
@@ -100,7 +103,8 @@ type Config struct {
 // promised.
 func New(ctx context.Context, cfg Config) (*Replica, error) {
 	r := &Replica{
-		name: cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
+		discarded: sizegate.New(discardedBytes),
+		name:      cfg.Name, partitions: cfg.Partitions, store: cfg.Store, stall: cfg.Stall, keeper: cfg.Ring, clock: cfg.Clock,
 		Lacks: Lacks{meta: cfg.Meta}, Log: attempt.NewLog(cfg.HLC.Last()), Due: retention.NewDue(cfg.Partitions),
 		flushes: new(flushes), purges: new(purgeLog), recovery: new(recovery), levels: cfg.Levels, Disabled: gcrule.Disabled(ctx),
 	}
