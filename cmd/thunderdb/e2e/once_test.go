@@ -107,7 +107,7 @@ func TestCountsExactlyThroughFailures(t *testing.T) {
 			fault(victim)
 			for _, n := range nodes[:3] { // until each node reaches both others again
 				await(t, time.Minute, func() error {
-					if r := send("PUT", n.key(ownedBy(t, n, n.name))+"?consistency=all", "v"); r.status/100 != 2 {
+					if r := send("PUT", n.key(ownedBy(t, n, n.name)), "v", "ThunderDB-Consistency", "all"); r.status/100 != 2 {
 						return fmt.Errorf("%+v", r)
 					}
 					return nil

@@ -176,7 +176,7 @@ func awaitReplicas(t *testing.T, nodes []*node) {
 	}
 	for _, n := range nodes {
 		await(t, time.Minute, func() error {
-			if r := send(http.MethodPut, n.key(ownedBy(t, n, n.name))+"?consistency=all", "v"); r.status/100 != 2 {
+			if r := send(http.MethodPut, n.key(ownedBy(t, n, n.name)), "v", "ThunderDB-Consistency", "all"); r.status/100 != 2 {
 				return fmt.Errorf("%+v", r)
 			}
 			return nil
