@@ -143,6 +143,8 @@ func peerRemedy(f Fault, from string) string {
 	host, port, _ := net.SplitHostPort(f.Addr)
 	ip, _ := netip.ParseAddr(host)
 	switch {
+	case f.Outcome == Silent: // the connection has opened, so loopback is not the cause
+		return fmt.Sprintf("Check that %s is not overloaded, and that its link carries full-size packets (MTU).", f.To)
 	case f.Loopback:
 		return fmt.Sprintf("The --peer listener of %s is on loopback, which other machines cannot reach. Restart it with --peer 0.0.0.0:%s.", f.To, port)
 	case ip.IsLoopback():
@@ -150,8 +152,6 @@ func peerRemedy(f Fault, from string) string {
 			"Restart it with --peer 0.0.0.0:%s and, if needed, --advertise set to an address that they can.", f.To, port)
 	case f.Outcome == Unresolved:
 		return fmt.Sprintf("Add %s to the DNS of %s, or restart %s with an IP address in --advertise.", host, from, f.To)
-	case f.Outcome == Silent:
-		return fmt.Sprintf("Check that %s is not overloaded, and that its link carries full-size packets (MTU).", f.To)
 	}
 	return fmt.Sprintf("Allow TCP from %s to %s in the firewalls and routes. If other nodes reach %s at a different address or port, "+
 		"restart it with --advertise or --peer-advertise.", from, f.Addr, f.To)

@@ -34,6 +34,10 @@ func TestDiagnose(t *testing.T) {
 			[]Fault{{Kind: PeerAddress, From: "a", To: "c", Addr: "10.0.0.3:7947", Outcome: Refused, Loopback: true}},
 			[]string{"c:The --peer listener of c is on loopback"},
 		},
+		"an overloaded node of a cluster on loopback": {
+			[]Fault{{Kind: PeerAddress, From: "a", To: "c", Addr: "127.0.0.1:7947", Outcome: Silent, Loopback: true}},
+			[]string{"c:Check that c is not overloaded"},
+		},
 		"both ends report the same loss": {
 			[]Fault{{Kind: LargePackets, From: "a", To: "c"}, {Kind: LargePackets, From: "a", To: "c"}, {Kind: LargePackets, From: "b", To: "c"}},
 			[]string{"c:large packets from a and b to c are lost"},
