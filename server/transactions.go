@@ -19,7 +19,9 @@ func (i *instance) newTransactions(committed func(*kv.Entry), valueLimit func() 
 		Programs: map[string]txn.Program{condtxn.Name: condtxn.Program}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: functions(),
 		MaxValue: i.largestValue(), Inline: i.inlineLimits(), Cache: int(min(128*mib, i.memory.Requests/2)), Logger: i.Logger.Named("txn"),
 	}
-	cfg.Committed, cfg.Memory, cfg.Lossy = committed, measureCPU(i.workMemory()), i.storeEvicts()
+	cfg.Committed = committed
+	cfg.Memory = measureCPU(i.workMemory())
+	cfg.Lossy = i.storeEvicts()
 	cfg.ValueLimit = valueLimit
 	cfg.Upgraded = func() bool { return i.node.CheckFeature(feature.LargeAnswers, "a large reply") == nil }
 	cluster := command.AddNotifying(&cfg, bus)

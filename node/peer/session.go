@@ -38,7 +38,7 @@ var errLate = NotSent(fmt.Errorf("%w: the call came after its deadline", ErrUnav
 type session struct {
 	server    *Server
 	lane      Lane
-	peer      string // who asks
+	peer      string // the name of the caller
 	meant     uint64 // the storage identity that it asks; 0 is any
 	level     uint32 // the feature level that it supports
 	withholds bool   // see bulk.go
@@ -98,7 +98,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) {
 		withholds: r.Header.Get(headerWithhold) != "",
 		meant:     storageOf(r.Header, headerToStorage),
 		w:         stallWriter{conn: conn, stall: s.cfg.Stall},
-		end:       time.Now().Add(2 * maxAge), // a node connects anew before that
+		end:       time.Now().Add(2 * maxAge), // a node reconnects before that
 		at:        progress{done: true},
 	}
 	t.r = bufio.NewReaderSize(&t.from, bufferSize)

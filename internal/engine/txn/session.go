@@ -115,7 +115,11 @@ func (e *executor) accept(x *exchange) {
 		s.exchange.err = uncertain(context.Canceled)
 		close(s.exchange.done)
 	}
-	s.member, s.frame, s.silence, s.exchange, s.capacity = x.member, x.number, 0, x, x.capacity
+	s.member = x.member
+	s.frame = x.number
+	s.silence = 0
+	s.exchange = x
+	s.capacity = x.capacity
 	if s.unreachable {
 		s.unreachable = false
 		for _, r := range s.requests {

@@ -103,7 +103,8 @@ func (c *Change) Document() client.Event { return c.document(!c.omitted) }
 func (c *Change) document(values bool) client.Event {
 	doc := client.Event{Cause: c.Cause}
 	doc.Key, doc.KeyB64 = jsonvalue.TextOrBytes(c.Key)
-	if doc.Deleted = c.Deleted; c.writeVersion().Written() {
+	doc.Deleted = c.Deleted
+	if c.writeVersion().Written() {
 		doc.Version = c.Version.String()
 	}
 	if c.Expires != 0 {

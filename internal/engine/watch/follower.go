@@ -55,7 +55,9 @@ func (s *session) scanForFollowers(ctx context.Context, now int64) {
 // scanPrefixes lists what the followers' prefixes have in common. That may select far more keys than they do, so
 // once it has taken a page for each prefix, it lists them separately instead.
 func (s *session) scanPrefixes(ctx context.Context, followers map[*Watcher]int64) error {
-	since, common, prefixes := int64(math.MaxInt64), sharedPrefixes{}, map[string]struct{}{}
+	since := int64(math.MaxInt64)
+	common := sharedPrefixes{}
+	prefixes := map[string]struct{}{}
 	for w, started := range followers {
 		since = min(since, started)
 		common.add(w.Scope)

@@ -190,7 +190,9 @@ func (w *Watcher) restart(since Cursor) {
 	w.clear()
 	w.s.joined++
 	w.number = w.s.joined
-	if w.cursor, w.scan = since, w.newScan(since, false); w.Lossy {
+	w.cursor = since
+	w.scan = w.newScan(since, false)
+	if w.Lossy {
 		w.scan = w.newScan(0, true)
 	}
 	sleep.Wake(w.wake)
