@@ -27,8 +27,8 @@ func TestMarksOfEachReleaseKeepKeysDeleted(t *testing.T) {
 		}
 		c.upgradeWithSnapshot(t)
 		for _, n := range c.nodes {
-			expect(t, 404, http.MethodGet, n.key("deleted")+"?w=all", "")
-			expect(t, 200, http.MethodGet, n.key("kept")+"?w=all", "")
+			expect(t, 404, http.MethodGet, n.key("deleted"), "", "ThunderDB-Consistency", "all")
+			expect(t, 200, http.MethodGet, n.key("kept"), "", "ThunderDB-Consistency", "all")
 		}
 	}
 }
@@ -47,7 +47,7 @@ func deleteAfterSnapshot(t *testing.T, r *release) *snapshotCluster {
 	storeURL := last.args[slices.Index(last.args, "--store")+1]
 	c := &snapshotCluster{nodes: nodes, store: strings.TrimPrefix(storeURL, "disk:"), snapshot: t.TempDir()}
 	for _, key := range []string{"kept", "deleted"} {
-		expect(t, 201, http.MethodPut, last.key(key)+"?w=all", "v")
+		expect(t, 201, http.MethodPut, last.key(key), "v", "ThunderDB-Consistency", "all")
 	}
 	last.kill()
 	if err := os.CopyFS(c.snapshot, os.DirFS(c.store)); err != nil {
