@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/redis/go-redis/v9/logging"
 )
 
 // binary is the program under test.
@@ -24,6 +26,8 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, serveBareMux(addr))
 		return 1
 	}
+	// go-redis logs every failed dial to a killed node, which would bury the failures of tests.
+	logging.Disable()
 	dir, err := os.MkdirTemp("", "thunderdb-e2e")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -36,8 +36,13 @@ func checkMarked(t *testing.T, n *node, keys []string, value string) {
 	c := redisOf(t, n, 0)
 	var export string
 	await(t, time.Minute, func() error { // an export must start again if the executor moves, as it does after a restart
-		if export = send(http.MethodGet, n.url("/v1/export?prefix="+escape(marker)), "").body; strings.Contains(export, "snapshot_lost") {
+		r := send(http.MethodGet, n.url("/v1/export?prefix="+escape(marker)), "")
+		export = r.body
+		if strings.Contains(export, "snapshot_lost") {
 			return errors.New(export)
+		}
+		if r.status != http.StatusOK {
+			t.Fatalf("export through %s: %d %s", n.name, r.status, shortened(export))
 		}
 		return nil
 	})
