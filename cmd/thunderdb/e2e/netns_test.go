@@ -13,6 +13,9 @@ import (
 	"time"
 )
 
+// refusalPause limits the rate of requests to a node that refuses them at once.
+const refusalPause = 250 * time.Millisecond
+
 // A network that is cut between two nodes and one: the one acknowledges
 // nothing, the two go on. When it is whole again they are one cluster by
 // themselves, however long that took, and soon the same.
@@ -55,6 +58,7 @@ func TestPartition(t *testing.T) {
 	ask()
 	for noticed := time.Now(); time.Since(noticed) < cutTime; {
 		ask()
+		time.Sleep(refusalPause)
 	}
 	l.more(200)
 	t.Logf("the network was cut for %v; writes through the majority were refused for %v; the minority refused %d requests", time.Since(cut), refused, 3*asked)

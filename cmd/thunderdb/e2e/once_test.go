@@ -23,6 +23,7 @@ type counters struct {
 	acked   [6]atomic.Int64 // increments, by key
 	steps   atomic.Int64
 	slowest atomic.Int64
+	pace    pacer
 	stop    func()
 }
 
@@ -47,6 +48,7 @@ func startCounters(t *testing.T, n *node) *counters {
 				}
 				c.steps.Add(1)
 				c.slowest.Store(max(c.slowest.Load(), int64(time.Since(began))))
+				c.pace.rest()
 			}
 		})
 	}
@@ -82,6 +84,8 @@ func (c *counters) step(id, i int) (err error) {
 // progress waits until the clients have done some more.
 func (c *counters) progress() {
 	c.t.Helper()
+	done := c.pace.hurry()
+	defer done()
 	goal := c.steps.Load() + 500
 	await(c.t, time.Minute, func() error {
 		if c.steps.Load() < goal && !c.t.Failed() {

@@ -70,6 +70,7 @@ func clientOf(t testing.TB, dir string, cas ...string) client.Options {
 type steady struct {
 	t       *testing.T
 	done    atomic.Int64
+	pace    pacer
 	stop    func()
 	working sync.WaitGroup
 }
@@ -94,6 +95,7 @@ func startSteady(t *testing.T, of func(worker int) *client.Client) *steady {
 					t.Errorf("%s: %v", key, err)
 				}
 				l.done.Add(1)
+				l.pace.rest()
 			}
 		})
 	}
@@ -104,6 +106,8 @@ func startSteady(t *testing.T, of func(worker int) *client.Client) *steady {
 // more waits until so much more was done.
 func (l *steady) more(turns int64) {
 	l.t.Helper()
+	done := l.pace.hurry()
+	defer done()
 	from := l.done.Load()
 	await(l.t, 2*time.Minute, func() error {
 		if got := l.done.Load() - from; got < turns && !l.t.Failed() {

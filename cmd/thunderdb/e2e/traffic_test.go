@@ -34,6 +34,7 @@ type traffic struct {
 	// in nanoseconds since 1970.
 	refusedAt atomic.Int64
 
+	pace     pacer
 	stopping chan struct{}
 	working  sync.WaitGroup
 }
@@ -124,6 +125,8 @@ func (l *traffic) all() []*target {
 // more waits until so many more writes are acknowledged.
 func (l *traffic) more(writes int64) {
 	l.t.Helper()
+	done := l.pace.hurry()
+	defer done()
 	from := l.acked.Load()
 	await(l.t, time.Minute, func() error {
 		if got := l.acked.Load() - from; got < writes {
@@ -156,6 +159,7 @@ func (l *traffic) work(h *hand) {
 			l.remove(h)
 		}
 		l.turn(h)
+		l.pace.rest()
 	}
 }
 
