@@ -19,7 +19,7 @@ import (
 func TestThreeProcesses(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3)
-	const keys, workers = 30_000, 16
+	const keys, workers = replicatedKeys, 16
 	var wg sync.WaitGroup
 	var bad atomic.Int64
 	for w := range workers {

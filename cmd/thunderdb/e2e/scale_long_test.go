@@ -10,10 +10,12 @@ import (
 
 // How much the tests do that have minutes.
 const (
-	crashRounds  = 20
-	crashWriters = 50
-	crashWrites  = 50_000
-	movedRecords = 1_000_000
+	crashRounds    = 20
+	crashWriters   = 50
+	crashWrites    = 50_000
+	movedRecords   = 1_000_000
+	counterKills   = 20
+	replicatedKeys = 30_000
 )
 
 // soakTime is how long faults are repeated: SOAK_TIME, as in 3m.
@@ -33,3 +35,6 @@ func soakTime(t *testing.T) time.Duration {
 // cutTime is how long a network stays cut after all have noticed it: longer
 // than memberlist remembers the dead.
 const cutTime = 75 * time.Second
+
+// upgradeStores returns the stores on which a release is upgraded node by node: memory and disk.
+func upgradeStores(*release) []backing { return backings()[:2] }

@@ -9,10 +9,12 @@ import (
 
 // How much the tests do that run often.
 const (
-	crashRounds  = 3
-	crashWriters = 50
-	crashWrites  = 3000
-	movedRecords = 2000
+	crashRounds    = 3
+	crashWriters   = 50
+	crashWrites    = 3000
+	movedRecords   = 2000
+	counterKills   = 6
+	replicatedKeys = 3000
 )
 
 // soakTime is how long faults are repeated: they are done once.
@@ -21,3 +23,12 @@ func soakTime(*testing.T) time.Duration { return 0 }
 // cutTime is how long a network stays cut after all have noticed it: for longer
 // than a node doubts what it holds, and asks others before it writes.
 const cutTime = 6 * time.Second
+
+// upgradeStores returns the stores on which a release is upgraded node by node. Older releases use memory,
+// because each is refused in its own way when it rejoins empty. TestOpensTheStoresOfEachRelease covers their disks.
+func upgradeStores(r *release) []backing {
+	if r == releases[len(releases)-1] {
+		return backings()[1:2]
+	}
+	return backings()[:1]
+}

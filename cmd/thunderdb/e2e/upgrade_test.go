@@ -55,7 +55,7 @@ func mentions(output string, texts ...string) error {
 func TestRollingUpgradeLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases[1:] {
-		for _, store := range backings()[:2] {
+		for _, store := range upgradeStores(r) {
 			t.Run(r.commit+"/"+store.name, func(t *testing.T) {
 				t.Parallel()
 				nodes := r.start(t, store)
@@ -220,6 +220,10 @@ func writeSamples(t *testing.T, n *node, r *release) func(*node) {
 }
 
 func TestOpensTheStoresOfEachRelease(t *testing.T) {
+	// Build the releases before any parallel test runs, so that no compiler starves one.
+	for _, r := range releases {
+		r.program(t)
+	}
 	t.Parallel()
 	for _, r := range releases {
 		for _, store := range backings()[1:] {
