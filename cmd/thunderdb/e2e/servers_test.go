@@ -2,10 +2,13 @@ package e2e
 
 import (
 	"io"
+	"math/rand/v2"
 	"net"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -94,16 +97,27 @@ func ping(addr string, kind serverKind) error {
 	return err
 }
 
+// portCount is how many ports, from firstPort, the tests may use.
+const portCount = 5000
+
+var (
+	portOffset = rand.Int64N(portCount) // It keeps concurrent runs apart.
+	portsTried atomic.Int64
+)
+
+// freePort returns a free port of localhost that no other test has. It is below the ephemeral
+// range, so the kernel does not give it to another socket before the caller's server listens.
 func freePort(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for range portCount {
+		tried := portsTried.Add(1)
+		port := strconv.FormatInt(firstPort+(portOffset+tried)%portCount, 10)
+		l, err := net.Listen("tcp", "127.0.0.1:"+port)
+		if err == nil {
+			l.Close()
+			return port
+		}
 	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
+	t.Fatalf("none of the %d ports from %d is free", portCount, firstPort)
+	return ""
 }
