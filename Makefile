@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race e2e heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test race race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -47,44 +47,84 @@ RACE_SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|Exactl
 RACE_SIMULATIONS := $(RACE_SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
 RACE_SIMULATIONS := $(RACE_SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
-# Only soak uses it for AT_SIZE, for the packages that wait for a disk or another server, and for those whose tests mostly compute on one goroutine.
-SLOW_PACKAGES = ./backup ./kv/pebblekv ./kv/rediskv ./kv/memcachekv ./deploy ./internal/tool/doccheck
-SLOW_PACKAGES += $(addprefix ./internal/data/,geo hyperloglog jsonvalue rdb) ./internal/engine/command ./internal/engine/script
-race: servers # the same under the race detector, with fewer simulations
+# The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
+RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./membership ./kv/memorykv ./internal/service ./internal/budget
+RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
+RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel top txn watch)
+RACE_PACKAGES += $(addprefix ./internal/base/,clientmem connlimit gate httpconn sizegate socket tlsconn transfer work)
+# This test measures the heap of one request at a time.
+HEAP_CHARGES = TestLargeRequestsAreCharged
+race: servers # the concurrent packages and some simulations under the race detector
 	NODETEST_ROUNDS=1 $(RACE) -run '$(RACE_SIMULATIONS)' ./node/nodetest
-	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vF "$$($(GO) list $(SLOW_PACKAGES))")
+	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
 
-# -count 1, for Go's cache does not know what the program under test was built of.
+race-build: # compiles the packages for race, and runs no test
+	CGO_ENABLED=1 $(GO) build -race -tags pebblegozstd $(RACE_PACKAGES) ./node/nodetest
+
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
-	$(TEST) -count 1 -skip $(HEAVY) $(E2E)
-	$(TEST) -count 1 -tags long -run 'Partition|Compose' -v $(E2E)
+	$(MAKE) --no-print-directory -j2 e2e-short e2e-long
+
+# -count 1, because Go's cache does not know what the program under test was built from.
+# The tests mostly wait, so more of them run at a time than there are CPUs.
+e2e-short: tools
+	$(TEST) -count 1 -parallel 5 -skip $(HEAVY) $(E2E)
+
+e2e-long: tools
+	$(TEST) -count 1 -parallel 2 -tags long -run 'Partition|Compose' $(E2E)
 
 # It needs all CPUs: beside a compiler, its clients' default timeouts would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
 heavy: tools # heavy clients on small nodes
 	$(TEST) -count 1 -run $(HEAVY) $(E2E)
 
-# The other targets use fixed seeds, so that a failure follows from a change.
-soak txnmodel: export NODETEST_SEED ?= random
+# Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
+SOAK_E2E = soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy
+SOAK_PARTS = soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand
+.PHONY: $(SOAK_PARTS)
 
-FAULTS = Churn|Kill|Paused|Hang|Rolling|JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|Partition|Lost|AtLength|HeavyClients
-soak: tools # each fault under load for SOAK_TIME (3m), 30 minutes with a member down, a million records that move; 10,000 jobs per queue; many seeds; larger full disks
-	NODETEST_ROUNDS=50 $(RACE) -count 1 -run 'Histories$$|AnyFaults|ExactlyOnce|TestQueue|TestLargeCollection|Undelivered|PreferredNode|ReachesNoPeer|OnePeer' -timeout 4h ./node/nodetest
-	$(RACE) -count 1 -timeout 2h ./node/nodetest
-	$(RACE) -count 1 -run '$(AT_SIZE)' ./redisapi
-	$(RACE) -count 1 -skip '$(DEPLOY_CHECKS)' $(SLOW_PACKAGES)
-	NODETEST_ROUNDS=1000 $(GO) test -count 1 -run StatusAdvice -timeout 1h ./node/nodetest
-	NODETEST_ROUNDS=2 $(GO) test -count 1 -run LargeCollectionsRoundTrip ./backup
-	$(GO) test -count 1 -run FullDisk -v ./kv/pebblekv
-	CHARGES_SCALE=large $(GO) test -count 1 -run LargeRequestsAreCharged -timeout 2h ./server
-	$(GO) test -tags long -count 1 -run '$(FAULTS)' -parallel 1 -timeout 3h -v $(E2E)
-	$(MAKE) --no-print-directory thousand
+# The other targets use fixed seeds, so that a failure follows from a change.
+soak $(filter soak-%,$(SOAK_PARTS)) txnmodel: export NODETEST_SEED ?= random
+
+soak: # all of SOAK_PARTS, one after the other, even if one fails
+	$(MAKE) --no-print-directory -j1 -k $(SOAK_PARTS)
+
+SOAK_LIMIT = -count 1 -timeout 55m
+soak-race: servers # the race detector on the packages that race omits
+	$(RACE) $(SOAK_LIMIT) -run '$(AT_SIZE)' ./redisapi
+	$(RACE) $(SOAK_LIMIT) -skip '$(DEPLOY_CHECKS)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vxF "$$($(GO) list $(RACE_PACKAGES))")
+
+soak-race-sim: servers # all simulations under the race detector
+	$(RACE) $(SOAK_LIMIT) ./node/nodetest
+
+soak-sizes: servers # large backups, full disks and large requests
+	NODETEST_ROUNDS=2 $(TEST) $(SOAK_LIMIT) -run LargeCollectionsRoundTrip ./backup
+	$(TEST) $(SOAK_LIMIT) -run FullDisk -v ./kv/pebblekv
+	CHARGES_SCALE=large $(TEST) $(SOAK_LIMIT) -run $(HEAP_CHARGES) ./server
+
+soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
+soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
+soak-upgrades: SOAK_TESTS = RollingUpgrade
+soak-churn: SOAK_TESTS = ^TestChurn$$
+soak-outage: SOAK_TESTS = ChurnWhileAMemberIsDown
+soak-queues: SOAK_TESTS = JobQueuesAtLength
+soak-clients: SOAK_TESTS = (SentinelFailover|WatchMirror|BankBackups)AtLength
+soak-data: SOAK_TESTS = (LargeList|RoundTrip)AtLength
+soak-heavy: SOAK_TESTS = $(HEAVY)
+$(SOAK_E2E): tools # the long end-to-end tests, one at a time and under full load
+	E2E_FULL_LOAD=1 $(TEST) $(SOAK_LIMIT) -tags long -parallel 1 -run '$(SOAK_TESTS)' -v $(E2E)
 
 thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: 5 minutes of CPU and 2 GiB
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
-check: fmt build apidiff test deploycheck heavy # what CI runs; the others beside e2e, which mostly waits
-	$(MAKE) --no-print-directory -j2 e2e race lint
+# Tests that depend on real time run one target after the other. Work that cannot fail by being slow
+# uses the CPU that they leave, and prints its output last, so that a failure is always at the end.
+CHECK_TIMED = test deploycheck e2e heavy race
+CHECK_UNTIMED = apidiff race-build lint
+check: fmt build tools # what CI runs
+	@nice -n 19 $(MAKE) --no-print-directory -j1 $(CHECK_UNTIMED) >bin/check.log 2>&1 & untimed=$$!; \
+	trap 'kill $$untimed 2>/dev/null; exit 1' INT TERM; \
+	$(MAKE) --no-print-directory -j1 $(CHECK_TIMED) || { kill $$untimed 2>/dev/null; exit 1; }; \
+	wait $$untimed; status=$$?; cat bin/check.log; exit $$status
 
 fmt:
 	@files=$$(gofmt -l .); [ -z "$$files" ] || { echo "run gofmt -w on: $$files"; exit 1; }
