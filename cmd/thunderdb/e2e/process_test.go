@@ -237,16 +237,20 @@ func (n *node) status() (*client.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	return c.Cluster(ctx)
 }
 
+// statusInterval is the pause between polls of the cluster status, which takes a node milliseconds to compute.
+const statusInterval = 200 * time.Millisecond
+
 // awaitMembers waits until each node sees so many members up in a settled
 // ring.
 func awaitMembers(t testing.TB, nodes []*node, members int) {
 	t.Helper()
-	await(t, 2*time.Minute, func() error {
+	awaitEvery(t, statusInterval, 2*time.Minute, func() error {
 		for _, n := range nodes {
 			st, err := n.status()
 			if err != nil {
@@ -268,8 +272,14 @@ func awaitMembers(t testing.TB, nodes []*node, members int) {
 // await waits until check returns nil.
 func await(t testing.TB, most time.Duration, check func() error) {
 	t.Helper()
+	awaitEvery(t, 50*time.Millisecond, most, check)
+}
+
+// awaitEvery is await with the given pause between checks.
+func awaitEvery(t testing.TB, interval, most time.Duration, check func() error) {
+	t.Helper()
 	// Not t.Context, which is done during cleanups.
-	if err := launch.Await(context.Background(), 50*time.Millisecond, most, check); err != nil {
+	if err := launch.Await(context.Background(), interval, most, check); err != nil {
 		t.Fatalf("after %v: %v", most, err)
 	}
 }
