@@ -30,13 +30,17 @@ func writeMarked(t *testing.T, n *node, keys []string, value string) {
 	}
 }
 
+// exportClient waits longer than the client for single keys, because an export scans the whole store
+// before it finds the few keys with a prefix.
+var exportClient = &http.Client{Transport: browser.Transport, Timeout: time.Minute}
+
 // checkMarked expects keys, and no other key with the marker, in reads, listings, scans and exports.
 func checkMarked(t *testing.T, n *node, keys []string, value string) {
 	t.Helper()
 	c := redisOf(t, n, 0)
 	var export string
 	await(t, time.Minute, func() error { // an export must start again if the executor moves, as it does after a restart
-		r := send(http.MethodGet, n.url("/v1/export?prefix="+escape(marker)), "")
+		r := sendBy(exportClient, http.MethodGet, n.url("/v1/export?prefix="+escape(marker)), "")
 		export = r.body
 		if strings.Contains(export, "snapshot_lost") {
 			return errors.New(export)
