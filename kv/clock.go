@@ -45,7 +45,7 @@ func (c *Clock) Now() int64 { return c.wall().UnixMilli() }
 // Begin makes every later reading be above Unix millisecond ms: the ceiling
 // that an earlier process of this node has left.
 func (c *Clock) Begin(ms int64) {
-	raise(&c.last, Reading(ms)|1<<counterBits-1)
+	raise(&c.last, Reading(ms)|(1<<counterBits-1))
 }
 
 // Limit raises the ceiling to Unix millisecond ms. Whoever keeps it calls it
