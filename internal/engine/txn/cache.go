@@ -3,6 +3,7 @@ package txn
 import (
 	"encoding/binary"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -108,6 +109,9 @@ func (c *cache) drop(s *slot) {
 
 // commit makes a slot's pending state the committed one.
 func (c *cache) commit(s *slot, seq uint64) {
+	if invariant.Enabled {
+		s.checkCommit(seq)
+	}
 	grown := len(s.next.Value) - len(s.entry.Value)
 	switch {
 	case s.page && s.dirty:

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 )
 
@@ -152,6 +153,7 @@ func (e *executor) end(cause error) {
 func (e *executor) serve(ctx context.Context) (err error) {
 	tick := time.NewTicker(maintainEvery)
 	defer tick.Stop()
+	var invariants checker
 	for err == nil {
 		var proceed <-chan struct{}
 		frames := e.frames
@@ -182,6 +184,9 @@ func (e *executor) serve(ctx context.Context) (err error) {
 		e.startTreeHandoffs(ctx)
 		if e.account(); err == nil {
 			e.deleteSegments(ctx) // at once, because a full store has little space for them
+		}
+		if invariant.Enabled && err == nil {
+			invariants.afterTurn(e)
 		}
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -104,6 +105,9 @@ func (e *executor) fence(ctx context.Context) error {
 		return fmt.Errorf("take over the transaction journal: %w", r.Err)
 	}
 	h, err := decodeHead(r.Entry.Value)
+	if invariant.Enabled && err == nil {
+		checkFence(e.at.number, e.journal.epoch, &h)
+	}
 	e.sweeper.epoch, e.leftovers.inherited = h.epoch, slices.Clone(h.spans)
 	if h.unclean {
 		e.leftovers.scans.Add(1)
