@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -36,8 +37,12 @@ type upperBound struct {
 
 	full atomic.Pointer[error] // why the last save found no room; nil: it found it
 
-	place *semaphore.Weighted // of 1: who raises it; guards what follows
-	saved int64               // Unix milliseconds
+	// inherited is the bound that the previous process saved, in Unix milliseconds, or 0.
+	inherited int64
+
+	place *semaphore.Weighted // of 1: who raises it
+	// saved is the bound in the store, in Unix milliseconds. Only the holder of place changes it.
+	saved atomic.Int64
 }
 
 // newUpperBound has the clock begin where an earlier process of this store has ended at the
@@ -48,13 +53,14 @@ func newUpperBound(ctx context.Context, meta kv.Metadata, clock *kv.Clock) (*upp
 		return nil, nil
 	}
 	c := &upperBound{meta: meta, clock: clock, place: semaphore.NewWeighted(1)}
-	known, err := kv.LoadJSON(ctx, meta, boundName, "the clock", &c.saved)
+	known, err := kv.LoadJSON(ctx, meta, boundName, "the clock", &c.inherited)
 	if err != nil {
 		return nil, err
 	}
 	if known {
-		clock.Begin(c.saved)
-		clock.Limit(c.saved)
+		c.saved.Store(c.inherited)
+		clock.Begin(c.inherited)
+		clock.Limit(c.inherited)
 	}
 	if err := c.raise(ctx); err != nil && (!known || !errors.Is(err, kv.ErrFull)) {
 		return nil, err
@@ -76,11 +82,11 @@ func (b *upperBound) save(ctx context.Context, always bool) error {
 	defer b.place.Release(1)
 	last := kv.Version{Time: b.clock.Last()}.Wall().UnixMilli()
 	ms := max(b.clock.Now()+boundAhead.Milliseconds(), last+boundMargin.Milliseconds())
-	if ms <= b.saved { // the wall clock was set back, or somebody else has just raised it
+	if saved := b.saved.Load(); ms <= saved { // the wall clock was set back, or somebody else has just raised it
 		if !always {
 			return nil
 		}
-		ms = b.saved
+		ms = saved
 	}
 	if err := kv.SaveJSON(ctx, b.meta, boundName, "the clock", ms); err != nil {
 		if errors.Is(err, kv.ErrFull) {
@@ -89,9 +95,22 @@ func (b *upperBound) save(ctx context.Context, always bool) error {
 		return err
 	}
 	b.full.Store(nil)
-	b.saved = ms
+	if invariant.Enabled {
+		invariant.OnlyRises("the clock's upper bound", b.saved.Load(), ms)
+	}
+	b.saved.Store(ms)
 	b.clock.Limit(ms)
 	return nil
+}
+
+// checkIssued checks, in test builds, that no other process of this store can issue the n timestamps from first on.
+func (b *upperBound) checkIssued(first uint64, n int) {
+	last := first + uint64(n) - 1
+	from, to := kv.Reading(b.inherited), kv.Reading(b.saved.Load())
+	if first <= from || last >= to {
+		invariant.Violated("timestamps lie between the previous process's bound and the saved one",
+			"%d to %d were issued, and the bounds are %d and %d", first, last, from, to)
+	}
 }
 
 // run raises the bound as time goes on, until ctx ends.

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -52,6 +53,9 @@ func (c *Clock) Run(ctx context.Context, ring *topology.Keeper, peers *peer.Dire
 // kv.ErrFull where the store has no room to save the upper bound.
 func (c *Clock) Stamp(ctx context.Context, n int) (uint64, error) {
 	first, err := c.next(ctx, n)
+	if invariant.Enabled && err == nil && c.bound != nil {
+		c.bound.checkIssued(first, n)
+	}
 	if kv.Late(ctx) { // asked once the stamp is there: this process may be stopped at any moment
 		return 0, peer.Late(c.node)
 	}

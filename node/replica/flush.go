@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/census"
@@ -103,6 +104,9 @@ func (r *Replica) loadFlushes(ctx context.Context, cfg *Config) error {
 }
 
 func (f *flushes) publish(record *flushRecord) {
+	if invariant.Enabled {
+		f.checkChange(&record.Times)
+	}
 	f.hlc.Begin(kv.Version{Time: slices.Max(record.Times[:])}.Wall().UnixMilli())
 	f.times.Store(&record.Times)
 	if !record.Purged && f.purged == nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -74,6 +75,9 @@ func (h *thresholds) set(partition int, time uint64) {
 	if time > h.highest.Load() {
 		h.clock.Begin(kv.Version{Time: time}.Wall().UnixMilli())
 		h.highest.Store(time)
+	}
+	if invariant.Enabled {
+		h.checkChange(partition, time)
 	}
 	h.times[partition].Store(time)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
 )
@@ -77,6 +78,9 @@ func (m *marks) lock() (unlock func()) {
 
 // set announces the change before it makes it; see addMarks.
 func (m *marks) set(p int, saved, active uint64) {
+	if invariant.Enabled {
+		m.of[p].checkChange(saved, active)
+	}
 	m.highest.Store(max(m.highest.Load(), saved))
 	m.of[p].changed.Store(m.changes.Add(1))
 	m.of[p].saved.Store(saved)

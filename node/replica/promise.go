@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -64,6 +65,9 @@ func (p *Promises) give(key []byte, v kv.Version, single bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	made := p.byKey[string(key)]
+	if invariant.Enabled && v.Compare(made.version) < 0 {
+		invariant.Violated("a promise only rises until it ends or is withdrawn", "%q from %v to %v", key, made.version, v)
+	}
 	if made.version != v {
 		made.version, made.under = v, made.version
 	}
@@ -185,6 +189,9 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 	if err := r.Promises.save(ctx, covered, single); err != nil {
 		kv.FailAll(held, err)
 	} else {
+		if invariant.Enabled {
+			r.checkCovered(covered)
+		}
 		r.readMarked(ctx, gets, held, room) // a promise that is left for later is given again
 	}
 	for i := range ops {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -67,6 +68,9 @@ func (p *Promises) save(ctx context.Context, covered uint64, single bool) error 
 		ceiling := covered + kv.Reading(ceilingStep.Milliseconds())
 		if err := kv.SaveJSON(ctx, p.meta, ceilingName, "the promise ceiling", ceiling); err != nil {
 			return err
+		}
+		if invariant.Enabled {
+			invariant.OnlyRises("the promise ceiling", p.ceiling.Load(), ceiling)
 		}
 		p.ceiling.Store(ceiling)
 	}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -131,6 +132,9 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	}
 	if err := errors.Join(r.Lacks.load(ctx), r.recovery.load(ctx, &cfg), r.loadMarks(ctx, &cfg)); err != nil {
 		return nil, err
+	}
+	if invariant.Enabled && r.thresholds != nil {
+		r.checkLoadedMarks()
 	}
 	r.Lacks.Note(cfg.Clock.Full())
 	if r.Promises, err = loadPromises(ctx, cfg.Meta, time.Now()); err != nil {
@@ -311,6 +315,9 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 	a.applied = slices.Grow(a.applied[:0], len(a.entries))[:len(a.entries)]
 	clear(a.applied)
 	err := r.change(a.entries, func() error { return r.applyToStore(ctx, a, !opkind.IsRepair(&ops[0])) }, a.applied)
+	if invariant.Enabled {
+		r.checkApplied(a.entries, a.applied)
+	}
 	for i, at := range a.at {
 		held := a.applied[i].Held
 		if held.IsZero() { // it was not considered
