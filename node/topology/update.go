@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -151,6 +152,9 @@ func build(records []ring.Record, known []*ring.Ring, newRing func(ring.Record) 
 
 // publish makes a hard state the current state. The caller has k.changing.
 func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
+	if invariant.Enabled {
+		checkTransition(k.hardState(), h)
+	}
 	next := newState(k.cfg.Name, h, rings, k.Behind)
 	next.Overtaken = k.successor(next)
 	next.Confirmed = k.confirmed && next.Overtaken == ""

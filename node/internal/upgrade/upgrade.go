@@ -21,6 +21,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
@@ -184,8 +185,22 @@ func (n *Negotiator) raise(ctx context.Context, to membership.Levels) error {
 }
 
 func (n *Negotiator) publish(levels membership.Levels) error {
+	if invariant.Enabled {
+		n.checkChange(levels)
+	}
 	n.levels.Store(&levels)
 	return n.cfg.Pool.Update(func(meta *membership.NodeMeta) { meta.Levels = levels })
+}
+
+// checkChange checks, in test builds, the levels that are about to be published.
+func (n *Negotiator) checkChange(to membership.Levels) {
+	if to.Enabled > to.Required {
+		invariant.Violated("only a required feature level is enabled", "the levels are %+v", to)
+	}
+	if was := n.levels.Load(); was != nil {
+		invariant.OnlyRises("the required feature level", was.Required, to.Required)
+		invariant.OnlyRises("the enabled feature level", was.Enabled, to.Enabled)
+	}
 }
 
 // members returns the members of all live rings, or none unless this node is a confirmed member.
