@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 )
 
 // Budget is an amount of memory of which parts are taken and given back. Who comes
@@ -69,6 +71,14 @@ func (b *Budget) count(n int64) {
 	}
 }
 
+// Used returns how many bytes are taken. It is 0 for a nil Budget.
+func (b *Budget) Used() int64 {
+	if b == nil {
+		return 0
+	}
+	return b.used.Load()
+}
+
 // TakePeak returns the most bytes that were taken at once since its last call.
 func (b *Budget) TakePeak() int64 {
 	if b == nil {
@@ -83,7 +93,10 @@ func (b *Budget) Wanted() bool { return b != nil && !b.room.TryAcquire(0) }
 // Release gives back n bytes that one call has taken.
 func (b *Budget) Release(n int64) {
 	if b != nil && n != 0 {
-		b.used.Add(-min(n, b.size))
+		used := b.used.Add(-min(n, b.size))
+		if invariant.Enabled && (n < 0 || used < 0) {
+			invariant.Violated("a budget gets back only what was taken", "releasing %d bytes leaves %d of %d in use", n, used, b.size)
+		}
 		b.room.Release(min(n, b.size))
 	}
 }

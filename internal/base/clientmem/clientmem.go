@@ -20,6 +20,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
@@ -139,6 +140,9 @@ func (m *Memory) Free(r *Room) { m.Give(r, r.taken) }
 func (m *Memory) Give(r *Room, n int) {
 	if n <= 0 {
 		return
+	}
+	if invariant.Enabled && n > r.taken {
+		invariant.Violated("a client returns only the memory that it has taken", "it returns %d of %d bytes", n, r.taken)
 	}
 	r.add(-n)
 	m.all.Release(price(m.all, r.taken, n))

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 )
 
 // Free is how many bytes a request may hold without a lease. The number of connections bounds the sum.
@@ -122,6 +124,9 @@ func (p *Pool) TakePeak() int {
 // use adds bytes to a class, or returns them if they are negative. The caller holds mu.
 func (p *Pool) use(c Class, bytes int) {
 	p.used[c] += bytes
+	if invariant.Enabled && p.used[c] < 0 {
+		invariant.Violated("a pool gets back only what was leased", "returning %d bytes leaves %d in class %d", -bytes, p.used[c], c)
+	}
 	p.peak = max(p.peak, p.used[Small]+p.used[Large])
 }
 
@@ -279,6 +284,9 @@ func (l *Lease) set(bytes int) {
 }
 
 func (l *Lease) resize(bytes int) {
+	if invariant.Enabled && l.owners <= 0 && bytes != 0 {
+		invariant.Violated("a released lease holds no memory", "it is resized to %d bytes", bytes)
+	}
 	l.pool.use(l.class, bytes-l.bytes)
 	if l.pinned {
 		l.pool.pinned += bytes - l.bytes
@@ -315,6 +323,9 @@ func (l *Lease) Share() *Lease {
 	if l != nil {
 		l.pool.mu.Lock()
 		defer l.pool.mu.Unlock()
+		if invariant.Enabled && l.owners <= 0 {
+			invariant.Violated("a released lease gets no new owner", "it is of class %d", l.class)
+		}
 		l.owners++
 	}
 	return l
@@ -327,7 +338,11 @@ func (l *Lease) Release() {
 	}
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
-	if l.owners--; l.owners <= 0 {
+	if invariant.Enabled && l.owners <= 0 {
+		invariant.Violated("each owner releases a lease once", "a lease of class %d has no owner left", l.class)
+	}
+	l.owners--
+	if l.owners <= 0 {
 		l.set(0)
 	}
 }
