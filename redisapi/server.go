@@ -12,7 +12,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -21,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
@@ -199,7 +199,7 @@ func (s *Server) accept(ctx context.Context, l net.Listener, connections *sync.W
 	for {
 		accepted, err := l.Accept()
 		switch {
-		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
+		case oserr.TooManyFiles(err), oserr.ConnectionAborted(err):
 			s.logger.Warn("cannot accept a connection; check the open file limit", "error", err)
 			time.Sleep(100 * time.Millisecond)
 			continue

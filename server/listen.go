@@ -8,8 +8,8 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"syscall"
 
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 )
 
@@ -91,9 +91,9 @@ func (c *Config) listenAt(field, addr string) (net.Listener, error) {
 func (c *Config) listenFault(field, addr string, err error) error {
 	advice := ""
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case oserr.AddressInUse(err):
 		advice = ": choose another port, or find the process with ss -lntup; each node on a machine needs its own ports"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case oserr.AddressUnavailable(err):
 		advice = ": this machine has no such address: use one of its own, or 0.0.0.0 for all"
 	case errors.Is(err, fs.ErrPermission):
 		advice = ": ports below 1024 require privileges: choose a higher port"

@@ -6,9 +6,9 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -85,7 +85,7 @@ func nextInstance(ctx context.Context, from start) (_ *instance, err error) {
 	}()
 	for told := false; ; told = true {
 		i, err := newInstance(from)
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !oserr.AddressInUse(err) {
 			return i, err
 		}
 		if !told {

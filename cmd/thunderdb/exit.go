@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 )
 
 // The exit codes. What a command itself returns is a failure, unless it is a
@@ -92,7 +92,7 @@ func advice(err error) string {
 	switch {
 	case errors.Is(err, client.ErrUnauthorized):
 		return "pass the token with --token @FILE or THUNDERDB_TOKEN"
-	case errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, errNoAnswer):
+	case oserr.ConnectionRefused(err) && !errors.Is(err, errNoAnswer):
 		return "no node is listening at that address: start one (try thunderdb demo) or check --addr"
 	}
 	return tlsAdvice(err)

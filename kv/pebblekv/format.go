@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -178,7 +179,7 @@ func (c *config) keepPrivate() {
 // advise returns an error of the operating system's with what to do, where that is known.
 func (c *config) advise(err error) error {
 	switch {
-	case errors.Is(err, syscall.EROFS):
+	case oserr.ReadOnlyDisk(err):
 		return fmt.Errorf("%w: mount it read-write; check dmesg, because the kernel remounts a failing disk read-only", err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: give user %d write access to %s, for example with chown", err, os.Getuid(), c.dir)

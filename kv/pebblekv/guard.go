@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -57,7 +58,7 @@ func (f *fault) Unwrap() error { return f.err }
 
 // noRoom reports whether an error says that the disk is full.
 func noRoom(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, kv.ErrFull)
+	return oserr.DiskFull(err) || errors.Is(err, kv.ErrFull)
 }
 
 // errBroken is what Pebble gets that would read through a broken guard.

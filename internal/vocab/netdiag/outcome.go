@@ -5,7 +5,8 @@ package netdiag
 import (
 	"errors"
 	"net"
-	"syscall"
+
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
 )
 
 // Outcome is the result of the latest attempt to contact an address. Its values travel between nodes.
@@ -38,7 +39,7 @@ func OfDial(err error) Outcome {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return Unresolved
 	}
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if oserr.ConnectionRefused(err) {
 		return Refused
 	}
 	return Unreachable
