@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -298,7 +297,7 @@ func TestHung(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("Get does not end with its context")
 	}
-	if err := mc.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := mc.cmd.Process.Signal(sigCont); err != nil {
 		t.Fatal(err)
 	}
 	for name, call := range calls {

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -91,7 +90,7 @@ func startMemcached(t testing.TB, args ...string) *memcached {
 // pause stops the process, and returns when all its threads stand still.
 func (mc *memcached) pause(t testing.TB) {
 	t.Helper()
-	if err := mc.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := mc.cmd.Process.Signal(sigStop); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the server stands still", func() bool {

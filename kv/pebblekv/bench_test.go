@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -100,9 +100,8 @@ type throughput struct {
 }
 
 func cpuTime() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	user, system, _ := process.CPUTime()
+	return time.Duration(user + system)
 }
 
 func (r throughput) perEntry() float64 { return float64(r.took.Nanoseconds()) / float64(r.entries) }
@@ -289,7 +288,7 @@ func diskUsage(b *testing.B, dir string) (bytes int64) {
 	b.Helper()
 	err := filepath.Walk(dir, func(_ string, info os.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
-			bytes += info.Sys().(*syscall.Stat_t).Blocks * 512
+			bytes += allocatedBytes(info)
 		}
 		return err
 	})

@@ -4,7 +4,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -126,7 +125,7 @@ func TestPausedNode(t *testing.T) {
 		l.of(victim).shaking.Store(true)
 		l.of(victim).away.Store(true)
 		paused := time.Now()
-		victim.signal(syscall.SIGSTOP)
+		victim.signal(sigStop)
 		l.more(500)
 		refused := l.refusedFor(paused)
 		awaitStatus(t, nodes[(slices.Index(nodes, victim)+1)%3], victim.name, "down")
@@ -134,7 +133,7 @@ func TestPausedNode(t *testing.T) {
 		t.Logf("%s was paused for %v; writes through the others were refused for %v", victim.name, time.Since(paused), refused)
 		// It is asked at once, when it cannot know yet that it was away.
 		l.of(victim).away.Store(false)
-		victim.signal(syscall.SIGCONT)
+		victim.signal(sigCont)
 		awaitMembers(t, nodes, 3)
 		l.of(victim).shaking.Store(false)
 		l.more(200)

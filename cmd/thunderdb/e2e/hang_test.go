@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/http"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -25,7 +24,7 @@ func TestHangingServer(t *testing.T) {
 		n.start()
 	}
 	awaitMembers(t, nodes, 3)
-	if err := syscall.Kill(hung.pid, syscall.SIGSTOP); err != nil {
+	if err := signalPID(hung.pid, sigStop); err != nil {
 		t.Fatal(err)
 	}
 	round := func(status int) {
@@ -45,7 +44,7 @@ func TestHangingServer(t *testing.T) {
 	})
 	expect(t, 503, http.MethodGet, nodes[0].url("/readyz"), "")
 	round(204)
-	if err := syscall.Kill(hung.pid, syscall.SIGCONT); err != nil {
+	if err := signalPID(hung.pid, sigCont); err != nil {
 		t.Fatal(err)
 	}
 	awaitMembers(t, nodes, 3)

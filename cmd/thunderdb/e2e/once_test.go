@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -121,7 +120,7 @@ func TestCountsExactlyThroughFailures(t *testing.T) {
 		t.Logf("%s: the slowest request took %v", name, time.Duration(c.slowest.Swap(0)))
 	}
 	phase("kill -9", counterKills, func(n *node) { n.kill(); c.progress(); n.start(); awaitReady(t, n) })
-	phase("pause", 2, func(n *node) { n.signal(syscall.SIGSTOP); c.progress(); c.progress(); n.signal(syscall.SIGCONT) })
+	phase("pause", 2, func(n *node) { n.signal(sigStop); c.progress(); c.progress(); n.signal(sigCont) })
 	phase("restart", 2, func(n *node) { n.restartAs(binary); awaitReady(t, n) })
 	phase("join", 1, func(*node) { nodes[3].start(); awaitReady(t, nodes[3]) })
 	phase("leave", 1, func(*node) {

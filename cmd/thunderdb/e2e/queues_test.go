@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -277,7 +276,7 @@ func startProgram(t *testing.T, line []string, dir, logFile string, input io.Rea
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir, cmd.Stdin = dir, input
 	cmd.Env = append(env, "PATH="+os.Getenv("PATH"), "HOME="+filepath.Dir(logFile), "LANG=C.UTF-8", "PYTHONDONTWRITEBYTECODE=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // workers fork
+	cmd.SysProcAttr = ownGroup() // workers fork
 	if err := launch.Start(cmd, logFile); err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +286,7 @@ func startProgram(t *testing.T, line []string, dir, logFile string, input io.Rea
 		select {
 		case <-exited:
 		default:
-			syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+			killGroup(cmd.Process)
 			<-exited
 		}
 	})

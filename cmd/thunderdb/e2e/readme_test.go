@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -70,13 +69,13 @@ func (term terminal) startNodes(line string) {
 	t := term.t
 	t.Helper()
 	shell, log := term.command(line), filepath.Join(t.TempDir(), "log")
-	shell.Env = append(shell.Env, "GOTMPDIR="+t.TempDir())  // a killed go run does not clean up
-	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run starts the program as a child
+	shell.Env = append(shell.Env, "GOTMPDIR="+t.TempDir()) // a killed go run does not clean up
+	shell.SysProcAttr = ownGroup()                         // go run starts the program as a child
 	if err := launch.Start(shell, log); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
+		killGroup(shell.Process)
 		shell.Wait()
 	})
 	up := regexp.MustCompile(`3 nodes are up| ready: `)

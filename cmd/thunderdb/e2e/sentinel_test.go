@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -105,8 +104,8 @@ func (l *lan) inject(fault string, i int) (repair func()) {
 		}
 		return n.start
 	case "pause":
-		n.signal(syscall.SIGSTOP)
-		return func() { n.signal(syscall.SIGCONT) }
+		n.signal(sigStop)
+		return func() { n.signal(sigCont) }
 	case "unplug":
 		l.cut(i)
 		return func() { l.join(i) }

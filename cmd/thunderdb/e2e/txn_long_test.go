@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -40,9 +39,9 @@ func TestBankBackupsAtLength(t *testing.T) {
 			}
 		}()
 		if round == 1 {
-			victim.signal(syscall.SIGSTOP)
+			victim.signal(sigStop)
 			progress()
-			victim.signal(syscall.SIGCONT)
+			victim.signal(sigCont)
 		} else {
 			victim.kill()
 			progress()
