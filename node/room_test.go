@@ -94,6 +94,7 @@ func TestListLargeValuesWithLittleMemory(t *testing.T) {
 	if !n.memory.Coordinator.TryAcquire(c.memory) {
 		t.Fatal("a listing has not given back what it took")
 	}
+	defer n.memory.Coordinator.Release(c.memory)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	if _, err := n.List(ctx, ListRequest{Limit: keys}); !errors.Is(err, peer.ErrOverloaded) {

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -80,6 +81,9 @@ func (n *Node) Close() {
 	n.hangUp()
 	n.calling.Wait()
 	n.upkeep.Close()
+	if invariant.Enabled {
+		n.checkMemoryReturned()
+	}
 }
 
 // watchStore returns ErrLostStore if the store loses data before ctx is cancelled.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
@@ -48,6 +49,7 @@ type txnCluster struct {
 	claimSteps, fetches atomic.Int64           // round trips of executors that claim keys, and that read their values
 	gate                chan string            // see gatedProgram
 	whileFrozen         atomic.Pointer[func()] // called by the next run that validates beside the batches
+	processes           []*process             // all that were started, including those that have ended
 }
 
 // txnScenario runs a txnCluster in a bubble. It has three nodes unless opts names others.
@@ -64,6 +66,7 @@ func txnScenario(t *testing.T, opts Options, run func(t *testing.T, c *txnCluste
 		c := &txnCluster{gate: make(chan string)}
 		c.memory.Store(512 << 20)
 		opts.extend = c.newProcess
+		t.Cleanup(func() { c.checkMemoryReturned(t) }) // It runs after the cleanup of New, which ends all processes.
 		c.Cluster = New(t, opts)
 		for _, name := range names {
 			c.Start(name)
@@ -98,6 +101,7 @@ type process struct {
 	substrate node.Substrate
 	port      *redisPort
 	requests  *budget.Budget
+	pool      *work.Pool
 	memory    atomic.Int64 // unless it is 0, replaces that of the cluster
 	lagging   atomic.Bool  // it is still upgrading
 	done      chan struct{}
@@ -111,6 +115,7 @@ func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
 	}
 	layerCfg.Retain = c.opts.retain
 	layerCfg.Memory = work.NewPool(func() int { return int(cmp.Or(p.memory.Load(), c.memory.Load())) })
+	p.pool = layerCfg.Memory
 	layerCfg.Upgraded = func() bool { return !c.upgrading.Load() && !p.lagging.Load() }
 	layerCfg.ShortBytes = func() int {
 		if every := c.longEvery.Load(); every > 0 && c.attempts.Add(1)%every == 0 {
@@ -125,7 +130,25 @@ func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
 	rediscommand.AddNotifying(&layerCfg, p.bus)
 	p.layer = txn.New(layerCfg)
 	cfg.Functions = p.layer.Functions()
+	cfg.Memory = budget.New(1 << 30) // Without a budget, the node's Close has no memory to check.
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.processes = append(c.processes, p)
 	return p
+}
+
+// checkMemoryReturned fails the test if a process that has ended still holds a lease. That includes killed processes,
+// whose goroutines unwind as after any other error.
+func (c *txnCluster) checkMemoryReturned(t *testing.T) {
+	synctest.Wait()
+	for _, p := range c.processes {
+		if used := p.pool.Stats().Used; used != 0 {
+			t.Errorf("%s (boot %d) has ended with %d bytes leased from its pool", p.life.name, p.life.boot, used)
+		}
+		if used := p.requests.Used(); used != 0 {
+			t.Errorf("%s (boot %d) has ended with %d bytes of request memory taken", p.life.name, p.life.boot, used)
+		}
+	}
 }
 
 // Engines implements service.Assembled.

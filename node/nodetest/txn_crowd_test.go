@@ -10,15 +10,20 @@ import (
 // The connection holds memory while it waits for more, and others may be waiting for what it holds.
 func TestPipelineWaitsInVainForMemoryOnlyOnce(t *testing.T) {
 	t.Parallel()
-	for name, exhaust := range map[string]func(*process){
-		"work memory":    func(p *process) { p.layer.Memory().Force(p.layer.Memory().Stats().Size) },
-		"request memory": func(p *process) { p.requests.TryAcquire(p.requests.Size() - 100<<10) },
+	for name, exhaust := range map[string]func(*process) (release func()){
+		"work memory": func(p *process) func() { return p.pool.Force(p.pool.Stats().Size).Release },
+		"request memory": func(p *process) func() {
+			bytes := p.requests.Size() - 100<<10
+			p.requests.TryAcquire(bytes)
+			return func() { p.requests.Release(bytes) }
+		},
 	} {
 		txnRounds(t, name, Options{Nodes: []string{"n1"}}, func(t *testing.T, c *txnCluster) {
 			conn := c.dial("n1")
 			defer conn.close()
 			conn.pipeline(append([]string{"WATCH"}, numberedKeys(200)...))
-			exhaust(c.process("n1"))
+			release := exhaust(c.process("n1"))
+			defer release()
 			watch := append([]string{"WATCH"}, slices.Repeat([]string{strings.Repeat("k", 1000)}, 200)...)
 			began := time.Now()
 			for _, got := range conn.pipeline(slices.Repeat([][]string{watch}, 20)...) {
@@ -42,6 +47,7 @@ func TestClientOfSmallRequestsIsNotCutAsStalled(t *testing.T) {
 		c.Pass(5 * time.Second)
 		requests := c.process("n1").requests
 		requests.TryAcquire(requests.Size())
+		defer requests.Release(requests.Size())
 		defer waiting.close()
 		c.start(func() string { return waiting.pipeline([]string{"ECHO", strings.Repeat("v", 1<<20)})[0] })
 		conn.conn.Write([]byte("PING\r\n"))

@@ -286,6 +286,7 @@ func TestCommandWaitsForMemoryOnlyOnce(t *testing.T) {
 		defer conn.close()
 		requests := c.process("n1").requests
 		must(t, requests.Acquire(t.Context(), requests.Size()))
+		defer requests.Release(requests.Size())
 		began := time.Now()
 		got := conn.pipeline(append([]string{"MGET"}, slices.Repeat([]string{"k"}, 250)...))[0]
 		if !hasCode(got, "OOM") || time.Since(began) > 15*time.Second {

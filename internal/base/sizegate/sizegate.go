@@ -99,6 +99,14 @@ func (g *Gate) Enter(ctx context.Context, bytes int) error {
 	return g.budget.Acquire(ctx, int64(bytes))
 }
 
+// Used returns the bytes that have entered and not left.
+func (g *Gate) Used() int64 {
+	if g == nil {
+		return 0
+	}
+	return g.budget.Used()
+}
+
 // Leave returns the bytes of a successful Enter.
 func (g *Gate) Leave(bytes int) {
 	if g != nil && bytes > 0 {

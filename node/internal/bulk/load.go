@@ -91,6 +91,9 @@ func NewLoader(self *member.Self, writer Writer, store kv.Store, memory int64) *
 	return &Loader{self, writer, store, budget.New(cmp.Or(memory, 2*diskLoad.windows))}
 }
 
+// MemoryUsed returns the bytes that open loads have reserved.
+func (ld *Loader) MemoryUsed() int64 { return ld.windows.Used() }
+
 // reserveWindows returns the limits of a new load, which must release their memory.
 func (ld *Loader) reserveWindows() loadSizes {
 	take := func(s loadSizes) bool { return s.windows <= ld.windows.Size() && ld.windows.TryAcquire(s.windows) }
