@@ -16,8 +16,14 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/server"
 )
+
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	m.Run()
+}
 
 // startNode starts a cluster of one, and returns a client of it.
 func startNode(t *testing.T) *client.Client {

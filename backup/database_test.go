@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 func TestBackupsCarryAllDatabasesAndNoticeAFlush(t *testing.T) {
@@ -21,7 +21,7 @@ func TestBackupsCarryAllDatabasesAndNoticeAFlush(t *testing.T) {
 	}
 	_, err := from.Import(t.Context(), client.NDJSON, strings.NewReader(lines.String()), nil)
 	must(t, err)
-	db1 := redis.NewClient(&redis.Options{Addr: addr, DB: 1, ReadTimeout: time.Minute})
+	db1 := redistest.NewClient(&redis.Options{Addr: addr, DB: 1})
 	defer db1.Close()
 	for _, step := range []struct {
 		command []any

@@ -16,6 +16,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // s3 is a bucket as a Target, or what begins with a prefix in it.
@@ -56,7 +58,7 @@ func openS3(text string) (Target, error) {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	return &s3{client, bucket, prefix, stallTimeout}, nil
+	return &s3{client, bucket, prefix, timelimit.Of(stallTimeout)}, nil
 }
 
 // List implements Target.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 const (
@@ -149,7 +150,7 @@ func saveOnce(ctx context.Context, db *client.Client, to Target, ring *client.Ri
 	}
 	if err != nil {
 		if b.Name != "" {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timelimit.Of(discardTimeout))
 			defer cancel()
 			_ = b.remove(ctx) // what stays is known as unfinished
 		}

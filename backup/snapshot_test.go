@@ -21,12 +21,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 func startWithRedisClient(t *testing.T) (*client.Client, *redis.Client) {
 	t.Helper()
 	db, addr := startNodeWithRedis(t)
-	r := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
+	r := redistest.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
 	t.Cleanup(func() { r.Close() })
 	return db, r
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // DefaultAddr is the default HTTP address of a node.
@@ -85,7 +87,7 @@ func (o Options) New(addrs ...string) (*Client, error) {
 	}
 	switch {
 	case c.timeout == 0:
-		c.timeout = 10 * time.Second
+		c.timeout = timelimit.Of(10 * time.Second)
 	case c.timeout < 0:
 		c.timeout = 0
 	}
@@ -124,7 +126,7 @@ func httpClient(base *http.Client, byTLS *tls.Config) *http.Client {
 			Proxy:                 http.ProxyFromEnvironment,
 			DialContext:           dial,
 			TLSClientConfig:       byTLS,
-			TLSHandshakeTimeout:   3 * time.Second,
+			TLSHandshakeTimeout:   timelimit.Of(3 * time.Second),
 			MaxIdleConnsPerHost:   256,
 			IdleConnTimeout:       30 * time.Second, // below what a node allows
 			DisableCompression:    true,
@@ -144,7 +146,7 @@ func httpClient(base *http.Client, byTLS *tls.Config) *http.Client {
 // if the network is cut, the system goes on trying to send a write that was given up, and the node may
 // carry it out minutes later.
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, network, addr)
+	conn, err := (&net.Dialer{Timeout: timelimit.Of(3 * time.Second)}).DialContext(ctx, network, addr)
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // it fails if the connection has ended
 	}

@@ -10,9 +10,13 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 // fakeNode starts a server that answers with h, and returns its address.
 func fakeNode(t testing.TB, h http.HandlerFunc) string {

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // probeTimeout limits the request that detects a proxy.
@@ -22,7 +24,7 @@ func (c *Client) detectProxy(ctx context.Context) (node *endpoint, proxied bool)
 		r := &request{method: http.MethodGet, path: "/livez", inspect: func(h http.Header) {
 			reached, proxied = true, h["Server"] != nil || h["Via"] != nil || node.base != ""
 		}}
-		probing, cancel := context.WithTimeout(ctx, probeTimeout)
+		probing, cancel := context.WithTimeout(ctx, timelimit.Of(probeTimeout))
 		c.try(probing, node, r, func(*http.Response) error { return nil }) // any status will do
 		cancel()
 		if reached {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // The pause between two loads of the ring doubles while some member cannot be reached.
@@ -171,7 +173,7 @@ func (o *router) verify(ctx context.Context, cluster string, m RingMember) *endp
 	if at := slices.IndexFunc(o.c.nodes, func(own *endpoint) bool { return own.String() == n.String() }); at >= 0 {
 		n = o.c.nodes[at]
 	}
-	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(verifyTimeout))
 	defer cancel()
 	var name string
 	greeting := &request{method: http.MethodGet, path: "/livez", anonymous: true, inspect: func(h http.Header) { name = h.Get("ThunderDB-Node") }}

@@ -5,7 +5,14 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
+
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	m.Run()
+}
 
 // need ends the test where a tool is missing: as failed in CI, and as skipped elsewhere.
 func need(t *testing.T, tool string) {

@@ -206,11 +206,14 @@ func TestBulkClosesConnection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newFake(t).serve(t, Config{})
-			if test.fails {
-				s.node = failingNode{s.node}
+			newServer := func(t *testing.T) *Server {
+				s := newFake(t).serve(t, Config{})
+				if test.fails {
+					s.node = failingNode{s.node}
+				}
+				return s
 			}
-			inBubble(t, s, func(t *testing.T, dial func(all ...string) net.Conn) {
+			inBubble(t, newServer, func(t *testing.T, dial func(all ...string) net.Conn) {
 				c := dial()
 				begin := time.Now()
 				resp, body := exchangeRaw(t, c, bufio.NewReader(c),

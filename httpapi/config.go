@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 )
 
@@ -103,13 +104,13 @@ func (cfg Config) withDefaults() (Config, error) {
 		setDefault(&l.InFlight, 4096, "limit of requests in flight"),
 		setDefault(&l.Connections, 1<<16, "limit of connections"),
 		setDefault(&l.Header, 64<<10, "header limit"),
-		setDefault(&t.Read, 30*time.Second, "read timeout"),
-		setDefault(&t.Request, 10*time.Second, "request timeout"),
+		setDefault(&t.Read, timelimit.Of(30*time.Second), "read timeout"),
+		setDefault(&t.Request, timelimit.Of(10*time.Second), "request timeout"),
 		setDefault(&t.Write, time.Minute, "write timeout"),
 		setDefault(&t.Stream, time.Minute, "stream timeout"),
 		setDefault(&t.Idle, 2*time.Minute, "idle timeout"),
 		setDefault(&t.Age, 10*time.Minute, "maximum connection age"),
-		setDefault(&t.Drain, 10*time.Second, "drain timeout"),
+		setDefault(&t.Drain, timelimit.Of(10*time.Second), "drain timeout"),
 	)
 }
 

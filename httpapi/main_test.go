@@ -10,9 +10,14 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 // start serves s on a real connection until the test ends, and returns its
 // address.

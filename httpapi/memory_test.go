@@ -120,11 +120,14 @@ func TestHostileClients(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
 			memory := budget.New(1 << 20)
-			s := f.serve(t, Config{Memory: memory, Limits: Limits{Value: 256 << 10}})
 			large := strings.Repeat("v", 200<<10)
-			ask(s, "PUT", "/v1/kv/large", large)
-			ask(s, "PUT", "/v1/kv/small", "v")
-			inBubbleFrom(t, s, func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
+			newServer := func(t *testing.T) *Server {
+				s := f.serve(t, Config{Memory: memory, Limits: Limits{Value: 256 << 10}})
+				ask(s, "PUT", "/v1/kv/large", large)
+				ask(s, "PUT", "/v1/kv/small", "v")
+				return s
+			}
+			inBubbleFrom(t, newServer, func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
 				for range 20 {
 					c := dial(6)
 					defer c.Close()
@@ -219,8 +222,7 @@ func TestReadsAreBounded(t *testing.T) {
 // A request whose body has not come is not in flight, and a load never is.
 func TestSilentClients(t *testing.T) {
 	t.Parallel()
-	s := newFake(t).serve(t, Config{Limits: Limits{InFlight: 1}})
-	inBubble(t, s, func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, newFake(t).serving(Config{Limits: Limits{InFlight: 1}}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for _, request := range []string{
 			"PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 9\r\n\r\nv",
 			"POST /v1/batch HTTP/1.1\r\nHost: n\r\nContent-Length: 9\r\n\r\n[",
@@ -249,8 +251,7 @@ func TestSilentClients(t *testing.T) {
 // an address that has two.
 func TestManyAddresses(t *testing.T) {
 	t.Parallel()
-	s := newFake(t).serve(t, Config{Limits: Limits{Connections: 64}})
-	inBubbleFrom(t, s, func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
+	inBubbleFrom(t, newFake(t).serving(Config{Limits: Limits{Connections: 64}}), func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
 		for i := range 64 {
 			time.Sleep(time.Millisecond)
 			defer dial(byte(2 + i)).Close()
@@ -277,8 +278,12 @@ func TestTooManyConnections(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		return nil
 	}
-	s := f.serve(t, Config{Limits: Limits{Connections: 10}})
-	inBubble(t, s, func(t *testing.T, dial func(all ...string) net.Conn) {
+	var s *Server
+	newServer := func(t *testing.T) *Server {
+		s = f.serve(t, Config{Limits: Limits{Connections: 10}})
+		return s
+	}
+	inBubble(t, newServer, func(t *testing.T, dial func(all ...string) net.Conn) {
 		served := dial()
 		defer served.Close()
 		answer := make(chan int)

@@ -30,18 +30,21 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// inBubble serves s on pipes in the time of a synctest bubble, and gives test a
+// inBubble serves on pipes in the time of a synctest bubble, and gives test a
 // function that connects. A client that has said all, it is given, has closed its
 // sending half.
-func inBubble(t *testing.T, s *Server, test func(t *testing.T, dial func(all ...string) net.Conn)) {
-	inBubbleFrom(t, s, func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
+//
+// The server is made inside the bubble, where its default timeouts are not relaxed.
+func inBubble(t *testing.T, newServer func(*testing.T) *Server, test func(t *testing.T, dial func(all ...string) net.Conn)) {
+	inBubbleFrom(t, newServer, func(t *testing.T, dial func(from byte, all ...string) net.Conn) {
 		test(t, func(all ...string) net.Conn { return dial(1, all...) })
 	})
 }
 
 // inBubbleFrom is inBubble with clients of several addresses.
-func inBubbleFrom(t *testing.T, s *Server, test func(t *testing.T, dial func(from byte, all ...string) net.Conn)) {
+func inBubbleFrom(t *testing.T, newServer func(*testing.T) *Server, test func(t *testing.T, dial func(from byte, all ...string) net.Conn)) {
 	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t)
 		l := &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 		ctx, stop := context.WithCancel(t.Context())
 		served := make(chan error, 1)
@@ -59,6 +62,11 @@ func inBubbleFrom(t *testing.T, s *Server, test func(t *testing.T, dial func(fro
 			t.Error(err)
 		}
 	})
+}
+
+// serving returns a function that makes a server of f, for inBubble.
+func (f *fake) serving(cfg Config) func(*testing.T) *Server {
+	return func(t *testing.T) *Server { return f.serve(t, cfg) }
 }
 
 // addressed is a pipe with an address like that of a TCP connection.
@@ -87,7 +95,7 @@ func TestClientHasSaidAll(t *testing.T) {
 	}
 	f.list = func(node.ListRequest) error { time.Sleep(time.Second); return nil }
 	f.load = func(*node.Record) error { time.Sleep(time.Second); return nil }
-	inBubble(t, f.serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, f.serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for _, tt := range []struct{ method, path, body, want string }{
 			{"PUT", "/v1/kv/a", "1", "201 Created"},
 			{"GET", "/v1/kv/a", "", "200 OK"},
@@ -109,7 +117,7 @@ func TestClientHasSaidAll(t *testing.T) {
 // A body that does not come in time is answered with how much did.
 func TestSlowBody(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		begin := time.Now()
 		resp, body := exchangeRaw(t, c, bufio.NewReader(c), "PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nabc")
@@ -126,7 +134,7 @@ func TestSlowBody(t *testing.T) {
 // A connection ends when headers do not come in time, and when no request does.
 func TestSlowHeaders(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		for sent, want := range map[string]time.Duration{
 			"":                                      30 * time.Second,
 			"GET /ping HTTP/1.1\r\nHo":              30 * time.Second,
@@ -148,7 +156,7 @@ func TestSlowHeaders(t *testing.T) {
 // A timeout counts for each request anew.
 func TestTimeoutsBeginAnew(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		in := bufio.NewReader(c)
 		for i := range 20 {
@@ -168,7 +176,7 @@ func TestTimeoutsBeginAnew(t *testing.T) {
 // An old connection is closed after an answer that says so.
 func TestOldConnection(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		in := bufio.NewReader(c)
 		for minutes := range 12 {
@@ -187,7 +195,7 @@ func TestOldConnection(t *testing.T) {
 // A client that does not read its answer is cut off.
 func TestSlowReader(t *testing.T) {
 	t.Parallel()
-	inBubble(t, newFake(t).serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+	inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 		c := dial()
 		begin := time.Now()
 		if _, err := io.WriteString(c, "GET /ping HTTP/1.1\r\nHost: n\r\n\r\n"); err != nil {
@@ -366,7 +374,7 @@ func TestUnusedConnectionsHoldUpNothing(t *testing.T) {
 	t.Parallel()
 	for _, sent := range []string{"", "GET /livez HTTP/1.1\r\nHo"} {
 		var stopped time.Time
-		inBubble(t, newFake(t).serve(t, Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
+		inBubble(t, newFake(t).serving(Config{}), func(t *testing.T, dial func(all ...string) net.Conn) {
 			c := dial()
 			go func() {
 				_, _ = io.WriteString(c, sent)

@@ -3,13 +3,12 @@ package membership
 import (
 	"net"
 	"testing"
-	"time"
 )
 
 // send sends body to addr, and lets the other end hang up.
 func send(t *testing.T, network, addr, body string) {
 	t.Helper()
-	conn, err := net.DialTimeout(network, addr, time.Second)
+	conn, err := net.DialTimeout(network, addr, patience)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ var fast = Timing{
 	Join:     20 * time.Millisecond,
 	Rejoin:   50 * time.Millisecond,
 	Silence:  200 * time.Millisecond,
-	Identify: time.Second,
+	Identify: patience,
 }
 
 // lab is a network that a test can cut. A node is on the island of its

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -20,7 +21,10 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	goleak.VerifyTestMain(m)
+}
 
 // testPartitions is few, so that clusters are quick to make.
 const testPartitions = 64
@@ -102,7 +106,7 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 	}
 	s.Node, err = New(c.t.Context(), Config{
 		Name: name, Boot: boot, Ring: topology.Config{Founder: name == "n1", Replicas: c.replicas, Partitions: testPartitions},
-		Timeout: 5 * time.Second, Wall: c.now, Memory: memory, Functions: c.functions, MaxValue: 1 << 20, Quarantine: c.exits != nil,
+		Wall: c.now, Memory: memory, Functions: c.functions, MaxValue: 1 << 20, Quarantine: c.exits != nil,
 		Deliver: func(message *kv.Op) int { return c.hear(name, message) },
 	}, store, s, hclog.NewNullLogger())
 	if err != nil {

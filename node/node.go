@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
@@ -131,7 +132,7 @@ func (cfg *Config) applyDefaults() {
 	if cfg.OutageGrace <= 0 {
 		cfg.OutageGrace = maintenance.DefaultGrace
 	}
-	cfg.Timeout = cmp.Or(cfg.Timeout, skew.Timeout)
+	cfg.Timeout = cmp.Or(cfg.Timeout, timelimit.Of(skew.Timeout))
 	cfg.Ring.Partitions = cmp.Or(cfg.Ring.Partitions, kv.DefaultPartitions)
 	cfg.TombstoneGrace = cmp.Or(cfg.TombstoneGrace, maintenance.DefaultGrace)
 }

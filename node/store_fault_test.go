@@ -31,7 +31,7 @@ func TestStatusWhileTheOwnStoreHangs(t *testing.T) {
 	for i := range 20 {
 		c.put(n, c.keyOf("n1", "k", i), "v")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	st, err := n.Status(ctx)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -38,7 +39,7 @@ func TestLongCommand(t *testing.T) {
 			}
 			end = time.Now()
 		case maxAsked + 1:
-			if f.until.Before(end.Add(requestTimeout)) {
+			if f.until.Before(end.Add(timelimit.Of(requestTimeout))) {
 				t.Errorf("the second part has %v", f.until.Sub(end))
 			}
 		}

@@ -1,7 +1,6 @@
 package redisapi
 
 import (
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,7 +10,7 @@ import (
 // awaitBlocked waits until INFO shows that many blocked clients.
 func (r *raw) awaitBlocked(t *testing.T, clients int) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(r.do(t, "INFO", "clients"), "blocked_clients:"+strconv.Itoa(clients)+"\r"); runtime.Gosched() {
+	for deadline := time.Now().Add(patience); !strings.Contains(r.do(t, "INFO", "clients"), "blocked_clients:"+strconv.Itoa(clients)+"\r"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("there are not %d blocked clients", clients)
 		}

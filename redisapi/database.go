@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -50,7 +51,7 @@ func dbSize(c *conn, _ [][]byte) error {
 const infoPatience = time.Second
 
 func infoKeyspace(c *conn) (lines []string) {
-	ctx, cancel := context.WithTimeout(c.ctx, infoPatience)
+	ctx, cancel := context.WithTimeout(c.ctx, timelimit.Of(infoPatience))
 	defer cancel()
 	counts, _ := c.s.service.Counts(ctx) // INFO must also work without a quorum
 	if counts == nil {

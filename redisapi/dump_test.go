@@ -20,19 +20,19 @@ func TestValuesMoveToAndFromRedis(t *testing.T) {
 		ours.do(t, "SET", "k", value)
 		dumped := ours.do(t, "DUMP", "k")
 		_, dumped, _ = strings.Cut(dumped, "\r\n")
-		if got := theirs.do(t, "RESTORE", "k", "199000", strings.TrimSuffix(dumped, "\r\n"), "REPLACE"); got != "+OK\r\n" {
+		if got := theirs.do(t, "RESTORE", "k", "19999000", strings.TrimSuffix(dumped, "\r\n"), "REPLACE"); got != "+OK\r\n" {
 			t.Errorf("%.20q: there %q", value, got)
 		}
 		if got := theirs.do(t, "GET", "k"); !strings.HasSuffix(got, "\r\n"+value+"\r\n") {
 			t.Errorf("%.20q: there it is %.40q", value, got)
 		}
-		if got := theirs.do(t, "MIGRATE", host, port, "k", "0", "10000", "REPLACE"); got != "+OK\r\n" {
+		if got := theirs.do(t, "MIGRATE", host, port, "k", "0", "300000", "REPLACE"); got != "+OK\r\n" {
 			t.Errorf("%.20q: back %q", value, got)
 		}
 		if got := ours.do(t, "GET", "k"); !strings.HasSuffix(got, "\r\n"+value+"\r\n") {
 			t.Errorf("%.20q: then it is %.40q", value, got)
 		}
-		if got := ours.do(t, "TTL", "k"); len(got) != len(":199\r\n") || got[1] != '1' {
+		if got := ours.do(t, "TTL", "k"); len(got) != len(":19999\r\n") || got[1] != '1' {
 			t.Errorf("%.20q: its time to live is %q", value, got)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 )
@@ -118,7 +117,6 @@ func TestOneTransactionBuildsALargeCollection(t *testing.T) {
 	t.Parallel()
 	const elements = 9000
 	c, element := dial(t, start(t, newTransactional(t, 0), Config{}), 2), strings.Repeat("x", 1000)
-	c = c.WithTimeout(time.Minute)
 	tx := c.TxPipeline()
 	for range elements {
 		tx.RPush(t.Context(), "by MULTI", element)

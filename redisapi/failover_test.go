@@ -20,7 +20,7 @@ func (p *partitioned) Isolated() bool { return p.isolated.Load() }
 
 func wantClosedAfter(t *testing.T, c *raw, want string) {
 	t.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(patience))
 	if got, err := io.ReadAll(c.in); string(got) != want || err != nil {
 		t.Errorf("got %q, %v, want %q and the end of the connection", got, err, want)
 	}

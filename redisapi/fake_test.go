@@ -21,6 +21,7 @@ import (
 type fake struct {
 	functions map[string]kv.Func
 	ring      *ring.Ring
+	now       func() time.Time // the clock by which keys expire
 
 	serves, reaches error
 
@@ -45,7 +46,7 @@ func newFake(t testing.TB) *fake {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fake{functions: Functions(), ring: r, entries: map[string]kv.Entry{}, deleted: map[string]kv.Version{}}
+	return &fake{functions: Functions(), ring: r, now: time.Now, entries: map[string]kv.Entry{}, deleted: map[string]kv.Version{}}
 }
 
 func (*fake) CheckFeature(feature.Level, string) error { return nil }
@@ -76,7 +77,7 @@ func (f *fake) do(ctx context.Context, op *kv.Op, dst []byte) (reply node.Reply)
 	if reply.Err != nil {
 		return reply
 	}
-	now := time.Now().UnixMilli()
+	now := f.now().UnixMilli()
 	old, found := f.entries[string(op.Key)]
 	if !found {
 		old = kv.Entry{Deleted: true, Version: f.deleted[string(op.Key)]}
@@ -141,7 +142,7 @@ func (f *fake) List(_ context.Context, req node.ListRequest) (node.Page, error) 
 	var all []kv.Entry
 	for _, e := range f.entries {
 		db, key := namespace.Split(e.Key)
-		if e.Live(time.Now().UnixMilli()) && bytes.HasPrefix(key, req.Prefix) && (req.DB == int(db) || req.DB == node.AllDatabases && db != namespace.Internal) {
+		if e.Live(f.now().UnixMilli()) && bytes.HasPrefix(key, req.Prefix) && (req.DB == int(db) || req.DB == node.AllDatabases && db != namespace.Internal) {
 			all = append(all, e)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 func dialSmallNode(t *testing.T) *redis.Client {
 	t.Helper()
 	n := newTransactionalWith(t, txn.Config{Memory: work.Fixed(4 << 20)}, command.Cluster{})
-	return dial(t, start(t, n, Config{}), 2).WithTimeout(-1)
+	return dial(t, start(t, n, Config{}), 2)
 }
 
 func words(line string) (args []any) {

@@ -4,13 +4,23 @@ import (
 	"context"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
 	"go.uber.org/goleak"
+
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	goleak.VerifyTestMain(m)
+}
+
+// patience is how long a test waits for something that must happen.
+const patience = 5 * time.Minute
 
 // start serves n until the test ends, and returns its address.
 func start(t testing.TB, n Node, cfg Config) string {
@@ -44,10 +54,10 @@ func serve(t testing.TB, s *Server) string {
 	return l.Addr().String()
 }
 
-// dial returns a client with default settings.
+// dial returns a client with default settings but for its timeouts.
 func dial(t testing.TB, addr string, protocol int) *redis.Client {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol})
+	c := redistest.NewClient(&redis.Options{Addr: addr, Protocol: protocol})
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }

@@ -1,10 +1,10 @@
 package redisapi
 
 import (
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -14,7 +14,7 @@ import (
 // Client libraries wrap a pipeline in MULTI by default.
 func TestTransactionRepliesAreLimitedOnlyByMemory(t *testing.T) {
 	t.Parallel()
-	c, value := dial(t, start(t, newTransactional(t, 0), Config{}), 2).WithTimeout(-1), strings.Repeat("v", 1_000_000)
+	c, value := dial(t, start(t, newTransactional(t, 0), Config{}), 2), strings.Repeat("v", 1_000_000)
 	for _, keys := range []int{1, 60} {
 		tx := c.TxPipeline()
 		for i := range 60 {
@@ -40,7 +40,7 @@ func TestEndlessScriptsAtTheExecutorDelayNobody(t *testing.T) {
 		endless[len(endless)-1].send(t, "EVAL", "redis.call('RPUSH', KEYS[1], 'never') while true do end", "2", "q", "other")
 	}
 	for n.layer.Stats().Background < 3 {
-		runtime.Gosched()
+		time.Sleep(time.Millisecond)
 	}
 	c := dialRaw(t, "tcp", addr)
 	if got := c.each(t, "RPUSH q job;LMOVE q other LEFT LEFT;EXISTS q"); got != ":1 $3 job :0" {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	keywatch "github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
@@ -66,7 +67,7 @@ func (n *notifier) set(ctx context.Context, flags notify.Flags) error {
 	if err := n.s.service.CheckFeature(feature.Watch, notifySetting); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(requestTimeout))
 	defer cancel()
 	if err := n.s.node.Do(ctx, &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: notifyKey(), Value: []byte(flags.String())}}, nil).Err; err != nil {
 		return err
@@ -83,7 +84,7 @@ func (n *notifier) sync(ctx context.Context) {
 	if n.hub == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, notifyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(notifyTimeout))
 	defer cancel()
 	done := make(chan struct{})
 	select {

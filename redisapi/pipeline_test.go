@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -98,7 +99,7 @@ func TestCommandsRunAfterTheClientCloses(t *testing.T) {
 		}
 		select {
 		case <-done:
-		case <-time.After(30 * time.Second):
+		case <-time.After(patience):
 			t.Errorf("after %s: some commands were dropped", first)
 		}
 	}
@@ -109,7 +110,7 @@ func TestEachBatchGetsTheFullTimeout(t *testing.T) {
 	f := newFake(t)
 	var previous time.Time
 	f.fail = func(op *kv.Op) error {
-		if f.until.Before(previous.Add(requestTimeout)) {
+		if f.until.Before(previous.Add(timelimit.Of(requestTimeout))) {
 			t.Errorf("%s: the timeout started before the previous command ran", op.Verb)
 		}
 		previous = time.Now()

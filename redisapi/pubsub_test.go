@@ -97,13 +97,13 @@ func TestSubscriberThatDoesNotRead(t *testing.T) {
 			t.Fatalf("%.60q", got)
 		}
 	}
-	if err := lazy.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := lazy.SetReadDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.Copy(io.Discard, lazy); err == nil || strings.Contains(err.Error(), "timeout") {
 		t.Errorf("its connection ends with %v", err)
 	}
-	for limit := time.Now().Add(10 * time.Second); ledger.Held(clientmem.Messages) != 0; time.Sleep(time.Millisecond) {
+	for limit := time.Now().Add(patience); ledger.Held(clientmem.Messages) != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(limit) {
 			t.Fatal("some memory was not given back")
 		}
@@ -180,7 +180,7 @@ func TestSubscriptionsShow(t *testing.T) {
 	if rest, err := io.ReadAll(listener.in); string(rest) != "+OK\r\n" || err != nil {
 		t.Errorf("QUIT: %q, %v", rest, err)
 	}
-	for limit := time.Now().Add(10 * time.Second); other.do(t, "PUBLISH", "a", "1") != ":0\r\n"; {
+	for limit := time.Now().Add(patience); other.do(t, "PUBLISH", "a", "1") != ":0\r\n"; {
 		if time.Now().After(limit) {
 			t.Fatal("a client that is gone gets messages")
 		}

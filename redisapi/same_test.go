@@ -38,7 +38,7 @@ func redisServer(t *testing.T) (socket string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = server.Wait() })
-	for limit := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	for limit := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
 		c, err := net.Dial("unix", socket)
 		if err == nil {
 			_ = c.Close()
@@ -116,13 +116,14 @@ func (r *raw) do(t *testing.T, args ...string) string {
 // drawSeed is the same in each run, for Redis has rare faults of its own.
 var drawSeed = flag.Uint64("seed", 1, "of the commands that are compared with Redis's")
 
-// alike reports whether two replies are the same, but for the second that may have begun between them.
-func alike(got, want, command string) bool {
+// alike reports whether two replies are the same. Times may differ by lag, the longest that one server has
+// run a command after the other, and by the second that may have begun between them.
+func alike(got, want, command string, lag time.Duration) bool {
 	timed := command == "TTL" || command == "EXPIRETIME" || command == "EXEC"
 	return slices.EqualFunc(strings.Split(got, "\r\n"), strings.Split(want, "\r\n"), func(a, b string) bool {
 		var x, y int64
 		_, err := fmt.Sscanf(a+b, ":%d:%d", &x, &y)
-		return a == b || timed && err == nil && min(x, y) > 0 && max(x, y)-min(x, y) == 1
+		return a == b || timed && err == nil && min(x, y) > 0 && max(x, y)-min(x, y) <= 1+int64(lag/time.Second)
 	})
 }
 
@@ -133,6 +134,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 	addr := start(t, newTransactional(t, 0), Config{})
 	seed := *drawSeed
 	draw := rand.New(rand.NewPCG(seed, 0))
+	var lag time.Duration
 	for _, protocol := range []string{"2", "3"} {
 		theirs, ours := dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)
 		theirs.do(t, "HELLO", protocol)
@@ -140,7 +142,9 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 		wrong, loose := 0, false // whether a transaction has such a command as stricter is about
 		for range 5_000 {
 			args := drawCommand(draw)
+			began := time.Now()
 			want, got := theirs.do(t, args...), ours.do(t, args...)
+			lag = max(lag, time.Since(began))
 			if args[0] == "MULTI" {
 				loose = false
 				if want[0] == '-' { // from Valkey 8 on, it fails then
@@ -149,7 +153,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 				}
 			}
 			loose = loose || want == "+QUEUED\r\n" && stricter("-", ":", args[0])
-			if !alike(got, want, args[0]) && !stricter(got, want, args[0]) && (!loose || args[0] != "EXEC") {
+			if !alike(got, want, args[0], lag) && !stricter(got, want, args[0]) && (!loose || args[0] != "EXEC") {
 				t.Errorf("seed %d, RESP%s: %q: %q, want %q", seed, protocol, args, got, want)
 				if len(args) > 1 {
 					t.Logf("the key holds %q, there %q", ours.do(t, "GET", args[1]), theirs.do(t, "GET", args[1]))

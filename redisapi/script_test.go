@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -139,8 +138,7 @@ func TestScriptsInTransactions(t *testing.T) {
 
 func TestSlowScriptsLoseNoUpdate(t *testing.T) {
 	t.Parallel()
-	// After its default timeout of 3 s, the client would send a script again.
-	c := dial(t, start(t, newFake(t), Config{}), 3).WithTimeout(time.Minute)
+	c := dial(t, start(t, newFake(t), Config{}), 3)
 	var clients sync.WaitGroup
 	for _, pause := range []string{"", "", slowLua, slowLua, slowLua} {
 		clients.Go(func() {

@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
@@ -125,7 +126,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		cfg.Now = time.Now
 	}
 	if cfg.Drain == 0 {
-		cfg.Drain = 10 * time.Second
+		cfg.Drain = timelimit.Of(10 * time.Second)
 	}
 	s := &Server{
 		cfg: cfg, node: n, logger: logger, commands: newTable(), metrics: newMetrics(), started: time.Now(), idBase: firstClientID(),
@@ -133,7 +134,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 		stats:  stats{errors: map[string]int64{}},
 	}
 	s.service = service.New(service.Config{
-		Limits: service.Limits{Key: command.MaxKey, Value: cfg.Value}, Memory: s.memory, Timeout: requestTimeout, Now: cfg.Now, Logger: logger,
+		Limits: service.Limits{Key: command.MaxKey, Value: cfg.Value}, Memory: s.memory, Timeout: timelimit.Of(requestTimeout), Now: cfg.Now, Logger: logger,
 	}, n)
 	s.limits = resp.Limits{Args: maxArgs, ArgBytes: cfg.Value, Bytes: s.service.MaxCommandBytes(), Exempt: command.IsPayload}
 	if s.sentinel = s.service.Sentinel; cfg.PublicSentinel {

@@ -20,6 +20,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -35,7 +36,9 @@ func TestClientLibrary(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
 		ctx, f := t.Context(), newFake(t)
-		c := dial(t, start(t, f, Config{}), protocol)
+		began := time.Now()
+		f.now = func() time.Time { return began } // so that TTLs are exact
+		c := dial(t, start(t, f, Config{Now: f.now}), protocol)
 		for _, step := range []struct {
 			cmd  redis.Cmder
 			want string
@@ -172,7 +175,7 @@ func TestTokens(t *testing.T) {
 			}
 		}
 	}
-	right := redis.NewClient(&redis.Options{Addr: addr, Password: testToken, PoolSize: 1})
+	right := redistest.NewClient(&redis.Options{Addr: addr, Password: testToken, PoolSize: 1})
 	defer right.Close()
 	if err := right.Set(t.Context(), "a", 1, 0).Err(); err != nil {
 		t.Errorf("by HELLO: %v", err)

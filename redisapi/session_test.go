@@ -60,7 +60,7 @@ func TestBrowsersAreCutOff(t *testing.T) {
 		"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 a ticket\r\nSET a 1\r\n",
 	} {
 		c := dialRaw(t, "tcp", addr)
-		if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+		if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.WriteString(c, request); err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -78,7 +77,7 @@ func (s substrate) Peek(ctx context.Context, key []byte) (kv.Entry, error) {
 	return reply.Entry, reply.Err
 }
 
-func (substrate) Now() int64                { return time.Now().UnixMilli() }
+func (s substrate) Now() int64              { return s.now().UnixMilli() }
 func (substrate) Name() string              { return "n1" }
 func (substrate) Room() (free, total int64) { return 0, 0 }
 func (substrate) Enabled(bool) error        { return nil }

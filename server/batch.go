@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
@@ -23,7 +24,7 @@ func (c *Client) Batch(ctx context.Context, ops []client.BatchOp, opts ...client
 				return fmt.Errorf("element %d: %w", i, err)
 			}
 		}
-		s.Limit(time.Now(), maxTimeout)
+		s.Limit(time.Now(), timelimit.Of(maxTimeout))
 		return s.DoAll(each, func(op *kv.Op, reply *node.Reply) {
 			r := service.BatchResult(op, reply)
 			if r.ValueB64 = detached(r.ValueB64); reply.Err != nil {

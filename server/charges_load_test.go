@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 // largeRequest is a request whose arguments, effects or reply are large. Its fields are templates: either
@@ -207,7 +209,7 @@ func numberedCopies(text string, n int) []string {
 }
 
 func (l *load) dump() string {
-	c := redis.NewClient(&redis.Options{Addr: l.server.RedisAddr(), ReadTimeout: -1})
+	c := redistest.NewClient(&redis.Options{Addr: l.server.RedisAddr()})
 	defer c.Close()
 	payload, err := c.Dump(l.t.Context(), "source").Result()
 	if err != nil {

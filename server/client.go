@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -45,7 +46,7 @@ const maxTimeout = skew.Timeout
 func newLocalService(n served, maxValue int, logger hclog.Logger) *service.Service {
 	return service.New(service.Config{
 		Limits: service.Limits{Key: validate.MaxKey, Value: maxValue, Keys: 10_000, Reply: 512 << 20},
-		Memory: clientmem.New(budget.New(math.MaxInt), maxTimeout), Timeout: maxTimeout, Now: n.Now, Logger: logger,
+		Memory: clientmem.New(budget.New(math.MaxInt), maxTimeout), Timeout: timelimit.Of(maxTimeout), Now: n.Now, Logger: logger,
 	}, n)
 }
 

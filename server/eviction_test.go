@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 func TestCacheTakesTenTimesItsCapacity(t *testing.T) {
 	t.Parallel()
 	const capacity, size = 4 << 20, 64 << 10
 	ctx, s := t.Context(), run(t, Config{Store: Store{MaxMemory: capacity, Eviction: "allkeys-lfu"}, Listen: Listen{Redis: "127.0.0.1:0"}})
-	c := redis.NewClient(&redis.Options{Addr: s.RedisAddr()})
+	c := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
 	defer c.Close()
 	for i := range 10 * capacity / size {
 		if err := c.Set(ctx, fmt.Sprint(i), make([]byte, size), 0).Err(); err != nil {

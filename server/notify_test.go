@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 func TestEventsOfHTTPAndEmbeddedWrites(t *testing.T) {
@@ -56,7 +57,7 @@ func TestEventsOfHTTPAndEmbeddedWrites(t *testing.T) {
 func TestEventsOfHashFieldExpiry(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{NotifyKeyspaceEvents: "KA", Listen: Listen{Redis: "127.0.0.1:0"}})
-	pool := redis.NewClient(&redis.Options{Addr: s.RedisAddr()})
+	pool := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
 	defer pool.Close()
 	sub := pool.Subscribe(t.Context(), "__keyspace@0__:h")
 	defer sub.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -59,7 +60,7 @@ func TestWhileOpening(t *testing.T) {
 				t.Errorf("%s: %d %s", path, resp.StatusCode, problem)
 			}
 		}
-		theirs := redis.NewClient(&redis.Options{Addr: listeners[1].Addr().String()})
+		theirs := redistest.NewClient(&redis.Options{Addr: listeners[1].Addr().String()})
 		defer theirs.Close()
 		for _, got := range []error{theirs.Ping(t.Context()).Err(), theirs.Get(t.Context(), "k").Err(), theirs.Incr(t.Context(), "k").Err()} {
 			if got == nil || !strings.HasPrefix(got.Error(), "LOADING ") {

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 )
@@ -40,7 +39,7 @@ func (l *routeLog) RoundTrip(r *http.Request) (*http.Response, error) {
 // useUntil writes and reads rounds of keys, until one round goes to so many nodes with or without forwarding.
 func (l *routeLog) useUntil(t *testing.T, db *client.Client, nodes int, forwarding bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for round := 0; ; round++ {
 		l.forwarded.Store(0)

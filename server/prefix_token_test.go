@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 const (
@@ -28,7 +30,7 @@ func runWithShop(t *testing.T) (*Server, *redis.Client) {
 		t.Fatal(err)
 	}
 	s := run(t, Config{Token: ownerToken, Tokens: file, Listen: Listen{Redis: "127.0.0.1:0"}})
-	owner := redis.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: ownerToken})
+	owner := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: ownerToken})
 	t.Cleanup(func() { owner.Close() })
 	return s, owner
 }
@@ -41,7 +43,7 @@ func TestPrefixTokenLearnsNoKeyCounts(t *testing.T) {
 	}
 	ask := func(token, what string) string {
 		if section, ok := strings.CutPrefix(what, "INFO "); ok {
-			c := redis.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token})
+			c := redistest.NewClient(&redis.Options{Addr: s.RedisAddr(), Password: token})
 			defer c.Close()
 			return c.Info(t.Context(), section).Val()
 		}
@@ -67,7 +69,7 @@ func TestPrefixTokenLearnsNoKeyCounts(t *testing.T) {
 		{"/metrics", "thunderdb_tombstones", "thunderdb_members"},
 		{"/metrics", "thunderdb_bulk_records_total", "thunderdb_http_requests_total"},
 	} {
-		for tick, late := time.Tick(50*time.Millisecond), time.After(time.Minute); !strings.Contains(ask(ownerToken, c.what), c.hidden); {
+		for tick, late := time.Tick(50*time.Millisecond), time.After(patience); !strings.Contains(ask(ownerToken, c.what), c.hidden); {
 			select { // counts are cached
 			case <-tick:
 			case <-late:

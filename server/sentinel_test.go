@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 type sentinelNode struct {
@@ -72,7 +73,7 @@ func dialLines(t *testing.T, addr, commands string) (readUntil func(string) stri
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(time.Minute))
+	c.SetDeadline(time.Now().Add(patience))
 	io.WriteString(c, strings.ReplaceAll(commands+";", ";", "\r\n"))
 	in := bufio.NewReader(c)
 	return func(end string) (text string) {
@@ -97,7 +98,7 @@ func TestSentinelCommands(t *testing.T) {
 	master, asked := nodes[0], nodes[1]
 	host, port, _ := net.SplitHostPort(master.RedisAddr())
 	for _, protocol := range []int{2, 3} {
-		c := redis.NewSentinelClient(&redis.Options{Addr: asked.RedisAddr(), Protocol: protocol})
+		c := redis.NewSentinelClient(redistest.Patient(&redis.Options{Addr: asked.RedisAddr(), Protocol: protocol}))
 		defer c.Close()
 		got, err := c.Master(t.Context(), "app").Result()
 		for field, want := range map[string]string{"name": "app", "ip": host, "port": port, "flags": "master", "num-slaves": "2", "num-other-sentinels": "2", "quorum": "2"} {
@@ -169,6 +170,7 @@ func TestSentinelClientFailsOverByTLS(t *testing.T) {
 	nodes := runSentinels(t, Config{Token: token, TLS: TLS{CA: files.CA, Cert: files.Cert, Key: files.Key}})
 	c := redis.NewFailoverClient(&redis.FailoverOptions{ // it discovers the other Sentinels
 		MasterName: "app", SentinelAddrs: []string{nodes[0].RedisAddr()}, Password: token, SentinelPassword: token, TLSConfig: &tls.Config{RootCAs: ca},
+		DialTimeout: redistest.Timeout, ReadTimeout: redistest.Timeout, WriteTimeout: redistest.Timeout,
 	})
 	defer c.Close()
 	if err := c.Set(t.Context(), "k", "v", 0).Err(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memcachekv"
@@ -181,7 +182,7 @@ type keepsake struct{ meta kv.Metadata }
 
 // Load implements membership.PeerStore.
 func (k *keepsake) Load() ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), keepsakeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(keepsakeTimeout))
 	defer cancel()
 	data, err := k.meta.LoadMeta(ctx, peersName)
 	if errors.Is(err, kv.ErrNotFound) {
@@ -192,7 +193,7 @@ func (k *keepsake) Load() ([]byte, error) {
 
 // Save implements membership.PeerStore.
 func (k *keepsake) Save(data []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), keepsakeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timelimit.Of(keepsakeTimeout))
 	defer cancel()
 	return k.meta.SaveMeta(ctx, peersName, data)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring/ringtest"
@@ -69,7 +70,7 @@ func TestClusterValueLimitIsTheSmallest(t *testing.T) {
 
 func redisOf(t *testing.T, s *Server) *redis.Client {
 	t.Helper()
-	r := redis.NewClient(&redis.Options{Addr: s.RedisAddr(), ReadTimeout: time.Minute})
+	r := redistest.NewClient(&redis.Options{Addr: s.RedisAddr()})
 	t.Cleanup(func() { r.Close() })
 	return r
 }

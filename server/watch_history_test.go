@@ -33,7 +33,7 @@ func cursorOf(t *testing.T, s *Server) string {
 
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	tick, late := time.NewTicker(20*time.Millisecond), time.After(time.Minute)
+	tick, late := time.NewTicker(20*time.Millisecond), time.After(patience)
 	defer tick.Stop()
 	for err := check(); err != nil; err = check() {
 		select {

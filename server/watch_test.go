@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 type watchable interface {
@@ -24,7 +24,7 @@ type watchable interface {
 
 // expectEvents returns a function that checks the next events, other than heartbeats, and returns the last.
 func expectEvents(t *testing.T, db watchable, opts client.WatchOptions) func(want ...string) client.Event {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	next, stop := iter.Pull2(db.Watch(ctx, opts))
 	t.Cleanup(func() { cancel(); stop() })
 	return func(want ...string) (e client.Event) {
@@ -142,16 +142,16 @@ func TestWatchPermissions(t *testing.T) {
 }
 
 func expectMessages(t *testing.T, opts *redis.Options, pattern string) func(want ...string) {
-	pool := redis.NewClient(opts)
+	pool := redistest.NewClient(opts)
 	sub := pool.PSubscribe(t.Context(), pattern)
 	t.Cleanup(func() { sub.Close(); pool.Close() })
-	if _, err := sub.ReceiveTimeout(t.Context(), time.Minute); err != nil {
+	if _, err := sub.ReceiveTimeout(t.Context(), patience); err != nil {
 		t.Fatal(err)
 	}
 	return func(want ...string) {
 		t.Helper()
 		for _, text := range want {
-			got, err := sub.ReceiveTimeout(t.Context(), time.Minute)
+			got, err := sub.ReceiveTimeout(t.Context(), patience)
 			if m, ok := got.(*redis.Message); !ok || m.Channel+" "+m.Payload != text {
 				t.Fatalf("got %v, %v, want %s", got, err, text)
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // addCompletion adds the command that prints a shell's script for completion, and says what
@@ -62,7 +63,7 @@ func completeFiles(*cobra.Command, []string, string) ([]string, cobra.ShellCompD
 
 // completeLost completes the name of a member that is down, as the cluster at --addr has it.
 func completeLost(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(cmd.Context(), timelimit.Of(time.Second))
 	defer cancel()
 	if len(args) > 0 || bindEnv(cmd) != nil { // whoever presses Tab is not told of errors
 		return nil, cobra.ShellCompDirectiveNoFileComp

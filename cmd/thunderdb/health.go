@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 func newHealthCommand() *cobra.Command {
@@ -23,7 +24,7 @@ To check the whole cluster before restarting a node, use thunderdb status.`,
 		Example: "  thunderdb health --addr 127.0.0.1:8080 && echo started",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withClient(cmd, client.Options{Timeout: 3 * time.Second}, func(c *client.Client) error {
+			return withClient(cmd, client.Options{Timeout: timelimit.Of(3 * time.Second)}, func(c *client.Client) error {
 				switch probe.value {
 				case "ready":
 					return c.Ready(cmd.Context())

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -64,7 +63,7 @@ func (n *clusterNode) addr() string { return strings.TrimPrefix(n.srv.URL, "http
 // depart has the node leave as the command does.
 func (n *clusterNode) depart(ctx context.Context, t *testing.T) (string, error) {
 	t.Helper()
-	opts := client.Options{Tries: 1, Timeout: 5 * time.Second}
+	opts := client.Options{Tries: 1}
 	db, err := opts.New(n.srv.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +167,7 @@ func TestLeaveInterrupted(t *testing.T) {
 	defer cancel()
 	go func() {
 		for n.asked.Load() < 3 { // it has been leaving for a while
-			runtime.Gosched()
+			time.Sleep(time.Millisecond)
 		}
 		cancel()
 	}()

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // errServerTooOld is returned for a server that reports no cluster state.
@@ -33,7 +34,7 @@ func blameOldServer(cmd *cobra.Command, err error) error {
 }
 
 func serverTooOld(ctx context.Context, c *client.Client) bool {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(3*time.Second))
 	defer cancel()
 	_, err := lookAt(ctx, c)
 	return errors.Is(err, errServerTooOld)

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
@@ -19,6 +20,11 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
+
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	m.Run()
+}
 
 // fakeNode keeps entries in a map, and runs updates with the functions of package command.
 type fakeNode struct {
@@ -98,7 +104,7 @@ func (withExecutor) Engines() Engines {
 func newService(n Node, memory *budget.Budget) *Service {
 	return New(Config{
 		Limits: Limits{Key: 1024, Value: 1 << 20, Keys: 100, Reply: 1 << 20}, Memory: clientmem.New(memory, time.Second),
-		Timeout: 10 * time.Second, Now: time.Now, Logger: hclog.NewNullLogger(),
+		Timeout: timelimit.Of(10 * time.Second), Now: time.Now, Logger: hclog.NewNullLogger(),
 	}, n)
 }
 

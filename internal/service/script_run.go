@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -131,7 +132,7 @@ func (*attemptMeter) Yield() (time.Duration, error) { return 0, nil }
 
 // runLong repeats stages 2 and 3 with the full budget.
 func (r *scriptRun) runLong() (done command.Outcome, err error) {
-	allowed := maxLocalTime
+	allowed := timelimit.Of(maxLocalTime)
 	if at := r.s.Deadline(); !at.IsZero() { // leaves time for the commit
 		allowed = min(allowed, time.Until(at)-min(time.Until(at)/5, 2*time.Second))
 	}
@@ -142,7 +143,7 @@ func (r *scriptRun) runLong() (done command.Outcome, err error) {
 	lease, err := r.s.pool.Run(ctx, 0, func(t *work.Task) (err error) {
 		r.task = t
 		defer func() { r.task = nil }()
-		for began := time.Now(); time.Since(began) < command.MaxScriptTime; {
+		for began := time.Now(); time.Since(began) < timelimit.Of(command.MaxScriptTime); {
 			if done, err = r.runLocally(script.Budget{Cancel: t.Interrupted(), Meter: t}, command.MaxScriptTime); !errors.Is(err, command.ErrRunAgain) {
 				return err
 			}
@@ -194,7 +195,7 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 		return command.Outcome{}, err
 	}
 	began := time.Now()
-	budget.Deadline = began.Add(limit)
+	budget.Deadline = began.Add(timelimit.Of(limit))
 	next, answer, err := r.s.Scripts.engine.RunOnKey(&r.job, old, now, &budget)
 	if r.s.results().Spend(work.Times{Running: time.Since(began)}); err != nil {
 		return command.Outcome{}, err
@@ -203,7 +204,7 @@ func (r *scriptRun) runLocally(budget script.Budget, limit time.Duration) (comma
 	if err != nil || next == old {
 		return done, err
 	}
-	short := time.Until(budget.Deadline) > limit-command.LockedScriptTime/2
+	short := time.Until(budget.Deadline) > timelimit.Of(limit)-command.LockedScriptTime/2
 	if _, err = r.update(command.Commit(r.job.Key, old, next), 0); errors.Is(err, command.ErrRunAgain) && short {
 		return r.runRemotely(false)
 	}

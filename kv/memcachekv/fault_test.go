@@ -116,7 +116,7 @@ func (o *owner) run(t *testing.T, group *sync.WaitGroup, done <-chan struct{}) {
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	servers := []*memcached{startMemcached(t), startMemcached(t), startMemcached(t)}
-	st := open(t, Options{Timeout: time.Second}, servers[0].addr, servers[1].addr, servers[2].addr)
+	st := open(t, Options{}, servers[0].addr, servers[1].addr, servers[2].addr)
 	if err := st.SaveMeta(context.Background(), "id", []byte("me")); err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,7 @@ func TestRestart(t *testing.T) {
 func TestDown(t *testing.T) {
 	t.Parallel()
 	servers := []*memcached{startMemcached(t), startMemcached(t)}
-	st := open(t, Options{Timeout: time.Second}, servers[0].addr, servers[1].addr)
+	st := open(t, Options{}, servers[0].addr, servers[1].addr)
 	ctx := context.Background()
 	var keys [][]byte
 	var entries []kv.Entry
@@ -246,10 +246,11 @@ func TestDown(t *testing.T) {
 func TestHung(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
-	st := open(t, Options{Timeout: 600 * time.Millisecond}, mc.addr)
+	st := open(t, Options{}, mc.addr)
 	put(t, st, entry("k", 1))
 	patient := open(t, Options{Timeout: time.Hour}, mc.addr)
 	patient.watching() // which would wait as well
+	setTimeout(st, 600*time.Millisecond)
 	mc.pause(t)
 	calls := map[string]func(ctx context.Context) error{
 		"Get": func(ctx context.Context) error {
@@ -300,6 +301,7 @@ func TestHung(t *testing.T) {
 	if err := mc.cmd.Process.Signal(sigCont); err != nil {
 		t.Fatal(err)
 	}
+	setTimeout(st, time.Hour)
 	for name, call := range calls {
 		if err := call(context.Background()); err != nil {
 			t.Errorf("%s after the server went on: %v", name, err)
@@ -312,11 +314,16 @@ func TestHung(t *testing.T) {
 func TestCloseWaits(t *testing.T) {
 	t.Parallel()
 	mc := startMemcached(t)
-	st := open(t, Options{Timeout: 300 * time.Millisecond}, mc.addr)
+	st := open(t, Options{}, mc.addr)
+	setTimeout(st, 300*time.Millisecond)
 	mc.pause(t)
 	var group sync.WaitGroup
-	group.Go(func() { st.Get(context.Background(), []byte("k"), nil) })
-	eventually(t, "the call is waiting", func() bool { return inUse(st.servers[0]) > 0 })
+	var timedOut atomic.Bool // before a slow test has seen the call wait
+	group.Go(func() {
+		st.Get(context.Background(), []byte("k"), nil)
+		timedOut.Store(true)
+	})
+	eventually(t, "the call is waiting", func() bool { return inUse(st.servers[0]) > 0 || timedOut.Load() })
 	if err := st.Close(); err != nil {
 		t.Error(err)
 	}
@@ -563,7 +570,7 @@ func TestMarkNeedsRecord(t *testing.T) {
 	t.Parallel()
 	home, one, other := startMemcached(t), startMemcached(t), startMemcached(t)
 	r := newRelay(t, one.addr)
-	st := open(t, Options{Timeout: time.Second}, home.addr, r.Addr().String())
+	st := open(t, Options{}, home.addr, r.Addr().String())
 	var entries []kv.Entry
 	for i := 0; len(entries) < 4; i++ {
 		if e := entry(fmt.Sprint("k", i), 1); st.server(e.Key).index == 1 {

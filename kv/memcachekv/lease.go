@@ -15,9 +15,9 @@ import (
 // A lease is an item on each server that says which process uses the
 // namespace. Memcached counts in seconds, so it may lapse one second early.
 const (
-	leaseSeconds = 6
-	leaseTrusted = (leaseSeconds - 2) * time.Second // after it was renewed
-	renewEvery   = 1500 * time.Millisecond
+	defaultLeaseSeconds = 6
+	leaseMargin         = 2 * time.Second // a lease is not trusted for this long before its end
+	renewEvery          = 1500 * time.Millisecond
 )
 
 // newHolder returns what a lease says of this process. No two are the same.
@@ -42,7 +42,7 @@ func (srv *server) acquire(ctx context.Context) error {
 				return err
 			}
 			asked = true
-			return c.put(st.names.lease, []byte(st.holder), 0, leaseSeconds)
+			return c.put(st.names.lease, []byte(st.holder), 0, st.opts.leaseSeconds)
 		})
 		if err == nil {
 			err = fmt.Errorf("namespace %q on %s is in use by %s", st.opts.Namespace, srv.addr, found.value)
@@ -122,7 +122,7 @@ func (srv *server) check(ctx context.Context, c *conn) error {
 	if err != nil {
 		return err
 	}
-	trusted := begun.Add(leaseTrusted)
+	trusted := begun.Add(time.Duration(srv.store.opts.leaseSeconds)*time.Second - leaseMargin)
 	srv.trusted.Store(&trusted)
 	c.mark = srv.mark.Load()
 	return nil
@@ -132,12 +132,12 @@ func (srv *server) check(ctx context.Context, c *conn) error {
 // and gets more time in one step, for which a full server has room, too.
 func (srv *server) renew(c *conn) (lapsed bool, err error) {
 	st := srv.store
-	lease, err := c.get(st.names.lease, " T", strconv.Itoa(leaseSeconds))
+	lease, err := c.get(st.names.lease, " T", strconv.Itoa(st.opts.leaseSeconds))
 	switch {
 	case err != nil:
 		return false, err
 	case lease.cas == 0:
-		return true, c.put(st.names.lease, []byte(st.holder), 0, leaseSeconds)
+		return true, c.put(st.names.lease, []byte(st.holder), 0, st.opts.leaseSeconds)
 	case string(lease.value) != st.holder:
 		return false, st.lose(fmt.Sprintf("%s has taken the namespace on %s", lease.value, srv.addr))
 	}

@@ -44,14 +44,14 @@ func TestInUse(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 2)
 	ns := unique()
-	first := open(t, Options{Namespace: ns}, addrs...)
+	first := open(t, Options{Namespace: ns, leaseSeconds: 3600}, addrs...)
 	openFails(t, Options{Namespace: ns, Patience: time.Hour}, addrs, "in use", fmt.Sprintf("process %d", os.Getpid()), addrs[0])
 	openFails(t, Options{Namespace: ns}, addrs[1:], "in use", addrs[1])
 	put(t, first, entry("k", 1)) // the first has not noticed
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, open(t, Options{Namespace: ns, Patience: time.Second}, addrs...), entry("k", 1))
+	expect(t, open(t, Options{Namespace: ns, Waits: neverWaits(t)}, addrs...), entry("k", 1))
 }
 
 // TestKilled: the lease of a process that is gone lapses, and Open waits.
@@ -59,10 +59,14 @@ func TestKilled(t *testing.T) {
 	t.Parallel()
 	addrs := sharedServers(t, 1)
 	ns := unique()
-	st := open(t, Options{Namespace: ns}, addrs...)
+	st := open(t, Options{Namespace: ns, leaseSeconds: 3600}, addrs...)
 	put(t, st, entry("k", 1))
 	st.watching() // from here on it is as if the process had been killed
-	openFails(t, Options{Namespace: ns, Patience: 50 * time.Millisecond}, addrs, "in use")
+	openTimesOut(t, Options{Namespace: ns}, addrs, "in use")
+	st.opts.leaseSeconds = 2 // one more renewal makes the lease lapse soon
+	if err := st.servers[0].checkNow(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	expect(t, open(t, Options{Namespace: ns}, addrs...), entry("k", 1))
 	// It was not killed, but asleep, and must not go on.
 	if _, err := st.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrUnavailable) || !strings.Contains(err.Error(), "has taken the namespace") {
@@ -99,7 +103,7 @@ func TestSameServer(t *testing.T) {
 	_, port, _ := net.SplitHostPort(addr)
 	ns := unique()
 	openFails(t, Options{Namespace: ns}, []string{addr, "localhost:" + port}, "also listed under another address")
-	open(t, Options{Namespace: ns, Patience: time.Second}, addr)
+	open(t, Options{Namespace: ns, Waits: neverWaits(t)}, addr)
 }
 
 // TestLeaseUnanswered: the answer to the first write, which is the lease, is lost.

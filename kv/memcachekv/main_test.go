@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -28,6 +29,7 @@ var shared struct {
 }
 
 func TestMain(m *testing.M) {
+	timelimit.Relax()
 	code := m.Run()
 	for _, mc := range shared.running {
 		mc.kill()
@@ -162,7 +164,7 @@ func (mc *memcached) start(t testing.TB) {
 
 // probed returns what a server says of itself, as soon as it answers.
 func probed(ctx context.Context, addr string) (settings, error) {
-	opts := Options{Timeout: 3 * time.Second, Waits: func(error) {}}
+	opts := Options{Timeout: 2 * time.Minute, Waits: func(error) {}}
 	srv := newServer(&Store{opts: opts}, 0, addr)
 	defer srv.close()
 	err := srv.probe(ctx)
@@ -230,6 +232,18 @@ func open(t testing.TB, opts Options, addrs ...string) *Store {
 	}
 	t.Cleanup(func() { st.Close() })
 	return st
+}
+
+// neverWaits returns an Options.Waits for a store that must open at the first try.
+func neverWaits(t testing.TB) func(error) {
+	return func(cause error) { t.Errorf("Open has to wait: %v", cause) }
+}
+
+// setTimeout changes the timeout of a store that has no call in progress. It also stops the renewal of the
+// store's leases, which reads the timeout.
+func setTimeout(st *Store, timeout time.Duration) {
+	st.watching()
+	st.opts.Timeout = timeout
 }
 
 // at returns a version that is n after some moment.

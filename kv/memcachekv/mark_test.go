@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -97,7 +96,7 @@ func TestForgetDown(t *testing.T) {
 	t.Parallel()
 	servers := []*memcached{startMemcached(t), startMemcached(t)}
 	r := newRelay(t, servers[1].addr)
-	st := open(t, Options{Timeout: time.Second}, servers[0].addr, r.Addr().String())
+	st := open(t, Options{}, servers[0].addr, r.Addr().String())
 	var entries []kv.Entry
 	for i := range 50 {
 		entries = append(entries, entry(fmt.Sprint("k", i), 1))

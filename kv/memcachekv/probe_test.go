@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,9 +21,6 @@ import (
 // names.
 func openFails(t *testing.T, opts Options, addrs []string, wants ...string) {
 	t.Helper()
-	if opts.Patience == 0 {
-		opts.Patience = 20 * time.Second
-	}
 	st, err := Open(context.Background(), urlOf(addrs...), opts)
 	if err == nil {
 		st.Close()
@@ -35,13 +33,31 @@ func openFails(t *testing.T, opts Options, addrs []string, wants ...string) {
 	}
 }
 
+// openTimesOut is openFails for a cause that Open waits for in vain. It starts with little patience, and doubles
+// it whenever Open ran out of time before it met that cause.
+func openTimesOut(t *testing.T, opts Options, addrs []string, wants ...string) {
+	t.Helper()
+	for opts.Patience = 100 * time.Millisecond; opts.Patience < time.Minute; opts.Patience *= 2 {
+		st, err := Open(context.Background(), urlOf(addrs...), opts)
+		if err == nil {
+			st.Close()
+			t.Fatalf("Open of %v has no error, want %q", addrs, wants)
+		}
+		isMissing := func(want string) bool { return !strings.Contains(err.Error(), want) }
+		if !slices.ContainsFunc(wants, isMissing) {
+			return
+		}
+	}
+	openFails(t, opts, addrs, wants...)
+}
+
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	addr := freeAddr(t)
-	openFails(t, Options{Patience: 200 * time.Millisecond}, []string{addr}, addr, "refused")
+	openTimesOut(t, Options{}, []string{addr}, addr, "refused")
 	up := sharedServers(t, 1)[0]
 	ns := unique()
-	openFails(t, Options{Patience: 200 * time.Millisecond, Namespace: ns}, []string{up, addr}, addr, "refused")
+	openTimesOut(t, Options{Namespace: ns}, []string{up, addr}, addr, "refused")
 	open(t, Options{Namespace: ns}, up) // no lease and no record is left there
 }
 
@@ -54,7 +70,7 @@ func TestSilent(t *testing.T) {
 	}
 	defer l.Close()
 	addr := l.Addr().String()
-	openFails(t, Options{Patience: 200 * time.Millisecond}, []string{addr}, addr, "timeout")
+	openTimesOut(t, Options{}, []string{addr}, addr, "timeout")
 }
 
 func TestNotMemcached(t *testing.T) {

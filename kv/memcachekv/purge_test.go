@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -60,7 +59,7 @@ func TestPurgeFull(t *testing.T) {
 func TestPurgeDown(t *testing.T) {
 	t.Parallel()
 	servers := []*memcached{startMemcached(t), startMemcached(t)}
-	st := open(t, Options{Timeout: time.Second}, servers[0].addr, servers[1].addr)
+	st := open(t, Options{}, servers[0].addr, servers[1].addr)
 	var entries []kv.Entry
 	var refs []kv.Ref
 	for i := range 300 {

@@ -128,7 +128,7 @@ func TestFull(t *testing.T) {
 		}
 	}
 	st.Close()
-	st = open(t, Options{Namespace: st.opts.Namespace, Patience: time.Second}, mc.addr) // it was given up
+	st = open(t, Options{Namespace: st.opts.Namespace, Waits: neverWaits(t)}, mc.addr) // it was given up
 	if data, err := st.LoadMeta(ctx, "id"); string(data) != "me 49" {
 		t.Errorf("metadata are %q, %v", data, err)
 	}

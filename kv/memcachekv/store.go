@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/gate"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -52,6 +53,8 @@ type Options struct {
 	Waits func(error)
 	// Logger is told what does not work and what was lost; nil means nobody.
 	Logger hclog.Logger
+
+	leaseSeconds int // 0 means defaultLeaseSeconds; tests change it
 }
 
 // Store is a [kv.Store] in Memcached servers. See the package for what may be
@@ -87,8 +90,9 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Patience = cmp.Or(opts.Patience, 10*time.Second)
-	opts.Timeout = cmp.Or(opts.Timeout, 3*time.Second)
+	opts.Patience = cmp.Or(opts.Patience, timelimit.Of(10*time.Second))
+	opts.Timeout = cmp.Or(opts.Timeout, timelimit.Of(3*time.Second))
+	opts.leaseSeconds = cmp.Or(opts.leaseSeconds, defaultLeaseSeconds)
 	if opts.Waits == nil {
 		opts.Waits = func(error) {}
 	}

@@ -38,7 +38,7 @@ func TestLeaseWithoutTTLExcludesAndLapses(t *testing.T) {
 	server := newServer(t, "--maxmemory-policy", "volatile-lru")
 	open(t, server.url(), Options{Namespace: "live", lease: time.Hour})
 	var held *heldError
-	if _, err := Open(t.Context(), server.url(), Options{Namespace: "live", Patience: time.Second}); !errors.As(err, &held) {
+	if err := timesOut(t, server.url(), Options{Namespace: "live"}, "in use"); !errors.As(err, &held) {
 		t.Errorf("second Open = %v, want the lease to be held", err)
 	}
 	crashed := open(t, server.url(), Options{Namespace: "crashed", lease: 300 * time.Millisecond})

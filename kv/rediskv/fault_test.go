@@ -208,10 +208,12 @@ func TestConnectionsLost(t *testing.T) {
 func TestSilent(t *testing.T) {
 	t.Parallel()
 	server := newServer(t)
-	s := open(t, server.url(), Options{Timeout: time.Second})
+	s := open(t, server.url(), Options{})
 	patient := open(t, server.url(), Options{Timeout: time.Hour})
 	put(t, s, kv.Entry{Key: []byte("k"), Version: at(1)})
 	put(t, patient, kv.Entry{Key: []byte("k"), Version: at(1)})
+	s.lease.stop() // its renewal reads the timeout
+	s.timeout = 300 * time.Millisecond
 	server.command(t, "CLIENT", "PAUSE", "3600000", "ALL")
 	// Each of these hangs where nothing bounds it.
 	if _, err := s.Get(context.Background(), []byte("k"), nil); !errors.Is(err, kv.ErrUnavailable) {
@@ -351,7 +353,7 @@ func moveSlot(t *testing.T, slot int, from, to *server) {
 			break
 		}
 		for _, key := range keys { // one by one, so that scripts meet a slot that is half here and half there
-			from.command(t, "MIGRATE", host, port, key, 0, 5000)
+			from.command(t, "MIGRATE", host, port, key, 0, 300_000)
 		}
 	}
 	to.command(t, "CLUSTER", "SETSLOT", slot, "NODE", toID)

@@ -56,7 +56,7 @@ func TestLeaseHeld(t *testing.T) {
 	for _, url := range []string{commonServer(t).url(), commonCluster(t)} {
 		name := newNamespace()
 		first := open(t, url, Options{Namespace: name, lease: time.Hour})
-		refused(t, url, Options{Namespace: name, Patience: time.Second}, "timed out after 1s: in use by another process ("+host+" pid ")
+		timesOut(t, url, Options{Namespace: name}, "in use by another process ("+host+" pid ")
 		put(t, first, kv.Entry{Key: []byte("k"), Version: at(1)})
 		if err := first.Close(); err != nil {
 			t.Fatal(err)
@@ -68,9 +68,17 @@ func TestLeaseHeld(t *testing.T) {
 // TestLeaseRenewed: a lease outlasts what it was taken for.
 func TestLeaseRenewed(t *testing.T) {
 	t.Parallel()
-	url, name := commonServer(t).url(), newNamespace()
-	open(t, url, Options{Namespace: name, lease: time.Second})
-	refused(t, url, Options{Namespace: name, Patience: 1500 * time.Millisecond}, "in use by another process")
+	server := commonServer(t)
+	s := open(t, server.url(), Options{lease: time.Second})
+	var lapses time.Time // the earliest that the lease can lapse, by the previous look
+	var left time.Duration
+	until(t, "the lease is renewed before it lapses", func() bool {
+		asked, previous := time.Now(), left
+		left = time.Duration(server.command(t, "PTTL", s.layout.root+"lease").Val().(int64)) * time.Millisecond
+		isRenewed := left > previous && time.Now().Before(lapses)
+		lapses = asked.Add(left)
+		return isRenewed
+	})
 }
 
 // TestLeaseLapses: the namespace of a process that was killed is waited for.
@@ -90,7 +98,14 @@ func TestLeaseRace(t *testing.T) {
 	opened := make(chan *Store, 8)
 	for range cap(opened) {
 		group.Go(func() {
-			s, err := Open(context.Background(), url, Options{Namespace: name, Patience: 2 * time.Second})
+			ctx, giveUp := context.WithCancel(t.Context())
+			defer giveUp()
+			giveUpIfHeld := func(cause error) {
+				if _, isHeld := errors.AsType[*heldError](cause); isHeld {
+					giveUp()
+				}
+			}
+			s, err := Open(ctx, url, Options{Namespace: name, Waits: giveUpIfHeld, lease: time.Hour})
 			if err == nil {
 				opened <- s
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -58,8 +59,8 @@ func (o *Options) complete() error {
 		return errors.New("redis store: no namespace")
 	}
 	o.Partitions = cmp.Or(o.Partitions, kv.DefaultPartitions)
-	o.Patience = cmp.Or(o.Patience, defaultPatience)
-	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	o.Patience = cmp.Or(o.Patience, timelimit.Of(defaultPatience))
+	o.Timeout = cmp.Or(o.Timeout, timelimit.Of(defaultTimeout))
 	o.lease = cmp.Or(o.lease, defaultLease)
 	o.counting = cmp.Or(o.counting, defaultCounting)
 	if o.Waits == nil {

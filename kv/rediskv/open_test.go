@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +35,32 @@ func refused(t *testing.T, url string, opts Options, want ...string) {
 	}
 	if strings.Contains(err.Error(), "secret") {
 		t.Errorf("Open tells the password: %v", err)
+	}
+}
+
+// timesOut is refused for a cause that Open waits for in vain. It starts with little patience, and doubles it
+// whenever Open ran out of time before it met that cause.
+func timesOut(t *testing.T, url string, opts Options, want ...string) error {
+	t.Helper()
+	if opts.Namespace == "" {
+		opts.Namespace = newNamespace()
+	}
+	for opts.Patience = 100 * time.Millisecond; ; opts.Patience *= 2 {
+		s, err := Open(context.Background(), url, opts)
+		if err == nil {
+			s.Close()
+			t.Fatalf("Open(%s) succeeds, want an error with %q", url, want)
+		}
+		if text := err.Error(); strings.Contains(text, "secret") || !strings.Contains(text, fmt.Sprintf("timed out after %v: ", opts.Patience)) {
+			t.Fatalf("Open(%s) = %v, want a timeout after %v without the password", url, err, opts.Patience)
+		}
+		isMissing := func(part string) bool { return !strings.Contains(err.Error(), part) }
+		if !slices.ContainsFunc(want, isMissing) {
+			return err
+		}
+		if opts.Patience > time.Minute {
+			t.Fatalf("Open(%s) = %v, want %q in it", url, err, want)
+		}
 	}
 }
 
@@ -71,12 +99,11 @@ func TestOpenNoServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	soon := Options{Patience: 500 * time.Millisecond}
 	addr := net.JoinHostPort("127.0.0.1", port)
-	refused(t, "redis://u:secret@"+addr, soon, addr, "timed out after 500ms", "refused")
-	refused(t, "redis://u:secret@"+addr+","+addr, soon, addr, "timed out after 500ms", "refused")
+	timesOut(t, "redis://u:secret@"+addr, Options{}, addr, "refused")
+	timesOut(t, "redis://u:secret@"+addr+","+addr, Options{}, addr, "refused")
 	silent := listen(t, "")
-	refused(t, "redis://u:secret@"+silent, soon, silent, "timed out after 500ms", "does not answer")
+	timesOut(t, "redis://u:secret@"+silent, Options{}, silent, "does not answer")
 }
 
 func TestOpenNotRedis(t *testing.T) {

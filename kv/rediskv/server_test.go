@@ -19,7 +19,9 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
 
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // What tests that do it no harm share: one server, and one Cluster of three.
@@ -31,6 +33,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	timelimit.Relax()
 	logging.Disable() // of go-redis, by which the tests look at servers
 	// A client that often could not connect tries again every second, and looks
 	// only then whether it was closed.
@@ -121,7 +124,7 @@ func (s *server) end() {
 
 func (s *server) url() string { return "redis://" + s.addr }
 
-func (s *server) client() *redis.Client { return redis.NewClient(&redis.Options{Addr: s.addr}) }
+func (s *server) client() *redis.Client { return redistest.NewClient(&redis.Options{Addr: s.addr}) }
 
 // command does to the server what a test wants to have done to it.
 func (s *server) command(t testing.TB, args ...any) *redis.Cmd {

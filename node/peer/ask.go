@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
@@ -167,7 +168,7 @@ func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 // It gives up when ctx ends, or after 10 s. The error is ErrUnavailable where
 // no node answers, or none that knows a secret of cfg.Self.
 func Identify(ctx context.Context, cfg ClientConfig, addr string) (name string, boot uint64, cluster string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(defaultTimeout))
 	defer cancel()
 	c := NewClient(cfg, "", addr, 0)
 	defer func() { _ = c.Close() }() // nil always

@@ -19,7 +19,7 @@ func TestResultsAreThoseOfTheOperationsInOrder(t *testing.T) {
 	for _, lane := range []Lane{Reads, Writes, ReplicaReads, ReplicaWrites} {
 		k := strconv.Itoa(int(lane))
 		call := callOf(lane, get(k), put(k, "one"), get(k), put(k, "two"), get(k), kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: []byte(k)}}, get(k))
-		if err := c.Do(within(t, 10*time.Second), call); err != nil {
+		if err := c.Do(within(t, testPatience), call); err != nil {
 			t.Fatal(err)
 		}
 		var got []string
@@ -96,7 +96,7 @@ func TestLargeCallLetsOthersThrough(t *testing.T) {
 		call.Ops[i] = get("first")
 	}
 	call.Ops[large-1] = get("last") // served until everything ends
-	ctx, cancel := context.WithCancel(within(t, 10*time.Second))
+	ctx, cancel := context.WithCancel(within(t, testPatience))
 	done := make(chan error, 1)
 	go func() { done <- c.Do(ctx, call) }()
 	<-begun
@@ -133,7 +133,7 @@ func TestLaneAndRingTravel(t *testing.T) {
 	for _, lane := range []Lane{Reads, Writes, ReplicaReads, ReplicaWrites} {
 		call := callOf(lane, get("k"))
 		call.Ring, call.Read = 100+uint64(lane), 90+uint64(lane)
-		if err := c.Do(within(t, 10*time.Second), call); err != nil {
+		if err := c.Do(within(t, testPatience), call); err != nil {
 			t.Fatal(err)
 		}
 		if got := <-seen; got.Lane != lane || got.Ring != call.Ring || got.Read != call.Read {
@@ -151,7 +151,7 @@ func TestRestOfAnAbandonedCallIsNotSent(t *testing.T) {
 		seen <- string(call.Ops[0].Key)
 		<-release
 	}}, nil))
-	ctx, cancel := context.WithCancel(within(t, 10*time.Second))
+	ctx, cancel := context.WithCancel(within(t, testPatience))
 	done := make(chan error, 1)
 	go func() { done <- c.Do(ctx, callOf(Reads, get("first"), get("rest"))) }()
 	<-seen
@@ -161,7 +161,7 @@ func TestRestOfAnAbandonedCallIsNotSent(t *testing.T) {
 	}
 	close(release)
 	for range 2 { // the first may come in before what is left of the other
-		if err := c.Do(within(t, 10*time.Second), callOf(Reads, get("next"))); err != nil {
+		if err := c.Do(within(t, testPatience), callOf(Reads, get("next"))); err != nil {
 			t.Fatal(err)
 		}
 		if key := <-seen; key != "next" {
@@ -179,7 +179,7 @@ func TestLanesAreApart(t *testing.T) {
 			<-release
 		}
 	}}, nil))
-	ctx := within(t, 10*time.Second)
+	ctx := within(t, testPatience)
 	var group sync.WaitGroup
 	for _, lane := range []Lane{Reads, Writes} {
 		group.Go(func() {
@@ -210,7 +210,7 @@ func TestErrorsOfOperationsArrive(t *testing.T) {
 		call.Ops = append(call.Ops, get("k"))
 	}
 	call.Results = make([]kv.Result, len(want))
-	if err := c.Do(within(t, 10*time.Second), call); err != nil {
+	if err := c.Do(within(t, testPatience), call); err != nil {
 		t.Fatal(err)
 	}
 	for i, sentinel := range []error{nil, ErrStale, ErrUnavailable, kv.ErrPrecondition, kv.ErrFull, context.DeadlineExceeded} {
@@ -238,7 +238,7 @@ func TestClocksAreObservedBothWays(t *testing.T) {
 			}
 			answer := func(context.Context, []byte) (any, error) { work(); return nil, nil }
 			addr := serve(t, ServerConfig{Clock: there}, node, map[string]AnswerFunc{"question": jsonless(answer)})
-			c, ctx := dialled(t, ClientConfig{Clock: here}, addr), within(t, 10*time.Second)
+			c, ctx := dialled(t, ClientConfig{Clock: here}, addr), within(t, testPatience)
 			if err := contact(ctx, c); err != nil { // with a handshake, which carries clocks too
 				t.Fatal(err)
 			}
@@ -285,7 +285,7 @@ func TestResultAboveTheLimit(t *testing.T) {
 	node := &fakeNode{data: map[string][]byte{"large": make([]byte, 5000), "small": []byte("s")}}
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{MaxFrame: 4096}, node, nil))
 	call := callOf(Reads, get("small"), get("large"), get("small"))
-	if err := c.Do(within(t, 10*time.Second), call); err != nil {
+	if err := c.Do(within(t, testPatience), call); err != nil {
 		t.Fatal(err)
 	}
 	if err := call.Results[1].Err; !errors.Is(err, kv.ErrTooLarge) {
@@ -306,7 +306,7 @@ func TestFlowControl(t *testing.T) {
 		serving <- struct{}{}
 		<-release
 	}}, nil))
-	ctx := within(t, 10*time.Second)
+	ctx := within(t, testPatience)
 	var group sync.WaitGroup
 	begin := func() {
 		group.Go(func() {

@@ -36,7 +36,7 @@ func TestClocksTooFarAhead(t *testing.T) {
 			there, here := clockAt(now, 1), clockAt(now+tc.ahead, 5000)
 			addr := serve(t, ServerConfig{Clock: there}, &fakeNode{serve: func(_ context.Context, call *Call) { served += len(call.Ops) }}, nil)
 			call := callOf(lane, get("k"), get("l"))
-			if err := dialled(t, ClientConfig{Clock: here}, addr).Do(within(t, 10*time.Second), call); err != nil {
+			if err := dialled(t, ClientConfig{Clock: here}, addr).Do(within(t, testPatience), call); err != nil {
 				t.Fatal(err)
 			}
 			refused := tc.bad && lane.ofReplicas()
@@ -72,7 +72,7 @@ func TestWrongClocksAreNotTakenOver(t *testing.T) {
 		for _, ahead := range []int64{0, kv.MaxAhead.Milliseconds() + 1} {
 			here, there := clockAt(now, 1), clockAt(now+ahead, 5000)
 			c := dialled(t, ClientConfig{Clock: here}, serve(t, ServerConfig{Clock: there}, node, answers))
-			if err := contact(within(t, 10*time.Second), c); err != nil {
+			if err := contact(within(t, testPatience), c); err != nil {
 				t.Errorf("%s of a peer that is ahead: %v", how, err)
 			}
 			if behind := here.Last() < there.Last(); behind != (ahead > 0) {
@@ -80,7 +80,7 @@ func TestWrongClocksAreNotTakenOver(t *testing.T) {
 			}
 			here, there = clockAt(now+ahead, 5000), clockAt(now, 1)
 			c = dialled(t, ClientConfig{Clock: here}, serve(t, ServerConfig{Clock: there}, node, answers))
-			if err := contact(within(t, 10*time.Second), c); err != nil {
+			if err := contact(within(t, testPatience), c); err != nil {
 				t.Errorf("%s by a node that is ahead: %v", how, err)
 			}
 			if behind := there.Last() < here.Last(); behind != (ahead > 0) {

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 )
@@ -95,12 +96,12 @@ func (cfg ClientConfig) withDefaults() ClientConfig {
 	if cfg.Dial == nil {
 		cfg.Dial = socket.Dial
 	}
-	setDefault(&cfg.Timeout, defaultTimeout)
+	setDefault(&cfg.Timeout, timelimit.Of(defaultTimeout))
 	setDefault(&cfg.QueueBytes, defaultQueueBytes)
 	setDefault(&cfg.FrameBytes, defaultFrameBytes)
 	setDefault(&cfg.MaxFrame, defaultMaxFrame)
-	setDefault(&cfg.Stall, defaultStall)
-	setDefault(&cfg.Handshake, defaultHandshake)
+	setDefault(&cfg.Stall, timelimit.Of(defaultStall))
+	setDefault(&cfg.Handshake, timelimit.Of(defaultHandshake))
 	return cfg
 }
 
@@ -146,10 +147,10 @@ func (cfg ServerConfig) withDefaults() ServerConfig {
 	cfg.Self = cfg.Self.withDefaults()
 	cfg.Clock = clockOr(cfg.Clock)
 	cfg.Logger = loggerOr(cfg.Logger)
-	setDefault(&cfg.Timeout, defaultTimeout)
+	setDefault(&cfg.Timeout, timelimit.Of(defaultTimeout))
 	setDefault(&cfg.FrameBytes, defaultFrameBytes)
 	setDefault(&cfg.MaxFrame, defaultMaxFrame)
-	setDefault(&cfg.Stall, defaultStall)
+	setDefault(&cfg.Stall, timelimit.Of(defaultStall))
 	setDefault(&cfg.Drain, defaultDrain)
 	if cfg.Conns == nil {
 		cfg.Conns = func() int { return defaultConns }

@@ -62,7 +62,7 @@ func TestOnlyTheNodeThatIsMeantIsServed(t *testing.T) {
 				self := in(tc.there)
 				self.Name = tc.server
 				addr := serve(t, ServerConfig{Self: self}, node, answers)
-				err := contact(within(t, 10*time.Second), dialled(t, ClientConfig{Self: in(tc.here)}, addr))
+				err := contact(within(t, testPatience), dialled(t, ClientConfig{Self: in(tc.here)}, addr))
 				if !errors.Is(err, tc.want) {
 					t.Errorf("got %v, want %v", err, tc.want)
 				}
@@ -117,7 +117,7 @@ func TestOnlyWhoKnowsTheSecretIsServed(t *testing.T) {
 			})}
 			addr := serve(t, ServerConfig{Self: Identity{Name: "server", Secrets: secrets(tc.there...)}}, node, answers)
 			c := dialled(t, ClientConfig{Self: Identity{Name: "client", Secrets: secrets(tc.here...)}}, addr)
-			if err := contact(within(t, 10*time.Second), c); !errors.Is(err, tc.want) || served.Load() != (tc.want == nil) {
+			if err := contact(within(t, testPatience), c); !errors.Is(err, tc.want) || served.Load() != (tc.want == nil) {
 				t.Errorf("%s with %q where %q is asked for: %v, served: %t", how, tc.here, tc.there, err, served.Load())
 			}
 		}
@@ -154,7 +154,7 @@ func TestAnswersOfStrangersAreRefused(t *testing.T) {
 				}
 			}()
 			for how, contact := range contacts {
-				err := contact(within(t, 10*time.Second), dialled(t, ClientConfig{}, l.Addr().String()))
+				err := contact(within(t, testPatience), dialled(t, ClientConfig{}, l.Addr().String()))
 				if !errors.Is(err, ErrForeign) || errors.Is(err, ErrUnavailable) {
 					t.Errorf("%s: %v", how, err)
 				}
@@ -167,7 +167,7 @@ func TestVersionsAreToldApart(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{}, &fakeNode{}, nil)
 	for _, upgrade := range []string{protocolFamily + "2", protocolFamily + "4", "websocket", ""} {
-		req, _ := http.NewRequestWithContext(within(t, 10*time.Second), http.MethodGet, "http://"+addr+pathStream, nil)
+		req, _ := http.NewRequestWithContext(within(t, testPatience), http.MethodGet, "http://"+addr+pathStream, nil)
 		req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {upgrade}, headerTo: {"server"}, "Connection2": {"close"}}
 		req.Close = true
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
@@ -187,7 +187,7 @@ func TestVersionsAreToldApart(t *testing.T) {
 	}))
 	defer newer.Close()
 	c := dialled(t, ClientConfig{}, newer.Listener.Addr().String())
-	err := c.Do(within(t, 10*time.Second), callOf(Reads, get("k")))
+	err := c.Do(within(t, testPatience), callOf(Reads, get("k")))
 	if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), protocolFamily+"3") {
 		t.Errorf("a peer of the next version: %v", err)
 	}
@@ -213,13 +213,13 @@ func TestIdentify(t *testing.T) {
 	t.Parallel()
 	self := Identity{Name: "n 1", Boot: 1<<64 - 1, Cluster: func() string { return "c/1" }, Secrets: secrets("s3cret")}
 	addr := serve(t, ServerConfig{Self: self}, &fakeNode{}, nil)
-	name, boot, cluster, err := Identify(within(t, 10*time.Second), ClientConfig{Self: Identity{Secrets: self.Secrets}}, addr)
+	name, boot, cluster, err := Identify(within(t, testPatience), ClientConfig{Self: Identity{Secrets: self.Secrets}}, addr)
 	if err != nil || name != self.Name || boot != self.Boot || cluster != "c/1" {
 		t.Errorf("%q, %d, %q, %v", name, boot, cluster, err)
 	}
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
-	if _, _, _, err := Identify(within(t, 10*time.Second), ClientConfig{}, other.Listener.Addr().String()); !errors.Is(err, ErrUnavailable) {
+	if _, _, _, err := Identify(within(t, testPatience), ClientConfig{}, other.Listener.Addr().String()); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("of what is no node: %v", err)
 	}
 }
@@ -232,7 +232,7 @@ func TestAddressTakenByAnotherNode(t *testing.T) {
 	addr := l.Addr().String()
 	stop := serveOn(t, l, ServerConfig{}, &fakeNode{}, nil)
 	c := dialled(t, ClientConfig{}, addr)
-	ctx := within(t, 10*time.Second)
+	ctx := within(t, testPatience)
 	if err := c.Do(ctx, callOf(Reads, get("k"))); err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +254,7 @@ func TestReconnect(t *testing.T) {
 	l := listen(t, "127.0.0.1:0")
 	addr := l.Addr().String()
 	c := dialled(t, ClientConfig{}, addr)
-	ctx := within(t, 30*time.Second)
+	ctx := within(t, testPatience)
 	for life := range 3 {
 		stop := serveOn(t, l, ServerConfig{}, node, nil)
 		key := fmt.Sprint(life)
@@ -285,7 +285,7 @@ func TestServerSurvivesRubbish(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.SetDeadline(time.Now().Add(10 * time.Second))
+		conn.SetDeadline(time.Now().Add(testPatience))
 		io.WriteString(conn, bytes)
 		if strings.HasPrefix(name, "no such") {
 			conn.(*net.TCPConn).CloseWrite()
@@ -300,7 +300,7 @@ func TestServerSurvivesRubbish(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(10 * time.Second))
+	conn.SetDeadline(time.Now().Add(testPatience))
 	io.WriteString(conn, upgrade)
 	r := bufio.NewReader(conn)
 	if resp, err := http.ReadResponse(r, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
@@ -310,7 +310,7 @@ func TestServerSurvivesRubbish(t *testing.T) {
 	if n, err := io.Copy(io.Discard, r); n > 0 || err != nil {
 		t.Errorf("a malformed frame is answered with %d bytes, %v", n, err)
 	}
-	if err := dialled(t, ClientConfig{}, addr).Do(within(t, 10*time.Second), callOf(Reads, get("k"))); err != nil {
+	if err := dialled(t, ClientConfig{}, addr).Do(within(t, testPatience), callOf(Reads, get("k"))); err != nil {
 		t.Errorf("a call afterwards: %v", err)
 	}
 }
@@ -350,7 +350,7 @@ func TestOnlyTheStorageThatIsMeantIsServed(t *testing.T) {
 				return nil, nil
 			})}
 			addr := serve(t, ServerConfig{Self: storing(func() uint64 { return tc.there })}, node, answers)
-			if err := contact(within(t, 10*time.Second), meaning(t, tc.meant, addr)); !errors.Is(err, tc.want) {
+			if err := contact(within(t, testPatience), meaning(t, tc.meant, addr)); !errors.Is(err, tc.want) {
 				t.Errorf("%s of %x where there is %x: %v, want %v", how, tc.meant, tc.there, err, tc.want)
 			}
 			if served != (tc.want == nil) {
@@ -368,7 +368,7 @@ func TestStorageThatChanges(t *testing.T) {
 	storage.Store(5)
 	served := 0
 	addr := serve(t, ServerConfig{Self: storing(storage.Load)}, &fakeNode{serve: func(context.Context, *Call) { served++ }}, nil)
-	c, ctx := meaning(t, 5, addr), within(t, 10*time.Second)
+	c, ctx := meaning(t, 5, addr), within(t, testPatience)
 	for _, lane := range []Lane{Writes, ReplicaWrites} {
 		storage.Store(5)
 		served = 0
@@ -409,7 +409,7 @@ func TestAnswersOfAnotherStorageAreRefused(t *testing.T) {
 				conn.Close()
 			}
 		}()
-		if err := meaning(t, 5, l.Addr().String()).Ask(within(t, 10*time.Second), "question", nil, nil); !errors.Is(err, ErrForeign) {
+		if err := meaning(t, 5, l.Addr().String()).Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, ErrForeign) {
 			t.Errorf("%q: %v", from, err)
 		}
 	}

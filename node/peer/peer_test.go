@@ -10,10 +10,17 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	goleak.VerifyTestMain(m)
+}
+
+// testPatience is how long a test on the real clock waits for something that must happen.
+const testPatience = 5 * time.Minute
 
 // fakeNode is a Handler over a map. A function that is set takes the place of
 // what it would do.

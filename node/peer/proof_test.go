@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"regexp"
 	"testing"
-	"time"
 )
 
 // overheard is what one who passes everything on between two nodes learns.
@@ -38,7 +37,7 @@ func overhear(t *testing.T, addr string) (o overheard) {
 	defer between.Transport.(*http.Transport).CloseIdleConnections()
 	defer l.Close()
 	c := dialled(t, ClientConfig{Self: knowing("client", "s3cret")}, l.Listener.Addr().String())
-	if err := c.Ask(within(t, 10*time.Second), "question", nil, nil); err != nil || o.proof.Get(headerProof) == "" {
+	if err := c.Ask(within(t, testPatience), "question", nil, nil); err != nil || o.proof.Get(headerProof) == "" {
 		t.Fatalf("nothing was overheard: %v", err)
 	}
 	return o
@@ -105,11 +104,11 @@ func TestListenerInPlaceOfANode(t *testing.T) {
 			self.Self.Secrets = secrets("s3cret", "") // it would serve who has none
 			for how, contact := range contacts {
 				c := dialled(t, self, trap.Listener.Addr().String())
-				if err := contact(within(t, 10*time.Second), c); !errors.Is(err, ErrForeign) {
+				if err := contact(within(t, testPatience), c); !errors.Is(err, ErrForeign) {
 					t.Errorf("%s: %v", how, err)
 				}
 			}
-			if _, _, _, err := Identify(within(t, 10*time.Second), self, trap.Listener.Addr().String()); !errors.Is(err, ErrForeign) {
+			if _, _, _, err := Identify(within(t, testPatience), self, trap.Listener.Addr().String()); !errors.Is(err, ErrForeign) {
 				t.Errorf("identify: %v", err)
 			}
 		})
@@ -146,7 +145,7 @@ func TestProofsAreOfNoUseToOthers(t *testing.T) {
 			defer conn.CloseIdleConnections()
 			ask := func(method, path string, h http.Header) *http.Response {
 				t.Helper()
-				req, _ := http.NewRequestWithContext(within(t, 10*time.Second), method, "http://"+addr+path, nil)
+				req, _ := http.NewRequestWithContext(within(t, testPatience), method, "http://"+addr+path, nil)
 				req.Header = h
 				resp, err := conn.RoundTrip(req)
 				if err != nil {
@@ -205,7 +204,7 @@ func TestRelayByTLS(t *testing.T) {
 	}()
 	for addr, want := range map[string]error{l.Addr().String(): nil, relay.Addr().String(): ErrForeign} {
 		c := dialled(t, ClientConfig{Self: knowing("client", "s3cret"), Dial: dial}, addr)
-		if err := c.Ask(within(t, 10*time.Second), "question", nil, nil); !errors.Is(err, want) {
+		if err := c.Ask(within(t, testPatience), "question", nil, nil); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}

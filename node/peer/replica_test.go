@@ -19,7 +19,7 @@ func TestFullReplicaLanesRefuseAtOnce(t *testing.T) {
 			serving <- string(call.Ops[0].Key)
 			<-release
 		}}, nil))
-		ctx := within(t, 10*time.Second)
+		ctx := within(t, testPatience)
 		done := make(chan error, 2)
 		begin := func() { done <- c.Do(ctx, callOf(lane, put("in", string(make([]byte, 1000))))) }
 		go begin()
@@ -76,7 +76,7 @@ func TestHowMuchIsServedAtOnce(t *testing.T) {
 				call.Ops[i].Change = &kv.Change{}
 			}
 		}
-		if err := c.Do(within(t, 10*time.Second), call); err != nil {
+		if err := c.Do(within(t, testPatience), call); err != nil {
 			t.Fatal(err)
 		}
 		if largest != tc.want {

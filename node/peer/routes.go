@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // errEnding is what a request meets that comes while the server ends.
@@ -158,7 +160,7 @@ func (s *Server) open(w http.ResponseWriter, r *http.Request) (ctx context.Conte
 func write(w http.ResponseWriter, status int, body []byte) {
 	w.WriteHeader(status)
 	for part := range slices.Chunk(body, writeStep) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timelimit.Of(writeTimeout)))
 		if _, err := w.Write(part); err != nil {
 			return
 		}

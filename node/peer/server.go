@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // Limits of the HTTP that everything begins with.
@@ -92,9 +93,9 @@ func (s *Server) httpServer(work context.Context) *http.Server {
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			s.follow(conn, state)
 		},
-		ReadHeaderTimeout: readHeaderTimeout,
-		ReadTimeout:       readTimeout,
-		WriteTimeout:      writeTimeout,
+		ReadHeaderTimeout: timelimit.Of(readHeaderTimeout),
+		ReadTimeout:       timelimit.Of(readTimeout),
+		WriteTimeout:      timelimit.Of(writeTimeout),
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 	}

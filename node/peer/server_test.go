@@ -129,7 +129,7 @@ func TestScan(t *testing.T) {
 		return page, fault
 	}}, nil)
 	c := dialled(t, ClientConfig{}, addr)
-	answer, err := c.Scan(within(t, 10*time.Second), want)
+	answer, err := c.Scan(within(t, testPatience), want)
 	if err != nil || !reflect.DeepEqual(answer, page) {
 		t.Errorf("page %+v, %v", answer, err)
 	}
@@ -137,7 +137,7 @@ func TestScan(t *testing.T) {
 		t.Errorf("request %+v, want %+v", got, want)
 	}
 	fault = fmt.Errorf("scan: %w", kv.ErrFull)
-	if _, err := c.Scan(within(t, 10*time.Second), want); !errors.Is(err, kv.ErrFull) {
+	if _, err := c.Scan(within(t, testPatience), want); !errors.Is(err, kv.ErrFull) {
 		t.Errorf("an error of the store: %v", err)
 	}
 }

@@ -115,7 +115,7 @@ func TestWhatLeavesTheQueueWasNotSent(t *testing.T) {
 func TestNothingIsSentToStrangers(t *testing.T) {
 	t.Parallel()
 	addr := serve(t, ServerConfig{Self: named("other")}, &fakeNode{}, nil)
-	err := dialled(t, ClientConfig{}, addr).Do(within(t, 10*time.Second), callOf(Writes, put("k", "v")))
+	err := dialled(t, ClientConfig{}, addr).Do(within(t, testPatience), callOf(Writes, put("k", "v")))
 	if !errors.Is(err, ErrForeign) || !errors.Is(err, ErrNotSent) {
 		t.Errorf("got %v", err)
 	}

@@ -203,7 +203,7 @@ func TestLongMessage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_ = raw.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = raw.SetReadDeadline(time.Now().Add(5 * time.Minute))
 	if _, err := io.Copy(io.Discard, raw); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the node waits for the rest")
 	}

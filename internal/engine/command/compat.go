@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -63,7 +64,7 @@ func (p *Planner) RunMultiKey(g *auth.Grant, cmd *Command, args [][]byte, do fun
 			w.byKey[string(key)], w.slots = s, append(w.slots, s)
 		}
 	}
-	for began := time.Now(); time.Since(began) < contentionLimit; {
+	for began := time.Now(); time.Since(began) < timelimit.Of(contentionLimit); {
 		if err := w.load(); err != nil {
 			return w.abort(err)
 		}

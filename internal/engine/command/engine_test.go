@@ -8,10 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/script"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+func TestMain(m *testing.M) {
+	timelimit.Relax()
+	m.Run()
+}
 
 func runOnEntry(old *kv.Entry, quick bool, kind StepKind, args ...[]byte) error {
 	job := Job{Key: []byte("k"), Grant: auth.Cluster, Steps: []Step{{Kind: kind, Args: args}}}

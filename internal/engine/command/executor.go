@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/script"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
@@ -107,14 +108,14 @@ func (e *Engine) runJob(tx *txn.Tx, args [][]byte) (*answerWriter, error) {
 		}
 	}
 	run := func(budget script.Budget, limit time.Duration) (*answerWriter, error) {
-		budget.Deadline, budget.Meter = time.Now().Add(limit), tx
+		budget.Deadline, budget.Meter = time.Now().Add(timelimit.Of(limit)), tx
 		for {
 			h := &host{engine: e, job: j, discards: discards, view: &view{tx: tx, grant: j.Grant}}
 			if err := h.run(&budget); err != nil || !h.contradicted() {
 				return &h.out, err
 			}
 			tx.Reset()
-			budget.Deadline = time.Now().Add(limit)
+			budget.Deadline = time.Now().Add(timelimit.Of(limit))
 		}
 	}
 	var full script.Budget

@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// How long a script may run.
+// How long a script may run. Tests raise these limits through package timelimit.
 const (
 	QuickScriptTime  = 20 * time.Millisecond  // with the quick budget; a backstop for its count of instructions
 	LockedScriptTime = 200 * time.Millisecond // with the full budget at a key's coordinator

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/script"
 	"github.com/thunderdb/thunderdb/internal/engine/scriptstore"
@@ -199,7 +200,7 @@ func (e *Engine) apply(l limit, old *kv.Entry, args [][]byte, now int64) (*kv.En
 	if l = l.beside(old, args); !j.Quick { // few of these run at once
 		l.bytes += 8 << 20
 	}
-	next, answer, err := e.RunOnKey(j, old, now, &script.Budget{Quick: j.Quick, Deadline: time.Now().Add(allowed), Meter: &l})
+	next, answer, err := e.RunOnKey(j, old, now, &script.Budget{Quick: j.Quick, Deadline: time.Now().Add(timelimit.Of(allowed)), Meter: &l})
 	if err == nil {
 		return next, answer, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
@@ -47,7 +48,7 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 	case <-ctx.Done(): // nobody will read the answer
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(askTimeout))
 	defer cancel()
 	names, reachable := []string{m.name}, []string(nil)
 	if m.Peers != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/kv"
@@ -99,7 +100,7 @@ func (e *executor) detach(ctx context.Context, r *request) error {
 	held := r.arguments.Bytes()
 	g.template = request{wireRequest: r.wireRequest, session: r.session, deadline: r.deadline, maxAnswer: r.maxAnswer}
 	if r.waits() {
-		g.template.deadline = time.Now().Add(requestTimeout)
+		g.template.deadline = time.Now().Add(timelimit.Of(requestTimeout))
 	}
 	// It stops early enough for its origin to learn that nothing was changed.
 	margin := min(time.Until(g.template.deadline)/5, 2*time.Second)

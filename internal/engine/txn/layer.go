@@ -33,6 +33,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -277,7 +278,7 @@ type Waiter interface {
 
 // Timeout returns how long the request may take, not counting the time for which it is blocked.
 func (r *Request) Timeout() time.Duration {
-	return requestTimeout + time.Duration(r.Keys)*timePerKey
+	return timelimit.Of(requestTimeout) + time.Duration(r.Keys)*timePerKey
 }
 
 const (

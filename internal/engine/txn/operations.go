@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -96,7 +97,7 @@ func (l *Layer) Complete(ctx context.Context, ops []kv.Op, results []kv.Result, 
 
 // divert sends each group to the executor as a request.
 func (l *Layer) divert(ctx context.Context, ops []kv.Op, results []kv.Result, groups [][]int) {
-	ctx, cancel := withDeadline(ctx, requestTimeout)
+	ctx, cancel := withDeadline(ctx, timelimit.Of(requestTimeout))
 	defer cancel()
 	enabled := l.Enabled()
 	calls, requests, errs := make([]*call, len(groups)), make([]Request, len(groups)), make([]error, len(groups))

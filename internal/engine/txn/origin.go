@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -225,7 +226,7 @@ func (o *origin) nextFrame(heartbeatDue bool) (f *frame, sent []*call, deadline 
 			continue
 		}
 		if c.left = c.deadline.Sub(now); c.blocked {
-			c.left = requestTimeout
+			c.left = timelimit.Of(requestTimeout)
 		}
 		o.noteSent(c, now)
 		f.requests, sent, size = append(f.requests, c.wireRequest), append(sent, c), size+c.size

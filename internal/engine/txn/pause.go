@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // During a pause only journal 0 commits changes, so that one executor can keep a snapshot or clear a database.
@@ -41,7 +43,7 @@ func (l *Layer) pauseOthers(ctx context.Context, writtenBack bool) (*pausing, er
 }
 
 func (at *endpoint) pause(ctx context.Context, writtenBack bool) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(requestTimeout))
 	defer cancel()
 	req := Request{Program: pauseProgram}
 	if writtenBack {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -45,7 +46,7 @@ func (l *Layer) doAll(ctx context.Context, ops []kv.Op) []kv.Result {
 // doChunk repeats the operations that fail for a passing reason. The executor's operations allow that.
 func (l *Layer) doChunk(ctx context.Context, ops []kv.Op) []kv.Result {
 	const tries, backOff = 4, 20 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, storageTimeout+transfer.Time(valueBytes(ops)))
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(storageTimeout)+transfer.Time(valueBytes(ops)))
 	defer cancel()
 	results := l.node.DoAll(ctx, ops)
 	for try := 1; try < tries; try++ {

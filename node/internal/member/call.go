@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -126,7 +127,7 @@ func EveryQuorum[Out any](s *topology.State, answers map[uint64]Out, write bool)
 // AskAll asks all other nodes that are up in parallel. It returns their answers by name, the
 // nodes that rejected the question, as older releases do, and the error of an unreachable node.
 func AskAll[T any](ctx context.Context, me *Self, question string, in any) (answers map[string]T, rejected []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(askTimeout))
 	defer cancel()
 	answers = map[string]T{}
 	var mu sync.Mutex // guards the results
