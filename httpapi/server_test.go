@@ -291,8 +291,8 @@ func TestDrain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFake(t)
-			s := f.serve(t, Config{Timeouts: Timeouts{Request: time.Minute}})
 			synctest.Test(t, func(t *testing.T) {
+				s := f.serve(t, Config{Timeouts: Timeouts{Request: time.Minute}})
 				l := &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 				ctx, stop := context.WithCancel(t.Context())
 				served := make(chan error, 1)
@@ -336,8 +336,8 @@ func TestDrainWithUnfinishedBody(t *testing.T) {
 		"PUT /v1/kv/k HTTP/1.1\r\nHost: n\r\nContent-Length: 10\r\n\r\nhalf":                               false,
 		"POST /v1/bulk HTTP/1.1\r\nHost: n\r\nContent-Type: text/plain\r\nContent-Length: 10\r\n\r\nk v\n": true,
 	} {
-		s := newFake(t).serve(t, Config{Timeouts: Timeouts{Read: time.Hour}})
 		synctest.Test(t, func(t *testing.T) {
+			s := newFake(t).serve(t, Config{Timeouts: Timeouts{Read: time.Hour}})
 			l := &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 			ctx, stop := context.WithCancel(t.Context())
 			served := make(chan error, 1)
