@@ -13,6 +13,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
+// All tests of this package are external. The examples import server, so an internal test would make go test
+// compile server and everything between it and this package a second time.
 func TestMain(m *testing.M) {
 	timelimit.Relax()
 	goleak.VerifyTestMain(m)
