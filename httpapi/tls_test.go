@@ -43,10 +43,10 @@ var anyServer = &tls.Config{InsecureSkipVerify: true}
 func TestSlowReaderByTLS(t *testing.T) {
 	t.Parallel()
 	f, protected := newFake(t), byTLS(t)
-	s := f.serve(t, Config{})
 	value := strings.Repeat("v", 1<<20)
-	ask(s, "PUT", "/v1/kv/k", value)
 	synctest.Test(t, func(t *testing.T) {
+		s := f.serve(t, Config{})
+		ask(s, "PUT", "/v1/kv/k", value)
 		l := &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 		ctx, stop := context.WithCancel(t.Context())
 		served := make(chan error, 1)
