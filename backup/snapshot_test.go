@@ -128,6 +128,9 @@ const (
 )
 
 func TestLargeCollectionsRoundTripWhileModified(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs large collections")
+	}
 	t.Parallel()
 	size := 10_000
 	if rounds, _ := strconv.Atoi(os.Getenv("NODETEST_ROUNDS")); rounds > 1 {

@@ -316,6 +316,9 @@ func TestTooManyConnections(t *testing.T) {
 
 // Reads beside a write cannot be repeated, so a part must not hold more of them than fit into memory.
 func TestBatchOfAWriteAndLargeReads(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it validates replies of more than 50 MiB")
+	}
 	t.Parallel()
 	const put, small, large = `{"op":"put","key":"p","value":"x"}`, `{"op":"get","key":"s"},`, `,{"op":"get","key":"large"}`
 	for memory, body := range map[int64]string{

@@ -56,6 +56,9 @@ func leaves(reply any) (all []string) {
 
 // At 160 bytes per element, none of these replies would fit.
 func TestManyElementsNeedOnlyTheirEncodedSize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs collections of 24,000 elements")
+	}
 	t.Parallel()
 	const n = 24_000
 	c := dialSmallNode(t)

@@ -161,7 +161,7 @@ func compareCollections(t *testing.T, protocol uint64, oneKey bool, ours func(ar
 	theirs := dialRaw(t, "unix", redisServer(t))
 	theirs.do(t, "HELLO", fmt.Sprint(protocol))
 	draw := rand.New(rand.NewPCG(*drawSeed, uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
-	for i := range 4_000 {
+	for i := range draws(4_000) {
 		args := drawCollectionCommand(draw, oneKey)
 		if strings.HasPrefix(args[0], "SORT") {
 			// Redis's SORT fails on the stale errno of an earlier 1e999. Parsing a score resets it.

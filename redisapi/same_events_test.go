@@ -202,7 +202,7 @@ func TestEventsMatchRedis(t *testing.T) {
 					"geo":         func() []string { return drawGeoCommand(draw) },
 					"pops":        func() []string { return drawFromSyntax(draw, blockingSyntax, false) },
 				}[family]
-				for i := range 200 {
+				for i := range draws(200) {
 					commands := [][]string{next()}
 					for family != "streams" && draw.IntN(2) == 0 {
 						commands = append(commands, next())

@@ -119,7 +119,7 @@ func compareStreams(t *testing.T, protocol string, keys []string, ours func(args
 	ours("SET", "text", "v")
 	draw, newest := rand.New(rand.NewPCG(*drawSeed, uint64(crc32.ChecksumIEEE([]byte(t.Name()))))), 0
 	miscounted := map[string]bool{} // by key
-	for i := range 4_000 {
+	for i := range draws(4_000) {
 		args := drawStreamCommand(draw, &newest, keys)
 		want, got := theirs.do(t, args...), ours(args...)
 		if at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(keys, arg) }); at >= 0 {
@@ -181,7 +181,7 @@ func TestBlockingPopsMatchRedisInMulti(t *testing.T) {
 		theirs, ours := dialRaw(t, "unix", redisServer(t)), runHandlers(mapKeyspace{}, protocol == "3")
 		theirs.do(t, "HELLO", protocol)
 		draw := rand.New(rand.NewPCG(*drawSeed, 0))
-		for i := range 1_000 {
+		for i := range draws(1_000) {
 			args := drawFromSyntax(draw, blockingSyntax, false)
 			theirs.do(t, "MULTI")
 			theirs.do(t, args...)

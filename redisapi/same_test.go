@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/testscale"
 )
 
 // redisServer starts a redis-server at a socket, which ends with the test.
@@ -116,6 +118,14 @@ func (r *raw) do(t *testing.T, args ...string) string {
 // drawSeed is the same in each run, for Redis has rare faults of its own.
 var drawSeed = flag.Uint64("seed", 1, "of the commands that are compared with Redis's")
 
+// draws returns how many random commands or scripts a test compares with Redis, given the number for make soak.
+func draws(most int) int {
+	if testing.Short() {
+		return most / 8
+	}
+	return testscale.Pick(most/2, most)
+}
+
 // alike reports whether two replies are the same. Times may differ by lag, the longest that one server has
 // run a command after the other, and by the second that may have begun between them.
 func alike(got, want, command string, lag time.Duration) bool {
@@ -140,7 +150,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 		theirs.do(t, "HELLO", protocol)
 		ours.do(t, "HELLO", protocol)
 		wrong, loose := 0, false // whether a transaction has such a command as stricter is about
-		for range 5_000 {
+		for range draws(5_000) {
 			args := drawCommand(draw)
 			began := time.Now()
 			want, got := theirs.do(t, args...), ours.do(t, args...)
@@ -180,7 +190,7 @@ func TestWatchNoticesWhatRedisDoes(t *testing.T) {
 	watchers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
 	changers := []*raw{dialRaw(t, "unix", socket), dialRaw(t, "tcp", addr)}
 	sameDB := true
-	for range 5_000 {
+	for range draws(5_000) {
 		args := drawCommand(draw)
 		if args[0] == "SELECT" && len(args) == 2 && (args[1] == "0" || args[1] == "1") {
 			sameDB = args[1] == "0"

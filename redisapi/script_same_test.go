@@ -94,7 +94,7 @@ func TestRandomScriptsMatchRedis(t *testing.T) {
 		main(1, false, nil, 8, 9) for _, f in ipairs(later) do log(f()) end return out`
 	const patterns = `local s, p = 'TTTT', 'PP' local out = {show(s:find(p)), show(s:match(p, 2)), show(s:gsub(p, '<%1>'))}
 		for a, b in s:gmatch(p) do out[#out + 1] = show(a, b) end return out`
-	for i := 0; i < 1000 && !t.Failed(); i++ {
+	for i := 0; i < draws(1000) && !t.Failed(); i++ {
 		compareScript(t, ours, theirs, show+expandLua(r, program, 2+i%4))
 		if i%10 == 0 { // its variables do not fit into the registers
 			crowded := strings.Replace(program, "S S S", strings.Repeat("local z ", 143+i/10%8)+"local a, b, c = a, b, c S S S", 1)

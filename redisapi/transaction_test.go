@@ -124,6 +124,9 @@ func TestWatchWithoutKeys(t *testing.T) {
 }
 
 func TestLargeTransactionRunsOrNamesTheLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends more than 100 MiB")
+	}
 	t.Parallel()
 	for _, test := range []struct {
 		memory            int64

@@ -114,6 +114,9 @@ func servedRoutes(t *testing.T, s *Server) (routes []string) {
 }
 
 func TestLargeRequestsAreCharged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it measures the heap under each kind of large request")
+	}
 	if os.Getenv("GODEBUG") != exactCollections {
 		t.Parallel()
 		rerunWithExactCollections(t)

@@ -138,6 +138,9 @@ func TestLostStoreAlone(t *testing.T) {
 // A member whose Redis comes back without its data, or as it was some time ago,
 // is another member, and has from the others what was acknowledged.
 func TestLostStoreOfAMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs a cluster on a Redis server")
+	}
 	t.Parallel()
 	redis := startRedis(t)
 	args := []string{"serve", "--http", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0"}

@@ -23,6 +23,9 @@ type lossScenario struct {
 }
 
 func TestRecoverAfterStoresLoseData(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs seven clusters on Redis servers")
+	}
 	t.Parallel()
 	scenarios := map[string]lossScenario{
 		"all rolled back":          {nodes: 3, affected: 3, replicas: 3, want: "old"},

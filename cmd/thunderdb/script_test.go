@@ -38,6 +38,9 @@ import (
 //
 // and NOT_TEXT, which is not UTF-8.
 func TestScripts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts hundreds of processes")
+	}
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",

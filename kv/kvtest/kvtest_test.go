@@ -34,6 +34,9 @@ func openFull(fault string) kvtest.Open {
 }
 
 func TestSimpleStorePasses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("TestSlowStorePasses runs the same suite with fewer rounds")
+	}
 	t.Parallel()
 	run(t, "")
 }
@@ -70,6 +73,9 @@ func TestFaulty(t *testing.T) {
 // TestSuiteNotices runs each subtest on stores with the faults that it is to
 // notice, in a process of its own: there it must fail with each.
 func TestSuiteNotices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs the suite against each faulty store")
+	}
 	t.Parallel()
 	for subtest, faults := range faultsOf {
 		t.Run(subtest, func(t *testing.T) {

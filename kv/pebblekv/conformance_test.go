@@ -59,7 +59,7 @@ func TestConformanceInMemory(t *testing.T) {
 	suite, open := conformance(fewPartitions, func(*testing.T) config {
 		return small("/store", vfs.NewMem())
 	})
-	if !raceEnabled { // it takes a minute there
+	if !raceEnabled && !testing.Short() { // filling a store takes longer than the rest of the suite
 		suite.OpenFull = func(t *testing.T) kv.Store {
 			cfg := small("/store", &limitedFS{MemFS: vfs.NewMem(), total: 8 << 20})
 			cfg.partitions = fewPartitions

@@ -16,6 +16,9 @@ func TestConformance(t *testing.T) {
 }
 
 func TestClusterConformance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("TestConformance runs the same suite on one server")
+	}
 	t.Parallel()
 	p := places{url: commonCluster(t)}
 	kvtest.Config{Slow: true, Reopen: p.reopen}.Run(t, p.open)

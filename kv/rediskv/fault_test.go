@@ -306,6 +306,9 @@ func TestUnready(t *testing.T) {
 // TestClusterMoves moves slots of a Cluster to another node, then kills one,
 // under load.
 func TestClusterMoves(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it moves slots of a Redis Cluster under load")
+	}
 	t.Parallel()
 	needRedis(t)
 	nodes, err := startCluster("--appendonly", "yes", "--appendfsync", "always", "--cluster-require-full-coverage", "no",

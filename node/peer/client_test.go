@@ -41,6 +41,9 @@ func TestResultsAreThoseOfTheOperationsInOrder(t *testing.T) {
 }
 
 func TestManyOperationsAndLargeValues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends 100,000 operations and large values")
+	}
 	t.Parallel()
 	for _, tc := range []struct {
 		name       string

@@ -13,6 +13,9 @@ import (
 )
 
 func TestChangesCompleteWhileMembersAreAlwaysDown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates many rebalances")
+	}
 	inWorld(t, func(w *world) { simulateChurn(w, 100, 128, 6*time.Second) })
 }
 

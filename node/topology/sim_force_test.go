@@ -107,6 +107,9 @@ func (s *sim) serve() {
 // forced recovery included: those who are left serve at once, hold what they held, and
 // complete the change.
 func TestForceAtAnyStep(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates many rebalances")
+	}
 	t.Parallel()
 	rings := map[string]*ring.Ring{}
 	changing, again := 0, 0

@@ -83,6 +83,9 @@ func (s *sim) settled() bool {
 
 // The promise of the package, over many orders in which things may happen.
 func TestNoOrderOfThingsLosesAWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates many rebalances")
+	}
 	t.Parallel()
 	rings := map[string]*ring.Ring{}
 	versions, writes, early, hopeless, completed := 0, 0, 0, 0, uint64(0)

@@ -218,6 +218,9 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 // records, no acknowledged write can be missed (world.pass checks both), and
 // all is well once the faults end.
 func TestPromisesUnderFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it simulates many rebalances")
+	}
 	acked := make(chan int, 100)
 	t.Run("seeds", func(t *testing.T) {
 		for seed := range uint64(10) {

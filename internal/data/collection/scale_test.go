@@ -47,6 +47,9 @@ func (s *stored) touched(t *testing.T, use func(*collection.Collection)) (reads,
 }
 
 func TestOperationsOnAMillionElementsTouchFewPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it builds collections of a million elements")
+	}
 	t.Parallel()
 	const n, height = 1_000_000, 4
 	for _, typ := range allTypes {

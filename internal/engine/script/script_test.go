@@ -65,6 +65,9 @@ func TestEndlessScriptsAreAborted(t *testing.T) {
 }
 
 func TestMemoryAndDepthAreLimited(t *testing.T) {
+	if testing.Short() {
+		t.Skip("most of its scripts fill 64 MiB")
+	}
 	t.Parallel()
 	const prelude = `local s, t = string.rep('x', 1e6), {} `
 	for source, want := range map[string]error{

@@ -27,6 +27,9 @@ func collectionMustHold(t *testing.T, scenario Collection) {
 }
 
 func TestCollectionByAMajorityIsSafe(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it searches the states of the model")
+	}
 	t.Parallel()
 	for name, scenario := range map[string]Collection{
 		"one replica grows":  {Replicas: A, Next: A | B | C, Passes: []Pass{{Leader: A}}, NewWrite: true},
@@ -43,6 +46,9 @@ func TestCollectionByAMajorityIsSafe(t *testing.T) {
 }
 
 func TestEachCollectionWeaknessHasACounterexample(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it searches the states of the model")
+	}
 	t.Parallel()
 	one, two := []Pass{withoutC}, []Pass{withoutB, withoutC}
 	for name, scenario := range map[string]Collection{

@@ -18,6 +18,9 @@ func mustHold(t *testing.T, scenario Scenario) {
 }
 
 func TestRebalanceIsSafeAndCompletes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it searches the states of the model")
+	}
 	t.Parallel()
 	for name, scenario := range map[string]Scenario{
 		"join while any node fails":  {Rings: join, MayFail: A | B | C | D},
