@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -41,7 +42,7 @@ type entry struct {
 // and get the invalidations after its replies.
 func (c *Client) Track(ctx context.Context, keys [][]byte) {
 	t := c.t
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(patience))
 	defer cancel()
 	var entries []*entry
 	var ops []kv.Op
