@@ -3,7 +3,7 @@
 GO ?= go
 LINT = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 E2E = ./cmd/thunderdb/e2e
-UNITS = $$($(GO) list ./... | grep -v /e2e$$)
+UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
 
 # The same for all, so that each package is compiled once; but the race detector
 # needs cgo. The program and the tests are linked without DWARF, so none is made.
@@ -11,16 +11,16 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 
 # A busy machine may take long; lint vets.
-TEST = $(GO) test -vet=off -timeout 30m
+GOTEST = $(GO) test -vet=off -timeout 30m
 
 # CONTRIBUTING.md says why on one processor. By the tag Pebble has the zstd of the
 # static binary; to compile the one in C takes a minute.
-RACE = CGO_ENABLED=1 $(TEST) -race -cpu 1 -tags pebblegozstd
+RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1 -tags assertions,pebblegozstd
 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test race race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test test-full sim sim-cover cross race race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -32,20 +32,40 @@ release: # an archive for each of PLATFORMS in dist/, and their checksums
 	.ci/release dist $(PLATFORMS)
 
 DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
-test: servers # all but the end-to-end tests and deploycheck: minutes, with an empty cache too
-	$(TEST) -skip '$(DEPLOY_CHECKS)' $(UNITS)
+# The tag makes the product check its invariants.
+UNIT_TESTS = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions' .ci/test "$(UNITS)" -vet=off -timeout 30m -skip '$(DEPLOY_CHECKS)'
+# These simulations cover each layer. They run on the standard runtime in test and race, and sim runs all.
+SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnceWithout|TestFlushSurvives|TestHotKeysStay
+SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
+SIMULATIONS := $(SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
+
+test: servers # the quick unit tests and some simulations: minutes, with an empty cache too
+	@$(UNIT_TESTS) -short
+	$(GOTEST) -tags assertions -run '$(SIMULATIONS)' ./node/nodetest
+
+test-full: servers # all unit tests; the mode "list" skips the simulations of nodetest, which sim runs
+	@$(UNIT_TESTS)
+	NODETEST_MODE=list $(GOTEST) -tags assertions ./node/nodetest
+
+# CONTRIBUTING.md describes TEST, SEED, SEEDS and TIMELINE. They count only on make's command line.
+given = $(if $(filter command line,$(origin $(1))),$($(1)))
+quoted = '$(subst ','\'',$(1))'
+SIM = $(GO) run ./internal/tool/sim
+SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
+sim: # all simulations and 100 more seeds of the search, on a deterministic runtime
+	@$(SIM) -search 100 -test $(call quoted,$(call given,TEST)) $(call SIM_SEEDS,1) $(if $(call given,TIMELINE),-timeline)
+
+sim-cover: # lists the statements of transactions, replicas and topology that the search never reaches
+	@mkdir -p bin
+	$(SIM) -test TestSearch $(call SIM_SEEDS,1000) -cover bin/unreached.txt
 
 deploycheck: # the alert rules and dashboard with promtool, and the systemd unit with systemd-analyze
 	@.ci/install unpack promtool:prometheus
 	@.ci/install install systemd-analyze:systemd
-	$(TEST) -count 1 -run '$(DEPLOY_CHECKS)' ./deploy
+	$(GOTEST) -count 1 -run '$(DEPLOY_CHECKS)' ./deploy
 
 # One client sends tens of MiB in these. The race detector slows that to near the request timeout.
 SIZE_LIMITS = TestLargeTransactionRunsOrNamesTheLimit|TestOneTransactionBuildsALargeCollection
-# The race detector makes the simulations ten times slower. So race runs these, which cover each layer, and soak runs all.
-RACE_SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnceWithout|TestFlushSurvives|TestHotKeysStay
-RACE_SIMULATIONS := $(RACE_SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
-RACE_SIMULATIONS := $(RACE_SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./membership ./kv/memorykv ./internal/service ./internal/budget
@@ -55,11 +75,11 @@ RACE_PACKAGES += $(addprefix ./internal/base/,clientmem connlimit gate httpconn 
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
 race: servers # the concurrent packages and some simulations under the race detector
-	NODETEST_ROUNDS=1 $(RACE) -run '$(RACE_SIMULATIONS)' ./node/nodetest
+	NODETEST_ROUNDS=1 $(RACE) -run '$(SIMULATIONS)' ./node/nodetest
 	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
 
 race-build: # compiles the packages for race, and runs no test
-	CGO_ENABLED=1 $(GO) build -race -tags pebblegozstd $(RACE_PACKAGES) ./node/nodetest
+	CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd $(RACE_PACKAGES) ./node/nodetest
 
 e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
 	$(MAKE) --no-print-directory -j2 e2e-short e2e-long
@@ -67,19 +87,19 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 # -count 1, because Go's cache does not know what the program under test was built from.
 # The tests mostly wait, so more of them run at a time than there are CPUs.
 e2e-short: tools
-	$(TEST) -count 1 -parallel 5 -skip $(HEAVY) $(E2E)
+	$(GOTEST) -count 1 -parallel 5 -skip $(HEAVY) $(E2E)
 
 e2e-long: tools
-	$(TEST) -count 1 -parallel 2 -tags long -run 'Partition|Compose' $(E2E)
+	$(GOTEST) -count 1 -parallel 2 -tags long -run 'Partition|Compose' $(E2E)
 
 # It needs all CPUs: beside a compiler, its clients' default timeouts would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
 heavy: tools # heavy clients on small nodes
-	$(TEST) -count 1 -run $(HEAVY) $(E2E)
+	$(GOTEST) -count 1 -run $(HEAVY) $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
 SOAK_E2E = soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy
-SOAK_PARTS = soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand
+SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand cross
 .PHONY: $(SOAK_PARTS)
 
 # The other targets use fixed seeds, so that a failure follows from a change.
@@ -89,6 +109,12 @@ soak: # all of SOAK_PARTS, one after the other, even if one fails
 	$(MAKE) --no-print-directory -j1 -k $(SOAK_PARTS)
 
 SOAK_LIMIT = -count 1 -timeout 55m
+soak-search: # new seeds of the search
+	$(SIM) -test TestSearch -seed random -seeds 5000
+
+soak-replay: # new seeds of all simulations, each run twice
+	$(SIM) -seed random -seeds 5 -recheck 1
+
 soak-race: servers # the race detector on the packages that race omits
 	$(RACE) $(SOAK_LIMIT) -run '$(AT_SIZE)' ./redisapi
 	$(RACE) $(SOAK_LIMIT) -skip '$(DEPLOY_CHECKS)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vxF "$$($(GO) list $(RACE_PACKAGES))")
@@ -97,9 +123,10 @@ soak-race-sim: servers # all simulations under the race detector
 	$(RACE) $(SOAK_LIMIT) ./node/nodetest
 
 soak-sizes: servers # large backups, full disks and large requests
-	NODETEST_ROUNDS=2 $(TEST) $(SOAK_LIMIT) -run LargeCollectionsRoundTrip ./backup
-	$(TEST) $(SOAK_LIMIT) -run FullDisk -v ./kv/pebblekv
-	CHARGES_SCALE=large $(TEST) $(SOAK_LIMIT) -run $(HEAP_CHARGES) ./server
+	NODETEST_ROUNDS=2 $(GOTEST) $(SOAK_LIMIT) -run LargeCollectionsRoundTrip ./backup
+	$(GOTEST) $(SOAK_LIMIT) -run FullDisk -v ./kv/pebblekv
+	CHARGES_SCALE=large $(GOTEST) $(SOAK_LIMIT) -run $(HEAP_CHARGES) ./server
+	TEST_SCALE=large $(GOTEST) $(SOAK_LIMIT) ./redisapi ./kv/pebblekv
 
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
@@ -111,15 +138,15 @@ soak-clients: SOAK_TESTS = (SentinelFailover|WatchMirror|BankBackups)AtLength
 soak-data: SOAK_TESTS = (LargeList|RoundTrip)AtLength
 soak-heavy: SOAK_TESTS = $(HEAVY)
 $(SOAK_E2E): tools # the long end-to-end tests, one at a time and under full load
-	E2E_FULL_LOAD=1 $(TEST) $(SOAK_LIMIT) -tags long -parallel 1 -run '$(SOAK_TESTS)' -v $(E2E)
+	E2E_FULL_LOAD=1 $(GOTEST) $(SOAK_LIMIT) -tags long -parallel 1 -run '$(SOAK_TESTS)' -v $(E2E)
 
 thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: 5 minutes of CPU and 2 GiB
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
 # Tests that depend on real time run one target after the other. Work that cannot fail by being slow
 # uses the CPU that they leave, and prints its output last, so that a failure is always at the end.
-CHECK_TIMED = test deploycheck e2e heavy race
-CHECK_UNTIMED = apidiff race-build lint
+CHECK_TIMED = test-full deploycheck e2e heavy race
+CHECK_UNTIMED = apidiff race-build lint sim
 check: fmt build tools # what CI runs
 	@nice -n 19 $(MAKE) --no-print-directory -j1 $(CHECK_UNTIMED) >bin/check.log 2>&1 & untimed=$$!; \
 	trap 'kill $$untimed 2>/dev/null; exit 1' INT TERM; \
@@ -135,15 +162,19 @@ lint:
 	$(GO) run $(LINT) run --build-tags long ./...
 	cd bench && $(GO) run $(LINT) run ./... # a separate module; this also compiles and vets it
 
+cross: # the product and its tests compile for macOS and Windows
+	GOOS=darwin $(GO) vet -tags long ./...
+	GOOS=windows $(GO) vet -tags long ./...
+
 apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
 	.ci/apidiff
 
 docs: # regenerates docs/configuration.md from the commands, and the README's figures from docs/benchmarks.md
-	$(TEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
-	$(TEST) ./internal/tool/doccheck -run TestReadmeHeadlines -update
+	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
+	$(GOTEST) ./internal/tool/doccheck -run TestReadmeHeadlines -update
 
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
-	cd deploy/helm/check && $(TEST) .
+	cd deploy/helm/check && $(GOTEST) .
 
 bench: servers # speed, as ratios taken in one run
 	@.ci/install install wrk:wrk
@@ -172,10 +203,10 @@ scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes,
 	cd bench && $(GO) run . scale --docs ../docs
 
 ringmodel: # the full model check of ring changes: about three minutes
-	$(TEST) -count 1 -tags long -v ./internal/model/ringmodel
+	$(GOTEST) -count 1 -tags long -v ./internal/model/ringmodel
 
 txnmodel: # the full model check of transactions, and more traces of real executors
-	NODETEST_ROUNDS=100 $(TEST) -count 1 -tags long -v ./internal/model/txnmodel/...
+	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./internal/model/txnmodel/...
 
 FUZZ_TIME = 30s
 fuzz: # each fuzz target for FUZZ_TIME

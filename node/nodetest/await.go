@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -154,8 +156,8 @@ type contents map[string]string
 func scan(s *memorykv.Store, partition int) (contents, error) {
 	out := make(contents)
 	err := s.Scan(context.Background(), partition, nil, func(e *kv.Entry) bool {
-		out[string(e.Key)] = fmt.Sprintf("%s %q %q expires=%d deleted=%v",
-			e.Version, e.Value, e.ContentType, e.Expires, e.Deleted)
+		out[string(e.Key)] = fmt.Sprintf("%s %.100q (hash %x) %q expires=%d deleted=%v",
+			e.Version, e.Value, xxhash.Sum64(e.Value), e.ContentType, e.Expires, e.Deleted)
 		return true
 	})
 	return out, err

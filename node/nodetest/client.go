@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -18,10 +19,12 @@ var ErrGone = errors.New("nodetest: no such process runs")
 // up after [Options].Timeout.
 func (c *Cluster) Do(ctx context.Context, name string, op *kv.Op) node.Reply {
 	var reply node.Reply
+	began := time.Now()
 	err := c.reach(ctx, name, func(ctx context.Context, n *node.Node) { reply = n.Do(ctx, op, nil) })
 	if err != nil {
-		return node.Reply{Result: kv.Result{Err: err}}
+		reply = node.Reply{Result: kv.Result{Err: err}}
 	}
+	c.operationEvent(name, began, op, &reply)
 	return reply
 }
 
@@ -29,6 +32,7 @@ func (c *Cluster) Do(ctx context.Context, name string, op *kv.Op) node.Reply {
 // not know of any.
 func (c *Cluster) DoAll(ctx context.Context, name string, ops []kv.Op) []node.Reply {
 	var replies []node.Reply
+	began := time.Now()
 	err := c.reach(ctx, name, func(ctx context.Context, n *node.Node) { replies = n.DoAll(ctx, ops) })
 	if err != nil {
 		replies = make([]node.Reply, len(ops))
@@ -36,7 +40,29 @@ func (c *Cluster) DoAll(ctx context.Context, name string, ops []kv.Op) []node.Re
 			replies[i].Err = err
 		}
 	}
+	for i := range replies {
+		c.operationEvent(name, began, &ops[i], &replies[i])
+	}
 	return replies
+}
+
+// operationEvent adds a client's operation, which has just ended, to the timeline.
+func (c *Cluster) operationEvent(through string, began time.Time, op *kv.Op, reply *node.Reply) {
+	if !c.net.trace.Printing() {
+		return
+	}
+	request := fmt.Sprintf("%s %q %.40q", op.Verb, op.Key, op.Value)
+	if op.Change != nil {
+		request += fmt.Sprintf(" %s%.40q", op.Change.Func, op.Change.Args)
+	}
+	if op.If != nil {
+		request += " with a condition"
+	}
+	result := fmt.Sprintf("%.40q, version %v", reply.Entry.Value, reply.Entry.Version)
+	if reply.Err != nil {
+		result = reply.Err.Error()
+	}
+	c.event("client of %s, after %v: %s: %s", through, time.Since(began), request, result)
 }
 
 // reach has a node do something for a client. Its error says why the client

@@ -1,9 +1,11 @@
 package nodetest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
@@ -61,6 +64,8 @@ type Options struct {
 	disabled gcrule.Rule
 	// saveTime is how long a store takes to save metadata.
 	saveTime time.Duration
+	// syncTime bounds how long a store takes to sync a write. A crash meanwhile may lose the write.
+	syncTime time.Duration
 	// extend adds a layer to each process. It may change the node's configuration.
 	extend func(*life, *node.Config) layer
 	// redisConnections limits those of each process that extend gives a Redis port.
@@ -133,9 +138,7 @@ func New(t testing.TB, opts Options) *Cluster {
 		c.end()
 		cancel()
 		c.running.Wait()
-		if t.Failed() {
-			t.Logf("to replay: %s=%d", SeedVariable, opts.Seed)
-		}
+		c.net.trace.Report(t, opts.Seed)
 	})
 	for _, name := range opts.Nodes {
 		c.Start(name)
@@ -172,7 +175,7 @@ func (c *Cluster) Clock(name string) *Clock {
 	defer c.mu.Unlock()
 	at := c.clocks[name]
 	if at == nil {
-		at = &Clock{}
+		at = &Clock{changed: func(offset time.Duration) { c.event("fault: the clock of %s is off by %v", name, offset) }}
 		c.clocks[name] = at
 	}
 	return at
@@ -213,6 +216,7 @@ var ErrBrimful = fmt.Errorf("%w: not a byte is left", kv.ErrFull)
 // FailStore makes a node's store refuse to apply anything, with err, as a full
 // disk does. nil ends that.
 func (c *Cluster) FailStore(name string, err error) {
+	c.event("fault: the store of %s returns %v", name, err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fails[name] = err
@@ -226,12 +230,28 @@ func (c *Cluster) failing(name string) error {
 
 // logger returns the logger of a node.
 func (c *Cluster) logger(name string) hclog.Logger {
-	if !c.opts.Log {
+	var output io.Writer
+	switch {
+	case c.net.trace.Printing():
+		output = timelineLog{c.net.trace}
+	case c.opts.Log:
+		output = testLog{c.t}
+	default:
 		return hclog.NewNullLogger()
 	}
-	return hclog.New(&hclog.LoggerOptions{
-		Name: name, Level: hclog.Info, Output: testLog{c.t}, DisableTime: true,
-	})
+	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Info, Output: output, DisableTime: true})
+}
+
+// event adds a line to the timeline.
+func (c *Cluster) event(format string, args ...any) { c.net.trace.Event(format, args...) }
+
+// timelineLog writes lines to the timeline.
+type timelineLog struct{ trace *replay.Trace }
+
+// Write implements io.Writer.
+func (l timelineLog) Write(line []byte) (int, error) {
+	l.trace.Event("%s", bytes.TrimSpace(line))
+	return len(line), nil
 }
 
 // testLog writes lines to a test's log.

@@ -13,7 +13,7 @@ import (
 
 var three = []string{"n1", "n2", "n3"}
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -275,7 +275,7 @@ func TestHistoryUnderFaults(t *testing.T) {
 	if h.Len() < 200 {
 		t.Errorf("a history of %d operations", h.Len())
 	}
-	must(t, h.Check(time.Minute))
+	checkHistory(t, h, registers)
 }
 
 // The history shows what is wrong with a cluster, too: the only replicas that
@@ -295,7 +295,7 @@ func TestHistoryFindsALoss(t *testing.T) {
 		c.Pass(time.Second)
 		h = r.Stop()
 	})
-	if err := h.Check(time.Minute); err == nil {
+	if err := h.Check(0); err == nil {
 		t.Errorf("nothing was found in %d operations", h.Len())
 	}
 }

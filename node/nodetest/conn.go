@@ -193,6 +193,7 @@ func (c *conn) hears() bool {
 
 // send puts a packet on its way.
 func (h *half) send(n *Network, now time.Time, p packet) {
+	n.trace.Packet(h.from, p.data)
 	d, lost := n.underway(h.link)
 	p.departs = h.uplink.send(now, len(p.data))
 	p.arrives, p.lost, p.held = p.departs.Add(d), lost, n.paused[h.from]

@@ -18,7 +18,7 @@
 // it waits for the network or for time: whoever then waits for that mutex stops
 // the bubble's clock for good, and the test hangs.
 //
-// Whatever is random comes from [Options].Seed, which a test that fails prints.
-// The faults and the load are the same for the same seed; the order in which
-// goroutines run is not.
+// The faults and the load come from [Options].Seed, which a test prints if it fails.
+// Under `go test`, the order in which goroutines run differs from run to run. Under
+// ThunderDB's `make sim`, the seed decides that too, so a run can be replayed exactly.
 package nodetest

@@ -317,11 +317,7 @@ func TestEvictionHistories(t *testing.T) {
 		for round := range rounds(t, 1) {
 			t.Run(fmt.Sprint(policy, round), func(t *testing.T) {
 				t.Parallel()
-				for _, ops := range byKey(evictionHistory(t, policy).ops) {
-					if result := porcupine.CheckOperationsTimeout(model, prune(ops), 20*time.Second); result != porcupine.Ok {
-						t.Fatalf("%s:%s", result, describe(ops))
-					}
-				}
+				checkHistory(t, evictionHistory(t, policy), model)
 			})
 		}
 	}

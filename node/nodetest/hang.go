@@ -12,6 +12,7 @@ type hang struct {
 // as well, until [Cluster.Unhang]: then what was asked of it is done, as by a disk that
 // has hung.
 func (c *Cluster) Hang(name string, reads bool) {
+	c.event("fault: the store of %s hangs, reads=%t", name, reads)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hangs[name] = &hang{over: make(chan struct{}), reads: reads}
@@ -19,6 +20,7 @@ func (c *Cluster) Hang(name string, reads bool) {
 
 // Unhang lets a node's store go on.
 func (c *Cluster) Unhang(name string) {
+	c.event("fault: the store of %s continues", name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h := c.hangs[name]; h != nil {

@@ -124,9 +124,7 @@ func TestHistoryOverAHangingStore(t *testing.T) {
 			c.Unhang("n1")
 			c.AwaitSettled()
 			h := r.Stop()
-			if err := h.Check(2 * time.Minute); err != nil {
-				t.Errorf("seed %d: %v", c.Seed(), err)
-			}
+			checkHistory(t, h, registers)
 		})
 	}
 }

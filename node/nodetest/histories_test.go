@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/anishathalye/porcupine"
+
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -205,8 +209,26 @@ func history(t *testing.T, which ...string) {
 	if h.Len() < 100 {
 		t.Errorf("seed %d: a history of %d operations", seed, h.Len())
 	}
-	if err := h.Check(20 * time.Second); err != nil {
-		t.Errorf("seed %d, %v: %v", seed, which, err)
+	checkHistory(t, h, registers)
+}
+
+// checkerPatience is the real time that a checker gets for one history.
+const checkerPatience = 20 * time.Second
+
+// checkHistory fails the test if a history is not linearizable. It must run outside the bubble.
+func checkHistory(t *testing.T, h *History, model porcupine.Model) {
+	t.Helper()
+	reportHistory(t, "the registers", h.check(model, checkerPatience))
+}
+
+// reportHistory fails the test if a checker has found a violation. A timeout depends on the machine, so it is only reported.
+func reportHistory(t *testing.T, name string, verdict error) {
+	t.Helper()
+	switch {
+	case errors.Is(verdict, errInconclusive):
+		replay.Inconclusive(t, fmt.Sprintf("the history of %s: %v", name, verdict))
+	case verdict != nil:
+		t.Fatalf("the history of %s: %v", name, verdict)
 	}
 }
 

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -88,20 +89,27 @@ func (h *History) Len() int {
 // Check returns an error unless the history is linearizable. It gives up
 // after a while, 0 for never, which is an error too; in a bubble time does not
 // pass meanwhile, so there it is better called afterwards.
-func (h *History) Check(patience time.Duration) error {
+func (h *History) Check(patience time.Duration) error { return h.check(registers, patience) }
+
+// errInconclusive is returned if a checker has given up. That is no violation.
+var errInconclusive = errors.New("the checker has timed out")
+
+// check is Check for any model of a key. It reports a violation even if another key is inconclusive.
+func (h *History) check(model porcupine.Model, patience time.Duration) error {
+	var inconclusive error
 	h.mu.Lock()
 	ops := append([]porcupine.Operation(nil), h.ops...)
 	h.mu.Unlock()
 	for _, of := range byKey(ops) {
 		key := of[0].Input.(input).key
-		switch porcupine.CheckOperationsTimeout(registers, prune(of), patience) {
+		switch porcupine.CheckOperationsTimeout(model, prune(of), patience) {
 		case porcupine.Illegal:
 			return fmt.Errorf("the history of %q is not linearizable:%s", key, describe(of))
 		case porcupine.Unknown:
-			return fmt.Errorf("whether the history of %q is linearizable was not found out in %v: %d operations", key, patience, len(of))
+			inconclusive = fmt.Errorf("%w after %v on the %d operations of %q", errInconclusive, patience, len(of), key)
 		}
 	}
-	return nil
+	return inconclusive
 }
 
 // registers is the model of one key.

@@ -96,6 +96,7 @@ func (c *Cluster) Start(name string) *node.Node {
 }
 
 func (c *Cluster) start(name string) (*life, error) {
+	c.event("fault: %s starts", name)
 	c.founder = cmp.Or(c.founder, name)
 	memory, boot, err := c.prepare(name)
 	if err != nil {
@@ -105,7 +106,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		name: name, boot: boot,
 		host: c.net.Host(name),
 		store: &store{
-			Store: memory, lasts: !c.opts.Forgetful, saves: c.opts.saveTime,
+			Store: memory, lasts: !c.opts.Forgetful, saves: c.opts.saveTime, syncs: c.opts.syncTime,
 			fail:    func() error { return c.failing(name) },
 			hanging: func() *hang { return c.hanging(name) }, gone: make(chan struct{}),
 		},
@@ -177,6 +178,7 @@ func (c *Cluster) isMember(name string) bool {
 // do nothing any more, and is not waited for.
 func (c *Cluster) Kill(name string) {
 	c.t.Helper()
+	c.event("fault: %s is killed", name)
 	c.bury(c.life(name))
 	c.net.Resume(name)
 }
@@ -194,6 +196,7 @@ func (c *Cluster) bury(l *life) {
 // in flight, and says goodbye.
 func (c *Cluster) Stop(name string) {
 	c.t.Helper()
+	c.event("fault: %s is asked to shut down", name)
 	l := c.life(name)
 	l.node.Stopping()
 	l.close()
@@ -213,6 +216,7 @@ func (c *Cluster) Restart(name string) *node.Node {
 // Wipe ends a node, where it runs, and starts it with an empty store.
 func (c *Cluster) Wipe(name string) *node.Node {
 	c.t.Helper()
+	c.event("fault: %s loses its store", name)
 	if c.life(name).clients.Err() == nil {
 		c.Kill(name)
 	}
@@ -261,6 +265,7 @@ func (c *Cluster) Join(name string) *node.Node {
 // Leave makes a node leave the ring and end. The error is that of its Leave.
 func (c *Cluster) Leave(ctx context.Context, name string) error {
 	c.t.Helper()
+	c.event("fault: %s is asked to leave", name)
 	n := c.Node(name)
 	c.setMember(name, false) // it may end by itself as soon as it is out
 	if err := n.Leave(ctx); err != nil {
@@ -279,6 +284,7 @@ func (c *Cluster) Leave(ctx context.Context, name string) error {
 // Forget makes a node forget another. The error is that of its Forget.
 func (c *Cluster) Forget(ctx context.Context, through, name string, force bool) error {
 	c.t.Helper()
+	c.event("fault: %s is asked to forget %s, force=%t", through, name, force)
 	c.setMember(name, false)
 	if err := c.Node(through).Forget(ctx, name, force); err != nil {
 		c.setMember(name, true)

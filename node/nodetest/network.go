@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 )
 
 // Cut is how a direction of the network fails.
@@ -20,6 +22,8 @@ const (
 	// Break resets connections, and refuses new ones.
 	Break
 )
+
+var cutNames = map[Cut]string{Open: "no cut", Stall: "packets are dropped", Break: "connections are reset"}
 
 // Transit is what a direction does to what it delivers.
 type Transit struct {
@@ -43,6 +47,8 @@ const (
 // connections that are open and for those to come, until they are taken back.
 // Its methods are safe for concurrent use.
 type Network struct {
+	trace *replay.Trace
+
 	mu      sync.Mutex // guards what follows, and all hosts, connections and links
 	dice    *rand.Rand
 	base    Transit // of links that have none of their own
@@ -70,6 +76,7 @@ type link struct {
 // NewNetwork returns a network without faults.
 func NewNetwork(seed uint64) *Network {
 	return &Network{
+		trace:   replay.NewTrace(),
 		dice:    rand.New(rand.NewPCG(seed, 1)),
 		hosts:   make(map[string]*Host),
 		links:   make(map[direction]*link),
@@ -81,6 +88,7 @@ func NewNetwork(seed uint64) *Network {
 
 // Cut makes a direction fail.
 func (n *Network) Cut(from, to string, kind Cut) {
+	n.trace.Event("fault: %s from %s to %s", cutNames[kind], from, to)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut(from, to, kind)
@@ -102,6 +110,7 @@ func (n *Network) cut(from, to string, kind Cut) {
 // RefuseDials resets the connections that one host has opened to another, and refuses new ones
 // until Heal, as a firewall rule would. Gossip and connections opened the other way keep working.
 func (n *Network) RefuseDials(from, to string) {
+	n.trace.Event("fault: connections from %s to %s are refused", from, to)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link(from, to).refused = true
@@ -115,6 +124,7 @@ func (n *Network) RefuseDials(from, to string) {
 
 // StallDials is RefuseDials for a firewall that drops the packets, so that nobody is told.
 func (n *Network) StallDials(from, to string) {
+	n.trace.Event("fault: connections from %s to %s are dropped", from, to)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link(from, to).dropped = true
@@ -124,6 +134,7 @@ func (n *Network) StallDials(from, to string) {
 // LimitPackets makes a direction lose every write of more than so many bytes, as a path with a smaller
 // MTU does. The connection stalls there until the limit is lifted with 0.
 func (n *Network) LimitPackets(from, to string, bytes int) {
+	n.trace.Event("fault: packets from %s to %s are limited to %d bytes", from, to, bytes)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link(from, to).mtu = bytes
@@ -133,6 +144,7 @@ func (n *Network) LimitPackets(from, to string, bytes int) {
 // Partition cuts both directions between hosts of different groups. What is
 // cut already stays so.
 func (n *Network) Partition(kind Cut, groups ...[]string) {
+	n.trace.Event("fault: %s between %v", cutNames[kind], groups)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for i, group := range groups {
@@ -148,6 +160,7 @@ func (n *Network) Partition(kind Cut, groups ...[]string) {
 
 // Heal takes back all cuts.
 func (n *Network) Heal() {
+	n.trace.Event("fault: all cuts are healed")
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.links {
@@ -159,6 +172,7 @@ func (n *Network) Heal() {
 
 // Transit sets what a direction does to what it delivers from now on.
 func (n *Network) Transit(from, to string, t Transit) {
+	n.trace.Event("fault: the link from %s to %s has %+v", from, to, t)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.link(from, to)
@@ -167,6 +181,7 @@ func (n *Network) Transit(from, to string, t Transit) {
 
 // TransitAll does so for all directions, also between hosts to come.
 func (n *Network) TransitAll(t Transit) {
+	n.trace.Event("fault: all links have %+v", t)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.base = t
@@ -178,6 +193,7 @@ func (n *Network) TransitAll(t Transit) {
 // Pause stops a host as SIGSTOP stops a process: it reads and writes nothing.
 // Its connections stay open, and whoever dials it is connected.
 func (n *Network) Pause(name string) {
+	n.trace.Event("fault: %s is paused", name)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.paused[name] = true
@@ -188,6 +204,9 @@ func (n *Network) Pause(name string) {
 func (n *Network) Resume(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.paused[name] {
+		n.trace.Event("fault: %s resumes", name)
+	}
 	delete(n.paused, name)
 	n.ring()
 }

@@ -40,14 +40,32 @@ const (
 // newOperator starts a cluster of n1 to n<size> with automatic removal enabled.
 func newOperator(t *testing.T, size int, opts Options) *operator {
 	t.Helper()
+	o := prepareOperator(t, opts)
+	o.found(size)
+	return o
+}
+
+// prepareOperator returns the operator of a cluster that has no nodes yet.
+func prepareOperator(t *testing.T, opts Options) *operator {
+	t.Helper()
 	o := &operator{t: t, running: map[string]bool{}, stopped: map[string]bool{}, replaces: map[string][]string{}}
 	opts.Detect, opts.FoundingWait, opts.ReplaceAfter = time.Second, 2*time.Second, replaceAfter
+	extend := opts.extend
 	opts.extend = func(l *life, cfg *node.Config) layer {
 		cfg.Quarantine, cfg.Ring.ForgetAfter, cfg.Ring.Replace = true, forgetAfter, o.replaces[l.name]
-		return nil
+		if extend == nil {
+			return nil
+		}
+		return extend(l, cfg)
 	}
 	o.c = New(t, opts)
 	o.dice = rand.New(rand.NewPCG(o.c.Seed(), 33))
+	return o
+}
+
+// found starts the first nodes.
+func (o *operator) found(size int) {
+	o.t.Helper()
 	for range size {
 		o.running[o.newName()] = true
 		o.c.Start(fmt.Sprint("n", o.machines))
@@ -56,7 +74,6 @@ func newOperator(t *testing.T, size int, opts Options) *operator {
 	for name := range o.running {
 		o.c.setMember(name, false) // see start
 	}
-	return o
 }
 
 func (o *operator) newName() string {
@@ -164,6 +181,7 @@ func (o *operator) repair() {
 			headline = st.Problems[0]
 		}
 		o.t.Logf("status of %s: %s: %s. %s", asked, st.State, headline.What, headline.Do)
+		o.c.event("status of %s: %s: %s. %s", asked, st.State, headline.What, headline.Do)
 		for _, p := range st.Problems {
 			if p.State != health.OK && p.Transient == (p.Do != "") {
 				o.t.Fatalf("%+v must either be transient or have advice", p)

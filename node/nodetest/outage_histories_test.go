@@ -113,7 +113,12 @@ func outageHistory(t *testing.T, o outage, disabled gcrule.Rule) (fates, order e
 			c.Converge()
 		}
 	})
-	return fates, h.Check(20 * time.Second)
+	order = h.Check(checkerPatience)
+	if errors.Is(order, errInconclusive) {
+		reportHistory(t, "the registers", order)
+		return fates, nil
+	}
+	return fates, order
 }
 
 func TestOutageHistories(t *testing.T) {

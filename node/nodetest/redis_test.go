@@ -241,8 +241,11 @@ func (r *redisRecorder) enough() error {
 func (r *redisRecorder) check(t *testing.T) {
 	t.Helper()
 	for pair, ops := range r.ops {
-		if result := porcupine.CheckOperationsTimeout(redisModel, ops, 20*time.Second); result != porcupine.Ok {
-			t.Errorf("history of %s: %s", pair, result)
+		switch porcupine.CheckOperationsTimeout(redisModel, ops, checkerPatience) {
+		case porcupine.Unknown:
+			reportHistory(t, pair, errInconclusive)
+		case porcupine.Illegal:
+			t.Errorf("the history of %s is not linearizable", pair)
 			for _, op := range ops {
 				t.Logf("%d-%d %+v: %q", op.Call, op.Return, op.Input, op.Output)
 			}

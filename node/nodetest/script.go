@@ -4,12 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/cockroachdb/datadriven"
 )
@@ -82,22 +79,6 @@ func RunScripts(t *testing.T, pattern string) {
 			})
 		})
 	}
-}
-
-// bubbleLimit is how long, of true time, a bubble may take.
-const bubbleLimit = 8 * time.Minute
-
-// Bubble runs a test in a bubble of its own, where time passes only while
-// everybody waits. It ends the program where it takes very long: a bubble whose
-// clock stands still never fails by itself.
-func Bubble(t *testing.T, test func(t *testing.T)) {
-	t.Helper()
-	alarm := time.AfterFunc(bubbleLimit, func() {
-		debug.SetTraceback("all")
-		panic("a bubble does not end: look for who waits in sync.Mutex.Lock, for it stops the bubble's clock")
-	})
-	defer alarm.Stop()
-	synctest.Test(t, test)
 }
 
 // script is a run of a script.

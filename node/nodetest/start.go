@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -86,6 +87,7 @@ type store struct {
 	hanging func() *hang  // see Cluster.Hang
 	gone    chan struct{} // closed by kill
 	saves   time.Duration // see Options.saveTime
+	syncs   time.Duration // see Options.syncTime
 
 	mu   sync.RWMutex // guards dead; held while something is written
 	dead bool
@@ -147,6 +149,8 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
+	s.awaitSync()
+	defer s.awaitSync()
 	return s.unlessDead(false, func() error {
 		err := s.fail()
 		exempt := errors.Is(err, errNoMarks) || errors.Is(err, errOnlyHeadroom) && headroom.Allowed(ctx)
@@ -155,6 +159,13 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 		}
 		return s.Store.Apply(ctx, entries, done)
 	})
+}
+
+// awaitSync is half of a sync. A crash before the write loses it, and a crash after the write loses its acknowledgement.
+func (s *store) awaitSync() {
+	if s.syncs > 0 {
+		time.Sleep(rand.N(s.syncs / 2))
+	}
 }
 
 // Full is like the disk store's.
@@ -208,6 +219,8 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 // SaveMeta implements kv.Metadata.
 func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	time.Sleep(s.saves)
+	s.awaitSync()
+	defer s.awaitSync()
 	return s.unlessDead(false, func() error {
 		if err := s.fail(); errors.Is(err, ErrBrimful) || errors.Is(err, errNoMarks) && name == "marks" {
 			return err

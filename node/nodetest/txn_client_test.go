@@ -45,6 +45,11 @@ func outcomeUnknown(reply string) bool { return hasCode(reply, "UNCERTAIN", "LOS
 // elements returns the parts of a flat array.
 func elements(reply string) []string { return strings.Fields(strings.Trim(reply, "[]")) }
 
+// leaves returns the parts of nested arrays.
+func leaves(reply string) []string {
+	return strings.FieldsFunc(reply, func(r rune) bool { return strings.ContainsRune("[] ", r) })
+}
+
 // redisConn is a client's connection to one process. It hears nothing while that is paused, or once it is killed.
 type redisConn struct {
 	p      *process
@@ -113,6 +118,7 @@ func (r *redisConn) pipeline(commands ...[]string) []string {
 			request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(arg), arg)
 		}
 	}
+	began := time.Now()
 	go r.conn.Write(request) // a pipe has no buffer, and replies may come first
 	for i := range replies {
 		reply, err := r.read()
@@ -121,7 +127,24 @@ func (r *redisConn) pipeline(commands ...[]string) []string {
 		}
 		replies[i] = reply
 	}
+	if c := r.p.c; c.net.trace.Printing() {
+		c.event("client of %s, after %v: %s: %.200q", r.p.life.name, time.Since(began), describeCommands(commands), replies)
+	}
 	return replies
+}
+
+// describeCommands returns commands for the timeline, without padding and with long arguments cut short.
+func describeCommands(commands [][]string) string {
+	var text strings.Builder
+	for i, args := range commands {
+		if i > 0 {
+			text.WriteString(";")
+		}
+		for _, arg := range args {
+			fmt.Fprintf(&text, " %.24q", strings.TrimRight(arg, "."))
+		}
+	}
+	return strings.TrimSpace(strings.ReplaceAll(text.String(), `"`, ""))
 }
 
 func (r *redisConn) read() (string, error) {

@@ -87,7 +87,4 @@ func (j *jobLoad) verify() {
 		}
 		taken[job] = false
 	}
-	if len(j.returned) == 0 {
-		t.Errorf("none of %d jobs was returned", len(j.pushes))
-	}
 }

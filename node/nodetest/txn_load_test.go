@@ -30,6 +30,12 @@ type txnLoad struct {
 	c    *txnCluster
 	tags []string // nil unless its keys have several homes
 	jobs *jobLoad // the same, and nil once it is verified
+	// groupSessions is how many sessions use one group of keys.
+	groupSessions int
+	// skew bounds the error of the nodes' clocks, which decide when a key expires.
+	skew time.Duration
+	// evicts says that keys with a TTL may vanish at any time, so the load sets none.
+	evicts bool
 
 	mu       sync.Mutex // guards what follows
 	now      int64      // a logical clock
@@ -43,15 +49,27 @@ type txnLoad struct {
 // startLoad takes the hash tags, if any, to spread the keys over.
 func (c *txnCluster) startLoad(tags ...string) *txnLoad {
 	c.longEvery.Store(3)
-	l := &txnLoad{clients: c.newClients(nil, 50*time.Millisecond), c: c, tags: tags, groups: map[string][]porcupine.Operation{}, uncertain: map[string][]string{}}
+	l := c.newLoad(50*time.Millisecond, tags)
+	l.run()
+	return l
+}
+
+func (c *txnCluster) newLoad(every time.Duration, tags []string) *txnLoad {
+	return &txnLoad{
+		clients: c.newClients(nil, every), c: c, tags: tags, groupSessions: sessionsPerGroup,
+		groups: map[string][]porcupine.Operation{}, uncertain: map[string][]string{},
+	}
+}
+
+// run starts the clients.
+func (l *txnLoad) run() {
 	for id := range txnClients {
 		dice := l.dice(id)
 		l.start(dice, func(context.Context) { l.session(dice, id) })
 	}
-	if tags != nil {
+	if l.tags != nil {
 		l.jobs = l.startJobs()
 	}
-	return l
 }
 
 func (l *txnLoad) tick() int64 {
@@ -79,7 +97,7 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 	}
 	l.mu.Lock()
 	l.sessions++
-	group := fmt.Sprintf("g%d-%d", l.number, l.sessions/sessionsPerGroup)
+	group := fmt.Sprintf("g%d-%d", l.number, l.sessions/l.groupSessions)
 	l.mu.Unlock()
 	s := &txnSession{l, l.c.dial(name), dice, client, group}
 	defer s.conn.close()
@@ -136,6 +154,9 @@ func (s *txnSession) push(key string) []string {
 }
 
 func (s *txnSession) expire(key string) []string {
+	if s.evicts {
+		return []string{"DEL", key}
+	}
 	return []string{"PEXPIREAT", key, fmt.Sprint(time.Now().Add(within(s.random, 300*time.Millisecond)).UnixMilli())}
 }
 
@@ -280,7 +301,9 @@ func (s *txnSession) audit() string {
 }
 
 func (s *txnSession) record(in txnInput, call int64, reply string) {
-	in.client, in.to = s.client, time.Now().UnixMilli()
+	in.client = s.client
+	in.from -= s.skew.Milliseconds()
+	in.to = time.Now().Add(s.skew).UnixMilli()
 	op := porcupine.Operation{ClientId: s.client, Call: call, Return: s.tick(), Output: reply, Metadata: s.conn.p.life.name}
 	writes := slices.ContainsFunc(in.commands, func(args []string) bool { return args[0] != "GET" && args[0] != "LRANGE" })
 	switch {
@@ -340,6 +363,9 @@ func (l *txnLoad) deleteLists() {
 func (l *txnLoad) finish() {
 	l.c.t.Helper()
 	l.stop()
+	if l.jobs != nil && len(l.jobs.returned) == 0 {
+		l.c.t.Errorf("none of %d jobs was returned", len(l.jobs.pushes))
+	}
 	l.c.awaitNoClaims()
 	l.deleteLists()
 	l.c.awaitNoPages()
@@ -351,9 +377,7 @@ func (l *txnLoad) check(t *testing.T) {
 	if l == nil {
 		return
 	}
-	for group, ops := range l.groups {
-		if err := checkSerializable(ops); err != nil {
-			t.Fatalf("seed %d, history of %s: %v", l.c.Seed(), group, err)
-		}
+	for _, group := range slices.Sorted(maps.Keys(l.groups)) {
+		reportHistory(t, group, checkSerializable(l.groups[group]))
 	}
 }

@@ -1,13 +1,13 @@
 package nodetest
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -137,7 +137,7 @@ func (s *groupState) apply(args []string) string {
 func withoutUnreadNames(ops []porcupine.Operation) []porcupine.Operation {
 	read := map[string]bool{}
 	for _, op := range ops {
-		for _, word := range strings.FieldsFunc(op.Output.(string), func(r rune) bool { return strings.ContainsRune("[] ", r) }) {
+		for _, word := range leaves(op.Output.(string)) {
 			read[word] = true
 		}
 	}
@@ -160,9 +160,12 @@ func withoutUnreadNames(ops []porcupine.Operation) []porcupine.Operation {
 
 // checkSerializable returns an error, with the history, unless that is strictly serializable.
 func checkSerializable(ops []porcupine.Operation) error {
-	result := porcupine.CheckOperationsTimeout(txnModel, withoutUnreadNames(ops), time.Minute)
-	if result == porcupine.Ok {
+	result := porcupine.CheckOperationsTimeout(txnModel, withoutUnreadNames(ops), checkerPatience)
+	switch result {
+	case porcupine.Ok:
 		return nil
+	case porcupine.Unknown:
+		return errInconclusive
 	}
 	var text strings.Builder
 	for _, op := range ops {
@@ -210,7 +213,8 @@ func TestTransactionCheckerRejectsAnomalies(t *testing.T) {
 		if err := checkSerializable(test.history); err != nil {
 			t.Errorf("the history without %s: %v", name, err)
 		}
-		if test.history[len(test.history)-1].Output = test.wrong; checkSerializable(test.history) == nil {
+		test.history[len(test.history)-1].Output = test.wrong
+		if err := checkSerializable(test.history); err == nil || errors.Is(err, errInconclusive) {
 			t.Errorf("%s was accepted", name)
 		}
 	}

@@ -16,10 +16,23 @@ import (
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// export returns the number that each string holds, and the number of elements of each list. It calls between after each key.
+// exportScope describes an export.
+type exportScope struct {
+	pageKeys int
+	counts   func(key []byte) bool // selects the keys of the result
+	between  func()                // is called after each page
+}
+
+// export is exportIn for all keys. It calls between after each key.
 func (c *txnCluster) export(through string, between func()) (map[string]int, error) {
-	ctx, p, found := c.t.Context(), c.process(through), map[string]int{}
-	req := node.ListRequest{DB: node.AllDatabases, Limit: 1, Values: true}
+	return c.exportIn(c.t.Context(), through, exportScope{pageKeys: 1, counts: func([]byte) bool { return true }, between: between})
+}
+
+// exportIn returns the number that each string holds, and the number of elements of each list.
+func (c *txnCluster) exportIn(ctx context.Context, through string, scope exportScope) (map[string]int, error) {
+	p := c.process(through)
+	found := map[string]int{}
+	req := node.ListRequest{DB: node.AllDatabases, Limit: scope.pageKeys, Values: true}
 	snapshot, err := p.layer.Snapshot(ctx, &req, c.opts.Partitions)
 	if err != nil {
 		return nil, err
@@ -32,6 +45,8 @@ func (c *txnCluster) export(through string, between func()) (map[string]int, err
 			return err
 		}
 		switch {
+		case !scope.counts(e.Key):
+			return nil
 		case collection.TreeOf(&e.Entry) != 0:
 			return snapshot.Parts(ctx, &e.Entry, add)
 		case collection.TypeOf(e.ContentType) == collection.List:
@@ -40,7 +55,7 @@ func (c *txnCluster) export(through string, between func()) (map[string]int, err
 		found[string(e.Key)], err = strconv.Atoi(string(e.Value))
 		return err
 	}
-	for page := (node.Page{}); !page.Complete && err == nil; between() {
+	for page := (node.Page{}); !page.Complete && err == nil; scope.between() {
 		if page, err = p.List(ctx, req); err == nil {
 			req.Cursor, err = page.Cursor, snapshot.Visit(ctx, &page, visit)
 		}

@@ -25,17 +25,36 @@ type mirror struct {
 	values   map[string]string
 	versions map[string]kv.Version
 	log      []string
+	nodes    []string
+	stop     func() // may be called more than once
+}
+
+// moveTo replaces the nodes that the mirror tries.
+func (m *mirror) moveTo(nodes []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.nodes = nodes
+}
+
+func (m *mirror) node(attempt int) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.nodes[attempt%len(m.nodes)]
 }
 
 func (c *txnCluster) startMirror(cursor watch.Cursor, nodes ...string) *mirror {
-	m := &mirror{values: map[string]string{}, versions: map[string]kv.Version{}}
+	m := &mirror{values: map[string]string{}, versions: map[string]kv.Version{}, nodes: nodes}
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	c.t.Cleanup(func() { stop(); running.Wait() })
+	m.stop = func() {
+		stop()
+		running.Wait()
+	}
+	c.t.Cleanup(m.stop)
 	running.Go(func() {
 		opts := watch.Options{Scope: watch.Scope{Key: "w/", Prefix: true}, Resume: true, Cursor: cursor}
 		for i := 0; ctx.Err() == nil; i++ {
-			if w, err := c.process(nodes[i%len(nodes)]).watches.Watch(ctx, opts); err == nil {
+			if w, err := c.process(m.node(i)).watches.Watch(ctx, opts); err == nil {
 				for err == nil {
 					var events []watch.Event
 					events, err = w.Next(ctx, nil)

@@ -4,16 +4,17 @@ package topology
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func TestChangesCompleteWhileMembersAreAlwaysDown(t *testing.T) {
-	if testing.Short() {
+	if testing.Short() && os.Getenv(replay.ModeVariable) == "" {
 		t.Skip("it simulates many rebalances")
 	}
 	inWorld(t, func(w *world) { simulateChurn(w, 100, 128, 6*time.Second) })
@@ -98,7 +99,7 @@ type joinCost struct {
 }
 
 func measureJoin(t *testing.T, size int, level feature.Level) (cost joinCost) {
-	synctest.Test(t, func(t *testing.T) {
+	replay.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.stopAll()
 		w.level = level

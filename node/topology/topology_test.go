@@ -218,18 +218,19 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 // records, no acknowledged write can be missed (world.pass checks both), and
 // all is well once the faults end.
 func TestPromisesUnderFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it simulates many rebalances")
-	}
-	acked := make(chan int, 100)
+	const seeds = 10
+	acked := make(chan int, seeds)
 	t.Run("seeds", func(t *testing.T) {
-		for seed := range uint64(10) {
+		for seed := range uint64(seeds) {
 			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 				inWorld(t, func(w *world) { acked <- w.suffer(seed) })
 			})
 		}
 	})
 	close(acked)
+	if len(acked) < seeds { // only some of the subtests were selected
+		return
+	}
 	sum := 0
 	for n := range acked {
 		sum += n

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -31,6 +32,7 @@ const worldPartitions = 16
 // a synctest bubble, so that time passes only when everybody waits.
 type world struct {
 	t        *testing.T
+	trace    *replay.Trace
 	mu       sync.Mutex // guards what follows
 	places   map[string]*place
 	boots    uint64
@@ -72,7 +74,7 @@ type place struct {
 // inWorld runs a test in a bubble, and stops all its nodes after it.
 func inWorld(t *testing.T, test func(w *world)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	replay.Run(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.stopAll()
 		test(w)
@@ -80,8 +82,10 @@ func inWorld(t *testing.T, test func(w *world)) {
 }
 
 func newWorld(t *testing.T) *world {
+	trace := replay.NewTrace()
+	t.Cleanup(func() { trace.Report(t, replay.NextSeed(t)) })
 	return &world{
-		t: t, places: map[string]*place{}, replicas: 3, decided: map[string]ring.Record{},
+		t: t, trace: trace, places: map[string]*place{}, replicas: 3, decided: map[string]ring.Record{},
 		acked: make([]int, worldPartitions), level: feature.Supported,
 	}
 }
@@ -121,6 +125,7 @@ func (w *world) startOver(meta kv.Metadata, name string, founder bool) *Keeper {
 }
 
 func (w *world) run(p *place, founder bool) *Keeper {
+	w.trace.Event("fault: %s starts", p.name)
 	w.t.Helper()
 	p.w, p.up, p.clock, p.ended = w, true, kv.NewClock(nil), make(chan struct{})
 	p.facts = membership.NodeMeta{Peer: p.name, Founding: founder}
@@ -165,6 +170,7 @@ func (w *world) soon(do func(context.Context) error) error {
 
 // kill ends a node as kill -9 does.
 func (w *world) kill(name string) {
+	w.trace.Event("fault: %s is killed", name)
 	w.mu.Lock()
 	p := w.places[name]
 	p.up = false
@@ -273,6 +279,7 @@ func (a asker) Ask(ctx context.Context, node, question string, in, out any) erro
 }
 
 func (w *world) arrives(to string, message []byte) {
+	w.trace.Packet(to, message)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.tap != nil {

@@ -1,0 +1,112 @@
+// Package replay is the part of a simulation that lets `make sim` find it, run it from a seed and compare
+// two runs. The other part is the command internal/tool/sim. Under a plain `go test`, a simulation is an
+// ordinary test in a [synctest] bubble: its seed decides the faults and the load, but not the order of goroutines.
+package replay
+
+import (
+	cryptorand "crypto/rand"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// The environment variables that control simulations.
+const (
+	// SeedVariable replaces the seeds of all tests with a number, or with "random" ones.
+	SeedVariable = "NODETEST_SEED"
+	// ModeVariable is ModeList or ModeRun in a process that `make sim` has started.
+	ModeVariable = "NODETEST_MODE"
+	// TimelineVariable, unless it is empty, makes simulations print their events.
+	TimelineVariable = "NODETEST_TIMELINE"
+)
+
+// The values of ModeVariable.
+const (
+	// ModeList makes each simulation print ListPrefix, its default seed and its name instead of running.
+	ModeList = "list"
+	// ModeRun says that the process has the deterministic runtime, and runs one simulation.
+	ModeRun = "run"
+)
+
+// The beginnings of the lines that `make sim` reads.
+const (
+	ListPrefix         = "simulation: "
+	HashPrefix         = "packets: "
+	InconclusivePrefix = "inconclusive: "
+)
+
+// hangLimit is the real time after which a bubble is considered deadlocked.
+const hangLimit = 20 * time.Minute
+
+// Run runs a simulation in a bubble, where time passes only while all goroutines are blocked.
+func Run(t *testing.T, simulation func(t *testing.T)) {
+	t.Helper()
+	switch os.Getenv(ModeVariable) {
+	case ModeList:
+		fmt.Printf("%s%d %s\n", ListPrefix, NextSeed(t), t.Name())
+		t.SkipNow()
+	case ModeRun:
+		// The runtime collects garbage while the bubble is idle, and reports a deadlock at once.
+		debug.SetGCPercent(-1)
+		defer debug.SetGCPercent(100)
+		cryptorand.Reader = seededReader{}
+	default:
+		alarm := time.AfterFunc(hangLimit, func() {
+			debug.SetTraceback("all")
+			panic("a simulation hangs: look for a goroutine in sync.Mutex.Lock, which stops the bubble's clock")
+		})
+		defer alarm.Stop()
+	}
+	synctest.Test(t, simulation)
+}
+
+// seededReader reads from math/rand, which the deterministic runtime seeds.
+type seededReader struct{}
+
+func (seededReader) Read(b []byte) (int, error) {
+	for i := range b {
+		b[i] = byte(rand.Uint32())
+	}
+	return len(b), nil
+}
+
+var seedsTaken sync.Map // *atomic.Int64 by test name
+
+// NextSeed returns a test's next seed. Unless SeedVariable is set, each test gets the same sequence in every process.
+func NextSeed(t testing.TB) uint64 {
+	t.Helper()
+	switch text := os.Getenv(SeedVariable); text {
+	case "":
+		taken, _ := seedsTaken.LoadOrStore(t.Name(), new(atomic.Int64))
+		return xxhash.Sum64String(fmt.Sprint(t.Name(), "#", taken.(*atomic.Int64).Add(1)))
+	case "random":
+		return rand.Uint64()
+	default:
+		seed, err := strconv.ParseUint(text, 0, 64)
+		if err != nil {
+			t.Fatalf("%s=%q: want a number or random", SeedVariable, text)
+		}
+		return seed
+	}
+}
+
+// Inconclusive notes that a check has reached no verdict. `make sim` counts those, and the test does not fail.
+func Inconclusive(t testing.TB, why string) {
+	fmt.Printf("%s%s: %s\n", InconclusivePrefix, t.Name(), why)
+}
+
+// Command returns the shell command that runs one simulation with a seed.
+func Command(test string, seed uint64) string {
+	quoted := strings.NewReplacer("'", `'\''`, "$", "$$").Replace(test)
+	return fmt.Sprintf("make sim SEED=%d TEST='%s'", seed, quoted)
+}

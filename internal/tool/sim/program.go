@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/replay"
+)
+
+// program is the test binary of a package.
+type program struct {
+	path     string
+	dir      string // the package's directory, which has its test data
+	coverDir string // receives the coverage counters; it is empty unless they are collected
+}
+
+// goCommand runs the go command, and returns its standard output.
+func goCommand(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("go %s: %w", args[0], err)
+	}
+	return out, nil
+}
+
+func installedToolchain(ctx context.Context) (toolchain, error) {
+	var tc toolchain
+	env, err := goCommand(ctx, "env", "-json", "GOVERSION", "GOROOT")
+	if err != nil {
+		return tc, err
+	}
+	err = json.Unmarshal(env, &tc)
+	return tc, err
+}
+
+// build compiles the tests of all packages into dir, with the deterministic runtime and the assertions.
+func build(ctx context.Context, dir string, cover bool) ([]program, error) {
+	tc, err := installedToolchain(ctx)
+	if err != nil {
+		return nil, err
+	}
+	overlay, err := tc.writeOverlay(dir)
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"test", "-c", "-vet=off", "-tags=assertions", "-overlay=" + overlay, "-o", dir}
+	coverDir := ""
+	if cover {
+		args = append(args, "-coverpkg="+strings.Join(coveredPackages, ","))
+		coverDir = countersDir(dir)
+		if err := os.Mkdir(coverDir, 0o755); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := goCommand(ctx, append(args, packages...)...); err != nil {
+		return nil, err
+	}
+	var programs []program
+	for _, pkg := range packages {
+		programs = append(programs, program{path: filepath.Join(dir, path.Base(pkg)+".test"), dir: pkg, coverDir: coverDir})
+	}
+	return programs, nil
+}
+
+// command returns the command that runs the tests which match a pattern of -test.run.
+func (p program) command(ctx context.Context, pattern string, env ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, p.path, "-test.run="+pattern, "-test.parallel=1")
+	cmd.Dir = p.dir
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOMEMLIMIT=off", replay.SeedVariable+"=", replay.TimelineVariable+"=")
+	cmd.Env = append(cmd.Env, env...)
+	return cmd
+}
+
+// exactly returns the pattern of -test.run that matches one test and its subtests.
+func exactly(test string) string {
+	parts := strings.Split(test, "/")
+	for i, part := range parts {
+		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
+	}
+	return strings.Join(parts, "/")
+}
+
+// list returns the simulations at or below a test's name, or all if that is empty, with their fixed seeds.
+// The tests that are not simulations run meanwhile, and must pass.
+func (p program) list(ctx context.Context, test string) ([]run, error) {
+	pattern := ""
+	if test != "" {
+		pattern = exactly(test)
+	}
+	cmd := p.command(ctx, pattern, replay.ModeVariable+"="+replay.ModeList)
+	cmd.Args = append(cmd.Args, "-test.short")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("list the simulations of %s: %w\n%s", p.dir, err, out)
+	}
+	var runs []run
+	for _, line := range linesAfter(replay.ListPrefix, out) {
+		number, name, _ := strings.Cut(line, " ")
+		seed, err := strconv.ParseUint(number, 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("list the simulations of %s: %w", p.dir, err)
+		}
+		runs = append(runs, run{program: p, test: name, seed: seed})
+	}
+	slices.SortFunc(runs, func(a, b run) int { return strings.Compare(a.test, b.test) })
+	return runs, nil
+}
+
+// linesAfter returns the rest of each line that starts with a prefix.
+func linesAfter(prefix string, text []byte) []string {
+	var found []string
+	for line := range strings.Lines(string(text)) {
+		if rest, ok := strings.CutPrefix(line, prefix); ok {
+			found = append(found, strings.TrimSpace(rest))
+		}
+	}
+	return found
+}

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/cover"
+)
+
+func TestAnUnknownReleaseOfGoIsRefused(t *testing.T) {
+	t.Parallel()
+	_, err := toolchain{Version: "go1.99.0", Root: t.TempDir()}.patchedSources()
+	if err == nil || !strings.Contains(err.Error(), "needs "+supportedGo+", and this is go1.99.0") {
+		t.Errorf("got %v, want an error that names both releases", err)
+	}
+}
+
+func TestPatternMatchesOnlyItsTest(t *testing.T) {
+	t.Parallel()
+	parts := strings.Split(exactly("TestAdvice/full[n2_n3]"), "/")
+	if len(parts) != 2 {
+		t.Fatalf("the pattern has the parts %q, want two", parts)
+	}
+	for name, want := range map[string]bool{"full[n2_n3]": true, "brimfull[n2_n3]": false, "fulln": false} {
+		if got := regexp.MustCompile(parts[1]).MatchString(name); got != want {
+			t.Errorf("%q matches %q: %t, want %t", parts[1], name, got, want)
+		}
+	}
+}
+
+func TestPlanAddsSeedsOfTheSearchAndRepeatsSomeRuns(t *testing.T) {
+	t.Parallel()
+	found := []run{{test: "TestOther", seed: 50}, {test: searchTest, seed: 70}}
+	for name, c := range map[string]struct {
+		options options
+		want    []run
+	}{
+		"fixed seeds": {
+			options{seeds: 1, search: 2, recheck: 3},
+			[]run{{test: "TestOther", seed: 50}, {test: searchTest, seed: 70}, {test: searchTest, seed: 71, twice: true}, {test: searchTest, seed: 72}},
+		},
+		"given seeds": {
+			options{test: "Test", seed: "7", seeds: 2, search: 2, recheck: 9},
+			[]run{{test: "TestOther", seed: 7}, {test: "TestOther", seed: 8}, {test: searchTest, seed: 7}, {test: searchTest, seed: 8}},
+		},
+	} {
+		if got := plan(found, c.options); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestARunThatDiffersDoesNotReplay(t *testing.T) {
+	t.Parallel()
+	first := outcome{packets: "2, hash 01"}
+	if err := compare(first, first); err != nil {
+		t.Errorf("equal runs: %v", err)
+	}
+	for _, second := range []outcome{{packets: "2, hash 02"}, {packets: first.packets, err: errors.New("failed")}} {
+		if compare(first, second) == nil {
+			t.Errorf("%+v counts as a replay of %+v", second, first)
+		}
+	}
+}
+
+func TestUnreachedStatementsAreListedAndCounted(t *testing.T) {
+	t.Parallel()
+	blocks, summary := unreached([]*cover.Profile{{
+		FileName: modulePrefix + "node/replica/floor.go",
+		Blocks:   []cover.ProfileBlock{{StartLine: 1, EndLine: 4, NumStmt: 3, Count: 1}, {StartLine: 5, EndLine: 8, NumStmt: 2}},
+	}})
+	if want := "node/replica/floor.go:5: 2 unreached, up to line 8\n"; blocks != want {
+		t.Errorf("blocks = %q, want %q", blocks, want)
+	}
+	if want := "node/replica: 2 of 5 statements were never reached\n"; summary != want {
+		t.Errorf("summary = %q, want %q", summary, want)
+	}
+}
