@@ -1,0 +1,338 @@
+package nodetest
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// nemesis injects the faults of a search. They overlap, except that a node suffers one at a time.
+type nemesis struct {
+	*search
+	dice   *rand.Rand
+	active []*activeFault
+	// destroyed says that a store is gone. The guarantees do not cover the loss of a second one.
+	destroyed bool
+	// trapped handles the node that has reached the step of the armed trap. It is nil while none is armed.
+	trapped func(name string) repair
+	caught  chan string
+}
+
+// A repair ends a fault. The zero value belongs to a fault that needs none.
+type repair struct {
+	do func()
+	// advised says that status must lead the operator to the repair, so it may be left out at the end.
+	advised bool
+}
+
+// activeFault is a fault that has not been repaired yet.
+type activeFault struct {
+	repair
+	victims []string
+	until   time.Time
+}
+
+// searchFaults are the kinds of fault. Each gets a running node that suffers no other.
+var searchFaults = map[string]func(n *nemesis, victim string) repair{
+	"crash":           (*nemesis).crash,
+	"crash of all":    (*nemesis).crashAll,
+	"crash at a step": func(n *nemesis, _ string) repair { return n.atStep(n.crash) },
+	"shutdown":        (*nemesis).shutDown,
+	"pause":           (*nemesis).pause,
+	"pause at a step": func(n *nemesis, _ string) repair { return n.atStep(n.pause) },
+	"one-way cut":     (*nemesis).cutOneWay,
+	"partition":       (*nemesis).partition,
+	"slow links":      (*nemesis).slowLinks,
+	"full store":      (*nemesis).fillStore,
+	"hanging store":   (*nemesis).hangStore,
+	"clock skew":      (*nemesis).skewClock,
+	"join":            (*nemesis).join,
+	"leave":           (*nemesis).leave,
+	"replicas":        (*nemesis).changeReplicas,
+	"wipe":            (*nemesis).wipe,
+	"replacement":     (*nemesis).replace,
+}
+
+// nemesisTick is how often faults are started and repaired.
+const nemesisTick = 25 * time.Millisecond
+
+func newNemesis(s *search) *nemesis {
+	return &nemesis{search: s, dice: rand.New(rand.NewPCG(s.Seed(), 46)), caught: make(chan string, 1)}
+}
+
+// run starts and repairs faults for a while.
+func (n *nemesis) run(d time.Duration) {
+	next := time.Now().Add(within(n.dice, n.plan.faultEvery))
+	for end := time.Now().Add(d); time.Now().Before(end); n.operator.pass(nemesisTick) {
+		n.handleTrap()
+		n.repairIf(func(f *activeFault) bool { return time.Now().After(f.until) })
+		if time.Now().Before(next) {
+			continue
+		}
+		next = time.Now().Add(within(n.dice, 2*n.plan.faultEvery))
+		if victim, ok := n.pickVictim(); ok {
+			n.track(searchFaults[oneOf(n.dice, n.plan.faults...)](n, victim), victim)
+		}
+	}
+	n.trap.arm("", 0, nil)
+	n.handleTrap()
+}
+
+// finish lets the active faults continue for a while, and repairs those that are not left to the operator.
+func (n *nemesis) finish(outage time.Duration) {
+	n.operator.pass(outage)
+	leaveToOperator := n.dice.IntN(4) == 0
+	n.repairIf(func(f *activeFault) bool { return !f.advised || !leaveToOperator })
+}
+
+func (n *nemesis) track(r repair, victims ...string) {
+	if r.do != nil {
+		n.active = append(n.active, &activeFault{repair: r, victims: victims, until: time.Now().Add(within(n.dice, n.plan.faultLength))})
+	}
+}
+
+func (n *nemesis) repairIf(due func(*activeFault) bool) {
+	var remaining []*activeFault
+	for _, f := range n.active {
+		if due(f) {
+			f.do()
+		} else {
+			remaining = append(remaining, f)
+		}
+	}
+	n.active = remaining
+}
+
+// healthy returns the running nodes that suffer no fault.
+func (n *nemesis) healthy() []string {
+	return slices.DeleteFunc(n.Live(), func(name string) bool {
+		return slices.ContainsFunc(n.active, func(f *activeFault) bool { return slices.Contains(f.victims, name) })
+	})
+}
+
+// pickVictim prefers executors, because their failures have the most consequences.
+func (n *nemesis) pickVictim() (name string, ok bool) {
+	candidates := n.healthy()
+	for _, name := range n.healthy() {
+		if len(n.process(name).layer.Stats().Journals) > 0 {
+			candidates = append(candidates, name)
+		}
+	}
+	if len(candidates) == 0 {
+		return "", false
+	}
+	return oneOf(n.dice, candidates...), true
+}
+
+// otherMachines returns the names of all machines but one, in a random order.
+func (n *nemesis) otherMachines(but string) []string {
+	names := slices.Sorted(maps.Keys(n.operator.running))
+	names = slices.DeleteFunc(names, func(name string) bool { return name == but })
+	n.dice.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	return names
+}
+
+func (n *nemesis) crash(victim string) repair {
+	n.operator.kill(victim, false)
+	return repair{do: func() { n.operator.start(victim) }, advised: true}
+}
+
+func (n *nemesis) crashAll(string) repair {
+	for _, name := range n.healthy() {
+		restart := n.crash(name)
+		restart.advised = false // a node must run to give advice
+		n.track(restart, name)
+	}
+	return repair{}
+}
+
+// shutDown asks a node to exit, and kills it before the restart if it still runs, as a supervisor would.
+func (n *nemesis) shutDown(victim string) repair {
+	n.event("fault: %s is asked to shut down", victim)
+	l := n.life(victim)
+	delete(n.operator.running, victim)
+	n.running.Go(func() {
+		l.node.Stopping()
+		l.close()
+		l.stop()
+		<-l.done
+		if killed := l.clients.Err() != nil; !killed {
+			n.gossip.goodbye(l.pool, time.Now())
+			n.bury(l)
+		}
+	})
+	return repair{do: func() { n.crash(victim).do() }}
+}
+
+func (n *nemesis) pause(victim string) repair {
+	n.Pause(victim)
+	return repair{do: func() { n.Resume(victim) }}
+}
+
+// atStep makes a fault hit the next executor that reaches a step. The executor waits there for handleTrap.
+func (n *nemesis) atStep(fault func(victim string) repair) repair {
+	if n.trapped != nil {
+		n.trap.arm("", 0, nil) // its step is rare in this run
+		n.handleTrap()
+	}
+	steps := slices.Concat(takeoverSteps, servingSteps, slices.Sorted(maps.Keys(midSteps)), []txn.Step{txn.StepValidateAside})
+	n.trapped = fault
+	n.trap.arm(oneOf(n.dice, steps...), n.dice.IntN(2), func(name string) {
+		n.Pause(name)
+		n.caught <- name
+	})
+	return repair{}
+}
+
+func (n *nemesis) handleTrap() {
+	select {
+	case victim := <-n.caught:
+		if n.operator.running[victim] {
+			n.track(n.trapped(victim), victim)
+		}
+		n.trapped = nil
+	default:
+	}
+}
+
+// cut cuts some directions, given as pairs of hosts.
+func (n *nemesis) cut(kind Cut, directions [][2]string) repair {
+	for _, d := range directions {
+		n.net.Cut(d[0], d[1], kind)
+	}
+	return repair{do: func() {
+		for _, d := range directions {
+			n.net.Cut(d[0], d[1], Open)
+		}
+	}}
+}
+
+func (n *nemesis) cutOneWay(victim string) repair {
+	others := n.otherMachines(victim)
+	inbound := n.dice.IntN(2) == 0
+	var directions [][2]string
+	for _, other := range others[:n.dice.IntN(len(others)+1)] {
+		if inbound {
+			directions = append(directions, [2]string{other, victim})
+		} else {
+			directions = append(directions, [2]string{victim, other})
+		}
+	}
+	return n.cut(Stall, directions)
+}
+
+// partition separates the victim, and sometimes a companion, from all or some of the others.
+func (n *nemesis) partition(victim string) repair {
+	machines := append([]string{victim}, n.otherMachines(victim)...)
+	split := min(oneOf(n.dice, 1, 1, 2), len(machines))
+	near, far := machines[:split], machines[split:]
+	if len(far) > 1 && n.dice.IntN(3) == 0 {
+		far = far[1:] // that node reaches both sides
+	}
+	var directions [][2]string
+	for _, a := range near {
+		for _, b := range far {
+			directions = append(directions, [2]string{a, b}, [2]string{b, a})
+		}
+	}
+	return n.cut(oneOf(n.dice, Stall, Break), directions)
+}
+
+func (n *nemesis) slowLinks(victim string) repair {
+	others := n.otherMachines(victim)
+	set := func(t Transit) {
+		for _, other := range others {
+			n.net.Transit(victim, other, t)
+			n.net.Transit(other, victim, t)
+		}
+	}
+	set(Transit{Delay: within(n.dice, 300*time.Millisecond), Jitter: 60 * time.Millisecond, Loss: oneOf(n.dice, 0, 0.02, 0.2)})
+	return repair{do: func() { set(*n.opts.Transit) }}
+}
+
+func (n *nemesis) fillStore(victim string) repair {
+	n.FailStore(victim, oneOf(n.dice, kv.ErrFull, ErrBrimful, errOnlyHeadroom))
+	return repair{do: func() { n.FailStore(victim, nil) }, advised: true}
+}
+
+func (n *nemesis) hangStore(victim string) repair {
+	n.Hang(victim, n.dice.IntN(2) == 0)
+	return repair{do: func() { n.Unhang(victim) }}
+}
+
+func (n *nemesis) skewClock(victim string) repair {
+	n.Clock(victim).Set(within(n.dice, 2*n.plan.skew) - n.plan.skew)
+	return repair{do: func() { n.Clock(victim).Set(0) }}
+}
+
+// maxMachines bounds the cost of a run.
+const maxMachines = 9
+
+func (n *nemesis) join(string) repair {
+	if n.operator.machines < maxMachines {
+		n.operator.start(n.operator.newName())
+	}
+	return repair{}
+}
+
+// command runs an operator's command in the background. The cluster may refuse it.
+func (n *nemesis) command(through, what string, run func(ctx context.Context, l *life) error) {
+	l := n.life(through)
+	n.event("fault: %s is asked to %s", through, what)
+	n.running.Go(func() {
+		if !l.enter() {
+			return
+		}
+		defer l.asking.Done()
+		ctx, cancel := context.WithTimeout(l.clients, n.opts.Timeout)
+		defer cancel()
+		err := run(ctx, l)
+		n.event("%s has answered the request to %s: %v", through, what, err)
+	})
+}
+
+func (n *nemesis) leave(victim string) repair {
+	n.command(victim, "leave", func(ctx context.Context, l *life) error { return l.node.Leave(ctx) })
+	return repair{}
+}
+
+// safeReplicas is the lowest replication factor at which a write survives the loss of one store.
+const safeReplicas = 3
+
+func (n *nemesis) changeReplicas(victim string) repair {
+	replicas := 1 + n.dice.IntN(5)
+	if n.mayDestroy() {
+		replicas = max(replicas, safeReplicas)
+	}
+	n.command(victim, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
+	return repair{}
+}
+
+// mayDestroy reports whether the plan includes the loss of a store. A cluster that shrinks may have too few replicas for that.
+func (n *nemesis) mayDestroy() bool {
+	planned := slices.Contains(n.plan.faults, "wipe") || slices.Contains(n.plan.faults, "replacement")
+	return planned && n.opts.Replicas >= safeReplicas && !slices.Contains(n.plan.faults, "leave")
+}
+
+func (n *nemesis) wipe(victim string) repair {
+	if n.destroyed || !n.mayDestroy() {
+		return n.crash(victim)
+	}
+	n.destroyed = true
+	n.operator.wipe(victim)
+	return repair{}
+}
+
+func (n *nemesis) replace(victim string) repair {
+	if n.destroyed || !n.mayDestroy() {
+		return n.crash(victim)
+	}
+	n.destroyed = true
+	n.operator.kill(victim, true)
+	return repair{do: func() { must(n.t, n.operator.run("", []string{"serve", "--replace", victim})) }, advised: true}
+}

@@ -1,0 +1,168 @@
+package nodetest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// search is one run of the search.
+type search struct {
+	*txnCluster
+	operator *operator
+	plan     searchPlan
+	// hashTags have different homes, as far as the cluster has enough of them.
+	hashTags []string
+}
+
+// TestSearch draws a cluster, workloads and faults from its seed. The clients must see only what the
+// guarantees allow. After the faults, the cluster must reach OK by the advice of its status, agree on every
+// key, and free all space once the keys are deleted.
+func TestSearch(t *testing.T) {
+	t.Parallel()
+	if os.Getenv(replay.ModeVariable) == "" {
+		t.Skip("it needs the runtime of `make sim`, whose clock advances while a goroutine waits for a mutex")
+	}
+	var workloads []workload
+	Bubble(t, func(t *testing.T) {
+		s := newSearch(t, drawPlan(NextSeed(t)))
+		for _, name := range s.plan.workloads {
+			w := searchWorkloads[name](s)
+			defer w.stop()
+			workloads = append(workloads, w)
+		}
+		faults := newNemesis(s)
+		faults.run(s.plan.duration)
+
+		s.event("the load stops")
+		for _, w := range workloads {
+			w.cancel()
+		}
+		lastWrite := time.Now().Add(s.opts.Timeout)
+		faults.finish(s.plan.outage)
+		s.event("the faults are over")
+		s.operator.repair()
+		for _, w := range workloads {
+			w.stop()
+		}
+
+		s.event("the cluster is OK")
+		s.awaitAgreement(lastWrite)
+		for _, w := range workloads {
+			w.verify()
+		}
+		s.event("all keys are deleted")
+		s.deleteAll()
+		s.awaitEmptyStores()
+	})
+	for _, w := range workloads {
+		if w.check != nil {
+			w.check(t)
+		}
+	}
+}
+
+func newSearch(t *testing.T, plan searchPlan) *search {
+	t.Helper()
+	t.Log(&plan)
+	c := &txnCluster{}
+	c.memory.Store(plan.workMemory)
+	opts := plan.options
+	opts.extend = c.newProcess
+	t.Cleanup(func() { c.checkMemoryReturned(t) }) // runs after the cluster has stopped all processes
+	o := prepareOperator(t, opts)
+	c.Cluster = o.c
+	c.event("%v", &plan)
+	o.found(plan.nodes)
+	for _, name := range c.Live() {
+		c.Await("transactions on "+name, c.process(name).layer.Enabled)
+	}
+	s := &search{txnCluster: c, operator: o, plan: plan}
+	s.hashTags = s.spreadTags()
+	c.longEvery.Store(plan.longEvery)
+	return s
+}
+
+// spreadTags returns two hash tags, with different homes if possible.
+func (s *search) spreadTags() []string {
+	first := "{t0}"
+	for i := 1; i < 50; i++ {
+		if second := fmt.Sprintf("{t%d}", i); s.home(second) != s.home(first) {
+			return []string{first, second}
+		}
+	}
+	return []string{first, "{t1}"}
+}
+
+const (
+	// promiseLife is how long an interrupted conditional write may block the repair of its key.
+	promiseLife = 30 * time.Second
+	// agreementTime allows for two rounds of anti-entropy.
+	agreementTime = 12 * time.Second
+)
+
+// awaitAgreement fails the test unless the replicas come to hold the same entries in time, without any read.
+func (s *search) awaitAgreement(lastWrite time.Time) {
+	s.t.Helper()
+	deadline := time.Now().Add(max(0, time.Until(lastWrite.Add(promiseLife))) + agreementTime)
+	for {
+		err := s.CheckSame()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("the replicas still differ %v after the last write: %v", time.Since(lastWrite), err)
+		}
+		s.operator.pass(time.Second)
+	}
+}
+
+// deleteAll deletes the scripts, and reads and deletes each key.
+func (s *search) deleteAll() {
+	s.t.Helper()
+	s.mustAnswer("SCRIPT", "FLUSH")
+	for db := range searchDatabases {
+		conn := s.dial(oneOf(s.operator.dice, s.Live()...))
+		defer conn.close()
+		replies := conn.pipeline([]string{"SELECT", fmt.Sprint(db)}, []string{"KEYS", "*"})
+		if keys := elements(replies[1]); len(keys) > 0 && !failed(replies[1]) {
+			replies = conn.pipeline(append([]string{"EXISTS"}, keys...), append([]string{"DEL"}, keys...))
+		}
+		if i := slices.IndexFunc(replies, failed); i >= 0 {
+			s.t.Fatalf("the cluster is OK, but deleting database %d fails: %s", db, replies[i])
+		}
+	}
+}
+
+// permanent reports whether an entry is one that an empty cluster keeps: a journal's head, or the registry.
+func permanent(e *kv.Entry) bool {
+	return !e.Deleted && bytes.HasPrefix(e.Key, namespace.Internal.Key([]byte(claim.HeadName)))
+}
+
+// awaitEmptyStores fails the test unless all values, tombstones, claims, pages and segments disappear.
+func (s *search) awaitEmptyStores() {
+	s.t.Helper()
+	err := s.await(time.Second, func() error {
+		var errs []error
+		for _, name := range s.Live() {
+			left := slices.DeleteFunc(s.entries(name), func(e kv.Entry) bool { return permanent(&e) })
+			if len(left) > 0 {
+				e := left[0]
+				errs = append(errs, fmt.Errorf("%s has %d entries, such as %q (%q, version %v, deleted=%t)", name, len(left), e.Key, e.ContentType, e.Version, e.Deleted))
+			}
+		}
+		return errors.Join(errs...)
+	})
+	if err != nil {
+		s.t.Fatalf("space is still in use %v after all keys were deleted: %v", s.opts.Patience, err)
+	}
+}
