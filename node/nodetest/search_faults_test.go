@@ -88,6 +88,10 @@ func (n *nemesis) finish(outage time.Duration) {
 	n.operator.pass(outage)
 	leaveToOperator := n.dice.IntN(4) == 0
 	n.repairIf(func(f *activeFault) bool { return !f.advised || !leaveToOperator })
+	n.operator.pass(time.Second) // nodes that have left exit
+	if len(n.Live()) == 0 {      // nobody could give advice
+		n.repairIf(func(*activeFault) bool { return true })
+	}
 }
 
 func (n *nemesis) track(r repair, victims ...string) {

@@ -82,7 +82,7 @@ func (l *streamLoad) consume(dice *rand.Rand, through string) {
 
 // expectOutcome fails the test if a reply is an error that no fault explains.
 func (s *search) expectOutcome(command, reply string) {
-	if failed(reply) && !notExecuted(reply) && !outcomeUnknown(reply) {
+	if failed(reply) && !s.refused(reply) && !outcomeUnknown(reply) {
 		s.t.Errorf("%s: %s", command, reply)
 	}
 }
@@ -92,7 +92,7 @@ func (l *streamLoad) verify() {
 	for i, reply := range l.adds {
 		l.expectOutcome("XADD", reply)
 		present := slices.Contains(stored, i+1)
-		if !failed(reply) && !present || notExecuted(reply) && present {
+		if !failed(reply) && !present || l.refused(reply) && present {
 			l.t.Errorf("the reply to entry %d was %s, and the stream has %v", i+1, reply, stored)
 		}
 	}

@@ -29,9 +29,7 @@ type search struct {
 // key, and free all space once the keys are deleted.
 func TestSearch(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(replay.ModeVariable) == "" {
-		t.Skip("it needs the runtime of `make sim`, whose clock advances while a goroutine waits for a mutex")
-	}
+	needSlowStores(t)
 	var workloads []workload
 	Bubble(t, func(t *testing.T) {
 		s := newSearch(t, drawPlan(NextSeed(t)))
@@ -71,10 +69,19 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+// needSlowStores skips a test on the standard runtime. Replicas hold a mutex while their store syncs, and there
+// the fake clock stops when another goroutine waits for it.
+func needSlowStores(t *testing.T) {
+	t.Helper()
+	if os.Getenv(replay.ModeVariable) == "" {
+		t.Skip("it needs the runtime of make sim")
+	}
+}
+
 func newSearch(t *testing.T, plan searchPlan) *search {
 	t.Helper()
 	t.Log(&plan)
-	c := &txnCluster{}
+	c := &txnCluster{mayFill: slices.Contains(plan.faults, "full store") || plan.runs("eviction")}
 	c.memory.Store(plan.workMemory)
 	opts := plan.options
 	opts.extend = c.newProcess

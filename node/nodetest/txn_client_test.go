@@ -40,6 +40,11 @@ func notExecuted(reply string) bool {
 	return hasCode(reply, "LOADING", "CLUSTERDOWN", "TRYAGAIN", "UNAVAILABLE", "EXECABORT")
 }
 
+// refused reports whether a reply says that a command had no effect, for a reason that the test's faults explain.
+func (c *txnCluster) refused(reply string) bool {
+	return notExecuted(reply) || c.mayFill && hasCode(reply, "OOM")
+}
+
 func outcomeUnknown(reply string) bool { return hasCode(reply, "UNCERTAIN", "LOST") }
 
 // elements returns the parts of a flat array.

@@ -49,6 +49,7 @@ type txnCluster struct {
 	claimSteps, fetches atomic.Int64           // round trips of executors that claim keys, and that read their values
 	gate                chan string            // see gatedProgram
 	whileFrozen         atomic.Pointer[func()] // called by the next run that validates beside the batches
+	mayFill             bool                   // stores or memory may run out, so commands may be refused with OOM
 	processes           []*process             // all that were started, including those that have ended
 }
 

@@ -49,7 +49,7 @@ func (j *jobLoad) consume(name string, dice *rand.Rand) {
 	defer j.mu.Unlock()
 	if isNumber(reply) {
 		j.returned = append(j.returned, reply)
-	} else if reply != "nil" && !notExecuted(reply) && !outcomeUnknown(reply) {
+	} else if reply != "nil" && !j.c.refused(reply) && !outcomeUnknown(reply) {
 		j.c.t.Errorf("BLMOVE: %s", reply)
 	}
 }
@@ -77,7 +77,7 @@ func (j *jobLoad) verify() {
 		j.c.accept(through, "DEL", list)
 	}
 	for job, reply := range j.pushes {
-		if n := stored[job]; n > 1 || n == 0 && !failed(reply) || n == 1 && notExecuted(reply) {
+		if n := stored[job]; n > 1 || n == 0 && !failed(reply) || n == 1 && j.c.refused(reply) {
 			t.Errorf("job %d is stored %d times, after the reply %s", job, n, reply)
 		}
 	}

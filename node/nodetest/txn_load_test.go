@@ -307,7 +307,7 @@ func (s *txnSession) record(in txnInput, call int64, reply string) {
 	op := porcupine.Operation{ClientId: s.client, Call: call, Return: s.tick(), Output: reply, Metadata: s.conn.p.life.name}
 	writes := slices.ContainsFunc(in.commands, func(args []string) bool { return args[0] != "GET" && args[0] != "LRANGE" })
 	switch {
-	case notExecuted(reply), outcomeUnknown(reply) && !writes:
+	case s.c.refused(reply), outcomeUnknown(reply) && !writes:
 		return
 	case outcomeUnknown(reply):
 		op.Output, op.Return, in.to, in.after = replyLost, math.MaxInt64, math.MaxInt64, 0
