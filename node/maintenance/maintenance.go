@@ -139,6 +139,8 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	}
 	if m.repairer != nil {
 		group.Go(func() error { return m.repair(ctx) })
+		strays := &strayCheck{m: m}
+		every(straysEvery, "cannot look for entries of partitions that have moved; will retry", strays.step)
 	}
 	every(hintsEvery, "cannot resolve interrupted conditional writes; will retry", m.settlePromises)
 	const collectionFailed = "tombstone collection failed; will retry"

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -88,6 +89,8 @@ type store struct {
 	gone    chan struct{} // closed by kill
 	saves   time.Duration // see Options.saveTime
 	syncs   time.Duration // see Options.syncTime
+	// applyTime is how many nanoseconds each write takes before it is stored.
+	applyTime atomic.Int64
 
 	mu   sync.RWMutex // guards dead; held while something is written
 	dead bool
@@ -149,6 +152,7 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
+	time.Sleep(time.Duration(s.applyTime.Load()))
 	s.awaitSync()
 	defer s.awaitSync()
 	return s.unlessDead(false, func() error {

@@ -88,3 +88,6 @@ func (f *latch) wait() {
 	f.whole.Lock()
 	f.whole.Unlock() //nolint:staticcheck // it was only waited for
 }
+
+// AwaitWrites returns once the store has finished every write that was admitted before the call.
+func (r *Replica) AwaitWrites() { r.latch.wait() }

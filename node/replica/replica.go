@@ -406,7 +406,7 @@ func (r *Replica) Fence(ctx context.Context, version uint64) error {
 	if err := r.keeper.Fence(ctx, version); err != nil {
 		return err
 	}
-	r.latch.wait() // what was admitted before is applied by then
+	r.AwaitWrites()
 	for {
 		now := r.fenced.Load()
 		if now >= version || r.fenced.CompareAndSwap(now, version) {

@@ -66,6 +66,14 @@ func (k *Keeper) keepCleaning(ctx context.Context) {
 	k.retry(ctx, "cannot clean up after the rebalance yet", (*State).toClean, k.clean)
 }
 
+// CleanAgain schedules another cleanup of partitions, except for those that this node holds by now.
+func (k *Keeper) CleanAgain(ctx context.Context, partitions []int) error {
+	return k.update(ctx, func(h *hardState) error {
+		h.Clean = cleanAfter(h, k.State().Live, partitions)
+		return nil
+	})
+}
+
 // toClean reports whether there are such partitions, and they may be deleted.
 func (s *State) toClean() bool {
 	return s.Settled() && s.Confirmed && s.Self >= 0 && (len(s.hardState.Clean) > 0 || s.Merging())
