@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
@@ -107,5 +108,21 @@ func TestResentWaiterOutlastsAnOutageOfItsKey(t *testing.T) {
 		if got, want := first()+second(), array(key, "a")+array(key, "b"); got != want {
 			t.Errorf("the waiters got %s, want %s", got, want)
 		}
+	})
+}
+
+// An executor that resigns drops its segments from the journal, and is killed before it has deleted them.
+func TestSegmentsAreFreedAfterACrashDuringResignation(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		c.expect("40", others[0], pushes("list", 0, 40)...) // too large for the journal's head
+		c.trap.arm(txn.StepTruncate, 0, c.Kill)
+		c.Stop(executor)
+		c.awaitVictim()
+		c.Restart(executor)
+		c.AwaitSettled()
+		c.expect("1", others[0], "DEL", "list")
+		c.awaitNoPages()
 	})
 }

@@ -260,17 +260,36 @@ func (e *executor) resign(ctx context.Context) {
 	job := e.planWriteBack(true, func(*slot) bool { return true })
 	job.run(ctx, e.l)
 	e.finishWriteBack(job)
-	e.journal.executor = ""
-	e.journal.unclean = job.err != nil || !e.leftovers.none() || len(e.migration.pulls) > 0
-	last := e.prepare(new(rope), nil, e.journal.now)
-	err := errors.Join(job.err, last.spill(ctx, e.l))
+	err := job.err
+	if err == nil && len(e.journal.spans)+len(e.journal.garbage) > 0 {
+		// The segments are deleted while the head is still unclean. After a crash, the successor's scan finds them.
+		err = e.truncate(ctx)
+	}
 	if err == nil {
-		err = e.commit(ctx, last)
+		e.journal.executor = ""
+		e.journal.unclean = !e.leftovers.none() || len(e.migration.pulls) > 0
+		err = e.truncate(ctx)
 	}
 	if err != nil {
 		e.l.cfg.Logger.Info("the next transaction executor will recover from the journal", "error", err)
 		e.at.deposed.Store(true)
-		return
 	}
-	e.l.doAll(ctx, e.journal.takeGarbage()) // a later scan finds any that remain
+}
+
+// truncate commits a head without the records that are written back, and deletes their segments. It is for an
+// executor that has stopped serving.
+func (e *executor) truncate(ctx context.Context) error {
+	next := e.prepare(new(rope), nil, e.journal.now)
+	if err := next.spill(ctx, e.l); err != nil {
+		return err
+	}
+	if err := e.commit(ctx, next); err != nil {
+		return err
+	}
+	garbage := e.journal.takeGarbage()
+	if len(garbage) == 0 {
+		return nil
+	}
+	e.l.cfg.Step(StepTruncate)
+	return firstError(e.l.doAll(ctx, garbage))
 }
