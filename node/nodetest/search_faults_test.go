@@ -70,7 +70,10 @@ func (n *nemesis) run(d time.Duration) {
 	next := time.Now().Add(within(n.dice, n.plan.faultEvery))
 	for end := time.Now().Add(d); time.Now().Before(end); n.operator.pass(nemesisTick) {
 		n.handleTrap()
-		n.repairIf(func(f *activeFault) bool { return time.Now().After(f.until) })
+		outageBegun := n.plan.outage > 0 && time.Until(end) < d/3
+		if !outageBegun {
+			n.repairIf(func(f *activeFault) bool { return time.Now().After(f.until) })
+		}
 		if time.Now().Before(next) {
 			continue
 		}

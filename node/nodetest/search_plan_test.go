@@ -28,7 +28,7 @@ type searchPlan struct {
 	faultEvery, faultLength time.Duration
 	// duration is how long the load runs and new faults start.
 	duration time.Duration
-	// outage is how long the faults that are in effect at the end continue without load.
+	// outage is how long the last faults continue without load. Unless it is 0, none is repaired in the last third of duration.
 	outage time.Duration
 	// skew bounds the error of a clock.
 	skew time.Duration
@@ -57,7 +57,7 @@ func drawPlan(seed uint64) searchPlan {
 		workloads:   someOf(dice, 3, searchWorkloads),
 		faultEvery:  oneOf(dice, 300*ms, 700*ms, 1500*ms),
 		faultLength: oneOf(dice, 200*ms, 2*time.Second, 2*time.Second, 5*time.Second),
-		outage:      oneOf(dice, 0, 0, 0, 0, 0, 0, 0, 0, 12*time.Second, 35*time.Second),
+		outage:      oneOf(dice, 0, 0, 0, 0, 0, 0, 0, 12*time.Second, promiseLife+time.Second, promiseLife+time.Second),
 	}
 	p.duration = 30 * p.pace
 	p.options = Options{

@@ -80,21 +80,25 @@ func (seededReader) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-var seedsTaken sync.Map // *atomic.Int64 by test name
+var seedsTaken sync.Map // *atomic.Uint64 by test name
 
 // NextSeed returns a test's next seed. Unless SeedVariable is set, each test gets the same sequence in every process.
 func NextSeed(t testing.TB) uint64 {
 	t.Helper()
+	taken, _ := seedsTaken.LoadOrStore(t.Name(), new(atomic.Uint64))
+	count := taken.(*atomic.Uint64).Add(1)
 	switch text := os.Getenv(SeedVariable); text {
 	case "":
-		taken, _ := seedsTaken.LoadOrStore(t.Name(), new(atomic.Int64))
-		return xxhash.Sum64String(fmt.Sprint(t.Name(), "#", taken.(*atomic.Int64).Add(1)))
+		return xxhash.Sum64String(fmt.Sprint(t.Name(), "#", count))
 	case "random":
 		return rand.Uint64()
 	default:
 		seed, err := strconv.ParseUint(text, 0, 64)
 		if err != nil {
 			t.Fatalf("%s=%q: want a number or random", SeedVariable, text)
+		}
+		if os.Getenv(ModeVariable) == ModeRun { // one seed stands for all clusters of a test
+			return seed + count - 1
 		}
 		return seed
 	}

@@ -28,17 +28,10 @@ func faultPlans() map[string][]fault {
 	return plans
 }
 
-// seeds returns the seed in NODETEST_SEED, or else NODETEST_ROUNDS others.
-func seeds(t *testing.T) (all []uint64) {
-	t.Helper()
-	if seed, err := strconv.ParseUint(os.Getenv(nodetest.SeedVariable), 0, 64); err == nil {
-		return []uint64{seed}
-	}
-	rounds, _ := strconv.Atoi(os.Getenv("NODETEST_ROUNDS"))
-	for range cmp.Or(rounds, 8) {
-		all = append(all, nodetest.NextSeed(t))
-	}
-	return all
+// rounds returns how many seeds each plan of faults runs.
+func rounds() int {
+	n, _ := strconv.Atoi(os.Getenv("NODETEST_ROUNDS"))
+	return cmp.Or(n, 8)
 }
 
 // commonSteps are each needed by more than a tenth of all runs, or else the workload has lost its point.
@@ -60,9 +53,10 @@ func TestExecutorsFollowTheModel(t *testing.T) {
 		}
 	})
 	for name, faults := range faultPlans() {
-		for round, seed := range seeds(t) {
+		for round := range rounds() {
 			t.Run(fmt.Sprint(name, "/", round), func(t *testing.T) {
 				t.Parallel()
+				seed := nodetest.NextSeed(t)
 				recorded := runCluster(t, seed, faults...)
 				steps, err := replay(recorded)
 				if err != nil {
