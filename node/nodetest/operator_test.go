@@ -29,6 +29,7 @@ type operator struct {
 	stopped  map[string]bool     // the nodes that are down and can be started with their stores
 	replaces map[string][]string // --replace, by node
 	forced   bool                // whether a command was run that may lose writes
+	acted    time.Time           // when advice was last followed
 }
 
 // The defaults of --forget-after and --replace-after, shortened.
@@ -261,6 +262,7 @@ func (o *operator) follow(asked, what, do string) {
 	for _, remedy := range remedies {
 		m := remedy.pattern.FindStringSubmatch(do)
 		if m != nil && remedy.apply(o, advice{asked: asked, what: what, do: do, match: m[1]}) {
+			o.acted = time.Now()
 			return
 		}
 	}

@@ -45,9 +45,10 @@ func TestSearch(t *testing.T) {
 		for _, w := range workloads {
 			w.cancel()
 		}
-		lastWrite := time.Now().Add(s.opts.Timeout)
+		lastWrite := time.Now()
 		faults.finish(s.plan.outage)
 		s.event("the faults are over")
+		s.operator.acted = time.Now()
 		s.operator.repair()
 		for _, w := range workloads {
 			w.stop()
@@ -113,14 +114,22 @@ func (s *search) spreadTags() []string {
 const (
 	// promiseLife is how long an interrupted conditional write may block the repair of its key.
 	promiseLife = 30 * time.Second
-	// agreementTime allows for two rounds of anti-entropy.
-	agreementTime = 12 * time.Second
+	// recoveryTime allows for a rebalance, and for two rounds of anti-entropy.
+	recoveryTime = 20 * time.Second
 )
 
-// awaitAgreement fails the test unless the replicas come to hold the same entries in time, without any read.
+// awaitAgreement fails the test unless the cluster has become OK in time, and its replicas come to hold the
+// same entries without any read. The time counts from the last repair, or from when the last promise is due.
 func (s *search) awaitAgreement(lastWrite time.Time) {
 	s.t.Helper()
-	deadline := time.Now().Add(max(0, time.Until(lastWrite.Add(promiseLife))) + agreementTime)
+	unhindered := lastWrite.Add(promiseLife)
+	if s.operator.acted.After(unhindered) {
+		unhindered = s.operator.acted
+	}
+	deadline := unhindered.Add(recoveryTime)
+	if time.Now().After(deadline) {
+		s.t.Fatalf("the cluster became OK only %v after the last repair", time.Since(s.operator.acted))
+	}
 	for {
 		err := s.CheckSame()
 		if err == nil {
