@@ -9,8 +9,9 @@ import (
 // everywhere, from an offset that the test sets. It outlives the node's
 // processes. Its methods are safe for concurrent use.
 type Clock struct {
-	offset  atomic.Int64               // nanoseconds
-	changed func(offset time.Duration) // may be nil
+	offset  atomic.Int64 // nanoseconds
+	cluster *Cluster     // may be nil
+	name    string
 }
 
 // Now returns what the clock shows.
@@ -26,7 +27,7 @@ func (c *Clock) Set(d time.Duration) {
 }
 
 func (c *Clock) report(offset time.Duration) {
-	if c.changed != nil {
-		c.changed(offset)
+	if c.cluster != nil {
+		c.cluster.event("fault: the clock of %s is off by %v", c.name, offset)
 	}
 }

@@ -175,7 +175,7 @@ func (c *Cluster) Clock(name string) *Clock {
 	defer c.mu.Unlock()
 	at := c.clocks[name]
 	if at == nil {
-		at = &Clock{changed: func(offset time.Duration) { c.event("fault: the clock of %s is off by %v", name, offset) }}
+		at = &Clock{cluster: c, name: name}
 		c.clocks[name] = at
 	}
 	return at
