@@ -39,23 +39,24 @@ type activeFault struct {
 
 // searchFaults are the kinds of fault. Each gets a running node that suffers no other.
 var searchFaults = map[string]func(n *nemesis, victim string) repair{
-	"crash":           (*nemesis).crash,
-	"crash of all":    (*nemesis).crashAll,
-	"crash at a step": func(n *nemesis, _ string) repair { return n.atStep(n.crash) },
-	"shutdown":        (*nemesis).shutDown,
-	"pause":           (*nemesis).pause,
-	"pause at a step": func(n *nemesis, _ string) repair { return n.atStep(n.pause) },
-	"one-way cut":     (*nemesis).cutOneWay,
-	"partition":       (*nemesis).partition,
-	"slow links":      (*nemesis).slowLinks,
-	"full store":      (*nemesis).fillStore,
-	"hanging store":   (*nemesis).hangStore,
-	"clock skew":      (*nemesis).skewClock,
-	"join":            (*nemesis).join,
-	"leave":           (*nemesis).leave,
-	"replicas":        (*nemesis).changeReplicas,
-	"wipe":            (*nemesis).wipe,
-	"replacement":     (*nemesis).replace,
+	"crash":              (*nemesis).crash,
+	"crash of all":       (*nemesis).crashAll,
+	"crash at a step":    func(n *nemesis, _ string) repair { return n.atStep(n.crash) },
+	"shutdown":           (*nemesis).shutDown,
+	"pause":              (*nemesis).pause,
+	"pause in a request": (*nemesis).pauseInRequest,
+	"pause at a step":    func(n *nemesis, _ string) repair { return n.atStep(n.pause) },
+	"one-way cut":        (*nemesis).cutOneWay,
+	"partition":          (*nemesis).partition,
+	"slow links":         (*nemesis).slowLinks,
+	"full store":         (*nemesis).fillStore,
+	"hanging store":      (*nemesis).hangStore,
+	"clock skew":         (*nemesis).skewClock,
+	"join":               (*nemesis).join,
+	"leave":              (*nemesis).leave,
+	"replicas":           (*nemesis).changeReplicas,
+	"wipe":               (*nemesis).wipe,
+	"replacement":        (*nemesis).replace,
 }
 
 // nemesisTick is how often faults are started and repaired.
@@ -68,9 +69,13 @@ func newNemesis(s *search) *nemesis {
 // run starts and repairs faults for a while.
 func (n *nemesis) run(d time.Duration) {
 	next := time.Now().Add(within(n.dice, n.plan.faultEvery))
+	outageBegun := false
 	for end := time.Now().Add(d); time.Now().Before(end); n.operator.pass(nemesisTick) {
 		n.handleTrap()
-		outageBegun := n.plan.outage > 0 && time.Until(end) < d/3
+		if !outageBegun && n.plan.outage > 0 && time.Until(end) < d/3 {
+			outageBegun = true
+			n.inject(oneOf(n.dice, "pause in a request", "pause in a request", "partition", "crash"))
+		}
 		if !outageBegun {
 			n.repairIf(func(f *activeFault) bool { return time.Now().After(f.until) })
 		}
@@ -78,12 +83,17 @@ func (n *nemesis) run(d time.Duration) {
 			continue
 		}
 		next = time.Now().Add(within(n.dice, 2*n.plan.faultEvery))
-		if victim, ok := n.pickVictim(); ok {
-			n.track(searchFaults[oneOf(n.dice, n.plan.faults...)](n, victim), victim)
-		}
+		n.inject(oneOf(n.dice, n.plan.faults...))
 	}
 	n.trap.arm("", 0, nil)
 	n.handleTrap()
+}
+
+// inject starts a fault, unless every node suffers one already.
+func (n *nemesis) inject(kind string) {
+	if victim, ok := n.pickVictim(); ok {
+		n.track(searchFaults[kind](n, victim), victim)
+	}
 }
 
 // finish lets the active faults continue for a while, and repairs those that are not left to the operator.
@@ -179,6 +189,16 @@ func (n *nemesis) shutDown(victim string) repair {
 func (n *nemesis) pause(victim string) repair {
 	n.Pause(victim)
 	return repair{do: func() { n.Resume(victim) }}
+}
+
+// pauseInRequest pauses a node when it next uses its store. A pause at a random time mostly finds it idle.
+func (n *nemesis) pauseInRequest(victim string) repair {
+	hook := &n.life(victim).store.beforeCall
+	hook.Store(new(func() { n.Pause(victim) }))
+	return repair{do: func() {
+		hook.Store(nil)
+		n.Resume(victim)
+	}}
 }
 
 // atStep makes a fault hit the next executor that reaches a step. The executor waits there for handleTrap.

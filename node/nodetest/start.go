@@ -91,6 +91,8 @@ type store struct {
 	syncs   time.Duration // see Options.syncTime
 	// applyTime is how many nanoseconds each write takes before it is stored.
 	applyTime atomic.Int64
+	// beforeCall, unless it is nil, runs once, before the next read or write.
+	beforeCall atomic.Pointer[func()]
 
 	mu   sync.RWMutex // guards dead; held while something is written
 	dead bool
@@ -117,6 +119,9 @@ func (s *store) alive() error {
 
 // unlessDead runs a read or a write once the store does not hang, unless it was killed.
 func (s *store) unlessDead(reads bool, do func() error) error {
+	if hook := s.beforeCall.Swap(nil); hook != nil {
+		(*hook)()
+	}
 	if err := s.pass(reads); err != nil {
 		return err
 	}
