@@ -4,6 +4,7 @@ It prints "chatting", and goes on until its input ends, by when the last node ha
 """
 import asyncio
 import itertools
+import os
 import sys
 
 from channels_redis.core import RedisChannelLayer
@@ -58,7 +59,9 @@ async def main(urls):
         await chat(survivors, number)
         if last:
             break
+    print("the survivors have chatted", flush=True)
     await broadcast(listeners[:2], client)
+    print("the survivors have heard the broadcast", flush=True)
 
     await client.set("other", 1)
     assert await client.keys("asgi*"), "the group and the third member's messages are missing"
@@ -66,8 +69,9 @@ async def main(urls):
     await survivors[0][0].flush()
     assert (left := await client.keys("asgi*")) == [], f"flush left {left}"
     assert await client.exists("other"), "flush deleted another key"
-    for layer, _ in listeners:
-        await layer.flush()
+    # Closing a Pub/Sub layer can hang, also with Redis: if the cancellation of its reader coincides with the
+    # reader's timeout, redis-py loses it. asyncio.run would cancel the readers too.
+    os._exit(0)
 
 
 asyncio.run(main(sys.argv[1:]))
