@@ -2,10 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 )
 
 // This file holds the request path's fallbacks for clusters with members at an older feature level.
@@ -19,16 +22,20 @@ func (n *Node) CheckFeature(level uint32, what string) error {
 	if _, err := n.self.State(); err != nil {
 		return err
 	}
-	return n.levels.Check(level, what)
+	err := n.levels.Check(level, what)
+	if errors.Is(err, upgrade.ErrUnsettled) {
+		return member.NotReadyBecause(err)
+	}
+	return err
 }
 
-// checkLevel returns feature.ErrDisabled if some member cannot run an operation yet.
+// checkLevel returns the error of CheckFeature if some member cannot run an operation yet.
 func (n *Node) checkLevel(op *kv.Op) error {
 	if !n.levels.Enabled(feature.Namespaces) && namespace.Of(op.Key) != 0 {
-		return n.levels.Check(feature.Namespaces, "a database other than 0")
+		return n.CheckFeature(feature.Namespaces, "a database other than 0")
 	}
 	if seesTombstones(op) {
-		return n.levels.Check(feature.TombstoneConditions, "a condition on a deleted key")
+		return n.CheckFeature(feature.TombstoneConditions, "a condition on a deleted key")
 	}
 	return nil
 }
@@ -40,7 +47,7 @@ func (n *Node) checkLevels(ops []kv.Op, results []kv.Result, unescaped bool) []i
 	for i := range ops {
 		err := n.checkLevel(&ops[i])
 		if err == nil && !unescaped && namespace.Escaped(ops[i].Key) {
-			err = n.levels.Check(feature.Namespaces, "a key that starts with the namespace marker")
+			err = n.CheckFeature(feature.Namespaces, "a key that starts with the namespace marker")
 		}
 		if results[i].Err = err; err == nil {
 			todo = append(todo, i)

@@ -13,6 +13,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,19 +100,43 @@ func (n *Negotiator) Pending() error {
 	return nil
 }
 
-// Check returns nil if a level is enabled. Otherwise the error is feature.ErrDisabled, and names
-// the operation, what, and the members to upgrade.
+// ErrUnsettled is returned if the cluster may have enabled a level that this node has not. The caller must
+// not fall back to the behavior of an older release.
+var ErrUnsettled = errors.New("this node has not adopted the cluster's feature level yet")
+
+// Check returns nil if a level is enabled. If the cluster is known to lack it, the error is feature.ErrDisabled, and
+// names the operation, what, and the members to upgrade. Otherwise the error is ErrUnsettled.
 func (n *Negotiator) Check(level feature.Level, what string) error {
 	if n.Enabled(level) {
 		return nil
 	}
-	advice := "it is enabled as soon as all members are up and have agreed; try again"
-	if names := behind(level, n.members(), n.cfg.Pool.View()); len(names) > 0 {
-		advice = "upgrade " + strings.Join(names, ", ")
-	} else if n.await(level) {
+	old := behind(level, n.members(), n.cfg.Pool.View())
+	if len(old) == 0 && n.await(level) {
 		return nil
 	}
+	if !n.clusterLacks(level) {
+		return ErrUnsettled
+	}
+	advice := "it is enabled as soon as all members are up and have agreed; try again"
+	if len(old) > 0 {
+		advice = "upgrade " + strings.Join(old, ", ")
+	}
 	return fmt.Errorf("%w: %s needs feature level %d on every member: %s", feature.ErrDisabled, what, level, advice)
+}
+
+// clusterLacks reports whether this node knows the levels of some member, which may be itself, and no member has enabled a level.
+func (n *Negotiator) clusterLacks(level feature.Level) bool {
+	known := len(n.members()) > 0
+	for _, node := range n.cfg.Pool.View().Nodes() {
+		if !node.Member {
+			continue
+		}
+		if node.Levels.Enabled >= level {
+			return false
+		}
+		known = true
+	}
+	return known
 }
 
 // await waits for a level that every member supports, and reports whether it was enabled. A new node

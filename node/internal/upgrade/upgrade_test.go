@@ -123,6 +123,20 @@ func TestDisabledFeatureNamesTheMembersToUpgrade(t *testing.T) {
 	}
 }
 
+func TestFeatureIsNotCalledDisabledIfTheClusterMayHaveEnabledIt(t *testing.T) {
+	t.Parallel()
+	for name, other := range map[string]membership.Node{
+		"no member is known":                node("b", membership.Joining, levels(1, 1, 1)),
+		"the member's level is not adopted": node("b", membership.Alive, levels(1, 1, 1)),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			if err := negotiator(t, other).Check(1, "X"); !errors.Is(err, ErrUnsettled) {
+				t.Errorf("%s: got %v", name, err)
+			}
+		})
+	}
+}
+
 func TestOnlyANewClusterIsPendingAndNotForLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,34 @@
+package nodetest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+// A new node learns the ring from a member that has restarted without a quorum, but not the feature level. It must
+// neither tell clients to upgrade the cluster, nor run their commands as an older release would.
+func TestNodeThatDoesNotKnowTheFeatureLevelIsNotReady(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
+		for _, name := range three {
+			c.Kill(name)
+		}
+		c.Start("n2")
+		c.Start("n4")
+		c.Await("a ring on n4", func() error {
+			if c.Node("n4").Ring() == nil {
+				return errors.New("it has none")
+			}
+			return nil
+		})
+		for _, args := range [][]string{{"RPUSH", "list", "a"}, {"EVAL", "return 1", "0"}, {"RENAME", "from", "to"}} {
+			if reply := c.do("n4", args...); !strings.HasPrefix(reply, "-LOADING") && !strings.HasPrefix(reply, "-TRYAGAIN") {
+				t.Errorf("%q: %s", args, reply)
+			}
+		}
+		c.Start("n1")
+		c.Start("n3")
+		c.Await("transactions on n4", c.process("n4").layer.Enabled)
+	})
+}
