@@ -39,24 +39,25 @@ type activeFault struct {
 
 // searchFaults are the kinds of fault. Each gets a running node that suffers no other.
 var searchFaults = map[string]func(n *nemesis, victim string) repair{
-	"crash":              (*nemesis).crash,
-	"crash of all":       (*nemesis).crashAll,
-	"crash at a step":    func(n *nemesis, _ string) repair { return n.atStep(n.crash) },
-	"shutdown":           (*nemesis).shutDown,
-	"pause":              (*nemesis).pause,
-	"pause in a request": (*nemesis).pauseInRequest,
-	"pause at a step":    func(n *nemesis, _ string) repair { return n.atStep(n.pause) },
-	"one-way cut":        (*nemesis).cutOneWay,
-	"partition":          (*nemesis).partition,
-	"slow links":         (*nemesis).slowLinks,
-	"full store":         (*nemesis).fillStore,
-	"hanging store":      (*nemesis).hangStore,
-	"clock skew":         (*nemesis).skewClock,
-	"join":               (*nemesis).join,
-	"leave":              (*nemesis).leave,
-	"replicas":           (*nemesis).changeReplicas,
-	"wipe":               (*nemesis).wipe,
-	"replacement":        (*nemesis).replace,
+	"crash":                 (*nemesis).crash,
+	"crash of all":          (*nemesis).crashAll,
+	"crash at a step":       func(n *nemesis, _ string) repair { return n.atStep(allSteps(), n.crash) },
+	"shutdown":              (*nemesis).shutDown,
+	"pause":                 (*nemesis).pause,
+	"pause in a request":    (*nemesis).pauseInRequest,
+	"pause at a step":       func(n *nemesis, _ string) repair { return n.atStep(allSteps(), n.pause) },
+	"pause at a write-back": func(n *nemesis, _ string) repair { return n.atStep(writeBackSteps, n.pause) },
+	"one-way cut":           (*nemesis).cutOneWay,
+	"partition":             (*nemesis).partition,
+	"slow links":            (*nemesis).slowLinks,
+	"full store":            (*nemesis).fillStore,
+	"hanging store":         (*nemesis).hangStore,
+	"clock skew":            (*nemesis).skewClock,
+	"join":                  (*nemesis).join,
+	"leave":                 (*nemesis).leave,
+	"replicas":              (*nemesis).changeReplicas,
+	"wipe":                  (*nemesis).wipe,
+	"replacement":           (*nemesis).replace,
 }
 
 // nemesisTick is how often faults are started and repaired.
@@ -74,7 +75,7 @@ func (n *nemesis) run(d time.Duration) {
 		n.handleTrap()
 		if !outageBegun && n.plan.outage > 0 && time.Until(end) < d/3 {
 			outageBegun = true
-			n.inject(oneOf(n.dice, "pause in a request", "pause in a request", "partition", "crash"))
+			n.inject(oneOf(n.dice, "pause in a request", "pause at a write-back", "partition", "crash"))
 		}
 		if !outageBegun {
 			n.repairIf(func(f *activeFault) bool { return time.Now().After(f.until) })
@@ -201,13 +202,20 @@ func (n *nemesis) pauseInRequest(victim string) repair {
 	}}
 }
 
-// atStep makes a fault hit the next executor that reaches a step. The executor waits there for handleTrap.
-func (n *nemesis) atStep(fault func(victim string) repair) repair {
+// writeBackSteps are those after which a deposed executor still writes keys and pages.
+var writeBackSteps = []txn.Step{txn.StepWriteBack, "half the keys", "half the pages"}
+
+func allSteps() []txn.Step {
+	return slices.Concat(takeoverSteps, servingSteps, slices.Sorted(maps.Keys(midSteps)), []txn.Step{txn.StepValidateAside})
+}
+
+// atStep makes a fault hit the next executor that reaches one of the steps, which is drawn now. The executor waits
+// there for handleTrap.
+func (n *nemesis) atStep(steps []txn.Step, fault func(victim string) repair) repair {
 	if n.trapped != nil {
 		n.trap.arm("", 0, nil) // its step is rare in this run
 		n.handleTrap()
 	}
-	steps := slices.Concat(takeoverSteps, servingSteps, slices.Sorted(maps.Keys(midSteps)), []txn.Step{txn.StepValidateAside})
 	n.trapped = fault
 	n.trap.arm(oneOf(n.dice, steps...), n.dice.IntN(2), func(name string) {
 		n.Pause(name)

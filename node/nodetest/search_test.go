@@ -119,7 +119,7 @@ const (
 )
 
 // awaitAgreement fails the test unless the cluster has become OK in time, and its replicas come to hold the
-// same entries without any read. The time counts from the last repair, or from when the last promise is due.
+// same entries without any read. After a long outage, no promise may remain either. The time counts from the last repair, or from when the last promise is due.
 func (s *search) awaitAgreement(lastWrite time.Time) {
 	s.t.Helper()
 	unhindered := lastWrite.Add(promiseLife)
@@ -132,14 +132,26 @@ func (s *search) awaitAgreement(lastWrite time.Time) {
 	}
 	for {
 		err := s.CheckSame()
+		if s.plan.outage > promiseLife {
+			err = errors.Join(err, s.checkNoPromises())
+		}
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			s.t.Fatalf("the replicas still differ %v after the last write: %v", time.Since(lastWrite), err)
+			s.t.Fatalf("the replicas have not settled %v after the last write: %v", time.Since(lastWrite), err)
 		}
 		s.operator.pass(time.Second)
 	}
+}
+
+func (s *search) checkNoPromises() error {
+	for _, name := range s.Live() {
+		if open := s.Node(name).Upkeep().Promises; open > 0 {
+			return fmt.Errorf("%s has %d open promises", name, open)
+		}
+	}
+	return nil
 }
 
 // deleteAll deletes the scripts, and reads and deletes each key.

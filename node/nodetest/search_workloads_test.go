@@ -29,6 +29,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"unique keys":         (*search).startUniqueKeys,
 	"transactions":        func(s *search) workload { return s.startTransactions(nil) },
 	"tagged transactions": func(s *search) workload { return s.startTransactions(s.hashTags) },
+	"large lists":         (*search).startLargeLists,
 	"streams":             (*search).startStreams,
 	"expiry":              (*search).startExpiry,
 	"eviction":            (*search).startEviction,

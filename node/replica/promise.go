@@ -125,6 +125,13 @@ func (p *Promises) keep(entries []kv.Entry, applied []kv.Applied) {
 	}
 }
 
+// Len returns how many keys have a promise.
+func (p *Promises) Len() int {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return len(p.byKey)
+}
+
 // Overdue returns the keys of promises that were given before a moment and not
 // kept: their writers failed half-way.
 func (p *Promises) Overdue(before time.Time) [][]byte {
