@@ -17,20 +17,16 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// roundsVariable is the environment variable that says how many seeds the
-// histories are tried with, for runs that take their time.
-const roundsVariable = "NODETEST_ROUNDS"
-
 // rounds is how many seeds a test tries.
 func rounds(t *testing.T, few int) int {
 	t.Helper()
-	text := os.Getenv(roundsVariable)
+	text := os.Getenv(replay.RoundsVariable)
 	if text == "" {
 		return few
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		t.Fatalf("%s=%q: %v", roundsVariable, text, err)
+		t.Fatalf("%s=%q: %v", replay.RoundsVariable, text, err)
 	}
 	return n
 }

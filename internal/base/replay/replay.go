@@ -24,6 +24,8 @@ import (
 const (
 	// SeedVariable replaces the seeds of all tests with a number, or with "random" ones.
 	SeedVariable = "NODETEST_SEED"
+	// RoundsVariable is how often the tests that have rounds repeat their scenario, each time with another seed.
+	RoundsVariable = "NODETEST_ROUNDS"
 	// ModeVariable is ModeList or ModeRun in a process that `make sim` has started.
 	ModeVariable = "NODETEST_MODE"
 	// TimelineVariable, unless it is empty, makes simulations print their events.
@@ -112,5 +114,9 @@ func Inconclusive(t testing.TB, why string) {
 // Command returns the shell command that runs one simulation with a seed.
 func Command(test string, seed uint64) string {
 	quoted := strings.NewReplacer("'", `'\''`, "$", "$$").Replace(test)
-	return fmt.Sprintf("make sim SEED=%d TEST='%s'", seed, quoted)
+	command := fmt.Sprintf("make sim SEED=%d TEST='%s'", seed, quoted)
+	if rounds, err := strconv.Atoi(os.Getenv(RoundsVariable)); err == nil { // later rounds exist only with it
+		command += fmt.Sprintf(" %s=%d", RoundsVariable, rounds)
+	}
+	return command
 }

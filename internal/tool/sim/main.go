@@ -97,7 +97,8 @@ func simulate(ctx context.Context, o options, out io.Writer) error {
 	}
 	err = runAll(ctx, plan(found, o), o, out)
 	if o.cover != "" {
-		err = errors.Join(err, reportCoverage(ctx, dir, o.cover, out))
+		// After an interrupt, the report covers the runs that have finished.
+		err = errors.Join(err, reportCoverage(context.WithoutCancel(ctx), dir, o.cover, out))
 	}
 	return err
 }
