@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
 
 // gatedProgram reads the key args[0], and waits until the test passes the gate. Then it returns the
@@ -265,6 +266,22 @@ func TestEndlessTransactionFailsBeforeItsDeadline(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		c.awaitFreeMemory()
+	})
+}
+
+// An outage has used most of the request's time, so a retry may well succeed.
+func TestTransactionThatStartsLateMayBeRetried(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, _ := c.someExecutor()
+		c.stall.Store(int64(7 * time.Second))
+		stalled := c.start(func() string { return c.do(executor, "MSETNX", "first", "1", "other", "2") })
+		c.Pass(100 * time.Millisecond)
+		_, err := c.process(executor).layer.Do(t.Context(), txn.Request{Program: "gated", Args: [][]byte{[]byte("first")}})
+		if !errors.Is(err, peer.ErrNotSent) || !strings.Contains(err.Error(), "too little time") {
+			t.Errorf("got %v, want an error that allows a retry", err)
+		}
+		<-stalled
 	})
 }
 

@@ -23,6 +23,11 @@ var errConflict = &classified{"other clients kept changing its keys while the tr
 
 const errTooSlow = kv.Refusal("ERR the transaction was aborted, nothing was changed: it exceeded the time limit")
 
+var errStartedLate = notApplied(errors.New("the transaction has waited for the executor until too little time was left to run it"))
+
+// fairRun is how long a run must have had before its failure is blamed on the transaction.
+const fairRun = requestTimeout / 2
+
 // ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.
 const ErrNoCPU = kv.Refusal("TRYAGAIN the transaction was aborted, nothing was changed: " + work.NoCPUText)
 
@@ -110,15 +115,18 @@ func (e *executor) detach(ctx context.Context, r *request) error {
 	e.l.stats.background.Add(1)
 	e.background.Go(func() {
 		defer stop()
+		began := time.Now()
 		lease, err := e.l.cfg.Memory.Run(limited, held, g.attempts)
-		if lease.Release(); err != nil {
-			_ = g.submit(&step{final: true}, g.explain(err)) // fails only if nobody waits for it
+		lease.Release()
+		if err != nil {
+			_ = g.submit(&step{final: true}, g.explain(err, time.Since(began))) // fails only if nobody waits for it
 		}
 	})
 	return nil
 }
 
-func (g *background) explain(err error) error {
+// explain returns the error for the client of a run that has failed after some time.
+func (g *background) explain(err error, ran time.Duration) error {
 	switch {
 	case !errors.Is(err, work.ErrDeadline):
 		return err
@@ -128,6 +136,8 @@ func (g *background) explain(err error) error {
 		return ErrNoCPU
 	case g.wanted != nil:
 		return errConflict
+	case ran < fairRun:
+		return errStartedLate
 	}
 	return errTooSlow
 }
