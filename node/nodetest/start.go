@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -82,6 +83,8 @@ func NotApplied(err error) bool {
 // store is what one life of a node sees of a store, which outlives it.
 type store struct {
 	*memorykv.Store
+	name  string // of its node
+	trace *replay.Trace
 	lasts bool
 	fail  func() error // see Cluster.FailStore
 
@@ -166,7 +169,14 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 		if err != nil && !exempt {
 			return err
 		}
-		return s.Store.Apply(ctx, entries, done)
+		err = s.Store.Apply(ctx, entries, done)
+		if s.trace.Printing() {
+			for i := range entries {
+				e := &entries[i]
+				s.trace.Event("store of %s: %q at %v: type %q, %d bytes, deleted=%t, error=%v", s.name, e.Key, e.Version, e.ContentType, len(e.Value), e.Deleted, err)
+			}
+		}
+		return err
 	})
 }
 
