@@ -277,3 +277,28 @@ func TestStrayPageOfALiveTreeOfAnotherJournalIsFreed(t *testing.T) {
 		c.expect(numbers(0, 40), "n2", "LRANGE", list, "0", "-1")
 	})
 }
+
+// The pause between two scans for leftovers depends on their cost, which must not include an outage.
+func TestScanForLeftoversIsRepeatedSoonAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
+		executor, _ := c.someExecutor()
+		c.Pass(time.Second)
+		head := c.process(executor).substrate.Replicas(namespace.Internal.Key([]byte(claim.HeadName)))
+		away := slices.DeleteFunc(slices.Clone(five), func(name string) bool { return slices.Contains(head, name) })
+		for _, name := range away {
+			c.Kill(name)
+		}
+		_, err := c.process(executor).layer.Do(t.Context(), txn.Request{Program: "scan"})
+		must(t, err)
+		c.Pass(30 * time.Second)
+		for _, name := range away {
+			c.Restart(name)
+		}
+		c.AwaitSettled()
+		c.Pass(10 * time.Second)
+		late := kv.Entry{Key: namespace.Internal.Key([]byte("txn/page/12345678\x00\x00\x00\x01")), Value: make([]byte, 9), ContentType: claim.Internal}
+		must(t, c.process(executor).substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
+		c.awaitNoPages()
+	})
+}

@@ -70,9 +70,15 @@ func (e *executor) removeLeftovers(ctx context.Context) {
 		if requested > 0 {
 			interval, next = minRescan, began
 		}
-		if !began.Before(next) && e.removeSegments(ctx) && e.releaseClaims(ctx) && e.loadTrees(ctx, checkOthers) && e.removePages(ctx) {
+		if !began.Before(next) {
+			scan := e.scanLeftovers(ctx)
+			if !scan.finished {
+				return
+			}
 			o.scans.Add(-requested)
-			next, interval = time.Now().Add(max(interval, min(rescanRest*time.Since(began), maxRescan))), min(2*interval, maxRescan)
+			rest := min(rescanRest*scan.took, maxRescan)
+			next = time.Now().Add(max(interval, rest))
+			interval = min(2*interval, maxRescan)
 		}
 		o.mu.Lock()
 		doubted := slices.Collect(maps.Keys(o.doubted))
@@ -87,6 +93,21 @@ func (e *executor) removeLeftovers(ctx context.Context) {
 	}
 }
 
+// scanLeftovers scans once for each kind of leftover.
+func (e *executor) scanLeftovers(ctx context.Context) scanResult {
+	checkTrees := func(ctx context.Context) scanResult { return e.loadTrees(ctx, checkOthers) }
+	var total scanResult
+	for _, scan := range []func(context.Context) scanResult{e.removeSegments, e.releaseClaims, checkTrees, e.removePages} {
+		part := scan(ctx)
+		if !part.finished {
+			return total
+		}
+		total.took += part.took
+	}
+	total.finished = true
+	return total
+}
+
 // requestScan is the program by which a deposed executor reports that it has stopped writing.
 func requestScan(tx *Tx, _ [][]byte) ([]byte, error) {
 	tx.b.e.leftovers.scans.Add(1)
@@ -94,7 +115,7 @@ func requestScan(tx *Tx, _ [][]byte) ([]byte, error) {
 }
 
 // removeSegments deletes the segments of earlier executors that the journal did not refer to.
-func (e *executor) removeSegments(ctx context.Context) bool {
+func (e *executor) removeSegments(ctx context.Context) scanResult {
 	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(segmentPrefix), false, func(segments []node.Listed) error {
 		var ops []kv.Op
 		for i := range segments {
@@ -113,7 +134,7 @@ func (e *executor) removeSegments(ctx context.Context) bool {
 }
 
 // releaseClaims touches the keys that earlier executors have claimed.
-func (e *executor) releaseClaims(ctx context.Context) bool {
+func (e *executor) releaseClaims(ctx context.Context) scanResult {
 	return e.l.scan(ctx, node.AllDatabases, nil, false, func(entries []node.Listed) error {
 		var keys [][]byte
 		for i := range entries {
@@ -157,7 +178,7 @@ func reclaimKeys(tx *Tx, keys [][]byte) ([]byte, error) {
 }
 
 // removePages deletes the pages that belong to no tree.
-func (e *executor) removePages(ctx context.Context) bool {
+func (e *executor) removePages(ctx context.Context) scanResult {
 	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(pagePrefix), false, func(entries []node.Listed) (err error) {
 		keys := make([][]byte, len(entries))
 		for i := range entries {
@@ -209,9 +230,17 @@ func covers(header *kv.Entry, id collection.PageID) bool {
 	return !header.Deleted && (err != nil || id <= h.last)
 }
 
+// scanResult describes a scan. It is finished unless its context has ended.
+type scanResult struct {
+	finished bool
+	// took leaves out the attempts that have failed, so that an outage does not make a scan look expensive.
+	took time.Duration
+}
+
 // scan visits the stored entries with a prefix at a gentle pace, a page at a time, and repeats a page
-// after an error. It reports whether it has finished.
-func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, visit func([]node.Listed) error) bool {
+// after an error.
+func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, visit func([]node.Listed) error) scanResult {
+	var result scanResult
 	req := node.ListRequest{DB: db, Prefix: prefix, Values: values, Limit: 1000}
 	for wait := time.Duration(0); pause(ctx, wait); {
 		began := time.Now()
@@ -228,12 +257,15 @@ func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, vi
 		}
 		switch {
 		case errors.Is(err, kv.ErrNoScan), err == nil && page.Complete:
-			return true
+			result.took += time.Since(began)
+			result.finished = true
+			return result
 		case err != nil:
 			wait = time.Second
 		default:
+			result.took += time.Since(began) + wait
 			req.Cursor = page.Cursor
 		}
 	}
-	return false
+	return result
 }

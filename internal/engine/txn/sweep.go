@@ -119,7 +119,7 @@ func (s *sweeper) any() bool {
 func (e *executor) sweep(ctx context.Context) {
 	s := &e.sweeper
 	if !s.loaded.Load() {
-		s.loaded.Store(e.loadTrees(ctx, skipOthers))
+		s.loaded.Store(e.loadTrees(ctx, skipOthers).finished)
 	}
 	suspects := map[collection.TreeID]time.Time{}
 	tick := time.NewTicker(sweepEvery)
@@ -149,8 +149,8 @@ const (
 	keepOthers
 )
 
-// loadTrees adds the trees whose headers are stored, and reports whether it has finished.
-func (e *executor) loadTrees(ctx context.Context, others int) bool {
+// loadTrees adds the trees whose headers are stored.
+func (e *executor) loadTrees(ctx context.Context, others int) scanResult {
 	return e.l.scan(ctx, int(namespace.Internal), namespace.ClientKey(headerPrefix), true, func(headers []node.Listed) error {
 		for i := range headers {
 			stored := &headers[i]
