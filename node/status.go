@@ -200,9 +200,9 @@ type Upkeep struct {
 	Hints    int64 // hints that this node holds for other members
 	Repaired int64 // entries that this node has repaired since it started, on any replica
 	Purged   int64 // tombstones removed from its store since it started
-	// Promises counts the keys with a conditional write that is in progress or was interrupted. Older
-	// versions of those keys cannot be repaired on this node.
-	Promises int
+	// OldestPromise is since when some key has had an unfinished conditional write, or zero. Older
+	// versions of that key cannot be repaired on this node.
+	OldestPromise time.Time
 	// Compares reports whether this node runs anti-entropy. Compared is when its last complete and
 	// successful round began, or zero.
 	Compares bool
@@ -223,7 +223,7 @@ func (n *Node) Upkeep() Upkeep {
 		Changing: !s.Settled(), Hints: n.upkeep.Hints(), Repaired: n.monitor.Repaired(),
 		UnderReplicated: underReplicated(s.Ring, n.pool.View()),
 	}
-	up.Promises = n.replica.Promises.Len()
+	up.OldestPromise = n.replica.Promises.Oldest()
 	_, up.Purged = n.replica.Collected()
 	if repairs, ok := n.upkeep.Repairs(); ok {
 		up.Compares, up.Compared = s.Ring.Copies() > 1, repairs.Sound

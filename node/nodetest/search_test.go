@@ -2,10 +2,12 @@ package nodetest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -46,6 +48,8 @@ func TestSearch(t *testing.T) {
 			w.cancel()
 		}
 		lastWrite := time.Now()
+		promises := s.watchPromises(lastWrite)
+		defer promises.stop()
 		faults.finish(s.plan.outage)
 		s.event("the faults are over")
 		s.operator.acted = time.Now()
@@ -55,7 +59,7 @@ func TestSearch(t *testing.T) {
 		}
 
 		s.event("the cluster is OK")
-		s.awaitAgreement(lastWrite)
+		s.awaitAgreement(lastWrite, promises)
 		for _, w := range workloads {
 			w.verify()
 		}
@@ -116,39 +120,67 @@ const (
 	promiseLife = 30 * time.Second
 	// recoveryTime allows for a rebalance, and for two rounds of anti-entropy.
 	recoveryTime = 20 * time.Second
+	// rescanTime allows for the next scan for leftovers. A deposed executor asks for one at once, unless it crashes first.
+	rescanTime = 6 * time.Minute
 )
 
+// promiseWatch notes when the last write was interrupted. Executors write after the clients have stopped.
+type promiseWatch struct {
+	*clients
+	mu     sync.Mutex // guards latest
+	latest time.Time
+}
+
+func (s *search) watchPromises(lastWrite time.Time) *promiseWatch {
+	const interrupted = 5 * time.Second // no write takes longer
+	w := &promiseWatch{clients: s.newClients(nil, 2*time.Second), latest: lastWrite}
+	w.start(w.dice(0), func(context.Context) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, name := range s.Live() {
+			if opened := s.Node(name).Upkeep().OldestPromise; opened.After(w.latest) && time.Since(opened) > interrupted {
+				w.latest = opened
+			}
+		}
+	})
+	return w
+}
+
+func (w *promiseWatch) last() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.latest
+}
+
 // awaitAgreement fails the test unless the cluster has become OK in time, and its replicas come to hold the
-// same entries without any read. After a long outage, no promise may remain either. The time counts from the last repair, or from when the last promise is due.
-func (s *search) awaitAgreement(lastWrite time.Time) {
+// same entries without any read. After a long outage, no promise from before it may remain. The time counts from the last repair, or from when the last promise is due.
+func (s *search) awaitAgreement(lastWrite time.Time, promises *promiseWatch) {
 	s.t.Helper()
-	unhindered := lastWrite.Add(promiseLife)
-	if s.operator.acted.After(unhindered) {
-		unhindered = s.operator.acted
+	overdue := func() bool {
+		return time.Since(promises.last()) > promiseLife+recoveryTime && time.Since(s.operator.acted) > recoveryTime
 	}
-	deadline := unhindered.Add(recoveryTime)
-	if time.Now().After(deadline) {
+	if overdue() {
 		s.t.Fatalf("the cluster became OK only %v after the last repair", time.Since(s.operator.acted))
 	}
 	for {
 		err := s.CheckSame()
-		if s.plan.outage > promiseLife {
-			err = errors.Join(err, s.checkNoPromises())
+		if s.plan.outage > promiseLife && !s.mayFill { // a full store takes promises, but not the writes that end them
+			err = errors.Join(err, s.checkPromisesEnded(lastWrite))
 		}
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		if overdue() {
 			s.t.Fatalf("the replicas have not settled %v after the last write: %v", time.Since(lastWrite), err)
 		}
 		s.operator.pass(time.Second)
 	}
 }
 
-func (s *search) checkNoPromises() error {
+func (s *search) checkPromisesEnded(lastWrite time.Time) error {
 	for _, name := range s.Live() {
-		if open := s.Node(name).Upkeep().Promises; open > 0 {
-			return fmt.Errorf("%s has %d open promises", name, open)
+		if opened := s.Node(name).Upkeep().OldestPromise; !opened.IsZero() && opened.Before(lastWrite) {
+			return fmt.Errorf("%s has had a promise for %v", name, time.Since(opened))
 		}
 	}
 	return nil

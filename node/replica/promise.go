@@ -39,7 +39,8 @@ type Promises struct {
 type promise struct {
 	version, under kv.Version
 	given          time.Time
-	single         bool // no floor would cover it, or one below it, so it is saved in the list
+	opened         time.Time // when this process gave the first of the promises that this one replaces
+	single         bool      // no floor would cover it, or one below it, so it is saved in the list
 }
 
 // refuse reports whether an entry is older than what was promised.
@@ -71,7 +72,11 @@ func (p *Promises) give(key []byte, v kv.Version, single bool) {
 	if made.version != v {
 		made.version, made.under = v, made.version
 	}
-	made.given, made.single = time.Now(), single || made.single
+	made.given = time.Now()
+	made.single = single || made.single
+	if made.opened.IsZero() {
+		made.opened = made.given
+	}
 	p.byKey[string(key)] = made
 	p.number++
 }
@@ -87,7 +92,8 @@ func (p *Promises) withdraw(key []byte, v kv.Version) {
 	case made.under.IsZero():
 		delete(p.byKey, string(key))
 	default:
-		p.byKey[string(key)] = promise{version: made.under, under: made.under, given: made.given, single: made.single}
+		made.version = made.under
+		p.byKey[string(key)] = made
 	}
 }
 
@@ -125,11 +131,18 @@ func (p *Promises) keep(entries []kv.Entry, applied []kv.Applied) {
 	}
 }
 
-// Len returns how many keys have a promise.
-func (p *Promises) Len() int {
+// Oldest returns the earliest time since which a key has been promised without a break. It is zero if
+// there is no promise, other than those of an earlier process.
+func (p *Promises) Oldest() time.Time {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return len(p.byKey)
+	var oldest time.Time
+	for _, made := range p.byKey {
+		if !made.opened.IsZero() && (oldest.IsZero() || made.opened.Before(oldest)) {
+			oldest = made.opened
+		}
+	}
+	return oldest
 }
 
 // Overdue returns the keys of promises that were given before a moment and not
