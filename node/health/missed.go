@@ -29,6 +29,14 @@ func (v *View) hints() (out []Problem) {
 			out = append(out, undeliverable(m.Name, st.Stalls))
 			continue
 		}
+		if target := v.fullTargetOf(st.Stalls); target != "" {
+			out = append(out, Problem{
+				State: Degraded, Node: target,
+				What: fmt.Sprintf("%s cannot deliver missed writes to %s, whose store is full", m.Name, target),
+				Do:   v.Stats[target].spaceAdvice(fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", target)),
+			})
+			continue
+		}
 		count += st.Hints
 		deliveries = append(deliveries, delivery)
 	}
@@ -37,6 +45,18 @@ func (v *View) hints() (out []Problem) {
 		out = append(out, p.endedBy(deliveries...))
 	}
 	return out
+}
+
+// fullTargetOf returns the member that hints are waiting for, if its store is full and it does not know that it
+// lacks them. That happens while promises keep the hints from reaching the store.
+func (v *View) fullTargetOf(s *Stalls) string {
+	if s == nil {
+		return ""
+	}
+	if target := v.Stats[s.HintTarget]; target.full() && target.Lacks == "" {
+		return s.HintTarget
+	}
+	return ""
 }
 
 // undeliverable is the problem of a member whose hinted handoff has stalled.
