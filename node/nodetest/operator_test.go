@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
@@ -29,6 +30,7 @@ type operator struct {
 	stopped  map[string]bool     // the nodes that are down and can be started with their stores
 	replaces map[string][]string // --replace, by node
 	forced   bool                // whether a command was run that may lose writes
+	removed  bool                // whether a node has exited because it was removed while it was unreachable
 	acted    time.Time           // when advice was last followed
 }
 
@@ -83,7 +85,12 @@ func (o *operator) newName() string {
 }
 
 func (o *operator) start(name string) {
-	o.c.Start(name)
+	_, err := o.c.start(name)
+	if errors.Is(err, kv.ErrFull) { // the node has exited with that message
+		o.c.FailStore(name, nil)
+		_, err = o.c.start(name)
+	}
+	must(o.t, err)
 	o.c.setMember(name, false) // so that pass, and not the cluster, handles its exit
 	o.running[name] = true
 	delete(o.stopped, name)
@@ -122,6 +129,7 @@ func (o *operator) rejoin(l *life) {
 	o.t.Logf("%s restarts: %v", l.name, l.err)
 	switch store := o.c.Store(l.name); {
 	case errors.Is(l.err, node.ErrRemoved):
+		o.removed = true
 		must(o.t, node.Reset(o.t.Context(), store, l.name, o.c.opts.Partitions))
 	case errors.Is(l.err, node.ErrForsaken), errors.Is(l.err, node.ErrSetBack), errors.Is(l.err, node.ErrResume):
 		must(o.t, l.node.Handoff(l.err)(o.t.Context(), store))

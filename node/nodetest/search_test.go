@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -65,6 +66,9 @@ func TestSearch(t *testing.T) {
 		}
 		s.event("all keys are deleted")
 		s.deleteAll()
+		if s.operator.removed {
+			s.scanForLeftovers()
+		}
 		s.awaitEmptyStores()
 	})
 	for _, w := range workloads {
@@ -200,6 +204,22 @@ func (s *search) deleteAll() {
 		if i := slices.IndexFunc(replies, failed); i >= 0 {
 			s.t.Fatalf("the cluster is OK, but deleting database %d fails: %s", db, replies[i])
 		}
+	}
+}
+
+// scanForLeftovers starts the executors' periodic scan, which may be hours away. A deposed executor asks for
+// the scan after its last writes, but not if it exits because it has been removed.
+func (s *search) scanForLeftovers() {
+	s.t.Helper()
+	groups := []txn.Group{0}
+	for db := range namespace.ID(searchDatabases) {
+		for _, tag := range append([]string{"untagged"}, s.hashTags...) {
+			groups = append(groups, txn.GroupOf(db, []byte(tag)))
+		}
+	}
+	for _, group := range groups {
+		_, err := s.process(s.Live()[0]).layer.Do(s.t.Context(), txn.Request{Program: "scan", Group: group})
+		must(s.t, err)
 	}
 }
 
