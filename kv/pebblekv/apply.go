@@ -242,7 +242,7 @@ func (w *work) applyKey(places []place) error {
 			p.of.report(p.index, kv.Applied{Held: now.Version, Was: now.Version})
 			continue
 		}
-		if err := w.room.admit(p.of.purposeOf(e), sizeOf(e), w.began); err != nil {
+		if err := w.admit(p.of.purposeOf(e), sizeOf(e), w.began); err != nil {
 			p.of.full = cmp.Or(p.of.full, err)
 			continue
 		}

@@ -1,7 +1,7 @@
 package pebblekv
 
 import (
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -83,12 +83,15 @@ func TestConformanceOnDisk(t *testing.T) {
 	suite.Run(t, open)
 }
 
-// limitedFS is a file system in memory with so much room. What is given back is
-// taken by others at once.
+// limitedFS is an in-memory file system of a fixed size. A store that has filled it stays full, because
+// freed space is reported only up to the size of the reserve. Within the reserve, the temporary files of a
+// compaction take space only while they exist.
 type limitedFS struct {
 	*vfs.MemFS
 	total int64
-	most  atomic.Int64 // that was used
+
+	mu   sync.Mutex // guards peak
+	peak int64      // the highest usage so far
 }
 
 func (f *limitedFS) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
@@ -101,10 +104,11 @@ func (f *limitedFS) GetDiskUsage(dir string) (vfs.DiskUsage, error) {
 			}
 		}
 	}
-	for most := f.most.Load(); used > most && !f.most.CompareAndSwap(most, used); {
-		most = f.most.Load()
-	}
-	used = f.most.Load()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.peak = max(f.peak, used)
+	usable := f.total - reserve(vfs.DiskUsage{TotalBytes: uint64(f.total)})
+	used = max(used, min(f.peak, usable))
 	free := uint64(max(0, f.total-used))
 	return vfs.DiskUsage{AvailBytes: free, TotalBytes: uint64(f.total), UsedBytes: uint64(used)}, nil
 }

@@ -25,7 +25,8 @@ import (
 //     compactions, deletions, metadata.
 //  2. Deletions take the reserve too, so they end at the last quarter of it,
 //     compactions at the last eighth, and purges, which make room, at the last
-//     sixteenth.
+//     sixteenth. Space that a compaction holds only temporarily counts as free
+//     for deletions, down to that sixteenth.
 //  3. The free space is asked for again after a quarter of what was above the
 //     reserve was written, and after a second, for others fill the disk too.
 //  4. What takes the last byte all the same breaks the guard, see guard.go; the
@@ -164,6 +165,29 @@ func (r *room) admit(what purpose, size int64, at time.Time) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s", kv.ErrFull, r.describe())
+}
+
+// admit is [room.admit], except that it does not refuse a deletion because of a compaction in progress.
+func (e *engine) admit(what purpose, size int64, at time.Time) error {
+	err := e.room.admit(what, size, at)
+	if err == nil || what != forDeletion {
+		return err
+	}
+	// A compaction may grow or finish while the file system is asked, so it is measured on both sides.
+	before := e.temporaryBytes()
+	usage, known := e.room.ask()
+	temporary := max(before, e.temporaryBytes())
+	left := int64(usage.AvailBytes) - written*size
+	if known && left >= e.room.kept(forPurge, usage) && left+temporary >= e.room.kept(forDeletion, usage) {
+		return nil
+	}
+	return err
+}
+
+// temporaryBytes returns the size of the tables that are being written, or were replaced and are not yet removed.
+func (e *engine) temporaryBytes() int64 {
+	m := e.db.Metrics()
+	return m.Compact.InProgressBytes + int64(m.Table.Local.ZombieSize+m.Table.Local.ObsoleteSize)
 }
 
 // spares reports whether a compaction may write so many bytes.
