@@ -68,6 +68,8 @@ type Config struct {
 
 	// lose, in tests, says which packets and connections to addr are lost.
 	lose func(addr string, packet bool) bool
+	// sockets replaces the operating system's sockets in tests.
+	sockets sockets
 	// lookup finds the addresses of a seed's host; the system does where it is
 	// nil, which it is but in tests.
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)

@@ -15,26 +15,27 @@ import (
 // Nodes of two clusters never mix, and both sides say why.
 func TestForeignClusterIsRefused(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	var here, there journal
-	a := lab.start(t, "a", edits(member, of("red"), into(&here)))
-	b := lab.start(t, "b", edits(member, of("blue"), seeds(a.Addr()), into(&there)))
-	const refused = "refused a node of another cluster"
-	until(t, "a to complain", func() bool { return strings.Contains(here.String(), refused) })
-	until(t, "b to complain", func() bool { return strings.Contains(there.String(), refused) })
-	for _, want := range []string{"cluster=blue", "other_cluster=red", "other_addr=" + a.Addr()} {
-		if !strings.Contains(there.String(), want) {
-			t.Errorf("b's log lacks %s:\n%s", want, there.String())
+	simulate(t, func(t *testing.T, lab *lab) {
+		var here, there journal
+		a := lab.start(t, "a", edits(member, of("red"), into(&here)))
+		b := lab.start(t, "b", edits(member, of("blue"), seeds(a.Addr()), into(&there)))
+		const refused = "refused a node of another cluster"
+		until(t, "a to complain", func() bool { return strings.Contains(here.String(), refused) })
+		until(t, "b to complain", func() bool { return strings.Contains(there.String(), refused) })
+		for _, want := range []string{"cluster=blue", "other_cluster=red", "other_addr=" + a.Addr()} {
+			if !strings.Contains(there.String(), want) {
+				t.Errorf("b's log lacks %s:\n%s", want, there.String())
+			}
 		}
-	}
-	until(t, "b to go on alone", b.Joined)
-	for _, n := range []*testNode{a, b} {
-		if nodes := n.View().Nodes(); len(nodes) != 1 {
-			t.Errorf("%s sees %s", n.cfg.Name, n.View())
+		until(t, "b to go on alone", b.Joined)
+		for _, n := range []*testNode{a, b} {
+			if nodes := n.View().Nodes(); len(nodes) != 1 {
+				t.Errorf("%s sees %s", n.cfg.Name, n.View())
+			}
 		}
-	}
-	until(t, "a to know whom it met", func() bool { return slices.Equal(a.View().Foreign(), []string{"blue"}) })
-	until(t, "b to know whom it met", func() bool { return slices.Equal(b.View().Foreign(), []string{"red"}) })
+		until(t, "a to know whom it met", func() bool { return slices.Equal(a.View().Foreign(), []string{"blue"}) })
+		until(t, "b to know whom it met", func() bool { return slices.Equal(b.View().Foreign(), []string{"red"}) })
+	})
 }
 
 // Of the clusters that are met the latest are remembered, however many come.
@@ -106,25 +107,26 @@ func TestKeys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			lab := newLab()
-			var log journal
-			a := lab.start(t, "a", edits(member, keyed(1), into(&log)))
-			b := lab.start(t, "b", edits(member, keyed(1), seeds(a.Addr())))
-			seeAll(t, a, b)
-			c := lab.start(t, "c", edits(other, founder, seeds(a.Addr())))
-			select {
-			case <-c.done:
-			case <-time.After(patience):
-				t.Fatal("it does not end")
-			}
-			if !errors.Is(c.err, ErrKey) || !strings.Contains(c.err.Error(), a.Addr()) || c.Joined() {
-				t.Errorf("joined: %v, %v", c.Joined(), c.err)
-			}
-			until(t, "a to complain", func() bool { return strings.Contains(log.String(), "refused a node with a different gossip key") })
-			seeAll(t, a, b)
-			if _, ok := a.View().Find("c"); ok {
-				t.Errorf("a sees %s", a.View())
-			}
+			simulate(t, func(t *testing.T, lab *lab) {
+				var log journal
+				a := lab.start(t, "a", edits(member, keyed(1), into(&log)))
+				b := lab.start(t, "b", edits(member, keyed(1), seeds(a.Addr())))
+				seeAll(t, a, b)
+				c := lab.start(t, "c", edits(other, founder, seeds(a.Addr())))
+				select {
+				case <-c.done:
+				case <-time.After(patience):
+					t.Fatal("it does not end")
+				}
+				if !errors.Is(c.err, ErrKey) || !strings.Contains(c.err.Error(), a.Addr()) || c.Joined() {
+					t.Errorf("joined: %v, %v", c.Joined(), c.err)
+				}
+				until(t, "a to complain", func() bool { return strings.Contains(log.String(), "refused a node with a different gossip key") })
+				seeAll(t, a, b)
+				if _, ok := a.View().Find("c"); ok {
+					t.Errorf("a sees %s", a.View())
+				}
+			})
 		})
 	}
 }
@@ -133,22 +135,23 @@ func TestKeys(t *testing.T) {
 // the one that is wrong; nor does a newcomer that has a right one to wait for.
 func TestWrongNeighbour(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	wrong := lab.start(t, "wrong", edits(member, keyed(2)))
-	old := lab.start(t, "old", edits(member, keyed(1), seeds(wrong.Addr())))
-	until(t, "the member to go on", old.Joined)
+	simulate(t, func(t *testing.T, lab *lab) {
+		wrong := lab.start(t, "wrong", edits(member, keyed(2)))
+		old := lab.start(t, "old", edits(member, keyed(1), seeds(wrong.Addr())))
+		until(t, "the member to go on", old.Joined)
 
-	late := lab.start(t, "late", keyed(1))
-	addr := late.Addr()
-	late.kill()
-	var log journal
-	fresh := lab.start(t, "fresh", edits(keyed(1), seeds(wrong.Addr(), addr), into(&log), func(c *Config) {
-		c.Timing.Silence = patience
-	}))
-	until(t, "the newcomer to meet the wrong one", func() bool { return strings.Contains(log.String(), "a different gossip key") })
-	late = lab.start(t, "late", edits(keyed(1), at(addr)))
-	until(t, "the newcomer to join", fresh.Joined)
-	seeAll(t, fresh, late)
+		late := lab.start(t, "late", keyed(1))
+		addr := late.Addr()
+		late.kill()
+		var log journal
+		fresh := lab.start(t, "fresh", edits(keyed(1), seeds(wrong.Addr(), addr), into(&log), func(c *Config) {
+			c.Timing.Silence = patience
+		}))
+		until(t, "the newcomer to meet the wrong one", func() bool { return strings.Contains(log.String(), "a different gossip key") })
+		late = lab.start(t, "late", edits(keyed(1), at(addr)))
+		until(t, "the newcomer to join", fresh.Joined)
+		seeAll(t, fresh, late)
+	})
 }
 
 // What a node with a key tells others, nobody else can read.
@@ -162,6 +165,7 @@ func TestKeyedGossipIsEncrypted(t *testing.T) {
 		defer spy.Close()
 		a := newLab().start(t, "a", edits(seeds(spy.Addr().String()), func(c *Config) {
 			c.Facts.HTTP = "readable:8080"
+			c.Timing.Stream = patience
 			if keyed != nil {
 				keyed(c)
 			}

@@ -32,18 +32,19 @@ func TestPoolOfThree(t *testing.T) {
 
 func TestSeedComesUpLate(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	addr := freeAddr(t, "127.0.0.1")
-	b := lab.start(t, "b", seeds(addr))
-	lab.move(addr, 1)
-	until(t, "b to try thrice", func() bool { return lab.lost(addr) >= 3 })
-	if b.Joined() {
-		t.Fatal("joined though no seed has answered")
-	}
-	lab.move(addr, 0)
-	a := lab.start(t, "a", at(addr))
-	seeAll(t, a, b)
-	until(t, "b to join", b.Joined)
+	simulate(t, func(t *testing.T, lab *lab) {
+		addr := lab.freeAddr(t, "127.0.0.1")
+		b := lab.start(t, "b", seeds(addr))
+		lab.move(addr, 1)
+		until(t, "b to try thrice", func() bool { return lab.lost(addr) >= 3 })
+		if b.Joined() {
+			t.Fatal("joined though no seed has answered")
+		}
+		lab.move(addr, 0)
+		a := lab.start(t, "a", at(addr))
+		seeAll(t, a, b)
+		until(t, "b to join", b.Joined)
+	})
 }
 
 // A seed that takes connections and says nothing does not keep a node from
@@ -68,7 +69,7 @@ func TestSilentSeed(t *testing.T) {
 	})
 	t.Cleanup(func() { silent.Close(); taking.Wait() })
 	lab := newLab()
-	gone := freeAddr(t, "127.0.0.1")
+	gone := lab.freeAddr(t, "127.0.0.1")
 	lab.move(gone, 1)
 	a := lab.start(t, "a", nil)
 	b := lab.start(t, "b", edits(seeds(silent.Addr().String(), a.Addr(), gone), func(c *Config) {
@@ -111,67 +112,70 @@ func TestNodeKnownByGossipIsAskedAgain(t *testing.T) {
 // up, and is looked up anew each time.
 func TestNameOfManySeeds(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	addr := freeAddr(t, "127.0.0.3")
-	_, port, _ := net.SplitHostPort(addr)
-	a := lab.start(t, "a", at(addr))
-	up, never := netip.MustParseAddr("127.0.0.3"), netip.MustParseAddr("127.0.0.2")
-	var asked atomic.Int32
-	b := lab.start(t, "b", func(c *Config) {
-		c.Seeds = []string{"pool.test:" + port}
-		c.lookup = func(_ context.Context, host string) ([]netip.Addr, error) {
-			switch asked.Add(1) {
-			case 1:
-				return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
-			case 2:
-				return nil, nil
-			case 3:
-				return []netip.Addr{never}, nil
+	simulate(t, func(t *testing.T, lab *lab) {
+		addr := lab.freeAddr(t, "127.0.0.3")
+		_, port, _ := net.SplitHostPort(addr)
+		a := lab.start(t, "a", at(addr))
+		up, never := netip.MustParseAddr("127.0.0.3"), netip.MustParseAddr("127.0.0.2")
+		var asked atomic.Int32
+		b := lab.start(t, "b", func(c *Config) {
+			c.Seeds = []string{"pool.test:" + port}
+			c.lookup = func(_ context.Context, host string) ([]netip.Addr, error) {
+				switch asked.Add(1) {
+				case 1:
+					return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+				case 2:
+					return nil, nil
+				case 3:
+					return []netip.Addr{never}, nil
+				}
+				return []netip.Addr{never, up}, nil
 			}
-			return []netip.Addr{never, up}, nil
-		}
+		})
+		seeAll(t, a, b)
 	})
-	seeAll(t, a, b)
 }
 
 // A pool that was joined is found again when its only known node has moved
 // and only its name tells where.
 func TestNameOfASeedThatMoves(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	addr := freeAddr(t, "127.0.0.4")
-	_, port, _ := net.SplitHostPort(addr)
-	a := lab.start(t, "a", edits(member, at(addr)))
-	var points atomic.Value // netip.Addr
-	points.Store(netip.MustParseAddr("127.0.0.4"))
-	b := lab.start(t, "b", func(c *Config) {
-		c.Seeds = []string{"a.test:" + port}
-		c.lookup = func(context.Context, string) ([]netip.Addr, error) {
-			return []netip.Addr{points.Load().(netip.Addr)}, nil
-		}
+	simulate(t, func(t *testing.T, lab *lab) {
+		addr := lab.freeAddr(t, "127.0.0.4")
+		_, port, _ := net.SplitHostPort(addr)
+		a := lab.start(t, "a", edits(member, at(addr)))
+		var points atomic.Value // netip.Addr
+		points.Store(netip.MustParseAddr("127.0.0.4"))
+		b := lab.start(t, "b", func(c *Config) {
+			c.Seeds = []string{"a.test:" + port}
+			c.lookup = func(context.Context, string) ([]netip.Addr, error) {
+				return []netip.Addr{points.Load().(netip.Addr)}, nil
+			}
+		})
+		seeAll(t, a, b)
+		a.kill()
+		b.sees(t, "a", Down)
+		points.Store(netip.MustParseAddr("127.0.0.5"))
+		moved := lab.start(t, "a", edits(member, at("127.0.0.5:"+port)))
+		seeAll(t, moved, b)
 	})
-	seeAll(t, a, b)
-	a.kill()
-	b.sees(t, "a", Down)
-	points.Store(netip.MustParseAddr("127.0.0.5"))
-	moved := lab.start(t, "a", edits(member, at("127.0.0.5:"+port)))
-	seeAll(t, moved, b)
 }
 
 // Who may serve alone: one without seeds; a founder or a member once its seeds
 // have been silent for long enough; nobody else.
 func TestAlone(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	gone := freeAddr(t, "127.0.0.1")
-	lab.move(gone, 1)
-	until(t, "one without seeds to join", lab.start(t, "a", nil).Joined)
-	joiner := lab.start(t, "d", seeds(gone))
-	until(t, "a founder to join", lab.start(t, "b", edits(founder, seeds(gone))).Joined)
-	until(t, "a member to join", lab.start(t, "c", edits(member, seeds(gone))).Joined)
-	if joiner.Joined() {
-		t.Error("a joiner founds its own pool")
-	}
+	simulate(t, func(t *testing.T, lab *lab) {
+		gone := lab.freeAddr(t, "127.0.0.1")
+		lab.move(gone, 1)
+		until(t, "one without seeds to join", lab.start(t, "a", nil).Joined)
+		joiner := lab.start(t, "d", seeds(gone))
+		until(t, "a founder to join", lab.start(t, "b", edits(founder, seeds(gone))).Joined)
+		until(t, "a member to join", lab.start(t, "c", edits(member, seeds(gone))).Joined)
+		if joiner.Joined() {
+			t.Error("a joiner founds its own pool")
+		}
+	})
 }
 
 func TestDialsDoNotGrowWithThePool(t *testing.T) {

@@ -22,44 +22,44 @@ func TestKeysAreReplaced(t *testing.T) {
 }
 
 func replaceKey(t *testing.T, before, after byte) {
-	lab := newLab()
-	var log journal
-	patient := func(c *Config) { c.Timing.Probe = time.Second } // a busy machine takes no node down
-	nodes := []*testNode{lab.start(t, "a", edits(member, patient, keyed(before), into(&log)))}
-	for _, name := range []string{"b", "c"} {
-		nodes = append(nodes, lab.start(t, name, edits(member, patient, keyed(before), seeds(nodes[0].Addr()), into(&log))))
-	}
-	seeAll(t, nodes...)
-	for step, keys := range [][]byte{{before, after}, {after, before}, {after}} {
-		for i, n := range nodes {
-			n.cfg.Keys.put(keys...)
-			if i != 1 {
-				continue
-			}
-			// In the middle of each step, news still reach everybody.
-			if err := nodes[0].Update(func(m *NodeMeta) { m.Ring = uint64(step + 1) }); err != nil {
-				t.Fatal(err)
-			}
-			until(t, "the news to arrive", func() bool {
-				seen, _ := nodes[2].View().Find("a")
-				return seen.Ring == uint64(step+1)
-			})
+	simulate(t, func(t *testing.T, lab *lab) {
+		var log journal
+		nodes := []*testNode{lab.start(t, "a", edits(member, keyed(before), into(&log)))}
+		for _, name := range []string{"b", "c"} {
+			nodes = append(nodes, lab.start(t, name, edits(member, keyed(before), seeds(nodes[0].Addr()), into(&log))))
 		}
-	}
-	late := lab.start(t, "late", edits(keyed(after), seeds(nodes[0].Addr())))
-	seeAll(t, append(nodes, late)...)
-	old := lab.start(t, "old", edits(keyed(before), seeds(nodes[0].Addr())))
-	select {
-	case <-old.done:
-	case <-time.After(patience):
-		t.Fatal("a node with the old key goes on")
-	}
-	if !errors.Is(old.err, ErrKey) {
-		t.Errorf("a node with the old key ends with %v", old.err)
-	}
-	if said := log.String(); strings.Contains(said, "node down") {
-		t.Errorf("a node was taken for down:\n%s", said)
-	}
+		seeAll(t, nodes...)
+		for step, keys := range [][]byte{{before, after}, {after, before}, {after}} {
+			for i, n := range nodes {
+				n.cfg.Keys.put(keys...)
+				if i != 1 {
+					continue
+				}
+				// In the middle of each step, news still reach everybody.
+				if err := nodes[0].Update(func(m *NodeMeta) { m.Ring = uint64(step + 1) }); err != nil {
+					t.Fatal(err)
+				}
+				until(t, "the news to arrive", func() bool {
+					seen, _ := nodes[2].View().Find("a")
+					return seen.Ring == uint64(step+1)
+				})
+			}
+		}
+		late := lab.start(t, "late", edits(keyed(after), seeds(nodes[0].Addr())))
+		seeAll(t, append(nodes, late)...)
+		old := lab.start(t, "old", edits(keyed(before), seeds(nodes[0].Addr())))
+		select {
+		case <-old.done:
+		case <-time.After(patience):
+			t.Fatal("a node with the old key goes on")
+		}
+		if !errors.Is(old.err, ErrKey) {
+			t.Errorf("a node with the old key ends with %v", old.err)
+		}
+		if said := log.String(); strings.Contains(said, "node down") {
+			t.Errorf("a node was taken for down:\n%s", said)
+		}
+	})
 }
 
 // Who has seen a packet, but does not know the key, cannot have it mean another cluster.

@@ -56,28 +56,30 @@ func TestKnownPeers(t *testing.T) {
 // What cannot be read costs what it knew, and is put right.
 func TestTornKnownPeers(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	d := &drawer{data: []byte(`[{"name": "a", "gos`)}
-	a := lab.start(t, "a", nil)
-	b := lab.start(t, "b", edits(seeds(a.Addr()), known(d)))
-	seeAll(t, a, b)
-	untilKnown(t, d, a)
+	simulate(t, func(t *testing.T, lab *lab) {
+		d := &drawer{data: []byte(`[{"name": "a", "gos`)}
+		a := lab.start(t, "a", nil)
+		b := lab.start(t, "b", edits(seeds(a.Addr()), known(d)))
+		seeAll(t, a, b)
+		untilKnown(t, d, a)
+	})
 }
 
 // A restarted node finds the others by what it remembers alone.
 func TestKnownPeersOutliveTheProcess(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	d := new(drawer)
-	a := lab.start(t, "a", of("red"))
-	b := lab.start(t, "b", edits(of("red"), known(d), seeds(a.Addr())))
-	seeAll(t, a, b)
-	untilKnown(t, d, a)
-	// Nothing else may lead to a, and a must not look for b.
-	b.leave()
-	a.wait(t, "b to be forgotten", func(v *View) bool { return len(v.Nodes()) == 1 })
-	b = lab.start(t, "b", edits(of("red"), known(d)))
-	seeAll(t, a, b)
+	simulate(t, func(t *testing.T, lab *lab) {
+		d := new(drawer)
+		a := lab.start(t, "a", of("red"))
+		b := lab.start(t, "b", edits(of("red"), known(d), seeds(a.Addr())))
+		seeAll(t, a, b)
+		untilKnown(t, d, a)
+		// Nothing else may lead to a, and a must not look for b.
+		b.leave()
+		a.wait(t, "b to be forgotten", func(v *View) bool { return len(v.Nodes()) == 1 })
+		b = lab.start(t, "b", edits(of("red"), known(d)))
+		seeAll(t, a, b)
+	})
 }
 
 func untilKnown(t *testing.T, d *drawer, a *testNode) {

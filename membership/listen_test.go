@@ -24,7 +24,7 @@ func TestListenOnLocalhostOnly(t *testing.T) {
 	t.Parallel()
 	a := newLab().start(t, "a", at("localhost:0"))
 	tcp := a.net.tcp.Addr().(*net.TCPAddr)
-	udp := a.net.udp.LocalAddr().(*net.UDPAddr)
+	udp := a.net.udp.(*net.UDPConn).LocalAddr().(*net.UDPAddr)
 	if !tcp.IP.IsLoopback() || !udp.IP.IsLoopback() {
 		t.Errorf("bound to %s and %s, want loopback", tcp, udp)
 	}

@@ -125,11 +125,11 @@ func TestClaimOfAMillionNodes(t *testing.T) {
 			t.Parallel()
 			a := newLab().start(t, "a", func(c *Config) { c.Keys, c.Timing.Stream = ring, time.Hour })
 			conn := call(t, a, 0, encoded(t, pushPullMsg, pushPullHeader{Nodes: 1e6}))
-			if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
+			if staysOpen(t, conn) {
 				t.Error("it waits for a million nodes")
 			}
 			long := call(t, a, maxMessage+1, nil)
-			if _, err := io.Copy(io.Discard, long); isTimeout(err) {
+			if staysOpen(t, long) {
 				t.Error("it waits for a message that is too long")
 			}
 		})
@@ -149,13 +149,19 @@ func call(t *testing.T, a *testNode, size uint32, body []byte) net.Conn {
 	own := stamp{key: key.mark, boot: 1}
 	sealed := key.seal(nil, body, &own)
 	_, err = conn.Write(append(binary.BigEndian.AppendUint32(own.append(nil), cmp.Or(size, uint32(len(sealed)))), sealed...))
-	if err := cmp.Or(err, conn.SetDeadline(time.Now().Add(patience/4))); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	return conn
 }
 
-func isTimeout(err error) bool {
+// staysOpen reports whether the other side fails to close a connection.
+func staysOpen(t *testing.T, conn net.Conn) bool {
+	t.Helper()
+	if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := io.Copy(io.Discard, conn)
 	timeout := net.Error(nil)
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
@@ -171,7 +177,7 @@ func TestSilentStreams(t *testing.T) {
 		silent = append(silent, call(t, a, 10, nil))
 	}
 	for i, conn := range silent[:extra] {
-		if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
+		if staysOpen(t, conn) {
 			t.Fatalf("connection %d of %d is still open", i, len(silent))
 		}
 	}
@@ -183,14 +189,14 @@ func TestSilentStreams(t *testing.T) {
 func TestNoRoomForLongStreams(t *testing.T) {
 	t.Parallel()
 	lab := newLab()
-	a := lab.start(t, "a", nil)
+	a := lab.start(t, "a", func(c *Config) { c.Timing.Stream = time.Hour })
 	if !a.net.room.TryAcquire(maxHeld) {
 		t.Fatal("some is taken")
 	}
 	b := lab.start(t, "b", seeds(a.Addr()))
 	seeAll(t, a, b)
 	long := call(t, a, maxMessage, make([]byte, 2*heldStep))
-	if _, err := io.Copy(io.Discard, long); isTimeout(err) {
+	if staysOpen(t, long) {
 		t.Error("it holds more than it may")
 	}
 }

@@ -69,51 +69,54 @@ func TestSeedOutcomes(t *testing.T) {
 
 func TestASeedOfAnotherClusterIsReportedWhileItAnswers(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	red := lab.start(t, "red", edits(member, of("red")))
-	blue := lab.start(t, "blue", edits(member, of("blue"), seeds(red.Addr())))
-	seedCluster := func(want string) func(*View) bool {
-		return func(v *View) bool { return len(v.Network().Seeds) == 1 && v.Network().Seeds[0].Cluster == want }
-	}
-	blue.wait(t, "its seed to answer for red", seedCluster("red"))
-	red.leave()
-	blue.wait(t, "the report to end", seedCluster(""))
+	simulate(t, func(t *testing.T, lab *lab) {
+		red := lab.start(t, "red", edits(member, of("red")))
+		blue := lab.start(t, "blue", edits(member, of("blue"), seeds(red.Addr())))
+		seedCluster := func(want string) func(*View) bool {
+			return func(v *View) bool { return len(v.Network().Seeds) == 1 && v.Network().Seeds[0].Cluster == want }
+		}
+		blue.wait(t, "its seed to answer for red", seedCluster("red"))
+		red.leave()
+		blue.wait(t, "the report to end", seedCluster(""))
+	})
 }
 
 func TestLostUDPIsReportedByItsTarget(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	var blocked atomic.Bool
-	blocked.Store(true)
-	quickFallback := func(c *Config) { c.Timing.ProbeTimeout = c.Timing.Probe / 10 }
-	a := lab.start(t, "a", quickFallback)
-	b := lab.start(t, "b", edits(seeds(a.Addr()), quickFallback, func(c *Config) {
-		c.lose = func(_ string, packet bool) bool { return packet && blocked.Load() }
-	}))
-	a.wait(t, "b's UDP to count as lost", func(v *View) bool { return slices.Equal(v.Network().NoUDP, []string{"b"}) })
-	if lost := b.View().Network().NoUDP; len(lost) > 0 {
-		t.Errorf("b misses the UDP of %v, which arrives", lost)
-	}
-	blocked.Store(false)
-	a.wait(t, "the report to end", func(v *View) bool { return len(v.Network().NoUDP) == 0 })
+	simulate(t, func(t *testing.T, lab *lab) {
+		var blocked atomic.Bool
+		blocked.Store(true)
+		quickFallback := func(c *Config) { c.Timing.ProbeTimeout = c.Timing.Probe / 10 }
+		a := lab.start(t, "a", quickFallback)
+		b := lab.start(t, "b", edits(seeds(a.Addr()), quickFallback, func(c *Config) {
+			c.lose = func(_ string, packet bool) bool { return packet && blocked.Load() }
+		}))
+		a.wait(t, "b's UDP to count as lost", func(v *View) bool { return slices.Equal(v.Network().NoUDP, []string{"b"}) })
+		if lost := b.View().Network().NoUDP; len(lost) > 0 {
+			t.Errorf("b misses the UDP of %v, which arrives", lost)
+		}
+		blocked.Store(false)
+		a.wait(t, "the report to end", func(v *View) bool { return len(v.Network().NoUDP) == 0 })
+	})
 }
 
 func TestPacketsFromANodeThatIsDownShowAOneWayLink(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	var blocked atomic.Bool
-	a := lab.start(t, "a", edits(member, func(c *Config) {
-		c.lose = func(string, bool) bool { return blocked.Load() }
-	}))
-	// A connection needs both directions.
-	b := lab.start(t, "b", edits(member, seeds(a.Addr()), func(c *Config) {
-		c.lose = func(_ string, packet bool) bool { return !packet && blocked.Load() }
-	}))
-	seeAll(t, a, b)
-	blocked.Store(true)
-	a.wait(t, "the link from b to count as one-way", func(v *View) bool { return slices.Equal(v.Network().OneWay, []string{"b"}) })
-	b.leave()
-	a.wait(t, "the report to end", func(v *View) bool { return len(v.Network().OneWay) == 0 })
+	simulate(t, func(t *testing.T, lab *lab) {
+		var blocked atomic.Bool
+		a := lab.start(t, "a", edits(member, func(c *Config) {
+			c.lose = func(string, bool) bool { return blocked.Load() }
+		}))
+		// A connection needs both directions.
+		b := lab.start(t, "b", edits(member, seeds(a.Addr()), func(c *Config) {
+			c.lose = func(_ string, packet bool) bool { return !packet && blocked.Load() }
+		}))
+		seeAll(t, a, b)
+		blocked.Store(true)
+		a.wait(t, "the link from b to count as one-way", func(v *View) bool { return slices.Equal(v.Network().OneWay, []string{"b"}) })
+		b.leave()
+		a.wait(t, "the report to end", func(v *View) bool { return len(v.Network().OneWay) == 0 })
+	})
 }
 
 func TestAdvertisePortIsAnnounced(t *testing.T) {

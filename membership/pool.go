@@ -64,6 +64,9 @@ func New(cfg Config) (*Pool, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		}
 	}
+	if cfg.sockets == nil {
+		cfg.sockets = systemSockets{}
+	}
 	if cfg.Keys == nil {
 		cfg.Keys = new(Keyring)
 		if err := cfg.Keys.Set(cfg.Key); err != nil {

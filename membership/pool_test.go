@@ -3,10 +3,11 @@ package membership
 import (
 	"context"
 	"fmt"
-	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -34,13 +35,28 @@ var fast = Timing{
 // lab is a network that a test can cut. A node is on the island of its
 // address, 0 at first, and reaches nobody on another one.
 type lab struct {
+	sockets sockets
+
 	mu      sync.Mutex // guards islands, dials
 	islands map[string]int
 	dials   map[string]int // connections lost, by the address they were for
 }
 
+// newLab returns a lab on loopback and the real clock. Any of its time limits may expire on a slow
+// machine, so a test that depends on one uses simulate.
 func newLab() *lab {
-	return &lab{islands: make(map[string]int), dials: make(map[string]int)}
+	return &lab{sockets: systemSockets{}, islands: make(map[string]int), dials: make(map[string]int)}
+}
+
+// simulate runs a test with a lab in memory, on a fake clock.
+func simulate(t *testing.T, test func(*testing.T, *lab)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(patience) }) // memberlist's Shutdown leaves goroutines that wait for timers
+		l := newLab()
+		l.sockets = newFakeSockets()
+		test(t, l)
+	})
 }
 
 // move puts a node on an island.
@@ -76,16 +92,17 @@ type testNode struct {
 	err  error         // of Run, once done is closed
 }
 
-// start runs a pool on loopback until the test ends. edit, where it is not
+// start runs a pool until the test ends. edit, where it is not
 // nil, changes the configuration.
 func (l *lab) start(t *testing.T, name string, edit func(*Config)) *testNode {
 	t.Helper()
 	var own atomic.Pointer[Pool]
 	cfg := Config{
-		Name:   name,
-		Listen: "127.0.0.1:0",
-		Timing: fast,
-		Facts:  NodeMeta{HTTP: name + ":8080", Peer: name + ":7947", Weight: 1},
+		Name:    name,
+		Listen:  "127.0.0.1:0",
+		Timing:  fast,
+		sockets: l.sockets,
+		Facts:   NodeMeta{HTTP: name + ":8080", Peer: name + ":7947", Weight: 1},
 		lose: func(addr string, packet bool) bool {
 			p := own.Load()
 			return p != nil && l.lose(p.Addr(), addr, packet)
@@ -157,14 +174,15 @@ func (n *testNode) sees(t *testing.T, name string, want Status) {
 }
 
 // freeAddr returns an address of ip that nobody listens on.
-func freeAddr(t *testing.T, ip string) string {
+func (l *lab) freeAddr(t *testing.T, ip string) string {
 	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
+	tcp, udp, err := l.sockets.bind(netip.AddrPortFrom(netip.MustParseAddr(ip), 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	defer tcp.Close()
+	defer udp.Close()
+	return tcp.Addr().String()
 }
 
 // seeAll waits until every node sees all of them up.

@@ -54,23 +54,24 @@ func TestAddressOfADeadMember(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			lab := newLab()
-			a := lab.start(t, "a", edits(member, of("red")))
-			b := lab.start(t, "b", edits(member, of("red"), seeds(a.Addr())))
-			seeAll(t, a, b)
-			addr := b.Addr()
-			b.kill()
-			next := lab.start(t, name, edits(at(addr), edit))
-			a.sees(t, "b", Down)
-			// It is called again and again, and answers that it is of no cluster.
-			until(t, "a to have called it", func() bool { return len(next.View().Foreign()) > 0 })
-			next.stays(t, "")
-			if err := next.Update(func(f *NodeMeta) { f.Cluster = "blue" }); err != nil {
-				t.Fatal(err)
-			}
-			until(t, "a to know whom it met", func() bool { return slices.Equal(a.View().Foreign(), []string{"blue"}) })
-			next.stays(t, "blue")
-			a.sees(t, "b", Down)
+			simulate(t, func(t *testing.T, lab *lab) {
+				a := lab.start(t, "a", edits(member, of("red")))
+				b := lab.start(t, "b", edits(member, of("red"), seeds(a.Addr())))
+				seeAll(t, a, b)
+				addr := b.Addr()
+				b.kill()
+				next := lab.start(t, name, edits(at(addr), edit))
+				a.sees(t, "b", Down)
+				// It is called again and again, and answers that it is of no cluster.
+				until(t, "a to have called it", func() bool { return len(next.View().Foreign()) > 0 })
+				next.stays(t, "")
+				if err := next.Update(func(f *NodeMeta) { f.Cluster = "blue" }); err != nil {
+					t.Fatal(err)
+				}
+				until(t, "a to know whom it met", func() bool { return slices.Equal(a.View().Foreign(), []string{"blue"}) })
+				next.stays(t, "blue")
+				a.sees(t, "b", Down)
+			})
 		})
 	}
 }
@@ -79,50 +80,52 @@ func TestAddressOfADeadMember(t *testing.T) {
 // whichever generation that is in.
 func TestSeedsSayWhichCluster(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	addr := freeAddr(t, "127.0.0.1")
-	a := lab.start(t, "a", seeds(addr))
-	b := lab.start(t, "b", edits(at(addr), seeds(a.Addr())))
-	c := lab.start(t, "c", seeds(b.Addr()))
-	seeAll(t, a, b, c)
-	for n, boot := range map[*testNode]uint64{a: b.cfg.Facts.Boot, b: a.cfg.Facts.Boot, c: 0} { // b does not have c for a seed
-		n.wait(t, "who is at its seed", func(v *View) bool { return len(v.Seeds()) == 1 && v.Seeds()[0].Boot == boot })
-	}
-	join := func(n *testNode, cluster string) {
-		t.Helper()
-		if err := n.Update(func(f *NodeMeta) { f.Cluster, f.Member = cluster, true }); err != nil {
-			t.Fatal(err)
+	simulate(t, func(t *testing.T, lab *lab) {
+		addr := lab.freeAddr(t, "127.0.0.1")
+		a := lab.start(t, "a", seeds(addr))
+		b := lab.start(t, "b", edits(at(addr), seeds(a.Addr())))
+		c := lab.start(t, "c", seeds(b.Addr()))
+		seeAll(t, a, b, c)
+		for n, boot := range map[*testNode]uint64{a: b.cfg.Facts.Boot, b: a.cfg.Facts.Boot, c: 0} { // b does not have c for a seed
+			n.wait(t, "who is at its seed", func(v *View) bool { return len(v.Seeds()) == 1 && v.Seeds()[0].Boot == boot })
 		}
-	}
-	follow := func(n *testNode) {
-		t.Helper()
-		n.wait(t, "the cluster", func(v *View) bool {
-			self, _ := v.Find(n.cfg.Name)
-			return self.Cluster == Newcomer("red")
-		})
-		until(t, "to have joined", n.Joined)
-	}
-	join(a, "red.2-ab")
-	follow(b)
-	c.stays(t, "") // as long as its seed only knows of a cluster
-	join(b, "red.2-ab")
-	follow(c)
-	seeAll(t, a, b, c)
+		join := func(n *testNode, cluster string) {
+			t.Helper()
+			if err := n.Update(func(f *NodeMeta) { f.Cluster, f.Member = cluster, true }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		follow := func(n *testNode) {
+			t.Helper()
+			n.wait(t, "the cluster", func(v *View) bool {
+				self, _ := v.Find(n.cfg.Name)
+				return self.Cluster == Newcomer("red")
+			})
+			until(t, "to have joined", n.Joined)
+		}
+		join(a, "red.2-ab")
+		follow(b)
+		c.stays(t, "") // as long as its seed only knows of a cluster
+		join(b, "red.2-ab")
+		follow(c)
+		seeAll(t, a, b, c)
+	})
 }
 
 // Whom a newcomer should join that is sent to two clusters only people know.
 func TestSeedsOfTwoClusters(t *testing.T) {
 	t.Parallel()
-	lab := newLab()
-	red := lab.start(t, "red", edits(member, of("red")))
-	blue := lab.start(t, "blue", edits(member, of("blue")))
-	patient := func(c *Config) { c.Timing.Join = patience }
-	err := lab.start(t, "c", edits(founder, patient, seeds(red.Addr(), blue.Addr()))).finish(t)
-	if !errors.Is(err, ErrTwoClusters) || !strings.Contains(err.Error(), red.Addr()+" to red") || !strings.Contains(err.Error(), blue.Addr()+" to blue") {
-		t.Errorf("Run: %v", err)
-	}
-	red.stays(t, "red")
-	blue.stays(t, "blue")
+	simulate(t, func(t *testing.T, lab *lab) {
+		red := lab.start(t, "red", edits(member, of("red")))
+		blue := lab.start(t, "blue", edits(member, of("blue")))
+		patient := func(c *Config) { c.Timing.Join = patience }
+		err := lab.start(t, "c", edits(founder, patient, seeds(red.Addr(), blue.Addr()))).finish(t)
+		if !errors.Is(err, ErrTwoClusters) || !strings.Contains(err.Error(), red.Addr()+" to red") || !strings.Contains(err.Error(), blue.Addr()+" to blue") {
+			t.Errorf("Run: %v", err)
+		}
+		red.stays(t, "red")
+		blue.stays(t, "blue")
+	})
 }
 
 // Each address of a seed counts once, but of the families of addresses one.

@@ -27,8 +27,9 @@ import (
 // binds every interface when it is given a name.
 type transport struct {
 	log       hclog.Logger
-	tcp       *net.TCPListener
-	udp       *net.UDPConn
+	sockets   sockets
+	tcp       net.Listener
+	udp       packetConn
 	advertise netip.AddrPort
 	gate      gate
 	keys      *Keyring
@@ -101,6 +102,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 	}
 	t := &transport{
 		log:     log,
+		sockets: cfg.sockets,
 		gate:    gate,
 		keys:    cfg.Keys,
 		cut:     cfg.Cut,
@@ -113,7 +115,7 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 		inspector: newInspector(),
 	}
 	t.ctx, t.hangUp = context.WithCancel(context.Background())
-	if t.tcp, t.udp, err = bind(netip.AddrPortFrom(bound, uint16(port))); err != nil {
+	if t.tcp, t.udp, err = t.sockets.bind(netip.AddrPortFrom(bound, uint16(port))); err != nil {
 		return nil, err
 	}
 	actual := t.tcp.Addr().(*net.TCPAddr).AddrPort().Port()
@@ -123,27 +125,6 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 	}
 	t.advertise = netip.AddrPortFrom(ip, cmp.Or(cfg.AdvertisePort, actual))
 	return t, nil
-}
-
-// bind opens TCP and UDP on one port. For port 0 it tries a few, since the one
-// that is free for TCP may be taken for UDP.
-func bind(addr netip.AddrPort) (*net.TCPListener, *net.UDPConn, error) {
-	const tries = 10
-	for try := 1; ; try++ {
-		tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
-		if err != nil {
-			return nil, nil, err
-		}
-		port := tcp.Addr().(*net.TCPAddr).AddrPort().Port()
-		udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr.Addr(), port)))
-		if err == nil {
-			return tcp, udp, nil
-		}
-		err = errors.Join(err, tcp.Close())
-		if addr.Port() != 0 || try == tries {
-			return nil, nil, err
-		}
-	}
 }
 
 // advertised returns the address that others are told.
@@ -370,8 +351,7 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 		t.contacts.set(to.Addr, contact{outcome: netdiag.Unreachable})
 		return nil, errLost
 	}
-	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(t.ctx, "tcp", to.Addr)
+	conn, err := t.sockets.dial(t.ctx, to.Addr, timeout)
 	if err != nil {
 		t.contacts.set(to.Addr, contact{outcome: netdiag.OfDial(err)})
 		return nil, err
