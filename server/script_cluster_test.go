@@ -108,7 +108,7 @@ func TestScriptListingRespectsTheTokenPrefix(t *testing.T) {
 
 func TestScriptsSeeTheWholeCluster(t *testing.T) {
 	t.Parallel()
-	nodes := runSentinels(t, Config{})
+	nodes := runThree(t, Config{})
 	var conns []*redis.Conn
 	for _, n := range nodes {
 		c, _ := redisSession(t, n.Server)

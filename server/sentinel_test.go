@@ -28,8 +28,8 @@ type sentinelNode struct {
 	cut  atomic.Bool
 }
 
-// runSentinels starts three nodes, and returns them with that of the name "app" first.
-func runSentinels(t *testing.T, cfg Config) []*sentinelNode {
+// runThree starts three nodes with Redis listeners, and waits until each has a ring of all three.
+func runThree(t *testing.T, cfg Config) []*sentinelNode {
 	var nodes []*sentinelNode
 	cfg.Listen.Redis, cfg.Store.Discard = "127.0.0.1:0", true
 	for _, cfg.Name = range numbered("n", 3) {
@@ -46,12 +46,26 @@ func runSentinels(t *testing.T, cfg Config) []*sentinelNode {
 		nodes = append(nodes, n)
 		cfg.Cluster.Join = []string{nodes[0].GossipAddr()}
 	}
+	eventually(t, func() error {
+		for _, n := range nodes {
+			if members := n.first.sentinelMembers(); len(members) < 3 || n.first.node.NextRing() != nil {
+				return fmt.Errorf("the ring still changes: %+v", members)
+			}
+		}
+		return nil
+	})
+	return nodes
+}
+
+// runSentinels is like runThree, but starts the heartbeats and returns the node of the name "app" first.
+func runSentinels(t *testing.T, cfg Config) []*sentinelNode {
+	nodes := runThree(t, cfg)
 	var named []string
 	eventually(t, func() error {
 		named = nil
 		for _, n := range nodes {
 			v := n.first.local.Sentinel.Lookup(t.Context(), "app")
-			if len(v.Masters) == 0 || len(v.Nodes) < 3 || v.Quorum < 2 || n.first.node.NextRing() != nil {
+			if len(v.Masters) == 0 || len(v.Nodes) < 3 || v.Quorum < 2 {
 				return fmt.Errorf("%+v", v)
 			}
 			named = append(named, v.Masters[0].Node.Addr)
@@ -141,7 +155,12 @@ func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	events(":1\r\n")
 	idle("OK")
 	old.cut.Store(true)
-	if got := dialLines(t, old.RedisAddr(), "ECHO a;SET k 2;ECHO b")(""); got != "$1\r\na\r\n" {
+	write := dialLines(t, old.RedisAddr(), "ECHO a;SET k 2;ECHO b")
+	dialLines(t, old.RedisAddr(), "PING")("PONG") // the write's connection was accepted before this one
+	for _, n := range nodes {
+		n.first.local.Sentinel.SetTimeout(time.Second)
+	}
+	if got := write(""); got != "$1\r\na\r\n" {
 		t.Errorf("a write got %q, want the connection to be closed", got)
 	}
 	idle("")

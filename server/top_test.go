@@ -14,9 +14,9 @@ import (
 
 func TestTopCoversEveryRouteOfAllNodes(t *testing.T) {
 	t.Parallel()
-	nodes := runSentinels(t, Config{})
-	viewer, web := httpClient(t, nodes[0].HTTPAddr()), nodes[2].Server
-	conn, do := redisSession(t, nodes[1].Server)
+	nodes := runThree(t, Config{})
+	viewer, web := httpClient(t, nodes[1].HTTPAddr()), nodes[2].Server
+	conn, do := redisSession(t, nodes[0].Server)
 	do("CLIENT SETNAME worker", "OK")
 	dialLines(t, web.RedisAddr(), "CLIENT SETNAME sleeper;SELECT 2;BLPOP idle 0")
 

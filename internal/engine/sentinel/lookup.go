@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // Node is a node that has an address for Redis clients.
@@ -142,6 +143,6 @@ func (s *Sentinel) Abandons(ctx context.Context, opened time.Time) bool {
 		return false
 	}
 	after := time.Now().Add(interval / 4) // relayed heartbeats seem newer by their time in transit
-	s.await(ctx, s.timeout()+2*interval, func(time.Time) bool { return !s.isolatedAt.IsZero() || s.hearsMajority(after) })
+	s.await(ctx, timelimit.Of(s.timeout()+2*interval), func(time.Time) bool { return !s.isolatedAt.IsZero() || s.hearsMajority(after) })
 	return s.isolatedAt.After(opened)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // DefaultName is always among the listed names.
@@ -64,8 +65,16 @@ func New(cfg Config) *Sentinel {
 	cfg.Names = append([]string{DefaultName}, cfg.Names...)
 	return &Sentinel{
 		cfg: cfg, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), changed: make(chan struct{}),
-		state: state{self: cfg.Name, beats: map[string]beat{}, names: map[string]int64{}},
+		state: state{baseTimeout: timelimit.Of(time.Second), self: cfg.Name, beats: map[string]beat{}, names: map[string]int64{}},
 	}
+}
+
+// SetTimeout sets the silence after which a node of a small cluster has failed. It is for tests that have
+// relaxed the time limits and then need a failure to be detected.
+func (s *Sentinel) SetTimeout(timeout time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.baseTimeout = timeout
 }
 
 // Run exchanges heartbeats and calls l, until ctx ends. Then it hands this node's names to the others.
@@ -95,7 +104,7 @@ func (s *Sentinel) Run(ctx context.Context, l Listener) error {
 }
 
 func (s *Sentinel) resign(ctx context.Context, l Listener) {
-	ctx, cancel := context.WithTimeout(ctx, interval)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(interval))
 	defer cancel()
 	s.beat(false)
 	var calls sync.WaitGroup

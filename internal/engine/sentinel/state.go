@@ -47,6 +47,9 @@ type assignment struct {
 
 // state is what a node knows. Its methods take the time, and do no I/O.
 type state struct {
+	// baseTimeout is the timeout of a small cluster.
+	baseTimeout time.Duration
+
 	self    string
 	members []Member
 	beats   map[string]beat
@@ -84,7 +87,7 @@ func ValidName(name string) bool {
 
 // timeout is the silence that counts as a failure. Heartbeats need more hops in a larger cluster.
 func (s *state) timeout() time.Duration {
-	return time.Second + interval*time.Duration(bits.Len(uint(max(0, len(s.members)-1)/(fanout+1))))
+	return s.baseTimeout + interval*time.Duration(bits.Len(uint(max(0, len(s.members)-1)/(fanout+1))))
 }
 
 // hearsMajority reports whether a majority has sent heartbeats after a time, and this node's own calls succeed.
