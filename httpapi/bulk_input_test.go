@@ -7,7 +7,26 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
+
+// sendAndHangUp sends a request, closes the sending half of the connection and returns the response. A server
+// refuses such a request as abandoned if it starts it a second late. The request is then sent again.
+func sendAndHangUp(t *testing.T, addr, request string) string {
+	t.Helper()
+	for {
+		began := time.Now()
+		c := dial(t, addr).(*net.TCPConn)
+		io.WriteString(c, request)
+		c.CloseWrite()
+		response, _ := io.ReadAll(c)
+		c.Close()
+		abandoned := time.Since(began) > time.Second/2 && strings.Contains(string(response), "the deadline passed before the write started")
+		if !abandoned {
+			return string(response)
+		}
+	}
+}
 
 func TestBulkCutAtAnyByteIsNotDone(t *testing.T) {
 	t.Parallel()
@@ -22,12 +41,9 @@ func TestBulkCutAtAnyByteIsNotDone(t *testing.T) {
 		} {
 			for _, query := range []string{"", "?half_duplex=true"} {
 				for end := range len(sent) {
-					c := dial(t, addr).(*net.TCPConn)
-					fmt.Fprintf(c, "POST /v1/bulk%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: %s\r\n%s\r\n\r\n%s", query, contentType, framing, sent[:end])
-					c.CloseWrite()
-					response, _ := io.ReadAll(c)
-					c.Close()
-					if strings.Contains(string(response), `"done"`) || !strings.Contains(string(response), "import aborted") {
+					request := fmt.Sprintf("POST /v1/bulk%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: %s\r\n%s\r\n\r\n%s", query, contentType, framing, sent[:end])
+					response := sendAndHangUp(t, addr, request)
+					if strings.Contains(response, `"done"`) || !strings.Contains(response, "import aborted") {
 						t.Errorf("%s%s, %s, cut after %q: %s", contentType, query, framing, sent[:end], response)
 					}
 				}
