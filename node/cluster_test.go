@@ -34,7 +34,8 @@ const testPartitions = 64
 type cluster struct {
 	t        testing.TB
 	replicas int
-	mu       sync.Mutex // guards what follows
+	pipes    *pipeNetwork // replaces loopback if it is set
+	mu       sync.Mutex   // guards what follows
 	spots    map[string]*spot
 	boots    uint64
 	memory   int64         // of each node for others; 0: no bound
@@ -88,7 +89,7 @@ func (c *cluster) start(name string) *Node {
 // startOver starts a node over a store, which is not closed when it ends.
 func (c *cluster) startOver(name string, store kv.Store) *Node {
 	c.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, dial, err := c.listen(name)
 	if err != nil {
 		c.t.Error(err)
 		return nil
@@ -106,7 +107,7 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 	}
 	s.Node, err = New(c.t.Context(), Config{
 		Name: name, Boot: boot, Ring: topology.Config{Founder: name == "n1", Replicas: c.replicas, Partitions: testPartitions},
-		Wall: c.now, Memory: memory, Functions: c.functions, MaxValue: 1 << 20, Quarantine: c.exits != nil,
+		Dial: dial, Wall: c.now, Memory: memory, Functions: c.functions, MaxValue: 1 << 20, Quarantine: c.exits != nil,
 		Deliver: func(message *kv.Op) int { return c.hear(name, message) },
 	}, store, s, hclog.NewNullLogger())
 	if err != nil {
@@ -135,6 +136,15 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 		}
 	}()
 	return s.Node
+}
+
+// listen returns a node's listener and its Config.Dial.
+func (c *cluster) listen(name string) (net.Listener, func(context.Context, string) (net.Conn, error), error) {
+	if c.pipes != nil {
+		return c.pipes.listen(name), c.pipes.dial, nil
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return l, nil, err
 }
 
 // hear takes in a message for the one subscriber that each node has.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -57,7 +58,7 @@ func (n *Node) Explain(ctx context.Context, key []byte) (Explanation, error) {
 		Partition: p, Owner: to.Members[0].Name, Ring: s.Version(),
 		Replicas: make([]ReplicaState, len(to.Members)),
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // a slower replica is unknown
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(time.Second)) // a slower replica is unknown
 	defer cancel()
 	key = slices.Clone(key)
 	inParallel(len(to.Members), func(i int) func() {

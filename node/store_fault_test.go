@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -23,7 +24,14 @@ func (s *stuck) Stats(now int64) kv.Stats {
 // A node whose own store hangs still tells of the others.
 func TestStatusWhileTheOwnStoreHangs(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
+	synctest.Test(t, testStatusWhileTheOwnStoreHangs)
+}
+
+func testStatusWhileTheOwnStoreHangs(t *testing.T) {
+	c := newCluster(t, 0)
+	c.pipes = new(pipeNetwork)
+	c.start("n1")
+	c.awaitRing(1)
 	store := &stuck{newLasting(t).Store, make(chan struct{})}
 	defer close(store.free)
 	n := c.startOver("n2", store)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
@@ -152,7 +153,7 @@ func (r *Roster) members() []string {
 
 // ask returns each member's answer, which is empty for one that cannot be reached.
 func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string, q *Query) ([]answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(timeout))
 	defer cancel()
 	select {
 	case turns <- struct{}{}:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -84,7 +85,7 @@ func (s *session) expire(now int64) {
 // list returns the stored keys of a page that wanted accepts, given req.Since, and schedules the
 // expiries in it. A listing can show uncommitted writes, so the keys must still be read.
 func (s *session) list(ctx context.Context, req *node.ListRequest, wanted func(*kv.Entry, int64) bool) (keys []string, complete bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(listTimeout))
 	defer cancel()
 	req.Limit = pageKeys
 	req.Bytes = pageBytes

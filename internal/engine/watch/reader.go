@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
@@ -198,7 +199,7 @@ func (s *session) read(ctx context.Context) {
 
 // readBatch reads and publishes keys, and returns the size of the largest value.
 func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(readTimeout))
 	defer cancel()
 	var ops []kv.Op
 	at := make(map[string]int, len(batch)) // each key is read once

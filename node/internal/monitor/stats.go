@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -154,7 +155,7 @@ func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
 		return m.byNode
 	}
 	// The result is cached for other callers, so this one cannot cancel it.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statsTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timelimit.Of(statsTimeout))
 	defer cancel()
 	own := make(chan health.Stats, 1) // the store may be a server that does not respond
 	go func() { own <- m.Own() }()
