@@ -72,11 +72,12 @@ func TestWritesThatWaited(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			served := make(chan error, 1)
 			server := f.serve(t, Config{Timeouts: timeouts})
-			go func() { served <- server.Serve(ctx, lateListener{l, t, waits}) }()
 			c := dial(t, l.Addr().String())
 			if _, err := c.Write([]byte(test.lines + "\r\nHost: x\r\nContent-Length: 0\r\n\r\n")); err != nil {
 				t.Fatal(err)
 			}
+			// Serving starts only now, because the wait of a connection without data counts from its opening.
+			go func() { served <- server.Serve(ctx, lateListener{l, t, waits}) }()
 			if test.leaves {
 				_ = c.Close()
 			} else if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != 503 {
