@@ -50,7 +50,10 @@ func expectEvents(t *testing.T, db watchable, opts client.WatchOptions) func(wan
 func TestWatchEvents(t *testing.T) {
 	withBothClients(t, func(t *testing.T, db commander) {
 		const hostile = "x\n\nevent: delete\r\ndata: {}\rid: 0\n\nx"
-		mustTxn(t, db, client.TxnPut("w/a", []byte("1")))
+		// Not a transaction: its write-back could follow the start of the watches, which would report the key again.
+		if _, err := db.Put(t.Context(), "w/a", []byte("1")); err != nil {
+			t.Fatal(err)
+		}
 		all := expectEvents(t, db.(watchable), client.WatchOptions{Prefix: "w/", Initial: true})
 		one := expectEvents(t, db.(watchable), client.WatchOptions{Key: "w/a", NoValues: true})
 		all("resync", "put w/a 1", "synced")
