@@ -10,9 +10,15 @@ import (
 // awaitBlocked waits until INFO shows that many blocked clients.
 func (r *raw) awaitBlocked(t *testing.T, clients int) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !strings.Contains(r.do(t, "INFO", "clients"), "blocked_clients:"+strconv.Itoa(clients)+"\r"); time.Sleep(time.Millisecond) {
+	r.awaitClients(t, "blocked_clients", clients)
+}
+
+// awaitClients waits until a field of INFO clients has a value.
+func (r *raw) awaitClients(t *testing.T, field string, clients int) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); !strings.Contains(r.do(t, "INFO", "clients"), field+":"+strconv.Itoa(clients)+"\r"); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("there are not %d blocked clients", clients)
+			t.Fatalf("%s is not %d", field, clients)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,26 +84,41 @@ func TestCommandsRunAfterTheClientCloses(t *testing.T) {
 	t.Parallel()
 	const count = 5000
 	for _, first := range []string{"CLIENT REPLY OFF", "PING"} {
-		f, closed, done, seen := newFake(t), make(chan struct{}), make(chan struct{}), 0
-		f.fail = func(*kv.Op) error {
-			<-closed
-			if seen++; seen == count {
-				close(done)
+		for {
+			began := time.Now()
+			ran := sendAndClose(t, first+"\r\n"+strings.Repeat("INCR counter\r\n", count))
+			if ran == count {
+				break
 			}
-			return nil
-		}
-		c := dialRaw(t, "tcp", start(t, f, Config{}))
-		_, err := io.WriteString(c, first+"\r\n"+strings.Repeat("INCR counter\r\n", count))
-		err = errors.Join(err, c.Close())
-		if close(closed); err != nil {
-			t.Fatal(err)
-		}
-		select {
-		case <-done:
-		case <-time.After(patience):
-			t.Errorf("after %s: some commands were dropped", first)
+			// After a pause, the server rightly drops the writes of a client that expects replies and has left.
+			if first != "PING" || time.Since(began) < stallThreshold {
+				t.Fatalf("after %s: %d of %d commands ran", first, ran, count)
+			}
 		}
 	}
+}
+
+// sendAndClose closes a connection before any of its commands completes, and returns how many operations
+// have reached the node when the server is done with it.
+func sendAndClose(t *testing.T, commands string) int64 {
+	t.Helper()
+	var ran atomic.Int64
+	f, closed := newFake(t), make(chan struct{})
+	f.fail = func(*kv.Op) error {
+		<-closed
+		ran.Add(1)
+		return nil
+	}
+	addr := start(t, f, Config{})
+	c := dialRaw(t, "tcp", addr)
+	_, err := io.WriteString(c, commands)
+	err = errors.Join(err, c.Close())
+	close(closed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dialRaw(t, "tcp", addr).awaitClients(t, "connected_clients", 1)
+	return ran.Load()
 }
 
 func TestEachBatchGetsTheFullTimeout(t *testing.T) {
