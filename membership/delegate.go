@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
 // memberlistConfig starts from memberlist's settings for a local network.
@@ -29,6 +30,7 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 	c.AdvertisePort = c.BindPort
 	c.ProbeInterval = t.Probe
 	c.ProbeTimeout = t.ProbeTimeout
+	c.SuspicionMult = p.suspicionProbes(c.SuspicionMult)
 	c.SuspicionMaxTimeoutMult = 3
 	c.GossipInterval = t.Gossip
 	c.PushPullInterval = t.PushPull
@@ -48,6 +50,19 @@ func (p *Pool) memberlistConfig() *memberlist.Config {
 		return false
 	}
 	return c
+}
+
+// suspicionProbes returns for how many probe intervals a suspect may stay silent. That is usual, except in
+// tests that relax the time limits and inject no partitions. There it is bounded, because a lost goodbye
+// must still be noticed.
+func (p *Pool) suspicionProbes(usual int) int {
+	const longest = 60
+	if p.cfg.Cut != nil {
+		return usual
+	}
+	probe := p.cfg.Timing.Probe
+	relaxed := timelimit.Of(time.Duration(usual) * probe)
+	return min(int(relaxed/probe), longest)
 }
 
 // delegate is what memberlist calls. It does so under its own locks: nothing

@@ -28,7 +28,7 @@ func awaitReply(t *testing.T, c *redis.Conn, want string, args ...any) {
 
 func TestClientsAndSubscriptionsOfAllNodes(t *testing.T) {
 	t.Parallel()
-	nodes := runThree(t, Config{})
+	nodes := runThree(t, Config{}, partitionable)
 	var readers []func(string) string
 	for i, n := range nodes {
 		read := dialLines(t, n.RedisAddr(), fmt.Sprintf("CLIENT SETNAME w%d;SUBSCRIBE all only%d;PSUBSCRIBE a* p%d*;SSUBSCRIBE all;PING", i, i, i))

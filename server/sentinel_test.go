@@ -25,16 +25,21 @@ import (
 type sentinelNode struct {
 	*Server
 	stop func()
-	cut  atomic.Bool
+	cut  atomic.Bool // has an effect only with partitionable
 }
 
+// partitionable lets a test cut a node off. Its failure detection is then not relaxed.
+func partitionable(n *sentinelNode, cfg *Config) { cfg.Cut = n.cut.Load }
+
 // runThree starts three nodes with Redis listeners, and waits until each has a ring of all three.
-func runThree(t *testing.T, cfg Config) []*sentinelNode {
+func runThree(t *testing.T, cfg Config, edits ...func(*sentinelNode, *Config)) []*sentinelNode {
 	var nodes []*sentinelNode
 	cfg.Listen.Redis, cfg.Store.Discard = "127.0.0.1:0", true
 	for _, cfg.Name = range numbered("n", 3) {
 		n := new(sentinelNode)
-		cfg.Cut = n.cut.Load
+		for _, edit := range edits {
+			edit(n, &cfg)
+		}
 		s, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -57,9 +62,13 @@ func runThree(t *testing.T, cfg Config) []*sentinelNode {
 	return nodes
 }
 
-// runSentinels is like runThree, but starts the heartbeats and returns the node of the name "app" first.
+// runSentinels starts three nodes, and returns them with that of the name "app" first.
 func runSentinels(t *testing.T, cfg Config) []*sentinelNode {
-	nodes := runThree(t, cfg)
+	return awaitMaster(t, runThree(t, cfg))
+}
+
+// awaitMaster starts the heartbeats, waits until all nodes agree on the name "app", and moves its node to the front.
+func awaitMaster(t *testing.T, nodes []*sentinelNode) []*sentinelNode {
 	var named []string
 	eventually(t, func() error {
 		named = nil
@@ -148,7 +157,7 @@ func TestSentinelCommands(t *testing.T) {
 
 func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	t.Parallel()
-	nodes := runSentinels(t, Config{})
+	nodes := awaitMaster(t, runThree(t, Config{}, partitionable))
 	old := nodes[0]
 	events := dialLines(t, nodes[1].RedisAddr(), "SUBSCRIBE +switch-master")
 	idle := dialLines(t, old.RedisAddr(), "SET k 1")
