@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -212,7 +213,8 @@ func (r *resolution) decide(rings []*ring.Ring, heard map[uint64]testimony) {
 			r.results[i] = result
 		case attempt.NotApplied:
 			r.results[i] = kv.Result{Err: peer.NotSent(r.results[i].Err)}
-			if op.If != nil {
+			// A claim contains the version that it replaces. Over an alias, that would take the key's version back.
+			if op.If != nil && !claim.Is(&op.Entry) {
 				condition := *op.If
 				condition.Match, condition.NoneMatch = byKey[key].Aliases(condition.Match...), byKey[key].Aliases(condition.NoneMatch...)
 				op.If = &condition
