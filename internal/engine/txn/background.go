@@ -23,9 +23,9 @@ var errConflict = &classified{"other clients kept changing its keys while the tr
 
 const errTooSlow = kv.Refusal("ERR the transaction was aborted, nothing was changed: it exceeded the time limit")
 
-var errStartedLate = notApplied(errors.New("the transaction has waited for the executor until too little time was left to run it"))
+var errDelayed = notApplied(errors.New("the transaction has waited for the executor or the replicas until too little time was left to run it"))
 
-// fairRun is how long a run must have had before its failure is blamed on the transaction.
+// fairRun is how much time a transaction must have used itself before it is blamed for missing its deadline.
 const fairRun = requestTimeout / 2
 
 // ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.
@@ -54,6 +54,8 @@ type background struct {
 	reread      []string        // or else those to get from one batch
 	since       int64           // tombstones are kept from this time on, space permitting
 	took        time.Duration   // by the last attempt
+	running     time.Duration   // by all attempts, without their fetches
+	announced   int             // the keys and pages that all attempts have asked to be fetched
 	lockedUntil time.Time       // zero unless it runs under locks
 	// A run starts to guess once it has waited for keys guessAfter times.
 	fetches, guessAfter int
@@ -136,10 +138,18 @@ func (g *background) explain(err error, ran time.Duration) error {
 		return ErrNoCPU
 	case g.wanted != nil:
 		return errConflict
-	case ran < fairRun:
-		return errStartedLate
+	case g.ownTime(ran) < fairRun:
+		return errDelayed
 	}
 	return errTooSlow
+}
+
+// ownTime returns how much of a run's time was due to the transaction. A large one also accounts for its waits.
+func (g *background) ownTime(ran time.Duration) time.Duration {
+	if g.announced > minKeys || argBytes(g.template.args) > work.Free {
+		return ran
+	}
+	return g.running
 }
 
 // checkTime asks the request's caller for more time, if that may be needed for the keys found so far.
@@ -185,7 +195,9 @@ func (g *background) attempt() error {
 	l.stats.executing.Add(1)
 	tx, answer := g.execute()
 	l.stats.executing.Add(-1)
-	g.took, g.lockedUntil = time.Since(began), time.Time{}
+	g.took = time.Since(began)
+	g.running += g.took
+	g.lockedUntil = time.Time{}
 	if g.times.Spend(work.Times{Running: g.took}); g.took >= loggedRun && l.logged.Allow(g.template.program) {
 		l.cfg.Logger.Info("a long transaction has run in the background; `thunderdb top` shows its command and client", "took", g.took)
 	}

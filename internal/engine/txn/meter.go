@@ -169,7 +169,10 @@ func (m backgroundMeter) Yield() (time.Duration, error) {
 	return m.Task.Yield()
 }
 
-func (backgroundMeter) announce() error { return nil }
+func (m backgroundMeter) announce() error {
+	m.g.announced++
+	return nil
+}
 
 func (m backgroundMeter) fetching() (func(), error) {
 	since := time.Now()
@@ -177,6 +180,7 @@ func (m backgroundMeter) fetching() (func(), error) {
 		m.Exclude(since)
 		took := time.Since(since)
 		m.g.times.Spend(work.Times{Replicas: took, Running: -took}) // attempt adds the whole run
+		m.g.running -= took
 	}, nil
 }
 
