@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
@@ -20,7 +21,7 @@ func (l *Layer) Locate(ctx context.Context) (first client.Executor, all []client
 	if l == nil || l.node.Enabled(false) != nil {
 		return first, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(locateTimeout))
 	defer cancel()
 	all = l.locate(ctx, l.knownJournals(ctx))
 	first = all[0]
@@ -32,7 +33,7 @@ func (l *Layer) LocateKey(ctx context.Context, db namespace.ID, key []byte) clie
 	if l == nil || l.node.Enabled(false) != nil {
 		return client.Executor{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(locateTimeout))
 	defer cancel()
 	return l.locate(ctx, []claim.Journal{l.Home(GroupOf(db, key))})[0]
 }
@@ -42,7 +43,7 @@ func (l *Layer) knownJournals(ctx context.Context) []claim.Journal {
 	if l.cfg.Lossy || !l.cfg.Upgraded() {
 		return []claim.Journal{0}
 	}
-	ctx, cancel := context.WithTimeout(ctx, locateTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(locateTimeout/2))
 	defer cancel()
 	r, err := l.readRegistry(ctx)
 	if err != nil {
