@@ -232,10 +232,13 @@ var remedies = []struct {
 		return o.startStopped(advice{match: strings.Join(slices.Sorted(maps.Keys(o.stopped)), " ")})
 	}},
 	{regexp.MustCompile(`Give the stores? of (` + nodeList + `) more space`), func(o *operator, a advice) bool {
-		for _, name := range a.nodes() {
-			o.c.FailStore(name, nil)
-		}
-		return true
+		return o.addSpace(a.nodes())
+	}},
+	{regexp.MustCompile(`Give the stores of (` + nodeList + `) and \d+ others more space`), func(o *operator, a advice) bool {
+		return o.addSpace(a.nodes()) // the next status names the others
+	}},
+	{regexp.MustCompile(`(or give the store more space)`), func(o *operator, a advice) bool {
+		return o.addSpace(nodeName.FindAllString(a.what, -1))
 	}},
 	{regexp.MustCompile(`Synchronize the clock on (` + nodeList + `)`), func(o *operator, a advice) bool {
 		return o.synchronize(a.nodes())
@@ -287,6 +290,13 @@ func (o *operator) startStopped(a advice) bool {
 	for _, name := range names {
 		o.t.Log("starting", name)
 		o.start(name)
+	}
+	return len(names) > 0
+}
+
+func (o *operator) addSpace(names []string) bool {
+	for _, name := range names {
+		o.c.FailStore(name, nil)
 	}
 	return len(names) > 0
 }

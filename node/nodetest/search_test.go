@@ -64,6 +64,7 @@ func TestSearch(t *testing.T) {
 		for _, w := range workloads {
 			w.verify()
 		}
+		s.operator.addSpace(s.Live()) // a full store that has missed no write is no problem yet
 		s.event("all keys are deleted")
 		s.deleteAll()
 		if s.operator.removed {
