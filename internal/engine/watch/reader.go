@@ -186,8 +186,11 @@ func (s *session) read(ctx context.Context) {
 	for limit := minBatch; ctx.Err() == nil; {
 		batch := s.nextBatch(limit)
 		if len(batch) > 0 {
-			largest := s.readBatch(ctx, batch)
+			largest, anyRead := s.readBatch(ctx, batch)
 			limit = max(minBatch, min(2*len(batch), maxBatch, readBytes/(largest+1)))
+			if !anyRead { // a read that fails may itself cause a hint, which would repeat it at once
+				sleep.For(ctx, tickEvery)
+			}
 			continue
 		}
 		select {
@@ -197,8 +200,8 @@ func (s *session) read(ctx context.Context) {
 	}
 }
 
-// readBatch reads and publishes keys, and returns the size of the largest value.
-func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
+// readBatch reads and publishes keys, and returns the size of the largest value, and whether any key was read.
+func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int, anyRead bool) {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(readTimeout))
 	defer cancel()
 	var ops []kv.Op
@@ -217,7 +220,9 @@ func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
 	for _, d := range batch {
 		i := at[d.key]
 		if r := &replies[i]; changes[i] == nil && (r.Err == nil || errors.Is(r.Err, kv.ErrNotFound)) {
-			changes[i], largest = newChange(d, r.Entry, r.Err != nil), max(largest, len(r.Entry.Value))
+			changes[i] = newChange(d, r.Entry, r.Err != nil)
+			largest = max(largest, len(r.Entry.Value))
+			anyRead = true
 		}
 	}
 	s.hub.mu.Lock()
@@ -234,7 +239,7 @@ func (s *session) readBatch(ctx context.Context, batch []*dirty) (largest int) {
 		}
 	}
 	s.reading = nil
-	return largest
+	return largest, anyRead
 }
 
 // postpone queues a key again that did not fit in its batch.

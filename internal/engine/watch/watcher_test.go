@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -141,6 +142,38 @@ func TestHintBeforeCommit(t *testing.T) {
 		time.AfterFunc(2*time.Second, func() { n.commit(late) }) // without another hint
 		if got := puts(t, w); len(got) != 1 || !got["late"] {
 			t.Errorf("got %v, want only the committed key", got)
+		}
+	})
+}
+
+// rewriting is a node whose reads write their keys and then fail, as those of claimed keys do on a full store.
+type rewriting struct {
+	*single
+	reads atomic.Uint64
+}
+
+const endlessReads = 1000
+
+func (n *rewriting) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
+	if count := n.reads.Add(1); count < endlessReads {
+		e := n.entry(string(ops[0].Key), nil)
+		e.Version.Time += count
+		n.hub.Committed(&e)
+		synctest.Wait() // for the hint to arrive
+	}
+	return []node.Reply{{Result: kv.Result{Err: kv.ErrFull}}}
+}
+
+func TestFailedReadThatCausesAHintIsNotRepeatedAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := &rewriting{single: newSingle(t)}
+		n.hub.Attach(n)
+		n.watchAll(t)
+		n.hub.Committed(new(n.entry("key", nil)))
+		<-time.After(10 * tickEvery)
+		if reads := n.reads.Load(); reads == 0 || reads > 12 {
+			t.Errorf("the key was read %d times in ten ticks", reads)
 		}
 	})
 }
