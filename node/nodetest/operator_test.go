@@ -85,6 +85,9 @@ func (o *operator) newName() string {
 }
 
 func (o *operator) start(name string) {
+	if o.c.hanging(name) != nil { // the node would hang while it opens its store
+		o.c.Unhang(name)
+	}
 	_, err := o.c.start(name)
 	if errors.Is(err, kv.ErrFull) { // the node has exited with that message
 		o.c.FailStore(name, nil)

@@ -92,6 +92,12 @@ func drawPlan(seed uint64) searchPlan {
 
 func (p *searchPlan) runs(workload string) bool { return slices.Contains(p.workloads, workload) }
 
+// usesExecutors reports whether any workload runs transactions.
+func (p *searchPlan) usesExecutors() bool {
+	plain := []string{"registers", "unique keys", "eviction"}
+	return slices.ContainsFunc(p.workloads, func(workload string) bool { return !slices.Contains(plain, workload) })
+}
+
 func (p *searchPlan) evictsAnyKey() bool { return strings.HasPrefix(p.options.Eviction[""], "allkeys") }
 
 func (p *searchPlan) String() string {

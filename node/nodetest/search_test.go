@@ -2,12 +2,10 @@ package nodetest
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -49,8 +47,6 @@ func TestSearch(t *testing.T) {
 			w.cancel()
 		}
 		lastWrite := time.Now()
-		promises := s.watchPromises(lastWrite)
-		defer promises.stop()
 		faults.finish(s.plan.outage)
 		s.event("the faults are over")
 		s.operator.acted = time.Now()
@@ -60,11 +56,11 @@ func TestSearch(t *testing.T) {
 		}
 
 		s.event("the cluster is OK")
-		s.awaitAgreement(lastWrite, promises)
+		s.operator.addSpace(s.Live()) // a full store that has missed no write is no problem yet
+		s.awaitAgreement(lastWrite)
 		for _, w := range workloads {
 			w.verify()
 		}
-		s.operator.addSpace(s.Live()) // a full store that has missed no write is no problem yet
 		s.event("all keys are deleted")
 		s.deleteAll()
 		if s.operator.removed {
@@ -129,53 +125,31 @@ const (
 	rescanTime = 6 * time.Minute
 )
 
-// promiseWatch notes when the last write was interrupted. Executors write after the clients have stopped.
-type promiseWatch struct {
-	*clients
-	mu     sync.Mutex // guards latest
-	latest time.Time
-}
-
-func (s *search) watchPromises(lastWrite time.Time) *promiseWatch {
-	const interrupted = 5 * time.Second // no write takes longer
-	w := &promiseWatch{clients: s.newClients(nil, 2*time.Second), latest: lastWrite}
-	w.start(w.dice(0), func(context.Context) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, name := range s.Live() {
-			if opened := s.Node(name).Upkeep().OldestPromise; opened.After(w.latest) && time.Since(opened) > interrupted {
-				w.latest = opened
-			}
-		}
-	})
-	return w
-}
-
-func (w *promiseWatch) last() time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.latest
-}
-
 // awaitAgreement fails the test unless the cluster has become OK in time, and its replicas come to hold the
-// same entries without any read. After a long outage, no promise from before it may remain. The time counts from the last repair, or from when the last promise is due.
-func (s *search) awaitAgreement(lastWrite time.Time, promises *promiseWatch) {
+// same entries without any read. The time counts from the last repair, or from when the last promise is due.
+// After a long outage, no promise from before it may remain.
+func (s *search) awaitAgreement(lastWrite time.Time) {
 	s.t.Helper()
-	overdue := func() bool {
-		return time.Since(promises.last()) > promiseLife+recoveryTime && time.Since(s.operator.acted) > recoveryTime
+	if s.plan.usesExecutors() { // they keep writing after the clients have stopped
+		lastWrite = s.operator.acted
 	}
-	if overdue() {
+	unhindered := lastWrite.Add(promiseLife)
+	if s.operator.acted.After(unhindered) {
+		unhindered = s.operator.acted
+	}
+	deadline := unhindered.Add(recoveryTime)
+	if time.Now().After(deadline) {
 		s.t.Fatalf("the cluster became OK only %v after the last repair", time.Since(s.operator.acted))
 	}
 	for {
 		err := s.CheckSame()
-		if s.plan.outage > promiseLife && !s.mayFill { // a full store takes promises, but not the writes that end them
+		if s.plan.outage > promiseLife && !s.plan.usesExecutors() {
 			err = errors.Join(err, s.checkPromisesEnded(lastWrite))
 		}
 		if err == nil {
 			return
 		}
-		if overdue() {
+		if time.Now().After(deadline) {
 			s.t.Fatalf("the replicas have not settled %v after the last write: %v", time.Since(lastWrite), err)
 		}
 		s.operator.pass(time.Second)

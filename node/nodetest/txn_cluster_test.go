@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -114,6 +115,7 @@ func (c *txnCluster) newProcess(l *life, cfg *node.Config) layer {
 		Programs: map[string]txn.Program{}, Changes: map[string]txn.Change{}, Shrinks: map[string]bool{}, Functions: redisapi.Functions(),
 		Inline: collection.Limits{Soft: inlineBytes, Hard: inlineBytes}, Cache: 256 << 10, StageBytes: 2 * elementBytes, Logger: c.logger(l.name), Step: p.step,
 	}
+	maps.Copy(layerCfg.Functions, functions)
 	layerCfg.Retain = c.opts.retain
 	layerCfg.Memory = work.NewPool(func() int { return int(cmp.Or(p.memory.Load(), c.memory.Load())) })
 	p.pool = layerCfg.Memory
