@@ -302,3 +302,20 @@ func TestScanForLeftoversIsRepeatedSoonAfterAnOutage(t *testing.T) {
 		c.awaitNoPages()
 	})
 }
+
+// The last write of a crashed executor has reached only its own store. It appears when its node returns, and
+// the journal then moves back to that node.
+func TestScanForLeftoversContinuesAfterAHandover(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		preferred, others := c.someExecutor()
+		c.Kill(preferred)
+		c.accept(others[0], "MSETNX", "first", "1", "second", "2")
+		c.Pass(70 * time.Second) // the next scan is a minute away
+		c.Restart(preferred)
+		c.AwaitSettled()
+		late := kv.Entry{Key: namespace.Internal.Key([]byte("txn/page/12345678\x00\x00\x00\x01")), Value: make([]byte, 9), ContentType: claim.Internal}
+		must(t, c.process(preferred).substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
+		c.awaitNoPages()
+	})
+}

@@ -267,7 +267,7 @@ func (e *executor) resign(ctx context.Context) {
 	}
 	if err == nil {
 		e.journal.executor = ""
-		e.journal.unclean = !e.leftovers.none() || len(e.migration.pulls) > 0
+		e.journal.unclean = e.leftovers.afterFailure || !e.leftovers.none() || len(e.migration.pulls) > 0
 		err = e.truncate(ctx)
 	}
 	if err != nil {

@@ -36,6 +36,9 @@ const (
 type leftovers struct {
 	inherited []span       // set by the takeover
 	scans     atomic.Int64 // requested and not finished
+	// afterFailure says that the previous executor did not resign. Its last writes may appear only when its node
+	// returns, which is often why this executor resigns. So the next one must scan too.
+	afterFailure bool
 
 	mu      sync.Mutex      // guards doubted
 	doubted map[string]bool // keys that may have a claim of this executor that it does not hold

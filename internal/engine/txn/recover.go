@@ -19,6 +19,7 @@ import (
 // in the cache and the journal until the next checkpoint.
 func (e *executor) takeOver(ctx context.Context) error {
 	replaced := e.journal.executor
+	e.leftovers.afterFailure = replaced != ""
 	if replaced == e.l.node.Name() {
 		replaced = ""
 	}
