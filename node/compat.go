@@ -2,13 +2,10 @@ package node
 
 import (
 	"context"
-	"errors"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/member"
-	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 )
 
 // This file holds the request path's fallbacks for clusters with members at an older feature level.
@@ -22,11 +19,7 @@ func (n *Node) CheckFeature(level uint32, what string) error {
 	if _, err := n.self.State(); err != nil {
 		return err
 	}
-	err := n.levels.Check(level, what)
-	if errors.Is(err, upgrade.ErrUnsettled) {
-		return member.NotReadyBecause(err)
-	}
-	return err
+	return n.self.CheckLevel(level, what)
 }
 
 // checkLevel returns the error of CheckFeature if some member cannot run an operation yet.

@@ -72,7 +72,7 @@ func (m *Mover) Await() error {
 	if !m.Self.Levels.Upgrading() {
 		return nil
 	}
-	if err := m.Self.Levels.Check(feature.LegacyKeys, "listing keys"); m.found.Load() && !m.Self.Levels.Enabled(feature.Namespaces) {
+	if err := m.Self.CheckLevel(feature.LegacyKeys, "listing keys"); m.found.Load() && !m.Self.Levels.Enabled(feature.Namespaces) {
 		return err
 	}
 	return nil

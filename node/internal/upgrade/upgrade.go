@@ -126,17 +126,8 @@ func (n *Negotiator) Check(level feature.Level, what string) error {
 
 // clusterLacks reports whether this node knows the levels of some member, which may be itself, and no member has enabled a level.
 func (n *Negotiator) clusterLacks(level feature.Level) bool {
-	known := len(n.members()) > 0
-	for _, node := range n.cfg.Pool.View().Nodes() {
-		if !node.Member {
-			continue
-		}
-		if node.Levels.Enabled >= level {
-			return false
-		}
-		known = true
-	}
-	return known
+	highest, known := highestLevels(n.members(), n.cfg.Pool.View())
+	return known && highest.Enabled < level
 }
 
 // await waits for a level that every member supports, and reports whether it was enabled. A new node
@@ -241,6 +232,28 @@ func (n *Negotiator) members() []ring.Member {
 	return slices.DeleteFunc(all, func(m ring.Member) bool { return s.Forgotten(m.Storage) })
 }
 
+// highestLevels returns the highest levels that any member has, and whether gossip knows a member. A member that
+// has restarted does not call itself one at first, so the ring counts too. If its levels were ignored, this node
+// would take the cluster's data for that of an older build, and convert it.
+func highestLevels(members []ring.Member, view *membership.View) (highest membership.Levels, known bool) {
+	add := func(node membership.Node) {
+		known = true
+		highest.Required = max(highest.Required, node.Levels.Required)
+		highest.Enabled = max(highest.Enabled, node.Levels.Enabled)
+	}
+	for _, node := range view.Nodes() {
+		if node.Member {
+			add(node)
+		}
+	}
+	for _, m := range members {
+		if node, found := view.Find(m.Name); found && node.Storage == m.Storage {
+			add(node)
+		}
+	}
+	return highest, known
+}
+
 // next returns the levels that a node should have, by the rules in the package comment.
 func next(own membership.Levels, members []ring.Member, view *membership.View) membership.Levels {
 	supported, required := own.Supported, own.Required // by all
@@ -248,10 +261,10 @@ func next(own membership.Levels, members []ring.Member, view *membership.View) m
 		if node.Status != membership.Down {
 			supported = min(supported, node.Levels.Supported)
 		}
-		if node.Member {
-			own.Required, own.Enabled = max(own.Required, node.Levels.Required), max(own.Enabled, node.Levels.Enabled)
-		}
 	}
+	highest, _ := highestLevels(members, view)
+	own.Required = max(own.Required, highest.Required)
+	own.Enabled = max(own.Enabled, highest.Enabled)
 	down, pledged := 0, own.Supported // by the members that are down
 	for _, m := range members {
 		node, known := view.Find(m.Name)

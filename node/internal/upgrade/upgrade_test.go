@@ -47,6 +47,7 @@ func TestLevelsRiseInTwoPhases(t *testing.T) {
 		"one has not saved it": {levels(1, 1, 0), levels(1, 1, 0), nodes{node("b", up, levels(1, 0, 0))}},
 		"all require it":       {levels(1, 1, 0), levels(1, 1, 1), nodes{node("b", up, levels(1, 1, 0))}},
 		"a member enabled it":  {levels(1, 0, 0), levels(1, 1, 1), nodes{node("b", down, levels(1, 1, 1))}},
+		"a member restarts":    {levels(1, 0, 0), levels(1, 1, 1), nodes{node("b", joining, levels(1, 1, 1))}},
 		"it never falls":       {levels(1, 1, 1), levels(1, 1, 1), nodes{node("b", up, levels(0, 0, 0))}},
 		"a joiner has no say":  {levels(1, 0, 0), levels(1, 0, 0), nodes{node("b", up, levels(0, 0, 0)), node("c", joining, levels(1, 1, 1))}},
 	} {
