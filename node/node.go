@@ -221,7 +221,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n.ownCopy.distrust()
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
-		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(),
+		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(), Removed: n.self.Removed,
 	}, pool, func() {
 		if n.ownCopy.notePeers(&n.self) {
 			n.upkeep.Wake()

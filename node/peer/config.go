@@ -64,6 +64,9 @@ type ClientConfig struct {
 	Clock  *kv.Clock    // nil: a clock of its own
 	Logger hclog.Logger // nil: silence
 	Dial   DialFunc     // nil: TCP
+	// Removed, if set, reports whether the ring is known not to contain a store. A [Directory] does not
+	// count its node when it looks for a majority.
+	Removed func(storage uint64) bool
 
 	// Timeout is the deadline of a call whose context has none; 0 means 10 s. A large call gets more time.
 	Timeout time.Duration

@@ -33,6 +33,7 @@ func (d *Directory) setCutOff(cutOff bool) {
 // reachability is what a directory has observed of its members, in intervals of probeEvery. Intervals are
 // counted, not measured: this process may be the one that was paused.
 type reachability struct {
+	removed func(storage uint64) bool // see ClientConfig.Removed
 	members map[*Client]*observed
 	silent  time.Duration // since anything came from any member
 }
@@ -47,7 +48,7 @@ func (r *reachability) check(links map[string]*link, now time.Time) bool {
 	members, reached, probeAll := 1, 1, false
 	r.silent += probeEvery
 	for _, l := range links {
-		if !l.member {
+		if !r.counts(l) {
 			continue
 		}
 		if members++; l.down {
@@ -58,7 +59,7 @@ func (r *reachability) check(links map[string]*link, now time.Time) bool {
 		}
 	}
 	for c, o := range r.members {
-		if l := links[c.name]; l == nil || l.Client != c || !l.member {
+		if l := links[c.name]; l == nil || l.Client != c || !r.counts(l) {
 			delete(r.members, c)
 		} else if !l.down && o.silent > 0 && r.silent > 0 && o.silent <= r.silent+probeEvery {
 			probeAll = true // no other member has answered meanwhile, so the fault may be here
@@ -71,6 +72,11 @@ func (r *reachability) check(links map[string]*link, now time.Time) bool {
 		}
 	}
 	return reached <= members/2
+}
+
+// counts reports whether a link leads to a member. The last gossip of a node that is gone may still call it one.
+func (r *reachability) counts(l *link) bool {
+	return l.member && (r.removed == nil || !r.removed(l.storage))
 }
 
 func (r *reachability) observe(c *Client, now time.Time) *observed {

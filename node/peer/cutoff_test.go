@@ -126,3 +126,14 @@ func TestOneUnansweredCallRevealsThatNoMemberAnswers(t *testing.T) {
 		}
 	})
 }
+
+func TestRemovedMembersDoNotCountTowardAMajority(t *testing.T) {
+	t.Parallel()
+	links := map[string]*link{"left": {member: true, down: true, storage: 1}}
+	for _, removed := range []bool{false, true} {
+		r := reachability{removed: func(uint64) bool { return removed }}
+		if cutOff := r.check(links, time.Now()); cutOff == removed {
+			t.Errorf("with the other member removed=%t, cut off is %t", removed, cutOff)
+		}
+	}
+}

@@ -52,7 +52,8 @@ func (d *Directory) Run(ctx context.Context) error {
 	changed, stop := d.pool.Watch()
 	defer stop()
 	defer d.follow(nil)
-	tick, reach := time.NewTicker(probeEvery), reachability{members: map[*Client]*observed{}}
+	reach := reachability{removed: d.cfg.Removed, members: map[*Client]*observed{}}
+	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
 	d.follow(d.pool.View().Nodes())
 	for {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -57,6 +58,21 @@ func (me *Self) Cluster() string {
 
 // Up reports whether m is this node, or is up according to gossip.
 func (me *Self) Up(m *ring.Member) bool { return m.Storage == me.ID || !me.Peers.Away(m.Name) }
+
+// CheckLevel is [upgrade.Negotiator.Check], but returns ErrNotReady while the cluster's level is unknown.
+func (me *Self) CheckLevel(level feature.Level, what string) error {
+	err := me.Levels.Check(level, what)
+	if errors.Is(err, upgrade.ErrUnsettled) {
+		return NotReadyBecause(err)
+	}
+	return err
+}
+
+// Removed reports whether this node has a ring, and a store is no member of it.
+func (me *Self) Removed(storage uint64) bool {
+	s := me.Keeper.State()
+	return s != nil && s.Member(storage) == nil
+}
 
 // NotReady returns ErrNotReady with the current reason, if there still is one.
 func (me *Self) NotReady() error { return cmp.Or(me.Serves(), ErrNotReady) }
