@@ -334,3 +334,28 @@ func TestPipelineOnOneTagIsOneRequestAtItsHome(t *testing.T) {
 		}
 	})
 }
+
+func TestUndeliveredReplyLeavesAJournalThatIsNoLongerUsed(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		tag := c.tags(1)[0]
+		c.accept("n1", incrAll(tag+"a", tag+"b")...)
+		journal := c.home(tag)
+		executor := c.executorOf(journal)
+		origin := c.others(executor)[0]
+		c.expect("OK", executor, "SET", tag+"large", strings.Repeat("x", 20<<10))
+		c.Pass(3 * time.Second) // until the journal is idle
+		c.trap.arm(txn.StepCommit, 0, func(string) { c.Kill(origin) })
+		conn := c.dial(origin)
+		defer conn.close()
+		conn.multi([]string{"GETDEL", tag + "large"}, []string{"DEL", tag + "a"})
+		c.awaitVictim()
+		c.Restart(origin)
+		c.AwaitSettled()
+		for _, name := range three[1:] { // a single member has only journal 0
+			must(t, c.Leave(t.Context(), name))
+			c.AwaitSettled()
+		}
+		c.awaitNoPages()
+	})
+}

@@ -250,7 +250,11 @@ func (e *executor) maintain(ctx context.Context) error {
 
 // unused reports whether the journal is no home any more, and has nothing left to look after.
 func (e *executor) unused() bool {
-	return !slices.Contains(e.l.placement().homes, e.at.number) && len(e.cache.keys) == 0 && !e.sweeper.any() && e.leftovers.none()
+	if slices.Contains(e.l.placement().homes, e.at.number) {
+		return false
+	}
+	// Segments may hold undelivered replies. Each takeover would restart the time for which those are kept.
+	return len(e.cache.keys) == 0 && len(e.journal.spans) == 0 && !e.sweeper.any() && e.leftovers.none()
 }
 
 // resign leaves nothing for a successor to recover, if it can.

@@ -36,7 +36,7 @@ const (
 type leftovers struct {
 	inherited []span       // set by the takeover
 	scans     atomic.Int64 // requested and not finished
-	// afterFailure says that the previous executor did not resign. Its last writes may appear only when its node
+	// afterFailure says that an executor on another node did not resign. Its last writes may appear only when its node
 	// returns, which is often why this executor resigns. So the next one must scan too.
 	afterFailure bool
 

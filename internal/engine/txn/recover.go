@@ -19,10 +19,10 @@ import (
 // in the cache and the journal until the next checkpoint.
 func (e *executor) takeOver(ctx context.Context) error {
 	replaced := e.journal.executor
-	e.leftovers.afterFailure = replaced != ""
 	if replaced == e.l.node.Name() {
 		replaced = ""
 	}
+	e.leftovers.afterFailure = replaced != ""
 	if err := e.fence(ctx); err != nil {
 		return err
 	}
