@@ -63,7 +63,7 @@ func (g *gossip) talk(now time.Time) {
 func (g *gossip) groups() [][]string {
 	var left []string
 	for name, p := range g.pools {
-		if !p.gone && !g.net.Paused(name) {
+		if !p.opening && !p.gone && !g.net.Paused(name) {
 			left = append(left, name)
 		}
 	}

@@ -124,6 +124,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		stop()
 		return nil, err
 	}
+	c.gossip.open(l.pool)
 	if l.layer != nil {
 		l.layer.start()
 	}

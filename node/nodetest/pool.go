@@ -23,6 +23,7 @@ type pool struct {
 	known   map[string]*sighting // of the others
 	met     bool                 // somebody has let it in
 	alone   bool                 // there was nobody to ask when it started
+	opening bool                 // its node is still being created, and a server gossips only after that
 	gone    bool                 // its process has ended
 	foreign map[string]bool      // other clusters of which it has met nodes
 	network netdiag.Gossip       // as a test has set it
@@ -43,7 +44,7 @@ func (g *gossip) join(name string, facts membership.NodeMeta, now time.Time) *po
 	defer g.mu.Unlock()
 	_, again := g.pools[name]
 	p := &pool{
-		g: g, name: name, facts: facts, started: now,
+		g: g, name: name, facts: facts, started: now, opening: true,
 		known:   make(map[string]*sighting),
 		foreign: make(map[string]bool),
 		alone:   len(g.pools) == 0 || again && len(g.pools) == 1,
@@ -52,6 +53,13 @@ func (g *gossip) join(name string, facts membership.NodeMeta, now time.Time) *po
 	g.pools[name] = p
 	p.publish(now)
 	return p
+}
+
+// open lets a process gossip.
+func (g *gossip) open(p *pool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p.opening = false
 }
 
 // self is what the node says of itself.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"testing"
@@ -57,7 +58,8 @@ func TestSearch(t *testing.T) {
 
 		s.event("the cluster is OK")
 		s.operator.addSpace(s.Live()) // a full store that has missed no write is no problem yet
-		s.awaitAgreement(lastWrite)
+		s.awaitPromisesEnded(lastWrite)
+		s.awaitAgreement()
 		for _, w := range workloads {
 			w.verify()
 		}
@@ -95,6 +97,8 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 	o := prepareOperator(t, opts)
 	c.Cluster = o.c
 	c.event("%v", &plan)
+	probe := c.probeReadiness()
+	defer probe.stop()
 	o.found(plan.nodes)
 	for _, name := range c.Live() {
 		c.Await("transactions on "+name, c.process(name).layer.Enabled)
@@ -103,6 +107,19 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 	s.hashTags = s.spreadTags()
 	c.longEvery.Store(plan.longEvery)
 	return s
+}
+
+// probeReadiness polls the nodes of a new cluster as a load balancer would. One that is ready must support all commands.
+func (c *txnCluster) probeReadiness() *clients {
+	cs := c.newClients(nil, 4*time.Millisecond)
+	cs.repeat(0, func(_ *rand.Rand, name string) {
+		if p := c.process(name); p.Ready() == nil {
+			if err := p.substrate.Enabled(false); err != nil {
+				c.t.Errorf("%s is ready, but: %v", name, err)
+			}
+		}
+	})
+	return cs
 }
 
 // spreadTags returns two hash tags, with different homes if possible.
@@ -126,43 +143,41 @@ const (
 )
 
 // awaitAgreement fails the test unless the cluster has become OK in time, and its replicas come to hold the
-// same entries without any read. The time counts from the last repair, or from when the last promise is due.
-// After a long outage, no promise from before it may remain.
-func (s *search) awaitAgreement(lastWrite time.Time) {
+// same entries without any read. Promises may have been given, or loaded, up to the last repair.
+func (s *search) awaitAgreement() {
 	s.t.Helper()
-	if s.plan.usesExecutors() { // they keep writing after the clients have stopped
-		lastWrite = s.operator.acted
-	}
-	unhindered := lastWrite.Add(promiseLife)
-	if s.operator.acted.After(unhindered) {
-		unhindered = s.operator.acted
-	}
-	deadline := unhindered.Add(recoveryTime)
+	deadline := s.operator.acted.Add(promiseLife + recoveryTime)
 	if time.Now().After(deadline) {
 		s.t.Fatalf("the cluster became OK only %v after the last repair", time.Since(s.operator.acted))
 	}
-	for {
-		err := s.CheckSame()
-		if s.plan.outage > promiseLife && !s.plan.usesExecutors() {
-			err = errors.Join(err, s.checkPromisesEnded(lastWrite))
+	s.awaitUntil(deadline, s.CheckSame)
+}
+
+// awaitPromisesEnded checks that the promises which fell due during a long outage end soon after it. Executors
+// and full stores would renew them.
+func (s *search) awaitPromisesEnded(lastWrite time.Time) {
+	s.t.Helper()
+	if s.plan.outage < promiseLife || s.plan.usesExecutors() || slices.Contains(s.plan.faults, "full store") {
+		return
+	}
+	s.awaitUntil(s.operator.acted.Add(recoveryTime), func() error {
+		for _, name := range s.Live() {
+			if opened := s.Node(name).Upkeep().OldestPromise; !opened.IsZero() && opened.Before(lastWrite) {
+				return fmt.Errorf("%s has had a promise for %v", name, time.Since(opened))
+			}
 		}
-		if err == nil {
-			return
-		}
+		return nil
+	})
+}
+
+func (s *search) awaitUntil(deadline time.Time, holds func() error) {
+	s.t.Helper()
+	for err := holds(); err != nil; err = holds() {
 		if time.Now().After(deadline) {
-			s.t.Fatalf("the replicas have not settled %v after the last write: %v", time.Since(lastWrite), err)
+			s.t.Fatalf("%v after the last repair: %v", time.Since(s.operator.acted), err)
 		}
 		s.operator.pass(time.Second)
 	}
-}
-
-func (s *search) checkPromisesEnded(lastWrite time.Time) error {
-	for _, name := range s.Live() {
-		if opened := s.Node(name).Upkeep().OldestPromise; !opened.IsZero() && opened.Before(lastWrite) {
-			return fmt.Errorf("%s has had a promise for %v", name, time.Since(opened))
-		}
-	}
-	return nil
 }
 
 // deleteAll deletes the scripts, and reads and deletes each key.
