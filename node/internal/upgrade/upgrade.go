@@ -65,10 +65,10 @@ func (n *Negotiator) Levels() membership.Levels { return *n.levels.Load() }
 // Enabled reports whether the features of a level may be used.
 func (n *Negotiator) Enabled(level feature.Level) bool { return n.levels.Load().Enabled >= level }
 
-// Lacks reports whether a level is not required, and some node is not known to support it. The
+// Lacks reports whether the cluster is known not to use a level, and some node is not known to support it. The
 // caller may then write data as that node would.
 func (n *Negotiator) Lacks(level feature.Level) bool {
-	lacks := n.Levels().Required < level && len(behind(level, n.members(), n.cfg.Pool.View())) > 0
+	lacks := n.Levels().Required < level && n.clusterLacks(level) && len(behind(level, n.members(), n.cfg.Pool.View())) > 0
 	if lacks {
 		n.AssumeOlderData()
 	}

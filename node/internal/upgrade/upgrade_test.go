@@ -138,6 +138,17 @@ func TestFeatureIsNotCalledDisabledIfTheClusterMayHaveEnabledIt(t *testing.T) {
 	}
 }
 
+func TestOldNodeDoesNotMakeAnUpgradedClusterLackALevel(t *testing.T) {
+	t.Parallel()
+	old := node("c", membership.Joining, levels(0, 0, 0))
+	if n := negotiator(t, node("b", membership.Alive, levels(1, 1, 1)), old); n.Lacks(1) || n.Upgrading() {
+		t.Error("a node that has yet to adopt the cluster's level would write data as an older build does")
+	}
+	if !negotiator(t, node("b", membership.Alive, levels(1, 0, 0)), old).Lacks(1) {
+		t.Error("a cluster with an old node does not lack the level")
+	}
+}
+
 func TestOnlyANewClusterIsPendingAndNotForLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
