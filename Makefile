@@ -74,9 +74,10 @@ RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify ros
 RACE_PACKAGES += $(addprefix ./internal/base/,clientmem connlimit gate httpconn sizegate socket tlsconn transfer work)
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
-race: servers # the concurrent packages and some simulations under the race detector
+RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
+race: servers # the quick tests of the concurrent packages, and some simulations under the race detector
 	NODETEST_ROUNDS=1 $(RACE) -run '$(SIMULATIONS)' ./node/nodetest
-	$(RACE) -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
+	$(RACE) -short $(RACE_TESTS)
 
 race-build: # compiles the packages for race, and runs no test
 	CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd $(RACE_PACKAGES) ./node/nodetest
@@ -115,7 +116,8 @@ soak-search: # new seeds of the search
 soak-replay: # new seeds of all simulations, each run twice
 	$(SIM) -seed random -seeds 5 -recheck 1
 
-soak-race: servers # the race detector on the packages that race omits
+soak-race: servers # the race detector on the tests and packages that race omits
+	$(RACE) $(SOAK_LIMIT) $(RACE_TESTS)
 	$(RACE) $(SOAK_LIMIT) -run '$(AT_SIZE)' ./redisapi
 	$(RACE) $(SOAK_LIMIT) -skip '$(DEPLOY_CHECKS)' $$($(GO) list ./... | grep -vE '/(cmd/.*|kvtest|collection|txnmodel|journals|nodetest)$$' | grep -vxF "$$($(GO) list $(RACE_PACKAGES))")
 
