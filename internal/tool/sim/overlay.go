@@ -35,8 +35,8 @@ var edits = []edit{
 	{"runtime/synctest.go", 1, "waitReasonSynctestRun, traceBlockSynctest, 0)\n", "waitReasonSynctestRun, traceBlockSynctest, 0)\n\t\tsimIdle(gp)\n"},
 	{"runtime/mgc.go", 1, "if poolcleanup != nil {", "if false {"},
 
-	// A run is a short process, which would spend half of its time in page faults without huge pages.
-	{"runtime/mem_linux.go", 1, "\tif debug.disablethp != 0 {\n", "\tsysHugePageOS(v, n)\n\tif debug.disablethp != 0 {\n"},
+	// A run is a short process, which would spend half of its time in page faults without huge pages. Its memory is limited.
+	{"runtime/mem_linux.go", 1, "\tif debug.disablethp != 0 {\n", "\tsimMapped(n)\n\tsysHugePageOS(v, n)\n\tif debug.disablethp != 0 {\n"},
 
 	// A goroutine runs until it blocks or yields, even through a system call. The seed decides which is next.
 	{"runtime/proc.go", 1, "func retake(now int64) uint32 {\n", "func retake(now int64) uint32 {\n\tif sim.bubbles > 0 {\n\t\treturn 0\n\t}\n"},
