@@ -35,13 +35,36 @@ func newTransport(dial DialFunc, handshake time.Duration) *http.Transport {
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, handshake)
 			defer cancel()
-			return dial(ctx, addr)
+			conn, err := dial(ctx, addr)
+			if err != nil {
+				return nil, err
+			}
+			return closeIfUnused(conn), nil
 		},
 		DisableCompression:     true,
 		IdleConnTimeout:        idleConn,
 		MaxIdleConnsPerHost:    idleConns,
 		MaxResponseHeaderBytes: maxAnswerHead,
 	}
+}
+
+// unusedConn is how long a connection is kept that has carried no request. The transport keeps one if another
+// became free while it was dialed. The peer closes it after readHeaderTimeout, which would fail a request in flight.
+const unusedConn = readHeaderTimeout / 2
+
+// expiringConn closes itself unless it is written to in time.
+type expiringConn struct {
+	net.Conn
+	expiry *time.Timer
+}
+
+func closeIfUnused(conn net.Conn) net.Conn {
+	return &expiringConn{Conn: conn, expiry: time.AfterFunc(timelimit.Of(unusedConn), func() { _ = conn.Close() })}
+}
+
+func (c *expiringConn) Write(b []byte) (int, error) {
+	c.expiry.Stop()
+	return c.Conn.Write(b)
 }
 
 // Ask puts a question to the peer: in goes there as JSON, and what the answer
