@@ -95,7 +95,8 @@ func (m *Maintenance) Unchecked() bool {
 		return true
 	}
 	compares := m.repairer != nil && s != nil && s.Ring.Copies() > 1
-	return compares && !lost.IsZero() && !m.repairer.Stats().Sound.After(lost)
+	unrepaired := compares && !lost.IsZero() && !m.repairer.Stats().Sound.After(lost)
+	return unrepaired && !m.HoldsNothing()
 }
 
 // replayHints gives members what they have missed, until ctx ends.

@@ -55,6 +55,12 @@ func (m *Maintenance) Partitions() []int {
 	return held
 }
 
+// HoldsNothing reports whether this node is a replica of no partition, and is not about to become one. It then
+// has nothing to compare, so no round of repair can show that it is complete.
+func (m *Maintenance) HoldsNothing() bool {
+	return repairable(m.Ring.State()) && len(m.Partitions()) == 0
+}
+
 // Pairs implements antientropy.Work. While the ring changes there are none:
 // whoever is to hold what is compared for that already.
 func (m *Maintenance) Pairs() []antientropy.Pair {

@@ -64,7 +64,11 @@ func (m *Monitor) Lacking() error {
 	if repairs, ok := m.Upkeep.Repairs(); ok {
 		compared = repairs.Compared
 	}
-	return m.Replica.Lacks.Since(compared)
+	why := m.Replica.Lacks.Since(compared)
+	if why != nil && m.Upkeep.HoldsNothing() {
+		return m.Replica.Lacks.Since(time.Now())
+	}
+	return why
 }
 
 // missesWrites returns an error if a full store has kept the node from catching up since it started.
