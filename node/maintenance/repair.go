@@ -58,7 +58,16 @@ func (m *Maintenance) Partitions() []int {
 // HoldsNothing reports whether this node is a replica of no partition, and is not about to become one. It then
 // has nothing to compare, so no round of repair can show that it is complete.
 func (m *Maintenance) HoldsNothing() bool {
-	return repairable(m.Ring.State()) && len(m.Partitions()) == 0
+	s := m.Ring.State()
+	if !repairable(s) {
+		return false
+	}
+	for p := range s.Ring.Partitions() {
+		if slices.Contains(s.Ring.Replicas(p), s.Self) {
+			return false
+		}
+	}
+	return true
 }
 
 // Pairs implements antientropy.Work. While the ring changes there are none:
