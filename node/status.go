@@ -200,8 +200,8 @@ type Upkeep struct {
 	Hints    int64 // hints that this node holds for other members
 	Repaired int64 // entries that this node has repaired since it started, on any replica
 	Purged   int64 // tombstones removed from its store since it started
-	// OldestPromise is since when some key has had an unfinished conditional write, or zero. Older
-	// versions of that key cannot be repaired on this node.
+	// OldestPromise is since when some key has had an unfinished conditional write, or zero. That blocks
+	// its repair on this node. Writes that were interrupted before the node restarted are not included.
 	OldestPromise time.Time
 	// Compares reports whether this node runs anti-entropy. Compared is when its last complete and
 	// successful round began, or zero.

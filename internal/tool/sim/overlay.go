@@ -35,7 +35,7 @@ var edits = []edit{
 	{"runtime/synctest.go", 1, "waitReasonSynctestRun, traceBlockSynctest, 0)\n", "waitReasonSynctestRun, traceBlockSynctest, 0)\n\t\tsimIdle(gp)\n"},
 	{"runtime/mgc.go", 1, "if poolcleanup != nil {", "if false {"},
 
-	// A run is a short process, which would spend half of its time in page faults without huge pages. Its memory is limited.
+	// A run is a short process, which would spend a third of its time in page faults without huge pages. Its memory is limited.
 	{"runtime/mem_linux.go", 1, "\tif debug.disablethp != 0 {\n", "\tsimMapped(n)\n\tsysHugePageOS(v, n)\n\tif debug.disablethp != 0 {\n"},
 
 	// A goroutine runs until it blocks or yields, even through a system call. The seed decides which is next.
