@@ -45,6 +45,11 @@ var edits = []edit{
 	{"runtime/select.go", 1, "cheaprandn(uint32(norder + 1))", "simOrder() % uint32(norder+1)"},
 	{"runtime/time.go", 1, "t.rand = cheaprand()", "t.rand = simOrder()"},
 
+	// The shape of the timer heap has no effect, and neither have the addresses by which select sorts its channels.
+	{"runtime/time.go", 1, "\tif period < 0 {\n", "\tsimRemoveStopped(t)\n\tif period < 0 {\n"},
+	{"runtime/time.go", 1, "maybeRunChan(c *hchan) {\n", "maybeRunChan(c *hchan) {\n\tsimRemoveStopped(t)\n"},
+	{"runtime/select.go", 1, "\t\tif c.timer != nil {\n\t\t\tblockTimerChan(c)\n", "\t}\n\tfor _, i := range pollorder {\n\t\tif c := scases[i].c; c.timer != nil {\n\t\t\tblockTimerChan(c)\n"},
+
 	// Time passes while a goroutine waits for a mutex, so a slow store may hold one. A mutex measures starvation on that clock.
 	{"runtime/runtime2.go", 1, "\twaitReasonSynctestSelect:        true,\n", "\twaitReasonSynctestSelect: true,\n\twaitReasonSyncMutexLock: true,\n\twaitReasonSyncRWMutexRLock: true,\n\twaitReasonSyncRWMutexLock: true,\n"},
 	{"runtime/sema.go", 1, "func internal_sync_nanotime() int64 {\n", "func internal_sync_nanotime() int64 {\n\tif b := getg().bubble; b != nil {\n\t\treturn b.now\n\t}\n"},
