@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -41,6 +40,7 @@ type promise struct {
 	given          time.Time
 	opened         time.Time // when this process gave the first of the promises that this one replaces
 	single         bool      // no floor would cover it, or one below it, so it is saved in the list
+	marked         bool      // it is overdue whatever its age; see MarkOverdue
 }
 
 // refuse reports whether an entry is older than what was promised.
@@ -146,25 +146,28 @@ func (p *Promises) Oldest() time.Time {
 }
 
 // Overdue returns the keys of promises that were given before a moment and not
-// kept: their writers failed half-way.
+// kept: their writers failed half-way. It also returns the marked ones, and clears their marks.
 func (p *Promises) Overdue(before time.Time) [][]byte {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	var keys [][]byte
 	for key, made := range p.byKey {
-		if made.given.Before(before) {
-			keys = append(keys, bytes.Clone([]byte(key)))
+		if made.marked || made.given.Before(before) {
+			keys = append(keys, []byte(key))
+			made.marked = false
+			p.byKey[key] = made
 		}
 	}
 	return keys
 }
 
-// MarkOverdue makes a key's promise overdue, if it has one.
+// MarkOverdue makes the next call of Overdue return a key, if it has a promise then. A renewal does not
+// clear the mark, because it may come from another replica's failed attempt to settle the same promise.
 func (p *Promises) MarkOverdue(key []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if made, ok := p.byKey[string(key)]; ok {
-		made.given = time.Time{}
+		made.marked = true
 		p.byKey[string(key)] = made
 	}
 }

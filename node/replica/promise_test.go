@@ -93,3 +93,19 @@ func TestPromiseOutlivesItsProcess(t *testing.T) {
 		t.Errorf("overdue: %q", got)
 	}
 }
+
+// Two replicas that fail to settle a promise renew each other's.
+func TestPromiseStaysOverdueWhenAnotherAttemptRenewsIt(t *testing.T) {
+	t.Parallel()
+	p, key := promisedIn(t, nil), []byte("k")
+	longAgo := time.Now().Add(-time.Hour)
+	p.give(key, at(5), true)
+	p.MarkOverdue(key)
+	p.give(key, at(6), true)
+	if overdue := p.Overdue(longAgo); len(overdue) != 1 {
+		t.Errorf("%d promises are overdue after the mark", len(overdue))
+	}
+	if overdue := p.Overdue(longAgo); len(overdue) != 0 {
+		t.Errorf("%d promises are overdue without a new mark", len(overdue))
+	}
+}
