@@ -138,3 +138,35 @@ func TestDeletesFreeSpaceInFullMemoryStores(t *testing.T) {
 		must(t, c.Put("n3", "k", value, ""))
 	})
 }
+
+// All stores are low on space, so no forecast orders the replicas. Two fill up a few writes before the third.
+func TestCacheWriteHasAKnownOutcomeWhileStoresFillUpOneAfterAnother(t *testing.T) {
+	t.Parallel()
+	opts := smallStores()
+	opts.Eviction = map[string]string{"": "volatile-lru"}
+	opts.RepairEvery = time.Hour
+	scenario(t, opts, func(t *testing.T, c *Cluster) {
+		value := strings.Repeat("v", 1000)
+		count := 0
+		for ; count < 500; count++ {
+			must(t, c.Put("n1", fmt.Sprint(count), value, ""))
+		}
+		extra := kv.Entry{Key: []byte("extra"), Value: make([]byte, 20<<10), Version: kv.Version{Time: kv.Reading(time.Now().UnixMilli()), Node: 1}}
+		for _, name := range three[1:] {
+			must(t, c.Store(name).Apply(t.Context(), []kv.Entry{extra}, make([]kv.Applied, 1)))
+		}
+		for ; ; count++ {
+			err := c.Put(three[count%3], fmt.Sprint(count), value, "")
+			if errors.Is(err, kv.ErrFull) {
+				break
+			}
+			must(t, err)
+			if count%10 == 0 {
+				c.Pass(300 * time.Millisecond) // The stores announce their free space.
+			}
+		}
+		if got, err := c.Get("n2", fmt.Sprint(count), ""); got != "" {
+			t.Errorf("the refused write has stored %d bytes: %v", len(got), err)
+		}
+	})
+}

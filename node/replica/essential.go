@@ -46,17 +46,27 @@ func (r *Replica) applyRefused(
 	}
 }
 
-// essential reports whether an entry belongs to a transaction or an urgent collection, or is an update
-// that shrinks its value. If only one store refused a pop, no other replica might make up for it.
+// essential reports whether a full store takes an entry into its headroom:
+//
+//   - It belongs to a transaction or an urgent collection.
+//   - It is a restamp in a cache. That completes a write which only a minority has stored. Once all replicas
+//     refuse a write, the transaction executor evicts large collections.
+//   - It is an update that shrinks its value. If only one store refused a pop, no other replica might make up for it.
 func (r *Replica) essential(ctx context.Context, op *kv.Op) bool {
 	if claim.Essential(&op.Entry) || string(op.Tag) == attempt.Headroom {
 		return true
 	}
-	if len(op.Tag) == 0 || attempt.Kind(op.Tag[0]) != attempt.Derived {
+	if len(op.Tag) == 0 {
 		return false
 	}
-	old, err := r.store.Get(ctx, op.Key, nil)
-	return err == nil && len(op.Value) < len(old.Value)
+	switch attempt.Kind(op.Tag[0]) {
+	case attempt.Restamp:
+		return r.cache != nil
+	case attempt.Derived:
+		old, err := r.store.Get(ctx, op.Key, nil)
+		return err == nil && len(op.Value) < len(old.Value)
+	}
+	return false
 }
 
 // refills reports whether a collection that began during a rebalance is repairing a partition that
