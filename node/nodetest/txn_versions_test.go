@@ -95,3 +95,24 @@ func TestVersionUnderAnOldClaimIsRecent(t *testing.T) {
 		}
 	})
 }
+
+// The run gives the key a version that is above any claim which its coordinator will store for a while.
+func TestBackgroundRunDoesNotWaitForASlowCoordinatorsClock(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		key := ownedBy(c.Cluster, others[0], 1)[0]
+		c.Clock(others[0]).Set(-450 * time.Millisecond)
+		c.Pass(2 * time.Second)
+		c.longEvery.Store(1)
+		began := time.Now()
+		if err := c.runCondTxn(executor, fmt.Sprintf(`{"then":[{"op":"put","key":%q,"value":"1"}]}`, key)); err != nil {
+			t.Fatal(err)
+		}
+		stats := c.process(executor).layer.Stats()
+		if took := time.Since(began); stats.Background == 0 || stats.Retries > 4 || took > 100*time.Millisecond {
+			t.Errorf("%d background runs took %v, and %d batches executed again", stats.Background, took, stats.Retries)
+		}
+		c.expect("1", others[1], "GET", key)
+	})
+}

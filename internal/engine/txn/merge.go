@@ -257,7 +257,7 @@ func (g *background) merge(tx, run *Tx, keys []*slot, began int64) {
 		if tx.err != nil {
 			return
 		}
-		if g.stale(run, p, s, tx.visible(s)) {
+		if g.stale(run, p, s, tx.visible(s)) || run.showsVersions && s.staysBelow(p.next, tx.w.began) {
 			changed = append(changed, p)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 // nextVersion returns the version of a key's next write, by a transaction that began to claim keys at a time.
 func (w *workspace) nextVersion(s *slot, began int64) kv.Version {
 	at := kv.Reading(w.now - backdate)
-	if s.held() && began-s.renewed <= maxClaimAge { // by w.now, a slow batch could renew its claims forever
+	if s.held() && min(began, w.now)-s.renewed <= maxClaimAge { // by w.now, a slow batch could renew its claims forever
 		at = min(at, s.ceiling-1)
 	}
 	last := s.current().Version
@@ -42,3 +42,9 @@ func (s *slot) renew(stored kv.Version, now int64) {
 
 // belowCeiling reports whether the attempt may commit its version of a claimed key.
 func (s *slot) belowCeiling() bool { return s.next == nil || s.next.Version.Time < s.ceiling }
+
+// staysBelow reports whether a claim is too low for an entry, which may be nil, although it was rewritten since a time.
+// Rewriting it again would not help before the clock of the key's coordinator has caught up.
+func (s *slot) staysBelow(next *kv.Entry, since int64) bool {
+	return next != nil && s.held() && s.renewed >= since && next.Version.Time >= s.ceiling
+}
