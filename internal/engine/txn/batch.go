@@ -335,7 +335,7 @@ func (b *batch) add(tx *Tx, o *outcome, growth int) {
 		if u.next == nil {
 			b.bytes += len(u.slot.next.Value)
 		}
-		if b.writtenBy != nil && u.slot.waker == tx.id {
+		if b.writtenBy != nil && !u.slot.page && u.slot.waker == tx.id {
 			b.writtenBy[u.slot] = len(b.outcomes)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 )
 
@@ -122,7 +123,7 @@ func each(all []*endpoint, f func(i int, at *endpoint)) {
 // standBy makes sure, even without requests, that some node finishes the work of an executor that
 // has stopped. The first replica of each head does that. It returns when ctx ends.
 func (l *Layer) standBy(ctx context.Context) {
-	for pause(ctx, standByEvery) {
+	for sleep.For(ctx, standByEvery) {
 		if l.node.Enabled(false) != nil {
 			continue
 		}

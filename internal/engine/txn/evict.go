@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -44,7 +45,7 @@ func awaitEviction(ctx context.Context, err error, tries int) bool {
 	}
 	wait := 2 * time.Millisecond << min(tries, 5)
 	deadline, limited := ctx.Deadline()
-	return (!limited || time.Until(deadline) > time.Second) && pause(ctx, wait)
+	return (!limited || time.Until(deadline) > time.Second) && sleep.For(ctx, wait)
 }
 
 // evicting returns the node's cache, or nil unless it may evict at the moment.
@@ -128,7 +129,7 @@ func (at *endpoint) checkpoint(ctx context.Context, settled int) int {
 		d := Decode(answer)
 		done := d.Bool()
 		settled, through = int(int64(d.Uint())), d.Bytes()
-		if !pause(ctx, 2*time.Millisecond) || done { // the last pause is for the deletion of segments
+		if !sleep.For(ctx, 2*time.Millisecond) || done { // the last pause is for the deletion of segments
 			break
 		}
 	}

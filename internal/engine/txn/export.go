@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -52,7 +53,7 @@ func (l *Layer) Snapshot(ctx context.Context, req *node.ListRequest, partitions 
 	alive, stop := context.WithCancel(ctx)
 	var touching sync.WaitGroup
 	touching.Go(func() {
-		for pause(alive, snapshotTimeout/6) {
+		for sleep.For(alive, snapshotTimeout/6) {
 			_, _ = s.do(alive, s.request(snapshotTouch)) // the reader's next request shows a loss
 			_ = paused.renew(alive)                      // its last one does
 		}

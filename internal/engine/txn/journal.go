@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -305,7 +306,7 @@ func (e *executor) deleteSegments(ctx context.Context) {
 	e.background.Go(func() {
 		e.l.cfg.Step(StepTruncate)
 		for firstError(e.l.doAll(ctx, ops)) != nil {
-			if !pause(ctx, maintainEvery) {
+			if !sleep.For(ctx, maintainEvery) {
 				e.leftovers.scans.Add(1) // the next executor's scan finds them
 				return
 			}

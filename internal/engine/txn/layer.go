@@ -337,13 +337,3 @@ func (l *Layer) Run(ctx context.Context) error {
 	l.endpoints.wait()
 	return nil
 }
-
-// pause waits, and reports whether ctx is still live.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

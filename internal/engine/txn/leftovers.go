@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -68,7 +69,7 @@ func (o *leftovers) doubt(key []byte, may bool) {
 func (e *executor) removeLeftovers(ctx context.Context) {
 	o := &e.leftovers
 	interval, next := maxRescan, time.Now().Add(maxRescan)
-	for live := true; live; live = pause(ctx, standByEvery) {
+	for live := true; live; live = sleep.For(ctx, standByEvery) {
 		requested, began := o.scans.Load(), time.Now()
 		if requested > 0 {
 			interval, next = minRescan, began
@@ -245,7 +246,7 @@ type scanResult struct {
 func (l *Layer) scan(ctx context.Context, db int, prefix []byte, values bool, visit func([]node.Listed) error) scanResult {
 	var result scanResult
 	req := node.ListRequest{DB: db, Prefix: prefix, Values: values, Limit: 1000}
-	for wait := time.Duration(0); pause(ctx, wait); {
+	for wait := time.Duration(0); sleep.For(ctx, wait); {
 		began := time.Now()
 		listing, cancel := context.WithTimeout(ctx, storageTimeout)
 		page, err := l.node.List(listing, req)

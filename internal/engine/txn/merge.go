@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/kv"
@@ -161,7 +162,7 @@ func (g *background) awaitWriteBack(run *Tx) error {
 		w := &g.e.writer
 		err := g.call(func(context.Context) { behind = w.running && w.err == nil && w.pressure(g.e) > 1 })
 		if err == nil && behind {
-			err = g.task.Idle(func() { pause(g.ctx, 20*time.Millisecond) })
+			err = g.task.Idle(func() { sleep.For(g.ctx, 20*time.Millisecond) })
 		}
 		if err == nil {
 			_, err = g.task.Yield()

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/kv"
@@ -195,7 +196,7 @@ func (o *origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	}
 	o.mu.Unlock()
 	if err != nil {
-		pause(ctx, o.route.backOff())
+		sleep.For(ctx, o.route.backOff())
 	}
 	return err != nil || !r.more || o.exchange(ctx, true)
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
@@ -54,7 +55,7 @@ func (at *endpoint) pause(ctx context.Context, writtenBack bool) error {
 		if err != nil || Decode(answer).Bool() {
 			return err
 		}
-		pause(ctx, wait) // the next request fails if ctx has ended
+		sleep.For(ctx, wait) // the next request fails if ctx has ended
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -63,7 +64,7 @@ func (e *executor) pull(ctx context.Context, p *pull) {
 	var answer handoffAnswer
 	var err error
 	for began, wait := time.Now(), time.Millisecond/2; ; wait *= 2 {
-		if err = e.askHolder(ctx, p, &answer); err != nil || !answer.pending || time.Since(began) > pullPatience || !pause(ctx, wait) {
+		if err = e.askHolder(ctx, p, &answer); err != nil || !answer.pending || time.Since(began) > pullPatience || !sleep.For(ctx, wait) {
 			break
 		}
 	}
@@ -71,7 +72,7 @@ func (e *executor) pull(ctx context.Context, p *pull) {
 		if !errors.Is(err, peer.ErrNotSent) {
 			e.leftovers.scans.Add(1) // the handoff may still happen
 		}
-		pause(ctx, pullPatience)
+		sleep.For(ctx, pullPatience)
 	}
 	for limit, done, wait := time.Now().Add(2*heartbeat), false, time.Millisecond; ; wait = min(2*wait, heartbeat/16) {
 		ran := e.call(ctx, func(context.Context) {
@@ -79,7 +80,7 @@ func (e *executor) pull(ctx context.Context, p *pull) {
 				e.finishPull(p, answer.refused)
 			}
 		})
-		if !ran || done || !pause(ctx, wait) {
+		if !ran || done || !sleep.For(ctx, wait) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -150,7 +151,7 @@ func (r *router) run(ctx context.Context) {
 			r.at.l.endpoints.executors.Add(1)
 			e.run(ctx)
 			r.at.l.endpoints.executors.Add(-1)
-			pause(ctx, rand.N(takeoverBackOff))
+			sleep.For(ctx, rand.N(takeoverBackOff))
 		}
 	}
 }

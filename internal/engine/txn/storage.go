@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
@@ -57,7 +58,7 @@ func (l *Layer) doChunk(ctx context.Context, ops []kv.Op) []kv.Result {
 				again, at = append(again, ops[i]), append(at, i)
 			}
 		}
-		if len(again) == 0 || !pause(ctx, backOff<<try) {
+		if len(again) == 0 || !sleep.For(ctx, backOff<<try) {
 			break
 		}
 		for i, r := range l.node.DoAll(ctx, again) {

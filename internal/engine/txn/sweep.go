@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -281,7 +282,7 @@ func (e *executor) free(ctx context.Context, tree collection.TreeID, paced bool)
 			return true
 		}
 		if paced && len(e.room.short) == 0 {
-			pause(ctx, 4*time.Since(began)) // leaves most of the time to clients
+			sleep.For(ctx, 4*time.Since(began)) // leaves most of the time to clients
 		}
 	}
 }
