@@ -1,0 +1,62 @@
+// Package message sends the small questions of transactions to members, including the node itself. A member that
+// fails, or takes over a second, gives an empty answer.
+package message
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+)
+
+const timeout = time.Second
+
+// Node reaches the other members.
+type Node interface {
+	Name() string
+	// Members returns those that are up.
+	Members() []string
+	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
+}
+
+// Sender sends messages. It is safe for concurrent use.
+type Sender struct {
+	Node Node
+	// Receive answers the messages to this node.
+	Receive func(ctx context.Context, message []byte) ([]byte, error)
+}
+
+// Ask sends an urgent message, and returns its answer.
+func (s *Sender) Ask(ctx context.Context, to string, message []byte) *format.Decoder {
+	return s.send(ctx, to, true, message)
+}
+
+// AskInBackground is like Ask for a message that may wait behind the requests of clients.
+func (s *Sender) AskInBackground(ctx context.Context, to string, message []byte) *format.Decoder {
+	return s.send(ctx, to, false, message)
+}
+
+func (s *Sender) send(ctx context.Context, to string, urgent bool, message []byte) *format.Decoder {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var answer []byte
+	if to == s.Node.Name() {
+		answer, _ = s.Receive(ctx, message)
+	} else {
+		answer, _ = s.Node.Send(ctx, to, urgent, message)
+	}
+	return format.Decode(answer)
+}
+
+// AskAll is like Ask for all members that are up.
+func (s *Sender) AskAll(ctx context.Context, message []byte) []*format.Decoder {
+	members := s.Node.Members()
+	answers := make([]*format.Decoder, len(members))
+	var asked sync.WaitGroup
+	for i, name := range members {
+		asked.Go(func() { answers[i] = s.Ask(ctx, name, message) })
+	}
+	asked.Wait()
+	return answers
+}

@@ -1,0 +1,61 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// ScanResult describes a scan.
+type ScanResult struct {
+	// Finished is set unless the scan's context has ended first.
+	Finished bool
+	// Took leaves out the attempts that have failed, so that an outage does not make a scan look expensive.
+	Took time.Duration
+}
+
+// InternalKeys returns the request that lists the internal keys with a stored prefix.
+func InternalKeys(prefix []byte, values bool) node.ListRequest {
+	return node.ListRequest{DB: int(namespace.Internal), Prefix: namespace.ClientKey(prefix), Values: values}
+}
+
+// Scan lists the whole cluster at a gentle pace, and visits the entries a page at a time, with their stored keys.
+// It repeats a page after an error.
+func (s *Store) Scan(ctx context.Context, req node.ListRequest, visit func([]node.Listed) error) ScanResult {
+	var result ScanResult
+	req.Limit = 1000
+	for wait := time.Duration(0); sleep.For(ctx, wait); {
+		began := time.Now()
+		listing, cancel := context.WithTimeout(ctx, timeout)
+		page, err := s.Node.List(listing, req)
+		cancel()
+		wait = 3 * time.Since(began)
+		for i := range page.Entries {
+			e := &page.Entries[i]
+			e.Key = StoredKey(e)
+		}
+		if err == nil {
+			err = visit(page.Entries)
+		}
+		switch {
+		case errors.Is(err, kv.ErrNoScan), err == nil && page.Complete:
+			result.Took += time.Since(began)
+			result.Finished = true
+			return result
+		case err != nil:
+			wait = time.Second
+		default:
+			result.Took += time.Since(began) + wait
+			req.Cursor = page.Cursor
+		}
+	}
+	return result
+}
+
+// StoredKey returns the stored key of a listed entry.
+func StoredKey(e *node.Listed) []byte { return namespace.ID(e.DB).Key(e.Key) }
