@@ -1,0 +1,39 @@
+package space
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/home"
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// fixedNode is a node that has no ring, and does not evict.
+type fixedNode struct {
+	Node
+	homeNode
+}
+
+type homeNode = home.Node
+
+func (fixedNode) Evicting() evict.Cache { return nil }
+func (fixedNode) Ring() *ring.Ring      { return nil }
+
+func TestOtherJournalsLeaveTheLastFreeSpaceToJournalZero(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		journal      claim.Journal
+		free, growth int
+		want         error
+	}{{1, 500, 50, nil}, {1, 150, 50, format.ErrSpans}, {1, 150, 0, nil}, {0, 150, 50, nil}, {0, 90, 50, kv.ErrFull}} {
+		e := New(Config{Journal: c.journal, Node: fixedNode{}, Homes: &home.Homes{Node: fixedNode{}}})
+		e.last.Store(&measurement{free: c.free, total: 800})
+		if got := e.Admit(c.growth, 0, false); !errors.Is(got, c.want) {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

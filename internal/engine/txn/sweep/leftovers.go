@@ -1,0 +1,185 @@
+package sweep
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// An executor that stops abruptly leaves claims and segments that no journal refers to. One that is deposed can
+// write more of them late, and can even restore the pages of a deleted tree. They only cost space. Its successor
+// scans for them after the takeover, and again when the deposed one asks. It repeats the scan at growing
+// intervals, because a write that reached only a minority of its replicas appears once they are repaired.
+
+const (
+	// leftoversEvery is how often the sweeper looks for new work.
+	leftoversEvery = 2 * time.Second
+	// touchAtOnce bounds the keys of a request, which reads their values.
+	touchAtOnce = 32
+	// The pause between scans doubles from minRescan to maxRescan, but is at least rescanRest times their duration.
+	minRescan  = 4 * time.Second
+	maxRescan  = 6 * time.Hour
+	rescanRest = 100
+)
+
+// Leftovers is the cleanup that an executor has yet to do. It is safe for concurrent use.
+type Leftovers struct {
+	// scans counts those that were requested and have not finished.
+	scans atomic.Int64
+
+	mu sync.Mutex // guards doubted
+	// doubted has the keys that may have a claim of this executor that it does not hold.
+	doubted map[string]bool
+}
+
+// None reports whether there is nothing to do.
+func (l *Leftovers) None() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.scans.Load() == 0 && len(l.doubted) == 0
+}
+
+// RequestScan asks for a scan. If the executor stops first, its successor does it.
+func (l *Leftovers) RequestScan() { l.scans.Add(1) }
+
+// Doubt records that a key may have a claim that the executor does not hold.
+func (l *Leftovers) Doubt(key []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.doubted == nil {
+		l.doubted = map[string]bool{}
+	}
+	l.doubted[string(key)] = true
+}
+
+// Resolve records that a key has no such claim.
+func (l *Leftovers) Resolve(key []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.doubted, string(key))
+}
+
+func (l *Leftovers) doubtedKeys() [][]byte {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var keys [][]byte
+	for key := range l.doubted {
+		keys = append(keys, []byte(key))
+	}
+	return keys
+}
+
+// RemoveLeftovers runs until ctx ends.
+func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
+	intervals := sleep.Backoff{First: maxRescan, Max: maxRescan}
+	scans := 0 // since the last request
+	next := time.Now().Add(maxRescan)
+	for {
+		requested := s.Leftovers.scans.Load()
+		if requested > 0 {
+			intervals.First = minRescan
+			scans = 0
+			next = time.Now()
+		}
+		if !time.Now().Before(next) {
+			scan := s.scanLeftovers(ctx)
+			if !scan.Finished {
+				return
+			}
+			s.Leftovers.scans.Add(-requested)
+			rest := min(rescanRest*scan.Took, maxRescan)
+			next = time.Now().Add(max(intervals.Delay(scans), rest))
+			scans++
+		}
+		for keys := range slices.Chunk(s.Leftovers.doubtedKeys(), touchAtOnce) {
+			_, _ = s.do(ctx, format.ReclaimProgram, keys...) // a key stays doubted until it is claimed
+		}
+		if !sleep.For(ctx, leftoversEvery) {
+			return
+		}
+	}
+}
+
+// scanLeftovers scans once for each kind of leftover.
+func (s *Sweeper) scanLeftovers(ctx context.Context) storage.ScanResult {
+	var total storage.ScanResult
+	for _, scan := range []func(context.Context) storage.ScanResult{s.removeSegments, s.releaseClaims, s.checkTrees, s.removePages} {
+		part := scan(ctx)
+		if !part.Finished {
+			return total
+		}
+		total.Took += part.Took
+	}
+	total.Finished = true
+	return total
+}
+
+// removeSegments deletes the segments of earlier executors that the journal did not refer to.
+func (s *Sweeper) removeSegments(ctx context.Context) storage.ScanResult {
+	return s.cfg.Store.Scan(ctx, storage.InternalKeys(format.SegmentPrefix, false), func(segments []node.Listed) error {
+		var ops []kv.Op
+		for i := range segments {
+			if key := segments[i].Key; s.isStraySegment(key) {
+				ops = append(ops, opkind.NewBlind(kv.Delete, kv.Entry{Key: key}))
+			}
+		}
+		return storage.FirstError(s.cfg.Store.DoAll(ctx, ops))
+	})
+}
+
+func (s *Sweeper) isStraySegment(key []byte) bool {
+	epoch, number, ok := format.SplitSegmentKey(key)
+	if !ok || claim.Marked(number) != s.cfg.Journal || epoch >= s.epoch {
+		return false
+	}
+	return !slices.ContainsFunc(s.inherited, func(span format.Span) bool { return span.Contains(epoch, number) })
+}
+
+// releaseClaims touches the keys that earlier executors have claimed.
+func (s *Sweeper) releaseClaims(ctx context.Context) storage.ScanResult {
+	return s.cfg.Store.Scan(ctx, node.ListRequest{DB: node.AllDatabases}, func(entries []node.Listed) error {
+		var keys [][]byte
+		for i := range entries {
+			c, claimed := claim.Parse(&entries[i].Entry)
+			if claimed && !c.ID.Foreign(s.cfg.Journal) && c.ID.Epoch < s.epoch {
+				keys = append(keys, entries[i].Key)
+			}
+		}
+		for part := range slices.Chunk(keys, touchAtOnce) {
+			if _, err := s.do(ctx, format.TouchProgram, part...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// checkTrees makes the sweeper poll all stored trees.
+func (s *Sweeper) checkTrees(ctx context.Context) storage.ScanResult {
+	return s.loadTrees(ctx, checkOthers)
+}
+
+// removePages deletes the pages that belong to no tree.
+func (s *Sweeper) removePages(ctx context.Context) storage.ScanResult {
+	return s.cfg.Store.Scan(ctx, storage.InternalKeys(format.PagePrefix, false), func(entries []node.Listed) error {
+		if len(entries) == 0 {
+			return nil
+		}
+		keys := make([][]byte, len(entries))
+		for i := range entries {
+			keys[i] = entries[i].Key
+		}
+		_, err := s.do(ctx, format.StrayProgram, keys...)
+		return err
+	})
+}
