@@ -1,0 +1,218 @@
+// Package divert turns plain operations into small transactions if they meet a claim or a large collection. Only a
+// blind write stays plain: it replaces the claim.
+package divert
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/time/rate"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// hintMillis is how long a key's operations skip its replicas after they have needed the executor.
+const hintMillis = 500
+
+var errOvertaken = format.NotApplied(errors.New("a transaction was using the key, and a later write has overtaken this one"))
+
+// Node is the node whose operations are diverted.
+type Node interface {
+	Now() int64
+	// Enabled returns nil if the cluster runs transactions. With wait, it may take a moment to find out.
+	Enabled(wait bool) error
+	// Evicting returns the store, or nil unless that may evict at the moment.
+	Evicting() evict.Cache
+}
+
+// Config describes a Diverter. txn.Config explains the last four fields.
+type Config struct {
+	Node   Node
+	Store  *storage.Store
+	Client *origin.Client
+
+	Shrinks, Adds map[string]bool
+	Inline        collection.Limits
+	Lossy         bool
+}
+
+// Diverter decides which of a node's operations need an executor, and sends them there. It is safe for concurrent use.
+type Diverter struct {
+	cfg Config
+	// hints has the keys whose operations go straight to the executor.
+	hints claim.Recent
+	// made limits the bytes that functions make at this coordinator; see mayMake.
+	made *rate.Limiter
+}
+
+// New returns a diverter.
+func New(cfg Config) *Diverter {
+	burst := cfg.Store.Memory.Capacity() / 8
+	return &Diverter{cfg: cfg, made: rate.NewLimiter(rate.Limit(2*burst), burst)}
+}
+
+func (d *Diverter) enabled() bool { return d.cfg.Node.Enabled(false) == nil }
+
+// Expects reports whether an operation should go to the executor without trying its replicas first.
+func (d *Diverter) Expects(op *kv.Op) bool {
+	if d.outgrowsEntry(op) {
+		return true
+	}
+	if d.hints.Empty(d.cfg.Node.Now) {
+		return false
+	}
+	if op.Verb == kv.Put {
+		if kind := opkind.Of(op); kind == opkind.Blind || kind == opkind.Create {
+			return false
+		}
+	}
+	return d.hints.Has(op.Key, d.cfg.Node.Now())
+}
+
+// outgrowsEntry reports whether an operation adds so much to a collection that it will need pages. The
+// key's coordinator would then receive the elements only to refuse them.
+func (d *Diverter) outgrowsEntry(op *kv.Op) bool {
+	if op.Verb != kv.Update || storage.ChangeBytes(op.Change) <= transfer.VeryLarge {
+		return false
+	}
+	return d.cfg.Adds[op.Change.Func] && !d.cfg.Lossy && d.enabled()
+}
+
+// needsExecutor reports whether a result is not the operation's real one.
+func (d *Diverter) needsExecutor(op *kv.Op, r *kv.Result) bool {
+	switch {
+	case r.Err == nil && op.Verb == kv.Get:
+		return claim.Is(&r.Entry) || op.Change != nil && collection.TreeOf(&r.Entry) != 0
+	case r.Err == nil:
+		return op.Verb == kv.Update && string(r.Entry.Value) == outgrown
+	case r.Err == kv.ErrNotFound: //nolint:errorlint // fast path
+		return false
+	}
+	return errors.Is(r.Err, claim.ErrClaimed) || d.mayShrink(op, r)
+}
+
+// mayShrink reports whether a full store has refused a command that the executor may accept.
+func (d *Diverter) mayShrink(op *kv.Op, r *kv.Result) bool {
+	refused := r.Receipt.Answered == 0 && errors.Is(r.Err, kv.ErrFull) && !errors.Is(r.Err, peer.ErrUnavailable)
+	if !refused {
+		return false
+	}
+	shrinks := op.Verb == kv.Update && d.cfg.Shrinks[op.Change.Func]
+	evicts := op.Verb.IsWrite() && d.cfg.Node.Evicting() != nil
+	return (shrinks || evicts) && d.enabled()
+}
+
+// keyOps is the operations on one key that go to the executor as one request.
+type keyOps struct {
+	// indexes are in order.
+	indexes []int
+	request origin.Request
+	call    *origin.Call
+	err     error
+}
+
+// Complete replaces those results, among the ones with the given indexes, that need the executor.
+func (d *Diverter) Complete(ctx context.Context, ops []kv.Op, results []kv.Result, which []int) {
+	var diverted []*keyOps
+	var byKey map[string]*keyOps
+	for _, i := range which {
+		op := &ops[i]
+		r := &results[i]
+		if op.Verb == kv.Get {
+			claim.Unwrap(&r.Entry)
+		}
+		needed := d.needsExecutor(op, r)
+		if !needed && diverted == nil {
+			continue
+		}
+		k := byKey[string(op.Key)]
+		if needed && k == nil {
+			if byKey == nil {
+				byKey = map[string]*keyOps{}
+			}
+			k = new(keyOps)
+			byKey[string(op.Key)] = k
+			diverted = append(diverted, k)
+		}
+		switch {
+		case needed:
+			k.indexes = append(k.indexes, i)
+		case k != nil && op.Verb.IsWrite() && !errors.Is(r.Err, peer.ErrNotSent):
+			for _, earlier := range k.indexes {
+				results[earlier] = kv.Result{Err: errOvertaken}
+			}
+			k.indexes = nil
+		}
+	}
+	if diverted != nil {
+		d.send(ctx, ops, results, diverted)
+	}
+}
+
+// send starts all requests, and then collects their results.
+func (d *Diverter) send(ctx context.Context, ops []kv.Op, results []kv.Result, diverted []*keyOps) {
+	ctx, cancel := origin.WithDeadline(ctx, timelimit.Of(format.RequestTimeout))
+	defer cancel()
+	disabled := d.cfg.Node.Enabled(true)
+	for _, k := range diverted {
+		k.err = disabled
+		if disabled == nil && len(k.indexes) > 0 {
+			k.request = newRequest(ops, k.indexes)
+			k.call, k.err = d.cfg.Client.For(k.request.Group).Start(ctx, &k.request)
+		}
+	}
+	for _, k := range diverted {
+		if len(k.indexes) > 0 {
+			d.collect(ctx, ops, results, k)
+		}
+	}
+}
+
+func newRequest(ops []kv.Op, indexes []int) origin.Request {
+	var encoded format.Encoder
+	for _, i := range indexes {
+		encoded.Op(&ops[i])
+	}
+	key := ops[indexes[0]].Key
+	return origin.Request{Program: format.OperationsProgram, Args: [][]byte{key, encoded}, Group: format.GroupOfStored(key)}
+}
+
+// collect waits for a request, and replaces the results of its operations.
+func (d *Diverter) collect(ctx context.Context, ops []kv.Op, results []kv.Result, k *keyOps) {
+	var answer format.Answer
+	if k.call != nil {
+		answer, k.err = k.call.Wait(ctx, nil)
+		if origin.AwaitEviction(ctx, k.err, 0) {
+			answer, k.err = d.cfg.Client.DoInParts(ctx, k.request)
+		}
+	}
+	decoder := answer.Decode()
+	stays := decoder.Bool()
+	receipt := decoder.Receipt()
+	for _, i := range k.indexes {
+		r := kv.Result{Err: k.err}
+		if k.err == nil {
+			r = decoder.OpResult(&ops[i], receipt)
+		}
+		if plain := &results[i]; plain.Err == nil && plain.Expired != 0 { // the claim of an outgrown key has replaced it
+			r.Expired = plain.Expired
+		}
+		results[i] = r
+	}
+	if k.err != nil {
+		return
+	}
+	if first := &ops[k.indexes[0]]; stays || first.Verb.IsWrite() && !d.Expects(first) {
+		d.hints.Add(first.Key, d.cfg.Node.Now(), hintMillis)
+	}
+}
