@@ -8,120 +8,139 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/work"
-	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A request that exceeds its allowance starts again on a goroutine of its own, with memory from the
-// node's pool and a private workspace (background_read.go). Then it claims the keys that it has written,
-// a few per batch, and a last batch merges its writes if what it has read is unchanged (merge.go).
+// A request that exceeds its allowance starts again on a goroutine of its own, with memory from the node's pool and
+// a private workspace (background_read.go). Then it claims the keys that it has written, a few per batch
+// (background_commit.go), and a last batch merges its writes if what it has read is unchanged (merge.go).
 //
-// Otherwise it runs again. If it has only read a few keys, it gets them all from one batch. If not, it
-// locks them (locks.go), for at most about twice as long as it has just run. freeze.go has the rules for many keys.
+// Otherwise it runs again. If it has only read a few keys, it gets them all from one batch. If not, it locks them
+// (locks.go), for at most about twice as long as it has just run.
 
-var errConflict = &classified{"other clients kept changing its keys while the transaction ran; nothing was changed", kv.ErrConflict}
+const (
+	// ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.
+	ErrNoCPU   = kv.Refusal("TRYAGAIN the transaction was aborted, nothing was changed: " + work.NoCPUText)
+	errTooSlow = kv.Refusal("ERR the transaction was aborted, nothing was changed: it exceeded the time limit")
 
-const errTooSlow = kv.Refusal("ERR the transaction was aborted, nothing was changed: it exceeded the time limit")
+	// fairRun is how much time a transaction must have used itself before it is blamed for missing its deadline.
+	fairRun = format.RequestTimeout / 2
+	// loggedRun is the duration from which a run appears in the log.
+	loggedRun = time.Second
+	// firstGuess is how many keys a background run fetches one by one before it starts to guess.
+	firstGuess = 8
+)
 
-var errDelayed = notApplied(errors.New("the transaction has waited for the executor or the replicas until too little time was left to run it"))
-
-// fairRun is how much time a transaction must have used itself before it is blamed for missing its deadline.
-const fairRun = requestTimeout / 2
-
-// ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.
-const ErrNoCPU = kv.Refusal("TRYAGAIN the transaction was aborted, nothing was changed: " + work.NoCPUText)
-
-// loggedRun is the duration from which a run appears in the log.
-const loggedRun = time.Second
+var errDelayed = format.NotApplied(errors.New("the transaction has waited for the executor or the replicas until too little time was left to run it"))
 
 // background is a request that runs beside the batches.
 type background struct {
 	e *executor
-	// These do not change.
-	owner    *request // only the executor's goroutine may look inside
-	template request  // for its steps
-	receipt  kv.Receipt
-	epoch    uint64
-	stop     context.CancelFunc
-	times    work.Holder // only records where its time goes
+	// owner is the request. Only the executor's goroutine may look inside, so template has a copy.
+	owner    *session.Request
+	template session.Request
+	// ctx is the executor's context. stop ends the run's own.
+	ctx  context.Context
+	stop context.CancelFunc
+	// lastReceipt and epoch are the journal's when the run was detached.
+	lastReceipt kv.Receipt
+	epoch       uint64
+	// times only records where the run's time goes.
+	times work.Holder
 
-	// Of its own goroutine, and of the executor's while that waits for a call or a step:
-	ctx         context.Context // the executor's
-	task        *work.Task
-	w           *workspace
-	snapshot    *pageSnapshot
-	wanted      map[string]bool // the keys to lock before the next attempt
-	reread      []string        // or else those to get from one batch
-	since       int64           // tombstones are kept from this time on, space permitting
-	took        time.Duration   // by the last attempt
-	running     time.Duration   // by all attempts, without their fetches
-	announced   int             // the keys and pages that all attempts have asked to be fetched
-	lockedUntil time.Time       // zero unless it runs under locks
-	// A run starts to guess once it has waited for keys guessAfter times.
+	runState
+	holdings
+}
+
+// runState belongs to the run's goroutine, and to the executor's while the run waits for a call or a step.
+type runState struct {
+	task *work.Task
+	// w and view are those of the current attempt.
+	w    *workspace
+	view *cache.View
+	// tombstonesSince is the time from which tombstones are kept during the attempt, space permitting.
+	tombstonesSince int64
+	// wanted has the keys to lock before the next attempt. It is nil before the first conflict. If reread is set,
+	// the next attempt gets those keys from one batch instead.
+	wanted map[string]bool
+	reread []string
+	// lockedUntil is zero unless the program runs under locks.
+	lockedUntil time.Time
+	// took is the time of the last attempt's program, and running that of all attempts without their fetches.
+	took, running time.Duration
+	// announced counts the keys and pages that all attempts have asked to be fetched.
+	announced int
+	// The program starts to guess once fetches, the number of its waits for keys, reaches guessAfter.
 	fetches, guessAfter int
+}
 
-	// Of the executor's goroutine:
-	locks     []string
-	frozen    bool // its locks also exclude readers; see freeze.go
-	reserving bool // they exclude other background runs; see reserveTrees
-	pins      map[string]bool
-	opened    *pageSnapshot
-	staged    *span // see stage
-	landed    bool
+// holdings is what the executor keeps for a background run. Only the executor's goroutine changes it.
+type holdings struct {
+	locks    []string
+	lockMode lockMode
+	// pins has the keys that stay cached and claimed.
+	pins map[string]bool
+	// openView is nil unless the executor saves pages for the run.
+	openView *cache.View
+	// staged is nil unless the run has journal segments that no commit refers to.
+	staged *format.Span
+	// finished is set once the executor ignores the run. Its goroutine may take a moment to notice.
+	finished bool
 }
 
 // backgrounds is the executor's state of all background runs.
 type backgrounds struct {
-	locks     map[string]*background
-	pins      map[string]int // keys that stay cached and claimed
-	snapshots map[collection.TreeID][]*pageSnapshot
-	staging   int // runs whose segments no commit refers to
-	calls     chan func(context.Context)
+	locks map[string]*background
+	// pins counts the runs that have pinned each key.
+	pins  map[string]int
+	views cache.Views
+	// staging counts the runs that have staged segments.
+	staging int
 }
 
 func newBackgrounds() backgrounds {
-	return backgrounds{
-		locks: map[string]*background{}, pins: map[string]int{}, snapshots: map[collection.TreeID][]*pageSnapshot{},
-		calls: make(chan func(context.Context)),
-	}
+	return backgrounds{locks: map[string]*background{}, pins: map[string]int{}, views: cache.Views{}}
 }
 
-// keepArgs prepares a request for outlasting its frame.
-func (e *executor) keepArgs(r *request) (err error) {
-	size := argBytes(r.args)
-	if size > work.Free && r.arguments == nil {
-		r.arguments, err = e.l.cfg.Memory.Admit(size)
-	}
-	if err == nil && size < frameBytes {
-		r.args = cloneAll(r.args) // frees the rest of the frame
-	}
-	return err
-}
+func (all *backgrounds) pinned(key string) bool { return all.pins[key] > 0 }
+
+// deadlineMargin returns how early a run with some time left stops, so that its origin learns that nothing was changed.
+func deadlineMargin(left time.Duration) time.Duration { return min(left/5, 2*time.Second) }
 
 // detach starts a request in the background, or returns why it cannot.
-func (e *executor) detach(ctx context.Context, r *request) error {
-	g := &background{e: e, owner: r, receipt: e.journal.receipt, epoch: e.journal.epoch, ctx: ctx, pins: map[string]bool{}}
-	if err := e.keepArgs(r); err != nil {
+func (e *executor) detach(ctx context.Context, r *session.Request) error {
+	argBytes, err := r.KeepArgs(e.l.cfg.Memory)
+	if err != nil {
 		return err
 	}
-	held := r.arguments.Bytes()
-	g.template = request{wireRequest: r.wireRequest, session: r.session, deadline: r.deadline, maxAnswer: r.maxAnswer}
-	if r.waits() {
-		g.template.deadline = time.Now().Add(timelimit.Of(requestTimeout))
+	deadline := r.Deadline
+	if r.Waits() {
+		deadline = time.Now().Add(timelimit.Of(format.RequestTimeout))
 	}
-	// It stops early enough for its origin to learn that nothing was changed.
-	margin := min(time.Until(g.template.deadline)/5, 2*time.Second)
-	limited, stop := context.WithDeadline(work.WithHolder(ctx, &g.times), g.template.deadline.Add(-margin))
+	g := &background{
+		e:           e,
+		owner:       r,
+		template:    session.Request{Request: r.Request, Session: r.Session, Deadline: deadline, MaxAnswer: r.MaxAnswer},
+		ctx:         ctx,
+		lastReceipt: e.journal.Receipt,
+		epoch:       e.journal.Epoch,
+		holdings:    holdings{pins: map[string]bool{}},
+	}
+	limited, stop := context.WithDeadline(work.WithHolder(ctx, &g.times), deadline.Add(-deadlineMargin(time.Until(deadline))))
 	g.stop = stop
-	e.clients.setAside(r, g)
+	e.sessions.Detach(r, g)
 	e.l.stats.background.Add(1)
-	e.background.Go(func() {
+	e.helpers.Go(func() {
 		defer stop()
 		began := time.Now()
-		lease, err := e.l.cfg.Memory.Run(limited, held, g.attempts)
+		lease, err := e.l.cfg.Memory.Run(limited, argBytes, g.attempts)
 		lease.Release()
 		if err != nil {
-			_ = g.submit(&step{final: true}, g.explain(err, time.Since(began))) // fails only if nobody waits for it
+			_ = g.submitWithError(&backgroundStep{final: true}, g.explain(err, time.Since(began))) // it fails only if nobody waits for it
 		}
 	})
 	return nil
@@ -132,8 +151,8 @@ func (g *background) explain(err error, ran time.Duration) error {
 	switch {
 	case !errors.Is(err, work.ErrDeadline):
 		return err
-	case g.template.ticket != 0:
-		return notApplied(err) // it keeps waiting
+	case g.template.Woken():
+		return format.NotApplied(err) // it keeps waiting
 	case errors.Is(err, work.ErrNoCPU):
 		return ErrNoCPU
 	case g.wanted != nil:
@@ -146,140 +165,214 @@ func (g *background) explain(err error, ran time.Duration) error {
 
 // ownTime returns how much of a run's time was due to the transaction. A large one also accounts for its waits.
 func (g *background) ownTime(ran time.Duration) time.Duration {
-	if g.announced > minKeys || argBytes(g.template.args) > work.Free {
+	if g.announced > minKeys || format.ListBytes(g.template.Args) > work.Free {
 		return ran
 	}
 	return g.running
 }
 
-// checkTime asks the request's caller for more time, if that may be needed for the keys found so far.
-func (g *background) checkTime() error {
-	r, keys := &g.template, len(g.w.cache.keys)+g.w.missed.len()
-	if need := time.Duration(keys) * timePerKey; r.extensible && r.ticket == 0 && need > r.left-requestTimeout && need > time.Until(r.deadline) {
-		return NeedsTimeError(2 * keys)
-	}
-	return nil
-}
+// extensible reports whether the request's caller would send it again with more time.
+func (g *background) extensible() bool { return g.template.Extensible && !g.template.Woken() }
 
 // attempts runs the request until it has a result, or needs more memory.
-func (g *background) attempts(t *work.Task) error {
-	g.task = t
+func (g *background) attempts(task *work.Task) error {
+	g.task = task
 	for {
 		err := g.attempt()
-		if g.w = nil; err == nil {
+		g.w = nil
+		if err == nil {
 			return nil
 		}
 		g.lockedUntil = time.Time{}
-		t.SetUrgent(false)
-		again := errors.Is(err, errConflict)
-		if stopped := g.call(func(context.Context) { g.letGo(!again); g.unstage(true) }); stopped != nil || !again {
+		task.SetUrgent(false)
+		again := endingOf(err) == endConflict
+		stopped := g.call(func(context.Context) {
+			g.unlock()
+			g.closeView()
+			if !again {
+				g.unpin()
+			}
+			g.unstage(true)
+		})
+		if stopped != nil || !again {
 			return err
 		}
-		if _, err := t.Yield(); err != nil {
+		if _, err := task.Yield(); err != nil {
 			return err
 		}
 	}
 }
 
+// attempt runs the program on a new workspace, and commits. It returns errConflict if the run must start again.
 func (g *background) attempt() error {
-	l := g.e.l
-	since, unpin := l.node.PinTombstones()
+	since, unpin := g.e.l.node.PinTombstones()
 	defer unpin()
-	private := newCache()
-	private.attempt, private.run, g.since = 1, 1, since
-	g.w, g.snapshot = &workspace{l: l, cache: &private, journal: g.e.at.number, epoch: g.epoch, began: l.node.Now()}, newPageSnapshot()
-	if err := g.start(); err != nil {
+	private := cache.New()
+	private.Attempt = 1
+	private.Run = 1
+	g.w = new(g.e.newWorkspace(private, g.epoch))
+	g.view = cache.NewView()
+	g.tombstonesSince = since
+	if err := g.prepare(); err != nil {
 		return err
 	}
-	began := time.Now()
-	l.stats.executing.Add(1)
-	tx, answer := g.execute()
-	l.stats.executing.Add(-1)
-	g.took = time.Since(began)
-	g.running += g.took
-	g.lockedUntil = time.Time{}
-	if g.times.Spend(work.Times{Running: g.took}); g.took >= loggedRun && l.logged.Allow(g.template.program) {
-		l.cfg.Logger.Info("a long transaction has run in the background; `thunderdb top` shows its command and client", "took", g.took)
-	}
+
+	tx, answer := g.timedExecute()
 	// A full store may purge the pages of a deleted tree without a commit, so a missing page gets a second try.
-	if errors.Is(tx.err, errConflict) || errors.Is(tx.err, errDamaged) && g.wanted == nil {
+	mayBePurged := errors.Is(tx.err, errDamaged) && g.wanted == nil
+	switch end := tx.ending(); {
+	case end == endConflict, mayBePurged:
 		g.want(nil)
 		return errConflict
-	}
-	if errors.Is(tx.err, errLocked) { // share has asked for the lock
+	case end == endLocked: // the next attempt waits for the lock, which share has asked for
 		return errConflict
-	}
-	if tx.err != nil {
+	case tx.err != nil:
 		return tx.err
 	}
-	if tx.woken && tx.block != nil {
+	if tx.blockedAgain() {
 		tx.rollBack()
 	}
 	tx.keep()
 	return g.commit(tx, answer)
 }
 
-// start gives an attempt its time, and what keeps it from repeating a conflict.
-func (g *background) start() (err error) {
+// prepare gives an attempt its time, and what keeps it from repeating a conflict.
+func (g *background) prepare() error {
 	if g.reread != nil {
 		return g.shareInBatch(g.reread)
 	}
-	if err := g.lock(); err != nil {
+	if err := g.lockWanted(); err != nil {
 		return err
 	}
+	var err error
 	stopped := g.task.Idle(func() {
-		err = g.call(func(context.Context) { g.w.now = g.e.journal.monotonic(g.e.l.node.Now()) })
+		err = g.call(func(context.Context) { g.w.now = g.e.now() })
 	})
 	return cmp.Or(err, stopped)
 }
 
-// call runs f on the executor's goroutine, between batches, unless ctx ends first. It reports whether f has run.
-func (e *executor) call(ctx context.Context, f func(context.Context)) bool {
-	done := make(chan struct{})
-	select {
-	case e.backgrounds.calls <- func(ctx context.Context) { defer close(done); f(ctx) }:
-		<-done
-		return true
-	case <-ctx.Done():
-		return false
+// timedExecute is execute with the statistics.
+func (g *background) timedExecute() (*Tx, Answer) {
+	l := g.e.l
+	began := time.Now()
+	l.stats.executing.Add(1)
+	tx, answer := g.execute()
+	l.stats.executing.Add(-1)
+	g.lockedUntil = time.Time{}
+	g.took = time.Since(began)
+	g.running += g.took
+	g.times.Spend(work.Times{Running: g.took})
+	if g.took >= loggedRun && l.logged.Allow(g.template.Program) {
+		l.cfg.Logger.Info("a long transaction has run in the background; `thunderdb top` shows its command and client", "took", g.took)
 	}
+	return tx, answer
 }
 
-// runWaitingCalls lets many background runs advance between two batches, but not so many that the next is late.
-func (all *backgrounds) runWaitingCalls(ctx context.Context) {
-	for began := time.Now(); time.Since(began) < minTime; {
-		select {
-		case call := <-all.calls:
-			call(ctx)
-		default:
-			return
+// execute runs the program until a run has not guessed.
+func (g *background) execute() (*Tx, Answer) {
+	r := &g.template
+	w := g.w
+	g.guessAfter = firstGuess
+	for {
+		g.fetches = 0
+		tx := &Tx{
+			ctx:   g.ctx,
+			w:     w,
+			host:  g,
+			meter: backgroundMeter{g.task, g},
+			id:    w.cache.Run,
+			scope: scope{group: r.Group},
+			woken: r.Woken(),
+		}
+		answer := tx.execute(w.l.cfg.Programs[r.Program], r)
+		if !tx.guesses.made {
+			return tx, answer
+		}
+		g.fetchGuessed(tx)
+		if tx.err != nil {
+			return tx, Answer{}
 		}
 	}
 }
 
+// fetchGuessed discards a run that has guessed, and fetches the keys that it has found.
+func (g *background) fetchGuessed(tx *Tx) {
+	w := g.w
+	tx.Reset()
+	tx.err = nil
+	tx.guesses = guesses{}
+	w.cache.Attempt++
+	w.keys = nil
+	if w.missed.Len() <= g.guessAfter { // each key seems to depend on the one before
+		g.guessAfter *= 4
+	}
+	// These two abort the run if its task has failed.
+	_, _ = tx.Yield()
+	tx.chargeData()
+	for tx.err == nil {
+		name, ok := w.missed.First(storage.Key)
+		if !ok {
+			return
+		}
+		tx.Abort(g.fetch(tx, name))
+	}
+}
+
+// call runs f on the executor's goroutine, between batches.
 func (g *background) call(f func(context.Context)) error {
 	if !g.e.call(g.ctx, f) {
-		return notApplied(errStopped)
+		return format.NotApplied(format.ErrStopped)
 	}
 	return nil
 }
 
-// step is the part of a request in a batch that belongs to a background run.
-type step struct {
-	*background
-	body   func(*Tx) []byte // may be nil
-	shares []string         // to give to the run, as the batch leaves them
-	locks  []string         // to take once the batch has succeeded
-	// final makes its outcome that of the run's request, unless that is errConflict.
+// backgroundStep is the part of a background run that needs a batch. A request of its own carries it there.
+type backgroundStep struct {
+	run *background
+	// body runs in the batch. It may be nil.
+	body func(*Tx) []byte
+	// shares has the keys to give to the run, as the batch leaves them.
+	shares []string
+	// locks has the keys to lock once the batch has succeeded.
+	locks []string
+	// final makes the step's outcome that of the run's request, unless that is a conflict.
 	final bool
 	done  chan error
 }
 
-// submit passes a step through a batch. If failure is set, that is its outcome.
-func (g *background) submit(s *step, failure error) error {
-	r := g.template
-	s.background, s.done, r.step, r.err = g, make(chan error, 1), s, failure
-	if err := g.call(func(context.Context) { g.e.clients.queue = append(g.e.clients.queue, &r) }); err != nil {
+// Owner implements [session.Step].
+func (s *backgroundStep) Owner() *session.Request { return s.run.owner }
+
+func stepOf(carrier *session.Request) *backgroundStep { return carrier.Step.(*backgroundStep) }
+
+// program is what a batch runs for the step.
+func (s *backgroundStep) program(tx *Tx, _ [][]byte) ([]byte, error) {
+	tx.merges = s.run
+	if s.run.finished {
+		return nil, ErrUnblocked
+	}
+	if s.body == nil {
+		return nil, nil
+	}
+	answer := s.body(tx)
+	if tx.ending() == endLocked { // the run must not wait: it holds a CPU and memory, which the lock's holder may need
+		s.run.want(nil)
+		tx.err = errConflict
+	}
+	return answer, nil
+}
+
+// submit passes a step through a batch, and waits for that.
+func (g *background) submit(s *backgroundStep) error { return g.submitWithError(s, nil) }
+
+// submitWithError is like submit. Unless failure is nil, that is the step's outcome.
+func (g *background) submitWithError(s *backgroundStep, failure error) error {
+	s.run = g
+	s.done = make(chan error, 1)
+	carrier := g.template
+	carrier.Step = s
+	carrier.Err = failure
+	if err := g.call(func(context.Context) { g.e.sessions.EnqueueStep(&carrier) }); err != nil {
 		return err
 	}
 	select {
@@ -287,24 +380,24 @@ func (g *background) submit(s *step, failure error) error {
 		return err
 	case <-g.ctx.Done():
 		<-g.e.stopped // until then a batch may be using the workspace
-		return notApplied(errStopped)
+		return format.NotApplied(format.ErrStopped)
 	}
 }
 
-// program returns what a batch runs for the step.
-func (s *step) program(tx *Tx, _ [][]byte) ([]byte, error) {
-	switch tx.merges = s.background; {
-	case s.landed:
-		return nil, ErrUnblocked
-	case s.body == nil:
-		return nil, nil
-	}
-	answer := s.body(tx)
-	if errors.Is(tx.err, errLocked) && !errors.Is(tx.err, errArriving) { // it holds a CPU and memory, which the lock's holder may need
-		s.want(nil)
-		tx.err = errConflict
-	}
-	return answer, nil
+// The remaining methods run on the executor's goroutine.
+
+// Finish implements [session.Run].
+func (g *background) Finish() {
+	g.finished = true
+	g.stop()
+	g.unlock()
+	g.closeView()
+	g.unpin()
+}
+
+func (g *background) closeView() {
+	g.e.backgrounds.views.Close(g.openView)
+	g.openView = nil
 }
 
 func (g *background) pin(key []byte) {
@@ -314,33 +407,13 @@ func (g *background) pin(key []byte) {
 	}
 }
 
-// letGo drops the run's locks and snapshot, and optionally its pins.
-func (g *background) letGo(unpin bool) {
-	all := &g.e.backgrounds
-	g.unlock()
-	all.close(g)
-	if !unpin {
-		return
-	}
-	for key := range g.pins {
-		if all.pins[key]--; all.pins[key] == 0 {
-			delete(all.pins, key)
+func (g *background) unpin() {
+	counts := g.e.backgrounds.pins
+	for name := range g.pins {
+		counts[name]--
+		if counts[name] == 0 {
+			delete(counts, name)
 		}
 	}
 	clear(g.pins)
-}
-
-// land ends the run for the executor. Its goroutine may take a moment to notice.
-func (g *background) land() {
-	g.landed = true
-	g.stop()
-	g.letGo(true)
-}
-
-func argBytes(args [][]byte) (size int) {
-	const sliceBytes = 24
-	for _, arg := range args {
-		size += sliceBytes + len(arg)
-	}
-	return size
 }

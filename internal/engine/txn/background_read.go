@@ -2,311 +2,256 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"slices"
-	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A background run reads from the stores. It asks the executor only about keys that are claimed or have
-// a tree. Its keys may be from different moments, which the merge detects. Each tree is a snapshot as of
-// the moment when the executor answered for its key.
+// A background run reads from the stores. It asks the executor only about keys that are claimed or have a tree. Its
+// keys may be from different moments, which the merge detects. Each tree stays as it was at the moment when the
+// executor answered for its key.
 
-// pageSnapshot holds the pages of a run's trees that the stores lack, or may have lost since.
-type pageSnapshot struct {
-	bytes atomic.Int64
-	lost  atomic.Bool // a tree is going to another journal, which will not save its pages
+// keysPerFetch bounds the keys that one fetch takes from the announced ones.
+const keysPerFetch = 100_000
 
-	// Of the executor's goroutine:
-	trees   []collection.TreeID
-	changed bool
+// These methods implement host. Locks, handoffs and waiters matter only when the run asks the executor.
 
-	mu    sync.Mutex       // guards pages
-	pages map[string]*slot // nil for a page that was overwritten without having been read
-}
-
-func newPageSnapshot() *pageSnapshot { return &pageSnapshot{pages: map[string]*slot{}} }
-
-// save keeps a page's committed state, unless it has an earlier one. cached says that the executor's
-// cache will keep the value too.
-func (p *pageSnapshot) save(s *slot, cached bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !cached {
-		p.bytes.Add(int64(len(s.entry.Value)))
-	}
-	key := string(s.entry.Key)
-	if _, saved := p.pages[key]; saved {
-		return
-	}
-	if p.pages[key] = nil; !s.unread {
-		p.pages[key] = &slot{entry: s.entry, seq: s.seq}
-	}
-	p.bytes.Add(slotBytes)
-}
-
-// get returns a copy of a saved page, which is nil if that is lost.
-func (p *pageSnapshot) get(key string) (s *slot, saved bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if s, saved = p.pages[key]; s != nil {
-		s = &slot{entry: s.entry, seq: s.seq}
-	}
-	return s, saved
-}
-
-// beforeCommit is called for each page that a commit is about to change in the cache.
-func (all *backgrounds) beforeCommit(page *slot) {
-	if len(all.snapshots) == 0 {
-		return
-	}
-	tree, _ := splitPageKey(page.entry.Key)
-	for _, p := range all.snapshots[tree] {
-		p.changed = true
-		p.save(page, false)
-	}
-}
-
-// lose ends the snapshots of a tree that leaves the journal.
-func (all *backgrounds) lose(tree collection.TreeID) {
-	for _, p := range all.snapshots[tree] {
-		p.changed = true
-		p.lost.Store(true)
-	}
-}
-
-func (all *backgrounds) open(g *background, trees map[collection.TreeID]bool) {
-	p := g.snapshot
-	for tree := range trees {
-		if slices.Contains(all.snapshots[tree], p) {
-			delete(trees, tree)
-		} else {
-			all.snapshots[tree], p.trees = append(all.snapshots[tree], p), append(p.trees, tree)
-		}
-	}
-	if g.opened = p; len(trees) == 0 {
-		return
-	}
-	for _, s := range g.e.cache.pages {
-		if tree, _ := splitPageKey(s.entry.Key); trees[tree] {
-			p.save(s, true)
-		}
-	}
-}
-
-func (all *backgrounds) close(g *background) {
-	p := g.opened
-	if g.opened = nil; p == nil {
-		return
-	}
-	for _, tree := range p.trees {
-		if all.snapshots[tree] = slices.DeleteFunc(all.snapshots[tree], func(other *pageSnapshot) bool { return other == p }); len(all.snapshots[tree]) == 0 {
-			delete(all.snapshots, tree)
-		}
-	}
-}
+func (*background) checkUse(*Tx, []byte) error            { return nil }
+func (*background) checkWrite(*Tx, []byte) error          { return nil }
+func (*background) checkTree(*Tx, collection.TreeID) bool { return true }
+func (*background) awaited([]byte) bool                   { return false }
+func (g *background) receipt() *kv.Receipt                { return &g.lastReceipt }
 
 // fetch reads a key or a page that the run needs, together with others that it has announced.
-func (g *background) fetch(tx *Tx, needed string) (err error) {
+func (g *background) fetch(tx *Tx, needed string) error {
 	done, _ := tx.meter.fetching()
 	defer done()
-	if g.w.missed.kinds[needed] == missedPage {
-		err = g.fetchPages(needed, tx.scanning)
-	} else if err = g.checkTime(); err == nil {
-		err = g.fetchKeys(tx, needed)
-		if g.fetches++; g.fetches >= g.guessAfter {
-			tx.guesses.mode = guessComputed
-		}
+	defer tx.chargeData()
+	if g.w.missed.Kind(needed) == storage.Page {
+		return g.fetchPages(needed, tx.scanning)
 	}
-	tx.chargeData()
+	if err := g.checkTime(); err != nil {
+		return err
+	}
+	err := g.fetchKeys(tx, needed)
+	g.fetches++
+	if g.fetches >= g.guessAfter {
+		tx.guesses.mode = guessComputed
+	}
 	return err
 }
 
-// take removes up to n misses of needed's kind, starting with needed and those announced after it.
-func (m *misses) take(needed string, n int) (taken misses) {
-	what, from := m.kinds[needed], slices.Index(m.order, needed)
-	kept := m.order[:from]
-	for _, key := range m.order[from:] {
-		if taken.len() < n && m.kinds[key] == what {
-			taken.add([]byte(key), what)
-			delete(m.kinds, key)
-		} else {
-			kept = append(kept, key)
-		}
+// checkTime asks the request's caller for more time, if that may be needed for the keys found so far.
+func (g *background) checkTime() error {
+	r := &g.template
+	keys := len(g.w.cache.Keys) + g.w.missed.Len()
+	need := time.Duration(keys) * format.TimePerKey
+	granted := r.Left - format.RequestTimeout
+	if g.extensible() && need > granted && need > time.Until(r.Deadline) {
+		return NeedsTimeError(2 * keys)
 	}
-	m.order = kept
-	return taken
+	return nil
 }
 
 func (g *background) fetchKeys(tx *Tx, needed string) (err error) {
 	w := g.w
-	keys := w.missed.take(needed, baseKeys)
-	w.readInSteps(g.ctx, &keys, needed, func(ops []kv.Op, results []kv.Result) bool {
-		var asking []string
-		seen := map[string]claim.ID{}
-		for i := range results {
-			key := ops[i].Key
-			if err := readError(&results[i]); err != nil {
-				w.fail(key, err)
-			} else if s, c := keySlot(key, &results[i]); s.wantClaim || collection.TreeOf(&s.entry) != 0 {
-				asking, seen[string(key)] = append(asking, string(key)), c.ID
-			} else {
-				if tx.reply.discards { // it may share a frame with other values
-					s.entry.Value = bytes.Clone(s.entry.Value)
-				}
-				w.cache.addKey(s)
-			}
-		}
-		if len(asking) > 0 {
-			err = g.call(func(ctx context.Context) { asking = g.share(ctx, asking, seen) })
-		}
-		if err == nil && len(asking) > 0 {
-			err = g.shareInBatch(asking)
-		}
-		if tx.Abort(err); tx.err == nil {
+	keys := w.missed.Take(needed, keysPerFetch)
+	w.l.store.ReadInSteps(g.ctx, &keys, needed, w.failed, func(ops []kv.Op, results []kv.Result) bool {
+		err = g.fetchedKeys(tx, ops, results)
+		tx.Abort(err)
+		if tx.err == nil {
 			tx.chargeData()
-			tx.waited, _ = tx.Yield() // it aborts the run
+			tx.yieldForProgram()
 		}
 		return tx.err == nil
 	})
 	return err
 }
 
-// share adds keys to the run's workspace, and opens their trees. seen has the claims that the run has
-// found. It runs on the executor's goroutine, and returns the keys that may need a handoff.
-func (g *background) share(ctx context.Context, keys []string, seen map[string]claim.ID) (rest []string) {
+// fetchedKeys adds the keys of one round trip to the workspace.
+func (g *background) fetchedKeys(tx *Tx, ops []kv.Op, results []kv.Result) error {
+	var asking []string
+	claims := map[string]claim.ID{}
+	for i := range results {
+		name := ops[i].Key
+		if err := storage.ReadError(&results[i]); err != nil {
+			g.w.fail(name, err)
+			continue
+		}
+		k, found := cache.ReadKey(name, &results[i])
+		if k.WantClaim || collection.TreeOf(&k.Entry) != 0 {
+			asking = append(asking, string(name))
+			claims[string(name)] = found.ID
+			continue
+		}
+		if tx.reply.mayDiscard { // the value may share a frame with others, which would keep it in memory
+			k.Entry.Value = bytes.Clone(k.Entry.Value)
+		}
+		g.w.cache.AddKey(k)
+	}
+	if len(asking) == 0 {
+		return nil
+	}
+	if err := g.call(func(ctx context.Context) { asking = g.share(ctx, asking, claims) }); err != nil {
+		return err
+	}
+	if len(asking) == 0 {
+		return nil
+	}
+	return g.shareInBatch(asking)
+}
+
+// share adds keys to the run's workspace, and opens their trees. claims has the claims that the run has found. It
+// runs on the executor's goroutine, and returns the keys that may need a handoff.
+func (g *background) share(ctx context.Context, names []string, claims map[string]claim.ID) (rest []string) {
 	e := g.e
 	b := e.newBatch()
-	var shared []*slot
-	if g.landed {
-		for _, key := range keys {
-			g.w.fail([]byte(key), ErrUnblocked)
+	if g.finished {
+		for _, name := range names {
+			g.w.fail([]byte(name), ErrUnblocked)
 		}
 		return nil
 	}
-	b.finishReleases(ctx, keys)
+	b.finishReleases(ctx, names)
+
+	var shared []*cache.Key
 	var ops []kv.Op
-	for _, key := range keys {
-		if err := b.failed[key]; err != nil {
-			g.w.fail([]byte(key), err)
-		} else if e.backgrounds.reserved([]byte(key), g) {
-			g.w.fail([]byte(key), errLocked)
-			g.want([]*slot{{entry: kv.Entry{Key: []byte(key)}}}) // the next attempt waits for the lock
-		} else if s := e.cache.keys[key]; s != nil && s.held() && s.claim == seen[key] {
-			shared = append(shared, s)
-		} else {
-			ops = append(ops, readOp([]byte(key))) // a commit may have changed it since the run's read
+	for _, name := range names {
+		held := e.keyWithClaim(name, claims[name])
+		switch {
+		case b.failed[name] != nil:
+			g.w.fail([]byte(name), b.failed[name])
+		case e.backgrounds.excludes(lockReserved, []byte(name), g):
+			g.w.fail([]byte(name), errLocked)
+			g.want([]string{name})
+		case held != nil:
+			shared = append(shared, held)
+		default:
+			ops = append(ops, storage.ReadOp([]byte(name))) // a commit may have changed it since the run's read
 		}
 	}
-	for i, r := range e.l.doAll(ctx, ops) {
-		key := ops[i].Key
-		stored, c := keySlot(key, &r)
-		if err := readError(&r); err != nil {
-			g.w.fail(key, err)
-		} else if s := e.cache.keys[string(key)]; s != nil && s.held() && s.claim == c.ID {
-			shared = append(shared, s)
-		} else if c.ID.Foreign(e.at.number) {
-			rest = append(rest, string(key))
-		} else {
+	for i, r := range e.l.store.DoAll(ctx, ops) {
+		name := ops[i].Key
+		stored, found := cache.ReadKey(name, &r)
+		held := e.keyWithClaim(string(name), found.ID)
+		switch err := storage.ReadError(&r); {
+		case err != nil:
+			g.w.fail(name, err)
+		case held != nil:
+			shared = append(shared, held)
+		case found.ID.Foreign(e.at.number):
+			rest = append(rest, string(name))
+		default:
 			shared = append(shared, stored)
 		}
 	}
-	g.give(slices.DeleteFunc(shared, func(s *slot) bool {
-		tree := collection.TreeOf(&s.entry)
-		unsure := tree != 0 && !e.owns(tree)
-		if unsure {
-			rest = append(rest, string(s.entry.Key))
+
+	var owned []*cache.Key
+	for _, k := range shared {
+		if tree := collection.TreeOf(&k.Entry); tree == 0 || e.knownToOwn(tree) {
+			owned = append(owned, k)
+		} else {
+			rest = append(rest, k.Name())
 		}
-		return unsure
-	}))
+	}
+	g.receive(owned)
 	return rest
 }
 
-// shareInBatch gives the run keys as one batch leaves them.
-func (g *background) shareInBatch(keys []string) error {
-	return g.submit(&step{shares: keys, body: func(tx *Tx) []byte { g.touch(tx, keys); return nil }}, nil)
-}
-
-// give copies keys to the run's workspace, and opens their trees, which must have belonged to the journal
-// when the keys were read. It must not be called while a batch executes.
-func (g *background) give(keys []*slot) {
-	trees := map[collection.TreeID]bool{}
-	for _, s := range keys {
-		if g.w.cache.addKey(s.private()); s.held() {
-			g.pin(s.entry.Key)
-		}
-		if tree := collection.TreeOf(&s.entry); tree != 0 {
-			trees[tree] = true
-		}
-	}
-	g.e.backgrounds.open(g, trees)
-	for tree := range trees {
-		if h := g.e.cache.pages[string(pageKey(nil, tree, 0))]; h != nil && leaving(&h.entry, g.e.at.number) {
-			g.e.backgrounds.lose(tree)
-		}
-	}
-}
-
-// private returns a copy of a key's committed state.
-func (s *slot) private() *slot {
-	return &slot{entry: s.entry, stored: s.stored, claim: s.claim, ceiling: s.ceiling, renewed: s.renewed, wantClaim: s.wantClaim && !s.held()}
-}
-
-func (g *background) fetchPages(needed string, scanning bool) error {
-	w := g.w
-	window := w.l.window()
-	if scanning {
-		w.cache.evictClean(window / 8)
-	} else {
-		w.cache.evictClean(window)
-	}
-	// Pages that were announced together are alike, so small ones say nothing about the next.
-	var ops []kv.Op
-	pages := w.missed.take(needed, min(max(1, window/2/maxPageBytes), 3*chunkOps))
-	for _, key := range pages.order {
-		if s, _ := g.snapshot.get(key); s == nil {
-			ops = append(ops, readOp([]byte(key)))
-		}
-	}
-	stored := map[string]*slot{}
-	for i, r := range w.l.doAll(g.ctx, ops) {
-		if err := readError(&r); err != nil {
-			return notApplied(err)
-		}
-		stored[string(ops[i].Key)] = pageSlot(ops[i].Key, &r)
-	}
-	if g.snapshot.lost.Load() {
-		return errConflict
-	}
-	for _, key := range pages.order {
-		s, saved := g.snapshot.get(key) // after the read, which may have found a later commit
-		if !saved {
-			s = stored[key]
-		}
-		switch {
-		case s == nil && key == needed:
-			return errConflict
-		case s != nil && w.cache.pages[key] == nil:
-			w.cache.addPage(s)
-		}
+// keyWithClaim returns a cached key if it has the given claim, and otherwise nil.
+func (e *executor) keyWithClaim(name string, id claim.ID) *cache.Key {
+	if k := e.cache.Keys[name]; k != nil && k.Claimed() && k.Claim() == id {
+		return k
 	}
 	return nil
 }
 
-// evictClean drops the pages that a run has only read once they exceed a limit, so that it can pass over
-// a collection that is larger than memory.
-func (c *cache) evictClean(limit int) {
-	if c.pageBytes-c.dirtyBytes <= limit {
-		return
+// shareInBatch gives the run keys as one batch leaves them.
+func (g *background) shareInBatch(names []string) error {
+	body := func(tx *Tx) []byte {
+		g.touch(tx, names)
+		return nil
 	}
-	for _, s := range c.pages {
-		if s.next == nil {
-			c.drop(s)
+	return g.submit(&backgroundStep{shares: names, body: body})
+}
+
+// receiveShared completes shareInBatch after its batch has succeeded.
+func (g *background) receiveShared(b *batch, names []string) {
+	keys := make([]*cache.Key, len(names))
+	for i, name := range names {
+		keys[i] = b.cache.Keys[name]
+	}
+	g.w.now = cmp.Or(g.w.now, b.now) // a run that has started keeps its time
+	g.receive(keys)
+}
+
+// receive copies keys to the run's workspace, and opens their trees, which must have belonged to the journal when
+// the keys were read. It must not be called while an attempt executes.
+func (g *background) receive(keys []*cache.Key) {
+	e := g.e
+	trees := map[collection.TreeID]bool{}
+	for _, k := range keys {
+		g.w.cache.AddKey(k.Copy())
+		if k.Claimed() {
+			g.pin(k.Entry.Key)
+		}
+		if tree := collection.TreeOf(&k.Entry); tree != 0 {
+			trees[tree] = true
 		}
 	}
-	c.dirtyBytes = c.pageBytes
+	g.openView = g.view
+	e.backgrounds.views.Open(g.view, trees, e.cache)
+	for tree := range trees {
+		if header := e.cache.Header(tree); header != nil && format.Leaves(&header.Entry, e.at.number) {
+			e.backgrounds.views.Lose(tree)
+		}
+	}
+}
+
+func (g *background) fetchPages(needed string, scanning bool) error {
+	w := g.w
+	window := w.l.store.Window()
+	if scanning {
+		w.cache.DropUnwritten(window / 8)
+	} else {
+		w.cache.DropUnwritten(window)
+	}
+	// Pages that were announced together are alike, so small ones say nothing about the next.
+	pages := w.missed.Take(needed, min(max(1, window/2/format.MaxPageBytes), storage.RoundTripOps))
+	var ops []kv.Op
+	for _, name := range pages.All() {
+		if p, _ := g.view.Get(name); p == nil {
+			ops = append(ops, storage.ReadOp([]byte(name)))
+		}
+	}
+	stored := map[string]*cache.Page{}
+	for i, r := range w.l.store.DoAll(g.ctx, ops) {
+		if err := storage.ReadError(&r); err != nil {
+			return format.NotApplied(err)
+		}
+		stored[string(ops[i].Key)] = cache.ReadPage(ops[i].Key, &r)
+	}
+	if g.view.Lost() {
+		return errConflict
+	}
+	for _, name := range pages.All() {
+		p, saved := g.view.Get(name) // this comes after the read, which may have found a later commit
+		if !saved {
+			p = stored[name]
+		}
+		switch {
+		case p == nil && name == needed:
+			return errConflict
+		case p != nil && w.cache.Pages[name] == nil:
+			w.cache.AddPage(p)
+		}
+	}
+	return nil
 }

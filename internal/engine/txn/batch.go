@@ -1,345 +1,292 @@
 package txn
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 )
 
-// A batch repeats these steps until all succeed. Each is one round trip for all its requests:
-//
-//  1. Execute the requests one after another on the cache.
-//  2. Claim the keys that they write, if those are as they were read.
-//  3. Validate: the claims are intact, and the other keys unchanged. The batch takes effect at the
-//     start of this step, so a blind write that replaces a claim later is ordered after it.
-//  4. Commit to the journal. A batch that wrote nothing checks the epoch during step 3 instead.
-
 const (
-	// A batch takes no further requests once it has this many bytes, or has run for this long.
-	batchBytes, batchTime = 4 << 20, 100 * time.Millisecond
+	// A batch takes no further requests once it has batchBytes, or has run for batchTime.
+	batchBytes = 4 << 20
+	batchTime  = 100 * time.Millisecond
 	// sharedFetches is how often programs run again after a shared fetch. Then each waits for its own.
 	sharedFetches = 6
 	// maxWakeAttempts is how many attempts try to serve waiters, which have no deadline.
 	maxWakeAttempts = 20
 )
 
-// batch is the state of runBatch.
+// batch is the requests that commit together. It makes attempts until one succeeds.
 type batch struct {
 	workspace
-	e         *executor
-	contended map[string]bool // keys that changed under the batch, and are claimed even for reading
-	// newestEpoch is the highest of the claims seen.
-	newestEpoch uint64
-	readBytes   int
-	absent      []*slot       // pages
-	opened      time.Time     // when the first attempt began
-	running     time.Duration // of all programs, without their fetches
 	attempt
+	e *executor
+	// opened is when the first attempt began.
+	opened time.Time
+	// running is the time of all programs, without their fetches.
+	running time.Duration
+	// contended has the keys that changed under the batch. They are claimed even for reading.
+	contended map[string]bool
+	// newestEpoch is the highest among the claims that the batch has read.
+	newestEpoch uint64
+	// readBytes is the size of the values that it has fetched, and absent has the pages that it has found missing.
+	readBytes int
+	absent    []*cache.Page
 }
 
 // attempt is one execution of a batch.
 type attempt struct {
-	started   time.Time
-	allowance allowance // of each request
+	started time.Time
+	// allowance is what each request starts with.
+	allowance allowance
 	outcomes  []outcome
-	writtenBy map[*slot]int // the index of the last outcome that wrote a key, once a request has blocked
-	staged    *span         // of a merge, which then is the last request
-	committed bool
-	parts     int      // of sequences, beyond the first of each
-	ahead     []string // keys to claim once they are fetched
-	unserved  []string // keys whose waiters did not fit
-	// The attempt is void if it is not validated before these times.
-	expires                     int64
-	deadline                    time.Time
+	// bytes stands for the work of committing, growth is what the writes add to the stores, and blockedBytes is
+	// the memory of the new waiters.
 	bytes, growth, blockedBytes int
+	// The attempt is void unless it is validated before a key expires that it has read, and before the deadline
+	// of a request that has written. Each time is zero if there is none.
+	expires  int64
+	deadline time.Time
+	// staged has the segments of a background run that the attempt merges. That is then its last request.
+	staged *format.Span
+	// committed is set once the attempt has replaced the journal's head.
+	committed bool
+
+	// writtenBy has the index of the last outcome that wrote each key. It is nil until a request blocks.
+	writtenBy map[*cache.Key]int
+	// unserved has the keys whose waiters did not fit.
+	unserved []string
+	// predicted has the keys to claim once they are fetched.
+	predicted []string
+	// extraParts counts the parts of sequences beyond the first of each.
+	extraParts int
 }
 
 // outcome is what becomes of a request if the attempt succeeds.
 type outcome struct {
-	*request
-	result  result // its lease is for the block, if there is one
-	cause   error  // of a failure
+	request *session.Request
+	// result has a lease for the answer, or for the block if there is one.
+	result format.Result
+	// cause is the error in the result.
+	cause   error
 	wrote   bool
 	block   *Block
 	handoff *handoff
 }
 
-func (e *executor) newBatch() *batch {
-	e.cache.batch++
-	return &batch{e: e, opened: time.Now(), workspace: workspace{l: e.l, cache: &e.cache, journal: e.at.number, epoch: e.journal.epoch, began: e.l.node.Now()}}
-}
-
-// runBatch runs the requests that have arrived. After an error the executor must stop.
+// runBatch runs the requests that have arrived, and answers their frames. After an error the executor must stop.
 func (e *executor) runBatch(ctx context.Context) error {
 	e.gather()
-	c := &e.clients
-	if c.recheck {
-		c.retryDeferred()
+	if e.sessions.Recheck {
+		e.sessions.RetryDeferred()
 	}
-	if c.busy() || c.recheck {
-		b := e.newBatch()
-		for attempts := 1; ; attempts++ {
-			done, err := b.try(ctx)
-			if err != nil {
-				b.rollBack()
-				return err
-			}
-			if done {
-				break
-			}
-			b.rollBack()
-			if e.l.stats.retries.Add(1); attempts >= maxWakeAttempts {
-				c.postpone()
-			}
+	if e.sessions.Busy() || e.sessions.Recheck {
+		if err := e.newBatch().complete(ctx); err != nil {
+			return err
 		}
-		b.forgetAbsent()
-		took := time.Since(b.opened)
-		e.linger.start(int(e.submitted.Load()), took)
-		e.l.stats.busy.Add(int64(took))
-		e.l.stats.running.Add(int64(b.running))
 	}
-	e.answerFrames()
+	e.sessions.AnswerFrames()
 	return nil
 }
 
-// try makes one attempt, and reports whether it has succeeded.
-func (b *batch) try(ctx context.Context) (bool, error) {
+// complete makes attempts until one succeeds.
+func (b *batch) complete(ctx context.Context) error {
 	e := b.e
+	for attempts := 1; ; attempts++ {
+		succeeded, err := b.try(ctx)
+		if succeeded {
+			break
+		}
+		b.rollBack()
+		if err != nil {
+			return err
+		}
+		b.l.stats.retries.Add(1)
+		if attempts >= maxWakeAttempts {
+			e.sessions.Postpone()
+		}
+	}
+	b.forgetAbsent()
+	took := time.Since(b.opened)
+	e.linger.Start(int(e.submitted.Load()), took)
+	b.l.stats.busy.Add(int64(took))
+	b.l.stats.running.Add(int64(b.running))
+	return nil
+}
+
+// try makes one attempt. Each of its steps is at most one round trip for all requests, unless programs miss the cache.
+func (b *batch) try(ctx context.Context) (succeeded bool, err error) {
+	e := b.e
+
+	// 1. Execute the requests one after another on the cache.
 	b.execute(ctx)
-	b.savePages(ctx)
-	switch {
-	case ctx.Err() != nil:
-		return false, errStopped
-	case b.newestEpoch > e.journal.epoch:
-		return false, errDeposed
-	case !b.claim(ctx):
-		return false, nil
-	case b.expires != 0 && b.expires <= e.l.node.Now(), !b.deadline.IsZero() && time.Now().After(b.deadline):
+	e.exports.SavePages(ctx, b.pages)
+	if ctx.Err() != nil {
+		return false, format.ErrStopped
+	}
+	if b.newestEpoch > e.journal.Epoch {
+		return false, journal.ErrDeposed
+	}
+
+	// 2. Claim the keys that they write, if those are as they were read.
+	if !b.claim(ctx) || b.overdue() {
 		return false, nil
 	}
-	if len(b.outcomes) == 0 && len(b.keys) == 0 && !e.clients.recheck {
-		b.publish(ctx) // there is nothing to confirm
+	if len(b.outcomes) == 0 && len(b.keys) == 0 && !e.sessions.Recheck {
+		b.apply(ctx) // there is nothing to validate
 		return true, nil
 	}
-	before := e.writer.measure(e)
-	var pending *commit
-	if record := b.record(); record.len() > 0 || b.staged != nil || e.clients.recheck && e.journal.truncatable() {
-		pending = e.prepare(record, b.staged, b.now)
-	}
-	valid, err := b.confirm(ctx, pending)
-	if pending != nil && valid {
-		err, b.committed = e.commit(ctx, pending), true
-	} else if pending != nil {
-		e.journal.discard(pending)
-	}
-	if err != nil || !valid {
+
+	// 3. Validate that the claims are intact, and the other keys unchanged. The batch takes effect at the start
+	// of this step, so a blind write that replaces a claim later is ordered after it.
+	backlog := e.writer.Backlog()
+	pending := b.prepareCommit()
+	valid, err := b.validate(ctx, pending)
+	if !valid {
+		if pending != nil {
+			e.journal.Abandon(pending)
+		}
 		return false, err
 	}
-	e.l.cfg.Step(StepReply)
-	merged := slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.step != nil && o.wrote })
-	if b.publish(ctx); merged {
-		e.writer.exemptSince(e, before)
+
+	// 4. Commit to the journal. A batch that has written nothing has checked the epoch in step 3 instead.
+	if pending != nil {
+		if err := e.commit(ctx, pending); err != nil {
+			return false, err
+		}
+		b.committed = true
+	}
+
+	// 5. Apply the writes to the cache, and give the requests their results.
+	b.l.store.Before(StepReply)
+	merged := b.mergesWrites()
+	b.apply(ctx)
+	if merged {
+		e.writer.ExemptSince(backlog)
 	}
 	return true, nil
 }
 
-func (b *batch) execute(ctx context.Context) {
-	e := b.e
-	e.cache.attempt++
-	b.now, b.keys, b.pages = e.journal.monotonic(e.l.node.Now()), b.keys[:0], b.pages[:0]
-	b.attempt = attempt{started: time.Now(), allowance: b.newAllowance(), outcomes: b.outcomes[:0]}
-	defer e.clients.prune()
-	b.serveWaiters(ctx, slices.Collect(maps.Keys(e.clients.ready)))
-	for round, pending := 0, e.clients.queue; len(pending) > 0; round++ {
-		var missed []*request
-		for i, r := range pending {
-			// Those that missed the cache still run, so that later ones cannot keep pushing them out.
-			if b.bytes > batchBytes && (i > 0 || round > 0) || round == 0 && i > 0 && time.Since(b.started) > batchTime {
-				break
-			}
-			if b.serve(ctx, r, round < sharedFetches) {
-				missed = append(missed, r)
-			}
+func (e *executor) newBatch() *batch {
+	e.cache.Batch++
+	return &batch{e: e, opened: time.Now(), workspace: e.newWorkspace(e.cache, e.journal.Epoch)}
+}
+
+// gather accepts the frames that have arrived, and waits briefly for those that are expected.
+func (e *executor) gather() {
+	var timeout <-chan time.Time
+	for {
+		select {
+		case x := <-e.frames:
+			e.accept(x)
+			continue
+		default:
 		}
-		if pending = missed; len(missed) > 0 && b.bytes <= batchBytes {
-			b.fetch(ctx, "", false)
-			b.claimAhead()
+		wait := e.linger.Left(e.sessions.Exchanges())
+		if wait <= 0 || len(e.sessions.Queue()) == 0 {
+			return
+		}
+		if timeout == nil {
+			timeout = time.After(wait)
+		}
+		select {
+		case x := <-e.frames:
+			e.accept(x)
+		case <-timeout:
+			return
 		}
 	}
 }
 
-// serve runs a request and then the waiters that it wakes. It reports whether the request must run again
-// after a shared fetch, which it may only ask for if mayMiss is set.
-func (b *batch) serve(ctx context.Context, r *request, mayMiss bool) (missed bool) {
-	if r.program == sequenceProgram {
-		return b.runSequence(ctx, r, mayMiss)
+// turn is a request that an attempt has yet to decide.
+type turn struct {
+	request *session.Request
+	// sequence is nil unless the request is a sequence that has started.
+	sequence *sequence
+}
+
+// execute starts an attempt. It runs the waiters that are ready, and then the queued requests. Those that miss the
+// cache run again after one shared fetch.
+func (b *batch) execute(ctx context.Context) {
+	sessions := b.e.sessions
+	b.cache.Attempt++
+	b.now = b.e.now()
+	b.keys = b.keys[:0]
+	b.pages = b.pages[:0]
+	b.attempt = attempt{started: time.Now(), allowance: b.newAllowance(), outcomes: b.outcomes[:0]}
+	defer sessions.Prune()
+
+	b.serveWaiters(ctx, sessions.Ready())
+	var missed []turn
+	for i, r := range sessions.Queue() {
+		if i > 0 && (b.bytes > batchBytes || time.Since(b.started) > batchTime) {
+			break
+		}
+		missed = b.serve(ctx, turn{request: r}, true, missed)
 	}
-	tx := b.run(ctx, r, !mayMiss)
-	if missed = errors.Is(tx.err, errMissed); !missed {
-		b.serveWaiters(ctx, b.awaited(nil, tx, r))
+	// The time limit does not apply to those that have missed, so that later ones cannot keep pushing them out.
+	for round := 1; len(missed) > 0 && b.bytes <= batchBytes; round++ {
+		b.fetchMissed(ctx, "", false)
+		b.claimPredicted()
+		again := missed
+		missed = nil
+		for _, t := range again {
+			if b.bytes > batchBytes {
+				break
+			}
+			missed = b.serve(ctx, t, round < sharedFetches, missed)
+		}
 	}
+}
+
+// serve runs a request, and then the waiters that it wakes. With mayMiss, the request may instead be appended to
+// missed, to run again after a shared fetch.
+func (b *batch) serve(ctx context.Context, t turn, mayMiss bool, missed []turn) []turn {
+	r := t.request
+	if r.Program == format.SequenceProgram {
+		if t.sequence == nil {
+			t.sequence = b.startSequence(r)
+		}
+		if b.continueSequence(ctx, t.sequence, mayMiss) {
+			return append(missed, t)
+		}
+		return missed
+	}
+	tx := b.run(ctx, r, mayMiss)
+	if tx.ending() == endMissed {
+		return append(missed, t)
+	}
+	b.serveWaiters(ctx, b.appendWoken(nil, tx, r))
 	return missed
 }
 
-// full reports whether the attempt should serve no further waiters.
-func (b *batch) full() bool {
-	return b.bytes > batchBytes || len(b.outcomes) > 0 && time.Since(b.started) > batchTime
+// overdue reports whether the attempt has taken too long to be valid.
+func (b *batch) overdue() bool {
+	if b.expires != 0 && b.expires <= b.l.node.Now() {
+		return true
+	}
+	return !b.deadline.IsZero() && time.Now().After(b.deadline)
 }
 
-// run runs a request once, and records its outcome unless it has to run again.
-func (b *batch) run(ctx context.Context, r *request, patient bool) *Tx {
-	announced, mode := b.missed.len(), guessComputed
-	if patient {
-		mode = guessNone
-	}
-	tx, o, growth := b.evaluate(ctx, r, mode)
-	if errors.Is(tx.err, errMissed) {
-		b.predict(ctx, r, tx)
-	}
-	if tx.err != nil || tx.woken && tx.block != nil {
-		tx.rollBack()
-	}
-	if errors.Is(tx.err, errLong) {
-		b.missed.truncate(announced)
-		if r.brief {
-			tx.err = work.ErrBusy
-		} else if err := b.e.detach(ctx, r); err != nil {
-			tx.err = err
-		} else {
-			return tx
-		}
-	}
-	if foreign, ok := errors.AsType[*foreignError](tx.err); ok {
-		tx.err = b.resolve(ctx, r, tx, foreign)
-	}
-	if errors.Is(tx.err, errLocked) && !r.waits() && r.step == nil {
-		tx.err = cmp.Or(b.e.keepArgs(r), errLocked)
-	}
-	switch {
-	case errors.Is(tx.err, errMissed), r.waits() && (tx.err == nil && tx.block != nil || transient(tx.err)):
-		return tx
-	case errors.Is(tx.err, errLocked):
-		b.e.clients.park(r)
-		return tx
-	case tx.err != nil:
-		o.result.status, o.result.data = failure(tx.err)
-		o.result.tail = nil
-		o.cause = tx.err
-	default:
-		o.wrote, o.block, o.handoff = len(tx.undo) > 0, tx.block, tx.scope.handoff
-		b.add(tx, &o, growth)
-	}
-	r.settled, b.outcomes = b.cache.attempt, append(b.outcomes, o)
-	return tx
+// mergesWrites reports whether the attempt has the writes of a background run.
+func (b *batch) mergesWrites() bool {
+	return slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.request.Step != nil && o.wrote })
 }
 
-// evaluate calls a request's program, checks its limits, and takes the memory for its result. With
-// guessNone, the run waits for what it misses.
-func (b *batch) evaluate(ctx context.Context, r *request, mode guessMode) (tx *Tx, o outcome, growth int) {
-	b.cache.run++
-	b.l.stats.runs.Add(1)
-	run := &struct {
-		Tx
-		allowance
-	}{Tx{ctx: ctx, w: &b.workspace, b: b, id: b.cache.run, meter: unmetered{}, patient: mode == guessNone, woken: r.ticket != 0, err: r.err}, b.allowance}
-	tx, program, began := &run.Tx, b.l.own[r.program], time.Now()
-	tx.scope = scope{request: r, group: r.group, internal: program != nil}
-	if r.step != nil {
-		program = r.step.program
-	} else if program == nil {
-		program, tx.meter, run.began = b.l.cfg.Programs[r.program], &run.allowance, began.Add(-r.spent)
-		if r.guessed < run.time && !b.exhausted() {
-			tx.guesses.mode = mode
-		}
+// rollBack discards a failed attempt. The batch keeps its claims.
+func (b *batch) rollBack() {
+	for _, k := range b.keys {
+		k.Next = nil
 	}
-	if tx.err == nil && !r.waits() && began.After(r.deadline) {
-		tx.err = notApplied(errors.New("the transaction could not start in time"))
+	for _, p := range b.pages {
+		b.cache.UndoPage(p, nil)
 	}
-	answer := tx.execute(r.program, program, r.args, r.maxAnswer)
-	o = outcome{request: r, result: result{id: r.id, data: answer.Head, tail: answer.Tail}}
-	took := time.Since(began)
-	r.times.Running, b.running = r.times.Running+took-run.fetched, b.running+took-run.fetched
-	switch {
-	case tx.guesses.made && run.announced <= run.keys:
-		tx.guesses.whole, tx.err, r.guessed = tx.err == nil, errMissed, r.guessed+took
-	case tx.guesses.made:
-		tx.err = errLong
-	case errors.Is(tx.err, errMissed):
-		r.spent += took
-	}
-	if tx.err == nil {
-		growth, tx.err = tx.check(b.e, b.growth)
-	}
-	if size := tx.retained(answer); tx.err == nil && size > work.Free && (tx.block == nil || !r.waits()) {
-		o.result.lease, tx.err = b.lease(r, tx, size)
-	}
-	return tx, o, growth
-}
-
-// lease returns the memory for what a request leaves with the executor.
-func (b *batch) lease(r *request, tx *Tx, size int) (*work.Lease, error) {
-	pool, class := b.l.cfg.Memory, work.Small
-	if tx.block != nil && (r.step == nil || r.ticket == 0) { // it may stay for long
-		if class = work.Large; b.e.clients.blockedBytes+b.blockedBytes+size > pool.Capacity()/2 {
-			return nil, work.ErrBusy
-		}
-		b.blockedBytes += size
-	}
-	if _, own := tx.meter.(unmetered); r.step != nil {
-		return r.step.task.Lease().Share(), nil
-	} else if own {
-		return pool.Force(size), nil
-	}
-	switch lease := pool.Try(class, size); {
-	case lease != nil:
-		return lease, nil
-	case r.waits():
-		return nil, work.ErrBusy
-	}
-	return nil, errLong
-}
-
-// transient reports whether an error may pass, so that a waiter should keep waiting.
-func transient(err error) bool {
-	s, _ := failure(err)
-	return s.transient() || errors.Is(err, errLocked)
-}
-
-// add makes a successful run part of the attempt.
-func (b *batch) add(tx *Tx, o *outcome, growth int) {
-	const keyBytes = 1 << 10 // stands for the time to claim and validate a key
-	tx.keep()
-	b.bytes += o.result.answer().Len() + tx.used.keys*keyBytes
-	if tx.expires != 0 && (b.expires == 0 || tx.expires < b.expires) {
-		b.expires = tx.expires
-	}
-	if o.block != nil && b.writtenBy == nil {
-		b.writtenBy = map[*slot]int{}
-	}
-	if !o.wrote {
-		return
-	}
-	b.growth += growth
-	if g := tx.merges; g != nil && g.staged != nil {
-		b.staged, b.bytes = g.staged, b.bytes+batchBytes
-		for _, u := range tx.undo {
-			u.slot.staged = b.cache.attempt
-		}
-	}
-	for _, u := range tx.undo {
-		if u.next == nil {
-			b.bytes += len(u.slot.next.Value)
-		}
-		if b.writtenBy != nil && !u.slot.page && u.slot.waker == tx.id {
-			b.writtenBy[u.slot] = len(b.outcomes)
-		}
-	}
-	if !o.waits() && (b.deadline.IsZero() || o.deadline.Before(b.deadline)) {
-		b.deadline = o.deadline
+	for i := range b.outcomes {
+		b.outcomes[i].result.Lease.Release()
 	}
 }

@@ -3,49 +3,58 @@ package txn
 import (
 	"context"
 	"iter"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 )
 
-const standByEvery = 2 * time.Second
-
-// endpoint is one node's part in one journal: it sends requests there, and may run the executor.
+// endpoint is one node's part in one journal: it sends requests there, and may run the executor. It is safe for
+// concurrent use.
 type endpoint struct {
-	l       *Layer
-	number  claim.Journal
-	headKey []byte
-	prefix  []byte // of its messages
-	origin  *origin
-	router  router
+	l      *Layer
+	number claim.Journal
+	origin *origin.Origin
+	gauges gauges
+
+	// current is this node's executor, or nil.
+	current atomic.Pointer[executor]
+	// starts passes a new executor to runExecutors, and stopped is closed once that has returned.
+	starts  chan *executor
+	stopped chan struct{}
+	// resigned is when this node's executor last resigned, or nil.
+	resigned atomic.Pointer[time.Time]
 	// deposed is set from when this node's executor has failed until its successor knows.
 	deposed atomic.Bool
-	// Of this node's executor; see Stats.
-	claims, journalBytes, blockedKeys atomic.Int64
 }
 
 // message starts a message about the journal.
-func (at *endpoint) message(kind byte) Encoder { return append(slices.Clip(at.prefix), kind) }
+func (at *endpoint) message(kind byte) Encoder { return append(format.JournalPrefix(at.number), kind) }
 
-// preferred reports whether this node coordinates the head, which saves an executor a hop.
-func (at *endpoint) preferred() bool {
-	replicas := at.l.node.Replicas(at.headKey)
-	return len(replicas) > 0 && replicas[0] == at.l.node.Name()
+// push sends results to an origin. A reply without results asks whether its callers are still there.
+func (at *endpoint) push(ctx context.Context, member string, sessionID uint64, reply *format.Reply) format.Presence {
+	if member == at.l.node.Name() {
+		return at.origin.Deliver(sessionID, reply)
+	}
+	message := at.message(format.ResultsMessage)
+	message.Uint(sessionID)
+	message.Reply(reply)
+	return at.l.members.Ask(ctx, member, message).Presence()
 }
 
 // endpoints creates a node's endpoints on first use, and runs them. It is safe for concurrent use.
 type endpoints struct {
-	l         *Layer
-	created   [claim.Journals]atomic.Pointer[endpoint]
-	executors atomic.Int32 // that run on this node
-	calls     sync.Mutex   // see origin.mu
+	l       *Layer
+	created [claim.Journals]atomic.Pointer[endpoint]
+	// executors counts those that run on this node.
+	executors atomic.Int32
 
-	mu      sync.Mutex      // guards what follows, and creation
-	ctx     context.Context // nil until start
+	mu sync.Mutex // guards what follows, and the creation of endpoints
+	// ctx is nil until start.
+	ctx     context.Context
 	ended   bool
 	running sync.WaitGroup
 }
@@ -59,16 +68,15 @@ func (s *endpoints) of(j claim.Journal) *endpoint {
 	if at := s.created[j].Load(); at != nil {
 		return at
 	}
-	at := &endpoint{l: s.l, number: j, headKey: headKeys[j]}
-	if j != 0 {
-		at.prefix = []byte{journalMessage, byte(j)}
-	}
-	at.origin, at.router = newOrigin(at, &s.calls), router{at: at, starts: make(chan *executor), stopped: make(chan struct{})}
-	at.router.takeover.Store(newTakeover(""))
-	if s.ended {
-		at.origin.closed = true
-		close(at.router.stopped)
-	} else if s.ctx != nil {
+	at := &endpoint{l: s.l, number: j, starts: make(chan *executor), stopped: make(chan struct{})}
+	at.origin = s.l.client.NewOrigin(j, func(ctx context.Context, message []byte) (*format.Reply, error) {
+		return at.serve(ctx, message, true)
+	})
+	switch {
+	case s.ended:
+		at.origin.Refuse()
+		close(at.stopped)
+	case s.ctx != nil:
 		s.run(at)
 	}
 	s.created[j].Store(at)
@@ -99,8 +107,8 @@ func (s *endpoints) start(ctx context.Context) {
 // run starts an endpoint's goroutines. The caller holds mu.
 func (s *endpoints) run(at *endpoint) {
 	ctx := s.ctx
-	s.running.Go(func() { at.origin.run(ctx) })
-	s.running.Go(func() { at.router.run(ctx) })
+	s.running.Go(func() { at.origin.Run(ctx) })
+	s.running.Go(func() { at.runExecutors(ctx) })
 }
 
 // wait returns when all endpoints have stopped.
@@ -109,45 +117,4 @@ func (s *endpoints) wait() {
 	s.ended = true
 	s.mu.Unlock()
 	s.running.Wait()
-}
-
-// each calls f for all endpoints at once, and waits for it.
-func each(all []*endpoint, f func(i int, at *endpoint)) {
-	var calls sync.WaitGroup
-	for i, at := range all {
-		calls.Go(func() { f(i, at) })
-	}
-	calls.Wait()
-}
-
-// standBy makes sure, even without requests, that some node finishes the work of an executor that
-// has stopped. The first replica of each head does that. It returns when ctx ends.
-func (l *Layer) standBy(ctx context.Context) {
-	for sleep.For(ctx, standByEvery) {
-		if l.node.Enabled(false) != nil {
-			continue
-		}
-		l.endpoints.of(0)
-		if replicated := l.placement().replicated &^ 1; replicated != 0 {
-			r, _ := l.readRegistry(ctx) // the next round tries again
-			for j := range (r.started & replicated).all() {
-				l.endpoints.of(j)
-			}
-		}
-		each(slices.Collect(l.endpoints.all()), func(_ int, at *endpoint) { at.standBy(ctx) })
-	}
-}
-
-func (at *endpoint) standBy(ctx context.Context) {
-	if at.deposed.Swap(false) {
-		if _, err := at.do(ctx, Request{Program: scanProgram}); err != nil {
-			at.deposed.Store(true)
-		}
-	}
-	if at.router.active() != nil || !at.preferred() {
-		return
-	}
-	if h, err := at.readHead(ctx); err == nil && !h.finished() {
-		_, _ = at.do(ctx, Request{Program: touchProgram}) // the next round tries again
-	}
 }

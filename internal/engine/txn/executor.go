@@ -10,128 +10,200 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/export"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/pause"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/space"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/sweep"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/writeback"
 )
 
 const (
-	// maintainEvery is the period of write-backs and other background work.
-	maintainEvery = 500 * time.Millisecond
-	// An executor with nothing to look after checks its epoch only in one of so many periods.
+	// An executor with nothing to look after checks its epoch only in one of idleCheckEvery periods.
 	idleCheckEvery = 4
 	// handOverAfter is how long an executor stays on a node that does not coordinate the head.
 	handOverAfter = 10 * time.Second
-	// storageTimeout bounds each small request to the node, and resignTimeout the last write-back.
-	storageTimeout, resignTimeout = 5 * time.Second, 3 * time.Second
 )
 
-var (
-	errDeposed  = errors.New("another node has become the transaction executor")
-	errHandOver = errors.New("the transaction executor is moving to another node")
-)
+var errHandOver = errors.New("the transaction executor is moving to another node")
 
-// executor is one epoch's state. After any failure to commit, all of it is discarded, and a new
-// executor recovers from the journal. Only the goroutine in run uses it, unless a field says otherwise.
+// executor is one epoch's state. After any failure to commit, all of it is discarded, and a new executor recovers
+// from the journal. Only the goroutine in run uses it, unless a comment says otherwise.
 type executor struct {
-	l       *Layer
-	at      *endpoint
-	journal journal
-	cache   cache
-	clients clients
-	writer  writer
-	room    room
-	sweeper sweeper
+	l  *Layer
+	at *endpoint
 
-	backgrounds     backgrounds
-	migration       migration
-	pausing, paused bool // it starts no pulls, and it commits only handoffs; see pause.go
-	// overflow is the memory that the cache takes beyond its share, until it is written back.
-	overflow    *work.Lease
-	overflowing int // its size
-	snapshots   snapshots
-	leftovers   leftovers
-	linger      linger         // for the origins that the last batch has answered
-	misplaced   time.Time      // since when the node has not coordinated the head, or the journal is unused
-	background  sync.WaitGroup // ends before the executor does
+	journal  *journal.Journal
+	cache    *cache.Cache
+	sessions *session.Table
+	writer   *writeback.Writer
+	space    *space.Estimate
+	sweeper  *sweep.Sweeper
+	exports  *export.Saved
 
-	// For other goroutines:
-	frames    chan *exchange
-	submitted atomic.Int32  // counts the frames without a reply
-	stopped   chan struct{} // closed once it runs no more batches
-	ended     chan struct{}
-	cause     error // set before ended is closed
+	backgrounds backgrounds
+	migration   migration
+	pause       pause.State
+	// linger waits for the origins that the last batch has answered.
+	linger origin.Linger
+	// lastClaim numbers the claims.
+	lastClaim uint64
+	// periods counts the periods of maintenance.
+	periods int
+	// misplaced is the time since which another node should be the executor, or none. It is zero otherwise.
+	misplaced time.Time
+	// overflow is the memory that the cache takes beyond its share, and overflowBytes its size.
+	overflow      *work.Lease
+	overflowBytes int
+	// afterFailure is set if the previous executor was on another node, and did not resign. Its last writes may
+	// appear only when that node returns, which is often why this executor resigns. So the next one must scan too.
+	afterFailure bool
+
+	// helpers has the goroutines that must end before the executor does.
+	helpers sync.WaitGroup
+	mailbox
 }
 
-// exchange is a frame that waits for its reply.
-type exchange struct {
-	*frame
-	sent    time.Time
-	local   bool     // see router.serve
-	blocked []result // notices for the reply
-	done    chan struct{}
-	reply   *reply
-	err     error
+// mailbox is how other goroutines reach an executor.
+type mailbox struct {
+	frames chan *session.Exchange
+	// submitted counts the frames without a reply.
+	submitted atomic.Int32
+	// calls run on the executor's goroutine, between batches.
+	calls chan func(context.Context)
+	// stopped is closed once the executor runs no more batches.
+	stopped chan struct{}
+	// ended is closed once it has ended, for the reason in cause.
+	ended chan struct{}
+	cause error
 }
 
-func newExecutor(at *endpoint, replaces *head) *executor {
+func newExecutor(at *endpoint, replaced *format.Head) *executor {
 	l := at.l
-	e := &executor{l: l, at: at, migration: newMigration(), cache: newCache(), clients: newClients(), snapshots: snapshots{}, frames: make(chan *exchange), ended: make(chan struct{})}
-	e.backgrounds, e.overflow, e.stopped = newBackgrounds(), l.cfg.Memory.Empty(work.Large), make(chan struct{})
-	e.journal.number, e.journal.epoch, e.journal.executor = at.number, replaces.epoch, replaces.executor
-	e.writer.finished, e.room.short = make(chan *job, 1), make(chan int, 1)
+	e := &executor{
+		l:           l,
+		at:          at,
+		journal:     journal.New(l.store, at.number, replaced),
+		cache:       cache.New(),
+		sessions:    session.NewTable(l.node.Name()),
+		backgrounds: newBackgrounds(),
+		migration:   newMigration(),
+		overflow:    l.cfg.Memory.Empty(work.Large),
+		mailbox: mailbox{
+			frames:  make(chan *session.Exchange),
+			calls:   make(chan func(context.Context)),
+			stopped: make(chan struct{}),
+			ended:   make(chan struct{}),
+		},
+	}
+	e.space = space.New(space.Config{
+		Journal:   at.number,
+		Node:      &l.node,
+		Members:   l.members,
+		Homes:     l.homes,
+		MaxInline: min(l.cfg.Inline.Hard, l.cfg.MaxValue),
+	})
+	e.sweeper = sweep.New(sweep.Config{
+		Journal: at.number,
+		Node:    &l.node,
+		Store:   l.store,
+		Members: l.members,
+		Client:  l.client,
+		Space:   e.space,
+	})
+	e.writer = writeback.New(writeback.Config{
+		Store:      l.store,
+		Cache:      e.cache,
+		Journal:    e.journal,
+		Sessions:   e.sessions,
+		Space:      e.space,
+		Logger:     l.cfg.Logger,
+		Now:        l.node.Now,
+		CacheLimit: e.cacheLimit,
+		Spawn:      e.helpers.Go,
+		Pinned:     e.backgrounds.pinned,
+		PagesFreed: e.sweeper.PagesFreed,
+		TreeLeft:   e.treeLeft,
+	})
+	e.exports = &export.Saved{Store: l.store, Cache: e.cache, Owner: e.sweeper.Trees.Owner, Limit: 2 * l.cfg.Cache}
 	return e
 }
 
-// submit returns the reply to a frame.
-func (e *executor) submit(ctx context.Context, f *frame, local bool) (*reply, error) {
-	x := &exchange{frame: f, sent: time.Now(), local: local, done: make(chan struct{})}
-	// The peer protocol has taken the time in transit off the deadline.
-	if deadline, ok := ctx.Deadline(); ok && deadline.Sub(x.sent) < f.timeout() {
-		x.sent = deadline.Add(-f.timeout())
+// submit returns the reply to the frame in a message. Any goroutine may call it.
+func (e *executor) submit(ctx context.Context, message []byte, local bool) (*format.Reply, error) {
+	frame, err := format.DecodeFrame(message[1:])
+	if err != nil {
+		return nil, err
 	}
+	x := session.NewExchange(ctx, frame, local)
 	e.submitted.Add(1)
 	defer e.submitted.Add(-1)
 	select {
 	case e.frames <- x:
+		return x.Wait(ctx)
 	case <-e.ended:
-		return nil, notApplied(e.cause)
+		return nil, format.NotApplied(e.cause)
 	case <-ctx.Done():
-		return nil, notApplied(ctx.Err())
-	}
-	select {
-	case <-x.done:
-		return x.reply, x.err
-	case <-ctx.Done():
-		return nil, uncertain(ctx.Err())
+		return nil, format.NotApplied(ctx.Err())
 	}
 }
 
-// run takes over, and serves until it is deposed or ctx ends.
+// call runs f on the executor's goroutine, between batches, unless ctx ends first. It reports whether f has run.
+// Only other goroutines may call it.
+func (e *executor) call(ctx context.Context, f func(context.Context)) bool {
+	done := make(chan struct{})
+	call := func(ctx context.Context) {
+		defer close(done)
+		f(ctx)
+	}
+	select {
+	case e.calls <- call:
+		<-done
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// run is an executor's life. It takes over, and serves until it is deposed, hands over, or ctx ends.
 func (e *executor) run(ctx context.Context) {
+	log := e.l.cfg.Logger
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	err := e.takeOver(working)
-	serving := err == nil
-	if serving {
+	tookOver := err == nil
+	if tookOver {
 		e.l.stats.takeovers.Add(1)
-		e.l.cfg.Logger.Info("this node is now the transaction executor", "journal", e.at.number)
-		e.background.Go(func() { e.sweep(working) })
-		e.background.Go(func() { e.removeLeftovers(working) })
+		log.Info("this node is now the transaction executor", "journal", e.at.number)
+		e.helpers.Go(func() { e.sweeper.Sweep(working) })
+		e.helpers.Go(func() { e.sweeper.RemoveLeftovers(working) })
 		err = e.serve(working)
 	}
-	e.clients.failAll(err, e.journal.doubtful)
+
+	e.sessions.FailFrames(err, e.journal.Doubtful)
 	stop()
 	close(e.stopped)
 	if e.backgrounds.staging > 0 {
-		e.leftovers.scans.Add(1) // the next executor's scan finds their segments
+		e.sweeper.Leftovers.RequestScan() // the next executor's scan finds their segments
 	}
-	e.background.Wait()
+	e.helpers.Wait()
+
+	voluntary := ctx.Err() != nil || errors.Is(err, errHandOver)
 	switch {
-	case !serving:
-		e.l.cfg.Logger.Debug("cannot become the transaction executor", "journal", e.at.number, "error", err)
-	case !e.journal.doubtful && (ctx.Err() != nil || errors.Is(err, errHandOver)):
-		e.resign(ctx)
-		e.at.router.handedOver.Store(new(time.Now()))
+	case !tookOver:
+		log.Debug("cannot become the transaction executor", "journal", e.at.number, "error", err)
+	case voluntary && !e.journal.Doubtful:
+		if err := e.resign(ctx); err != nil {
+			log.Info("the next transaction executor will recover from the journal", "error", err)
+			e.at.deposed.Store(true)
+		}
+		e.at.resigned.Store(new(time.Now()))
 	default:
-		e.l.cfg.Logger.Warn("this node is no longer the transaction executor", "journal", e.at.number, "error", err)
+		log.Warn("this node is no longer the transaction executor", "journal", e.at.number, "error", err)
 		e.at.deposed.Store(true)
 	}
 	e.end(err)
@@ -140,160 +212,158 @@ func (e *executor) run(ctx context.Context) {
 func (e *executor) end(cause error) {
 	e.cause = cause
 	e.overflow.Release()
-	for _, s := range e.clients.sessions {
-		s.release()
-	}
-	e.at.claims.Store(0)
-	e.at.journalBytes.Store(0)
-	e.at.blockedKeys.Store(0)
-	e.at.router.current.CompareAndSwap(e, nil)
+	e.sessions.Close()
+	e.at.gauges.reset()
+	e.at.current.CompareAndSwap(e, nil)
 	close(e.ended)
 }
 
-func (e *executor) serve(ctx context.Context) (err error) {
-	tick := time.NewTicker(maintainEvery)
+// alwaysReady is a closed channel.
+var alwaysReady = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+// serve is the executor's loop. It returns why the executor must stop.
+func (e *executor) serve(ctx context.Context) error {
+	tick := time.NewTicker(format.Period)
 	defer tick.Stop()
 	var invariants checker
-	for err == nil {
+	for {
 		var proceed <-chan struct{}
 		frames := e.frames
-		if e.writer.behind(e) {
-			frames = nil // backpressure
-		} else if e.clients.busy() {
-			proceed = closed
+		if e.writer.Behind() {
+			frames = nil // this is the backpressure on origins
+		} else if e.sessions.Busy() {
+			proceed = alwaysReady
 		}
+
+		var err error
 		select {
 		case <-ctx.Done():
-			return errStopped
+			return format.ErrStopped
 		case x := <-frames:
 			e.accept(x)
 			err = e.runBatch(ctx)
 		case <-proceed:
 			err = e.runBatch(ctx)
-		case call := <-e.backgrounds.calls:
+		case call := <-e.calls:
 			call(ctx)
-			e.backgrounds.runWaitingCalls(ctx)
-		case job := <-e.writer.finished:
-			e.finishWriteBack(job)
+			e.runWaitingCalls(ctx)
+		case wb := <-e.writer.Finished():
+			e.writer.Finish(wb)
 		case <-tick.C:
 			err = e.maintain(ctx)
 		}
-		if e.writer.urgent(e) {
-			e.startWriteBack(ctx)
+
+		e.writer.StartIfUrgent(ctx)
+		e.account()
+		if err != nil {
+			return err
 		}
-		e.startTreeHandoffs(ctx)
-		if e.account(); err == nil {
-			e.deleteSegments(ctx) // at once, because a full store has little space for them
-		}
-		if invariant.Enabled && err == nil {
+		e.deleteSegments(ctx) // at once, because a full store has little space for them
+		if invariant.Enabled {
 			invariants.afterTurn(e)
 		}
 	}
-	return err
 }
+
+func (e *executor) accept(x *session.Exchange) (accepted bool) {
+	return e.sessions.Accept(x, e.l.limits.MaxAnswer(x.Capacity))
+}
+
+// runWaitingCalls lets many background runs advance between two batches, but not so many that the next is late.
+func (e *executor) runWaitingCalls(ctx context.Context) {
+	for began := time.Now(); time.Since(began) < minTime; {
+		select {
+		case call := <-e.calls:
+			call(ctx)
+		default:
+			return
+		}
+	}
+}
+
+// now returns the time for transactions, in Unix milliseconds.
+func (e *executor) now() int64 { return e.journal.Monotonic(e.l.node.Now()) }
 
 // cacheLimit returns the executor's share of the node's cache.
 func (e *executor) cacheLimit() int {
 	return e.l.cfg.Cache / max(1, int(e.l.endpoints.executors.Load()))
 }
 
-// do runs one of the layer's own programs, starting at the executor's journal.
-func (e *executor) do(ctx context.Context, program string, args ...[]byte) ([]byte, error) {
-	return e.at.do(ctx, Request{Program: program, Args: args})
-}
-
 // account charges the pool for what the cache holds beyond its share, and for the snapshots of exports.
 func (e *executor) account() {
-	e.cache.trim(e.cacheLimit())
-	over := max(0, e.cache.bytes()-e.cacheLimit())
-	for _, s := range e.snapshots {
-		over += s.bytes
-	}
-	if over != e.overflowing {
-		e.overflowing = over
+	e.cache.Trim(e.cacheLimit())
+	over := max(0, e.cache.Bytes()-e.cacheLimit()) + e.exports.Bytes()
+	if over != e.overflowBytes {
+		e.overflowBytes = over
 		e.overflow.Set(over)
 	}
 }
 
-var closed = func() chan struct{} {
-	c := make(chan struct{})
-	close(c)
-	return c
-}()
-
-// maintain does the periodic work.
+// maintain does the work of each period.
 func (e *executor) maintain(ctx context.Context) error {
-	now := time.Now()
-	if e.at.preferred() && !e.unused() {
+	switch {
+	case e.at.preferred() && !e.unused():
 		e.misplaced = time.Time{}
-	} else if e.misplaced.IsZero() {
-		e.misplaced = now
-	} else if now.Sub(e.misplaced) > handOverAfter {
+	case e.misplaced.IsZero():
+		e.misplaced = time.Now()
+	case time.Since(e.misplaced) > handOverAfter:
 		return errHandOver
 	}
-	if e.pausing {
-		_ = e.register(ctx) // otherwise it stays paused
+	if e.pause != pause.Running {
+		_ = e.register(ctx) // after an error it stays paused
 	}
-	e.clients.expire()
-	e.wakeExpired(e.l.node.Now())
-	e.room.refresh(ctx, e)
-	e.startWriteBack(ctx)
-	e.at.claims.Store(int64(e.cache.claims()))
-	e.at.journalBytes.Store(int64(e.journal.bytes))
-	if len(e.cache.keys)+len(e.clients.waiters)+e.journal.bytes == 0 && e.room.ticks%idleCheckEvery != 0 {
+	e.periods++
+	e.sessions.Expire()
+	e.wakeExpired()
+	e.space.Refresh(ctx, e.periods, e.helpers.Go)
+	e.writer.Start(ctx)
+	e.at.gauges.claims.Store(int64(e.cache.Claims()))
+	e.at.gauges.journalBytes.Store(int64(e.journal.Bytes))
+
+	idle := len(e.cache.Keys)+e.sessions.CountAwaited()+e.journal.Bytes == 0
+	if idle && e.periods%idleCheckEvery != 0 {
 		return nil
 	}
 	// This batch notices a rival, and a blind write over a claim that has waiters.
-	e.clients.recheck = true
+	e.sessions.Recheck = true
 	return e.runBatch(ctx)
 }
 
 // unused reports whether the journal is no home any more, and has nothing left to look after.
 func (e *executor) unused() bool {
-	if slices.Contains(e.l.placement().homes, e.at.number) {
+	if slices.Contains(e.l.homes.Placement().Homes, e.at.number) {
 		return false
 	}
 	// Segments may hold undelivered replies. Each takeover would restart the time for which those are kept.
-	return len(e.cache.keys) == 0 && len(e.journal.spans) == 0 && !e.sweeper.any() && e.leftovers.none()
+	if len(e.cache.Keys) > 0 || len(e.journal.Spans) > 0 {
+		return false
+	}
+	return !e.sweeper.Trees.Any() && e.sweeper.Leftovers.None()
 }
 
-// resign leaves nothing for a successor to recover, if it can.
-func (e *executor) resign(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTimeout)
-	defer cancel()
-	job := e.planWriteBack(true, func(*slot) bool { return true })
-	job.run(ctx, e.l)
-	e.finishWriteBack(job)
-	err := job.err
-	if err == nil && len(e.journal.spans)+len(e.journal.garbage) > 0 {
-		// The segments are deleted while the head is still unclean. After a crash, the successor's scan finds them.
-		err = e.truncate(ctx)
-	}
-	if err == nil {
-		e.journal.executor = ""
-		e.journal.unclean = e.leftovers.afterFailure || !e.leftovers.none() || len(e.migration.pulls) > 0
-		err = e.truncate(ctx)
-	}
-	if err != nil {
-		e.l.cfg.Logger.Info("the next transaction executor will recover from the journal", "error", err)
-		e.at.deposed.Store(true)
-	}
+// checker checks an executor's invariants in test builds, between the turns of its loop. It visits the whole state
+// after every turn while that is small, and otherwise after a number of turns that is proportional to its size.
+type checker struct {
+	// previous is the journal's head after the previous turn.
+	previous format.Head
+	// credit is how many items the turns since the last visit have paid for.
+	credit int
 }
 
-// truncate commits a head without the records that are written back, and deletes their segments. It is for an
-// executor that has stopped serving.
-func (e *executor) truncate(ctx context.Context) error {
-	next := e.prepare(new(rope), nil, e.journal.now)
-	if err := next.spill(ctx, e.l); err != nil {
-		return err
+func (c *checker) afterTurn(e *executor) {
+	const itemsPerTurn = 128
+	e.journal.Check(&c.previous)
+	c.previous = e.journal.Head
+
+	c.credit += itemsPerTurn
+	if len(e.cache.Keys)+len(e.cache.Pages)+e.sessions.Len() > c.credit {
+		return
 	}
-	if err := e.commit(ctx, next); err != nil {
-		return err
-	}
-	garbage := e.journal.takeGarbage()
-	if len(garbage) == 0 {
-		return nil
-	}
-	e.l.cfg.Step(StepTruncate)
-	return firstError(e.l.doAll(ctx, garbage))
+	c.credit = 0
+	e.cache.Check()
+	e.sessions.Check()
 }

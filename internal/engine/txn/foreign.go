@@ -1,103 +1,108 @@
 package txn
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/home"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // A key that another journal has claimed, or a tree that belongs to one, is foreign. A run that meets one ends.
-// Then either its request moves, or the executor pulls the item: it asks the holder for a handoff (pull.go and
-// handoff.go). Batches never wait for another executor.
+// Then either its request moves, or the executor pulls the item, as decideForeign says: it asks the holder for a
+// handoff (pull.go and handoff.go). Batches never wait for another executor.
 //
-// Journal 0 runs the requests on several groups. It gets whatever they need, and retains the groups that they use
-// repeatedly, so that shared keys stay in one place. A request that has moved maxMoves times counts as one of them,
-// and therefore none can starve.
+// Journal 0 retains the groups that requests on several groups use repeatedly, so that shared keys stay in one place.
 
-const (
-	maxMoves = 3
-	// maxPulls is how many handoffs a request may cause at a journal other than 0.
-	maxPulls = 16
-	// A group is in steady use if its home finds it at journal 0 twice within this time.
-	steadyUse = time.Second
-)
+// A group is in steady use if its home finds it at journal 0 twice within steadyUse.
+const steadyUse = time.Second
 
-// foreignError ends a run that needs a foreign item.
-type foreignError struct {
-	item   string // a stored key, or that of a tree's header
+// foreignItem is the error that ends a run which needs a foreign key or tree.
+type foreignItem struct {
+	// name is the stored key of the key, or of the tree's header.
+	name   string
 	holder claim.Journal
-	header kv.Entry // of a tree
+	// header is nil for a key.
+	header *kv.Entry
 }
 
-func (f *foreignError) Error() string { return fmt.Sprintf("a key is in use at journal %d", f.holder) }
+func (f *foreignItem) Error() string { return fmt.Sprintf("a key is in use at journal %d", f.holder) }
 
-func isForeign(err error) bool { return errors.As(err, new(*foreignError)) }
-
-// foreignTree returns an error if a header, which may be missing, gives its tree to a journal other than j.
-func foreignTree(page *kv.Entry, j claim.Journal) *foreignError {
-	h, _ := decodeHeader(page.Value)
-	if page.Deleted {
-		h.journal = creatorOf(headerOf(page.Key))
-	}
-	if h.journal == j {
-		return nil
-	}
-	return &foreignError{item: string(page.Key), holder: h.journal, header: *page}
+// foreignItemOf returns the item that an error is about, or nil.
+func foreignItemOf(err error) *foreignItem {
+	f, _ := errors.AsType[*foreignItem](err)
+	return f
 }
 
-// movedError sends a request to another journal. It has changed nothing at this one.
-type movedError struct {
-	to    claim.Journal
-	spans bool // it stays at journal 0, like a request on several groups
-}
-
-func (m movedError) Error() string { return fmt.Sprintf("the request moves to journal %d", m.to) }
-
-var (
-	errSpans          = movedError{spans: true}
-	errArriving error = &classified{"a key is arriving from another journal", errLocked}
-)
-
-// scope is what a run may use at its journal.
-type scope struct {
-	request  *request          // nil in the background
-	group    Group             // 0 once it has used several
-	internal bool              // it runs one of the layer's own programs, which may use any group anywhere
-	handoff  *handoff          // if it is one, it commits even in a paused journal or a full cluster
-	tree     collection.TreeID // the last that was checked
+// foreignTree returns the item for a tree's header, which may be missing.
+func foreignTree(header *kv.Entry) *foreignItem {
+	return &foreignItem{name: string(header.Key), holder: format.HolderOf(header), header: new(*header)}
 }
 
 // migration is an executor's state of handoffs.
 type migration struct {
-	arriving map[string]int // counts the pulls of each item
-	pulls    map[*pull]bool
-	leaving  bool // a journal waits for a tree that is not written back
-	// At journal 0, the groups that requests on several groups have used once, and again.
-	shared, retained recentGroups
-	// At the others, the groups that were at journal 0, and that it has refused to release.
-	found, refused recentGroups
+	pulls map[*pull]bool
+	// arriving counts the pulls of each item.
+	arriving map[string]int
+	// At journal 0, shared has the groups that requests on several groups have used once, and retained those that
+	// they have used again.
+	shared, retained home.RecentGroups
+	// At other journals, found has the groups that were at another one, and refused those that journal 0 has
+	// refused to release.
+	found, refused home.RecentGroups
 }
 
 func newMigration() migration {
 	return migration{arriving: map[string]int{}, pulls: map[*pull]bool{}}
 }
 
-// enter reports whether a run may use a key at this journal, and otherwise aborts it.
-func (tx *Tx) enter(key []byte) bool {
-	if tx.b != nil && len(tx.b.e.migration.arriving) > 0 && tx.b.e.migration.arriving[string(key)] > 0 {
-		tx.Abort(errArriving)
-		return false
+func (m *migration) pulling() bool { return len(m.pulls) > 0 }
+
+func (m *migration) isArriving(name []byte) bool {
+	return len(m.arriving) > 0 && m.arriving[string(name)] > 0
+}
+
+func (m *migration) inSteadyUse(g Group, now int64) bool {
+	return m.found.Has(g, now) && !m.refused.Has(g, now)
+}
+
+// retain records the groups of a request on several groups that has finished.
+func (m *migration) retain(groups map[Group]bool, now int64, d time.Duration) {
+	for g := range groups {
+		if m.shared.Has(g, now) {
+			m.retained.Add(g, now, d)
+		}
+		m.shared.Add(g, now, d)
 	}
-	switch g, s := GroupOf(namespace.Split(key)), &tx.scope; {
-	case s.internal, g == s.group:
+}
+
+// scope is what a run may use at its journal.
+type scope struct {
+	// request is nil in the background.
+	request *session.Request
+	// group is that of the run's keys. It is 0 once the run has used several.
+	group Group
+	// system is set for a system program, which may use any group anywhere.
+	system bool
+	// handoff is set if the run is one.
+	handoff *handoff
+	// tree is the last tree that was found to belong to the journal.
+	tree collection.TreeID
+}
+
+// enterGroup reports whether a run may use a key's group at this journal, and otherwise aborts it.
+func (tx *Tx) enterGroup(key []byte) bool {
+	s := &tx.scope
+	g := format.GroupOfStored(key)
+	switch {
+	case s.system, g == s.group:
 	case tx.w.journal != 0:
-		tx.Abort(errSpans)
+		tx.Abort(format.ErrSpans)
 		return false
 	default:
 		s.span(g)
@@ -105,63 +110,51 @@ func (tx *Tx) enter(key []byte) bool {
 	return true
 }
 
+// expectGroup notes the group of a key that a run on several groups has announced, so that one pull gets all its keys.
+func (tx *Tx) expectGroup(key []byte) {
+	if tx.scope.group != 0 || tx.w.journal != 0 {
+		return
+	}
+	if g := format.GroupOfStored(key); g != 0 {
+		tx.scope.span(g)
+	}
+}
+
 // span records that a run at journal 0 uses a further group.
 func (s *scope) span(g Group) {
-	if r := s.request; r != nil && len(r.groups) < maxKeys { // the record only saves handoffs
-		if r.groups == nil {
-			r.groups = map[Group]bool{}
+	if r := s.request; r != nil && len(r.Groups) < maxKeys { // the record only saves handoffs, so it may be incomplete
+		if r.Groups == nil {
+			r.Groups = map[Group]bool{}
 		}
-		r.groups[s.group], r.groups[g] = true, true
+		r.Groups[s.group] = true
+		r.Groups[g] = true
 	}
 	s.group = 0
 }
 
-// expect notes the group of a key that a run on several groups has announced, so that one pull gets all its keys.
-func (tx *Tx) expect(key []byte) {
-	if s := &tx.scope; s.group == 0 && tx.w.journal == 0 {
-		if g := GroupOf(namespace.Split(key)); g != 0 {
-			s.span(g)
-		}
+// checkTree implements host. No other page may be fetched before the header has shown that the tree belongs to the
+// journal, because the previous holder stores the header last.
+func (b *batch) checkTree(tx *Tx, tree collection.TreeID) bool {
+	var space [32]byte
+	if b.e.migration.isArriving(format.PageKey(space[:0], tree, 0)) {
+		tx.Abort(errArriving)
+		return false
 	}
+	header := tx.pages().load(tree, 0)
+	if header == nil {
+		return false
+	}
+	if format.Leaves(header, b.journal) {
+		b.e.writer.HurryTrees() // its receiver may not be asking any more
+		tx.Abort(foreignTree(header))
+		return false
+	}
+	tx.scope.tree = tree
+	return true
 }
 
-// retain records the groups of a request that has finished.
-func (e *executor) retain(r *request, now int64) {
-	m := &e.migration
-	for g := range r.groups {
-		if m.shared.has(g, now) {
-			m.retained.add(g, now, e.l.cfg.Retain)
-		}
-		m.shared.add(g, now, e.l.cfg.Retain)
-	}
-}
-
-// localKey is Tx.key for a program that skips the keys which are foreign or arriving.
-func (tx *Tx) localKey(key []byte) *slot {
-	if tx.err != nil {
-		return nil
-	}
-	s := tx.key(key)
-	if errors.Is(tx.err, errArriving) || isForeign(tx.err) {
-		tx.err = nil
-	}
-	return s
-}
-
-// resolve decides what becomes of a request whose run has met a foreign item. It returns a movedError or errArriving.
-func (b *batch) resolve(ctx context.Context, r *request, tx *Tx, f *foreignError) error {
-	m, g, now := &b.e.migration, tx.scope.group, b.l.node.Now()
-	switch {
-	case b.journal == 0 && g != 0:
-		return movedError{to: f.holder}
-	case b.journal == 0:
-	case g == 0, b.e.pausing, r.pulls >= maxPulls:
-		return errSpans
-	case f.holder == 0 && (!m.found.has(g, now) || m.refused.has(g, now)): // only a group in steady use is worth a handoff
-		m.found.add(g, now, steadyUse)
-		return movedError{}
-	}
-	r.pulls++
-	b.startPulls(ctx, r, g, f)
-	return errArriving
+// knownToOwn reports whether the cache shows that a tree belongs to the executor's journal.
+func (e *executor) knownToOwn(tree collection.TreeID) bool {
+	header := e.cache.Header(tree)
+	return header != nil && !format.Leaves(&header.Entry, e.at.number)
 }

@@ -2,28 +2,53 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/kv"
 )
 
-// The holder's side of a handoff. It releases a key into a claim that waits for the receiving journal, so that
-// nobody else can take the key first, and moves the key's waiters there. For a tree it commits a header that names
-// the receiver, and stores that after the tree's other pages.
+// This file has the holder's side of a handoff. It releases a key into a claim that waits for the receiving journal,
+// so that nobody else can take the key first, and moves the key's waiters there. For a tree it commits a header that
+// names the receiver, and stores that after the tree's other pages.
 
-// handoffAnswer is the answer of handOffProgram.
-type handoffAnswer struct {
-	refused bool
-	pending bool     // some items have yet to leave
-	more    [][]byte // keys that must be asked for too, because waiters keep their order only if they move with all their keys
-	tickets []uint64 // of the waiters that have been moved
+// handoffOptions is the first argument of format.HandOffProgram. The items follow.
+type handoffOptions struct {
+	to    claim.Journal
+	group Group
+	// extensible is set if the receiver can ask for more items.
+	extensible bool
 }
 
-func (a *handoffAnswer) encode() (e Encoder) {
+func (o handoffOptions) encode() []byte {
+	e := Encoder{byte(o.to)}
+	e.Uint(uint64(o.group))
+	e.Bool(o.extensible)
+	return e
+}
+
+func decodeHandoffOptions(data []byte) (handoffOptions, error) {
+	d := Decode(data)
+	o := handoffOptions{to: d.Journal(), group: Group(d.Uint()), extensible: d.Bool()}
+	return o, d.Err()
+}
+
+// handoffAnswer is the answer of format.HandOffProgram.
+type handoffAnswer struct {
+	refused bool
+	// pending is set if some items have yet to leave.
+	pending bool
+	// more has keys that must be asked for too, because waiters keep their order only if they move with all their keys.
+	more [][]byte
+	// tickets are those of the waiters that have been moved.
+	tickets []uint64
+}
+
+func (a *handoffAnswer) encode() []byte {
+	var e Encoder
 	e.Bool(a.refused)
 	e.Bool(a.pending)
 	e.List(a.more)
@@ -33,77 +58,59 @@ func (a *handoffAnswer) encode() (e Encoder) {
 	return e
 }
 
-// askHolder requests a handoff, and updates the answer.
-func (e *executor) askHolder(ctx context.Context, p *pull, a *handoffAnswer) error {
-	a.pending, a.more = false, nil
-	for items := range slices.Chunk(p.items, maxKeys) {
-		options := Encoder{byte(e.at.number)}
-		options.Uint(uint64(p.group))
-		options.Bool(len(p.items) < maxKeys)
-		args := [][]byte{options}
-		for _, item := range items {
-			args = append(args, []byte(item))
-		}
-		answer, err := e.l.endpoints.of(p.holder).do(ctx, Request{Program: handOffProgram, Args: args})
-		if err != nil {
-			return err
-		}
-		d := Decode(answer)
-		a.refused, a.pending, a.more = d.Bool(), d.Bool() || a.pending, d.List()
-		for d.More() {
-			a.tickets = append(a.tickets, d.Uint())
-		}
+func decodeHandoffAnswer(data []byte) handoffAnswer {
+	d := Decode(data)
+	a := handoffAnswer{refused: d.Bool(), pending: d.Bool(), more: d.List()}
+	for d.More() {
+		a.tickets = append(a.tickets, d.Uint())
 	}
-	if len(a.more) > 0 {
-		e.call(ctx, func(context.Context) {
-			for _, key := range a.more {
-				e.migration.add(p, string(key))
-			}
-		})
-	}
-	return nil
+	return a
 }
 
-// handoff is what leaves once its batch has succeeded.
+// handoff has the keys that leave once their batch has succeeded.
 type handoff struct {
 	handoffAnswer
 	to   claim.Journal
-	keys []*slot
+	keys []*cache.Key
 }
 
-// handOff takes the receiving journal, the group and whether it can ask for more, and then the items. It never
-// waits, because the receiver may be asked for a handoff at the same time.
-func handOff(tx *Tx, args [][]byte) ([]byte, error) {
+// handOff is format.HandOffProgram. It never waits, because the receiver may be asked for a handoff at the same time.
+func (s system) handOff(args [][]byte) ([]byte, error) {
 	if len(args) == 0 {
-		return nil, errMalformed
+		return nil, format.ErrMalformed
 	}
-	e, d, items := tx.b.e, Decode(args[0]), args[1:]
-	h, group, extensible := &handoff{to: d.journal()}, Group(d.Uint()), d.Bool()
-	if d.Err() != nil || h.to == e.at.number {
-		return nil, errMalformed
+	items := args[1:]
+	options, err := decodeHandoffOptions(args[0])
+	if err != nil || options.to == s.e.at.number {
+		return nil, format.ErrMalformed
 	}
-	if h.refused = e.at.number == 0 && e.keeps(group, items); !h.refused && extensible {
-		h.more = e.clients.waiters.otherKeys(items)
+	if s.e.at.number == 0 && s.e.keeps(options.group, items) {
+		return (&handoffAnswer{refused: true}).encode(), nil
 	}
-	if h.pending = len(h.more) > 0; h.refused || h.pending {
-		return h.encode(), nil
+	if options.extensible {
+		if more := s.e.sessions.OtherKeys(items); len(more) > 0 {
+			return (&handoffAnswer{pending: true, more: more}).encode(), nil
+		}
 	}
+
 	for _, item := range items {
-		if headerOf(item) == 0 {
-			tx.Prefetch(item)
+		if format.HeaderOf(item) == 0 {
+			s.tx.Prefetch(item)
 		}
 	}
+	h := &handoff{to: options.to}
 	for _, item := range items {
-		if tree := headerOf(item); tree != 0 {
-			h.pending = tx.handOffTree(tree, h.to) || h.pending
-		} else if s := tx.key(item); s != nil && (s.held() || s.wantClaim || s.next != nil) {
-			s.wantClaim, h.keys = true, append(h.keys, s)
+		if tree := format.HeaderOf(item); tree != 0 {
+			s.handOffTree(h, tree)
+		} else {
+			s.handOffKey(h, item)
 		}
-		if locked := errors.Is(tx.err, errLocked); locked || isForeign(tx.err) {
-			tx.err, h.pending = nil, h.pending || locked
+		if s.ignore(endLocked, endArriving) {
+			h.pending = true
 		}
+		s.ignore(endForeign) // the item has left already
 	}
-	tx.scope.handoff = h
+	s.tx.scope.handoff = h
 	return h.encode(), nil
 }
 
@@ -114,114 +121,92 @@ func (e *executor) keeps(g Group, items [][]byte) bool {
 			return true
 		}
 	}
-	return len(e.snapshots) > 0 || e.migration.retained.has(g, e.l.node.Now()) || slices.ContainsFunc(items, func(item []byte) bool {
-		return e.backgrounds.pins[string(item)] > 0 || e.backgrounds.locked(item, nil) || len(e.backgrounds.snapshots[headerOf(item)]) > 0 ||
-			slices.ContainsFunc(e.clients.waiters.on(string(item)), func(r *request) bool { return r.group == 0 })
-	})
-}
-
-// handOffTree gives a tree to a journal, and reports whether its header has yet to be stored.
-func (tx *Tx) handOffTree(tree collection.TreeID, to claim.Journal) (pending bool) {
-	e, p := tx.b.e, (*pages)(tx)
-	if page := p.read(tree, 0); page != nil {
-		h, _ := decodeHeader(page.Value) // a missing one becomes that of an empty tree
-		h.journal = to
-		p.set(tree, 0, h.encode())
-		e.backgrounds.lose(tree)
-		tx.scope.tree = 0
+	if e.exports.Any() || e.migration.retained.Has(g, e.l.node.Now()) {
+		return true
 	}
-	s := e.cache.pages[string(pageKey(nil, tree, 0))]
-	pending = s != nil && leaving(s.current(), e.at.number)
-	e.migration.leaving = e.migration.leaving || pending
-	return pending
+	return slices.ContainsFunc(items, e.needsItem)
 }
 
-// leaving reports whether a cached page is a header that gives its tree to a journal other than j.
-func leaving(page *kv.Entry, j claim.Journal) bool {
-	return !page.Deleted && headerOf(page.Key) != 0 && foreignTree(page, j) != nil
+// needsItem reports whether a background run uses an item, or a request on several groups waits for it.
+func (e *executor) needsItem(item []byte) bool {
+	all := &e.backgrounds
+	if all.pinned(string(item)) || all.excludes(lockWrites, item, nil) || len(all.views[format.HeaderOf(item)]) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(e.sessions.Waiters(item), func(r *session.Request) bool { return r.Group == 0 })
 }
 
-// owns reports whether the cache shows that a tree belongs to the executor's journal.
-func (e *executor) owns(tree collection.TreeID) bool {
-	s := e.cache.pages[string(pageKey(nil, tree, 0))]
-	return s != nil && !leaving(&s.entry, e.at.number)
+// handOffKey adds a key to a handoff, unless the journal has no claim on it.
+func (s system) handOffKey(h *handoff, name []byte) {
+	k := s.tx.key(name)
+	if k != nil && (k.Claimed() || k.WantClaim || k.Next != nil) {
+		k.WantClaim = true
+		h.keys = append(h.keys, k)
+	}
 }
 
-// completeHandoffs releases the keys that a published attempt hands off, moves their waiters, and completes the answers.
+// handOffTree gives a tree to the receiver. The handoff is pending until the header is stored.
+func (s system) handOffTree(h *handoff, tree collection.TreeID) {
+	e := s.e
+	pages := s.tx.pages()
+	if page := pages.read(tree, 0); page != nil {
+		header, _ := format.DecodeTreeHeader(page.Value) // a missing one becomes that of an empty tree
+		header.Journal = h.to
+		pages.setHeader(tree, &header)
+		e.backgrounds.views.Lose(tree)
+		s.tx.scope.tree = 0
+	}
+	if header := e.cache.Header(tree); header != nil && format.Leaves(header.Current(), e.at.number) {
+		h.pending = true
+		e.writer.HurryTrees()
+	}
+}
+
+// treeLeft is called once the header that hands a tree off is stored.
+func (e *executor) treeLeft(tree collection.TreeID) {
+	e.sweeper.Trees.Left(tree)
+	e.l.stats.handoffs.Add(1)
+}
+
+// completeHandoffs releases the keys that a successful attempt hands off, moves their waiters, and completes the answers.
 func (b *batch) completeHandoffs(ctx context.Context, outcomes []*outcome) {
-	c := &b.e.clients
-	var keys []string
+	var names []string
+	for _, o := range outcomes {
+		for _, k := range o.handoff.keys {
+			if !k.Leaving() {
+				b.startHandoff(o.handoff, k)
+				names = append(names, k.Name())
+			}
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	b.l.store.Before(StepHandOff)
+	b.l.stats.handoffs.Add(int64(len(names)))
+	b.finishReleases(ctx, names)
 	for _, o := range outcomes {
 		h := o.handoff
-		for _, s := range h.keys {
-			if s.releasing {
+		for _, k := range h.keys {
+			if b.failed[k.Name()] == nil {
 				continue
 			}
-			s.releasing, s.receiver, keys = true, []byte{byte(h.to)}, append(keys, string(s.entry.Key))
-			b.e.migration.found.add(GroupOf(namespace.Split(s.entry.Key)), b.now, steadyUse)
-			for _, r := range c.waiters.on(string(s.entry.Key)) {
-				c.withdraw(r)
-				c.enqueue(&request{wireRequest: r.wireRequest, session: r.session, sent: b.opened, err: movedError{to: h.to}})
-				if !r.session.unreachable {
-					h.tickets = append(h.tickets, r.ticket)
-				}
+			h.pending = true
+			if k.State() == cache.HandingOff {
+				k.Release() // by the next write-back, the receiver may no longer look for the key
 			}
 		}
-	}
-	if len(keys) == 0 {
-		return
-	}
-	b.l.cfg.Step(StepHandOff)
-	b.l.stats.handoffs.Add(int64(len(keys)))
-	b.finishReleases(ctx, keys)
-	for _, o := range outcomes {
-		h := o.handoff
-		for _, s := range h.keys {
-			if b.failed[string(s.entry.Key)] != nil {
-				s.receiver, h.pending = nil, true // by the next write-back, the receiver may no longer look for it
-			}
-		}
-		o.result.data = h.encode()
+		o.result.Data = h.encode()
 	}
 }
 
-// startTreeHandoffs writes back the trees that other journals are waiting for.
-func (e *executor) startTreeHandoffs(ctx context.Context) {
-	if !e.migration.leaving || e.writer.running {
-		return
-	}
-	e.migration.leaving = false
-	trees := map[collection.TreeID]bool{}
-	for _, s := range e.cache.pages {
-		if s.dirty && leaving(&s.entry, e.at.number) {
-			trees[headerOf(s.entry.Key)] = true
-		}
-	}
-	j := &job{partial: true}
-	e.addPages(j, func(s *slot) bool {
-		tree, _ := splitPageKey(s.entry.Key)
-		return trees[tree]
-	})
-	e.startJob(ctx, j)
-}
-
-// forgetTrees drops the trees of those headers that a job has stored.
-func (e *executor) forgetTrees(headers []*slot) {
-	trees := map[collection.TreeID]bool{}
-	for _, s := range headers {
-		if tree := headerOf(s.entry.Key); !s.dirty {
-			trees[tree] = true
-			// After a replay, it may have restored a tree that the receiver has freed.
-			e.sweeper.set(tree, knownTree{owner: e.sweeper.owner(tree), polls: foreignPolls}, true)
-		}
-	}
-	if len(trees) == 0 {
-		return
-	}
-	e.l.stats.handoffs.Add(int64(len(trees)))
-	for _, s := range e.cache.pages {
-		if tree, _ := splitPageKey(s.entry.Key); trees[tree] {
-			e.cache.drop(s)
+func (b *batch) startHandoff(h *handoff, k *cache.Key) {
+	k.HandOff(h.to)
+	b.e.migration.found.Add(format.GroupOfStored(k.Entry.Key), b.now, steadyUse)
+	for _, r := range b.e.sessions.Waiters(k.Entry.Key) {
+		b.e.sessions.Move(r, format.MovedError{To: h.to}, b.opened)
+		if !r.Session.Unreachable {
+			h.tickets = append(h.tickets, r.Ticket)
 		}
 	}
 }

@@ -2,253 +2,206 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
-	"math/rand/v2"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// A page is the internal key "txn/page/" + tree + number, both big-endian. Each tree also has a header,
-// "txn/tree/" + tree, which is written like a page. A free page holds the number of the next free one,
-// so a queue reuses its pages and leaves no tombstones.
-//
-// A tree belongs to the journal that its header names. Until a header is stored, that is the journal which
-// created it. The ID of a tree is odd if that was journal 0, and otherwise marked with the journal.
-var (
-	pagePrefix   = namespace.Internal.Key([]byte("txn/page/"))
-	headerPrefix = namespace.Internal.Key([]byte("txn/tree/"))
-)
-
-const freePageBytes = 4
-
 var errDamaged = errors.New("ERR the collection is damaged: one of its pages is missing; delete the key or restore it from a backup")
 
-// header describes a tree's pages.
-type header struct {
-	last, free collection.PageID // the highest in use, and the first free one or 0
-	owner      []byte            // the only key that may refer to the tree
-	journal    claim.Journal
-}
-
-func (h *header) encode() []byte {
-	var e Encoder
-	e.Uint(uint64(h.last))
-	e.Uint(uint64(h.free))
-	if e.Bytes(h.owner); h.journal != 0 {
-		e.Uint(uint64(h.journal))
-	}
-	return e
-}
-
-func decodeHeader(data []byte) (header, error) {
-	d := Decode(data)
-	h := header{last: collection.PageID(d.Uint()), free: collection.PageID(d.Uint()), owner: d.Bytes()}
-	if d.More() {
-		h.journal = d.journal()
-	}
-	return h, d.Err()
-}
-
-func newTreeID(creator claim.Journal) collection.TreeID {
-	if creator == 0 {
-		return collection.TreeID(rand.Uint64() | 1)
-	}
-	taken := claim.Journal(claim.Journals - 1).Mark(1) // all other bits are random
-	return collection.TreeID(creator.Mark(rand.Uint64() &^ taken))
-}
-
-func creatorOf(tree collection.TreeID) claim.Journal {
-	if tree&1 != 0 {
-		return 0
-	}
-	return claim.Marked(uint64(tree))
-}
-
-// pageKey appends the stored key of a page, or of the header if id is 0.
-func pageKey(dst []byte, tree collection.TreeID, id collection.PageID) []byte {
-	if id == 0 {
-		return binary.BigEndian.AppendUint64(append(dst, headerPrefix...), uint64(tree))
-	}
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(append(dst, pagePrefix...), uint64(tree)), uint32(id))
-}
-
-// headerOf returns the tree whose header has a stored key, or 0.
-func headerOf(key []byte) collection.TreeID {
-	if id, ok := bytes.CutPrefix(key, headerPrefix); ok && len(id) == 8 {
-		return collection.TreeID(binary.BigEndian.Uint64(id))
-	}
-	return 0
-}
-
-// splitPageKey is the inverse of pageKey.
-func splitPageKey(key []byte) (collection.TreeID, collection.PageID) {
-	if tree := headerOf(key); tree != 0 {
-		return tree, 0
-	}
-	name := key[len(pagePrefix):]
-	return collection.TreeID(binary.BigEndian.Uint64(name)), collection.PageID(binary.BigEndian.Uint32(name[8:]))
-}
-
 // Pages returns the pages of large collections.
-func (tx *Tx) Pages() collection.Pages { return (*pages)(tx) }
+func (tx *Tx) Pages() collection.Pages { return tx.pages() }
 
-// pages is the collection.Pages of a run.
-type pages Tx
+// Scanning calls f, which reads pages in order and keeps no reference to them, so that few need to stay cached.
+func (tx *Tx) Scanning(f func()) {
+	defer func(before bool) { tx.scanning = before }(tx.scanning)
+	tx.scanning = true
+	f()
+}
 
-func (p *pages) Limits() collection.Limits { return p.w.l.cfg.Inline }
+// txPages is the collection.Pages of a run. Package format describes how they are stored.
+type txPages struct{ tx *Tx }
 
-func (p *pages) NewTree() collection.TreeID {
-	tree := newTreeID(p.w.journal)
-	p.scope.tree = tree
-	p.set(tree, 0, (&header{journal: p.w.journal}).encode())
+func (tx *Tx) pages() txPages { return txPages{tx} }
+
+// pageWrite is a page that a run has written. earlier is what an earlier run of the attempt wrote, or nil.
+type pageWrite struct {
+	page    *cache.Page
+	earlier *kv.Entry
+}
+
+// before returns the page's state before the run.
+func (w pageWrite) before() *kv.Entry { return cmp.Or(w.earlier, &w.page.Entry) }
+
+func (p txPages) Limits() collection.Limits { return p.tx.w.l.cfg.Inline }
+
+func (p txPages) NewTree() collection.TreeID {
+	tree := format.NewTreeID(p.tx.w.journal)
+	p.tx.scope.tree = tree
+	p.setHeader(tree, &format.TreeHeader{Journal: p.tx.w.journal})
 	return tree
 }
 
-func (p *pages) Prefetch(tree collection.TreeID, ids ...collection.PageID) {
+func (p txPages) Prefetch(tree collection.TreeID, ids ...collection.PageID) {
 	if !p.owns(tree) {
 		return
 	}
-	var space [32]byte
 	for _, id := range ids {
-		if key := pageKey(space[:0], tree, id); p.w.cache.pages[string(key)] == nil {
-			(*Tx)(p).announce(key, missedPage)
-		}
+		p.announce(tree, id)
 	}
 }
 
-// owns reports whether a tree belongs to the run's journal, and otherwise aborts the run. No other page may be
-// fetched before the header has shown that, because the previous holder stores the header last.
-func (p *pages) owns(tree collection.TreeID) bool {
-	if p.b == nil || p.scope.tree == tree { // see background.give
-		return true
+// announce asks for a page to be fetched, unless it is cached.
+func (p txPages) announce(tree collection.TreeID, id collection.PageID) {
+	if p.tx.w.cache.Page(tree, id) == nil {
+		var space [32]byte
+		p.tx.announce(format.PageKey(space[:0], tree, id), storage.Page)
 	}
-	var space [32]byte
-	if p.b.e.migration.arriving[string(pageKey(space[:0], tree, 0))] > 0 {
-		(*Tx)(p).Abort(errArriving)
-	} else if h := p.load(tree, 0); h != nil && leaving(h, p.w.journal) {
-		p.b.e.migration.leaving = true // its receiver may not be asking any more
-		(*Tx)(p).Abort(foreignTree(h, p.w.journal))
-	} else if h != nil {
-		p.scope.tree = tree
-	}
-	return p.scope.tree == tree
+}
+
+// owns reports whether a tree belongs to the run's journal, and otherwise aborts the run.
+func (p txPages) owns(tree collection.TreeID) bool {
+	return p.tx.scope.tree == tree || p.tx.host.checkTree(p.tx, tree)
 }
 
 // read returns a page's entry, or nil if the run has failed.
-func (p *pages) read(tree collection.TreeID, id collection.PageID) *kv.Entry {
+func (p txPages) read(tree collection.TreeID, id collection.PageID) *kv.Entry {
 	if !p.owns(tree) {
 		return nil
 	}
 	return p.load(tree, id)
 }
 
-func (p *pages) load(tree collection.TreeID, id collection.PageID) *kv.Entry {
-	var space [32]byte
-	key, c := pageKey(space[:0], tree, id), p.w.cache
-	s := c.pages[string(key)]
-	if s == nil {
-		if !(*Tx)(p).load(key, missedPage) {
+// load is like read for a tree that may belong to another journal.
+func (p txPages) load(tree collection.TreeID, id collection.PageID) *kv.Entry {
+	tx := p.tx
+	c := tx.w.cache
+	page := c.Page(tree, id)
+	if page == nil {
+		var space [32]byte
+		if !tx.load(format.PageKey(space[:0], tree, id), storage.Page) {
 			return nil
 		}
-		s = c.pages[string(key)]
+		page = c.Page(tree, id)
 	}
-	s.touched = c.attempt
-	if (*Tx)(p).access(s); p.err != nil {
+	page.Touched = c.Attempt
+	tx.access(&page.Slot)
+	if tx.err != nil {
 		return nil
 	}
-	return s.current()
+	return page.Current()
 }
 
-func (p *pages) Page(tree collection.TreeID, id collection.PageID) ([]byte, error) {
+func (p txPages) Page(tree collection.TreeID, id collection.PageID) ([]byte, error) {
 	e := p.read(tree, id)
 	if e == nil {
-		return nil, p.err
+		return nil, p.tx.err
 	}
 	if e.Deleted {
-		(*Tx)(p).Abort(errDamaged)
-		return nil, p.err
+		p.tx.Abort(errDamaged)
+		return nil, p.tx.err
 	}
 	return e.Value, nil
 }
 
 // set writes a page, or deletes it if data is nil.
-func (p *pages) set(tree collection.TreeID, id collection.PageID, data []byte) {
+func (p txPages) set(tree collection.TreeID, id collection.PageID, data []byte) {
 	if !p.owns(tree) {
 		return
 	}
-	var space [32]byte
-	key, c := pageKey(space[:0], tree, id), p.w.cache
-	s := c.pages[string(key)]
-	if s == nil {
-		s = &slot{entry: kv.Entry{Key: bytes.Clone(key), Deleted: true}, unread: true}
-		c.addPage(s)
+	c := p.tx.w.cache
+	page := c.Page(tree, id)
+	if page == nil {
+		var space [32]byte
+		name := bytes.Clone(format.PageKey(space[:0], tree, id))
+		page = &cache.Page{Slot: cache.Slot{Entry: kv.Entry{Key: name, Deleted: true}}, Unread: true}
+		c.AddPage(page)
 	}
-	s.touched = c.attempt
-	(*Tx)(p).write(s, &kv.Entry{Key: s.entry.Key, Value: data, Deleted: data == nil})
+	p.write(page, &kv.Entry{Key: page.Entry.Key, Value: data, Deleted: data == nil})
 }
 
-func (p *pages) SetPage(tree collection.TreeID, id collection.PageID, data []byte) error {
+func (p txPages) write(page *cache.Page, next *kv.Entry) {
+	tx := p.tx
+	page.Touched = tx.w.cache.Attempt
+	if page.Writer != tx.id {
+		tx.pageWrites = append(tx.pageWrites, pageWrite{page: page, earlier: page.Next})
+	}
+	tx.write(&page.Slot, next)
+}
+
+func (p txPages) SetPage(tree collection.TreeID, id collection.PageID, data []byte) error {
 	if data == nil {
 		data = []byte{}
 	}
 	p.set(tree, id, data)
-	return p.err
+	return p.tx.err
 }
 
-func (p *pages) header(tree collection.TreeID) (header, error) {
+func (p txPages) header(tree collection.TreeID) (format.TreeHeader, error) {
 	data, err := p.Page(tree, 0)
 	if err != nil {
-		return header{}, err
+		return format.TreeHeader{}, err
 	}
-	h, err := decodeHeader(data)
+	h, err := format.DecodeTreeHeader(data)
 	if err != nil {
-		(*Tx)(p).Abort(errDamaged)
+		p.tx.Abort(errDamaged)
 	}
-	return h, p.err
+	return h, p.tx.err
 }
 
-func (p *pages) NewPage(tree collection.TreeID) (collection.PageID, error) {
+func (p txPages) setHeader(tree collection.TreeID, h *format.TreeHeader) { p.set(tree, 0, h.Encode()) }
+
+func (p txPages) NewPage(tree collection.TreeID) (collection.PageID, error) {
 	h, err := p.header(tree)
 	if err != nil {
 		return 0, err
 	}
-	id := h.free
+	id := h.Free
 	if id == 0 {
-		if h.last == math.MaxUint32 {
-			(*Tx)(p).Abort(tooLarge("a collection has too many pages"))
+		if h.Last == math.MaxUint32 {
+			p.tx.Abort(format.TooLarge("a collection has too many pages"))
 		}
-		h.last++
-		id = h.last
-	} else if next, err := p.Page(tree, id); err != nil || len(next) != freePageBytes {
-		(*Tx)(p).Abort(errDamaged)
+		h.Last++
+		id = h.Last
 	} else {
-		h.free = collection.PageID(binary.BigEndian.Uint32(next))
+		h.Free = p.nextFree(tree, id)
 	}
-	p.set(tree, 0, h.encode())
-	return id, p.err
+	p.setHeader(tree, &h)
+	return id, p.tx.err
 }
 
-func (p *pages) FreePage(tree collection.TreeID, id collection.PageID) error {
+// nextFree returns the page that follows one in the list of free pages.
+func (p txPages) nextFree(tree collection.TreeID, id collection.PageID) collection.PageID {
+	data, err := p.Page(tree, id)
+	if err != nil || len(data) != format.FreePageBytes {
+		p.tx.Abort(errDamaged)
+		return id
+	}
+	return collection.PageID(binary.BigEndian.Uint32(data))
+}
+
+func (p txPages) FreePage(tree collection.TreeID, id collection.PageID) error {
 	h, err := p.header(tree)
 	if err != nil {
 		return err
 	}
-	p.set(tree, id, binary.BigEndian.AppendUint32(nil, uint32(h.free)))
-	h.free = id
-	p.set(tree, 0, h.encode())
-	return p.err
+	p.set(tree, id, binary.BigEndian.AppendUint32(nil, uint32(h.Free)))
+	h.Free = id
+	p.setHeader(tree, &h)
+	return p.tx.err
 }
 
-// adopt records which key refers to a tree.
-func (tx *Tx) adopt(tree collection.TreeID, key []byte) {
-	p := (*pages)(tx)
-	if h, err := p.header(tree); err == nil && !bytes.Equal(h.owner, key) {
-		h.owner = key
-		p.set(tree, 0, h.encode())
+// setOwner records which key refers to a tree.
+func (p txPages) setOwner(tree collection.TreeID, key []byte) {
+	if h, err := p.header(tree); err == nil && !bytes.Equal(h.Owner, key) {
+		h.Owner = key
+		p.setHeader(tree, &h)
 	}
 }

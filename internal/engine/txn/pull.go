@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -9,111 +8,154 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// The receiver's side of a handoff. The requests that use an item are parked until it has arrived with its waiters.
+// This file has the receiver's side of a handoff. The requests that use an item are parked until it has arrived
+// with its waiters.
 
-// A pull asks again for a pending handoff for pullPatience, and then leaves that to the next run.
+// pullPatience is how long a pull asks again for a pending handoff. Then it leaves that to the next run.
 const pullPatience = 250 * time.Millisecond
 
 // pull is a request for a handoff.
 type pull struct {
 	holder claim.Journal
-	group  Group // 0 if the holder must not refuse
-	items  []string
-	needed map[Group]bool // at journal 0, the groups that must not leave meanwhile
+	// group is 0 if the holder must not refuse.
+	group Group
+	// items are stored keys of keys and of headers.
+	items []string
+	// needed has the groups that must not leave journal 0 meanwhile.
+	needed map[Group]bool
 }
 
-func (m *migration) add(p *pull, item string) {
+func (m *migration) addItem(p *pull, item string) {
 	m.arriving[item]++
-	p.items, p.needed[GroupOf(namespace.Split([]byte(item)))] = append(p.items, item), true
+	p.items = append(p.items, item)
+	p.needed[format.GroupOfStored([]byte(item))] = true
 }
 
-// startPulls pulls an item, and the other foreign keys of the request's groups that the batch has met.
-func (b *batch) startPulls(ctx context.Context, r *request, g Group, first *foreignError) {
-	e, m := b.e, &b.e.migration
-	needed, pulls := map[Group]bool{g: true}, map[claim.Journal]*pull{}
-	maps.Copy(needed, r.groups)
-	add := func(f *foreignError) {
+// startPulls pulls an item for a request on a group, and the other foreign keys of the request's groups that the
+// batch has met.
+func (b *batch) startPulls(ctx context.Context, r *session.Request, g Group, first *foreignItem) {
+	e := b.e
+	m := &e.migration
+	r.Pulls++
+	needed := map[Group]bool{g: true}
+	maps.Copy(needed, r.Groups)
+	pulls := map[claim.Journal]*pull{}
+	add := func(f *foreignItem) {
 		if pulls[f.holder] == nil {
 			pulls[f.holder] = &pull{holder: f.holder, group: g, needed: needed}
 		}
-		m.add(pulls[f.holder], f.item)
+		m.addItem(pulls[f.holder], f.name)
 	}
-	if add(first); first.header.Key != nil { // the tree may arrive after its request has ended
-		h, _ := decodeHeader(first.header.Value)
-		e.sweeper.set(headerOf(first.header.Key), knownTree{owner: bytes.Clone(h.owner)}, false)
+
+	add(first)
+	if first.header != nil {
+		e.sweeper.Trees.Arriving(first.header)
 	}
-	for key, err := range b.failed {
-		if f, ok := errors.AsType[*foreignError](err); ok && f.header.Key == nil && m.arriving[key] == 0 && needed[GroupOf(namespace.Split([]byte(key)))] {
+	for name, err := range b.failed {
+		f := foreignItemOf(err)
+		isKey := f != nil && f.header == nil
+		if isKey && m.arriving[name] == 0 && needed[format.GroupOfStored([]byte(name))] {
 			add(f)
 		}
 	}
 	for _, p := range pulls {
 		m.pulls[p] = true
-		e.background.Go(func() { e.pull(ctx, p) })
+		e.helpers.Go(func() { e.pull(ctx, p) })
 	}
 }
 
-// pull gets the items and their waiters, and then lets the parked requests run.
+// pull gets the items and their waiters, and then lets the parked requests run. It has a goroutine of its own.
 func (e *executor) pull(ctx context.Context, p *pull) {
-	e.l.cfg.Step(StepPull)
-	var answer handoffAnswer
-	var err error
-	for began, wait := time.Now(), time.Millisecond/2; ; wait *= 2 {
-		if err = e.askHolder(ctx, p, &answer); err != nil || !answer.pending || time.Since(began) > pullPatience || !sleep.For(ctx, wait) {
-			break
-		}
-	}
+	e.l.store.Before(StepPull)
+	answer, err := e.awaitHandoff(ctx, p)
 	if err != nil {
 		if !errors.Is(err, peer.ErrNotSent) {
-			e.leftovers.scans.Add(1) // the handoff may still happen
+			e.sweeper.Leftovers.RequestScan() // the handoff may still happen
 		}
 		sleep.For(ctx, pullPatience)
 	}
-	for limit, done, wait := time.Now().Add(2*heartbeat), false, time.Millisecond; ; wait = min(2*wait, heartbeat/16) {
+
+	// The waiters come from their origins, so they may take a moment.
+	limit := time.Now().Add(2 * format.Heartbeat)
+	for range (sleep.Backoff{First: time.Millisecond, Max: format.Heartbeat / 16}).Attempts(ctx) {
+		finished := false
 		ran := e.call(ctx, func(context.Context) {
-			if done = e.clients.hasTickets(answer.tickets) || time.Now().After(limit); done {
+			finished = e.sessions.HasTickets(answer.tickets) || time.Now().After(limit)
+			if finished {
 				e.finishPull(p, answer.refused)
 			}
 		})
-		if !ran || done || !sleep.For(ctx, wait) {
+		if !ran || finished {
 			return
 		}
 	}
 }
 
-// hasTickets reports whether requests with all these tickets are here.
-func (c *clients) hasTickets(tickets []uint64) bool {
-	if len(tickets) == 0 {
-		return true
-	}
-	here := map[uint64]bool{}
-	for _, s := range c.sessions {
-		for _, r := range s.requests {
-			here[r.ticket] = true
+// awaitHandoff asks the holder until no item is pending, or for pullPatience.
+func (e *executor) awaitHandoff(ctx context.Context, p *pull) (answer handoffAnswer, err error) {
+	began := time.Now()
+	for range (sleep.Backoff{First: time.Millisecond / 2, Max: 2 * pullPatience}).Attempts(ctx) {
+		err = e.askHolder(ctx, p, &answer)
+		if err != nil || !answer.pending || time.Since(began) > pullPatience {
+			break
 		}
 	}
-	return !slices.ContainsFunc(tickets, func(ticket uint64) bool { return !here[ticket] })
+	return answer, err
+}
+
+// askHolder requests a handoff once, and updates the answer.
+func (e *executor) askHolder(ctx context.Context, p *pull, a *handoffAnswer) error {
+	a.pending = false
+	a.more = nil
+	for items := range slices.Chunk(p.items, maxKeys) {
+		options := handoffOptions{to: e.at.number, group: p.group, extensible: len(p.items) < maxKeys}
+		args := [][]byte{options.encode()}
+		for _, item := range items {
+			args = append(args, []byte(item))
+		}
+		data, err := e.l.client.At(p.holder).Do(ctx, Request{Program: format.HandOffProgram, Args: args})
+		if err != nil {
+			return err
+		}
+		part := decodeHandoffAnswer(data)
+		a.refused = part.refused
+		a.pending = a.pending || part.pending
+		a.more = part.more
+		a.tickets = append(a.tickets, part.tickets...)
+	}
+	if len(a.more) > 0 {
+		e.call(ctx, func(context.Context) {
+			for _, key := range a.more {
+				e.migration.addItem(p, string(key))
+			}
+		})
+	}
+	return nil
 }
 
 func (e *executor) finishPull(p *pull, refused bool) {
-	m, now := &e.migration, e.l.node.Now()
+	m := &e.migration
 	delete(m.pulls, p)
 	for _, item := range p.items {
-		if m.arriving[item]--; m.arriving[item] == 0 {
+		m.arriving[item]--
+		if m.arriving[item] == 0 {
 			delete(m.arriving, item)
 		}
-		if !refused && headerOf([]byte(item)) == 0 {
-			e.leftovers.doubt([]byte(item), true) // so that it is released even if no request uses it
+		if !refused && format.HeaderOf([]byte(item)) == 0 {
+			e.sweeper.Leftovers.Doubt([]byte(item)) // so that the key is released even if no request uses it
 		}
 	}
-	if m.found.add(p.group, now, steadyUse); refused {
-		m.refused.add(p.group, now, e.l.cfg.Retain)
+	now := e.l.node.Now()
+	m.found.Add(p.group, now, steadyUse)
+	if refused {
+		m.refused.Add(p.group, now, e.l.cfg.Retain)
 	}
-	e.clients.unpark()
-	sortByTicket(e.clients.queue)
+	e.sessions.Unpark()
+	e.sessions.SortByTicket()
 }

@@ -3,21 +3,20 @@ package txn
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"maps"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 )
 
 // A sequence is one request that holds several transactions, its parts. They run in order, each with its own
 // limits, and share a commit. It stops before the first part that fails or does not fit into the batch, and
 // answers for those before. Its caller sends the rest only once it has that answer. So no part can overtake
 // another, and a takeover treats a sequence like any other request.
-
-// sequenceProgram takes the name of its parts' program with their argument counts, and then all arguments.
-// It answers with the answers of its first parts.
-const sequenceProgram = "sequence"
+//
+// Its first argument has the name of the parts' program and their argument counts. All their arguments follow.
 
 // Sequence returns the request that runs a program once for each list of arguments. Its answer is for Answers.
 func Sequence(program string, parts [][][]byte) Request {
@@ -29,7 +28,7 @@ func Sequence(program string, parts [][][]byte) Request {
 		args = append(args, part...)
 	}
 	args[0] = header
-	return Request{Program: sequenceProgram, Args: args}
+	return Request{Program: format.SequenceProgram, Args: args}
 }
 
 // Answers returns the answers of the parts of a sequence that have run, which may be none. The others have
@@ -41,106 +40,147 @@ func Answers(answer []byte) (answers [][]byte) {
 	return answers
 }
 
-// sequence is the progress of a sequence in one attempt.
-type sequence struct {
-	attempt uint64
-	parts   []request // those that have not run
-	outcome int       // its index in the attempt
-	// It has one allowance for all parts:
-	spent time.Duration
-	keys  int
-}
-
-func (b *batch) startSequence(r *request) *sequence {
-	q := &sequence{attempt: b.cache.attempt, outcome: len(b.outcomes)}
-	if len(r.args) > 0 {
-		header, args := Decode(r.args[0]), r.args[1:]
-		for program := header.Text(); header.More(); {
-			n := header.Int()
-			if n < 0 || n > len(args) {
-				break
-			}
-			q.parts = append(q.parts, request{wireRequest: wireRequest{program: program, args: args[:n:n], group: r.group}, deadline: r.deadline, err: r.err})
-			args = args[n:]
-		}
-	}
-	r.settled, b.outcomes = b.cache.attempt, append(b.outcomes, outcome{request: r, result: result{id: r.id}})
-	return q
-}
-
-// runSequence runs a sequence's next parts, and reports whether it can go on after a fetch. mayMiss says
-// that there will be one.
-func (b *batch) runSequence(ctx context.Context, r *request, mayMiss bool) (missed bool) {
-	if r.sequence == nil || r.sequence.attempt != b.cache.attempt {
-		r.sequence = b.startSequence(r)
-	}
-	q := r.sequence
-	for ; len(q.parts) > 0 && q.spent < b.allowance.time && q.keys < b.allowance.keys && b.bytes <= batchBytes; q.parts = q.parts[1:] {
-		part, began, keys, announced := &q.parts[0], time.Now(), len(b.keys), b.missed.len()
-		// The whole answer stays small, so it needs no lease.
-		part.maxAnswer = work.Free - binary.MaxVarintLen32 - len(b.outcomes[q.outcome].result.data)
-		tx, o, growth := b.evaluate(ctx, part, guessAll)
-		if part.groups != nil && r.groups == nil {
-			r.groups = map[Group]bool{}
-		}
-		maps.Copy(r.groups, part.groups)
-		r.times.Running, part.times = r.times.Running+part.times.Running, work.Times{}
-		o.result.lease.Release()
-		if errors.Is(tx.err, errMissed) && mayMiss {
-			rest := q.parts
-			b.explore(ctx, tx, func(*Tx) *request {
-				if rest = rest[1:]; len(rest) == 0 {
-					return nil
-				}
-				rest[0].maxAnswer = work.Free
-				return &rest[0]
-			})
-			return true
-		}
-		if tx.err != nil || tx.block != nil {
-			tx.rollBack()
-			b.missed.truncate(announced)
-			break
-		}
-		o.wrote = len(tx.undo) > 0
-		b.add(tx, &o, growth)
-		whole := &b.outcomes[q.outcome]
-		b.parts += min(1, len(whole.result.data))
-		(*Encoder)(&whole.result.data).Bytes(o.result.answer().Join())
-		whole.wrote = whole.wrote || o.wrote
-		q.spent, q.keys = q.spent+time.Since(began), q.keys+len(b.keys)-keys
-		b.serveWaiters(ctx, b.awaited(nil, tx, r))
-	}
-	return false
-}
-
-const (
-	// busyCalls is the number of requests in progress from which a node adds no optional ones.
-	busyCalls = 8
-	// A reply shows for answeredFor that the executor is there. A probe may take probeTimeout.
-	answeredFor, probeTimeout = time.Second, 200 * time.Millisecond
-)
-
 // RunsSequences reports whether all members can run a sequence.
 func (l *Layer) RunsSequences() bool { return l.running() && l.cfg.Upgraded() }
 
 // Spare reports whether a group's executor should be given work that does not need it: it is reachable and not
 // busy, and its journal is safe from eviction. It may ask the executor.
 func (l *Layer) Spare(ctx context.Context, g Group) bool {
-	o := l.home(g).origin
-	o.mu.Lock()
-	calls := 0
-	for at := range l.endpoints.all() {
-		calls += len(at.origin.calls)
+	const (
+		// busyCalls is the number of requests in progress from which a node adds no optional ones.
+		busyCalls = 8
+		// answeredFor is how long a reply shows that the executor is there.
+		answeredFor  = time.Second
+		probeTimeout = 200 * time.Millisecond
+	)
+	o := l.client.For(g)
+	load := o.Load()
+	if load.Calls >= busyCalls || l.cfg.Lossy {
+		return false
 	}
-	busy := calls-int(l.stats.blocked.Load()) >= busyCalls
-	recent, failed := time.Since(o.exchanged) < answeredFor, o.lastErr != nil
-	o.mu.Unlock()
-	if busy || l.cfg.Lossy || recent {
-		return !busy && !l.cfg.Lossy && !failed
+	if time.Since(load.Exchanged) < answeredFor {
+		return !load.Failed
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_, err := o.at.do(ctx, Sequence("", nil))
+	_, err := o.Do(ctx, Sequence("", nil))
 	return err == nil
+}
+
+// sequence is the progress of a sequence in one attempt.
+type sequence struct {
+	request *session.Request
+	// outcome is the index of its outcome in the attempt.
+	outcome int
+	// parts has those that have not run.
+	parts []session.Request
+	// spent and keys count against one allowance for all parts.
+	spent time.Duration
+	keys  int
+}
+
+// startSequence decides a sequence with an empty answer, to which its parts then add.
+func (b *batch) startSequence(r *session.Request) *sequence {
+	q := &sequence{request: r, outcome: len(b.outcomes), parts: partsOf(r)}
+	b.addOutcome(outcome{request: r, result: format.Result{ID: r.ID}})
+	return q
+}
+
+func partsOf(r *session.Request) []session.Request {
+	if len(r.Args) == 0 {
+		return nil
+	}
+	var parts []session.Request
+	header := Decode(r.Args[0])
+	args := r.Args[1:]
+	program := header.Text()
+	for header.More() {
+		n := header.Int()
+		if n < 0 || n > len(args) {
+			break
+		}
+		parts = append(parts, session.Request{
+			Request:  format.Request{Program: program, Args: args[:n:n], Group: r.Group},
+			Deadline: r.Deadline,
+			Err:      r.Err,
+		})
+		args = args[n:]
+	}
+	return parts
+}
+
+// continueSequence runs a sequence's next parts. With mayMiss, it may report that it can go on after a shared fetch.
+func (b *batch) continueSequence(ctx context.Context, q *sequence, mayMiss bool) (missed bool) {
+	for len(q.parts) > 0 && b.hasSpaceFor(q) {
+		began := time.Now()
+		usedKeys := len(b.keys)
+		announced := b.missed.Len()
+		ev := b.evaluatePart(ctx, q)
+		tx := ev.tx
+		if tx.ending() == endMissed && mayMiss {
+			b.exploreParts(ctx, tx, q.parts[1:])
+			return true
+		}
+		if tx.ending() != endDone {
+			tx.rollBack()
+			b.missed.Truncate(announced)
+			return false
+		}
+		b.includePart(q, &ev)
+		q.spent += time.Since(began)
+		q.keys += len(b.keys) - usedKeys
+		q.parts = q.parts[1:]
+		b.serveWaiters(ctx, b.appendWoken(nil, tx, q.request))
+	}
+	return false
+}
+
+func (b *batch) hasSpaceFor(q *sequence) bool {
+	return q.spent < b.allowance.time && q.keys < b.allowance.keys && b.bytes <= batchBytes
+}
+
+// evaluatePart runs the next part, and adds its time and its groups to the sequence's.
+func (b *batch) evaluatePart(ctx context.Context, q *sequence) evaluation {
+	part := &q.parts[0]
+	// The whole answer stays small, so it needs no lease.
+	part.MaxAnswer = work.Free - binary.MaxVarintLen32 - len(b.outcomes[q.outcome].result.Data)
+	ev := b.evaluate(ctx, part, guessAll)
+	ev.result.Lease.Release()
+
+	r := q.request
+	if part.Groups != nil && r.Groups == nil {
+		r.Groups = map[Group]bool{}
+	}
+	maps.Copy(r.Groups, part.Groups)
+	r.Times.Running += part.Times.Running
+	part.Times = work.Times{}
+	return ev
+}
+
+// exploreParts finds the keys that the parts after a run will miss, so that one fetch gets them all.
+func (b *batch) exploreParts(ctx context.Context, tx *Tx, rest []session.Request) {
+	b.explore(ctx, tx, func(*Tx) *session.Request {
+		if len(rest) == 0 {
+			return nil
+		}
+		next := &rest[0]
+		next.MaxAnswer = work.Free
+		rest = rest[1:]
+		return next
+	})
+}
+
+// includePart adds a successful run of the next part to the sequence's outcome.
+func (b *batch) includePart(q *sequence, ev *evaluation) {
+	b.include(ev, &q.parts[0])
+	whole := &b.outcomes[q.outcome]
+	answers := Encoder(whole.result.Data)
+	if len(answers) > 0 {
+		b.extraParts++
+	}
+	answers.Bytes(ev.result.Answer().Join())
+	whole.result.Data = answers
+	if ev.tx.wrote() {
+		whole.wrote = true
+	}
 }

@@ -31,10 +31,21 @@ type Stats struct {
 	Blocked, BlockedKeys int64
 }
 
+// counters are the sums of all executors that the node has run.
 type counters struct {
-	requests, commits, retries, takeovers     atomic.Int64
-	background, runs, busy, waited, executing atomic.Int64
-	blocked, moves, handoffs, running         atomic.Int64
+	requests, commits, retries, takeovers atomic.Int64
+	background, runs, executing, handoffs atomic.Int64
+	// These are durations.
+	busy, waited, running atomic.Int64
+}
+
+// gauges describe an endpoint's present executor.
+type gauges struct{ claims, journalBytes, blockedKeys atomic.Int64 }
+
+func (g *gauges) reset() {
+	g.claims.Store(0)
+	g.journalBytes.Store(0)
+	g.blockedKeys.Store(0)
 }
 
 // Stats returns the current figures. A nil Layer has none.
@@ -44,16 +55,28 @@ func (l *Layer) Stats() Stats {
 	}
 	c := &l.stats
 	s := Stats{
-		Requests: c.requests.Load(), Commits: c.commits.Load(), Retries: c.retries.Load(), Takeovers: c.takeovers.Load(),
-		Background: c.background.Load(), Runs: c.runs.Load(), Busy: time.Duration(c.busy.Load()), Waited: time.Duration(c.waited.Load()),
-		Executing: c.executing.Load(), Blocked: c.blocked.Load(), Moves: c.moves.Load(), Handoffs: c.handoffs.Load(),
-		Running: time.Duration(c.running.Load()),
+		Moves:      l.client.Moves(),
+		Handoffs:   c.handoffs.Load(),
+		Requests:   c.requests.Load(),
+		Commits:    c.commits.Load(),
+		Retries:    c.retries.Load(),
+		Takeovers:  c.takeovers.Load(),
+		Background: c.background.Load(),
+		Runs:       c.runs.Load(),
+		Busy:       time.Duration(c.busy.Load()),
+		Waited:     time.Duration(c.waited.Load()),
+		Running:    time.Duration(c.running.Load()),
+		Executing:  c.executing.Load(),
+		Blocked:    l.client.Blocked(),
 	}
 	for at := range l.endpoints.all() {
-		if at.router.active() != nil {
-			s.Executor, s.Journals = true, append(s.Journals, at.number)
+		if at.current.Load() != nil {
+			s.Executor = true
+			s.Journals = append(s.Journals, at.number)
 		}
-		s.Claims, s.JournalBytes, s.BlockedKeys = s.Claims+at.claims.Load(), s.JournalBytes+at.journalBytes.Load(), s.BlockedKeys+at.blockedKeys.Load()
+		s.Claims += at.gauges.claims.Load()
+		s.JournalBytes += at.gauges.journalBytes.Load()
+		s.BlockedKeys += at.gauges.blockedKeys.Load()
 	}
 	return s
 }

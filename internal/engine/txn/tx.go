@@ -2,96 +2,120 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// These errors end a run without deciding its request.
-var (
-	// errMissed: it needs something that is not cached. The batch fetches what all its programs have
-	// missed in one round trip, and runs them again.
-	errMissed = errors.New("not cached")
-	// errLong: it needs more time or memory than a batch allows, and starts again in the background.
-	errLong = errors.New("too long for a batch")
-	// errLocked: it writes a key that a background run has locked, or uses one that it has frozen.
-	errLocked = errors.New("a key is locked")
-)
-
-type miss uint8
-
-const (
-	missedKey miss = iota + 1
-	missedPage
-)
-
-// workspace is what runs read and write: the executor's cache during a batch, or the private one of a
+// workspace is what runs read and write: the executor's cache during a batch, or the private cache of a
 // background run.
 type workspace struct {
 	l       *Layer
-	cache   *cache
+	cache   *cache.Cache
 	journal claim.Journal
 	epoch   uint64
-	began   int64 // in Unix milliseconds
-	missed  misses
-	failed  map[string]error // keys and pages that cannot be used
+	// began is when the batch or the background run began, and now is the time that programs see. Both are in
+	// Unix milliseconds.
+	began, now int64
+	// missed has the keys and pages to fetch, and failed those that cannot be used.
+	missed storage.Misses
+	failed map[string]error
+	// keys has the keys that the current attempt has used, and pages the pages that it has written.
+	keys  []*cache.Key
+	pages []*cache.Page
+}
 
-	// Of the current attempt:
-	now         int64
-	keys, pages []*slot // the keys used, and the pages written
+func (e *executor) newWorkspace(c *cache.Cache, epoch uint64) workspace {
+	return workspace{l: e.l, cache: c, journal: e.at.number, epoch: epoch, began: e.l.node.Now()}
+}
+
+// touch makes a key part of the attempt.
+func (w *workspace) touch(k *cache.Key) {
+	if k.Touched != w.cache.Attempt {
+		k.Touched = w.cache.Attempt
+		w.keys = append(w.keys, k)
+	}
+}
+
+// fail makes the runs end that use a key or a page.
+func (w *workspace) fail(name []byte, err error) {
+	if w.failed == nil {
+		w.failed = map[string]error{}
+	}
+	if end := endingOf(err); end != endLocked && end != endForeign && !errors.Is(err, ErrTooLarge) {
+		err = format.NotApplied(err)
+	}
+	w.failed[string(name)] = err
+}
+
+// host is where a run executes: a batch, or a background run. Each method that takes the run may abort it.
+type host interface {
+	// checkUse and checkWrite return why the run may not use or write a key at the moment.
+	checkUse(tx *Tx, key []byte) error
+	checkWrite(tx *Tx, key []byte) error
+	// checkTree reports whether the run may use the pages of a tree.
+	checkTree(tx *Tx, tree collection.TreeID) bool
+	// fetch caches a missed key or page, or marks it as failed, or returns why the run must end instead.
+	fetch(tx *Tx, needed string) error
+	// receipt returns that of the journal's last commit.
+	receipt() *kv.Receipt
+	// awaited reports whether a key is known to have waiters.
+	awaited(key []byte) bool
 }
 
 // Tx is the state of the cluster as one run of a Program sees it. Keys are stored keys. It is not
 // safe for concurrent use, and is invalid once the program has returned.
 type Tx struct {
-	ctx context.Context
-	w   *workspace
-	// Exactly one of these is set. The layer's own programs always run in a batch.
-	b          *batch
-	background *background
-
-	scope scope
-	id    uint64
+	ctx   context.Context
+	w     *workspace
+	host  host
 	meter meter
-	reply replyState
-	limit *clusterLimit // nil until it is needed
+	// id is unique among the runs on the workspace's cache.
+	id    uint64
+	scope scope
+	// err is set once the run cannot commit, and block once the program has blocked.
+	err   error
+	block *Block
+
+	// keyWrites and pageWrites have one element for each key and page that the run has written.
+	keyWrites  []keyWrite
+	pageWrites []pageWrite
+	used       usage
+	guesses    guesses
+	reply      replyState
+	// expires is when the first of the keys that the run has found expires, or 0.
+	expires int64
+	// merges is the background run whose step this run is, or nil.
+	merges *background
+
 	// patient makes a run in a batch wait for what it misses.
-	patient  bool
-	guesses  guesses
-	woken    bool
-	quiet    bool        // see Quietly
-	scanning bool        // see Scanning
-	merges   *background // whose writes it applies
-	err      error
-
-	undo    []undo
-	used    used
-	waited  time.Duration // not yet returned by Yield
-	expires int64         // when the first of the keys that it found expires, or 0
-	// showsVersions is set once the program has seen a version that it gave a key.
-	showsVersions bool
-
-	block *Block // nil unless it has blocked
+	patient bool
+	// woken, quiet and scanning belong to the methods Woken, Quietly and Scanning.
+	woken, quiet, scanning bool
+	// versionsFixed is set once the versions that a background run has given its keys must not change.
+	versionsFixed bool
 }
 
-// used counts what a run has touched.
-type used struct {
-	keys, accesses int
-	read, written  int // bytes
+// keyWrite is a key that a run has written. earlier is what an earlier run of the attempt wrote, or nil.
+type keyWrite struct {
+	key     *cache.Key
+	earlier *kv.Entry
 }
 
-// undo is the state of a slot before a run first wrote it.
-type undo struct {
-	slot *slot
-	next *kv.Entry
-}
+// before returns the key's state before the run.
+func (w keyWrite) before() *kv.Entry { return cmp.Or(w.earlier, &w.key.Entry) }
 
 // Now returns the time in Unix milliseconds. It is constant during a run.
 func (tx *Tx) Now() int64 { return tx.w.now }
@@ -112,11 +136,16 @@ func (tx *Tx) Abort(err error) {
 func (tx *Tx) Block(block *Block) {
 	tx.block = block
 	for _, key := range block.Keys {
-		if s := tx.key(key); s != nil {
-			s.wantClaim = true // so that every write comes here
+		if k := tx.key(key); k != nil {
+			k.WantClaim = true // so that every write comes here
 		}
 	}
 }
+
+// Woken reports whether an earlier run has called Block.
+func (tx *Tx) Woken() bool { return tx.woken }
+
+func (tx *Tx) blockedAgain() bool { return tx.woken && tx.block != nil }
 
 // Quietly calls f, whose writes cannot give a blocked request anything, so that they wake none.
 func (tx *Tx) Quietly(f func()) {
@@ -125,102 +154,78 @@ func (tx *Tx) Quietly(f func()) {
 	f()
 }
 
-// Woken reports whether an earlier run has called Block.
-func (tx *Tx) Woken() bool { return tx.woken }
-
 // Prefetch announces a key that the program may use, so that it is fetched with others.
 func (tx *Tx) Prefetch(key []byte) {
-	if s := tx.w.cache.keys[string(key)]; s == nil || s.releasing {
-		tx.expect(key)
-		tx.announce(key, missedKey)
+	if k := tx.w.cache.Keys[string(key)]; k == nil || k.Leaving() {
+		tx.expectGroup(key)
+		tx.announce(key, storage.Key)
 	}
 }
 
-func (tx *Tx) announce(key []byte, what miss) {
-	if tx.err == nil && tx.w.missed.add(key, what) {
+func (tx *Tx) announce(name []byte, kind storage.Kind) {
+	if tx.err == nil && tx.w.missed.Add(name, kind) {
 		tx.Abort(tx.meter.announce())
 		tx.chargeData()
 	}
 }
 
-// load tries to fetch what is missing, and reports whether it has.
-func (tx *Tx) load(key []byte, what miss) bool {
-	if tx.err == nil && tx.w.failed[string(key)] == nil {
-		if tx.w.missed.add(key, what); tx.background != nil {
-			tx.Abort(tx.background.fetch(tx, string(key)))
-		} else {
-			tx.Abort(tx.b.fetchFor(tx, string(key)))
-		}
+// load tries to fetch a key or a page that is missing, and reports whether it has.
+func (tx *Tx) load(name []byte, kind storage.Kind) bool {
+	if tx.err == nil && tx.w.failed[string(name)] == nil {
+		tx.w.missed.Add(name, kind)
+		tx.Abort(tx.host.fetch(tx, string(name)))
 	}
-	tx.Abort(tx.w.failed[string(key)])
+	tx.Abort(tx.w.failed[string(name)])
 	return tx.err == nil
 }
 
-// touch makes a key part of the attempt.
-func (w *workspace) touch(s *slot) {
-	if s.touched != w.cache.attempt {
-		s.touched, w.keys = w.cache.attempt, append(w.keys, s)
-	}
-}
-
 // key returns a key's slot, or nil if the run has failed or guesses that the key is absent.
-func (tx *Tx) key(key []byte) *slot {
-	if tx.b != nil && tx.b.e.backgrounds.frozen(key, tx.merges) {
-		tx.Abort(errLocked)
+func (tx *Tx) key(name []byte) *cache.Key {
+	if err := tx.host.checkUse(tx, name); err != nil {
+		tx.Abort(err)
 		return nil
 	}
-	if !tx.enter(key) {
+	if !tx.enterGroup(name) {
 		return nil
 	}
-	c := tx.w.cache
-	s := c.keys[string(key)]
-	if s == nil || s.releasing || tx.w.failed[string(key)] != nil {
-		if tx.guess(key) || !tx.load(key, missedKey) {
+	k := tx.w.cache.Keys[string(name)]
+	if k == nil || k.Leaving() || tx.w.failed[string(name)] != nil {
+		if tx.guess(name) || !tx.load(name, storage.Key) {
 			return nil
 		}
-		s = c.keys[string(key)]
+		k = tx.w.cache.Keys[string(name)]
 	}
-	if s.discarded {
+	if k.Private.Discarded {
 		tx.Abort(errDiscarded)
 		return nil
 	}
-	if tx.w.touch(s); s.reader != tx.id {
+	tx.w.touch(k)
+	if k.Reader != tx.id {
 		tx.used.keys++
-		if tx.background != nil {
-			tx.reply.noteValue(s.entry.Value)
-		}
+		tx.noteValue(k.Entry.Value)
 	}
-	tx.access(s)
-	return s
+	tx.access(&k.Slot)
+	return k
 }
 
 // Entry returns a key's entry. That of a missing or expired key has Deleted set, and the version of
 // its last write if that is known. The caller must not modify it.
 func (tx *Tx) Entry(key []byte) *kv.Entry {
-	s := tx.key(key)
-	if s != nil && tx.background != nil {
-		s.versionRead, tx.showsVersions = s.versionRead || s.next == nil, tx.showsVersions || s.next != nil
-	}
-	return tx.visible(s)
+	k := tx.key(key)
+	tx.noteVersionRead(k)
+	return tx.visible(k)
 }
 
-func (tx *Tx) visible(s *slot) *kv.Entry {
-	if s == nil {
+// visible returns the entry that the program sees for a key, which may be nil.
+func (tx *Tx) visible(k *cache.Key) *kv.Entry {
+	if k == nil {
 		return &kv.Entry{Deleted: true}
 	}
-	e := visibleAt(s.current(), tx.w.now)
-	if !e.Deleted && e.Expires != 0 && s.next == nil && (tx.expires == 0 || e.Expires < tx.expires) {
-		tx.expires = e.Expires
+	e := cache.VisibleAt(k.Current(), tx.w.now)
+	if !e.Deleted && k.Next == nil {
+		tx.expires = earliest(tx.expires, e.Expires)
 	}
 	return e
-}
-
-// visibleAt returns an entry with Deleted set if it has expired.
-func visibleAt(e *kv.Entry, now int64) *kv.Entry {
-	if e.Deleted || e.Live(now) {
-		return e
-	}
-	return &kv.Entry{Key: e.Key, Version: e.Version, Expires: e.Expires, Deleted: true}
 }
 
 // Get returns a key's entry, or nil if the key is missing or expired. The caller must not modify it.
@@ -235,148 +240,166 @@ func (tx *Tx) Get(key []byte) *kv.Entry {
 // Holds reports whether a condition is true of a key.
 func (tx *Tx) Holds(key []byte, c *kv.Condition) bool { return c.Holds(tx.Entry(key), tx.w.now) }
 
+// Expired returns the expiry that a Set of a key would have to report, or 0; see kv.Result.Expired.
+func (tx *Tx) Expired(key []byte) int64 { return opkind.Unreported(tx.visible(tx.key(key)), tx.w.now) }
+
 // Set stores the Value, ContentType and Expires of e under a new version. The value must not change
 // afterwards.
 func (tx *Tx) Set(key []byte, e kv.Entry) {
-	s := tx.key(key)
-	if s == nil {
+	k := tx.key(key)
+	if k == nil {
 		tx.wroteGuessed(key)
 		return
 	}
-	if tree := collection.TreeOf(&e); tree != 0 && tree != collection.TreeOf(s.current()) {
-		tx.adopt(tree, key)
+	if tree := collection.TreeOf(&e); tree != 0 && tree != collection.TreeOf(k.Current()) {
+		tx.pages().setOwner(tree, key)
 	}
-	e.Key, e.Version, e.Deleted = s.entry.Key, tx.w.nextVersion(s, tx.w.began), false
+	e.Key = k.Entry.Key
+	e.Version = tx.nextVersion(k)
+	e.Deleted = false
 	if !e.Live(tx.w.now) {
 		e = kv.Entry{Key: e.Key, Version: e.Version, Deleted: true}
 	}
-	tx.write(s, &e)
+	tx.writeKey(k, &e)
 }
 
 // Delete removes a key.
 func (tx *Tx) Delete(key []byte) {
-	if s := tx.key(key); s == nil {
+	k := tx.key(key)
+	if k == nil {
 		tx.wroteGuessed(key)
-	} else if !tx.visible(s).Deleted {
-		tx.write(s, &kv.Entry{Key: s.entry.Key, Version: tx.w.nextVersion(s, tx.w.began), Deleted: true})
+	} else if !tx.visible(k).Deleted {
+		tx.writeTombstone(k, 0)
 	}
 }
 
-func (tx *Tx) write(s *slot, next *kv.Entry) {
-	u := &tx.used
-	if s.writer == tx.id {
-		u.written -= len(s.next.Key) + len(s.next.Value)
-	} else {
-		s.writer, tx.undo = tx.id, append(tx.undo, undo{s, s.next})
-		if !s.page && tx.b != nil && tx.b.e.backgrounds.locked(s.entry.Key, tx.merges) {
-			tx.Abort(errLocked)
-		}
+func (tx *Tx) nextVersion(k *cache.Key) kv.Version {
+	return k.NextVersion(tx.w.epoch, tx.w.now, tx.w.began)
+}
+
+func (tx *Tx) writeTombstone(k *cache.Key, expires int64) {
+	tx.writeKey(k, &kv.Entry{Key: k.Entry.Key, Version: tx.nextVersion(k), Expires: expires, Deleted: true})
+}
+
+func (tx *Tx) writeKey(k *cache.Key, next *kv.Entry) {
+	if k.Writer != tx.id {
+		tx.keyWrites = append(tx.keyWrites, keyWrite{key: k, earlier: k.Next})
+		tx.Abort(tx.host.checkWrite(tx, k.Entry.Key))
 	}
 	if !tx.quiet {
-		s.waker = tx.id
+		k.Waker = tx.id
 	}
-	s.next, u.written = next, u.written+len(next.Key)+len(next.Value)
+	tx.write(&k.Slot, next)
+}
+
+// write sets the pending state of a key or a page, and charges for it.
+func (tx *Tx) write(s *cache.Slot, next *kv.Entry) {
+	if s.Writer == tx.id {
+		tx.used.written -= len(s.Next.Key) + len(s.Next.Value)
+	}
+	tx.used.written += len(next.Key) + len(next.Value)
+	s.Writer = tx.id
+	s.Next = next
 	tx.chargeData()
+}
+
+func (tx *Tx) wrote() bool { return len(tx.keyWrites)+len(tx.pageWrites) > 0 }
+
+// growth returns by how many bytes the run's writes grow the stores, and whether any of them frees something.
+func (tx *Tx) growth() (bytes int, shrinks bool) {
+	add := func(before, after *kv.Entry) {
+		change := storedBytes(after) - storedBytes(before)
+		bytes += change
+		shrinks = shrinks || change < 0
+	}
+	for _, w := range tx.keyWrites {
+		add(w.before(), w.key.Next)
+	}
+	for _, w := range tx.pageWrites {
+		if freed := w.page.Unread && len(w.page.Next.Value) <= format.FreePageBytes; freed {
+			shrinks = true
+		} else {
+			add(w.before(), w.page.Next)
+		}
+	}
+	return bytes, shrinks
+}
+
+// storedBytes returns about how much space an entry takes in a store.
+func storedBytes(e *kv.Entry) int {
+	const overhead = 128
+	if e.Deleted {
+		return 0
+	}
+	return overhead + len(e.Key) + len(e.Value)
 }
 
 // Reset discards the run's writes.
 func (tx *Tx) Reset() {
 	tx.rollBack()
-	tx.w.cache.run++
-	tx.id, tx.used = tx.w.cache.run, used{}
+	tx.w.cache.Run++
+	tx.id = tx.w.cache.Run
+	tx.used.counts = counts{}
 }
 
 func (tx *Tx) rollBack() {
-	for _, u := range tx.undo {
-		if u.slot.next = u.next; u.next == nil && u.slot.unread {
-			tx.w.cache.drop(u.slot)
-		}
+	for _, w := range tx.keyWrites {
+		w.key.Next = w.earlier
 	}
-	tx.undo = tx.undo[:0]
+	for _, w := range tx.pageWrites {
+		tx.w.cache.UndoPage(w.page, w.earlier)
+	}
+	tx.keyWrites = tx.keyWrites[:0]
+	tx.pageWrites = tx.pageWrites[:0]
 }
 
-// execute calls a program, and checks its answer against the limit of the request's origin.
-func (tx *Tx) execute(name string, program Program, args [][]byte, maxAnswer int) (answer Answer) {
+// keep makes the run's writes those of the workspace.
+func (tx *Tx) keep() {
+	if tx.merges == nil { // a value may be a slice of a much larger frame, unless a background run has copied it
+		for _, w := range tx.keyWrites {
+			w.key.Next.Value = bytes.Clone(w.key.Next.Value)
+		}
+	}
+	for _, w := range tx.pageWrites {
+		if w.earlier == nil {
+			tx.w.pages = append(tx.w.pages, w.page)
+		}
+	}
+}
+
+// execute calls a request's program, and checks its answer against the limit of the request's origin.
+func (tx *Tx) execute(program Program, r *session.Request) (answer Answer) {
 	if program == nil {
-		tx.Abort(fmt.Errorf("ERR the transaction executor does not support %q; upgrade all nodes", name))
+		tx.Abort(errUnsupported(r.Program))
 	}
 	if tx.err != nil {
 		return Answer{}
 	}
 	defer func() {
-		if cause := recover(); cause != nil && tx.guesses.made {
+		cause := recover()
+		switch {
+		case cause == nil:
+		case tx.guesses.made:
 			tx.Abort(errMissed)
-		} else if cause != nil && tx.err == nil { // after an error, it has seen missing data
-			tx.w.l.cfg.Logger.Error("transaction panicked", "program", name, "panic", cause, "stack", string(debug.Stack()))
+		case tx.err == nil: // otherwise the program has seen missing data
+			tx.w.l.cfg.Logger.Error("transaction panicked", "program", r.Program, "panic", cause, "stack", string(debug.Stack()))
 			tx.err = errors.New("ERR internal error; nothing was changed; see the executor's log")
 		}
 	}()
-	tx.reply = replyState{limit: maxAnswer}
-	head, err := program(tx, args)
-	answer = Answer{head, tx.reply.tail}
-	if tx.Abort(err); tx.block != nil {
-		_ = tx.Use(work.Scratch, tx.block.size()) // it aborts the run
+	tx.reply = replyState{limit: r.MaxAnswer}
+	head, err := program(tx, r.Args)
+	tx.Abort(err)
+	answer = Answer{Head: head, Tail: tx.reply.tail}
+
+	// The errors of these calls abort the run.
+	if tx.block != nil {
+		_ = tx.Use(work.Scratch, tx.block.Size())
 	}
-	_ = tx.Use(work.Reply, len(head)) // the program has charged the tail
+	_ = tx.Use(work.Reply, len(head)) // the program has charged for the tail
 	tx.checkReply(answer.Len())
 	return answer
 }
 
-// retained returns how many bytes the executor keeps for a request after this run.
-func (tx *Tx) retained(answer Answer) int {
-	if tx.block != nil {
-		return tx.block.size()
-	}
-	return answer.retained()
-}
-
-// check returns by how many bytes the run's writes grow the stores, or why they are not allowed.
-// pending is the growth of its batch so far.
-func (tx *Tx) check(e *executor, pending int) (growth int, err error) {
-	stored := func(e *kv.Entry) int {
-		if e.Deleted {
-			return 0
-		}
-		return slotBytes/2 + len(e.Key) + len(e.Value)
-	}
-	shrinks := false
-	for _, u := range tx.undo {
-		s, before := u.slot, u.next
-		if before == nil {
-			before = &s.entry
-		}
-		if err := e.l.cfg.checkValue(before, s.next); err != nil && !s.page {
-			return 0, err
-		}
-		if s.unread && len(s.next.Value) <= freePageBytes { // a page that is freed
-			shrinks = true
-			continue
-		}
-		change := stored(s.next) - stored(before)
-		growth, shrinks = growth+change, shrinks || change < 0
-	}
-	if len(tx.undo) > 0 && tx.scope.handoff == nil {
-		err = e.admit(growth, pending, shrinks)
-	}
-	return growth, err
-}
-
-// checkValue returns an error if a value grows beyond the limit. One from the time of a higher limit may
-// stay as large as it is. old may be nil.
-func (cfg *Config) checkValue(old, next *kv.Entry) error {
-	if size, limit := len(next.Value), cfg.ValueLimit(); size > limit && (old == nil || size > len(old.Value)) {
-		return fmt.Errorf("%w: the value would have %d bytes, the limit is %d", kv.ErrTooLarge, size, limit)
-	}
-	return nil
-}
-
-// keep copies what the run has written, because values may be slices of a much larger frame.
-func (tx *Tx) keep() {
-	for _, u := range tx.undo {
-		if s := u.slot; !s.page && tx.merges == nil {
-			s.next.Value = bytes.Clone(s.next.Value)
-		} else if s.page && u.next == nil {
-			tx.w.pages = append(tx.w.pages, s)
-		}
-	}
+func errUnsupported(name string) error {
+	return fmt.Errorf("ERR the transaction executor does not support %q; upgrade all nodes", name)
 }

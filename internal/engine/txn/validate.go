@@ -6,21 +6,92 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Steps 2 and 3 of a batch: claiming and validating keys.
+// This file has steps 2 and 3 of a batch: claiming and validating keys.
+
+// claim reports whether the executor holds claims on all keys that need one, each stored above the version that
+// the attempt gives its key.
+func (b *batch) claim(ctx context.Context) bool {
+	var keys []*cache.Key
+	var ops []kv.Op
+	for _, k := range b.keys {
+		if op, needed := b.claimOp(k); needed {
+			keys = append(keys, k)
+			ops = append(ops, op)
+		}
+	}
+	if len(ops) == 0 {
+		return true
+	}
+	b.l.store.Before(StepClaim)
+	all := true
+	for i, r := range b.l.store.DoAll(ctx, ops) {
+		if !b.claimed(keys[i], &ops[i], &r) {
+			all = false
+		}
+	}
+	return all
+}
+
+// claimOp returns the write that claims a key or renews its claim, if the attempt needs one.
+func (b *batch) claimOp(k *cache.Key) (op kv.Op, needed bool) {
+	contended := b.contended[string(k.Entry.Key)]
+	switch {
+	case !k.Claimed() && (k.Next != nil || k.WantClaim || contended):
+		b.e.lastClaim++
+		id := claim.ID{Epoch: b.epoch, Number: b.journal.Mark(b.e.lastClaim)}
+		return k.ClaimOp(id, contended, b.now), true
+	case contended && k.WantRenewal:
+		return k.WriteBackOp(true), true
+	case !k.BelowCeiling(), k.WantRenewal && k.Aging(b.began):
+		return k.WriteBackOp(false), true
+	}
+	return op, false
+}
+
+// claimed takes the result of a claimOp, and reports whether the attempt may use the key.
+func (b *batch) claimed(k *cache.Key, op *kv.Op, r *kv.Result) bool {
+	leftovers := &b.e.sweeper.Leftovers
+	switch {
+	case k.Claimed():
+	case r.Err != nil: // even a failed precondition may answer the repetition of a claim that has succeeded
+		leftovers.Doubt(k.Entry.Key)
+	default:
+		leftovers.Resolve(k.Entry.Key)
+		stored, _ := claim.Parse(&op.Entry)
+		k.Hold(stored.ID, 0)
+	}
+	if r.Err != nil && !errors.Is(r.Err, kv.ErrPrecondition) {
+		b.fail(k.Entry.Key, fmt.Errorf("claim a key for a transaction: %w", r.Err))
+	}
+	if !k.Claimed() || storage.ClaimLost(r) {
+		b.forget(k)
+		return false
+	}
+	if r.Err != nil {
+		return false
+	}
+	k.Renew(r.Entry.Version, b.now)
+	return k.BelowCeiling()
+}
 
 // forget drops a key that another writer has changed.
-func (b *batch) forget(s *slot) {
-	if s.fetched == b.cache.batch {
-		b.contend(string(s.entry.Key))
+func (b *batch) forget(k *cache.Key) {
+	if k.Fetched == b.cache.Batch {
+		b.contend(k.Name())
 	}
-	b.e.forget(s)
+	b.cache.DropKey(k)
+	b.e.sessions.Changed(k.Entry.Key)
 }
 
 func (b *batch) contend(key string) {
@@ -30,136 +101,144 @@ func (b *batch) contend(key string) {
 	b.contended[key] = true
 }
 
-func (e *executor) forget(s *slot) {
-	if e.cache.drop(s); len(e.clients.waiters[string(s.entry.Key)]) > 0 {
-		e.clients.ready[string(s.entry.Key)] = true
-	}
-}
-
-// claim reports whether the executor holds claims on all keys that need one, each stored above the
-// version that the attempt gives its key.
-func (b *batch) claim(ctx context.Context) (all bool) {
-	e := b.e
-	var slots []*slot
-	var ops []kv.Op
-	for _, s := range b.keys {
-		switch contended := b.contended[string(s.entry.Key)]; {
-		case !s.held() && (s.next != nil || s.wantClaim || contended):
-			slots, ops = append(slots, s), append(ops, b.claimOp(s, contended))
-		case contended && s.wantRenewal:
-			slots, ops = append(slots, s), append(ops, storeOp(s, true))
-		case !s.belowCeiling(), s.wantRenewal && s.held() && b.began-s.renewed > maxClaimAge/2:
-			slots, ops = append(slots, s), append(ops, writeBackOp(s))
-		}
-	}
-	if len(ops) == 0 {
-		return true
-	}
-	e.l.cfg.Step(StepClaim)
-	all = true
-	for i, r := range e.l.doAll(ctx, ops) {
-		s := slots[i]
-		if !s.held() {
-			// Even a failed precondition may be the answer to a repetition of a claim that has succeeded.
-			if e.leftovers.doubt(s.entry.Key, r.Err != nil); r.Err == nil {
-				c, _ := claim.Parse(&ops[i].Entry)
-				s.claim, s.seq = c.ID, 0
-			}
-		}
-		if r.Err != nil && !errors.Is(r.Err, kv.ErrPrecondition) {
-			b.fail(s.entry.Key, fmt.Errorf("claim a key for a transaction: %w", r.Err))
-		}
-		switch {
-		case !s.held(), verdictOf(&r) == claimLost:
-			b.forget(s)
-			all = false
-		case r.Err != nil:
-			all = false
-		default:
-			s.renew(r.Entry.Version, b.now)
-			all = all && s.belowCeiling()
-		}
-	}
-	return all
-}
-
-// claimOp returns the write that claims a key if it is unchanged.
-func (b *batch) claimOp(s *slot, contended bool) kv.Op {
-	e := b.e
-	e.cache.lastClaim++
-	c := claim.Claim{ID: claim.ID{Epoch: e.journal.epoch, Number: e.at.number.Mark(e.cache.lastClaim)}, Contended: contended, Entry: s.entry}
-	op := kv.Op{Verb: kv.Put, Entry: c.Stored(), If: &kv.Condition{Matches: true, Match: []kv.Version{s.stored}, Tombstones: true}}
-	if !s.stored.Written() {
-		op.If.Since = b.now + time.Hour.Milliseconds() // any key without an entry
-	}
-	op.Version.Time = s.current().Version.Time + 1 // the coordinator must not reuse the time of an older ballot
-	return op
-}
-
-// confirm validates the attempt. Meanwhile it stores the segments of the pending commit, if any, and
-// checks that the callers it writes for are still there.
-func (b *batch) confirm(ctx context.Context, pending *commit) (valid bool, err error) {
+// validate reports whether the attempt may commit. While it validates the keys, it stores the segments of the
+// pending commit, which may be nil, and checks that the callers it writes for are still there.
+func (b *batch) validate(ctx context.Context, pending *journal.Commit) (valid bool, err error) {
 	var beside sync.WaitGroup
 	var spillErr error
-	if pending != nil && pending.spilled.count > 0 {
-		beside.Go(func() { spillErr = pending.spill(ctx, b.e.l) })
+	if pending != nil && pending.Spills() {
+		beside.Go(func() { spillErr = pending.Spill(ctx, b.l.store) })
 	}
 	doubted := b.doubtedOrigins()
-	answers := make([]presence, len(doubted))
+	answers := make([]format.Presence, len(doubted))
 	for i, s := range doubted {
-		member, probe := s.member, &reply{token: s.token}
-		beside.Go(func() { answers[i] = b.e.at.push(ctx, member, s.id, probe) })
+		member := s.Member
+		probe := &format.Reply{Token: s.Token}
+		beside.Go(func() { answers[i] = b.e.at.push(ctx, member, s.ID, probe) })
 	}
-	valid, err = b.validate(ctx, pending == nil)
+	valid, err = b.validateKeys(ctx, pending == nil)
 	beside.Wait()
+
 	for i, s := range doubted {
-		valid = b.present(s, answers[i]) && valid
+		if !b.callersPresent(s, answers[i]) {
+			valid = false
+		}
 	}
 	if spillErr != nil {
 		b.failWriters(spillErr)
+		valid = false
 	}
-	return valid && spillErr == nil, err
+	return valid, err
 }
 
-// subject returns the client's request that an outcome belongs to.
-func (o *outcome) subject() *request {
-	if o.step != nil {
-		return o.step.owner
+// validateKeys reports whether the claims that the attempt has used are intact, and its other keys unchanged.
+// During a recheck, it also looks at the keys that have waiters.
+func (b *batch) validateKeys(ctx context.Context, checkEpoch bool) (valid bool, err error) {
+	e := b.e
+	keys := slices.Clip(b.keys)
+	if len(e.backgrounds.locks) > 0 { // a background run has validated the keys that it has frozen
+		keys = slices.DeleteFunc(slices.Clone(keys), func(k *cache.Key) bool { return e.backgrounds.excludes(lockFrozen, k.Entry.Key, nil) })
 	}
-	return o.request
-}
-
-// doubtedOrigins returns the sessions for whose callers the attempt writes, unless a recent frame shows
-// that those are there.
-func (b *batch) doubtedOrigins() (sessions []*session) {
-	for i := range b.outcomes {
-		o := &b.outcomes[i]
-		r, s := o.subject(), o.session
-		recent := s.exchange != nil && time.Since(s.exchange.sent) < slowAfter/5 || !r.waits() && (!r.watched || time.Since(r.sent) < slowAfter)
-		if o.wrote && !recent && !slices.Contains(sessions, s) {
-			sessions = append(sessions, s)
+	used := len(keys)
+	if e.sessions.Recheck {
+		keys = b.appendAwaited(keys)
+	}
+	ops := versionReads(keys)
+	if checkEpoch {
+		ops = append(ops, storage.GetOp(format.HeadKey(b.journal)))
+	}
+	b.l.store.Before(StepValidate)
+	results := b.l.store.DoAll(ctx, ops)
+	if checkEpoch {
+		if err := e.journal.Verify(&results[len(keys)]); err != nil {
+			return false, err
 		}
 	}
-	return sessions
+
+	valid = true
+	for i, k := range keys {
+		if err := storage.ReadError(&results[i]); err != nil {
+			b.fail(k.Entry.Key, err)
+			if i < used {
+				valid = false
+			}
+		} else if !unchanged(k, &results[i]) {
+			b.forget(k)
+			valid = false
+		}
+	}
+	return valid, nil
 }
 
-// present applies an origin's answer, and reports whether the attempt may still commit.
-func (b *batch) present(s *session, p presence) bool {
+// versionReads returns the reads of the keys' versions, with capacity for one more operation.
+func versionReads(keys []*cache.Key) []kv.Op {
+	ops := make([]kv.Op, len(keys), len(keys)+1)
+	for i, k := range keys {
+		ops[i] = storage.ReadOp(k.Entry.Key)
+		opkind.OmitValue(&ops[i])
+	}
+	return ops
+}
+
+// unchanged reports whether a read shows that a key still has its claim, or its version if it has no claim.
+func unchanged(k *cache.Key, r *kv.Result) bool {
+	if k.Claimed() {
+		stored, _ := claim.Parse(&r.Entry)
+		return stored.ID == k.Claim()
+	}
+	return storage.VersionOf(r) == k.Stored
+}
+
+// appendAwaited appends the claimed keys that have waiters, unless the attempt has used them. The waiters of
+// unclaimed keys will run again, which claims those.
+func (b *batch) appendAwaited(keys []*cache.Key) []*cache.Key {
+	for name := range b.e.sessions.AwaitedKeys() {
+		k := b.cache.Keys[name]
+		switch {
+		case k == nil || !k.Claimed():
+			b.e.sessions.Defer(name)
+		case k.Touched != b.cache.Attempt:
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// doubtedOrigins returns the sessions for whose callers the attempt writes, unless those are known to be there.
+func (b *batch) doubtedOrigins() []*session.Session {
+	var doubted []*session.Session
+	for i := range b.outcomes {
+		o := &b.outcomes[i]
+		s := o.request.Session
+		if o.wrote && !o.request.Owner().CallerIsThere() && !slices.Contains(doubted, s) {
+			doubted = append(doubted, s)
+		}
+	}
+	return doubted
+}
+
+var errUnreachable = format.NotApplied(errors.New("the client's node is unreachable"))
+
+// callersPresent applies an origin's answer, and reports whether the attempt may still commit.
+func (b *batch) callersPresent(s *session.Session, p format.Presence) bool {
 	stopped := map[uint64]bool{}
-	for _, id := range p.stopped {
+	for _, id := range p.Stopped {
 		stopped[id] = true
 	}
 	all := true
 	for i := range b.outcomes {
-		switch o := &b.outcomes[i]; {
-		case o.session != s || !o.wrote:
-		case stopped[o.id]:
-			b.e.clients.cancel(s, o.id)
+		r := b.outcomes[i].request
+		switch {
+		case r.Session != s || !b.outcomes[i].wrote:
+		case stopped[r.ID]:
+			b.e.sessions.Cancel(s, r.ID)
 			all = false
-		case !p.alive && o.subject().waits():
-			if s.unreachable, all = true, false; o.step != nil {
-				o.err = notApplied(errors.New("the client's node is unreachable"))
+		case !p.Alive && r.Owner().Waits():
+			s.Unreachable = true
+			if r.Step != nil {
+				r.Err = errUnreachable
 			}
+			all = false
 		}
 	}
 	return all
@@ -168,69 +247,13 @@ func (b *batch) present(s *session, p presence) bool {
 // failWriters fails the requests that needed a commit, and postpones the waiters.
 func (b *batch) failWriters(err error) {
 	for i := range b.outcomes {
-		if o := &b.outcomes[i]; o.wrote && !o.waits() {
-			o.err = notApplied(fmt.Errorf("write the transaction journal: %w", err))
+		if o := &b.outcomes[i]; o.wrote && !o.request.Waits() {
+			o.request.Err = journalFailure(err)
 		}
 	}
-	b.e.clients.postpone()
+	b.e.sessions.Postpone()
 }
 
-func (b *batch) validate(ctx context.Context, checkEpoch bool) (valid bool, err error) {
-	e, slots := b.e, slices.Clip(b.keys)
-	if len(e.backgrounds.locks) > 0 { // a run has validated the keys that it has frozen
-		slots = slices.DeleteFunc(slices.Clone(slots), func(s *slot) bool { return e.backgrounds.frozen(s.entry.Key, nil) })
-	}
-	needed := len(slots)
-	if e.clients.recheck {
-		slots = e.appendAwaited(slots)
-	}
-	ops := validationOps(slots)
-	if checkEpoch {
-		ops = append(ops, kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: e.at.headKey}})
-	}
-	e.l.cfg.Step(StepValidate)
-	results := b.l.doAll(ctx, ops)
-	if checkEpoch {
-		if err := e.journal.verify(&results[len(slots)]); err != nil {
-			return false, err
-		}
-	}
-	valid = true
-	for i, s := range slots {
-		r, used := &results[i], i < needed
-		c, _ := claim.Parse(&r.Entry)
-		switch err := readError(r); {
-		case err != nil:
-			b.fail(s.entry.Key, err)
-		case s.held() && c.ID != s.claim, !s.held() && storedVersion(r) != s.stored:
-			b.forget(s)
-			used = true
-		default:
-			continue
-		}
-		valid = valid && !used
-	}
-	return valid, nil
-}
-
-// validationOps returns the reads of the keys' versions, with capacity for one more operation.
-func validationOps(slots []*slot) []kv.Op {
-	ops := make([]kv.Op, len(slots), len(slots)+1)
-	for i, s := range slots {
-		ops[i] = readOp(s.entry.Key)
-		opkind.OmitValue(&ops[i])
-	}
-	return ops
-}
-
-// appendAwaited appends the keys that have waiters, unless the attempt has used them.
-func (e *executor) appendAwaited(slots []*slot) []*slot {
-	for key := range e.clients.waiters {
-		if s := e.cache.keys[key]; s == nil || !s.held() {
-			e.clients.deferred[key] = true
-		} else if s.touched != e.cache.attempt {
-			slots = append(slots, s)
-		}
-	}
-	return slots
+func journalFailure(err error) error {
+	return format.NotApplied(fmt.Errorf("write the transaction journal: %w", err))
 }

@@ -1,0 +1,36 @@
+// Package txn runs functions atomically on any keys of a cluster, and makes them strictly serializable with each
+// other and with plain operations. It knows no commands. docs/design/transactions.md explains the protocol with an
+// example, and package txnmodel checks it.
+//
+// A cluster has about one replicated journal per node, and one node at a time is a journal's executor. That runs
+// requests serially on a cache, in batches. It claims the keys that a batch writes, commits the batch with one
+// compare-and-swap on the journal, and writes the values back to their keys later.
+//
+// # The path of a request
+//
+//  1. [Layer.Do] gives it to package origin, which sends it to the journal that package home has chosen.
+//  2. discovery.go finds the journal's executor, or starts one. A new one begins in takeover.go.
+//  3. executor.go is the executor's loop. It adds the request to a session.Table, which has the state of each
+//     request and says what the request is waiting for.
+//  4. batch.go lists the steps of a batch. run.go runs one request, and decide.go says what follows from its run.
+//     validate.go claims and validates keys, commit.go commits, and apply.go makes the outcomes final.
+//  5. Package writeback stores the committed values, and releases the claims. Package cache has their states.
+//
+// # The other files
+//
+//   - tx.go, pages.go, perform.go and tx_background.go are what a [Program] sees, and meter.go limits it.
+//   - fetch.go reads what programs have missed, and guess.go finds their computed keys early.
+//   - wake.go runs blocked requests again, and sequence.go runs the transactions of a pipeline together.
+//   - background.go runs a request that is too long for a batch, with background_read.go, background_commit.go,
+//     merge.go and locks.go.
+//   - foreign.go, pull.go and handoff.go move keys between journals.
+//   - system.go and system_trees.go have the programs that serve the packages below.
+//
+// # The other packages
+//
+//   - format has the stored and sent bytes. storage reaches the stores, and message reaches the members.
+//   - journal appends to the log and reads it, and replay rebuilds a cache from it.
+//   - divert sends plain operations to the executor if transactions are using their keys.
+//   - limit bounds a transaction, space refuses growth in a full cluster, and sweep frees space.
+//   - export, importer and keyspace work on many keys, for which pause stops the other journals.
+package txn
