@@ -14,7 +14,7 @@ import (
 // runCommand runs a command on keys that cannot be batched.
 func (c *conn) runCommand(cmd *command.Command, args [][]byte) (err error) {
 	var reply resp.Value
-	job := service.Job{Data: cmd, Args: args, MayBlock: !c.replaying}
+	job := service.Job{Data: cmd, Args: args, MayBlock: !c.tx.replaying}
 	if route := c.session.Route(&job); route == service.Blocking {
 		reply, err = c.block(&job)
 	} else {

@@ -11,13 +11,14 @@ import (
 )
 
 // execUnbundled runs a transaction as release 5c5d0bd does, while the cluster still has such members.
-func (c *conn) execUnbundled(tx *transaction) error {
-	if err := c.session.Unbundle(tx.calls, slices.ContainsFunc(tx.rows, (*row).usesKeys)); err != nil {
+func (tx *transaction) execUnbundled(q *commandQueue) error {
+	c := tx.c
+	if err := c.session.Unbundle(q.calls, slices.ContainsFunc(q.rows, (*row).usesKeys)); err != nil {
 		return err
 	}
-	c.out.Array(len(tx.rows))
-	for i, r := range tx.rows {
-		c.dispatch(r, tx.calls[i].Args)
+	c.out.Array(len(q.rows))
+	for i, r := range q.rows {
+		c.dispatch(r, q.calls[i].Args)
 	}
 	c.runBatch()
 	return nil

@@ -30,8 +30,7 @@ type conn struct {
 	timing   timing
 	usage
 
-	tx        *transaction // nil outside of MULTI
-	replaying bool         // EXEC is running its commands, which must not block
+	tx        transaction
 	discovery discovery
 	sub       *subscriber                // nil until it can receive messages
 	receiver  atomic.Pointer[subscriber] // sub, for other goroutines
@@ -62,7 +61,9 @@ type about struct {
 
 func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
 	c := &conn{Conn: from, s: s, ctx: ctx, in: resp.NewReader(s.limits, small)}
-	c.room.Conn, c.out.Send = from, c.send
+	c.room.Conn = from
+	c.out.Send = c.send
+	c.tx.c = c
 	c.session = s.service.Open(ctx, &c.room, nil)
 	c.session.AfterCall = c.afterCall
 	c.admit("")
@@ -159,10 +160,12 @@ func (c *conn) receive(req request) {
 
 func (c *conn) handle(req *request) {
 	r, args, err := req.row, req.args, req.err
-	c.exchange.watchFailed = c.exchange.watchFailed || req.skipped && c.tx == nil // it may have been a WATCH
+	if req.skipped && !c.tx.queuing() {
+		c.exchange.watchFailed = true // The request may have been a WATCH.
+	}
 	switch {
-	case c.tx != nil && (err != nil || r.flags&notQueued == 0):
-		c.queue(r, args, err)
+	case c.tx.queuing() && (err != nil || r.flags&notQueued == 0):
+		c.tx.add(r, args, err)
 	case err == nil:
 		c.dispatch(r, args)
 	case len(args) > 0 && isBrowser(args[0]):
@@ -182,7 +185,7 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 		c.reject(errNoAuth)
 	case r.flags&whileSubscribed == 0 && c.listens():
 		c.reject(errListens(r.Name))
-	case r.run == nil, r.data != nil && c.session.Route(&service.Job{Data: r.data, Args: args, MayBlock: !c.replaying}) == service.PerKey:
+	case r.run == nil, r.data != nil && c.session.Route(&service.Job{Data: r.data, Args: args, MayBlock: !c.tx.replaying}) == service.PerKey:
 		c.enqueue(r, args)
 	default:
 		c.barrier()
@@ -209,8 +212,8 @@ func (c *conn) runAlone(r *row, args [][]byte) {
 	c.rest()
 	if err != nil {
 		c.fail(err)
-		if c.tx != nil {
-			c.abort(errExecAbort) // such as MULTI inside MULTI
+		if c.tx.queuing() {
+			c.tx.abort(errExecAbort) // such as MULTI inside MULTI
 		}
 	}
 	took := c.end(began)

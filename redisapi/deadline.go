@@ -46,7 +46,8 @@ func (c *conn) end(began time.Time) time.Duration {
 	took := time.Since(began)
 	c.timing.served = began.Add(took)
 	took, c.timing.blocked = max(0, took-c.timing.blocked), 0
-	if c.timing.silence += took; !c.replaying {
+	c.timing.silence += took
+	if !c.tx.replaying {
 		c.session.End(took)
 	}
 	return took

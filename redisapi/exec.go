@@ -16,30 +16,37 @@ import (
 // parts that are each atomic.
 
 func execTransaction(c *conn, _ [][]byte) error {
-	tx := c.tx
-	if tx == nil {
+	if !c.tx.queuing() {
 		return resp.Error("ERR EXEC without MULTI")
 	}
-	defer c.endTransaction()
+	return c.tx.exec()
+}
+
+// exec runs the queued commands and ends the transaction. It writes the reply unless it returns an error.
+func (tx *transaction) exec() error {
+	c := tx.c
+	q := tx.queue
+	defer tx.end()
 	if c.session.Watching() {
 		c.session.Unrepeatable = true // a resent transaction would run without its WATCH
 	}
 	switch {
-	case tx.aborted != nil:
-		return tx.aborted
+	case q.aborted != nil:
+		return q.aborted
 	case c.exchange.watchFailed:
 		return errExecAbort
 	}
-	c.tx, c.replaying = nil, true
-	defer func() { c.replaying = false }()
+	tx.queue = nil
+	tx.replaying = true
+	defer func() { tx.replaying = false }()
 	var err error
-	switch c.session.Route(&service.Job{Multi: tx.calls, Bytes: c.queued}) {
+	switch c.session.Route(&service.Job{Multi: q.calls, Bytes: tx.bytes}) {
 	case service.OneKeyMulti:
-		err = c.execOnKey(tx)
+		err = tx.execOnKey(q)
 	case service.Unbundled:
-		err = c.execUnbundled(tx)
+		err = tx.execUnbundled(q)
 	default:
-		err = c.execInParts(tx)
+		err = tx.execInParts(q)
 	}
 	if errors.Is(err, kv.ErrPrecondition) {
 		c.out.NullArray()
@@ -48,43 +55,46 @@ func execTransaction(c *conn, _ [][]byte) error {
 	return err
 }
 
-func (c *conn) execOnKey(tx *transaction) error {
-	replies, err := c.session.ExecOnKey(tx.calls)
+func (tx *transaction) execOnKey(q *commandQueue) error {
+	c := tx.c
+	replies, err := c.session.ExecOnKey(q.calls)
 	if errors.Is(err, service.ErrNeedsExecutor) {
-		return c.execInParts(tx)
+		return tx.execInParts(q)
 	}
 	if err != nil {
 		return err
 	}
 	took := time.Since(c.about.active)
-	for _, r := range tx.rows {
+	for _, r := range q.rows {
 		c.s.count(r, took, nil)
 	}
 	c.out.Value(replies)
 	return nil
 }
 
-func (c *conn) execInParts(tx *transaction) error {
-	for from := 0; from == 0 || from < len(tx.rows); {
-		to := len(tx.rows)
-		if i := slices.IndexFunc(tx.rows[from:], func(r *row) bool { return r.flags&wholeDatabase != 0 }); i >= 0 {
+func (tx *transaction) execInParts(q *commandQueue) error {
+	c := tx.c
+	for from := 0; from == 0 || from < len(q.rows); {
+		to := len(q.rows)
+		if i := slices.IndexFunc(q.rows[from:], func(r *row) bool { return r.flags&wholeDatabase != 0 }); i >= 0 {
 			to = from + i + 1
 		}
-		replies, err := c.session.Exec(tx.calls[from:to], from == 0)
+		replies, err := c.session.Exec(q.calls[from:to], from == 0)
 		if from == 0 {
 			if err != nil {
 				return err
 			}
-			c.out.Array(len(tx.rows))
+			c.out.Array(len(q.rows))
 		}
-		c.answerQueued(tx.rows[from:to], tx.calls[from:to], replies, command.Partial(err))
+		tx.answerQueued(q.rows[from:to], q.calls[from:to], replies, command.Partial(err))
 		from = max(to, 1)
 	}
 	return nil
 }
 
 // answerQueued writes the replies of the atomic commands, or err, and runs the others between them.
-func (c *conn) answerQueued(rows []*row, calls []service.Call, replies []resp.Value, err error) {
+func (tx *transaction) answerQueued(rows []*row, calls []service.Call, replies []resp.Value, err error) {
+	c := tx.c
 	took := time.Since(c.about.active)
 	for i, r := range rows {
 		if !calls[i].Atomic() {
@@ -92,7 +102,8 @@ func (c *conn) answerQueued(rows []*row, calls []service.Call, replies []resp.Va
 			continue
 		}
 		c.runBatch()
-		if c.s.count(r, took, err); err != nil {
+		c.s.count(r, took, err)
+		if err != nil {
 			c.respond(resp.Value{}, err)
 		} else {
 			c.respond(replies[0], nil)

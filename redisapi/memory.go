@@ -20,18 +20,17 @@ const (
 // errMemory is the reply after waiting for memory in vain.
 var errMemory = command.Rejection(service.ErrMemory)
 
-// usage is a connection's share of Server.memory, in bytes.
+// usage is a connection's share of Server.memory, in bytes. The transaction counts its queued commands itself.
 type usage struct {
 	room    clientmem.Room
 	command int // for the arguments of a long command, or the keys that KEYS has found
-	queued  int // for a transaction
 }
 
 // hold takes or releases memory, so that the room covers the connection's usage and extra bytes.
 func (c *conn) hold(extra int) error {
 	n := requestCopies*(c.in.Size()-small) + c.command + c.session.Held() + extra
-	if c.queued > small {
-		n += c.queued
+	if c.tx.bytes > small {
+		n += c.tx.bytes
 	}
 	c.s.memory.Give(&c.room, c.room.Taken()-n)
 	if more := n - c.room.Taken(); more > 0 && !c.s.memory.Take(c.ctx, &c.room, more) {

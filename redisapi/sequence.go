@@ -27,7 +27,7 @@ type pipeline struct {
 }
 
 func (c *conn) mayStartSequence(req *request) bool {
-	if c.in.Buffered() == 0 || c.tx != nil || req.err != nil {
+	if c.in.Buffered() == 0 || c.tx.queuing() || req.err != nil {
 		return false
 	}
 	r, batch := req.row, c.batch.calls

@@ -166,7 +166,7 @@ func printableName(name []byte) bool {
 func reset(c *conn, _ [][]byte) error {
 	c.stopTracking()
 	c.admit("")
-	c.endTransaction()
+	c.tx.end()
 	c.use(0)
 	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
 	if c.sub != nil {

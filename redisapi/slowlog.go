@@ -12,7 +12,7 @@ import (
 
 // announce names the session's request for the slow log and for top. The commands of an EXEC count as one.
 func (c *conn) announce(r *row, args [][]byte) {
-	if !c.replaying {
+	if !c.tx.replaying {
 		req := c.session.Begin()
 		req.Name, req.Args, req.Secret, req.ClientName = r.Name, args, r.flags&secret != 0, c.about.name
 	}

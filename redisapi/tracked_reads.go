@@ -36,13 +36,13 @@ func (c *conn) noteReads(r *row, args [][]byte) {
 	if t.tracksNext() && r.script == nil {
 		t.pending = c.keysToTrack(t.pending, r, c.session.DB, args)
 	}
-	if r.Name == "exec" && c.tx != nil {
-		t.caching = t.caching || t.optIn && slices.ContainsFunc(c.tx.rows, func(r *row) bool { return r.Name == "client|caching" })
-		for i := 0; i < len(c.tx.rows) && t.tracksNext(); i++ {
-			t.pending = c.keysToTrack(t.pending, c.tx.rows[i], c.tx.calls[i].DB, c.tx.calls[i].Args)
+	if q := c.tx.queue; r.Name == "exec" && q != nil {
+		t.caching = t.caching || t.optIn && slices.ContainsFunc(q.rows, func(r *row) bool { return r.Name == "client|caching" })
+		for i := 0; i < len(q.rows) && t.tracksNext(); i++ {
+			t.pending = c.keysToTrack(t.pending, q.rows[i], q.calls[i].DB, q.calls[i].Args)
 		}
 	}
-	if !c.replaying {
+	if !c.tx.replaying {
 		t.reading = t.tracksNext()
 	}
 	t.caching = t.caching && (r.Name == "multi" || strings.HasPrefix(r.Name, "client|"))

@@ -155,7 +155,7 @@ func (c *conn) startTracking(m trackingMode, target *conn) error {
 		}
 		t.prefixes = append(t.prefixes, prefix)
 	}
-	if c.replaying { // the reads of its transaction have run already
+	if c.tx.replaying { // the reads of its transaction have run already
 		t.to.Flush()
 	}
 	return nil
@@ -186,7 +186,7 @@ func clientCaching(c *conn, args [][]byte) error {
 	case word != "YES" && word != "NO":
 		return command.ErrSyntax
 	}
-	t.caching = !c.replaying // noteReads has applied it to its transaction
+	t.caching = !c.tx.replaying // noteReads has applied it to its transaction
 	c.out.OK()
 	return nil
 }

@@ -21,41 +21,52 @@ const (
 	queuedArgBytes = 40
 )
 
-// transaction holds the commands queued since MULTI.
+// transaction is a connection's state for MULTI, EXEC and WATCH. Only the goroutine that serves the
+// connection uses it. The session holds the watched keys.
 type transaction struct {
+	c *conn
+	// queue is nil outside of MULTI, and while EXEC runs its commands.
+	queue *commandQueue
+	// bytes is the memory that the queued commands take. It is held until EXEC has finished.
+	bytes int
+	// replaying is set while EXEC runs its commands, which must not block.
+	replaying bool
+}
+
+// commandQueue holds the commands queued since MULTI.
+type commandQueue struct {
 	calls   []service.Call
-	rows    []*row       // of the calls
-	db      namespace.ID // after the last of them
-	aborted error        // the reply to EXEC, if a command could not be queued
+	rows    []*row       // Each call has its row at the same index.
+	db      namespace.ID // This database is selected after the last call.
+	aborted error        // EXEC fails with this error if a command could not be queued.
 }
 
 // maxTransaction returns how many bytes of commands may be queued.
 func (s *Server) maxTransaction() int { return max(s.limits.Bytes, int(s.memory.Size()/4)) }
 
 func multi(c *conn, _ [][]byte) error {
-	if c.tx != nil {
+	if c.tx.queuing() {
 		return resp.Error("ERR MULTI calls can not be nested")
 	}
-	c.tx = &transaction{db: c.session.DB}
+	c.tx.begin()
 	c.out.OK()
 	return nil
 }
 
 func discard(c *conn, _ [][]byte) error {
-	if c.tx == nil {
+	if !c.tx.queuing() {
 		return resp.Error("ERR DISCARD without MULTI")
 	}
-	c.endTransaction()
+	c.tx.end()
 	c.out.OK()
 	return nil
 }
 
 func watch(c *conn, args [][]byte) error {
-	if c.tx != nil {
+	if c.tx.queuing() {
 		return resp.Error("ERR WATCH inside MULTI is not allowed")
 	}
-	if err := c.session.Watch(args[1:]); err != nil {
-		c.exchange.watchFailed = true // an EXEC that was already sent must not run unguarded
+	if err := c.tx.watch(args[1:]); err != nil {
 		return err
 	}
 	c.out.OK()
@@ -63,59 +74,82 @@ func watch(c *conn, args [][]byte) error {
 }
 
 func unwatch(c *conn, _ [][]byte) error {
-	c.clearWatches()
+	c.tx.unwatch()
 	c.out.OK()
 	return nil
 }
 
-func (c *conn) clearWatches() {
-	c.session.Unwatch()
-	c.exchange.watchFailed = false
+// queuing reports whether the connection is between MULTI and EXEC.
+func (tx *transaction) queuing() bool { return tx.queue != nil }
+
+// begin starts to queue commands.
+func (tx *transaction) begin() { tx.queue = &commandQueue{db: tx.c.session.DB} }
+
+// watch makes the next EXEC conditional on the keys being unchanged.
+func (tx *transaction) watch(keys [][]byte) error {
+	err := tx.c.session.Watch(keys)
+	if err != nil {
+		tx.c.exchange.watchFailed = true // An EXEC that was already sent must not run unguarded.
+	}
+	return err
 }
 
-// endTransaction drops the queued commands and the watched keys.
-func (c *conn) endTransaction() {
-	c.tx, c.queued = nil, 0
-	c.clearWatches()
-	c.rest()
+// unwatch forgets the watched keys, and any WATCH that failed.
+func (tx *transaction) unwatch() {
+	tx.c.session.Unwatch()
+	tx.c.exchange.watchFailed = false
+}
+
+// end drops the queued commands and the watched keys.
+func (tx *transaction) end() {
+	tx.queue = nil
+	tx.bytes = 0
+	tx.unwatch()
+	tx.c.rest()
 }
 
 // abort drops the queued commands and makes EXEC fail with reply.
-func (c *conn) abort(reply error) {
-	*c.tx, c.queued = transaction{aborted: cmp.Or(c.tx.aborted, reply)}, 0
-	c.rest()
+func (tx *transaction) abort(reply error) {
+	*tx.queue = commandQueue{aborted: cmp.Or(tx.queue.aborted, reply)}
+	tx.bytes = 0
+	tx.c.rest()
 }
 
-// queue keeps a command for EXEC, or aborts the transaction if err is set.
-func (c *conn) queue(r *row, args [][]byte, err error) {
-	c.progress()
+// add queues a command for EXEC, or aborts the transaction if err is set. It replies in either case.
+func (tx *transaction) add(r *row, args [][]byte, err error) {
+	tx.c.progress()
 	if err != nil {
-		c.abort(errExecAbort)
-	} else if c.tx.aborted == nil {
-		if err = c.keep(r, args); err != nil { // some clients show only the reply to EXEC
-			c.abort(resp.Error("EXECABORT Transaction discarded because of: " + err.Error()))
+		tx.abort(errExecAbort)
+	} else if tx.queue.aborted == nil {
+		err = tx.keep(r, args)
+		if err != nil { // Some clients show only the reply to EXEC.
+			tx.abort(resp.Error("EXECABORT Transaction discarded because of: " + err.Error()))
 		}
 	}
-	c.respond(resp.Status("QUEUED"), err)
+	tx.c.respond(resp.Status("QUEUED"), err)
 }
 
 // keep copies a command out of the input buffer.
-func (c *conn) keep(r *row, args [][]byte) error {
-	contents, kept := slices.Concat(args...), make([][]byte, len(args))
-	if c.queued += len(contents) + len(args)*queuedArgBytes; c.queued > c.s.maxTransaction() {
-		return errTransactionSize(c.s.maxTransaction())
+func (tx *transaction) keep(r *row, args [][]byte) error {
+	contents := slices.Concat(args...)
+	tx.bytes += len(contents) + len(args)*queuedArgBytes
+	if limit := tx.c.s.maxTransaction(); tx.bytes > limit {
+		return errTransactionSize(limit)
 	}
+	kept := make([][]byte, len(args))
 	for i, arg := range args {
-		kept[i], contents = contents[:len(arg):len(arg)], contents[len(arg):]
+		kept[i] = contents[:len(arg):len(arg)]
+		contents = contents[len(arg):]
 	}
-	tx := c.tx
-	tx.calls, tx.rows = append(tx.calls, service.Call{Data: r.data, Script: r.script, DB: tx.db, Args: kept}), append(tx.rows, r)
+	q := tx.queue
+	q.calls = append(q.calls, service.Call{Data: r.data, Script: r.script, DB: q.db, Args: kept})
+	q.rows = append(q.rows, r)
 	if r.Name == "select" {
 		if db, err := command.ParseDB(args[1]); err == nil {
-			tx.db = db
+			q.db = db
 		}
 	}
-	return c.hold(0)
+	return tx.c.hold(0)
 }
 
 func errTransactionSize(limit int) error {

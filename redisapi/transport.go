@@ -191,7 +191,7 @@ func (c *conn) rejectDiscarded() {
 	if c.overflow.discarded == 0 {
 		return
 	}
-	c.endTransaction() // its EXEC was probably among them
+	c.tx.end() // its EXEC was probably among them
 	err := resp.Error(fmt.Sprintf("ERR not executed: the pipeline exceeds the limit of %s or the node's free request memory; read replies sooner",
 		humanize.IBytes(uint64(c.s.maxPipeline()))))
 	for c.overflow.discarded > 0 {
