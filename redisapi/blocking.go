@@ -64,9 +64,7 @@ func (w *waiter) Gone() <-chan struct{} {
 	c.out.Flush() // the replies to earlier commands
 	w.gone, w.expired, w.ending = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	w.expire = sync.OnceFunc(func() { close(w.expired) })
-	if c.sub != nil {
-		c.sub.turn.Unlock() // messages are written meanwhile
-	}
+	c.subs.yield()
 	w.reading.Go(func() {
 		for c.grow(c.s.maxPipeline()) {
 			if c.in.More(c) == nil {
@@ -107,9 +105,7 @@ func (w *waiter) end() {
 	if w.timer != nil {
 		w.timer.Stop()
 	}
-	if c.sub != nil {
-		c.sub.resume()
-	}
+	c.subs.resume()
 	c.setWaiting(nil)
 	w.gone, c.timing.blocked = nil, time.Since(w.began)
 }

@@ -17,7 +17,7 @@ import (
 // What clients say of themselves, and may know of each other.
 
 func clientID(c *conn, _ [][]byte) error {
-	c.subscriber() // another connection may redirect its invalidations here
+	c.subs.open() // another connection may redirect its invalidations here
 	c.out.Int(c.about.id)
 	return nil
 }

@@ -32,9 +32,8 @@ type conn struct {
 
 	tx        transaction
 	discovery discovery
-	sub       *subscriber                // nil until it can receive messages
-	receiver  atomic.Pointer[subscriber] // sub, for other goroutines
-	tracked   *tracked                   // nil while tracking is off
+	subs      subscriptions
+	tracked   *tracked // nil while tracking is off
 
 	repliesOff, skipReply bool         // set by CLIENT REPLY
 	quit                  atomic.Bool  // start no more commands
@@ -64,6 +63,7 @@ func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
 	c.room.Conn = from
 	c.out.Send = c.send
 	c.tx.c = c
+	c.subs.c = c
 	c.session = s.service.Open(ctx, &c.room, nil)
 	c.session.AfterCall = c.afterCall
 	c.admit("")
@@ -110,9 +110,7 @@ func (c *conn) cleanUp() {
 	}
 	_ = c.Close()
 	c.stopTracking()
-	if c.sub != nil {
-		c.sub.end()
-	}
+	c.subs.close()
 	c.session.Close()
 	c.s.memory.Free(&c.room)
 }
@@ -183,7 +181,7 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 	switch {
 	case c.in.Unauthenticated && r.flags&noAuth == 0:
 		c.reject(errNoAuth)
-	case r.flags&whileSubscribed == 0 && c.listens():
+	case r.flags&whileSubscribed == 0 && c.subs.listens():
 		c.reject(errListens(r.Name))
 	case r.run == nil, r.data != nil && c.session.Route(&service.Job{Data: r.data, Args: args, MayBlock: !c.tx.replaying}) == service.PerKey:
 		c.enqueue(r, args)

@@ -26,7 +26,7 @@ func (s *Server) lastingHoldings() []top.Holding {
 	keys := top.Holding{What: "tracked keys", Bytes: ledger.Held(clientmem.TrackedKeys)}
 	messages := top.Holding{What: "unread messages", Bytes: ledger.Held(clientmem.Messages)}
 	for _, c := range s.clientsWhere() {
-		who := c.receiver.Load()
+		who := c.subs.receiver.Load()
 		if who == nil {
 			continue
 		}

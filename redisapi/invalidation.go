@@ -52,7 +52,7 @@ func (c *conn) redirectTarget(id int64) (target *conn, err error) {
 	switch {
 	case c.grant.Check(auth.Admin) != nil && !c.grant.Equal(target.grant):
 		err = resp.Error("NOPERM the client to redirect to has another token")
-	case target.about.resp3 && target.receiver.Load() == nil:
+	case target.about.resp3 && target.subs.receiver.Load() == nil:
 		err = resp.Error("ERR the client to redirect to must call CLIENT ID or subscribe first")
 	}
 	return target, err
@@ -102,7 +102,7 @@ func (v *invalidations) send(keys resp.Value) {
 		v.own.pushValue("invalidate", "", keys)
 		return
 	}
-	to, channel := v.target.receiver.Load(), ""
+	to, channel := v.target.subs.receiver.Load(), ""
 	if v.target.subscribes() {
 		channel = invalidationChannel
 	}

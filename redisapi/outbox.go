@@ -147,7 +147,7 @@ func (s *Server) shedSubscribers() {
 	}
 	var laggards []laggard
 	for c := range s.conns.All() {
-		if who := c.(*conn).receiver.Load(); who != nil && who.holdsMessages() {
+		if who := c.(*conn).subs.receiver.Load(); who != nil && who.holdsMessages() {
 			laggards = append(laggards, laggard{who, who.progress.Load()})
 		}
 	}

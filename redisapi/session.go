@@ -23,7 +23,7 @@ func (s *Server) loading() error {
 // ping answers PONG where keys can be read and written through this node: load balancers and
 // pools of connections go by that.
 func ping(c *conn, args [][]byte) error {
-	if len(args) <= 2 && c.listens() { // as a message looks
+	if len(args) <= 2 && c.subs.listens() { // as a message looks
 		c.out.Array(2)
 		c.out.String("pong")
 		c.out.Bulk(slices.Concat(args[1:]...))
@@ -126,9 +126,7 @@ func hello(c *conn, args [][]byte) error {
 	id := c.about.id
 	c.mu.Unlock()
 	c.out.RESP3 = resp3
-	if c.sub != nil {
-		c.sub.catchUp()
-	}
+	c.subs.catchUp()
 	c.out.Map(7)
 	c.out.String("server")
 	c.out.String("redis")
@@ -169,10 +167,7 @@ func reset(c *conn, _ [][]byte) error {
 	c.tx.end()
 	c.use(0)
 	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
-	if c.sub != nil {
-		c.sub.removeAll()
-		c.sub.catchUp()
-	}
+	c.subs.reset()
 	c.mu.Lock()
 	c.about.name, c.about.resp3, c.about.subscriptions = "", false, [kinds]int{}
 	c.mu.Unlock()

@@ -51,15 +51,12 @@ type turn chan struct{}
 func (t turn) Lock()   { t <- struct{}{} }
 func (t turn) Unlock() { <-t }
 
-// subscriber returns the connection's subscriber, which it creates on first use.
-func (c *conn) subscriber() *subscriber {
-	if c.sub == nil {
-		c.sub = &subscriber{c: c, turn: make(turn, 1), wake: make(chan struct{}, 1), resp3: c.out.RESP3}
-		c.sub.turn.Lock()
-		c.sub.writing.Go(c.sub.write)
-		c.receiver.Store(c.sub)
-	}
-	return c.sub
+// startSubscriber starts the goroutine that writes a connection's messages. The caller gets the turn.
+func startSubscriber(c *conn) *subscriber {
+	s := &subscriber{c: c, turn: make(turn, 1), wake: make(chan struct{}, 1), resp3: c.out.RESP3}
+	s.turn.Lock()
+	s.writing.Go(s.write)
+	return s
 }
 
 func (s *subscriber) memory() *clientmem.Ledger { return s.c.s.service.Ledger }

@@ -65,7 +65,7 @@ func serverCommands() []*row {
 		define("watch", -2, watch, notQueued, "Makes the next transaction conditional on keys being unchanged.").onKeys(),
 		define("unwatch", 1, unwatch, 0, "Forgets all watched keys."),
 
-		// Pub/Sub: pubsub.go.
+		// Pub/Sub: pubsub.go, subscriptions.go.
 		define("publish", 3, nil, 0, "Publishes a message to a channel."),
 		define("subscribe", -2, subscribe(channels), whileSubscribed, "Subscribes to channels."),
 		define("unsubscribe", -1, unsubscribe(channels), whileSubscribed, "Unsubscribes from channels."),

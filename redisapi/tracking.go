@@ -138,7 +138,7 @@ func (c *conn) startTracking(m trackingMode, target *conn) error {
 	}
 	t, added := c.tracked, m.prefixes
 	if t == nil {
-		t = &tracked{to: &invalidations{own: c.subscriber()}}
+		t = &tracked{to: &invalidations{own: c.subs.open()}}
 		t.client = c.s.tracker.Open(t.to)
 	}
 	if m.broadcast && len(added) == 0 && !slices.Contains(t.prefixes, "") {

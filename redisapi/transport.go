@@ -71,12 +71,13 @@ func (c *conn) fill() error {
 		}
 	}
 	c.idleSince.CompareAndSwap(0, time.Now().UnixNano())
-	if c.sub == nil {
+	if !c.subs.isOpen() {
 		return c.in.Fill(c)
 	}
-	c.sub.turn.Unlock() // messages are written meanwhile
+	c.subs.yield()
 	err := c.in.Fill(c)
-	if c.sub.resume(); err != nil {
+	c.subs.resume()
+	if err != nil {
 		c.out.Flush() // the last messages
 	}
 	return err

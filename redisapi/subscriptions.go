@@ -1,0 +1,187 @@
+package redisapi
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// subscriptions is a connection's Pub/Sub state. Most connections never receive a message, so it starts
+// a subscriber only on first use. Only the goroutine that serves the connection calls its methods.
+type subscriptions struct {
+	c *conn
+	// sub is nil until the connection can receive messages.
+	sub *subscriber
+	// receiver holds sub for other goroutines.
+	receiver atomic.Pointer[subscriber]
+}
+
+// open returns the connection's subscriber, which it starts on first use.
+func (s *subscriptions) open() *subscriber {
+	if s.sub == nil {
+		s.sub = startSubscriber(s.c)
+		s.receiver.Store(s.sub)
+	}
+	return s.sub
+}
+
+// isOpen reports whether the connection can receive messages.
+func (s *subscriptions) isOpen() bool { return s.sub != nil }
+
+// subscribe adds subscriptions, and confirms each as a reply to the command named verb. It adds none
+// unless all are permitted.
+func (s *subscriptions) subscribe(k kind, verb []byte, names [][]byte) error {
+	c := s.c
+	if err := c.s.loading(); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if len(name) > command.MaxKey {
+			return command.ErrChannelLength
+		}
+		switch {
+		case isSentinelChannel(k, name):
+			c.lookUp() // This starts the heartbeats.
+		case c.in.Unauthenticated:
+			return errNoAuth
+		case k == channels && string(name) == invalidationChannel:
+		default:
+			if err := s.permit(k, name); err != nil && !mayBeNotified(c.grant, k, name) {
+				return err
+			}
+		}
+	}
+	defer c.s.service.Roster.Announce(c.ctx, k, names)
+	var watched uint
+	for _, name := range names {
+		if err := s.open().add(k, string(name)); err != nil {
+			return err
+		}
+		if databases := notifiedDatabases(k, name); databases&^watched != 0 {
+			watched |= databases
+			c.s.notifier.sync(c.ctx)
+		}
+		s.confirm(k, verb, name)
+	}
+	return nil
+}
+
+// permit returns an error unless the client may subscribe to a channel, or to all that match a pattern.
+func (s *subscriptions) permit(k kind, name []byte) error {
+	if k == patterns {
+		name = glob.Prefix(name)
+	}
+	if err := s.c.grant.CheckSubscribe(name); err != nil {
+		return command.Rejection(err)
+	}
+	return nil
+}
+
+// unsubscribe removes the named subscriptions, or all of the kind if names is empty, and confirms each
+// as a reply to the command named verb.
+func (s *subscriptions) unsubscribe(k kind, verb []byte, names [][]byte) {
+	if len(names) == 0 && s.sub != nil {
+		for _, name := range slices.Sorted(maps.Keys(s.sub.names[k])) {
+			names = append(names, []byte(name))
+		}
+	}
+	for _, name := range names {
+		if s.sub != nil {
+			s.sub.remove(k, string(name))
+			s.sub.catchUp() // No message of this subscription may follow the confirmation.
+		}
+		s.confirm(k, verb, name)
+	}
+	if len(names) == 0 {
+		s.confirm(k, verb, nil)
+	} else if s.sub != nil {
+		s.c.s.service.Roster.Announce(s.c.ctx, k, names)
+	}
+}
+
+// confirm tells the client that a command has handled one name, and how many subscriptions it has.
+// Shard channels are counted separately. CLIENT REPLY does not silence a confirmation.
+func (s *subscriptions) confirm(k kind, verb, name []byte) {
+	c := s.c
+	muted := c.out.Mute
+	c.out.Mute = false
+	defer func() { c.out.Mute = muted }()
+	c.out.Push(3)
+	c.out.String(string(bytes.ToLower(verb)))
+	if name == nil {
+		c.out.Null()
+	} else {
+		c.out.Bulk(name)
+	}
+	has := s.counts()
+	if k == shards {
+		c.out.Int(int64(has[shards]))
+	} else {
+		c.out.Int(int64(has[channels] + has[patterns]))
+	}
+	c.mu.Lock()
+	c.about.subscriptions = has
+	c.mu.Unlock()
+}
+
+// counts returns the number of subscriptions of each kind.
+func (s *subscriptions) counts() (count [kinds]int) {
+	if s.sub != nil {
+		for k := range count {
+			count[k] = len(s.sub.names[k])
+		}
+	}
+	return count
+}
+
+// listens reports whether the client is limited to a few commands, because a RESP2 subscriber cannot
+// tell messages from replies.
+func (s *subscriptions) listens() bool {
+	return s.sub != nil && !s.c.out.RESP3 && s.counts() != [kinds]int{}
+}
+
+func errListens(command string) error {
+	return resp.Error("ERR Can't execute '" + command + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+}
+
+// yield lets the subscriber write messages while the connection waits. The caller must call resume
+// before it writes again.
+func (s *subscriptions) yield() {
+	if s.sub != nil {
+		s.sub.turn.Unlock()
+	}
+}
+
+// resume undoes yield, and writes the queued messages before the next reply.
+func (s *subscriptions) resume() {
+	if s.sub != nil {
+		s.sub.resume()
+	}
+}
+
+// catchUp writes the queued messages. Later ones use the protocol version that the connection speaks now.
+func (s *subscriptions) catchUp() {
+	if s.sub != nil {
+		s.sub.catchUp()
+	}
+}
+
+// reset removes all subscriptions without confirming them, and writes the queued messages.
+func (s *subscriptions) reset() {
+	if s.sub != nil {
+		s.sub.removeAll()
+		s.sub.catchUp()
+	}
+}
+
+// close stops the subscriber of a connection that is closed.
+func (s *subscriptions) close() {
+	if s.sub != nil {
+		s.sub.end()
+	}
+}
