@@ -31,9 +31,9 @@ type conn struct {
 	usage
 
 	tx        transaction
-	discovery discovery
 	subs      subscriptions
-	tracked   *tracked // nil while tracking is off
+	tracking  keyTracking
+	discovery discovery
 
 	repliesOff, skipReply bool         // set by CLIENT REPLY
 	quit                  atomic.Bool  // start no more commands
@@ -64,6 +64,7 @@ func (s *Server) newConn(ctx context.Context, from *httpconn.Conn) *conn {
 	c.out.Send = c.send
 	c.tx.c = c
 	c.subs.c = c
+	c.tracking.c = c
 	c.session = s.service.Open(ctx, &c.room, nil)
 	c.session.AfterCall = c.afterCall
 	c.admit("")
@@ -109,7 +110,7 @@ func (c *conn) cleanUp() {
 		c.evicted.Store(false)
 	}
 	_ = c.Close()
-	c.stopTracking()
+	c.tracking.stop()
 	c.subs.close()
 	c.session.Close()
 	c.s.memory.Free(&c.room)
@@ -175,8 +176,8 @@ func (c *conn) handle(req *request) {
 
 // dispatch runs a command, or adds it to the batch.
 func (c *conn) dispatch(r *row, args [][]byte) {
-	if c.tracked != nil {
-		c.noteReads(r, args)
+	if c.tracking.isOn() {
+		c.tracking.noteReads(r, args)
 	}
 	switch {
 	case c.in.Unauthenticated && r.flags&noAuth == 0:
@@ -196,8 +197,8 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 func (c *conn) runAlone(r *row, args [][]byte) {
 	began := c.begin(r.Name)
 	c.announce(r, args)
-	if c.tracked != nil && (r.script != nil || r.Name == "exec") {
-		defer c.trace(r, args)()
+	if c.tracking.isOn() && (r.script != nil || r.Name == "exec") {
+		defer c.tracking.trace(r, args)()
 	}
 	err := c.weigh(args)
 	if err == nil {

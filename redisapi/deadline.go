@@ -27,7 +27,7 @@ func (c *conn) begin(name string) time.Time {
 	c.mu.Lock()
 	c.about.last, c.about.active = name, now
 	c.mu.Unlock()
-	c.trackPending()
+	c.tracking.trackPending()
 	return now
 }
 

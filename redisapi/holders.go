@@ -31,7 +31,8 @@ func (s *Server) lastingHoldings() []top.Holding {
 			continue
 		}
 		c.mu.Lock()
-		name, tracked := c.about.name, c.tracked
+		name := c.about.name
+		tracked := c.tracking.active
 		c.mu.Unlock()
 		var trackedKeys, prefixBytes int
 		if tracked != nil {

@@ -38,10 +38,11 @@ type invalidations struct {
 }
 
 // redirectTarget returns the connection with an ID, or nil for 0.
-func (c *conn) redirectTarget(id int64) (target *conn, err error) {
+func (k *keyTracking) redirectTarget(id int64) (target *conn, err error) {
 	if id == 0 {
 		return target, nil
 	}
+	c := k.c
 	found := c.s.clientsWhere(func(other *conn) bool { return other.about.id == id })
 	if len(found) == 0 {
 		return nil, errNoRedirect + "; both connections must go to the same node"

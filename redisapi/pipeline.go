@@ -162,15 +162,17 @@ func (c *conn) runBatch() {
 
 // performBatch answers each command as soon as its results are complete.
 func (c *conn) performBatch() {
-	c.tracked.holdInvalidations()
-	defer c.tracked.releaseInvalidations()
+	tracked := c.tracking.active
+	tracked.holdInvalidations()
+	defer tracked.releaseInvalidations()
 	results := c.session.Start(c.batch.ops)
 	var lastErr error // of the last call with operations
 	for i := range c.batch.calls {
 		call := &c.batch.calls[i]
 		ops, replies := results.Next(call.ops)
 		c.s.tracker.Wrote(ops, replies)
-		if c.tracked.wrote(ops, replies); call.plan.Folded {
+		tracked.wrote(ops, replies)
+		if call.plan.Folded {
 			call.err = lastErr
 		}
 		if c.answer(call, ops, replies); call.ops > 0 {

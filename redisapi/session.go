@@ -162,7 +162,7 @@ func printableName(name []byte) bool {
 }
 
 func reset(c *conn, _ [][]byte) error {
-	c.stopTracking()
+	c.tracking.stop()
 	c.admit("")
 	c.tx.end()
 	c.use(0)

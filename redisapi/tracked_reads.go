@@ -18,12 +18,12 @@ func (t *tracked) mayTrack() bool { return t != nil && !t.broadcast && (!t.optIn
 func (t *tracked) tracksNext() bool { return t.mayTrack() && (!t.optOut || !t.caching) }
 
 // keysToTrack appends the stored keys that a command may read and the client may know of.
-func (c *conn) keysToTrack(keys [][]byte, r *row, db namespace.ID, args [][]byte) [][]byte {
+func (k *keyTracking) keysToTrack(keys [][]byte, r *row, db namespace.ID, args [][]byte) [][]byte {
 	if r.script == nil && (r.data == nil || r.data.Access != command.Read) {
 		return keys
 	}
 	for key := range r.Keys.Of(args) {
-		if len(key) > 0 && len(key) <= command.MaxKey && c.grant.CheckKey(key) == nil {
+		if len(key) > 0 && len(key) <= command.MaxKey && k.c.grant.CheckKey(key) == nil {
 			keys = append(keys, db.Key(key))
 		}
 	}
@@ -31,48 +31,48 @@ func (c *conn) keysToTrack(keys [][]byte, r *row, db namespace.ID, args [][]byte
 }
 
 // noteReads collects the keys of a command that is about to run. For EXEC, those are the keys of the transaction.
-func (c *conn) noteReads(r *row, args [][]byte) {
-	t := c.tracked
+func (k *keyTracking) noteReads(r *row, args [][]byte) {
+	t := k.active
 	if t.tracksNext() && r.script == nil {
-		t.pending = c.keysToTrack(t.pending, r, c.session.DB, args)
+		t.pending = k.keysToTrack(t.pending, r, k.c.session.DB, args)
 	}
-	if q := c.tx.queue; r.Name == "exec" && q != nil {
+	if q := k.c.tx.queue; r.Name == "exec" && q != nil {
 		t.caching = t.caching || t.optIn && slices.ContainsFunc(q.rows, func(r *row) bool { return r.Name == "client|caching" })
 		for i := 0; i < len(q.rows) && t.tracksNext(); i++ {
-			t.pending = c.keysToTrack(t.pending, q.rows[i], q.calls[i].DB, q.calls[i].Args)
+			t.pending = k.keysToTrack(t.pending, q.rows[i], q.calls[i].DB, q.calls[i].Args)
 		}
 	}
-	if !c.tx.replaying {
+	if !k.c.tx.replaying {
 		t.reading = t.tracksNext()
 	}
 	t.caching = t.caching && (r.Name == "multi" || strings.HasPrefix(r.Name, "client|"))
 }
 
 // trackPending must precede the reads of the noted keys.
-func (c *conn) trackPending() {
-	if t := c.tracked; t != nil && len(t.pending) > 0 {
-		t.client.Track(c.ctx, t.pending)
+func (k *keyTracking) trackPending() {
+	if t := k.active; t != nil && len(t.pending) > 0 {
+		t.client.Track(k.c.ctx, t.pending)
 		t.pending = nil
 	}
 }
 
 // trace prepares for a script or EXEC. The caller must call end after it.
-func (c *conn) trace(r *row, args [][]byte) (end func()) {
-	t := c.tracked
+func (k *keyTracking) trace(r *row, args [][]byte) (end func()) {
+	t := k.active
 	if !t.reading && (!t.noLoop || t.broadcast) {
 		return func() {}
 	}
 	var added [][]byte
 	if t.reading {
-		added = c.keysToTrack(nil, r, c.session.DB, args)
+		added = k.keysToTrack(nil, r, k.c.session.DB, args)
 		fresh := slices.DeleteFunc(slices.Clone(added), func(key []byte) bool { return t.client.Tracks(string(key)) })
-		t.client.Track(c.ctx, added)
+		t.client.Track(k.c.ctx, added)
 		added = fresh
 	}
 	t.holdInvalidations()
-	c.session.Traced = func(uses map[string]command.Use) { t.used(uses, added) }
+	k.c.session.Traced = func(uses map[string]command.Use) { t.used(uses, added) }
 	return func() {
-		c.session.Traced = nil
+		k.c.session.Traced = nil
 		t.releaseInvalidations()
 	}
 }

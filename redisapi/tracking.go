@@ -24,6 +24,14 @@ type trackingMode struct {
 	prefixes                         []string
 }
 
+// keyTracking is a connection's state for client-side caching. Only the goroutine that serves the
+// connection calls its methods.
+type keyTracking struct {
+	c *conn
+	// active is nil while tracking is off. It is written under c.mu, which other goroutines hold to read it.
+	active *tracked
+}
+
 // tracked is the state of a connection that has tracking on.
 type tracked struct {
 	trackingMode
@@ -109,14 +117,14 @@ func clientTracking(c *conn, args [][]byte) error {
 	m, err := parseTracking(args[3:])
 	var target *conn
 	if err == nil {
-		target, err = c.redirectTarget(m.redirect)
+		target, err = c.tracking.redirectTarget(m.redirect)
 	}
 	switch word := strings.ToUpper(string(args[2])); {
 	case err != nil:
 	case word == "OFF":
-		c.stopTracking()
+		c.tracking.stop()
 	case word == "ON":
-		err = c.startTracking(m, target)
+		err = c.tracking.start(m, target)
 	default:
 		err = command.ErrSyntax
 	}
@@ -126,8 +134,10 @@ func clientTracking(c *conn, args [][]byte) error {
 	return err
 }
 
-func (c *conn) startTracking(m trackingMode, target *conn) error {
-	if err := m.check(c.tracked); err != nil {
+// start turns tracking on, or changes its options. The invalidations go to target unless that is nil.
+func (k *keyTracking) start(m trackingMode, target *conn) error {
+	c := k.c
+	if err := m.check(k.active); err != nil {
 		return err
 	}
 	if err := c.grant.Check(auth.Read); err != nil {
@@ -136,21 +146,22 @@ func (c *conn) startTracking(m trackingMode, target *conn) error {
 	if err := c.s.service.CheckFeature(feature.Tracking, "CLIENT TRACKING"); err != nil && c.s.loading() == nil {
 		return command.Rejection(err)
 	}
-	t, added := c.tracked, m.prefixes
+	t := k.active
 	if t == nil {
 		t = &tracked{to: &invalidations{own: c.subs.open()}}
 		t.client = c.s.tracker.Open(t.to)
 	}
+	added := m.prefixes
 	if m.broadcast && len(added) == 0 && !slices.Contains(t.prefixes, "") {
 		added = []string{""}
 	}
 	m.prefixes = t.prefixes
 	t.trackingMode = m
 	t.to.configure(target, m.noLoop)
-	c.setTracked(t)
+	k.set(t)
 	for _, prefix := range added {
 		if err := t.client.Broadcast(prefix); err != nil {
-			c.stopTracking()
+			k.stop()
 			return resp.Error("OOM " + err.Error() + "; tracking is now off")
 		}
 		t.prefixes = append(t.prefixes, prefix)
@@ -161,21 +172,27 @@ func (c *conn) startTracking(m trackingMode, target *conn) error {
 	return nil
 }
 
-func (c *conn) stopTracking() {
-	if c.tracked != nil {
-		c.tracked.client.Close()
-		c.setTracked(nil)
+// stop turns tracking off.
+func (k *keyTracking) stop() {
+	if k.active != nil {
+		k.active.client.Close()
+		k.set(nil)
 	}
 }
 
-func (c *conn) setTracked(t *tracked) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.tracked, c.about.tracking = t, t != nil
+// set replaces the active state, and updates what CLIENT LIST shows.
+func (k *keyTracking) set(t *tracked) {
+	k.c.mu.Lock()
+	defer k.c.mu.Unlock()
+	k.active = t
+	k.c.about.tracking = t != nil
 }
 
+// isOn reports whether tracking is on.
+func (k *keyTracking) isOn() bool { return k.active != nil }
+
 func clientCaching(c *conn, args [][]byte) error {
-	t := c.tracked
+	t := c.tracking.active
 	switch word := strings.ToUpper(string(args[2])); {
 	case t == nil:
 		return resp.Error("ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled")
@@ -192,7 +209,7 @@ func clientCaching(c *conn, args [][]byte) error {
 }
 
 func clientGetRedirect(c *conn, _ [][]byte) error {
-	c.out.Int(c.tracked.redirectID())
+	c.out.Int(c.tracking.active.redirectID())
 	return nil
 }
 
@@ -204,7 +221,9 @@ func (t *tracked) redirectID() int64 {
 }
 
 func clientTrackingInfo(c *conn, _ [][]byte) error {
-	t, flags, prefixes := c.tracked, []resp.Value{resp.String("off")}, []resp.Value{}
+	t := c.tracking.active
+	flags := []resp.Value{resp.String("off")}
+	prefixes := []resp.Value{}
 	if t != nil {
 		flags = nil
 		names := strings.Fields("on bcast optin caching-yes optout caching-no noloop broken_redirect")
