@@ -16,7 +16,7 @@
 //	                                └─ others: peer.Client ⇒ Serve ── replica ── kv.Store
 //
 // A write goes through route.go, coordinate.go, write.go, evaluate.go and replicate.go, and a read through
-// get.go and collect.go after coordinate.go. Dependent writes go through conditional.go to internal/caspaxos.
+// get.go and quorum_read.go after coordinate.go. Dependent writes go through conditional.go to internal/caspaxos.
 // Concurrent writes share a round (group.go). dispatch.go retries failed operations, once resolve.go has
 // shown that this is safe. compat.go has the fallbacks for older feature levels.
 //
