@@ -23,11 +23,8 @@ const (
 	timePerStep = 100 * time.Microsecond
 )
 
-// AddTo adds to a configuration what runs commands at the executor.
-func AddTo(cfg *txn.Config) { AddNotifying(cfg, nil) }
-
-// AddNotifying is AddTo for commands that return the keyspace events which a bus wants. The caller fills
-// in the result before the first job.
+// AddNotifying adds to a configuration what runs commands at the executor. The commands return the keyspace
+// events that bus wants, or none if it is nil. The caller fills in the result before the first job.
 func AddNotifying(cfg *txn.Config, bus *notify.Bus) *Cluster {
 	engine, reclaim := NewEngine(), reclaimCommand()
 	engine.Upgraded, cfg.Bounded = cfg.Upgraded, functionsWithin(bus, coordinatorLimit, cfg.Upgraded)
