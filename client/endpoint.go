@@ -3,10 +3,15 @@ package client
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 // How long a node is passed over after a failure, where others are left.
 const restAfterFailure = time.Second
+
+// roundBackoff is the pause before a request tries all nodes again.
+var roundBackoff = sleep.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 
 // endpoint is a node as this client reaches it.
 type endpoint struct {
@@ -51,13 +56,7 @@ func pick(nodes []*endpoint, start, attempt int, now time.Time) (*endpoint, time
 	}
 	wait := max(0, time.Duration(best.refuses.Load()-now.UnixNano()))
 	if round := attempt / len(nodes); round > 0 {
-		wait = max(wait, backoff(round))
+		wait = max(wait, roundBackoff.Delay(round-1))
 	}
 	return best, wait
-}
-
-// backoff returns how long to wait before going round the nodes again: 50 ms,
-// 100 ms, 200 ms, and so on up to a second.
-func backoff(round int) time.Duration {
-	return min(time.Second, 50*time.Millisecond<<min(round-1, 10))
 }

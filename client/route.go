@@ -13,14 +13,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// The pause between two loads of the ring doubles while some member cannot be reached.
-const (
-	minRingPause = 250 * time.Millisecond
-	maxRingPause = 30 * time.Second
-)
+// ringBackoff is the pause between two loads of the ring. It grows while some member cannot be reached.
+var ringBackoff = sleep.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Second}
 
 const (
 	verifyTimeout = 3 * time.Second // for a member to answer at its advertised address
@@ -51,7 +49,7 @@ type router struct {
 	mu     sync.Mutex
 	cancel context.CancelFunc // ends the running load; nil if there is none
 	done   chan struct{}      // closed when that load has ended
-	pause  time.Duration
+	pauses int                // It counts the pauses since a load last reached all members.
 }
 
 // send sends a request on one key to its owner first, and then to any node.
@@ -85,7 +83,7 @@ func (o *router) reload() {
 	if o.cancel != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), maxRingPause)
+	ctx, cancel := context.WithTimeout(context.Background(), ringBackoff.Max)
 	done := make(chan struct{})
 	o.cancel, o.done = cancel, done
 	go func() {
@@ -97,11 +95,11 @@ func (o *router) reload() {
 		if t != nil {
 			o.current.Store(t)
 		}
-		if o.pause *= 2; t != nil && !slices.Contains(t.members, nil) {
-			o.pause = 0
+		if t != nil && !slices.Contains(t.members, nil) {
+			o.pauses = 0
 		}
-		o.pause = min(max(o.pause, minRingPause), maxRingPause)
-		o.due.Store(time.Now().Add(o.pause).UnixNano())
+		o.due.Store(time.Now().Add(ringBackoff.Delay(o.pauses)).UnixNano())
+		o.pauses++
 		o.cancel = nil
 	}()
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
@@ -176,24 +177,25 @@ func (t *transport) start() {
 
 // accept hands over streams until the listener is closed.
 func (t *transport) accept() {
-	var pause time.Duration
+	backoff := sleep.Backoff{First: 5 * time.Millisecond, Max: time.Second}
+	failures := 0
 	var said logthrottle.Throttle
 	for {
 		conn, err := t.tcp.Accept()
 		if err != nil {
 			// Out of file descriptors, say: it may get better.
-			pause = min(max(5*time.Millisecond, 2*pause), time.Second)
 			select {
 			case <-t.closed:
 				return
-			case <-time.After(pause):
+			case <-time.After(backoff.Delay(failures)):
 			}
+			failures++
 			if said.Allow("") {
 				t.log.Warn("cannot accept gossip connections; retrying", "error", err)
 			}
 			continue
 		}
-		pause = 0
+		failures = 0
 		if t.isCut() {
 			_ = conn.Close()
 			continue

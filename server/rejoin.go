@@ -50,7 +50,8 @@ func (i *instance) openStore(ctx context.Context) (err error) {
 		i.inherited = nil
 		return nil
 	}
-	for pause := time.Second; ; pause = min(2*pause, 10*time.Second) {
+	backoff := sleep.Backoff{First: time.Second, Max: 10 * time.Second}
+	for range backoff.Attempts(ctx) {
 		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"), i.setting)
 		if i.handoff == nil {
 			return err
@@ -64,10 +65,8 @@ func (i *instance) openStore(ctx context.Context) (err error) {
 			i.store = nil
 		}
 		i.Logger.Error("cannot reopen the store; retrying", "error", err)
-		if !sleep.For(ctx, pause) {
-			return err
-		}
 	}
+	return err
 }
 
 // portPatience is how long a node that goes on waits for its ports, which were free for a moment:

@@ -103,6 +103,9 @@ func (b *batch) changes(indices []int) []*change {
 	return changes
 }
 
+// raceBackoff limits the random pause after a change has lost a race.
+var raceBackoff = sleep.Backoff{First: time.Millisecond, Max: 32 * time.Millisecond}
+
 // apply makes changes, at once. It reads what is there, and writes what is newer where
 // it is still so, until no change has lost that race.
 func (b *batch) apply(ctx context.Context, changes []*change) error {
@@ -112,7 +115,7 @@ func (b *batch) apply(ctx context.Context, changes []*change) error {
 			return err
 		})
 		if err == nil && len(changes) > 0 {
-			if sleep.For(ctx, rand.N(time.Millisecond<<min(round, 5))) {
+			if sleep.For(ctx, rand.N(raceBackoff.Delay(round))) {
 				continue
 			}
 			err = fmt.Errorf("%w: memcached %s: %d concurrent writes of one key: %w", kv.ErrUnavailable, b.srv.addr, round, ctx.Err())

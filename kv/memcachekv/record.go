@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -113,8 +114,10 @@ func (srv *server) writeRecord(c *conn) error {
 	return errors.New("too many concurrent updates of the store record")
 }
 
-// maxRoomPause is the longest pause before room that is to be free soon is tried again.
-const maxRoomPause = 64 * time.Millisecond
+// roomRetries is how often a write is repeated while it waits for memory that will soon be free.
+const roomRetries = 7
+
+var roomBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 
 // storeRecord stores a record in place of the one with that cas. A server that
 // evicts nothing and is full has no room for it beside the one it replaces, so a
@@ -154,8 +157,8 @@ func (srv *server) storeRecord(c *conn, data []byte, cas uint64) error {
 // thread of the server looks at the other.
 func (c *conn) putIntoRoom(key string, data []byte, cas uint64) error {
 	err := c.put(key, data, cas, 0)
-	for pause := time.Millisecond; errors.Is(err, kv.ErrFull) && pause <= maxRoomPause; pause *= 2 {
-		time.Sleep(pause)
+	for n := 0; errors.Is(err, kv.ErrFull) && n < roomRetries; n++ {
+		time.Sleep(roomBackoff.Delay(n))
 		err = c.put(key, data, cas, 0)
 	}
 	return err

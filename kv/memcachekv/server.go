@@ -16,11 +16,12 @@ const (
 	// maxConns is how many connections a store has to a server at most.
 	maxConns = 32
 	// maxAttempts is how often a call is tried where the server does not answer
-	// as it should, and firstPause how long it waits before the second retry;
-	// that doubles each time. It is 0.3 s in all.
+	// as it should.
 	maxAttempts = 6
-	firstPause  = 20 * time.Millisecond
 )
+
+// retryBackoff limits the pauses from the second retry on. They add up to at most 0.3 s.
+var retryBackoff = sleep.Backoff{First: 20 * time.Millisecond, Max: 160 * time.Millisecond}
 
 // server is one of the servers of a store, and the connections to it.
 type server struct {
@@ -75,7 +76,7 @@ func (srv *server) retry(ctx context.Context, fn func(*conn) error) error {
 	var err error
 	for attempt := range maxAttempts {
 		if attempt > 1 { // a connection that was left idle may have ended long ago
-			half := firstPause << (attempt - 2) / 2
+			half := retryBackoff.Delay(attempt-2) / 2
 			if !sleep.For(ctx, half+rand.N(half)) {
 				break
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -74,13 +75,14 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 	again := make(chan struct{})
 	s.work.Go(func() {
 		need := openRoom + int64(e.db.Metrics().WAL.Size) + e.memTable/4
-		for wait := s.cfg.pace.roomCheck; ; wait = min(2*wait, s.cfg.pace.lastRetry) {
+		backoff := sleep.Backoff{First: s.cfg.pace.roomCheck, Max: s.cfg.pace.lastRetry}
+		for n := 0; ; n++ {
 			select {
 			case <-s.stop:
 				return
 			case <-e.disk.ended:
 				return
-			case <-time.After(wait):
+			case <-time.After(backoff.Delay(n)):
 			}
 			if s.room.roomy(need) {
 				close(again)
@@ -104,7 +106,8 @@ func (s *Store) mend(old *engine, cause error) {
 		_ = old.close() // it is broken
 	})
 	old.disk.settle()
-	for wait := s.cfg.pace.firstRetry; ; wait = min(2*wait, s.cfg.pace.lastRetry) {
+	backoff := sleep.Backoff{First: s.cfg.pace.firstRetry, Max: s.cfg.pace.lastRetry}
+	for n := 0; ; n++ {
 		e, err := s.openEngine()
 		if err == nil {
 			s.install(e)
@@ -117,7 +120,7 @@ func (s *Store) mend(old *engine, cause error) {
 		select {
 		case <-s.stop:
 			return
-		case <-time.After(wait):
+		case <-time.After(backoff.Delay(n)):
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -136,7 +135,7 @@ func (s *Store) begin(ctx context.Context, opts *Options) error {
 // goes on.
 func (s *Store) await(ctx context.Context, waits func(error), op func(context.Context) error) error {
 	last := errors.New("it does not answer")
-	for pause := firstPause; ; pause = min(2*pause, 250*time.Millisecond) {
+	for range retryBackoff.Attempts(ctx) {
 		bound, cancel := context.WithTimeout(ctx, s.timeout)
 		err := op(bound)
 		cancel()
@@ -148,10 +147,8 @@ func (s *Store) await(ctx context.Context, waits func(error), op func(context.Co
 			last = err // that says more
 		}
 		waits(last)
-		if !sleep.For(ctx, pause) {
-			return last
-		}
 	}
+	return last
 }
 
 // take takes the namespace.

@@ -16,24 +16,24 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-const (
-	// tries is how often a call is tried: with the pauses between, a server
-	// that refuses connections is given a third of a second.
-	tries = 6
-	// firstPause is the pause before the second try. Each is twice the last.
-	firstPause = 10 * time.Millisecond
-)
+// tries is how often a call is tried: with the pauses between, a server
+// that refuses connections is given a third of a second.
+const tries = 6
+
+// retryBackoff is the pause between two tries of a call, or of opening the store.
+var retryBackoff = sleep.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
 // retry calls op until it succeeds, it fails with what does not pass, or it has
 // been tried often enough. It returns op's last error.
 func (s *Store) retry(ctx context.Context, op func(context.Context) error) error {
-	pause := firstPause
 	for try := 1; ; try++ {
 		err := op(ctx)
-		if err == nil || try == tries || !passes(err) || !sleep.BeforeRetry(ctx, jitter(pause)) {
+		if err == nil || try == tries || !passes(err) {
 			return err
 		}
-		pause *= 2
+		if !sleep.BeforeRetry(ctx, jitter(retryBackoff.Delay(try-1))) {
+			return err
+		}
 	}
 }
 

@@ -110,12 +110,10 @@ func (t *Trees) Digest(partition int) Digest {
 	return d
 }
 
-// A Rebuild makes rebuildTries attempts, and waits between them for
-// rebuildWait, then for twice as long, and so on: 0.13 s altogether.
-const (
-	rebuildTries = 8
-	rebuildWait  = time.Millisecond
-)
+// A Rebuild makes rebuildTries attempts. The pauses between them add up to 0.13 s.
+const rebuildTries = 8
+
+var rebuildBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 
 // Rebuild sums up a partition anew from a scan of the store, which scan does:
 // it calls visit for every entry of the partition until that returns false.
@@ -126,20 +124,16 @@ func (t *Trees) Rebuild(
 	ctx context.Context, partition int, scan func(visit func(*kv.Entry) bool) error,
 ) error {
 	p := &t.trees[partition]
-	wait := rebuildWait
-	for try := range rebuildTries {
-		if try > 0 {
-			if !sleep.For(ctx, wait) {
-				return ctx.Err()
-			}
-			wait *= 2
-		}
+	for n := range rebuildBackoff.Attempts(ctx) {
 		done, err := p.rebuild(ctx, t.now(), scan)
 		if done || err != nil {
 			return err
 		}
+		if n+1 == rebuildTries {
+			return fmt.Errorf("compute the digest of partition %d: %w", partition, ErrBusy)
+		}
 	}
-	return fmt.Errorf("compute the digest of partition %d: %w", partition, ErrBusy)
+	return ctx.Err()
 }
 
 // RebuildEmpty sums up at once those of partitions that are empty, where the

@@ -1,6 +1,10 @@
 package peer
 
-import "time"
+import (
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
 
 // The waits of a circuit after the first failure and at most.
 const (
@@ -12,9 +16,9 @@ const (
 // a while that doubles with each further one, then lets one attempt through;
 // an answer closes it again. The zero circuit is closed.
 type circuit struct {
-	err   error         // the last failure; nil while closed
-	wait  time.Duration // how long it refused last, before jitter
-	until time.Time
+	err      error // the last failure; nil while closed
+	failures int   // It counts the failures since the last answer.
+	until    time.Time
 }
 
 // refuses returns the error that a call ends with at now, or nil where an
@@ -30,8 +34,9 @@ func (c *circuit) refuses(now time.Time) error {
 // the wait by up to a half, so that the nodes do not come back all at once.
 func (c *circuit) failed(now time.Time, err error, jitter float64) {
 	c.err = err
-	c.wait = min(max(minBackoff, 2*c.wait), maxBackoff)
-	c.until = now.Add(c.wait - time.Duration(jitter*float64(c.wait)/2))
+	wait := sleep.Backoff{First: minBackoff, Max: maxBackoff}.Delay(c.failures)
+	c.failures++
+	c.until = now.Add(wait - time.Duration(jitter*float64(wait)/2))
 }
 
 // answered closes the circuit.

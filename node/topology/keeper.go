@@ -137,9 +137,9 @@ func (k *Keeper) retry(ctx context.Context, what string, asked func(*State) bool
 
 // pause waits after a failure, longer after each one in a row.
 func (k *Keeper) pause(ctx context.Context, failures *int) {
-	d := min(k.cfg.tick()<<min(*failures, 8), maxPause)
+	backoff := sleep.Backoff{First: k.cfg.tick(), Max: min(256*k.cfg.tick(), maxPause)}
+	sleep.For(ctx, backoff.Delay(*failures))
 	*failures++
-	sleep.For(ctx, d)
 }
 
 // complain logs an error that may pass, at most once a minute for each kind.

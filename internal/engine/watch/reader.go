@@ -29,6 +29,9 @@ const (
 	rereads = 7
 )
 
+// rereadBackoff is the pause before a key is read again. It reaches its maximum with the last of the rereads.
+var rereadBackoff = sleep.Backoff{First: tickEvery, Max: tickEvery << (rereads - 1)}
+
 // tombstones makes the read of an expired key return its version and expiry.
 var tombstones = &kv.Condition{Tombstones: true}
 
@@ -262,7 +265,8 @@ func (s *session) settle(d *dirty, c *Change, err error, now int64) {
 		d.fetch.fetched(d, c, err)
 	case c == nil, c.Version.Compare(d.version) < 0 && d.tries < rereads:
 		// A hint can precede its commit, and the replica that completes the majority may never send one.
-		d.due, d.force = now+tickEvery.Milliseconds()<<min(d.tries, rereads-1), true
+		d.due = now + rereadBackoff.Delay(d.tries).Milliseconds()
+		d.force = true
 		if c == nil {
 			d.due = min(d.due, now+time.Second.Milliseconds())
 		}
