@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/wire"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -44,53 +46,28 @@ func flag(set bool, bit byte) byte {
 	return 0
 }
 
-// decoder takes values off the front of b. After the first failure every
-// method returns zero, and err says so.
+// decoder adds the values of the peer protocol to a [wire.Reader]. After the
+// first failure every method returns zero, and err says so.
 type decoder struct {
-	b    []byte
-	err  error
+	wire.Reader
 	text string // the last short string: content types repeat
 }
 
-func (d *decoder) fail() {
-	d.b, d.err = nil, errMalformed
-}
+func newDecoder(b []byte) decoder { return decoder{Reader: wire.Reader{Rest: b}} }
 
-func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
-		d.fail()
-		return 0
+// err returns errMalformed if any read has failed.
+func (d *decoder) err() error {
+	if d.Failed {
+		return errMalformed
 	}
-	v := d.b[0]
-	d.b = d.b[1:]
-	return v
-}
-
-func (d *decoder) uint64() uint64 {
-	if len(d.b) < 8 {
-		d.fail()
-		return 0
-	}
-	v := binary.BigEndian.Uint64(d.b)
-	d.b = d.b[8:]
-	return v
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
+	return nil
 }
 
 // int returns a number that fits 31 bits.
 func (d *decoder) int() int {
-	v := d.uvarint()
+	v := d.Uvarint()
 	if v > math.MaxInt32 {
-		d.fail()
+		d.Fail()
 		return 0
 	}
 	return int(v)
@@ -99,24 +76,22 @@ func (d *decoder) int() int {
 // count returns a number of things of at least size bytes each that follow.
 // It fails where they cannot, so that nothing is allocated for a lie.
 func (d *decoder) count(size int) int {
-	v := d.uvarint()
-	if v > uint64(len(d.b)/size) {
-		d.fail()
+	v := d.Uvarint()
+	if v > uint64(len(d.Rest)/size) {
+		d.Fail()
 		return 0
 	}
 	return int(v)
 }
 
-// bytes returns a byte string that points into the input; nil where it is
-// empty.
+// bytes returns a byte string that points into the input. Unlike Bytes, it returns
+// nil for an empty one, and leaves no capacity for an append to overwrite the input.
 func (d *decoder) bytes() []byte {
-	n := d.count(1)
-	if n == 0 {
+	v := d.Take(d.Uvarint())
+	if len(v) == 0 {
 		return nil
 	}
-	v := d.b[:n:n]
-	d.b = d.b[n:]
-	return v
+	return slices.Clip(v)
 }
 
 // string returns a copy of a byte string; the last one where it is the same.
@@ -133,7 +108,7 @@ func (d *decoder) string() string {
 }
 
 func (d *decoder) version() kv.Version {
-	return kv.Version{Time: d.uint64(), Node: d.uint64()}
+	return kv.Version{Time: d.Uint64(), Node: d.Uint64()}
 }
 
 func (d *decoder) versions() []kv.Version {
@@ -151,6 +126,6 @@ func (d *decoder) versions() []kv.Version {
 // known fails where flags has a bit that is not in mask.
 func (d *decoder) known(flags, mask byte) {
 	if flags&^mask != 0 {
-		d.fail()
+		d.Fail()
 	}
 }

@@ -109,7 +109,7 @@ func appendReceipt(dst []byte, r *kv.Receipt) []byte {
 func (d *decoder) receipt() kv.Receipt {
 	return kv.Receipt{
 		N: d.int(), Need: d.int(), Answered: d.int(), Durable: d.int(), Hinted: d.int(), Repaired: d.int(),
-		Ring: d.uvarint(),
+		Ring: d.Uvarint(),
 	}
 }
 
@@ -144,7 +144,7 @@ func (d *decoder) entry(e *kv.Entry, flags byte) {
 		e.Version = d.version()
 	}
 	if flags&resExpires != 0 {
-		e.Expires = int64(d.uvarint())
+		e.Expires = int64(d.Uvarint())
 	}
 	if flags&resContentType != 0 {
 		e.ContentType = d.string()
@@ -156,28 +156,28 @@ func (d *decoder) entry(e *kv.Entry, flags byte) {
 
 // decodeReply decodes the body of a reply frame into rep, reusing its slice.
 func decodeReply(body []byte, rep *reply) error {
-	d := decoder{b: body}
+	d := newDecoder(body)
 	clear(rep.results)
 	rep.results = rep.results[:0]
-	rep.clock, rep.wall = d.uint64(), int64(d.uint64())
-	flags := d.byte()
+	rep.clock, rep.wall = d.Uint64(), int64(d.Uint64())
+	flags := d.Byte()
 	d.known(flags, replyLast|replyCutOff)
 	rep.last, rep.cutOff = flags&replyLast != 0, flags&replyCutOff != 0
-	for len(d.b) > 0 {
+	for len(d.Rest) > 0 {
 		if len(rep.results) == maxFrameOps {
 			return errMalformed
 		}
 		rep.results = append(rep.results, kv.Result{})
 		d.result(&rep.results[len(rep.results)-1])
 	}
-	return d.err
+	return d.err()
 }
 
 func (d *decoder) result(r *kv.Result) {
-	c := code(d.byte())
-	flags := d.byte()
+	c := code(d.Byte())
+	flags := d.Byte()
 	if c == codeReplaced {
-		c, r.Expired = codeOK, int64(d.uvarint())
+		c, r.Expired = codeOK, int64(d.Uvarint())
 	}
 	r.Existed = flags&resExisted != 0
 	d.entry(&r.Entry, flags)

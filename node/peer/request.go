@@ -2,6 +2,7 @@ package peer
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -178,23 +179,14 @@ func appendChange(dst []byte, c *kv.Change) []byte {
 
 // change is the inverse of appendChange.
 func (d *decoder) change() *kv.Change {
-	parts := decoder{b: d.bytes()}
-	next := func() []byte {
-		n := parts.uint64()
-		if n > uint64(len(parts.b)) {
-			parts.fail()
-			return nil
-		}
-		part := parts.b[:n:n]
-		parts.b = parts.b[n:]
-		return part
-	}
+	parts := newDecoder(d.bytes())
+	next := func() []byte { return slices.Clip(parts.Take(parts.Uint64())) }
 	c := &kv.Change{Func: string(next())}
-	for len(parts.b) > 0 {
+	for len(parts.Rest) > 0 {
 		c.Args = append(c.Args, next())
 	}
-	if parts.err != nil {
-		d.fail()
+	if parts.Failed {
+		d.Fail()
 	}
 	return c
 }
@@ -217,14 +209,14 @@ func appendCondition(dst []byte, c *kv.Condition) []byte {
 // decodeRequest decodes the body of a request frame into req, reusing its
 // slices.
 func decodeRequest(body []byte, req *request) error {
-	d := decoder{b: body}
+	d := newDecoder(body)
 	clear(req.ops)
 	req.calls, req.ops = req.calls[:0], req.ops[:0]
-	req.clock, req.wall = d.uint64(), int64(d.uint64())
-	req.since = time.Duration(min(d.uvarint(), uint64(maxSince/time.Microsecond))) * time.Microsecond
-	for len(d.b) > 0 {
+	req.clock, req.wall = d.Uint64(), int64(d.Uint64())
+	req.since = time.Duration(min(d.Uvarint(), uint64(maxSince/time.Microsecond))) * time.Microsecond
+	for len(d.Rest) > 0 {
 		left := time.Duration(d.int()) * time.Millisecond
-		c := wireCall{left: left, ring: d.uvarint(), read: d.uvarint(), room: d.int(), lo: len(req.ops)}
+		c := wireCall{left: left, ring: d.Uvarint(), read: d.Uvarint(), room: d.int(), lo: len(req.ops)}
 		n := d.count(minOp)
 		if n == 0 || len(req.ops)+n > maxFrameOps {
 			return errMalformed
@@ -236,18 +228,18 @@ func decodeRequest(body []byte, req *request) error {
 		c.hi = len(req.ops)
 		req.calls = append(req.calls, c)
 	}
-	return d.err
+	return d.err()
 }
 
 func (d *decoder) op(op *kv.Op) {
-	verb, flags := d.byte(), d.byte()
+	verb, flags := d.Byte(), d.Byte()
 	op.Verb = kv.Verb(verb &^ verbTagged)
 	op.Blind, op.Deleted = flags&opBlind != 0, flags&opDeleted != 0
 	op.Key = d.bytes()
 	switch {
 	case op.Verb == kv.Update:
 		if flags&opValue == 0 {
-			d.fail()
+			d.Fail()
 		}
 		op.Change = d.change()
 	case flags&opValue != 0:
@@ -257,7 +249,7 @@ func (d *decoder) op(op *kv.Op) {
 		op.ContentType = d.string()
 	}
 	if flags&opExpires != 0 {
-		op.Expires = int64(d.uvarint())
+		op.Expires = int64(d.Uvarint())
 	}
 	if flags&opIf != 0 {
 		op.If = d.condition()
@@ -276,11 +268,11 @@ func (d *decoder) op(op *kv.Op) {
 }
 
 func (d *decoder) condition() *kv.Condition {
-	flags := d.byte()
+	flags := d.Byte()
 	d.known(flags, ifMatches|ifMatchAny|ifNoneMatchAny|ifTombstones|ifSince)
 	var since int64
 	if flags&ifSince != 0 {
-		since = int64(d.uvarint())
+		since = int64(d.Uvarint())
 	}
 	return &kv.Condition{
 		Since:        since,

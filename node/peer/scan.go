@@ -53,31 +53,31 @@ func encodeScanRequest(req *ScanRequest) []byte {
 }
 
 func decodeScanRequest(body []byte) (ScanRequest, error) {
-	d := decoder{b: body}
+	d := newDecoder(body)
 	req := ScanRequest{
 		Partition: d.int(), Until: d.int(), Limit: d.int(), Bytes: d.int(),
-		Ring: d.uvarint(), Read: d.uvarint(), Compare: d.uvarint(),
+		Ring: d.Uvarint(), Read: d.Uvarint(), Compare: d.Uvarint(),
 	}
-	flags := d.byte()
+	flags := d.Byte()
 	d.known(flags, scanValues|scanSince|scanRanges)
 	req.Values = flags&scanValues != 0
 	if flags&scanSince != 0 {
-		req.Since = d.uvarint()
+		req.Since = d.Uvarint()
 	}
 	req.From, req.Prefix = d.bytes(), d.bytes()
 	if flags&scanRanges != 0 {
-		req.Order = ScanOrder(d.byte())
+		req.Order = ScanOrder(d.Byte())
 		for range min(d.count(2), maxScanList) {
 			req.Ranges = append(req.Ranges, kv.Range{Start: d.bytes(), End: d.bytes()})
 		}
 		if req.Order > ByHash || len(req.Ranges) == 0 {
-			d.fail()
+			d.Fail()
 		}
 	}
-	if len(d.b) > 0 {
-		d.fail()
+	if len(d.Rest) > 0 {
+		d.Fail()
 	}
-	return req, d.err
+	return req, d.err()
 }
 
 func encodeScanPage(page *ScanPage) []byte {
@@ -107,7 +107,7 @@ func encodeScanPage(page *ScanPage) []byte {
 
 // decodeScanPage decodes a page. Its keys and values point into body.
 func decodeScanPage(body []byte) (ScanPage, error) {
-	d := decoder{b: body}
+	d := newDecoder(body)
 	page := ScanPage{NextPartition: d.int(), NextFrom: d.bytes()}
 	n := d.count(minScanEntry)
 	if n > 0 {
@@ -115,29 +115,29 @@ func decodeScanPage(body []byte) (ScanPage, error) {
 		// the slice grows with what is really there.
 		page.Entries = make([]ScanEntry, 0, min(n, 1024))
 	}
-	for i := 0; i < n && d.err == nil; i++ {
+	for i := 0; i < n && !d.Failed; i++ {
 		var e ScanEntry
-		flags := d.byte()
+		flags := d.Byte()
 		d.known(flags, resDeleted|resVersion|resExpires|resContentType|resValue)
 		e.Partition, e.Size, e.Key = d.int(), d.int(), d.bytes()
 		d.entry(&e.Entry, flags)
 		page.Entries = append(page.Entries, e)
 	}
-	if len(d.b) > 0 {
+	if len(d.Rest) > 0 {
 		page.Bound = d.bytes()
 		for range min(d.count(1), maxScanList) {
-			page.Flushed = append(page.Flushed, d.uvarint())
+			page.Flushed = append(page.Flushed, d.Uvarint())
 		}
-		if len(d.b) > 0 {
-			if page.Mark = d.uvarint(); page.Mark == 0 {
-				d.fail()
+		if len(d.Rest) > 0 {
+			if page.Mark = d.Uvarint(); page.Mark == 0 {
+				d.Fail()
 			}
 		} else if len(page.Bound)+len(page.Flushed) == 0 {
-			d.fail()
+			d.Fail()
 		}
 	}
-	if len(d.b) > 0 {
-		d.fail()
+	if len(d.Rest) > 0 {
+		d.Fail()
 	}
-	return page, d.err
+	return page, d.err()
 }
