@@ -201,7 +201,7 @@ func (i *instance) open(ctx context.Context) error {
 	i.redisMemory = budgetOf(clients.Requests)
 	substrate := i.node.Attach(transactions)
 	transactions.Attach(substrate)
-	i.fields = fieldexpiry.New(i.node, substrate, i.store, int(i.memory.Requests/32))
+	i.fields = fieldexpiry.New(i.node, substrate, i.store, kv.DefaultPartitions, int(i.memory.Requests/32))
 	i.fields.Overdue = watches.FieldExpired
 	i.large = largekeys.New(substrate, i.store, kv.DefaultPartitions)
 	watches.Attach(i.node.AttachWatches(i.large.Observing(i.fields.Observing(watches))))

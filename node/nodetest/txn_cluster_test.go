@@ -164,7 +164,7 @@ func (p *process) start() {
 	p.substrate = p.Attach(p.layer)
 	p.layer.Attach(trappedSubstrate{p.substrate, p})
 	var observer node.WatchLayer = p.watches
-	sweeper := fieldexpiry.New(p.Node, p.substrate, nil, 1<<20)
+	sweeper := fieldexpiry.New(p.Node, p.substrate, nil, p.c.opts.Partitions, 1<<20)
 	sweeper.Overdue = p.watches.FieldExpired
 	if p.c.opts.sweeps {
 		observer = sweeper.Observing(observer)

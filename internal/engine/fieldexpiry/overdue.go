@@ -22,9 +22,9 @@ const (
 func (s *Sweeper) reportOverdue(ctx context.Context) {
 	for range sleep.Ticks(ctx, tick) {
 		now := s.local.Now()
-		for _, key := range s.overdue.take(now) {
-			if next := s.checkOverdue(ctx, key, now); next != 0 {
-				s.overdue.add(key, next)
+		for _, due := range s.overdue.TakeKeys(now) {
+			if next := s.checkOverdue(ctx, due.Key, now); next != 0 {
+				s.overdue.Add(due.Key, timer{At: next}, now)
 			}
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/schedule"
+	"github.com/thunderdb/thunderdb/internal/engine/storescan"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -28,8 +30,8 @@ const (
 	timeout = 10 * time.Second
 	// batchKeys is the number of hashes that are updated together.
 	batchKeys = 64
-	// scanRest is how much longer a scan pauses than it works.
-	scanRest = 9
+	// Scans take one part in scanOneIn of the time.
+	scanOneIn = 10
 
 	// In milliseconds:
 	turnDelay    = 5000 // between the turns of two replicas
@@ -52,6 +54,8 @@ type Substrate interface {
 	Replicas(key []byte) []string
 }
 
+type timer = schedule.Timer[struct{}]
+
 // Sweeper is one node's part. It is safe for concurrent use.
 type Sweeper struct {
 	// Notifications, unless it is nil, gets the keyspace events of removals. It must be set before Run.
@@ -63,18 +67,26 @@ type Sweeper struct {
 	node     Node
 	local    Substrate
 	store    kv.Scanner // nil if the store cannot be scanned
-	schedule *schedule
-	overdue  *schedule
+	schedule *schedule.Schedule[struct{}]
+	overdue  *schedule.Schedule[struct{}]
 
 	// Only for Run:
 	unscanned []int // partitions
-	scanAfter time.Time
+	scanner   storescan.Scanner
 }
 
-// New returns a sweeper whose two schedules each take at most about scheduleBytes.
-func New(n Node, local Substrate, store kv.Store, scheduleBytes int) *Sweeper {
-	scanner, _ := store.(kv.Scanner)
-	return &Sweeper{node: n, local: local, store: scanner, schedule: newSchedule(scheduleBytes), overdue: newSchedule(scheduleBytes)}
+// New returns the sweeper of a store with a number of partitions. Its two schedules each take at most about
+// scheduleBytes.
+func New(n Node, local Substrate, store kv.Store, partitions, scheduleBytes int) *Sweeper {
+	scannable, _ := store.(kv.Scanner)
+	return &Sweeper{
+		node:     n,
+		local:    local,
+		store:    scannable,
+		schedule: schedule.New[struct{}](scheduleBytes, partitions),
+		overdue:  schedule.New[struct{}](scheduleBytes, partitions),
+		scanner:  storescan.Scanner{OneIn: scanOneIn, Burst: tick / scanOneIn},
+	}
 }
 
 // Observing returns a watch layer that also tells the sweeper of the writes to the store.
@@ -99,9 +111,10 @@ func (s *Sweeper) note(e *kv.Entry) {
 	if at == 0 {
 		return
 	}
-	s.schedule.add(e.Key, at)
+	now := s.local.Now()
+	s.schedule.Add(e.Key, timer{At: at}, now)
 	if s.Overdue != nil {
-		s.overdue.add(e.Key, at+overdueAfter)
+		s.overdue.Add(e.Key, timer{At: at + overdueAfter}, now)
 	}
 }
 
@@ -136,67 +149,58 @@ func (s *Sweeper) Run(ctx context.Context) error {
 			return nil
 		case <-time.After(wait):
 		}
-		r := s.node.Ring()
-		if r == nil {
+		if s.node.Ring() == nil {
 			continue
 		}
-		s.scan(ctx, r.Partitions())
-		began, more := time.Now(), false
-		for keys := range slices.Chunk(s.schedule.take(s.now()), batchKeys) {
-			more = ctx.Err() == nil && s.reclaim(ctx, keys) || more
+		s.scan(ctx)
+		began := time.Now()
+		more := false
+		for batch := range slices.Chunk(s.schedule.TakeKeys(s.now()), batchKeys) {
+			if ctx.Err() == nil && s.reclaim(ctx, batch) {
+				more = true
+			}
 		}
-		if wait = tick; more {
+		wait = tick
+		if more {
 			wait = min(tick, time.Millisecond+time.Since(began)/2) // leaves time to clients
 		}
 	}
 }
 
-// scan continues to read the store if the schedule may lack a key that is due.
-func (s *Sweeper) scan(ctx context.Context, partitions int) {
-	began := time.Now()
-	if began.Before(s.scanAfter) {
+// scan continues to read the partitions in which a schedule may lack a key that is due.
+func (s *Sweeper) scan(ctx context.Context) {
+	if s.store == nil {
 		return
 	}
-	if len(s.unscanned) == 0 && s.refill() && s.store != nil {
-		for p := range partitions {
-			s.unscanned = append(s.unscanned, p)
-		}
-		if occupied, err := kv.Occupied(ctx, s.store, s.unscanned); err == nil {
-			s.unscanned = occupied
-		}
+	if len(s.unscanned) == 0 {
+		now := s.now()
+		due := append(s.schedule.TakeScans(0, now), s.overdue.TakeScans(0, now)...)
+		slices.Sort(due)
+		s.unscanned = s.scanner.Survey(ctx, s.store, slices.Compact(due))
 	}
-	for len(s.unscanned) > 0 && time.Since(began) < tick/scanRest {
-		p := s.unscanned[0]
-		err := s.store.Scan(ctx, p, nil, func(e *kv.Entry) bool {
+	s.unscanned = s.scanner.Step(ctx, s.unscanned, func(partition int) {
+		err := s.store.Scan(ctx, partition, nil, func(e *kv.Entry) bool {
 			s.note(e)
 			return ctx.Err() == nil
 		})
-		if s.unscanned = s.unscanned[1:]; err != nil { // the node reports the faults of its store
-			s.schedule.lacks(s.now() + time.Minute.Milliseconds())
+		if err != nil { // the node reports the faults of its store
+			s.schedule.Rescan(s.now()+time.Minute.Milliseconds(), partition)
 		}
-	}
-	s.scanAfter = began.Add((1 + scanRest) * time.Since(began))
-}
-
-// refill reports whether a schedule may lack a key that is due. The caller must then add all keys again.
-func (s *Sweeper) refill() bool {
-	now := s.now()
-	lacksDue, lacksOverdue := s.schedule.refill(now), s.overdue.refill(now)
-	return lacksDue || lacksOverdue
+	})
 }
 
 // reclaim updates the hashes whose turn it is, schedules the others again, and reports whether any has
 // expired fields left.
-func (s *Sweeper) reclaim(ctx context.Context, keys [][]byte) (more bool) {
+func (s *Sweeper) reclaim(ctx context.Context, batch []schedule.Due[struct{}]) (more bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var ops []kv.Op
 	now := s.now()
-	for _, key := range keys {
-		if at := s.turn(ctx, key, now); at > now {
-			s.schedule.add(key, at)
+	for _, due := range batch {
+		if at := s.turn(ctx, due.Key, now); at > now {
+			s.schedule.Add(due.Key, timer{At: at}, now)
 		} else if at != 0 {
-			ops = append(ops, command.Reclaim(key))
+			ops = append(ops, command.Reclaim(due.Key))
 		}
 	}
 	if len(ops) == 0 {
@@ -207,11 +211,12 @@ func (s *Sweeper) reclaim(ctx context.Context, keys [][]byte) (more bool) {
 	for i, reply := range replies {
 		at := s.now() + recheckDelay
 		if command.ReclaimsMore(&reply.Result) {
-			at, more = now, true
+			at = now
+			more = true
 		} else if reply.Err != nil {
 			at += turnDelay
 		}
-		s.schedule.add(ops[i].Key, at)
+		s.schedule.Add(ops[i].Key, timer{At: at}, now)
 	}
 	return more
 }

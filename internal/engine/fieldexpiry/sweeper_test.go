@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/schedule"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -18,7 +19,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
-// fakeNode is a node whose keys are in the first partition, and whose updates apply to its own store.
+// fakeNode is a node whose updates apply to its own store.
 type fakeNode struct {
 	kv.Store
 	node.WatchLayer
@@ -48,14 +49,13 @@ func (n *fakeNode) Peek(_ context.Context, key []byte) (kv.Entry, error) {
 }
 
 func (n *fakeNode) Scan(_ context.Context, partition int, _ []byte, visit func(*kv.Entry) bool) error {
-	if partition > 0 {
-		return nil
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.scans++
 	for _, e := range n.entries {
-		visit(&e)
+		if kv.Partition(e.Key, ringtest.Partitions) == partition {
+			visit(&e)
+		}
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func sweeping(t *testing.T, setup func(*fakeNode), test func(*testing.T, *fakeNo
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{ring: ringtest.New(t, 1, 1), entries: map[string]kv.Entry{}, replicas: []string{"self"}, reclaim: command.Functions()[command.Reclaim(nil).Change.Func]}
-		n.sweeper = New(n, n, n, 20*keyOverhead)
+		n.sweeper = New(n, n, n, ringtest.Partitions, 20*schedule.TimerBytes)
 		setup(n)
 		go n.sweeper.Run(t.Context())
 		time.Sleep(time.Second)
@@ -141,7 +141,7 @@ func TestRemovesEachFieldWhenItIsDue(t *testing.T) {
 		n.expect(t, time.Minute-tick, 3, 0)
 		n.expect(t, 2*tick, 2, 1)
 		n.expect(t, time.Minute, 1, 2)
-		if n.expect(t, time.Minute, 1, 2); n.scans != 1 {
+		if n.expect(t, time.Minute, 1, 2); n.scans != ringtest.Partitions {
 			t.Errorf("%d scans", n.scans)
 		}
 	})

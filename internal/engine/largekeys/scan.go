@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/storescan"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -16,8 +17,9 @@ const (
 	maxSearches = 16
 	// linger is how long the scan continues after the last request.
 	linger = 15 * time.Second
-	// The scan works for a tenth of the time, and can save up for a burst of 100 ms.
-	pace, savings = 10, time.Second
+	// The scan works for a tenth of the time, and can save up for a burst.
+	scanOneIn = 10
+	scanBurst = 100 * time.Millisecond
 	// A pass is repeated after this many times as long as it has worked.
 	repeatAfter = 100
 	// stepPartitions are surveyed together.
@@ -36,8 +38,8 @@ type scan struct {
 	searches []*search // the most recently used last
 
 	// Only for run:
-	next      int       // partition
-	notBefore time.Time // of the next read
+	next    int // partition
+	scanner storescan.Scanner
 }
 
 // search is the state for one prefix.
@@ -83,8 +85,11 @@ func (s *scan) ask(prefix string) (_ *search, passed <-chan struct{}) {
 		s.searches = slices.Delete(s.searches, 0, 1)
 	}
 	s.searches = append(s.searches, found)
-	if found.asked = time.Now(); found.left == 0 && !found.asked.Before(found.repeatAt) {
-		found.left, found.worked, found.passed = s.partitions, 0, make(chan struct{})
+	found.asked = time.Now()
+	if found.left == 0 && !found.asked.Before(found.repeatAt) {
+		found.left = s.partitions
+		found.worked = 0
+		found.passed = make(chan struct{})
 	}
 	return found, found.passed
 }
@@ -115,18 +120,11 @@ func (s *scan) run(ctx context.Context) {
 
 // step scans the next few partitions.
 func (s *scan) step(ctx context.Context, searches []*search) error {
-	var partitions, occupied []int
+	var partitions []int
 	for p := s.next; p < min(s.next+stepPartitions, s.partitions); p++ {
 		partitions = append(partitions, p)
 	}
-	var worked time.Duration
-	err := s.paced(ctx, &worked, func() (err error) {
-		occupied, err = kv.Occupied(ctx, s.store, partitions)
-		return err
-	})
-	for i := 0; i < len(occupied) && err == nil; i++ {
-		err = s.paced(ctx, &worked, func() error { return s.read(ctx, occupied[i], searches) })
-	}
+	worked, err := s.scanner.All(ctx, s.store, partitions, func(partition int) error { return s.read(ctx, partition, searches) })
 	if err != nil {
 		return err
 	}
@@ -135,28 +133,15 @@ func (s *scan) step(ctx context.Context, searches []*search) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range searches {
-		x.scanned, x.left, x.worked = x.scanned+len(partitions), max(0, x.left-len(partitions)), x.worked+worked
+		x.scanned += len(partitions)
+		x.left = max(0, x.left-len(partitions))
+		x.worked += worked
 		if x.left == 0 {
 			x.repeatAt = time.Now().Add(repeatAfter * x.worked)
 			close(x.passed)
 		}
 	}
 	return nil
-}
-
-// paced calls work when it is due, and adds its duration to worked.
-func (s *scan) paced(ctx context.Context, worked *time.Duration, work func() error) error {
-	if wait := time.Until(s.notBefore); wait > 0 && !sleep.For(ctx, wait) {
-		return ctx.Err()
-	}
-	began := time.Now()
-	if earliest := began.Add(-savings); s.notBefore.Before(earliest) {
-		s.notBefore = earliest
-	}
-	err := work()
-	took := time.Since(began)
-	*worked, s.notBefore = *worked+took, s.notBefore.Add(pace*took)
-	return err
 }
 
 // read offers a partition's keys to the searches. It skips the internal keys, which include all pages.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/storescan"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -39,8 +40,14 @@ type Tracker struct {
 
 // New returns the tracker of a store. Unless that is a [kv.Scanner], it only finds recent writes.
 func New(local Substrate, store kv.Store, partitions int) *Tracker {
-	scanner, _ := store.(kv.Scanner)
-	return &Tracker{local: local, scan: scan{local: local, store: scanner, partitions: partitions, wake: make(chan struct{}, 1)}}
+	scannable, _ := store.(kv.Scanner)
+	return &Tracker{local: local, scan: scan{
+		local:      local,
+		store:      scannable,
+		partitions: partitions,
+		wake:       make(chan struct{}, 1),
+		scanner:    storescan.Scanner{OneIn: scanOneIn, Burst: scanBurst},
+	}}
 }
 
 // Observing returns a watch layer that also tells the tracker of the writes to the store.

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/schedule"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -64,9 +65,9 @@ type Bus struct {
 	node      Node
 	logger    hclog.Logger
 	wanted    atomic.Uint32
-	since     atomic.Int64  // from when expiries are wanted, in Unix milliseconds; 0 while they are not
-	wake      chan struct{} // capacity 1
-	timers    timers
+	since     atomic.Int64              // from when expiries are wanted, in Unix milliseconds; 0 while they are not
+	wake      chan struct{}             // capacity 1
+	timers    *schedule.Schedule[int64] // The value of a timer is the fields of its expiry.
 	evictions evictions
 	sending   sync.WaitGroup
 
@@ -80,7 +81,12 @@ type Bus struct {
 
 // NewBus returns a bus, which must be attached before use.
 func NewBus(logger hclog.Logger) *Bus {
-	return &Bus{logger: logger, wake: make(chan struct{}, 1), links: map[string]*link{}}
+	return &Bus{
+		logger: logger,
+		wake:   make(chan struct{}, 1),
+		timers: schedule.New[int64](maxTimerBytes, 0),
+		links:  map[string]*link{},
+	}
 }
 
 // Attach gives the bus its node.
@@ -203,9 +209,9 @@ func (b *Bus) updateWanted() {
 	switch reaps := wanted&(Expired|Hash) != 0; { // a hash expires with its last field
 	case reaps && b.since.Load() == 0:
 		b.since.Store(b.node.Now())
-		b.timers.reset(b.node.Partitions())
+		b.timers.Reset(b.node.Partitions())
 	case !reaps && b.since.Swap(0) != 0:
-		b.timers.reset(0)
+		b.timers.Reset(0)
 	}
 	b.wanted.Store(uint32(wanted))
 }

@@ -73,30 +73,6 @@ func TestUnwrapOnlyChangesTheAnswersOfCommands(t *testing.T) {
 	}
 }
 
-func TestTimersFallBackToScans(t *testing.T) {
-	t.Parallel()
-	var timers timers
-	timers.reset(1)
-	if _, due := timers.takeScan(0, 0); !due {
-		t.Fatal("there is no first scan")
-	}
-	key := func(i int) []byte { return fmt.Appendf(nil, "%01000d", i) }
-	for i := range 10_000 {
-		timers.add(key(i), expiry{at: 10 * soon}, 0)
-	}
-	timers.add([]byte("near"), expiry{at: 20}, 0)
-	timers.add([]byte("near"), expiry{at: 10}, 0)
-	timers.add([]byte("near"), expiry{at: 30}, 0)
-	if keys := timers.takeKeys(10); len(keys) != 1 || keys["near"].at != 10 {
-		t.Errorf("distant timers have displaced a near one: %d are due", len(keys))
-	}
-	_, early := timers.takeScan(0, 10*soon-1)
-	_, due := timers.takeScan(0, 10*soon)
-	if kept := len(timers.takeKeys(10 * soon)); early || !due || kept == 0 || kept*1000 > maxTimerBytes/2 || timers.bytes != 0 {
-		t.Errorf("scans: %t, %t; %d timers; %d bytes left", early, due, kept, timers.bytes)
-	}
-}
-
 // slowNode is a cluster whose only member takes a while for each call.
 type slowNode struct {
 	Node

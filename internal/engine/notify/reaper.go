@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/schedule"
+	"github.com/thunderdb/thunderdb/internal/engine/storescan"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -16,10 +18,11 @@ import (
 )
 
 const (
-	reapKeys    = 512 // at once
-	reapTimeout = 10 * time.Second
-	// scanTime is how long each tick may scan without finding a full batch.
-	scanTime = tickEvery / 5
+	reapKeys      = 512 // at once
+	reapTimeout   = 10 * time.Second
+	maxTimerBytes = 8 << 20
+	// Scans take one part in scanOneIn of the time, not counting the reaps that they cause.
+	scanOneIn = 5
 
 	// In milliseconds:
 	retryAfter = 1000
@@ -29,23 +32,35 @@ const (
 	maxAhead = 3000
 )
 
+// expiry is when a key expires, or when to look at it again.
+type expiry struct {
+	at int64
+	// fields is the expiry time of a hash that ends with its last field, and otherwise 0. A tombstone does not show it.
+	fields int64
+}
+
 // reaper replaces the expired entries of this node's store, so that their expiries are reported. A reap does
 // nothing if another write has come first, so timers may be early, repeated, or set on several replicas.
 type reaper struct {
 	*Bus
 	ops       []kv.Op
 	fields    []int64 // of each operation's expiry
-	partition int     // that was scanned last
-	unpin     func()  // set while there is a backlog, whose tombstones must not be purged
+	scanner   storescan.Scanner
+	partition int    // The next scans start at this partition.
+	unpin     func() // set while there is a backlog, whose tombstones must not be purged
 }
 
 // Stored implements node.NotificationLayer.
 func (b *Bus) Stored(entries []kv.Entry) {
 	for i := 0; i < len(entries) && b.since.Load() != 0; i++ {
 		if x := b.expiryOf(entries[i]); x.at != 0 {
-			b.timers.add(entries[i].Key, x, b.node.Now())
+			b.setTimer(entries[i].Key, x, b.node.Now())
 		}
 	}
+}
+
+func (b *Bus) setTimer(key []byte, x expiry, now int64) {
+	b.timers.Add(key, schedule.Timer[int64]{At: x.at, Value: x.fields}, now)
 }
 
 // expiryOf returns the expiry of a stored entry if that is to be reported, and otherwise zero.
@@ -66,6 +81,7 @@ func (r *reaper) now() int64 { return min(r.node.Now(), r.node.Passed()+maxAhead
 
 func (r *reaper) run(ctx context.Context, wake <-chan struct{}) {
 	defer r.setBacklog(false)
+	r.scanner = storescan.Scanner{OneIn: scanOneIn, Burst: tickEvery / scanOneIn}
 	r.partition = rand.IntN(r.node.Partitions()) // so that the replicas do not scan in step
 	for {
 		select {
@@ -88,29 +104,30 @@ func (r *reaper) setBacklog(backlog bool) {
 
 // step handles the timers that are due, and some scans. It reports whether more scans are due.
 func (r *reaper) step(ctx context.Context) (more bool) {
-	for key, timer := range r.timers.takeKeys(r.now()) {
-		switch e, err := r.node.Peek(ctx, []byte(key)); {
+	for _, due := range r.timers.TakeKeys(r.now()) {
+		switch e, err := r.node.Peek(ctx, due.Key); {
 		case err == nil:
-			e.Key = []byte(key)
-			r.consider(ctx, &e, timer.fields)
+			e.Key = due.Key
+			r.consider(ctx, &e, due.Value)
 		case !errors.Is(err, kv.ErrNotFound):
-			r.timers.add([]byte(key), expiry{r.now() + retryAfter, timer.fields}, r.now())
+			r.setTimer(due.Key, expiry{r.now() + retryAfter, due.Value}, r.now())
 		}
 	}
 	r.reap(ctx)
-	for began := time.Now(); ctx.Err() == nil; {
-		if r.partition, more = r.timers.takeScan(r.partition, r.now()); !more {
-			break
-		}
-		if r.node.ScanStore(ctx, r.partition, func(e *kv.Entry) bool { return r.consider(ctx, e, 0) }) != nil {
-			r.timers.rescan(r.partition, r.now()+retryAfter)
-		}
-		if time.Since(began) > scanTime {
-			break
-		}
-	}
+	now := r.now()
+	rest := r.scanner.Step(ctx, r.timers.TakeScans(r.partition, now), func(partition int) { r.scan(ctx, partition) })
+	r.timers.Rescan(now, rest...)
 	r.reap(ctx)
-	return more
+	return len(rest) > 0
+}
+
+// scan considers all entries of a partition.
+func (r *reaper) scan(ctx context.Context, partition int) {
+	r.partition = partition + 1
+	err := r.node.ScanStore(ctx, partition, func(e *kv.Entry) bool { return r.consider(ctx, e, 0) })
+	if err != nil {
+		r.timers.Rescan(r.now()+retryAfter, partition)
+	}
 }
 
 // consider reaps an entry or sets its timer, and reports whether to go on. fields is from its last timer.
@@ -120,14 +137,19 @@ func (r *reaper) consider(ctx context.Context, e *kv.Entry, fields int64) bool {
 		return true
 	}
 	now := r.now()
-	if x.fields = cmp.Or(x.fields, fields); x.at <= now && x.at+backupDelay > now && !r.node.Coordinates(e.Key) {
+	x.fields = cmp.Or(x.fields, fields)
+	if x.at <= now && x.at+backupDelay > now && !r.node.Coordinates(e.Key) {
 		x.at += backupDelay
 	}
 	if x.at > now {
-		r.timers.add(e.Key, x, now)
-	} else if r.ops, r.fields = append(r.ops, opkind.NewReap(bytes.Clone(e.Key))), append(r.fields, x.fields); len(r.ops) == reapKeys {
+		r.setTimer(e.Key, x, now)
+		return ctx.Err() == nil
+	}
+	r.ops = append(r.ops, opkind.NewReap(bytes.Clone(e.Key)))
+	r.fields = append(r.fields, x.fields)
+	if len(r.ops) == reapKeys {
 		r.setBacklog(true)
-		r.reap(ctx)
+		r.scanner.Exempt(func() { r.reap(ctx) })
 	}
 	return ctx.Err() == nil
 }
@@ -144,9 +166,9 @@ func (r *reaper) reap(ctx context.Context) {
 	for i := range replies {
 		switch key, reply := r.ops[i].Key, &replies[i]; {
 		case reply.Err != nil:
-			r.timers.add(key, expiry{now + retryAfter, r.fields[i]}, now)
+			r.setTimer(key, expiry{now + retryAfter, r.fields[i]}, now)
 		case reply.Existed && reply.Entry.Expires != 0: // by another clock, or by a later write
-			r.timers.add(key, expiry{reply.Entry.Expires, r.fields[i]}, now)
+			r.setTimer(key, expiry{reply.Entry.Expires, r.fields[i]}, now)
 		case reply.Expired == 0:
 		case reply.Expired == r.fields[i]:
 			log.Add(Event{Class: Hash, Name: "hexpired", Key: key})
@@ -156,5 +178,6 @@ func (r *reaper) reap(ctx context.Context) {
 		}
 	}
 	r.Send(log.Messages)
-	r.ops, r.fields = nil, nil
+	r.ops = nil
+	r.fields = nil
 }

@@ -168,6 +168,33 @@ func TestReaperKeepsTombstonesWhileItIsBehind(t *testing.T) {
 	})
 }
 
+// slowStoreNode has eight partitions, each of which takes a tick to scan.
+type slowStoreNode struct{ *reapedNode }
+
+func (slowStoreNode) Partitions() int { return 8 }
+
+func (n slowStoreNode) ScanStore(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
+	time.Sleep(tickEvery)
+	return n.reapedNode.ScanStore(ctx, partition, func(e *kv.Entry) bool {
+		return kv.Partition(e.Key, n.Partitions()) != partition || visit(e)
+	})
+}
+
+func TestReaperResumesAScanThatOutlastsATick(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 100
+		n := &reapedNode{bus: NewBus(hclog.NewNullLogger()), entries: map[string]kv.Entry{}}
+		for i := range keys {
+			n.entries[fmt.Sprint(i)] = kv.Entry{Key: fmt.Append(nil, i), Expires: n.Now() + 10_000}
+		}
+		n.bus.Attach(slowStoreNode{n})
+		go n.bus.Run(t.Context())
+		n.bus.Listen(Expired, n)
+		n.expectAfter(t, 11*time.Second, keys)
+	})
+}
+
 func TestEvictionNeedsAMajorityOfTheReplicas(t *testing.T) {
 	t.Parallel()
 	for replicas := 1; replicas <= 5; replicas++ {
