@@ -8,10 +8,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/maphash"
-	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
@@ -161,21 +161,19 @@ func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string,
 	case <-ctx.Done():
 		return nil, errTimeout
 	}
-	answers := make([]answer, len(members))
-	var asking sync.WaitGroup
-	for i, member := range members {
-		if member == self { // it comes last
-			answers[i] = r.answer(q)
-			continue
+	replies := ask.All(ctx, members, ask.Options[string]{}, func(ctx context.Context, member string) (a answer, err error) {
+		if member == self {
+			return r.answer(q), nil
 		}
-		asking.Go(func() {
-			if r.Peers.Ask(ctx, member, q, &answers[i]) != nil {
-				answers[i] = answer{}
-			}
-		})
-	}
-	if asking.Wait(); ctx.Err() != nil {
+		err = r.Peers.Ask(ctx, member, q, &a)
+		return a, err
+	})
+	if ctx.Err() != nil {
 		return nil, errTimeout
+	}
+	answers := make([]answer, len(replies))
+	for i, reply := range replies {
+		answers[i] = reply.Answer
 	}
 	return answers, nil
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 )
 
 // fanout is how many members a node calls with each heartbeat.
@@ -86,19 +88,18 @@ func (s *Sentinel) exchange(ctx context.Context, calls *sync.WaitGroup) {
 	out, timeout := s.message(time.Now()), s.timeout()
 	s.mu.Unlock()
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	for _, m := range others[:min(fanout, len(others))] {
-		calls.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, timeout)
-			defer cancel()
-			var in message
-			if s.cfg.Ask(ctx, m.Name, out, &in) != nil {
-				return // it shows as silence
-			}
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.answered = time.Now()
-			s.merge(&in, s.answered)
-			s.update(s.answered)
-		})
+	// Each answer is merged as it arrives, so that a silent member delays no other. A failure shows as silence.
+	call := func(ctx context.Context, m Member) (struct{}, error) {
+		var in message
+		if err := s.cfg.Ask(ctx, m.Name, out, &in); err != nil {
+			return struct{}{}, err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.answered = time.Now()
+		s.merge(&in, s.answered)
+		s.update(s.answered)
+		return struct{}{}, nil
 	}
+	calls.Go(func() { ask.All(ctx, others[:min(fanout, len(others))], ask.Options[Member]{Timeout: timeout}, call) })
 }

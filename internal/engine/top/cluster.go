@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
@@ -48,8 +48,6 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 	case <-ctx.Done(): // nobody will read the answer
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(askTimeout))
-	defer cancel()
 	names, reachable := []string{m.name}, []string(nil)
 	if m.Peers != nil {
 		reachable = m.Peers.Members()
@@ -57,20 +55,21 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	reports := make([]*report, len(names))
-	var asking sync.WaitGroup
-	for i, name := range names {
-		asking.Go(func() {
-			r := new(report)
-			if name == m.name {
-				r = m.report(ctx, q)
-			} else if !slices.Contains(reachable, name) || m.Peers.Ask(ctx, name, q, r) != nil {
-				r = &report{Node: client.NodeLoad{Name: name, Missing: true}}
-			}
-			reports[i] = r
-		})
+	opts := ask.Options[string]{Timeout: timelimit.Of(askTimeout)}
+	replies := ask.All(ctx, names, opts, func(ctx context.Context, name string) (*report, error) {
+		if name == m.name {
+			return m.report(ctx, q), nil
+		}
+		r := new(report)
+		if !slices.Contains(reachable, name) || m.Peers.Ask(ctx, name, q, r) != nil {
+			r = &report{Node: client.NodeLoad{Name: name, Missing: true}}
+		}
+		return r, nil
+	})
+	reports := make([]*report, len(replies))
+	for i, reply := range replies {
+		reports[i] = reply.Answer
 	}
-	asking.Wait()
 	return reports
 }
 

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -127,30 +127,35 @@ func EveryQuorum[Out any](s *topology.State, answers map[uint64]Out, write bool)
 // AskAll asks all other nodes that are up in parallel. It returns their answers by name, the
 // nodes that rejected the question, as older releases do, and the error of an unreachable node.
 func AskAll[T any](ctx context.Context, me *Self, question string, in any) (answers map[string]T, rejected []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(askTimeout))
-	defer cancel()
-	answers = map[string]T{}
-	var mu sync.Mutex // guards the results
-	var asking sync.WaitGroup
-	for _, seen := range me.Pool.View().Nodes() {
-		if seen.Name == me.Name || seen.Status == membership.Down {
-			continue
-		}
-		asking.Go(func() {
-			var answer T
-			failed := me.Peers.Ask(ctx, seen.Name, question, in, &answer)
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case failed == nil:
-				answers[seen.Name] = answer
-			case ctx.Err() != nil, errors.Is(failed, peer.ErrUnavailable), errors.Is(failed, peer.ErrForeign), errors.Is(failed, peer.ErrOverloaded):
-				err = failed
-			default:
-				rejected = append(rejected, seen.Name)
-			}
-		})
+	opts := ask.Options[membership.Node]{
+		Timeout: timelimit.Of(askTimeout),
+		Filter:  func(seen membership.Node) bool { return seen.Name != me.Name && seen.Status != membership.Down },
 	}
-	asking.Wait()
+	type outcome struct {
+		answer   T
+		rejected bool
+	}
+	replies := ask.All(ctx, me.Pool.View().Nodes(), opts, func(ctx context.Context, seen membership.Node) (outcome, error) {
+		var answer T
+		switch failed := me.Peers.Ask(ctx, seen.Name, question, in, &answer); {
+		case failed == nil:
+			return outcome{answer: answer}, nil
+		case ctx.Err() != nil, errors.Is(failed, peer.ErrUnavailable), errors.Is(failed, peer.ErrForeign), errors.Is(failed, peer.ErrOverloaded):
+			return outcome{}, failed
+		default:
+			return outcome{rejected: true}, nil
+		}
+	})
+	answers = map[string]T{}
+	for _, r := range replies {
+		switch {
+		case r.Err != nil:
+			err = r.Err
+		case r.Answer.rejected:
+			rejected = append(rejected, r.Member.Name)
+		default:
+			answers[r.Member.Name] = r.Answer.answer
+		}
+	}
 	return answers, rejected, err
 }

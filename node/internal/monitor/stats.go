@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -182,24 +183,18 @@ func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
 // measureClocks returns the clock offsets of the nodes that answer in time, including this one.
 func (m *Monitor) measureClocks(ctx context.Context) map[string]*health.ClockOffset {
 	offsets := map[string]*health.ClockOffset{m.Self.Name: {}}
-	var mu sync.Mutex // guards offsets
-	var asking sync.WaitGroup
-	for _, seen := range m.Self.Pool.View().Nodes() {
+	measure := func(ctx context.Context, seen membership.Node) (health.ClockOffset, error) {
 		client, err := m.Self.Peers.Client(seen.Name)
-		if err != nil { // it is down, or it is this node
-			continue
+		if err != nil { // It is down, or it is this node.
+			return health.ClockOffset{}, err
 		}
-		asking.Go(func() {
-			offset, err := m.Clock.Measure(ctx, client)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			offsets[seen.Name] = &offset
-		})
+		return m.Clock.Measure(ctx, client)
 	}
-	asking.Wait()
+	for _, r := range ask.All(ctx, m.Self.Pool.View().Nodes(), ask.Options[membership.Node]{}, measure) {
+		if r.Err == nil {
+			offsets[r.Member.Name] = &r.Answer
+		}
+	}
 	return offsets
 }
 

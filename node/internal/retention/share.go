@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
@@ -41,24 +41,25 @@ func (p *Policy) exchange(ctx context.Context, own State) (answers []State, comp
 	if s == nil {
 		return nil, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, shareTimeout)
-	defer cancel()
-	members := s.Read.Members()
-	answers, heard := make([]State, len(members)), make([]bool, len(members))
-	var asking sync.WaitGroup
-	for at := range members {
-		if heard[at] = members[at].Storage == p.cfg.Self.ID; !heard[at] {
-			asking.Go(func() {
-				client, err := p.cfg.Self.Peers.To(&members[at])
-				heard[at] = err == nil && client.Ask(ctx, question, own, &answers[at]) == nil
-			})
+	opts := ask.Options[ring.Member]{Timeout: shareTimeout}
+	replies := ask.All(ctx, s.Read.Members(), opts, func(ctx context.Context, m ring.Member) (answer State, err error) {
+		if m.Storage == p.cfg.Self.ID {
+			return State{}, nil // This node counts as heard.
 		}
+		client, err := p.cfg.Self.Peers.To(&m)
+		if err != nil {
+			return State{}, err
+		}
+		err = client.Ask(ctx, question, own, &answer)
+		return answer, err
+	})
+	for _, r := range replies {
+		answers = append(answers, r.Answer)
 	}
-	asking.Wait()
 	for partition := range s.Read.Partitions() {
 		replicas, silent := s.Read.Replicas(partition), 0
 		for _, at := range replicas {
-			if !heard[at] {
+			if replies[at].Err != nil {
 				silent++
 			}
 		}
