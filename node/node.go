@@ -161,6 +161,7 @@ type Node struct {
 	retention *retention.Policy
 	eviction  eviction.Controller
 	space     *space.Tracker
+	observers storeObserver
 
 	// The request path.
 	locks       *keyLocks

@@ -27,7 +27,9 @@ type WatchSubstrate struct{ *Node }
 
 // AttachWatches adds the watch layer. It must be called before Run and before any operation.
 func (n *Node) AttachWatches(layer WatchLayer) WatchSubstrate {
-	n.watches, n.replica.Observer = layer, layer
+	n.watches = layer
+	n.observers.watches = layer
+	n.replica.Observer = &n.observers
 	return WatchSubstrate{n}
 }
 

@@ -204,7 +204,9 @@ func (i *instance) open(ctx context.Context) error {
 	i.fields = fieldexpiry.New(i.node, substrate, i.store, kv.DefaultPartitions, int(i.memory.Requests/32))
 	i.fields.Overdue = watches.FieldExpired
 	i.large = largekeys.New(substrate, i.store, kv.DefaultPartitions)
-	watches.Attach(i.node.AttachWatches(i.large.Observing(i.fields.Observing(watches))))
+	i.node.ObserveStore(i.large.Observe)
+	i.node.ObserveStore(i.fields.Observe)
+	watches.Attach(i.node.AttachWatches(watches))
 	bus.Attach(i.node.AttachNotifications(bus))
 	i.fields.Notifications = bus
 	cluster.Keys, cluster.Roster = i.node, roster.New()

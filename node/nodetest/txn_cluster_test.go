@@ -163,13 +163,12 @@ func (p *process) start() {
 	p.Node = p.life.node
 	p.substrate = p.Attach(p.layer)
 	p.layer.Attach(trappedSubstrate{p.substrate, p})
-	var observer node.WatchLayer = p.watches
 	sweeper := fieldexpiry.New(p.Node, p.substrate, nil, p.c.opts.Partitions, 1<<20)
 	sweeper.Overdue = p.watches.FieldExpired
 	if p.c.opts.sweeps {
-		observer = sweeper.Observing(observer)
+		p.ObserveStore(sweeper.Observe)
 	}
-	p.watches.Attach(p.AttachWatches(observer))
+	p.watches.Attach(p.AttachWatches(p.watches))
 	p.bus.Attach(p.AttachNotifications(p.bus))
 	p.port.closed, p.port.close = context.WithCancel(p.life.clients)
 	server := redisapi.New(redisapi.Config{Memory: p.requests, Now: p.Now, Drain: time.Second, Connections: p.c.opts.redisConnections}, p, p.c.logger(p.life.name))

@@ -89,20 +89,11 @@ func New(n Node, local Substrate, store kv.Store, partitions, scheduleBytes int)
 	}
 }
 
-// Observing returns a watch layer that also tells the sweeper of the writes to the store.
-func (s *Sweeper) Observing(layer node.WatchLayer) node.WatchLayer { return observer{layer, s} }
-
-type observer struct {
-	node.WatchLayer
-	sweeper *Sweeper
-}
-
-// Applied implements node.WatchLayer.
-func (o observer) Applied(entries []kv.Entry, applied []kv.Applied) {
+// Observe tells the sweeper of writes to the store; see [node.Node.ObserveStore].
+func (s *Sweeper) Observe(entries []kv.Entry) {
 	for i := range entries {
-		o.sweeper.note(&entries[i])
+		s.note(&entries[i])
 	}
-	o.WatchLayer.Applied(entries, applied)
 }
 
 // note schedules a stored entry if it has field TTLs.

@@ -22,7 +22,6 @@ import (
 // fakeNode is a node whose updates apply to its own store.
 type fakeNode struct {
 	kv.Store
-	node.WatchLayer
 	sweeper *Sweeper
 	ring    *ring.Ring
 	reclaim kv.Func
@@ -35,12 +34,11 @@ type fakeNode struct {
 	updates, scans int
 }
 
-func (n *fakeNode) Ring() *ring.Ring               { return n.ring }
-func (*fakeNode) Name() string                     { return "self" }
-func (n *fakeNode) Replicas([]byte) []string       { return n.replicas }
-func (n *fakeNode) Now() int64                     { return time.Now().Add(n.jumped).UnixMilli() }
-func (*fakeNode) Passed() int64                    { return time.Now().UnixMilli() - 1000 }
-func (*fakeNode) Applied([]kv.Entry, []kv.Applied) {}
+func (n *fakeNode) Ring() *ring.Ring         { return n.ring }
+func (*fakeNode) Name() string               { return "self" }
+func (n *fakeNode) Replicas([]byte) []string { return n.replicas }
+func (n *fakeNode) Now() int64               { return time.Now().Add(n.jumped).UnixMilli() }
+func (*fakeNode) Passed() int64              { return time.Now().UnixMilli() - 1000 }
 
 func (n *fakeNode) Peek(_ context.Context, key []byte) (kv.Entry, error) {
 	n.mu.Lock()
@@ -88,7 +86,7 @@ func (n *fakeNode) write(key []byte, e kv.Entry) {
 	e.Key = key
 	n.entries[string(key)] = e
 	n.mu.Unlock()
-	n.sweeper.Observing(n).Applied([]kv.Entry{e}, nil)
+	n.sweeper.Observe([]kv.Entry{e})
 }
 
 // expiringHash returns a hash with a field for each TTL, where 0 is none.

@@ -19,7 +19,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 // stepTimeout is how long Largest waits for the scan, and then for its reads.
@@ -50,22 +49,13 @@ func New(local Substrate, store kv.Store, partitions int) *Tracker {
 	}}
 }
 
-// Observing returns a watch layer that also tells the tracker of the writes to the store.
-func (t *Tracker) Observing(layer node.WatchLayer) node.WatchLayer { return observer{layer, &t.recent} }
-
-type observer struct {
-	node.WatchLayer
-	recent *recentWrites
-}
-
-// Applied implements node.WatchLayer.
-func (o observer) Applied(entries []kv.Entry, applied []kv.Applied) {
+// Observe tells the tracker of writes to the store; see node.Node.ObserveStore.
+func (t *Tracker) Observe(entries []kv.Entry) {
 	for i := range entries {
 		if e := &entries[i]; len(e.Value) >= minRecent || collection.IsStub(e.Value) {
-			o.recent.add(e)
+			t.recent.add(e)
 		}
 	}
-	o.WatchLayer.Applied(entries, applied)
 }
 
 // Run scans the store on demand, until ctx is cancelled.

@@ -19,7 +19,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
-	"github.com/thunderdb/thunderdb/node"
 )
 
 const testPartitions = 2 * stepPartitions
@@ -35,11 +34,6 @@ type fixture struct {
 	scans, peeks       atomic.Int64
 	failing            atomic.Bool
 }
-
-// silentLayer ignores writes.
-type silentLayer struct{ node.WatchLayer }
-
-func (silentLayer) Applied([]kv.Entry, []kv.Applied) {}
 
 func newFixture(tb testing.TB) *fixture {
 	store, err := memorykv.New(memorykv.Options{Partitions: testPartitions})
@@ -109,7 +103,7 @@ func (f *fixture) preload(entries ...kv.Entry) {
 
 func (f *fixture) write(entries ...kv.Entry) {
 	f.preload(entries...)
-	f.tracker.Observing(silentLayer{}).Applied(entries, nil)
+	f.tracker.Observe(entries)
 }
 
 // want checks the largest keys, given as "key=bytes", and returns the share that is scanned.
@@ -248,10 +242,11 @@ func TestSlowOrFailingStoreDelaysNoAnswer(t *testing.T) {
 func BenchmarkApplied(b *testing.B) {
 	for _, size := range []int{100, minRecent} {
 		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {
-			layer, entries := New(nil, nil, 1).Observing(silentLayer{}), texts(strings.Repeat("k", 16), 1024, size)
+			tracker := New(nil, nil, 1)
+			entries := texts(strings.Repeat("k", 16), 1024, size)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				layer.Applied(entries[i%1024:][:1], nil)
+				tracker.Observe(entries[i%1024:][:1])
 			}
 		})
 	}
