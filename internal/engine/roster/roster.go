@@ -161,7 +161,9 @@ func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string,
 	case <-ctx.Done():
 		return nil, errTimeout
 	}
-	replies := ask.All(ctx, members, ask.Options[string]{}, func(ctx context.Context, member string) (a answer, err error) {
+	// The local answer runs on the caller's goroutine, so that the client's session recovers a panic in it.
+	opts := ask.Options[string]{Inline: func(member string) bool { return member == self }}
+	replies := ask.All(ctx, members, opts, func(ctx context.Context, member string) (a answer, err error) {
 		if member == self {
 			return r.answer(q), nil
 		}

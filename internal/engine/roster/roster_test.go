@@ -113,6 +113,23 @@ func TestCountSkipsOnlyMembersThatAreDown(t *testing.T) {
 	})
 }
 
+// brokenLocal panics when it counts.
+type brokenLocal struct{ Local }
+
+func (brokenLocal) Count(*Query) []int { panic("broken") }
+
+func TestPanicInTheLocalAnswerReachesTheCaller(t *testing.T) {
+	t.Parallel()
+	a, _, _ := newCluster()
+	a.Local = brokenLocal{}
+	defer func() {
+		if got := recover(); got != "broken" || len(a.counting) != 0 {
+			t.Errorf("recovered %v with %d turns taken, want broken with none", got, len(a.counting))
+		}
+	}()
+	_, _ = a.Count(t.Context(), Query{Verb: Subscribers}, 1)
+}
+
 func TestLongListIsReservedAndSentInParts(t *testing.T) {
 	t.Parallel()
 	a, b, c := newCluster()
