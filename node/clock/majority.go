@@ -6,12 +6,12 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -197,39 +197,36 @@ func (m *majority) run(ctx context.Context, self string, ring *topology.Keeper, 
 	if _, err := ring.Wait(ctx, func(s *topology.State) bool { return s.Confirmed }); err != nil {
 		return nil // ctx has ended
 	}
-	ask := func(ctx context.Context) error { return m.ask(ctx, self, ring.State(), peers) }
-	_ = ask(ctx) // the next one says what is wrong
+	poll := func(ctx context.Context) error { return m.ask(ctx, self, ring.State(), peers) }
+	_ = poll(ctx) // the next one says what is wrong
 	close(m.asked)
-	return logthrottle.Every(ctx, logger, clockEvery, "clock skew: replicas reject writes from nodes whose clocks are ahead of theirs", ask)
+	return logthrottle.Every(ctx, logger, clockEvery, "clock skew: replicas reject writes from nodes whose clocks are ahead of theirs", poll)
 }
 
 // ask asks other members for the time. Its error is that of [Clock.Skew].
 func (m *majority) ask(ctx context.Context, self string, s *topology.State, peers *peer.Directory) error {
-	ctx, cancel := context.WithTimeout(ctx, clockEvery)
-	defer cancel()
-	members := s.Ring.Members()
-	var mu sync.Mutex // guards m.said and m.offsets
-	var asking sync.WaitGroup
-	for _, other := range m.turn(s) {
-		asking.Go(func() {
-			var r reading
-			var offset health.ClockOffset
-			client, err := peers.To(other)
-			if err == nil {
-				r, offset, err = read(ctx, m.own, client)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				delete(m.said, other.Storage)
-				return
-			}
-			m.said[other.Storage] = r
-			m.offsets[other.Storage] = offset
-		})
+	type answer struct {
+		reading reading
+		offset  health.ClockOffset
 	}
-	asking.Wait()
-	m.hear(maps.Values(m.said), len(members))
+	opts := ask.Options[*ring.Member]{Timeout: clockEvery}
+	replies := ask.All(ctx, m.turn(s), opts, func(ctx context.Context, other *ring.Member) (answer, error) {
+		client, err := peers.To(other)
+		if err != nil {
+			return answer{}, err
+		}
+		r, offset, err := read(ctx, m.own, client)
+		return answer{r, offset}, err
+	})
+	for _, r := range replies {
+		if r.Err != nil {
+			delete(m.said, r.Member.Storage)
+			continue
+		}
+		m.said[r.Member.Storage] = r.Answer.reading
+		m.offsets[r.Member.Storage] = r.Answer.offset
+	}
+	m.hear(maps.Values(m.said), len(s.Ring.Members()))
 	maps.DeleteFunc(m.offsets, func(storage uint64, _ health.ClockOffset) bool {
 		_, current := m.said[storage]
 		return !current
