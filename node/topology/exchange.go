@@ -5,8 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 )
 
 // The questions that keepers put to each other, see [Keeper.Answers].
@@ -141,14 +142,14 @@ func (k *Keeper) ask(ctx context.Context, node, question string, in, out any) er
 	return k.asker.Ask(ctx, node, question, in, out)
 }
 
-// each does something for all of some values at once. It returns the errors in the same
-// order.
-func each[T any](of []T, do func(T) error) []error {
-	errs := make([]error, len(of))
-	var doing sync.WaitGroup
-	for i, one := range of {
-		doing.Go(func() { errs[i] = do(one) })
+// each runs call for all members in parallel, and returns the errors in the order of members.
+func each[M any](ctx context.Context, members []M, call func(context.Context, M) error) []error {
+	replies := ask.All(ctx, members, ask.Options[M]{}, func(ctx context.Context, m M) (struct{}, error) {
+		return struct{}{}, call(ctx, m)
+	})
+	errs := make([]error, len(replies))
+	for i, r := range replies {
+		errs[i] = r.Err
 	}
-	doing.Wait()
 	return errs
 }

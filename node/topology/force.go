@@ -53,7 +53,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	// Once others have adopted the record, this node has to as well, whoever has asked
 	// for it and waits no more.
 	ctx = context.WithoutCancel(ctx)
-	err = errors.Join(each(k.reachable(view), func(name string) error { return k.tellForce(ctx, name, &in) })...)
+	err = errors.Join(each(ctx, k.reachable(view), func(ctx context.Context, name string) error { return k.tellForce(ctx, name, &in) })...)
 	if uerr := k.update(ctx, func(h *hardState) error { return h.merge(&in) }); uerr != nil {
 		return uerr
 	}
@@ -68,7 +68,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 func (k *Keeper) gatherKnowledge(ctx context.Context) (*membership.View, error) {
 	for failures := 0; ; {
 		view := k.pool.View()
-		err := errors.Join(each(k.reachable(view), func(name string) error { return k.Refresh(ctx, name) })...)
+		err := errors.Join(each(ctx, k.reachable(view), k.Refresh)...)
 		if err == nil || ctx.Err() != nil {
 			return view, err
 		}

@@ -84,7 +84,7 @@ func (k *Keeper) introduce(ctx context.Context, p *proposer) {
 		told.Records = append(slices.Clone(told.Records), *p.record)
 	}
 	view := k.pool.View()
-	err := errors.Join(each(p.record.Members, func(m ring.Member) error {
+	err := errors.Join(each(ctx, p.record.Members, func(ctx context.Context, m ring.Member) error {
 		if memberOf(p.base, m.Storage) || !k.isUp(view, m) {
 			return nil
 		}
@@ -143,7 +143,7 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 	defer stop()
 	view := k.pool.View()
 	var taking sync.Mutex
-	each(p.base.Members, func(m ring.Member) error {
+	each(asking, p.base.Members, func(asking context.Context, m ring.Member) error {
 		if m.Storage == k.cfg.Storage || !k.isUp(view, m) {
 			return nil
 		}

@@ -127,7 +127,7 @@ func (d *driver) possible(s *State, c change) (ring.Record, error) {
 // answering returns the new members that answer, and so can take part in the next version.
 func (d *driver) answering(ctx context.Context, s *State, joiners []ring.Member) []ring.Member {
 	var out []ring.Member
-	for i, err := range each(joiners, func(m ring.Member) error { return d.fits(ctx, s, m) }) {
+	for i, err := range each(ctx, joiners, func(ctx context.Context, m ring.Member) error { return d.fits(ctx, s, m) }) {
 		d.complain(joiners[i].Name+" cannot join", err)
 		if err == nil {
 			out = append(out, joiners[i])
