@@ -42,6 +42,7 @@ type cluster struct {
 	skew     time.Duration // how far the wall clock of all nodes is ahead
 	wake     map[chan struct{}]bool
 
+	prepare   func(*Node)        // If it is set, it is called for each node before Run.
 	exits     chan error         // if set, nodes use Config.Quarantine and send the errors of Run here
 	functions map[string]kv.Func // of nodes that start
 	heard     map[string]string  // by node, the messages that it was to deliver
@@ -113,6 +114,9 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 	if err != nil {
 		c.t.Error(err)
 		return nil
+	}
+	if c.prepare != nil {
+		c.prepare(s.Node)
 	}
 	c.mu.Lock()
 	c.spots[name] = s

@@ -2,8 +2,11 @@ package node
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/ring"
@@ -18,6 +21,41 @@ type Change = health.Change
 //
 // Deprecated: Use [health.Stats].
 type Stats = health.Stats
+
+// RosterSubstrate sends one kind of question to other nodes.
+//
+// Deprecated: Use [Asker].
+type RosterSubstrate struct{ asker untypedAsker }
+
+// AttachRoster sets the function that answers [RosterSubstrate.Ask] for one kind of question. It must be called before Run.
+//
+// Deprecated: Use [Question.Register].
+func (n *Node) AttachRoster(question string, answer func(context.Context, json.RawMessage) (any, error)) RosterSubstrate {
+	n.addAnswer(question, answer)
+	return RosterSubstrate{untypedAsker{n: n, question: question, level: feature.Roster, whileResponsive: true}}
+}
+
+// Members returns the other nodes that are up and can answer.
+func (s RosterSubstrate) Members() []string { return s.asker.members() }
+
+// Ask calls another node's answer function. It gives up on a node that is silent for half a second.
+func (s RosterSubstrate) Ask(ctx context.Context, member string, in, out any) error {
+	return s.asker.ask(ctx, member, in, out)
+}
+
+// AttachSentinel sets the function that answers the Sentinel heartbeats of other members, and returns one
+// that sends them. It must be called before Run.
+//
+// Deprecated: Use [Question.Register].
+func (n *Node) AttachSentinel(
+	answer func(context.Context, json.RawMessage) (any, error),
+) (ask func(ctx context.Context, member string, in, out any) error) {
+	const question = "sentinel"
+	if answer != nil {
+		n.addAnswer(question, answer)
+	}
+	return untypedAsker{n: n, question: question}.ask
+}
 
 // applyDeprecated derives unset fields from their deprecated counterparts.
 func (cfg *Config) applyDeprecated() {

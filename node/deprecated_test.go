@@ -1,7 +1,11 @@
 package node
 
 import (
+	"context"
+	"encoding/json"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -42,4 +46,35 @@ func TestDeprecatedStatusFields(t *testing.T) {
 	if after := n.Upkeep().UnderReplicated; before != 0 || after != testPartitions {
 		t.Errorf("%d under-replicated partitions before the failure and %d after", before, after)
 	}
+}
+
+func TestDeprecatedAttachRosterAndAttachSentinel(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		echo := func(_ context.Context, in json.RawMessage) (any, error) { return in, nil }
+		var roster RosterSubstrate
+		asks := map[string]func(context.Context, string, any, any) error{}
+		c := newAskingCluster(t, func(n *Node) { // The askers of n2 remain.
+			roster = n.AttachRoster("roster", echo)
+			asks["roster"] = roster.Ask
+			asks["sentinel"] = n.AttachSentinel(echo)
+		})
+		c.addSilent("silent")
+		if got := roster.Members(); !slices.Equal(got, []string{"n1"}) {
+			t.Errorf("got the members %q, want n1", got)
+		}
+		for question, ask := range asks {
+			var out string
+			if err := ask(t.Context(), "n1", "hello", &out); err != nil || out != "hello" {
+				t.Errorf("%s: got %q, %v", question, out, err)
+			}
+			if c.node("n1").answers[question] == nil {
+				t.Errorf("%s is not registered under that name", question)
+			}
+			waited := waitsForSilent(t, func(ctx context.Context, member string) error { return ask(ctx, member, "hello", nil) })
+			if waited != (question == "sentinel") {
+				t.Errorf("%s: waited %t for a silent node", question, waited)
+			}
+		}
+	})
 }

@@ -174,8 +174,7 @@ type Node struct {
 	ownCopy     ownCopy
 	layer       TransactionLayer           // nil without Attach
 	watches     WatchLayer                 // nil without AttachWatches
-	sentinel    peer.AnswerFunc            // nil without AttachSentinel
-	rosters     map[string]peer.AnswerFunc // see AttachRoster
+	answers     map[string]peer.AnswerFunc // It holds each registered Question by name.
 	notifier    NotificationLayer          // nil without AttachNotifications
 
 	// Everything else; see the package comment.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"net"
 	"time"
 
@@ -41,10 +40,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	if n.watches != nil {
 		server.Answer(watchQuestion, n.watches.Answer)
 	}
-	if n.sentinel != nil {
-		server.Answer(sentinelQuestion, n.sentinel)
-	}
-	for question, answer := range n.rosters {
+	for question, answer := range n.answers {
 		server.Answer(question, answer)
 	}
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
@@ -107,17 +103,4 @@ func (n *Node) watchStalls(ctx context.Context) error {
 			n.replica.Log.Trim()
 			return n.stall.Stalled()
 		})
-}
-
-const sentinelQuestion = "sentinel"
-
-// AttachSentinel sets the function that answers the Sentinel heartbeats of other members, and returns one
-// that sends them. It must be called before Run. It is for package server.
-func (n *Node) AttachSentinel(
-	answer func(context.Context, json.RawMessage) (any, error),
-) (ask func(ctx context.Context, member string, in, out any) error) {
-	n.sentinel = answer
-	return func(ctx context.Context, member string, in, out any) error {
-		return n.peers.Ask(ctx, member, sentinelQuestion, in, out)
-	}
 }
