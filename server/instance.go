@@ -210,7 +210,7 @@ func (i *instance) open(ctx context.Context) error {
 	bus.Attach(i.node.AttachNotifications(bus))
 	i.fields.Notifications = bus
 	cluster.Keys, cluster.Roster = i.node, roster.New()
-	cluster.Roster.Peers = i.node.AttachRoster("roster", cluster.Roster.Answer)
+	cluster.Roster.Attach(i.node)
 	i.served = served{i.node, service.Engines{
 		Transactions: transactions, Watches: watches, Notifications: bus, Sentinel: i.newSentinel(), Roster: cluster.Roster,
 		Scripts: service.NewScripts(i.node, bus), Sizes: i.newSizes(valueLimit), Top: i.newMonitor(transactions, substrate),

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -61,12 +59,12 @@ func (i *instance) sentinelAddr() string {
 	return i.announced.redis
 }
 
-func (i *instance) newSentinel() (s *sentinel.Sentinel) {
-	s = sentinel.New(sentinel.Config{
+func (i *instance) newSentinel() *sentinel.Sentinel {
+	s := sentinel.New(sentinel.Config{
 		Name: i.Name, Boot: i.boot, Addr: i.sentinelAddr(), Names: i.Sentinel.Names, Members: i.sentinelMembers,
 		Available: func() bool { return i.node.Serves() == nil && !i.node.Isolated() },
-		Ask:       i.node.AttachSentinel(func(ctx context.Context, m json.RawMessage) (any, error) { return s.Answer(ctx, m) }),
 	})
+	s.Attach(i.node)
 	return s
 }
 

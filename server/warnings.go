@@ -29,8 +29,9 @@ func (i *instance) newMonitor(transactions *txn.Layer, substrate node.Substrate)
 	m := top.New(i.Name, i.Logger.Named("top"))
 	m.Sources = top.Sources{
 		Transactions: transactions.Stats, WriteLatency: substrate.WriteLatency, Largest: i.large.Largest, Members: i.memberNames,
-		MemoryWaiters: func() int { return transactions.Memory().Stats().Waiting }, Peers: i.node.AttachRoster("top", m.Answer),
+		MemoryWaiters: func() int { return transactions.Memory().Stats().Waiting },
 	}
+	m.Attach(i.node)
 	return m
 }
 

@@ -5,7 +5,6 @@ package roster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"hash/maphash"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // Kind is a kind of subscription. The values are part of the peer protocol.
@@ -78,10 +79,10 @@ type Local interface {
 	Info(ctx context.Context, grant *auth.Grant, sections [][]byte) string
 }
 
-// Peers reaches the other members; see node.RosterSubstrate.
-type Peers interface {
+// peers reaches the other members; see [node.Asker].
+type peers interface {
 	Members() []string
-	Ask(ctx context.Context, member string, in, out any) error
+	Ask(ctx context.Context, member string, q *Query) (*answer, error)
 }
 
 const (
@@ -96,7 +97,7 @@ var errTimeout = fmt.Errorf("%w: other nodes did not report their clients within
 // Roster is safe for concurrent use once its fields are set.
 type Roster struct {
 	Local Local
-	Peers Peers // nil without a cluster
+	peers peers // It is nil without Attach.
 
 	// These semaphores bound the connections to each peer. Counts do not wait behind lists.
 	counting, listing chan struct{}
@@ -108,28 +109,33 @@ func New() *Roster {
 	return &Roster{counting: make(chan struct{}, 8), listing: make(chan struct{}, 2), cache: receiverCache{started: time.Now()}}
 }
 
-// Answer answers another member's query.
-func (r *Roster) Answer(_ context.Context, request json.RawMessage) (any, error) {
-	var q Query
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, fmt.Errorf("decode a query about clients: %w", err)
-	}
+// Attach connects the roster to those of the other members. It must be called before n runs.
+func (r *Roster) Attach(n *node.Node) { r.peers = r.question().Register(n) }
+
+func (r *Roster) question() node.Question[Query, answer] {
+	return node.Question[Query, answer]{Name: "roster", Serve: r.serve, Level: feature.Roster, WhileResponsive: true}
+}
+
+// serve answers another member's query.
+func (r *Roster) serve(_ context.Context, q *Query) (*answer, error) {
 	if q.Kind >= Kinds || (q.Verb == Receivers || q.Verb == Names) && len(q.Args) != 1 {
 		return nil, fmt.Errorf("invalid query %q about clients", q.Verb)
 	}
 	if q.Verb == Receivers {
 		r.cache.lend(channelHash(q.Kind, q.Args[0])) // before counting; see Announce
 	}
-	return r.answer(&q), nil
+	return r.answer(q), nil
 }
 
-func (r *Roster) answer(q *Query) (a answer) {
+func (r *Roster) answer(q *Query) *answer {
+	a := new(answer)
 	switch q.Verb {
 	case invalidate:
 		r.cache.invalidate(q.Slots)
 	case Names, Clients:
 		r.Local.List(q, func(item string) {
-			if a.Bytes += itemBytes + 3*len(item); q.Parts > 0 || a.Bytes <= smallBytes {
+			a.Bytes += itemBytes + 3*len(item)
+			if q.Parts > 0 || a.Bytes <= smallBytes {
 				a.Items = append(a.Items, []byte(item))
 			} else {
 				a.Items = nil
@@ -145,10 +151,10 @@ func (r *Roster) answer(q *Query) (a answer) {
 const self = ""
 
 func (r *Roster) members() []string {
-	if r.Peers == nil {
+	if r.peers == nil {
 		return nil
 	}
-	return r.Peers.Members()
+	return r.peers.Members()
 }
 
 // ask returns each member's answer, which is empty for one that cannot be reached.
@@ -163,19 +169,20 @@ func (r *Roster) ask(ctx context.Context, turns chan struct{}, members []string,
 	}
 	// The local answer runs on the caller's goroutine, so that the client's session recovers a panic in it.
 	opts := ask.Options[string]{Inline: func(member string) bool { return member == self }}
-	replies := ask.All(ctx, members, opts, func(ctx context.Context, member string) (a answer, err error) {
+	replies := ask.All(ctx, members, opts, func(ctx context.Context, member string) (*answer, error) {
 		if member == self {
 			return r.answer(q), nil
 		}
-		err = r.Peers.Ask(ctx, member, q, &a)
-		return a, err
+		return r.peers.Ask(ctx, member, q)
 	})
 	if ctx.Err() != nil {
 		return nil, errTimeout
 	}
 	answers := make([]answer, len(replies))
 	for i, reply := range replies {
-		answers[i] = reply.Answer
+		if reply.Err == nil {
+			answers[i] = *reply.Answer
+		}
 	}
 	return answers, nil
 }

@@ -15,9 +15,10 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
-// member is one node of a test cluster, as its roster's Local and Peers.
+// member is one node of a test cluster, as its roster's Local and peers.
 type member struct {
 	*Roster
 	name    string
@@ -33,7 +34,8 @@ func newCluster() (a, b, c *member) {
 	all := []*member{{name: "a"}, {name: "b"}, {name: "c"}}
 	for _, m := range all {
 		m.Roster, m.cluster = New(), all
-		m.Local, m.Peers = localOf{m}, m
+		m.Local = localOf{m}
+		m.peers = m
 	}
 	return all[0], all[1], all[2]
 }
@@ -60,24 +62,33 @@ func (m *member) Members() (names []string) {
 	return names
 }
 
-func (m *member) Ask(ctx context.Context, name string, in, out any) error {
+func (m *member) Ask(ctx context.Context, name string, q *Query) (*answer, error) {
 	to := m.cluster[name[0]-'a']
 	if to.asked.Add(1); to.down.Load() {
-		return errors.New("down")
+		return nil, errors.New("down")
 	}
-	request, _ := json.Marshal(in)
-	a, err := to.Answer(ctx, request)
+	request, _ := json.Marshal(q)
+	a, err := to.serveJSON(ctx, request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	select {
 	case <-time.After(time.Duration(to.delay.Load())):
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 	body, _ := json.Marshal(a)
 	to.largest.Store(max(to.largest.Load(), int64(len(body))))
-	return json.Unmarshal(body, out)
+	out := new(answer)
+	return out, json.Unmarshal(body, out)
+}
+
+func (m *member) serveJSON(ctx context.Context, request []byte) (*answer, error) {
+	q := new(Query)
+	if err := json.Unmarshal(request, q); err != nil {
+		return nil, err
+	}
+	return m.question().Serve(ctx, q)
 }
 
 func (m *member) wantReceivers(t *testing.T, want int, wantWait bool) {
@@ -155,11 +166,18 @@ func TestLongListIsReservedAndSentInParts(t *testing.T) {
 	}
 }
 
+func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
+	t.Parallel()
+	if q := New().question(); q.Name != "roster" || q.Level != feature.Roster || !q.WhileResponsive {
+		t.Errorf("got %+v", q)
+	}
+}
+
 func TestInvalidQueriesAreRefused(t *testing.T) {
 	t.Parallel()
 	a, _, _ := newCluster()
-	for _, request := range []string{`[`, `{"Verb":"names"}`, `{"Verb":"receivers"}`, `{"Verb":"subscribers","Kind":3}`} {
-		if _, err := a.Answer(t.Context(), json.RawMessage(request)); err == nil {
+	for _, request := range []string{`{"Verb":"names"}`, `{"Verb":"receivers"}`, `{"Verb":"subscribers","Kind":3}`} {
+		if _, err := a.serveJSON(t.Context(), []byte(request)); err == nil {
 			t.Errorf("%s was answered", request)
 		}
 	}

@@ -2,8 +2,6 @@ package sentinel
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // fanout is how many members a node calls with each heartbeat.
@@ -66,17 +65,20 @@ func (s *state) merge(m *message, now time.Time) {
 	s.checkMajority(now)
 }
 
-// Answer answers another member's call.
-func (s *Sentinel) Answer(_ context.Context, request json.RawMessage) (any, error) {
-	var m message
-	if err := json.Unmarshal(request, &m); err != nil {
-		return nil, fmt.Errorf("decode Sentinel heartbeats: %w", err)
-	}
+// Attach connects the Sentinel to those of the other members. It must be called before either n or s runs.
+func (s *Sentinel) Attach(n *node.Node) { s.send = s.question().Register(n).Ask }
+
+func (s *Sentinel) question() node.Question[message, message] {
+	return node.Question[message, message]{Name: "sentinel", Serve: s.serve}
+}
+
+// serve answers another member's call.
+func (s *Sentinel) serve(_ context.Context, m *message) (*message, error) {
 	s.activate()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	s.merge(&m, now)
+	s.merge(m, now)
 	s.update(now)
 	return s.message(now), nil
 }
@@ -90,14 +92,14 @@ func (s *Sentinel) exchange(ctx context.Context, calls *sync.WaitGroup) {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	// Each answer is merged as it arrives, so that a silent member delays no other. A failure shows as silence.
 	call := func(ctx context.Context, m Member) (struct{}, error) {
-		var in message
-		if err := s.cfg.Ask(ctx, m.Name, out, &in); err != nil {
+		in, err := s.send(ctx, m.Name, out)
+		if err != nil {
 			return struct{}{}, err
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.answered = time.Now()
-		s.merge(&in, s.answered)
+		s.merge(in, s.answered)
 		s.update(s.answered)
 		return struct{}{}, nil
 	}

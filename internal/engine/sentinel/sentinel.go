@@ -35,8 +35,6 @@ type Config struct {
 	Members func() []Member
 	// Available reports whether the node serves requests.
 	Available func() bool
-	// Ask calls [Sentinel.Answer] at another member.
-	Ask func(ctx context.Context, member string, in, out any) error
 }
 
 // Listener receives events from [Sentinel.Run]. Its methods must not block.
@@ -53,6 +51,8 @@ type Sentinel struct {
 	cfg  Config
 	wake chan struct{} // capacity 1: there may be events
 	news chan struct{} // capacity 1: the others should hear from this node now
+	// send exchanges messages with another member. Attach sets it.
+	send func(ctx context.Context, member string, m *message) (*message, error)
 
 	mu sync.Mutex // guards what follows
 	state
@@ -60,7 +60,7 @@ type Sentinel struct {
 	changed      chan struct{}                 // closed and replaced at each update
 }
 
-// New returns a Sentinel that is idle.
+// New returns a Sentinel that is idle. [Sentinel.Attach] must be called before it runs.
 func New(cfg Config) *Sentinel {
 	cfg.Names = append([]string{DefaultName}, cfg.Names...)
 	return &Sentinel{

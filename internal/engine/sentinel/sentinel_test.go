@@ -56,8 +56,8 @@ func (c *cluster) start(name, addr string) {
 		Name: name, Boot: c.boots, Addr: addr, Names: []string{"of-" + name},
 		Members:   func() []Member { return locked(c, func() []Member { return slices.Clone(c.members) }) },
 		Available: func() bool { return locked(c, func() bool { return c.busy != name }) },
-		Ask:       func(ctx context.Context, to string, in, out any) error { return c.call(ctx, name, to, in, out) },
 	})
+	s.send = func(ctx context.Context, to string, m *message) (*message, error) { return c.call(ctx, name, to, m) }
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx, listener{c, name}) })
@@ -70,7 +70,7 @@ func (c *cluster) start(name, addr string) {
 	c.t.Cleanup(c.stops[name])
 }
 
-func (c *cluster) call(ctx context.Context, from, to string, in, out any) error {
+func (c *cluster) call(ctx context.Context, from, to string, m *message) (*message, error) {
 	time.Sleep(time.Millisecond)
 	var target *Sentinel
 	c.set(func() {
@@ -80,15 +80,23 @@ func (c *cluster) call(ctx context.Context, from, to string, in, out any) error 
 	})
 	if target == nil {
 		<-ctx.Done()
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
-	request, _ := json.Marshal(in)
-	answer, err := target.Answer(ctx, request)
+	answer, err := target.question().Serve(ctx, c.throughJSON(m))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	reply, _ := json.Marshal(answer)
-	return json.Unmarshal(reply, out)
+	return c.throughJSON(answer), nil
+}
+
+// throughJSON returns a message as another node receives it.
+func (c *cluster) throughJSON(m *message) *message {
+	out := new(message)
+	encoded, _ := json.Marshal(m)
+	if err := json.Unmarshal(encoded, out); err != nil {
+		c.t.Error(err)
+	}
+	return out
 }
 
 func (c *cluster) cut(drops func(from, to string) bool) { c.set(func() { c.drops = drops }) }
@@ -319,4 +327,11 @@ func TestOlderAndHiddenNodesCountButAreNotNamed(t *testing.T) {
 			t.Error("two of five members name a node")
 		}
 	})
+}
+
+func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
+	t.Parallel()
+	if q := New(Config{}).question(); q.Name != "sentinel" || q.WhileResponsive {
+		t.Errorf("got %+v", q)
+	}
 }

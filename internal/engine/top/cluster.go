@@ -3,8 +3,6 @@ package top
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // The limits of a query's lists.
@@ -24,20 +24,23 @@ const (
 	maxAsking = 4
 )
 
-// Peers reaches the monitors of the other members; see node.RosterSubstrate.
-type Peers interface {
+// peers reaches the monitors of the other members; see [node.Asker].
+type peers interface {
 	Members() []string
-	Ask(ctx context.Context, member string, in, out any) error
+	Ask(ctx context.Context, member string, q *query) (*report, error)
 }
 
-// Answer answers another member's query.
-func (m *Monitor) Answer(ctx context.Context, request json.RawMessage) (any, error) {
-	var q query
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, fmt.Errorf("decode a query about load: %w", err)
-	}
+// Attach connects the monitor to those of the other members. It must be called before n runs.
+func (m *Monitor) Attach(n *node.Node) { m.peers = m.question().Register(n) }
+
+func (m *Monitor) question() node.Question[query, report] {
+	return node.Question[query, report]{Name: "top", Serve: m.serve, Level: feature.Roster, WhileResponsive: true}
+}
+
+// serve answers another member's query.
+func (m *Monitor) serve(ctx context.Context, q *query) (*report, error) {
 	q.Limit = min(max(q.Limit, 1), MaxSlowLogLimit)
-	return m.report(ctx, &q), nil
+	return m.report(ctx, q), nil
 }
 
 // ask returns the report of each member, by name. One that does not answer in time is Missing.
@@ -49,8 +52,8 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 		return nil
 	}
 	names, reachable := []string{m.name}, []string(nil)
-	if m.Peers != nil {
-		reachable = m.Peers.Members()
+	if m.peers != nil {
+		reachable = m.peers.Members()
 		names = slices.Concat(names, reachable, m.Members())
 	}
 	slices.Sort(names)
@@ -60,15 +63,17 @@ func (m *Monitor) ask(ctx context.Context, q *query) []*report {
 		if name == m.name {
 			return m.report(ctx, q), nil
 		}
-		r := new(report)
-		if !slices.Contains(reachable, name) || m.Peers.Ask(ctx, name, q, r) != nil {
-			r = &report{Node: client.NodeLoad{Name: name, Missing: true}}
+		if !slices.Contains(reachable, name) {
+			return nil, nil
 		}
-		return r, nil
+		return m.peers.Ask(ctx, name, q)
 	})
 	reports := make([]*report, len(replies))
 	for i, reply := range replies {
 		reports[i] = reply.Answer
+		if reply.Answer == nil {
+			reports[i] = &report{Node: client.NodeLoad{Name: reply.Member, Missing: true}}
+		}
 	}
 	return reports
 }

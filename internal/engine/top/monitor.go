@@ -39,7 +39,6 @@ type Sources struct {
 	Largest       func(ctx context.Context, prefix []byte, limit int) (keys []client.LargeKey, scanned float64)
 	// Members returns the names of all members, including those that are down.
 	Members func() []string
-	Peers   Peers
 }
 
 // Monitor observes one node. It is safe for concurrent use once its Sources are set.
@@ -50,6 +49,7 @@ type Monitor struct {
 	MemoryWaits atomic.Int64
 
 	name      string
+	peers     peers // It is nil without Attach.
 	logger    hclog.Logger
 	logged    logthrottle.Throttle
 	flights   flights

@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
@@ -33,21 +34,29 @@ type cluster struct {
 
 func (c *cluster) Members() []string { return append([]string{"a", "b"}, c.failing...) }
 
-func (c *cluster) Ask(ctx context.Context, member string, in, out any) error {
+func (c *cluster) Ask(ctx context.Context, member string, q *query) (*report, error) {
 	if member == "silent" {
 		<-ctx.Done()
 	}
 	m := map[string]*Monitor{"a": c.a, "b": c.b}[member]
 	if m == nil {
-		return errors.New("no answer")
+		return nil, errors.New("no answer")
 	}
-	request, _ := json.Marshal(in)
-	answer, err := m.Answer(ctx, request)
+	answer, err := m.question().Serve(ctx, throughJSON(c.t, q))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	encoded, err := json.Marshal(answer)
-	return errors.Join(err, json.Unmarshal(encoded, out))
+	return throughJSON(c.t, answer), nil
+}
+
+// throughJSON returns a value as another node receives it.
+func throughJSON[T any](t *testing.T, in *T) *T {
+	out := new(T)
+	encoded, err := json.Marshal(in)
+	if err := errors.Join(err, json.Unmarshal(encoded, out)); err != nil {
+		t.Error(err)
+	}
+	return out
 }
 
 func (c *cluster) top(g *auth.Grant) *client.Top { return c.a.Top(c.t.Context(), g, 10) }
@@ -74,7 +83,8 @@ func simulate(t *testing.T, setUp func(*Sources), run func(*testing.T, *cluster)
 			setUp(&c.b.Sources)
 		}
 		for _, m := range []*Monitor{c.a, c.b} {
-			m.Peers, m.Members = c, func() []string { return []string{"a", "b"} }
+			m.peers = c
+			m.Members = func() []string { return []string{"a", "b"} }
 			go func() { _ = m.Run(t.Context()) }()
 		}
 		run(t, c)
@@ -370,5 +380,12 @@ func BenchmarkObserve(b *testing.B) {
 		}
 		use(m, 0, "key")
 		m.Record(r, &Cost{Took: time.Millisecond})
+	}
+}
+
+func TestQuestionMatchesTheReleasedProtocol(t *testing.T) {
+	t.Parallel()
+	if q := New("a", hclog.NewNullLogger()).question(); q.Name != "top" || q.Level != feature.Roster || !q.WhileResponsive {
+		t.Errorf("got %+v", q)
 	}
 }
