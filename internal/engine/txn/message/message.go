@@ -4,9 +4,9 @@ package message
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 )
 
@@ -51,12 +51,12 @@ func (s *Sender) send(ctx context.Context, to string, urgent bool, message []byt
 
 // AskAll is like Ask for all members that are up.
 func (s *Sender) AskAll(ctx context.Context, message []byte) []*format.Decoder {
-	members := s.Node.Members()
-	answers := make([]*format.Decoder, len(members))
-	var asked sync.WaitGroup
-	for i, name := range members {
-		asked.Go(func() { answers[i] = s.Ask(ctx, name, message) })
+	replies := ask.All(ctx, s.Node.Members(), ask.Options[string]{}, func(ctx context.Context, name string) (*format.Decoder, error) {
+		return s.Ask(ctx, name, message), nil
+	})
+	answers := make([]*format.Decoder, len(replies))
+	for i, reply := range replies {
+		answers[i] = reply.Answer
 	}
-	asked.Wait()
 	return answers
 }
