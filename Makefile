@@ -70,8 +70,8 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
-RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel top txn watch)
-RACE_PACKAGES += $(addprefix ./internal/base/,clientmem connlimit gate httpconn sizegate socket tlsconn transfer work)
+RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel top txn/... watch)
+RACE_PACKAGES += $(addprefix ./internal/base/,ask clientmem connlimit gate httpconn sizegate socket tlsconn transfer work)
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
 RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
