@@ -22,8 +22,9 @@ import (
 )
 
 const (
-	// The node gets at most ChunkOps operations or ChunkBytes at once, so that other requests can pass.
-	ChunkOps   = 256
+	// ChunkOps is how many operations the node gets at once, so that other requests can pass.
+	ChunkOps = 256
+	// ChunkBytes limits the size of their values in the same way.
 	ChunkBytes = 1 << 20
 	// RoundTripOps is how many small operations DoAll performs in one round trip.
 	RoundTripOps = concurrency * ChunkOps

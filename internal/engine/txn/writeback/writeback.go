@@ -64,7 +64,13 @@ func (wb *WriteBack) headers() []pageWrite { return wb.pages[len(wb.pages)-wb.le
 // keys from the cache.
 func (w *Writer) plan(withPages bool, release func(*cache.Key) bool) *WriteBack {
 	c := w.cfg.Cache
-	wb := &WriteBack{through: w.cfg.Journal.Seq, planned: w.cfg.Now(), logged: w.cfg.Journal.Logged, grown: w.cfg.Space.Grown}
+	wb := &WriteBack{
+		scope:   keysOnly,
+		through: w.cfg.Journal.Seq,
+		planned: w.cfg.Now(),
+		logged:  w.cfg.Journal.Logged,
+		grown:   w.cfg.Space.Grown,
+	}
 	if withPages || c.DirtyBytes == 0 {
 		wb.scope = checkpoint
 	}
