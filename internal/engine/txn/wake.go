@@ -9,7 +9,8 @@ import (
 
 // A blocked request waits for a write to one of its keys. Those stay claimed, so every write but a blind one comes
 // to the executor, and runs the key's waiters in the same batch. The recheck in each period finds a blind write or
-// an expiry. Package session keeps the waiters in order, and ends the wait when the request's origin cancels it.
+// an expiry. Package session keeps the waiters in order, and its Table.Cancel ends the wait when the client times
+// out or leaves.
 
 // appendWoken appends the keys with waiters that a run has written. It skips those that the run's own request
 // waits for, because taking from a key gives other waiters nothing.

@@ -185,7 +185,8 @@ func (w *Writer) start(ctx context.Context, wb *WriteBack) {
 
 func always(*cache.Key) bool { return true }
 
-// ReleaseKeys writes back and releases all keys, and waits for that. It starts the time until the first checkpoint.
+// ReleaseKeys writes back and releases all keys, and waits for that. It is for a takeover, so the interval
+// between checkpoints counts from its end.
 func (w *Writer) ReleaseKeys(ctx context.Context) error {
 	err := w.runNow(ctx, w.plan(false, always))
 	w.checkpointed = time.Now()
