@@ -114,9 +114,7 @@ func (srv *server) writeRecord(c *conn) error {
 	return errors.New("too many concurrent updates of the store record")
 }
 
-// roomRetries is how often a write is repeated while it waits for memory that will soon be free.
-const roomRetries = 7
-
+// roomBackoff is the pause before a write is repeated while it waits for memory that will soon be free.
 var roomBackoff = sleep.Backoff{First: time.Millisecond, Max: 64 * time.Millisecond}
 
 // storeRecord stores a record in place of the one with that cas. A server that
@@ -153,13 +151,15 @@ func (srv *server) storeRecord(c *conn, data []byte, cas uint64) error {
 	return err
 }
 
-// putIntoRoom stores an item where another one has just made room for it. That is free once no
-// thread of the server looks at the other.
-func (c *conn) putIntoRoom(key string, data []byte, cas uint64) error {
-	err := c.put(key, data, cas, 0)
-	for n := 0; errors.Is(err, kv.ErrFull) && n < roomRetries; n++ {
-		time.Sleep(roomBackoff.Delay(n))
+// putIntoRoom stores an item in the memory that another one has just freed. The server keeps that memory while any
+// of its threads uses the other item, so the write is repeated for a third of the time that the server may take to answer.
+func (c *conn) putIntoRoom(key string, data []byte, cas uint64) (err error) {
+	deadline := time.Now().Add(c.patience / 3)
+	for range roomBackoff.Attempts(c.call) {
 		err = c.put(key, data, cas, 0)
+		if !errors.Is(err, kv.ErrFull) || time.Now().After(deadline) {
+			break
+		}
 	}
 	return err
 }
