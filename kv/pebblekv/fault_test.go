@@ -135,11 +135,19 @@ func await(t *testing.T, most time.Duration, what string, try func() error) {
 	}
 }
 
-// waitWorking writes until that succeeds.
+// waitWorking writes until that succeeds, and no earlier fault of a background flush is yet to be noticed.
 func waitWorking(t *testing.T, s *Store, m *model) {
 	t.Helper()
 	e := kv.Entry{Key: []byte("probe"), Version: kv.Version{Time: 1}}
-	await(t, 2*time.Minute, "the disk works again, and a write", func() error { return put(s, e) })
+	await(t, 2*time.Minute, "the disk works again, and a write", func() error {
+		if err := put(s, e); err != nil {
+			return err
+		}
+		return s.readOnce(t.Context(), func(current *engine) error {
+			current.disk.settle()
+			return current.trusted()
+		})
+	})
 	m.acknowledged([]kv.Entry{e})
 }
 
@@ -364,4 +372,32 @@ func TestQuota(t *testing.T) {
 	if n := strings.Count(log.String(), "\n"); n != 2 {
 		t.Errorf("%d lines, want one that it is full and one that it is not: %s", n, &log)
 	}
+}
+
+// slowError blocks whoever examines it until it is released.
+type slowError struct{ examined, released chan struct{} }
+
+func (slowError) Error() string { return "slow" }
+
+func (e slowError) Is(error) bool {
+	select {
+	case e.examined <- struct{}{}:
+	case <-e.released:
+	}
+	<-e.released
+	return false
+}
+
+func TestChangeIsInProgressUntilItsFaultIsRecorded(t *testing.T) {
+	t.Parallel()
+	g := &guard{ended: make(chan struct{})}
+	cause := slowError{examined: make(chan struct{}), released: make(chan struct{})}
+	go g.change("create", "table", "", func() error { return cause })
+	<-cause.examined
+	if g.writing.TryLock() {
+		t.Error("settle would return before the fault is recorded")
+		g.writing.Unlock()
+	}
+	close(cause.released)
+	<-g.ended
 }

@@ -90,7 +90,7 @@ func (g *guard) fail(f *fault) {
 	}
 }
 
-// settle waits until no change is under way in a broken guard.
+// settle waits until the changes in progress have ended, and their faults are recorded. A broken guard makes no further ones.
 func (g *guard) settle() {
 	g.writing.Lock()
 	defer g.writing.Unlock()
@@ -102,24 +102,33 @@ const compaction vfs.DiskWriteCategory = "pebble-compaction"
 // change makes a change to the disk and reports whether it was made. If it
 // was not, it must be pretended. The error is one that Pebble may know of.
 func (g *guard) change(op, path string, category vfs.DiskWriteCategory, do func() error) (made bool, err error) {
+	made, err = g.attempt(op, path, category, do)
+	if err == nil {
+		return made, nil
+	}
+	g.short()
+	select {
+	case <-g.ended:
+		return false, nil
+	case <-time.After(g.pause):
+		return true, err
+	}
+}
+
+// attempt makes a change unless the guard is broken. A failure breaks the guard, except that it returns the
+// error of a compaction that has found the disk full.
+func (g *guard) attempt(op, path string, category vfs.DiskWriteCategory, do func() error) (made bool, err error) {
 	g.writing.RLock()
+	defer g.writing.RUnlock()
 	if g.broken.Load() != nil {
-		g.writing.RUnlock()
 		return false, nil
 	}
 	err = do()
-	g.writing.RUnlock()
-	switch {
-	case err == nil:
+	if err == nil {
 		return true, nil
-	case noRoom(err) && category == compaction:
-		g.short()
-		select {
-		case <-g.ended:
-			return false, nil
-		case <-time.After(g.pause):
-			return true, err
-		}
+	}
+	if noRoom(err) && category == compaction {
+		return false, err
 	}
 	g.fail(&fault{op: op, path: path, err: err, sync: op == "sync" || op == "close"})
 	return false, nil
