@@ -18,7 +18,9 @@ func fullUntil(t *testing.T, free time.Time) *conn {
 	client, server := net.Pipe()
 	t.Cleanup(func() { client.Close() })
 	go func() {
-		for lines := bufio.NewScanner(server); lines.Scan() && lines.Scan(); {
+		lines := bufio.NewScanner(server)
+		for lines.Scan() {
+			lines.Scan() // A command is followed by its data.
 			if time.Now().Before(free) {
 				io.WriteString(server, "SERVER_ERROR out of memory storing object\r\n")
 			} else {
