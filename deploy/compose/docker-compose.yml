@@ -25,6 +25,7 @@ services:
     command:
       - serve
       - --http=${ADDRESS}:8080
+      - --redis=${ADDRESS}:6379
       - --gossip=${ADDRESS}:7946
       - --peer=${ADDRESS}:7947
       - --store=disk:/data
@@ -34,6 +35,7 @@ services:
       THUNDERDB_ADDR: ${ADDRESS:?set ADDRESS in .env to the IP address of this machine}:8080
       THUNDERDB_JOIN: ${SEEDS:?set SEEDS in .env to the gossip addresses of the nodes}
       THUNDERDB_TOKEN: "@/certs/token"
+      # THUNDERDB_TOKENS: /certs/clients # the applications' tokens, from `thunderdb token create`
       THUNDERDB_TLS_CA: /certs/ca.crt
       THUNDERDB_TLS_CERT: /certs/node.crt
       THUNDERDB_TLS_KEY: /certs/node.key
