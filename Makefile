@@ -222,6 +222,7 @@ PYTHON = /usr/lib/python3/dist-packages
 CLIENTS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium
 CLIENTS += django-admin:python3-django-redis $(PYTHON)/redis:python3-redis php:php-cli /usr/share/doc/php-redis:php-redis
 CLIENTS += sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-celery $(PYTHON)/channels_redis:python3-channels-redis
+CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis
 export PATH := $(PATH):$(CURDIR)/bin/tools/bin
 
 servers:
