@@ -70,7 +70,8 @@ type HotKey struct {
 	Share        float64 `json:"share"` // of all operations, from 0 to 1
 }
 
-// LargeKey is a key with a large value.
+// LargeKey is a key whose value has at least 4 KiB. Elements is the length of a collection, as XLEN or HLEN
+// returns it, or 0 if the cluster did not count it in time.
 type LargeKey struct {
 	KeyName
 	Type     string `json:"type"` // as Redis's TYPE

@@ -1038,8 +1038,8 @@ components:
               key: {type: string}
               key_b64: {$ref: "#/components/schemas/Base64"}
               type: {type: string}
-              bytes: {type: integer}
-              elements: {type: integer}
+              bytes: {type: integer, description: At least 4096}
+              elements: {type: integer, description: "The length of a collection; absent if it is 0 or was not counted in time"}
         slow_commands:
           type: array
           items:

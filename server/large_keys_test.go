@@ -57,6 +57,22 @@ func TestTopFollowsLargeKeysInACluster(t *testing.T) {
 	awaitLargeKeys(t, c, "0 events stream 6")
 }
 
+func TestTopCountsOnlyTheEntriesOfAStream(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{Name: "a", Listen: Listen{Redis: "127.0.0.1:0"}})
+	_, do := redisSession(t, s)
+	const fill = `for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'n', string.rep('v', ARGV[2])) end`
+	mustCommand(t, s, "EVAL", fill, "1", "inline", "5", "1000")
+	mustCommand(t, s, "EVAL", fill, "1", "paged", "500", "1000")
+	for _, key := range []string{"inline", "paged"} {
+		mustCommand(t, s, "XGROUP", "CREATE", key, "group", "0")
+		mustCommand(t, s, "XREADGROUP", "GROUP", "group", "consumer", "COUNT", "3", "STREAMS", key, ">")
+	}
+	do("MOVE paged 7", "1")
+	do("SET tiny 2", "OK")
+	awaitLargeKeys(t, httpClient(t, s.HTTPAddr()), "7 paged stream 500", "0 inline stream 5")
+}
+
 func TestTopFindsOldKeysAndWriteLatencyOnDisk(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Name: "a", Store: Store{URL: "disk:" + t.TempDir()}}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
+	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
 	"github.com/thunderdb/thunderdb/internal/engine/top"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/node"
@@ -29,6 +30,7 @@ func (i *instance) newMonitor(transactions *txn.Layer, substrate node.Substrate)
 	m := top.New(i.Name, i.Logger.Named("top"))
 	m.Sources = top.Sources{
 		Transactions: transactions.Stats, WriteLatency: substrate.WriteLatency, Largest: i.large.Largest, Members: i.memberNames,
+		Length:        largekeys.Lengths(i.node),
 		MemoryWaiters: func() int { return transactions.Memory().Stats().Waiting },
 	}
 	m.Attach(i.node)

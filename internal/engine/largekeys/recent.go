@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// minRecent is the smallest size that writes record. Smaller keys are left to the scan.
-	minRecent    = 1 << minRecentLog
-	minRecentLog = 12
+	// MinBytes is the size from which a key counts as large.
+	MinBytes    = 1 << minBytesLog
+	minBytesLog = 12
 	// There are four size classes for each doubling, up to 4 GiB.
-	sizeClasses = 4 * (32 - minRecentLog)
+	sizeClasses = 4 * (32 - minBytesLog)
 	classKeys   = 32
 )
 
@@ -41,12 +41,12 @@ type write struct {
 
 func (r *recentWrites) class(size int64) *sizeClass {
 	log := bits.Len64(uint64(size)) - 1
-	return &r[min(4*(log-minRecentLog)+int(size>>(log-2)&3), sizeClasses-1)]
+	return &r[min(4*(log-minBytesLog)+int(size>>(log-2)&3), sizeClasses-1)]
 }
 
 func (r *recentWrites) add(e *kv.Entry) {
 	size := sizeOf(e)
-	if size < minRecent || namespace.Of(e.Key) == namespace.Internal {
+	if size < MinBytes || namespace.Of(e.Key) == namespace.Internal {
 		return
 	}
 	c, hash := r.class(size), xxhash.Sum64(e.Key)
@@ -61,9 +61,6 @@ func (r *recentWrites) add(e *kv.Entry) {
 
 // forget removes a candidate, unless it has been written again.
 func (r *recentWrites) forget(old candidate) {
-	if old.size < minRecent {
-		return
-	}
 	c := r.class(old.size)
 	c.mu.Lock()
 	defer c.mu.Unlock()

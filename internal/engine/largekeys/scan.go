@@ -155,6 +155,9 @@ func (s *scan) read(ctx context.Context, partition int, searches []*search) erro
 			return true
 		}
 		size := sizeOf(e)
+		if size < MinBytes {
+			return true
+		}
 		for _, x := range searches {
 			if hasPrefix(e.Key, x.prefix) {
 				x.ranking.offer(e.Key, size)

@@ -11,7 +11,7 @@ func TestScanIsPacedAndRunsOnlyOnDemand(t *testing.T) {
 	withScan(t, func(t *testing.T, f *fixture) {
 		const each = 40 * time.Millisecond
 		f.scanTime.Store(int64(each))
-		f.preload(text("old", 10))
+		f.preload(text("old", 5000))
 		wantScans := func(after time.Duration, want int64, state string) {
 			t.Helper()
 			<-time.After(after)
@@ -33,14 +33,14 @@ func TestScanIsPacedAndRunsOnlyOnDemand(t *testing.T) {
 			t.Errorf("scanned %v, want 0.5", scanned)
 		}
 		wantScans(time.Minute, stepPartitions, "the pass has resumed")
-		f.preload(text("unnoticed", 20))
-		if scanned := f.want("", 10, "old=10"); scanned != 1 {
+		f.preload(text("unnoticed", 6000))
+		if scanned := f.want("", 10, "old=5000"); scanned != 1 {
 			t.Errorf("scanned %v after a pass", scanned)
 		}
 		wantScans(time.Hour, 0, "the next pass was not due")
 
 		f.scanTime.Store(0)
-		f.want("", 10, "unnoticed=20", "old=10")
+		f.want("", 10, "unnoticed=6000", "old=5000")
 	})
 }
 
@@ -48,12 +48,12 @@ func TestScanKeepsBoundedResults(t *testing.T) {
 	t.Parallel()
 	withScan(t, func(t *testing.T, f *fixture) {
 		for i := range 3 * rankedKeys {
-			f.preload(text(fmt.Sprint("key", i), i))
+			f.preload(text(fmt.Sprint("key", i), 5000+i))
 		}
 		for i := range 2 * maxSearches {
 			f.want(fmt.Sprint("none", i), 1)
 		}
-		if scanned := f.want("key", 2, "key599=599", "key598=598"); scanned != 1 {
+		if scanned := f.want("key", 2, "key599=5599", "key598=5598"); scanned != 1 {
 			t.Errorf("scanned %v of a small store", scanned)
 		}
 		searches := f.tracker.scan.searches

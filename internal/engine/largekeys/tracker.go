@@ -52,7 +52,7 @@ func New(local Substrate, store kv.Store, partitions int) *Tracker {
 // Observe tells the tracker of writes to the store; see node.Node.ObserveStore.
 func (t *Tracker) Observe(entries []kv.Entry) {
 	for i := range entries {
-		if e := &entries[i]; len(e.Value) >= minRecent || collection.IsStub(e.Value) {
+		if e := &entries[i]; len(e.Value) >= MinBytes || collection.IsStub(e.Value) {
 			t.recent.add(e)
 		}
 	}
@@ -64,9 +64,9 @@ func (t *Tracker) Run(ctx context.Context) error {
 	return nil
 }
 
-// Largest returns up to limit keys of any database that start with prefix, the largest first, and the share
-// of the store that has been scanned for that prefix. It returns within about 200 ms, with fewer keys if the
-// store is too slow. A stream's elements include the records of its consumer groups.
+// Largest returns up to limit keys of any database that start with prefix and have at least MinBytes, the largest
+// first, and the share of the store that has been scanned for that prefix. It returns within about 200 ms, with
+// fewer keys if the store is too slow. Elements is 0 if counting needs the key's pages; see [Lengths].
 func (t *Tracker) Largest(ctx context.Context, prefix []byte, limit int) (keys []client.LargeKey, scanned float64) {
 	search, scanned := t.scan.await(ctx, string(prefix))
 
@@ -104,19 +104,20 @@ func (t *Tracker) candidates(s *search) []candidate {
 	})
 }
 
-// verify reads a candidate, corrects the hints about it, and reports whether it exists.
+// verify reads a candidate, corrects the hints about it, and reports whether it is still a large key.
 func (t *Tracker) verify(ctx context.Context, s *search, c candidate) (client.LargeKey, bool) {
 	stored, err := t.local.Peek(ctx, []byte(c.key))
 	if err != nil && !errors.Is(err, kv.ErrNotFound) { // the node reports the faults of its store
 		return client.LargeKey{}, false
 	}
 	e := visible(&stored)
-	if err != nil || !e.Live(t.local.Now()) {
+	size := sizeOf(&stored)
+	now := t.local.Now()
+	if err != nil || !e.Live(now) || size < MinBytes {
 		t.recent.forget(c)
 		s.ranking.remove(c.key)
 		return client.LargeKey{}, false
 	}
-	size := sizeOf(&stored)
 	if size != c.size {
 		t.recent.forget(c)
 		s.ranking.remove(c.key)
@@ -130,11 +131,7 @@ func (t *Tracker) verify(ctx context.Context, s *search, c candidate) (client.La
 		key.Key, key.KeyB64 = string(name), nil
 	}
 	if typ != collection.String {
-		count, _, _ := collection.Stat(typ, e.Value) // 0 if the value is damaged
-		if typ == collection.Stream && count > 0 {
-			count-- // its metadata
-		}
-		key.Elements = int64(count)
+		key.Elements = int64(storedLength(&e, now))
 	}
 	return key, true
 }

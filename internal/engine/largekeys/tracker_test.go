@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/collection/pagestest"
+	"github.com/thunderdb/thunderdb/internal/data/stream"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -156,7 +157,7 @@ func TestDescribesEachStoredForm(t *testing.T) {
 	t.Parallel()
 	withEachSource(t, func(t *testing.T, f *fixture, put func(...kv.Entry)) {
 		hash, hashBytes := paged(t, "hash", collection.Hash, 900)
-		stream, streamBytes := paged(t, "claimed", collection.Stream, 601)
+		events, streamBytes := paged(t, "claimed", collection.Stream, 601)
 		freed, freedBytes := paged(t, "released", collection.Hash, 300)
 		released := *claim.Released(&freed)
 		released.Key = freed.Key
@@ -164,7 +165,7 @@ func TestDescribesEachStoredForm(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		put(in(15, hash), claimed(stream), released, text("\xff\xff", 5000),
+		put(in(15, hash), claimed(events), released, text("\xff\xff", 5000),
 			kv.Entry{Key: []byte("list"), Value: list, ContentType: collection.List.ContentType()},
 			kv.Entry{Key: []byte("like a stub"), Value: bytes.Repeat([]byte{2}, 6000)})
 		for i := range 4 * testPartitions { // so that each partition has some
@@ -172,7 +173,7 @@ func TestDescribesEachStoredForm(t *testing.T) {
 		}
 		want := []client.LargeKey{
 			{KeyName: client.KeyName{DB: 15, Key: "hash"}, Type: "hash", Bytes: hashBytes, Elements: 900},
-			{KeyName: client.KeyName{Key: "claimed"}, Type: "stream", Bytes: streamBytes, Elements: 600},
+			{KeyName: client.KeyName{Key: "claimed"}, Type: "stream", Bytes: streamBytes},
 			{KeyName: client.KeyName{Key: "released"}, Type: "hash", Bytes: freedBytes, Elements: 300},
 			{KeyName: client.KeyName{Key: "list"}, Type: "list", Bytes: int64(len(list)), Elements: 2},
 			{KeyName: client.KeyName{Key: "like a stub"}, Type: "string", Bytes: 6000},
@@ -184,18 +185,68 @@ func TestDescribesEachStoredForm(t *testing.T) {
 	})
 }
 
+func TestSmallKeysAreNotLarge(t *testing.T) {
+	t.Parallel()
+	withEachSource(t, func(_ *testing.T, f *fixture, put func(...kv.Entry)) {
+		put(text("empty", 0), text("byte", 1), text("below", 4095), text("large", 4096))
+		f.want("", 10, "large=4096")
+	})
+}
+
+func TestCountsOnlyWhatClientsSee(t *testing.T) {
+	t.Parallel()
+	withEachSource(t, func(t *testing.T, f *fixture, put func(...kv.Entry)) {
+		value := make([]byte, 5000)
+		save := func(key string, c *collection.Collection, inlineBytes int) kv.Entry {
+			saved, err := c.Save(pagestest.New(collection.Limits{Soft: inlineBytes, Hard: inlineBytes}, 0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return kv.Entry{Key: []byte(key), Value: saved, ContentType: c.Type().ContentType()}
+		}
+		for key, inlineBytes := range map[string]int{"inline hash": 1 << 20, "paged hash": 6000} {
+			hash := collection.New(collection.Hash)
+			hash.Put(collection.Always,
+				collection.Element{Name: []byte("expiring"), Value: value, Expires: f.Now() + 1000},
+				collection.Element{Name: []byte("permanent"), Value: value})
+			put(save(key, &hash, inlineBytes))
+		}
+		records := collection.New(collection.Stream)
+		s := stream.Open(&records)
+		s.Add(stream.NewEntry(stream.ID{Millis: 1}, [][]byte{value, value}))
+		s.Put(stream.Group{Name: []byte("group")})
+		s.Flush()
+		put(save("stream", &records, 1<<20))
+
+		want := func(elements map[string]int64) {
+			t.Helper()
+			keys, _ := f.tracker.Largest(t.Context(), nil, 10)
+			got := map[string]int64{}
+			for _, key := range keys {
+				got[key.Key] = key.Elements
+			}
+			if !reflect.DeepEqual(got, elements) {
+				t.Errorf("got %v, want %v", got, elements)
+			}
+		}
+		want(map[string]int64{"inline hash": 2, "paged hash": 2, "stream": 1})
+		<-time.After(time.Second)
+		want(map[string]int64{"inline hash": 1, "paged hash": 0, "stream": 1})
+	})
+}
+
 func TestReportsNothingStale(t *testing.T) {
 	t.Parallel()
 	withEachSource(t, func(t *testing.T, f *fixture, put func(...kv.Entry)) {
 		expiring, held := text("expiring", 80_000), text("held", 70_000)
 		expiring.Expires, held.Expires = f.Now()+1000, f.Now()+1000
-		put(text("deleted", 90_000), expiring, claimed(held), text("shrunk", 60_000), text("popped", 50_000), text("kept", 5000))
+		put(text("deleted", 90_000), expiring, claimed(held), text("shrunk", 60_000), text("tiny", 55_000), text("popped", 50_000), text("kept", 5000))
 		f.want("", 2, "deleted=90000", "expiring=80000")
 
-		put(kv.Entry{Key: []byte("deleted"), Deleted: true}, text("shrunk", 10), claimed(kv.Entry{Key: []byte("popped"), Deleted: true}))
+		put(kv.Entry{Key: []byte("deleted"), Deleted: true}, text("shrunk", 4500), text("tiny", 10), claimed(kv.Entry{Key: []byte("popped"), Deleted: true}))
 		<-time.After(time.Second)
 		f.want("", 1, "kept=5000")
-		f.want("", 10, "kept=5000", "shrunk=10")
+		f.want("", 10, "kept=5000", "shrunk=4500")
 		f.want("", 0)
 
 		f.peeks.Store(0)
@@ -240,7 +291,7 @@ func TestSlowOrFailingStoreDelaysNoAnswer(t *testing.T) {
 
 // BenchmarkApplied measures what a write to the store pays.
 func BenchmarkApplied(b *testing.B) {
-	for _, size := range []int{100, minRecent} {
+	for _, size := range []int{100, MinBytes} {
 		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {
 			tracker := New(nil, nil, 1)
 			entries := texts(strings.Repeat("k", 16), 1024, size)

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node"
@@ -19,7 +20,8 @@ const (
 	MaxLimit        = 100
 	MaxSlowLogLimit = 1000
 
-	askTimeout = 2 * time.Second
+	askTimeout    = 2 * time.Second
+	lengthTimeout = 250 * time.Millisecond
 	// maxAsking bounds the queries that one node sends at a time, and so their memory and CPU.
 	maxAsking = 4
 )
@@ -105,7 +107,10 @@ func (m *Monitor) Top(ctx context.Context, g *auth.Grant, limit int) *client.Top
 			*sum = *k
 		}
 	})
+	// Release 1fd8338 also reports small keys.
+	t.LargeKeys = slices.DeleteFunc(t.LargeKeys, func(k client.LargeKey) bool { return k.Bytes < largekeys.MinBytes })
 	t.LargeKeys = largest(t.LargeKeys, limit, func(k *client.LargeKey) float64 { return float64(k.Bytes) })
+	m.countElements(ctx, t.LargeKeys)
 	t.SlowCommands = slowest(t.SlowCommands, limit)
 	t.Blocked = largest(t.Blocked, limit, func(b *client.BlockedClient) float64 { return b.Seconds })
 	holders = largest(holders, findingsPerKind, func(h *holder) float64 { return float64(h.Bytes) / float64(h.Size) })
@@ -122,6 +127,36 @@ func (m *Monitor) Top(ctx context.Context, g *auth.Grant, limit int) *client.Top
 	}
 	t.Findings = findings(t, reports, holders)
 	return t
+}
+
+// countElements fills in the lengths that the members could not read from their own stores. It leaves out those
+// that take longer than lengthTimeout, because top must answer while the cluster is slow.
+func (m *Monitor) countElements(ctx context.Context, keys []client.LargeKey) {
+	if m.Length == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(lengthTimeout))
+	defer cancel()
+	type answer struct {
+		index  int
+		length int64
+	}
+	answers := make(chan answer, len(keys))
+	asked := 0
+	for i, key := range keys {
+		if key.Elements == 0 && key.Type != "string" {
+			asked++
+			go func() { answers <- answer{i, m.Length(ctx, key)} }() // a read from a stuck disk ignores ctx
+		}
+	}
+	for range asked {
+		select {
+		case a := <-answers:
+			keys[a.index].Elements = a.length
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // SlowLogs returns the newest entries of all nodes' slow logs. The client needs the admin permission.

@@ -37,6 +37,8 @@ type Sources struct {
 	Clients       func() int
 	WriteLatency  func() time.Duration
 	Largest       func(ctx context.Context, prefix []byte, limit int) (keys []client.LargeKey, scanned float64)
+	// Length returns the number of elements of a key for which Largest has none, or 0 if that is unknown.
+	Length func(ctx context.Context, key client.LargeKey) int64
 	// Members returns the names of all members, including those that are down.
 	Members func() []string
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -193,6 +194,45 @@ func TestUnfinishedAndBlockedRequestsAreVisible(t *testing.T) {
 				t.Errorf("after %d arrivals: %+v", left+1, got)
 			}
 		}
+	})
+}
+
+// reporting makes a node report some large keys.
+func reporting(keys ...client.LargeKey) func(*Sources) {
+	return func(s *Sources) {
+		s.Largest = func(context.Context, []byte, int) ([]client.LargeKey, float64) { return keys, 1 }
+	}
+}
+
+func TestSmallKeysOfAnEarlierReleaseAreNotLarge(t *testing.T) {
+	small := client.LargeKey{KeyName: client.KeyName{Key: "small"}, Type: "string", Bytes: 1}
+	simulate(t, reporting(small), func(t *testing.T, c *cluster) {
+		if got := c.top(auth.Cluster).LargeKeys; got == nil || len(got) > 0 {
+			t.Errorf("got %#v, want an empty list", got)
+		}
+	})
+}
+
+func TestSlowLengthDelaysNoAnswer(t *testing.T) {
+	key := func(name string, elements int64) client.LargeKey {
+		return client.LargeKey{KeyName: client.KeyName{Key: name}, Type: "stream", Bytes: 5000, Elements: elements}
+	}
+	simulate(t, reporting(key("stuck", 0), key("paged", 0), key("inline", 3)), func(t *testing.T, c *cluster) {
+		c.a.Length = func(_ context.Context, k client.LargeKey) int64 {
+			if k.Key == "stuck" {
+				<-t.Context().Done()
+			}
+			return largeElements
+		}
+		began := time.Now()
+		got := c.top(auth.Cluster).LargeKeys
+		if took := time.Since(began); took != lengthTimeout {
+			t.Errorf("took %v of simulated time", took)
+		}
+		if want := []client.LargeKey{key("stuck", 0), key("paged", largeElements), key("inline", 3)}; !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+		c.wantFindings(`large_key: the stream "paged" is large`)
 	})
 }
 
