@@ -1,10 +1,11 @@
 // The table of a collection's elements: one page at a time, with search and single-element edits.
 
 import { bytes as inBytes, count, duration, el, list, question } from "./dom.js";
-import { newElement, plainField, stringField } from "./fields.js";
+import { newElement, plainField, stringField, ttlField } from "./fields.js";
 import { fromBytes, show } from "./key.js";
 import { explain } from "./redis.js";
 import { may } from "./session.js";
+import { countdown } from "./ttl.js";
 import { textOf } from "./value.js";
 
 /** @typedef {import("./elements.js").Row} Row */
@@ -113,7 +114,9 @@ export class CollectionTable {
     const action = (label, click, text = label) => el("button", { class: "quiet", "aria-label": `${label} ${name}`, title: label, click }, text);
     const [verb, sign] = kind === "pending" ? ["Acknowledge", "Ack"] : ["Remove", "×"];
     const remove = async () => (await question(`${verb} ${name}?`, verb)) && this.#write(() => this.#elements.change(row, []), `${verb}d.`);
-    return el("tr", {}, this.#kind.at && el("td", { class: "note" }, row.at), cells.map((cell) => el("td", {}, el("div", { class: "clamp" }, cell))),
+    const columns = cells.map((cell) => el("td", {}, el("div", { class: "clamp" }, cell)));
+    if (row.expires) columns.at(-1).append(countdown(row.expires));
+    return el("tr", {}, this.#kind.at && el("td", { class: "note" }, row.at), columns,
       el("td", { class: "do" }, kind !== "pending" && action(may("write") && kind !== "stream" ? "Edit" : "View", () => this.#edit(row)),
         may("write") && action(verb, remove, sign)));
   }
@@ -139,9 +142,11 @@ export class CollectionTable {
       return this.#say(explain(problem), true);
     }
     const strings = () => fields.slice(kind === "hash" ? 1 : 0).map((field) => field.read());
+    const ttl = kind === "hash" ? ttlField(row.expires, readonly) : null;
+    const change = () => this.#elements.change(row, strings(), ttl?.isChanged() ? ttl.read() : undefined);
+    const omitted = row.omitted > 0 && el("p", { class: "note" }, `${count(row.omitted / 2)} more fields are not shown.`);
     const title = row.at !== null && el("h4", {}, `${this.#kind.at} ${row.at}`);
-    this.#showForm([title, fields.map(({ element }) => element), row.omitted > 0 && el("p", { class: "note" }, `${count(row.omitted / 2)} more fields are not shown.`)],
-      !readonly && (() => this.#write(() => this.#elements.change(row, strings()), "Saved.", true)));
+    this.#showForm([title, fields.map(({ element }) => element), ttl?.element, omitted], !readonly && (() => this.#write(change, "Saved.", true)));
   }
 
   /**

@@ -12,6 +12,8 @@ import * as scripts from "./scripts.js";
  * @property {Cell[]} cells
  * @property {number} omitted the strings of a stream entry that have no cell
  * @property {string} neighbors
+ * @property {number} storedExpiry a hash field's expiry time by the cluster's clock, in Unix milliseconds, or -1
+ * @property {number} expires the same time by the browser's clock, or 0
  * @property {number} total the collection's length when the row was read
  * @property {{position: Position, search: string}} source reads the row again
  */
@@ -55,8 +57,9 @@ export class Elements {
       const from = page.next;
       try {
         const [total, rows, cursor, skip, count] = await this.#read(from, search, pageSize - page.rows.length);
-        page.rows.push(...rows.map(([at, neighbors, strings, cells]) => ({
+        page.rows.push(...rows.map(([at, neighbors, strings, cells, storedExpiry = -1, left = 0]) => ({
           at, neighbors, total, omitted: strings - cells.length,
+          storedExpiry, expires: storedExpiry > 0 ? Date.now() + left : 0,
           cells: cells.map(([head, size, digest]) => ({ head: bytesOf(head), size, digest })),
           source: { position: at === null ? from : { cursor: at, count: 1 }, search: at === null ? search : "" },
         })));
@@ -89,7 +92,7 @@ export class Elements {
   };
 
   /**
-   * @param {(Uint8Array | string)[]} strings
+   * @param {import("./redis.js").Argument[]} strings
    * @param {{ttl: number | ""}} [newKey] given if the key must not exist; ttl is in milliseconds
    */
   add(strings, newKey) {
@@ -99,11 +102,13 @@ export class Elements {
   /**
    * @param {Row} row
    * @param {Uint8Array[]} strings the new contents, without a hash's field; none to remove the element
+   * @param {number | ""} [ttl] a hash field's new TTL in milliseconds, or "" for none; if omitted, the TTL is kept
    */
-  async change(row, strings) {
+  async change(row, strings, ttl) {
     if (this.kind === "stream") return command(["XDEL", this.key, row.at], this.db);
     if (this.kind === "pending") return command(["XACK", this.key, this.group, row.at], this.db);
     const name = this.kind === "list" ? row.at : await this.whole(row, row.cells[0]);
-    return this.#write(scripts.change, [name, row.cells.at(-1).digest, row.neighbors, row.total, ...strings]);
+    const expiry = ttl === undefined ? [] : [row.storedExpiry, ttl];
+    return this.#write(scripts.change, [name, row.cells.at(-1).digest, row.neighbors, row.total, ...strings, ...expiry]);
   }
 }

@@ -11,7 +11,7 @@ import * as receipt from "./receipt.js";
 import { command, explain } from "./redis.js";
 import { may, prefix } from "./session.js";
 import { streamView } from "./stream.js";
-import { formatTTL, parseTTL } from "./ttl.js";
+import { describeExpiry, formatTTL, parseTTL, updateCountdowns } from "./ttl.js";
 import * as value from "./value.js";
 import { where } from "./where.js";
 
@@ -19,6 +19,8 @@ import { where } from "./where.js";
 // string. A string has etag ("" if it is new), type, size, shown, and bytes unless it is too large to show; file
 // holds an upload that is to replace it. A new collection has first, the fields of its first element.
 let entry = null;
+
+const transferTimeout = 600_000; // ms for a value that is too large to show
 
 const panel = () => byId("entry");
 
@@ -42,6 +44,7 @@ export async function follow() {
   const { key, etag } = entry;
   const newer = byId("newer");
   byId("facts").replaceChildren(...list(describe()));
+  updateCountdowns(panel());
   const newest = await where(key, byId("where"));
   newer.hidden = !etag || !newest || newest.version <= etag.replaceAll('"', "") || (await isCurrent(key, etag));
   if (!newer.hidden) put(newer, newest.state, () => [
@@ -135,6 +138,8 @@ function facts({ headers }) {
 function showEntry(said) {
   const isNew = !entry.key;
   const readonly = !may("write");
+  // A hash without a TTL still expires with its last field.
+  const [ttlLabel, noTTL] = entry.collection === "hash" ? ["Whole hash expires in", "no TTL"] : ["Expires in", "never"];
   const asTyped = { autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
   panel().replaceChildren(...list(
     el("header", {},
@@ -148,7 +153,7 @@ function showEntry(said) {
     el("div", { id: "value" }, showValue(readonly)),
     el("div", { class: "fields" },
       !entry.collection && labelled("Content type", el("input", { name: "type", value: entry.type, readonly: readonly || !entry.bytes })),
-      labelled("Expires in", el("input", { name: "ttl", value: formatTTL(entry.expires), placeholder: "never, or 90s, 12h", readonly }))),
+      labelled(ttlLabel, el("input", { name: "ttl", value: formatTTL(entry.expires), placeholder: `${noTTL}, or 90s, 12h`, readonly }))),
     el("div", { id: "conflict" }),
     el("div", { class: "actions" },
       !readonly && el("button", { class: "main", id: "save", click: save }, isNew ? "Create" : entry.bytes ? "Save" : "Set TTL"),
@@ -164,9 +169,8 @@ const labelled = (text, field) => el("label", {}, text, field);
 
 function describe() {
   const { size, written, expires, etag } = entry;
-  const left = expires - Date.now();
   return [`Database ${database()}`, etag && ` · ${inBytes(size)}`, written > 0 && ` · written ${duration(Date.now() - written)} ago`,
-    expires > 0 && (left > 0 ? ` · expires in ${duration(left)}` : " · has expired"), etag && [" · ETag ", el("code", {}, etag.replaceAll('"', ""))]];
+    expires > 0 && ` · ${describeExpiry(expires)}`, etag && [" · ETag ", el("code", {}, etag.replaceAll('"', ""))]];
 }
 
 /** @type {(key: string) => Elements} */
@@ -191,18 +195,24 @@ function showValue(readonly) {
 async function download() {
   const { key } = entry;
   try {
-    const answer = await ask(`v1/kv/${locate(key)}`, { signal: AbortSignal.timeout(600_000) });
+    const answer = await ask(`v1/kv/${locate(key)}`, { signal: AbortSignal.timeout(transferTimeout) });
     value.download(await answer.blob(), show(key).split("/").at(-1) || "value");
   } catch (problem) {
     say(problem.message, true);
   }
 }
 
+/** @param {Event & {target: HTMLInputElement}} event */
 async function takeFile(event) {
   const [file] = event.target.files;
   if (!file) return;
-  entry.file = new Uint8Array(await file.arrayBuffer());
-  byId("save").textContent = "Save";
+  const target = entry;
+  const bytes = await value.readFile(file).catch((problem) => problem);
+  if (entry !== target) return; // another key was opened meanwhile
+  if (bytes instanceof Error) return say(bytes.message, true);
+  entry.file = bytes;
+  say("");
+  if (entry.key) byId("save").textContent = "Save";
   field("type").readOnly = false;
   field("type").value = file.type || "application/octet-stream";
   byId("value").replaceChildren(el("p", { class: "note" }, `${file.name}, ${inBytes(file.size)}, will be the value once it is saved.`));
@@ -250,7 +260,8 @@ async function expire(ms) {
   if (entry !== edited) return;
   Object.assign(entry, now);
   ttl.value = ttl.defaultValue = formatTTL(entry.expires);
-  say(ms ? "The TTL is set." : "The key no longer expires.");
+  const removed = entry.collection === "hash" ? "The TTL of the hash is removed. Its fields keep their own." : "The key no longer expires.";
+  say(ms ? "The TTL is set." : removed);
   follow();
   refresh();
 }
@@ -268,7 +279,8 @@ const condition = () => (entry.etag ? { "If-Match": entry.etag } : { "If-None-Ma
 async function change(key, request, done) {
   const changing = entry;
   try {
-    const answer = await ask(`v1/kv/${locate(key)}`, request);
+    const signal = request.body?.length > value.largestText ? AbortSignal.timeout(transferTimeout) : undefined;
+    const answer = await ask(`v1/kv/${locate(key)}`, { ...request, signal });
     refresh();
     if (entry !== changing) return; // another key was opened meanwhile
     if (request.method === "DELETE") return leave(receipt.written(answer, done));

@@ -1,9 +1,10 @@
 // The form fields of one collection element.
 
 import { bytes as inBytes, el } from "./dom.js";
+import { formatTTL, parseTTL } from "./ttl.js";
 import * as value from "./value.js";
 
-/** @typedef {{element: HTMLElement, read: () => Uint8Array | string}} Field read throws an Error for invalid input */
+/** @typedef {{element: HTMLElement, read: () => Uint8Array | string | number}} Field read throws an Error for invalid input */
 
 /**
  * Edits a string as text or in hexadecimal. Untouched bytes are returned as they are.
@@ -15,7 +16,7 @@ import * as value from "./value.js";
 export function stringField(label, bytes = new Uint8Array(), readonly = false) {
   let shown = value.open(bytes, "");
   if (shown.kind === "large") return fileField(label, bytes, readonly);
-  const area = el("textarea", { "aria-label": label, spellcheck: "false", autocapitalize: "off", readonly }, shown.text);
+  const area = el("textarea", { "aria-label": label, class: shown.kind, spellcheck: "false", autocapitalize: "off", readonly }, shown.text);
   const read = () => (area.value === shown.text ? bytes : value.close(shown, area.value, ""));
   const convert = ({ target }) => {
     try {
@@ -23,6 +24,7 @@ export function stringField(label, bytes = new Uint8Array(), readonly = false) {
       const next = target.checked ? { kind: "hex", text: value.hexOf(bytes) } : value.open(bytes, "");
       if (next.kind !== "large") shown = next;
       area.value = shown.text;
+      area.className = shown.kind;
     } catch {} // invalid hexadecimal stays as typed, and saving it reports the error
     target.checked = shown.kind === "hex";
   };
@@ -35,12 +37,28 @@ function fileField(label, bytes, readonly) {
   const note = el("p", { class: "note" }, `${label}: ${inBytes(bytes.length)}, too large to show.`);
   const upload = async ({ target: { files: [file] } }) => {
     if (!file) return;
-    bytes = new Uint8Array(await file.arrayBuffer());
-    note.textContent = `${label}: ${file.name}, ${inBytes(file.size)}, not saved yet.`;
+    try {
+      bytes = await value.readFile(file);
+      note.textContent = `${label}: ${file.name}, ${inBytes(file.size)}, not saved yet.`;
+    } catch (problem) {
+      note.textContent = problem.message;
+    }
   };
+  const input = el("input", { type: "file", name: "file", change: upload }); // only a named input counts as an unsaved change
   return { read: () => bytes, element: el("div", { class: "actions" }, note,
     el("button", { type: "button", click: () => value.download(bytes, label) }, "Download"),
-    !readonly && el("label", { class: "button" }, "Upload", el("input", { type: "file", change: upload }))) };
+    !readonly && el("label", { class: "button" }, "Upload", input)) };
+}
+
+/**
+ * Edits the TTL of a hash field. read returns milliseconds, or "" for none.
+ * @param {number} expires in Unix milliseconds, or 0
+ * @param {boolean} readonly
+ * @returns {Field & {isChanged: () => boolean}}
+ */
+export function ttlField(expires = 0, readonly = false) {
+  const input = el("input", { name: "field-ttl", value: formatTTL(expires), placeholder: "no TTL, or 90s, 12h", autocapitalize: "off", readonly });
+  return { element: el("label", {}, "Field expires in", input), read: () => parseTTL(input.value), isChanged: () => input.value !== input.defaultValue };
 }
 
 /** @type {(label: string, control: HTMLInputElement | HTMLSelectElement) => Field} */
@@ -49,12 +67,12 @@ export const plainField = (label, control) => ({ element: el("label", {}, label,
 /**
  * Returns the fields of a new element.
  * @param {import("./elements.js").Kind} kind
- * @returns {{element: HTMLElement, read: () => (Uint8Array | string)[]}}
+ * @returns {{element: HTMLElement, read: () => (Uint8Array | string | number)[]}}
  */
 export function newElement(kind) {
   const pair = () => [stringField("Field"), stringField("Value")];
   const fields = {
-    hash: pair,
+    hash: () => [...pair(), ttlField()],
     list: () => [stringField("Element"), plainField("Add at the", el("select", {}, el("option", {}, "tail"), el("option", {}, "head")))],
     set: () => [stringField("Member")],
     zset: () => [stringField("Member"), plainField("Score", el("input", { name: "score", value: "0" }))],

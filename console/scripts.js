@@ -5,8 +5,9 @@
  * Reads one batch of a collection.
  * ARGV: kind, cursor, count, search, skip, limit, digest, group.
  * Returns {total, rows, next cursor or nil, items of that cursor to skip, count in effect}. A row is {its own cursor
- * or nil, digests of its neighbors, number of strings, cells}, and a cell is {first bytes, size, digest}. With a
- * digest, it returns that string whole instead, or nil.
+ * or nil, digests of its neighbors, number of strings, cells}, and a cell is {first bytes, size, digest}. The row of a
+ * hash field with a TTL also has its expiry time and the time left, in milliseconds. With a digest, the script
+ * returns that string whole instead, or nil.
  */
 export const read = `
 local key, kind, cursor, count, search = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
@@ -64,6 +65,13 @@ if wanted ~= '' then
   return false
 end
 
+local expiries = {}
+if kind == 'hash' and #items > skip then
+  local names = {}
+  for i = skip + 1, math.min(#items, skip + limit) do names[#names + 1] = items[i].texts[1] end
+  expiries = redis.pcall('HPEXPIRETIME', key, 'FIELDS', #names, unpack(names)) -- fails if the cluster has no field TTLs yet
+end
+
 local rows = {}
 for i = skip + 1, #items do
   local item, cells = items[i], {}
@@ -74,19 +82,26 @@ for i = skip + 1, #items do
     cells[j] = {string.sub(text, 1, cut), #text, digest(text)}
   end
   local neighbors = (item.previous and digest(item.previous) or '') .. '/' .. (item.following and digest(item.following) or '')
-  rows[#rows + 1] = {item.at, neighbors, #item.texts, cells}
+  local row, expiry = {item.at, neighbors, #item.texts, cells}, expiries[i - skip] or -1
+  if expiry > 0 then
+    local now = call('TIME')
+    row[5] = expiry
+    row[6] = expiry - now[1] * 1000 - math.floor(now[2] / 1000)
+  end
+  rows[#rows + 1] = row
 end
 return {total, rows, after, 0, count}`;
 
 /**
  * Adds one element. ARGV: kind, "new" if the key must not exist, its TTL in milliseconds or "", the element's strings.
- * Returns "ok", "key exists" or "element exists".
+ * Those of a hash end with the field's TTL in milliseconds or "". Returns "ok", "key exists" or "element exists".
  */
 export const add = `
 local key, kind, call = KEYS[1], ARGV[1], redis.call
 if ARGV[2] == 'new' and call('EXISTS', key) == 1 then return 'key exists' end
 local added
-if kind == 'hash' then added = call('HSETNX', key, ARGV[4], ARGV[5])
+if kind == 'hash' and ARGV[6] ~= '' then added = call('HSETEX', key, 'FNX', 'PX', ARGV[6], 'FIELDS', 1, ARGV[4], ARGV[5])
+elseif kind == 'hash' then added = call('HSETNX', key, ARGV[4], ARGV[5])
 elseif kind == 'set' then added = call('SADD', key, ARGV[4])
 elseif kind == 'zset' then added = call('ZADD', key, 'NX', ARGV[5], ARGV[4])
 elseif kind == 'list' then added = call(ARGV[5] == 'head' and 'LPUSH' or 'RPUSH', key, ARGV[4])
@@ -98,6 +113,9 @@ return added == 0 and 'element exists' or 'ok'`;
  * Replaces or removes one element, if it is still as it was read.
  * ARGV: kind, field or member or index, digest of the last cell, digests of the neighbors, length of the list,
  * and the element's new strings unless it is removed. Returns "ok", "changed" or "element exists".
+ *
+ * A hash field keeps its TTL, unless its new value is followed by the expiry time that was read (or -1) and the new TTL
+ * in milliseconds (or "").
  *
  * A list element has no identity. It must have the same contents and neighbors at the same distance from
  * the head or from the tail. If the length has changed and an equal element could be meant, the edit is refused.
@@ -122,7 +140,11 @@ if kind == 'list' then
   if not new then call('LREM', key, index < total / 2 and 1 or -1, marker) end
 elseif kind == 'hash' then
   if digest(call('HGET', key, name)) ~= was then return 'changed' end
+  local expiry, ttl = tonumber(ARGV[7]), ARGV[8]
+  if ttl and call('HPEXPIRETIME', key, 'FIELDS', 1, name)[1] ~= expiry then return 'changed' end
   if not new then call('HDEL', key, name)
+  elseif ttl == '' then call('HSET', key, name, new) -- removes the TTL
+  elseif ttl then call('HSETEX', key, 'PX', ttl, 'FIELDS', 1, name, new)
   elseif type(redis.pcall('HSETEX', key, 'KEEPTTL', 'FIELDS', 1, name, new)) == 'table' then
     call('HSET', key, name, new) -- the cluster has no field TTLs yet
   end

@@ -82,6 +82,18 @@ export const same = (a, b) => a.length === b.length && a.every((byte, i) => byte
 export const address = (bytes, type) => URL.createObjectURL(new Blob([bytes], { type: media(type) }));
 
 /**
+ * @param {File} file
+ * @returns {Promise<Uint8Array>} rejects with an Error that names the file
+ */
+export async function readFile(file) {
+  try {
+    return new Uint8Array(await file.arrayBuffer());
+  } catch {
+    throw new Error(`The file ${file.name} could not be read.`);
+  }
+}
+
+/**
  * @param {Uint8Array | Blob} bytes
  * @param {string} name of the file
  */

@@ -3,6 +3,7 @@ package e2e
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -103,6 +104,72 @@ func editHash(w workbench) {
 	w.set("Value", "c3 28")
 	w.submit("Added.")
 	w.want("\xc3\x28", "HGET", "hash", "raw")
+}
+
+// wantFieldTTL checks that a field of the hash "codes" has at most some hours left, and more than one hour less.
+func (w workbench) wantFieldTTL(field string, hours int) {
+	w.t.Helper()
+	ttl, _ := strconv.Atoi(strings.Trim(w.redis("HTTL", "codes", "FIELDS", 1, field), "[]"))
+	if ttl <= (hours-1)*3600 || ttl > hours*3600 {
+		w.t.Errorf("the TTL of %s is %d s, want %d hours", field, ttl, hours)
+	}
+}
+
+func editFieldTTLs(w workbench) {
+	const fieldTTL = "[name=field-ttl]"
+	w.redis("HSETEX", "codes", "EX", 5*3600, "FIELDS", 1, "otp", 4711)
+	w.open("codes")
+	w.see(elementRows, "expires in 5 h")
+	if placeholder := w.eval(`document.querySelector("[name=ttl]").placeholder`); strings.Contains(placeholder, "never") {
+		w.t.Errorf("the TTL of a hash whose fields expire is shown as %q", placeholder)
+	}
+
+	w.press(labelled("Edit otp"))
+	w.wait(`/^(5h|4h5)/.test(document.querySelector("[name=field-ttl]").value)`)
+	w.fill(fieldTTL, "soon")
+	w.press(".element .main")
+	w.see(elementSaid, "Enter a TTL above zero")
+	w.fill(fieldTTL, "9h")
+	w.submit("Saved.")
+	w.see(elementRows, "expires in 9 h")
+	w.wantFieldTTL("otp", 9)
+
+	// A concurrent change of the TTL conflicts only with an edit of the TTL.
+	w.press(labelled("Edit otp"))
+	w.fill(fieldTTL, "2h")
+	w.redis("HEXPIRE", "codes", 7*3600, "FIELDS", 1, "otp")
+	w.submit(staleElement)
+	w.wantFieldTTL("otp", 7)
+	w.edit("otp", "Value", "4712")
+	w.redis("HEXPIRE", "codes", 6*3600, "FIELDS", 1, "otp")
+	w.submit("Saved.")
+	w.wantFieldTTL("otp", 6)
+
+	w.press(labelled("Edit otp"))
+	w.fill(fieldTTL, "")
+	w.submit("Saved.")
+	w.want("[-1]", "HTTL", "codes", "FIELDS", 1, "otp")
+	w.count(elementRows+" small", 0)
+
+	for _, outcome := range []string{"Added.", "already exists"} {
+		w.press("[name=add]")
+		w.set("Field", "pin")
+		w.fill(fieldTTL, "3h")
+		w.submit(outcome)
+	}
+	w.wantFieldTTL("pin", 3)
+
+	w.fill("[name=ttl]", "1d")
+	w.press("#save")
+	w.see("#said", "The TTL is set")
+	w.fill("[name=ttl]", "")
+	w.press("#save")
+	w.see("#said", "Its fields keep their own")
+
+	// The time left counts down without a new page.
+	w.eval(`(window.realNow = Date.now, Date.now = () => realNow() + 4 * 3600e3)`)
+	w.see(elementRows, "has expired")
+	w.eval(`Date.now = realNow`)
 }
 
 func editList(w workbench) {
@@ -206,15 +273,18 @@ func pageThroughLargeCollections(w workbench) {
 
 	// The 111 matches span two batches, and their pages start in the middle of one.
 	w.load(3000, "HSET", "wide", `"field-" .. i, i`)
+	w.redis("HEXPIRE", "wide", 5*3600, "FIELDS", 2, "field-1200", "field-1299")
 	w.open("wide")
 	w.search("field-12*")
 	w.wait(`[...document.querySelectorAll("#value tbody td:first-child")].filter(td => td.innerText.startsWith("field-12")).length === 25`)
 	seen := map[string]int{}
+	var expiring []string
 	for page := 1; page <= 5; page++ {
 		w.see("#value .actions", fmt.Sprint("Page ", page))
 		for field := range strings.SplitSeq(w.eval(`[...document.querySelectorAll("#value tbody td:first-child")].map(td => td.innerText)`), ",") {
 			seen[field]++
 		}
+		expiring = append(expiring, strings.Fields(w.eval(`[...document.querySelectorAll("#value tbody tr:has(small)")].map(tr => tr.firstChild.innerText).join(" ")`))...)
 		if page < 5 {
 			w.press("[name=next]")
 		}
@@ -223,6 +293,10 @@ func pageThroughLargeCollections(w workbench) {
 	w.count(elementRows+" tr", 11)
 	if len(seen) != 111 {
 		w.t.Errorf("the pages have %d different fields, want 111", len(seen))
+	}
+	slices.Sort(expiring)
+	if want := []string{"field-1200", "field-1299"}; !slices.Equal(expiring, want) {
+		w.t.Errorf("the fields with a TTL are %q, want %q", expiring, want)
 	}
 }
 

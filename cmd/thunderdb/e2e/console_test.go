@@ -240,8 +240,8 @@ func TestConsole(t *testing.T) {
 	w := workbench{s, pool, pool.Conn()}
 	s.do(chromedp.EmulateViewport(360, 740))
 	for _, part := range []func(workbench){
-		editHash, editList, editSets, pageThroughLargeCollections, handleLargeValues, createCollections, inspectStream,
-		searchDatabases, useCommandLine, diagnose, useLimitedTokens,
+		editHash, editFieldTTLs, editList, editSets, pageThroughLargeCollections, handleLargeValues, readValuesOnAPhone,
+		uploadValues, uploadElement, createCollections, inspectStream, searchDatabases, useCommandLine, diagnose, useLimitedTokens,
 	} {
 		part(w)
 		s.fits()
