@@ -71,6 +71,13 @@ func TestTopCountsOnlyTheEntriesOfAStream(t *testing.T) {
 	do("MOVE paged 7", "1")
 	do("SET tiny 2", "OK")
 	awaitLargeKeys(t, httpClient(t, s.HTTPAddr()), "7 paged stream 500", "0 inline stream 5")
+
+	// A hash needs the cluster only until its expired fields are removed, which is too short to observe through top.
+	mustCommand(t, s, "HSET", "hash", "a", "1", "b", "2")
+	hash := client.LargeKey{KeyName: client.KeyName{Key: "hash"}, Type: "hash"}
+	if got := s.current.Load().local.Top.Length(t.Context(), hash); got != 2 {
+		t.Errorf("the hash has %d fields, want 2", got)
+	}
 }
 
 func TestTopFindsOldKeysAndWriteLatencyOnDisk(t *testing.T) {
