@@ -5,12 +5,38 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 )
+
+// privateNetworkVar is set for a test process in its own network namespace. It holds the path of the program under test.
+const privateNetworkVar = "E2E_PRIVATE_NETWORK"
+
+// ranInPrivateNetwork runs a browser test again in a new network namespace, and reports whether it did. Chromium
+// aborts its requests whenever an address of the machine changes, which the tests with namespaces and containers
+// cause. Without the privilege to create a namespace, the caller runs the test itself.
+func ranInPrivateNetwork(t *testing.T) bool {
+	t.Helper()
+	need(t, "chromium")
+	if os.Getenv(privateNetworkVar) != "" || exec.Command("unshare", "--net", "ip", "link", "set", "lo", "up").Run() != nil {
+		return false
+	}
+	test := exec.Command("unshare", "--net", "sh", "-ec", `ip link set lo up; exec "$@"`, "sh", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	test.Env = append(os.Environ(), privateNetworkVar+"="+binary)
+	out, err := test.CombinedOutput()
+	if err == nil && strings.Contains(string(out), "--- SKIP: "+t.Name()) {
+		lack(t, "in a private network:\n%s", out)
+	}
+	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
+		t.Errorf("in a private network: %v\n%s", err, out)
+	}
+	return true
+}
 
 // newTab starts a browser that ends with the test.
 func newTab(t *testing.T, flags ...chromedp.ExecAllocatorOption) context.Context {
@@ -30,6 +56,9 @@ func newTab(t *testing.T, flags ...chromedp.ExecAllocatorOption) context.Context
 // there and reads nothing; nor does a value that is a page run.
 func TestWebPages(t *testing.T) {
 	t.Parallel()
+	if ranInPrivateNetwork(t) {
+		return
+	}
 	nodes := startCluster(t, 2) // one of two can leave
 	n := nodes[0]
 	put := func(key, mediaType, value string) {

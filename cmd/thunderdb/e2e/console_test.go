@@ -164,6 +164,9 @@ const markup = `<img src=x onerror="document.title='run'">`
 // nowhere.
 func TestConsole(t *testing.T) {
 	t.Parallel()
+	if ranInPrivateNetwork(t) {
+		return
+	}
 	const token = "the-token-of-the-cluster"
 	s := &screen{t, newTab(t)}
 	nodes := newNodes(t, 3)

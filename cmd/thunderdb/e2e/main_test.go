@@ -28,6 +28,10 @@ func run(m *testing.M) int {
 	}
 	// go-redis logs every failed dial to a killed node, which would bury the failures of tests.
 	logging.Disable()
+	if built := os.Getenv(privateNetworkVar); built != "" {
+		binary = built
+		return m.Run()
+	}
 	dir, err := os.MkdirTemp("", "thunderdb-e2e")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

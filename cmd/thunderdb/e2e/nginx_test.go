@@ -158,6 +158,9 @@ func TestNginxExportFailsWhenTheNodeDies(t *testing.T) {
 
 func TestNginxConsole(t *testing.T) {
 	t.Parallel()
+	if ranInPrivateNetwork(t) {
+		return
+	}
 	n, _ := startBehindNginx(t, "--allow-host", "db.test")
 	const key = "a//../b"
 	send("PUT", n.key(key), "long enough for nginx to compress", "Content-Type", "text/plain")
