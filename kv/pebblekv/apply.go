@@ -59,12 +59,13 @@ type work struct {
 	locks  []uint32         // the stripes of a piece, sorted
 	key    []byte           // of the database, for the entry at hand
 	header []byte           // its encoding up to the value
-	row    [maxRow]byte     // what the row cache has of it
+	row    [maxRow]byte     // what the cache has of it
+	old    head             // the entry that it replaces
 	before *pebble.Iterator // while reading, once it is needed
 	batch  *pebble.Batch
 	sent   bool      // the batch was, for it was not empty
 	bulk   bool      // see bulkKeys
-	cached bool      // the row cache has a part of the batch, which is not committed yet
+	ahead  bool      // the cache has a part of the batch, which is not committed yet
 	began  time.Time // of the batch
 	delta  counts
 	// soonest is the first key that the piece adds to the index of expiries.
@@ -92,6 +93,7 @@ func (w *work) release() {
 		return // too large to be kept
 	}
 	w.engine, w.entries, w.done, w.purged, w.full, w.unread = nil, nil, nil, nil, nil, nil
+	w.old = head{}
 	works.Put(w)
 }
 
@@ -233,7 +235,7 @@ func (w *work) applyKey(places []place) error {
 	}
 	var now kv.Entry // what is held, as far as Supersedes needs it
 	if old != nil {
-		now = *old
+		now = old.Entry
 	}
 	var winner *kv.Entry
 	for _, p := range places {
@@ -255,9 +257,15 @@ func (w *work) applyKey(places []place) error {
 	return w.stage(int(p.partition), old, winner)
 }
 
-// held returns the entry that is held under w.key, or nil. Its bytes are valid
-// until another is looked for.
-func (w *work) held() (*kv.Entry, error) {
+// held returns the head of the entry under w.key, or nil if there is none. It has no value, and is valid
+// until the next call.
+func (w *work) held() (*head, error) {
+	key := w.key[entryHeader:]
+	if cached, found := w.cached.head(key, &w.row); found {
+		w.old = cached
+		w.old.Value = nil
+		return &w.old, nil
+	}
 	data, found, err := w.find()
 	if err != nil {
 		return nil, w.mapError("read the previous entry", err)
@@ -269,24 +277,30 @@ func (w *work) held() (*kv.Entry, error) {
 	if err != nil {
 		return nil, w.corrupt(err)
 	}
-	old.Key = w.key[entryHeader:]
-	return &old, nil
+	w.old = headOf(&old)
+	w.old.Key = key
+	w.old.Value = nil
+	return &w.old, nil
 }
 
 // stage puts into the batch all that goes with one entry taking the place of
 // another. Either may be nil, but not both: there was none, or none is to be.
 // The key is in w.key.
-func (w *work) stage(partition int, old, now *kv.Entry) error {
+func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	encoded, err := w.stageEntry(now)
 	if err != nil {
 		return w.mapError("write an entry", err)
 	}
 	w.largeReads.Record(w.key[entryHeader:], len(encoded))
-	if now != nil && !w.bulk {
-		w.cached = true
-		w.rows.put(w.key, encoded)
-	} else if old != nil {
-		w.rows.remove(w.key)
+	switch {
+	case now == nil:
+		w.cached.remove(old.Key)
+	case w.bulk:
+		w.ahead = true
+		w.cached.put(now, nil, &w.row)
+	default:
+		w.ahead = true
+		w.cached.put(now, encoded, &w.row)
 	}
 	w.delta.replace(old, now)
 	w.notify(partition, old, now)
@@ -298,7 +312,7 @@ func (w *work) stage(partition int, old, now *kv.Entry) error {
 		w.soonest = added
 	}
 	if old != nil {
-		w.garbage.bytes.Add(int64(len(old.Value) + overhead))
+		w.garbage.bytes.Add(int64(old.size + overhead))
 	}
 	if now == nil {
 		w.garbage.bytes.Add(int64(len(old.Key)))

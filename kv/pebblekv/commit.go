@@ -52,7 +52,7 @@ func (w *work) lock(places []place) {
 
 func (w *work) unlock() {
 	for _, i := range w.locks {
-		w.stripes[i].unlock()
+		w.stripes[i].unlock(w.views.Load())
 	}
 	w.locks = w.locks[:0]
 }
@@ -66,9 +66,9 @@ func (w *work) begin(keys int) {
 // closeBatch ends a batch, committed or not, before its keys are unlocked.
 func (w *work) closeBatch() {
 	w.notifyEnd()
-	if w.cached {
-		w.cached = false
-		w.rows.clear()
+	if w.ahead {
+		w.ahead = false
+		w.cached.clear()
 	}
 	if w.batch != nil {
 		_ = w.batch.Close() // it only gives back its memory
@@ -121,7 +121,7 @@ func (w *work) settle(sync bool) error {
 			return w.mapError("commit", err)
 		}
 	}
-	w.cached = false
+	w.ahead = false
 	// The counts are right also where the batch may not last: then this
 	// engine's are not used again.
 	w.ledger.add(w.delta)

@@ -69,6 +69,28 @@ func TestConformanceInMemory(t *testing.T) {
 	suite.Run(t, open)
 }
 
+func TestConformanceWithAStrainedCache(t *testing.T) {
+	t.Parallel()
+	for name, strain := range map[string]func(*config){
+		"no memory":              func(cfg *config) { cfg.cache = 1 },
+		"one page":               func(cfg *config) { cfg.cache = 32 << 10 },
+		"all keys have one hash": func(cfg *config) { cfg.headHash = func([]byte) uint64 { return 0 } },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if testing.Short() && name != "all keys have one hash" {
+				t.Skip("it takes long")
+			}
+			suite, open := conformance(fewPartitions, func(*testing.T) config {
+				cfg := small("/store", vfs.NewMem())
+				strain(&cfg)
+				return cfg
+			})
+			suite.Run(t, open)
+		})
+	}
+}
+
 func TestConformanceOnDisk(t *testing.T) {
 	t.Parallel()
 	partitions := kv.DefaultPartitions

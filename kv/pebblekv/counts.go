@@ -50,21 +50,21 @@ func parseCounts(data []byte) (counts, error) {
 
 // replace changes c by what becomes of it when one entry takes another's place.
 // Either may be nil.
-func (c *counts) replace(old *kv.Entry, now *kv.Entry) {
+func (c *counts) replace(old *head, now *kv.Entry) {
 	if old != nil {
 		c.entries--
-		c.live(old, -1)
+		c.live(&old.Entry, old.size, -1)
 	}
 	if now != nil {
 		c.entries++
-		c.live(now, 1)
+		c.live(now, len(now.Value), 1)
 	}
 }
 
-func (c *counts) live(e *kv.Entry, sign int64) {
+func (c *counts) live(e *kv.Entry, valueSize int, sign int64) {
 	if !e.Deleted {
 		c.keys += sign
-		c.bytes += sign * int64(len(e.Key)+len(e.Value))
+		c.bytes += sign * int64(len(e.Key)+valueSize)
 	}
 }
 

@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -30,9 +31,15 @@ type engine struct {
 	closing  sync.Once
 	closeErr error
 
+	stopping   context.Context // done when the goroutines in background must return
+	stop       context.CancelFunc
+	background sync.WaitGroup
+
 	seed    maphash.Seed
 	stripes []stripe
-	rows    *rowCache
+	views   atomic.Uint64 // the number of the latest [view]
+	memory  *cacheMemory
+	cached  entryCache
 	// Pebble holds a large value in a block while it is read, and in a batch while it is written. These
 	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
 	largeReads, largeWrites *sizegate.Gate
@@ -54,10 +61,12 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 	cfg.notifyReopened()
 	e = &engine{
 		config: cfg, room: room, readOnly: readOnly,
-		disk: newGuard(cfg.fs, room.noteShort, cfg.pace.shortPause), seed: maphash.MakeSeed(), users: newUsers(),
+		disk: newGuard(cfg.databaseFS(), room.noteShort, cfg.pace.shortPause), seed: maphash.MakeSeed(), users: newUsers(),
 		groups: newGroups(), largeReads: sizegate.New(cfg.largeBytes()), largeWrites: sizegate.New(cfg.largeBytes()),
 	}
 	e.disk.spare = room.spares
+	e.memory = newCacheMemory(cfg.cache)
+	defer e.memory.blocks.Unref() // the database holds a reference while it is open
 	if err := e.openDB(); err != nil {
 		return nil, err
 	}
@@ -72,8 +81,20 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 		return nil, err
 	}
 	room.ledger.Store(&e.ledger)
-	e.stripes, e.rows = newStripes(cfg.stripes), newRowCache(cfg.cache/rowShare)
+	e.stripes = newStripes(cfg.stripes)
+	e.startCache()
 	return e, nil
+}
+
+// startCache creates the entry cache, and starts the goroutines that maintain it until close.
+func (e *engine) startCache() {
+	e.cached = e.memory.newEntryCache(e.headHash)
+	e.limitHeads()
+	e.stopping, e.stop = context.WithCancel(context.Background())
+	e.background.Go(e.keepHeadsLimited)
+	if e.worthPreloading() {
+		e.background.Go(e.preload)
+	}
 }
 
 // openDB opens the database itself. Pebble panics on some of what it cannot
@@ -89,7 +110,7 @@ func (e *engine) openDB() (err error) {
 		}
 	}()
 	path := e.path(databaseName)
-	e.db, err = pebble.Open(path, e.pebble(e.disk, e.room.total(), e.readOnly))
+	e.db, err = pebble.Open(path, e.pebble(e.disk, e.memory, e.room.total(), e.readOnly))
 	if err != nil {
 		return e.mapOpen(err)
 	}
@@ -114,7 +135,9 @@ func (e *engine) load() error {
 // several times.
 func (e *engine) close() error {
 	e.closing.Do(func() {
+		e.stop()
 		e.users.retire()
+		e.background.Wait()
 		e.closeErr = e.db.Close()
 		if f := e.disk.fault(); f != nil {
 			e.closeErr = f

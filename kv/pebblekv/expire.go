@@ -72,9 +72,9 @@ func (s *sweeper) end(key []byte) {
 // stageExpiry puts into a batch how the index of expiries changes when an
 // entry takes the place of another. Either may be nil. It returns the key that it
 // adds, if any.
-func stageExpiry(batch *pebble.Batch, partition int, old, now *kv.Entry) (added []byte, err error) {
+func stageExpiry(batch *pebble.Batch, partition int, old *head, now *kv.Entry) (added []byte, err error) {
 	indexed := func(e *kv.Entry) bool { return e != nil && !e.Deleted && e.Expires != 0 }
-	if indexed(old) && (!indexed(now) || old.Expires != now.Expires) {
+	if old != nil && indexed(&old.Entry) && (!indexed(now) || old.Expires != now.Expires) {
 		if err := batch.Delete(appendExpiryKey(nil, old.Expires, partition, old.Key), nil); err != nil {
 			return nil, err
 		}

@@ -20,11 +20,6 @@ func (w *work) reading(do func() error) error {
 // It is not Pebble's Get, which does without the filters of the last level: of a
 // key that is new, which most are, that would read a block of a table.
 func (w *work) find() (data []byte, found bool, err error) {
-	if !w.bulk {
-		if data, found = w.rows.get(w.key, &w.row); found {
-			return data, true, nil
-		}
-	}
 	if w.before == nil {
 		if w.before, err = w.db.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
 			return nil, false, err

@@ -21,8 +21,18 @@ func (s *Store) Get(ctx context.Context, key, dst []byte) (entry kv.Entry, err e
 }
 
 // GetCached is Get for a recently used entry, and never waits. It returns false if the entry is not
-// in the row cache or is being written; the key may still exist.
+// cached or is being written; the key may still exist.
 func (s *Store) GetCached(key, dst []byte) (kv.Entry, bool) {
+	return s.getCached(key, dst, true)
+}
+
+// GetCachedVersion is GetCached for a caller that needs no value. It finds many more entries, and
+// returns them without their Value.
+func (s *Store) GetCachedVersion(key []byte) (kv.Entry, bool) {
+	return s.getCached(key, nil, false)
+}
+
+func (s *Store) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 	e := s.now.Load().engine
 	if e == nil || !e.users.enter() {
 		return kv.Entry{}, false
@@ -35,32 +45,38 @@ func (s *Store) GetCached(key, dst []byte) (kv.Entry, bool) {
 	defer parts.Release(1)
 	room := scratches.Get().(*scratch)
 	defer scratches.Put(room)
-	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
-	row, found := e.rows.get(room.key, &room.row)
-	if !found {
+	var cached head
+	var found bool
+	if withValue {
+		cached, found = e.cached.entry(key, &room.row)
+		cached.Value = append(dst[:0], cached.Value...)
+	} else {
+		cached, found = e.cached.head(key, &room.row)
+		cached.Value = nil
+	}
+	if !found || e.trusted() != nil {
 		return kv.Entry{}, false
 	}
-	entry, err := e.entryOf(key, row, dst)
-	return entry, err == nil
+	return cached.Entry, true
 }
 
 func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	room := scratches.Get().(*scratch)
 	defer scratches.Put(room)
-	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
 	parts, err := e.readLock(ctx, key)
 	if err != nil {
 		return kv.Entry{}, err
 	}
 	defer parts.Release(1)
-	if row, found := e.rows.get(room.key, &room.row); found {
-		return e.entryOf(key, row, dst)
+	if cached, found := e.cached.entry(key, &room.row); found {
+		return e.copyOut(cached.Entry, dst)
 	}
 	expected := e.largeReads.Expected(key)
 	if err := e.largeReads.Enter(ctx, expected); err != nil {
 		return kv.Entry{}, err
 	}
 	defer e.largeReads.Leave(expected)
+	room.key = appendEntryKey(room.key[:0], kv.Partition(key, e.partitions), key)
 	data, closer, err := e.db.Get(room.key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
@@ -70,20 +86,20 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	}
 	defer closer.Close()
 	e.largeReads.Record(key, len(data))
-	e.rows.put(room.key, data)
-	return e.entryOf(key, data, dst)
-}
-
-// entryOf decodes what was found under a key. The value is appended to dst[:0].
-func (e *engine) entryOf(key, data, dst []byte) (kv.Entry, error) {
 	entry, err := kv.ParseEntry(data)
 	if err != nil {
 		return kv.Entry{}, e.corrupt(err)
 	}
+	entry.Key = key
+	e.cached.put(&entry, data, &room.row)
+	return e.copyOut(entry, dst)
+}
+
+// copyOut returns an entry with its value appended to dst[:0], unless the disk has failed.
+func (e *engine) copyOut(entry kv.Entry, dst []byte) (kv.Entry, error) {
 	if err := e.trusted(); err != nil {
 		return kv.Entry{}, err
 	}
-	entry.Key = key
 	entry.Value = append(dst[:0], entry.Value...)
 	return entry, nil
 }

@@ -70,7 +70,7 @@ func appendPartitionEnd(dst []byte, partition int) []byte {
 
 func metaKey(name string) []byte { return append([]byte{prefixMeta}, name...) }
 
-// scratch is room for a key that is looked up, and for what the row cache has of it.
+// scratch is room for a key that is looked up, and for what the cache has of it.
 type scratch struct {
 	key []byte
 	row [maxRow]byte

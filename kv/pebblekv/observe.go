@@ -14,7 +14,7 @@ type observation struct {
 }
 
 // notify reports that now replaces old in the batch. Either may be nil.
-func (w *work) notify(partition int, old, now *kv.Entry) {
+func (w *work) notify(partition int, old *head, now *kv.Entry) {
 	o := w.observer.Load()
 	if o == nil {
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/directlog"
 )
 
 // Options configures a [Store]. The zero value is ready to use.
@@ -51,18 +52,22 @@ const (
 	// stripeCount is how many locks the keys share. A writer holds its own
 	// until the disk has answered, so they are many more than writers.
 	stripeCount = 1 << 15
+	// filterBits is the size of a table's Bloom filter for each key.
+	filterBits = 16
 )
 
 // config is what all engines of one store have in common.
 type config struct {
 	dir        string // of the store
 	fs         vfs.FS
+	direct     directlog.FS // fs with faster syncs of logs, while the store is open; may be nil
 	partitions int
 	noSync     bool
 	cache      int64
 	memTable   int64
 	openTables int
-	stripes    int // a power of two
+	stripes    int                     // a power of two
+	headHash   func(key []byte) uint64 // for the table of heads; nil means a hash with a random seed
 	pace       pace
 	log        hclog.Logger
 	observer   *atomic.Pointer[kv.Observer]
@@ -115,22 +120,48 @@ func (o Options) config(dir string) (config, error) {
 	return c, nil
 }
 
+// databaseFS returns the file system for the files of Pebble.
+func (c *config) databaseFS() vfs.FS {
+	if c.direct != nil {
+		return c.direct
+	}
+	return c.fs
+}
+
+// openDirect sets direct, if the store syncs and is on the operating system's file system.
+func (c *config) openDirect() {
+	c.direct = nil
+	if c.fs == vfs.Default && !c.noSync {
+		c.direct = directlog.New()
+	}
+}
+
+func (c *config) closeDirect() {
+	if c.direct != nil {
+		c.direct.Close()
+	}
+}
+
 // largeBytes returns how many bytes of large values may be read at once, and as many written.
 func (c *config) largeBytes() int64 { return max(2*c.memTable, 4*pieceBytes) }
 
 // path returns that of a file of the store.
 func (c *config) path(name string) string { return c.fs.PathJoin(c.dir, name) }
 
-// pebble returns the options of a database on a file system. What is on a
-// small disk is cut into smaller pieces, so that the work on one of them fits
-// into what the store keeps free, see room.
-func (c *config) pebble(disk *guard, total int64, readOnly bool) *pebble.Options {
-	memTable := min(c.memTable, max(minMemTable, total/64))
+// memTableBytes returns the size of a memtable on a disk of a total size. It is smaller on a small disk, and
+// so are the tables, so that a flush or a compaction fits into the space that the store keeps free; see room.
+func (c *config) memTableBytes(total int64) int64 {
+	return min(c.memTable, max(minMemTable, total/64))
+}
+
+// pebble returns the options of a database on a file system.
+func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly bool) *pebble.Options {
+	memTable := c.memTableBytes(total)
 	opts := &pebble.Options{
 		FS:                          tunedFS{FS: disk, ahead: min(256<<10, memTable/16)},
 		Merger:                      countsMerger(),
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
-		CacheSize:                   c.cache - 2*c.cache/rowShare,
+		Cache:                       memory.blocks,
 		ReadOnly:                    readOnly,
 		MemTableSize:                uint64(memTable),
 		MaxOpenFiles:                c.openTables,
@@ -145,11 +176,13 @@ func (c *config) pebble(disk *guard, total int64, readOnly bool) *pebble.Options
 		Logger:                     pebbleLog{disk: disk, log: c.log},
 		EventListener:              disk.listener(c.log),
 	}
+	opts.EventListener.WALCreated = func(pebble.WALCreateInfo) { memory.signal() } // a memtable is added
+	opts.EventListener.FlushEnd = func(pebble.FlushInfo) { memory.signal() }
 	opts.Experimental.SpanPolicyFunc = c.endOfPart
 	for i := range opts.Levels {
 		// Apply looks for each key in each level. So filters are seldom wrong, and a table's index
 		// is one block.
-		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(16)
+		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 		opts.Levels[i].IndexBlockSize = 256 << 10
 		opts.TargetFileSizes[i] = memTable / 4
 	}

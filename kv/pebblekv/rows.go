@@ -2,21 +2,19 @@ package pebblekv
 
 import (
 	"crypto/rand"
+	"sync"
+	"sync/atomic"
 
 	"github.com/coocood/freecache"
 )
 
-// rowCache has entries that were used lately, encoded, by their keys in the database. Pebble finds
-// one by a search in each memtable and level, and every write has to find what it replaces. The
-// cache never differs from the database:
-//
-//  1. Who uses it has the key's lock, see [stripe].
-//  2. A writer changes it together with its batch. If the batch fails, the writer empties the cache
-//     before it unlocks.
-//  3. It ends with its engine, so it knows nothing of before a failure of the disk.
+// rowCache holds encoded entries by their keys; see [entryCache]. It takes its memory when it is first needed.
 type rowCache struct {
-	rows *freecache.Cache
-	salt [8]byte // before each key, so that clients cannot choose keys of one hash
+	bytes     int64
+	allocated func() // called once
+	once      sync.Once
+	rows      atomic.Pointer[freecache.Cache]
+	salt      [8]byte // before each key, so that clients cannot choose keys of one hash
 }
 
 const (
@@ -29,8 +27,8 @@ const (
 	usualKey = 128
 )
 
-func newRowCache(bytes int64) *rowCache {
-	c := &rowCache{rows: freecache.NewCacheCustomTimer(int(bytes), noTime{})}
+func newRowCache(bytes int64, allocated func()) *rowCache {
+	c := &rowCache{bytes: bytes, allocated: allocated}
 	_, _ = rand.Read(c.salt[:]) // it never fails
 	return c
 }
@@ -46,17 +44,37 @@ func (c *rowCache) salted(room *[usualKey]byte, key []byte) []byte {
 
 // get copies the row of a key into room, if there is one.
 func (c *rowCache) get(key []byte, room *[maxRow]byte) (row []byte, found bool) {
-	row, err := c.rows.GetWithBuf(c.salted(new([usualKey]byte), key), room[:])
+	rows := c.rows.Load()
+	if rows == nil {
+		return nil, false
+	}
+	row, err := rows.GetWithBuf(c.salted(new([usualKey]byte), key), room[:])
 	return row, err == nil
 }
 
 // put replaces the row of a key. One that is too large leaves none.
 func (c *rowCache) put(key, row []byte) {
-	if len(row) > maxRow || c.rows.Set(c.salted(new([usualKey]byte), key), row, 0) != nil {
+	if len(row) > maxRow {
+		c.remove(key)
+		return
+	}
+	c.once.Do(func() {
+		c.allocated()
+		c.rows.Store(freecache.NewCacheCustomTimer(int(c.bytes), noTime{}))
+	})
+	if c.rows.Load().Set(c.salted(new([usualKey]byte), key), row, 0) != nil {
 		c.remove(key)
 	}
 }
 
-func (c *rowCache) remove(key []byte) { c.rows.Del(c.salted(new([usualKey]byte), key)) }
+func (c *rowCache) remove(key []byte) {
+	if rows := c.rows.Load(); rows != nil {
+		rows.Del(c.salted(new([usualKey]byte), key))
+	}
+}
 
-func (c *rowCache) clear() { c.rows.Clear() }
+func (c *rowCache) clear() {
+	if rows := c.rows.Load(); rows != nil {
+		rows.Clear()
+	}
+}

@@ -72,9 +72,11 @@ func open(cfg config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.openDirect()
 	s := &Store{cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle), stop: make(chan struct{})}
 	e, err := s.openFirst()
 	if err != nil {
+		cfg.closeDirect()
 		return nil, errors.Join(cfg.advise(err), cfg.unlockDir(lock))
 	}
 	s.now.Store(&condition{engine: e, over: make(chan struct{})})
@@ -180,6 +182,7 @@ func (s *Store) Close() error {
 	if old.engine != nil {
 		err = old.engine.close()
 	}
+	s.cfg.closeDirect()
 	if err != nil {
 		err = hiding(kv.ErrUnavailable, fmt.Errorf("close %s: %w", s.cfg.dir, err))
 	}

@@ -14,7 +14,10 @@ import (
 // before it is sure to last, for Pebble shows a batch before it is synced.
 //
 // A reader, who holds one part of it, may give up: the disk may hang.
-type stripe struct{ parts semaphore.Weighted }
+type stripe struct {
+	parts    semaphore.Weighted
+	lastView uint64 // the number of the latest [view] when a writer last unlocked; guarded by parts
+}
 
 const allParts = math.MaxInt64
 
@@ -30,7 +33,10 @@ func (s *stripe) lock() {
 	_ = s.parts.Acquire(context.Background(), allParts) // fails only where its context ends
 }
 
-func (s *stripe) unlock() { s.parts.Release(allParts) }
+func (s *stripe) unlock(view uint64) {
+	s.lastView = view
+	s.parts.Release(allParts)
+}
 
 // stripe returns the number of a key's lock.
 func (e *engine) stripe(key []byte) uint32 {

@@ -24,6 +24,9 @@ func TestReaderGivesUp(t *testing.T) {
 	if _, cached := s.GetCached([]byte("k"), nil); cached {
 		t.Error("GetCached returned an entry that may not be durable")
 	}
+	if _, cached := s.GetCachedVersion([]byte("k")); cached {
+		t.Error("GetCachedVersion returned a version that may not be durable")
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	read := make(chan error)
 	go func() {
@@ -34,7 +37,7 @@ func TestReaderGivesUp(t *testing.T) {
 	if err := <-read; !errors.Is(err, context.Canceled) {
 		t.Errorf("a read that was given up: %v", err)
 	}
-	lock.unlock()
+	lock.unlock(0)
 	if _, err := s.Get(t.Context(), []byte("k"), nil); err != nil {
 		t.Errorf("the next one: %v", err)
 	}

@@ -158,6 +158,13 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 	return e, err == nil
 }
 
+// GetCachedVersion is like the disk store's.
+func (s *store) GetCachedVersion(key []byte) (kv.Entry, bool) {
+	e, found := s.GetCached(key, nil)
+	e.Value = nil
+	return e, found
+}
+
 // Apply implements kv.Store.
 func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	time.Sleep(time.Duration(s.applyTime.Load()))

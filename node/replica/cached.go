@@ -10,6 +10,16 @@ import (
 // reads those on its own goroutine, which is much cheaper than [StallDetector.Await].
 type cachedGetter interface {
 	GetCached(key, dst []byte) (kv.Entry, bool)
+	// GetCachedVersion returns an entry without its value.
+	GetCachedVersion(key []byte) (kv.Entry, bool)
+}
+
+// getCached returns as much of a cached entry as an operation needs.
+func (r *Replica) getCached(op *kv.Op, dst []byte) (kv.Entry, bool) {
+	if opkind.WantsValue(op) {
+		return r.cached.GetCached(op.Key, dst)
+	}
+	return r.cached.GetCachedVersion(op.Key)
 }
 
 // ServeCached is Serve for reads, if that needs no waiting. Otherwise it returns false.
@@ -39,12 +49,9 @@ func (r *Replica) readCached(ops []kv.Op, results []kv.Result, room int) bool {
 	}
 	left := newSpace(room)
 	for i := range ops {
-		e, found := r.cached.GetCached(ops[i].Key, results[i].Entry.Value)
+		e, found := r.getCached(&ops[i], results[i].Entry.Value)
 		if !found || left.full() {
 			return false
-		}
-		if !opkind.WantsValue(&ops[i]) {
-			e.Value = nil
 		}
 		results[i] = kv.Result{Entry: e}
 		r.MaskFlushed(ops[i].Key, &results[i].Entry, &results[i].Err)

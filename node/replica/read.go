@@ -124,9 +124,14 @@ func (r *Replica) Get(ctx context.Context, op *kv.Op, dst []byte) (kv.Entry, err
 // discardedBytes bounds the large values that getVersion reads at once.
 const discardedBytes = 8 << 20
 
-// getVersion is the store's Get for a caller that discards the value. The store copies it all the same, and
-// no request is charged for that.
+// getVersion is the store's Get for a caller that discards the value. Unless the version is cached, the store
+// copies the value all the same, and no request is charged for that.
 func (r *Replica) getVersion(ctx context.Context, key, dst []byte) (kv.Entry, error) {
+	if r.cached != nil {
+		if e, found := r.cached.GetCachedVersion(key); found {
+			return e, nil
+		}
+	}
 	expected := r.discarded.Expected(key)
 	if err := r.discarded.Enter(ctx, expected); err != nil {
 		return kv.Entry{}, err

@@ -1,0 +1,121 @@
+package pebblekv
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/keytable"
+)
+
+// entryCache holds recently used entries. Pebble finds an entry by a search in each memtable and level, and
+// every write has to find the entry that it replaces. There are two parts. The table of heads has each entry's
+// version and all else but its value, unless that is short. The row cache has fewer entries, with longer values.
+//
+// The cache may lack any entry, but never differs from the database:
+//
+//  1. Its users hold the key's lock; see [stripe].
+//  2. A writer changes it together with its batch. If the batch fails, the writer empties the cache
+//     before it unlocks.
+//  3. It is discarded with its engine, so it holds nothing from before a failure of the disk.
+type entryCache struct {
+	heads *keytable.Table
+	rows  *rowCache
+}
+
+// shortValue is the size of the longest value that is kept with its head.
+const shortValue = 64
+
+// head is an entry whose Value may be missing.
+type head struct {
+	kv.Entry
+	size int // of the value
+}
+
+func headOf(e *kv.Entry) head { return head{Entry: *e, size: len(e.Value)} }
+
+// complete reports whether Value is present.
+func (h *head) complete() bool { return len(h.Value) == h.size }
+
+// commonTypes are the content types that a head refers to by their index.
+var commonTypes = []string{
+	"", "application/octet-stream", "text/plain; charset=utf-8", "text/plain", "application/json", "application/x-www-form-urlencoded",
+}
+
+// appendHead encodes an entry for the table of heads: the index of a common content type or 0, the size of
+// the value, and the entry without a common content type or a long value.
+func appendHead(dst []byte, e *kv.Entry) []byte {
+	short := *e
+	typeIndex := max(0, slices.Index(commonTypes, e.ContentType))
+	if typeIndex > 0 {
+		short.ContentType = ""
+	}
+	if len(e.Value) > shortValue {
+		short.Value = nil
+	}
+	dst = append(dst, byte(typeIndex))
+	dst = binary.AppendUvarint(dst, uint64(len(e.Value)))
+	return kv.AppendEntry(dst, &short)
+}
+
+// parseHead is the inverse of appendHead. The value is a part of data.
+func parseHead(data []byte) (head, error) {
+	size, sizeBytes := binary.Uvarint(data[1:])
+	entry, err := kv.ParseEntry(data[1+sizeBytes:])
+	if typeIndex := data[0]; typeIndex > 0 {
+		entry.ContentType = commonTypes[typeIndex]
+	}
+	return head{Entry: entry, size: int(size)}, err
+}
+
+// head returns the head of a key's entry, if that is cached. Its value is a part of buffer.
+func (c *entryCache) head(key []byte, buffer *[maxRow]byte) (head, bool) {
+	data, found := c.heads.Get(buffer[:0], key)
+	if !found {
+		return c.row(key, buffer)
+	}
+	h, err := parseHead(data)
+	h.Key = key
+	return h, err == nil
+}
+
+// entry is like head, but only returns a complete one.
+func (c *entryCache) entry(key []byte, buffer *[maxRow]byte) (head, bool) {
+	h, found := c.head(key, buffer)
+	if found && !h.complete() {
+		return c.row(key, buffer)
+	}
+	return h, found
+}
+
+func (c *entryCache) row(key []byte, buffer *[maxRow]byte) (head, bool) {
+	data, found := c.rows.get(key, buffer)
+	if !found {
+		return head{}, false
+	}
+	entry, err := kv.ParseEntry(data)
+	entry.Key = key
+	return headOf(&entry), err == nil
+}
+
+// put caches an entry. encoded is its encoding, or nil if only the head is worth caching. put overwrites buffer.
+func (c *entryCache) put(e *kv.Entry, encoded []byte, buffer *[maxRow]byte) {
+	data := appendHead(buffer[:0], e)
+	c.heads.Put(e.Key, data)
+	inHead := len(e.Value) <= shortValue && keytable.Cacheable(e.Key, data)
+	if inHead || encoded == nil {
+		c.rows.remove(e.Key)
+	} else {
+		c.rows.put(e.Key, encoded)
+	}
+}
+
+func (c *entryCache) remove(key []byte) {
+	c.heads.Remove(key)
+	c.rows.remove(key)
+}
+
+func (c *entryCache) clear() {
+	c.heads.Clear()
+	c.rows.clear()
+}

@@ -1,0 +1,104 @@
+package pebblekv
+
+import (
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/keytable"
+)
+
+// cacheMemory shares Options.CacheBytes between Pebble's block cache and the [entryCache]. All of it belongs
+// to the block cache at first, and the entry cache borrows what it uses.
+type cacheMemory struct {
+	blocks   *pebble.Cache
+	rowBytes atomic.Int64  // what the row cache has borrowed
+	changed  chan struct{} // signals that the limit of the heads may have changed
+
+	mu       sync.Mutex // guards what follows
+	borrowed int64
+	releases []func() // each returns one step to the block cache
+}
+
+// borrowSteps is in how many steps the whole block cache would be borrowed.
+const borrowSteps = 256
+
+func newCacheMemory(bytes int64) *cacheMemory {
+	return &cacheMemory{blocks: pebble.NewCache(bytes), changed: make(chan struct{}, 1)}
+}
+
+// newEntryCache returns a cache that borrows this memory. hash may be nil.
+func (m *cacheMemory) newEntryCache(hash func(key []byte) uint64) entryCache {
+	if hash == nil {
+		seed := maphash.MakeSeed()
+		hash = func(key []byte) uint64 { return maphash.Bytes(seed, key) }
+	}
+	size := m.blocks.MaxSize()
+	rowsAllocated := func() {
+		m.rowBytes.Store(2 * size / rowShare)
+		m.borrow(m.rowBytes.Load())
+		m.signal()
+	}
+	return entryCache{
+		heads: keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
+		rows:  newRowCache(size/rowShare, rowsAllocated),
+	}
+}
+
+// borrow takes bytes from the block cache, or returns them if the number is negative.
+func (m *cacheMemory) borrow(bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.borrowed += bytes
+	step := max(1, m.blocks.MaxSize()/borrowSteps)
+	steps := int((m.borrowed + step - 1) / step)
+	for len(m.releases) < steps {
+		m.releases = append(m.releases, m.blocks.Reserve(int(step)))
+	}
+	for _, release := range m.releases[steps:] {
+		release()
+	}
+	m.releases = m.releases[:steps]
+}
+
+// signal asks for the limit of the heads to be computed again. It does not wait.
+func (m *cacheMemory) signal() {
+	select {
+	case m.changed <- struct{}{}:
+	default:
+	}
+}
+
+// headLimit returns how many bytes the table of heads may take. Pebble takes its memtables out of the block
+// cache. The rest must hold the filters and indexes of the tables, or every miss would read several large blocks.
+func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
+	const (
+		filterBytes  = 2 * filterBits / 8 // for each entry, which may be in two levels
+		dataPerIndex = 64                 // bytes of data for each byte of an index
+	)
+	size := m.blocks.MaxSize()
+	needed := memTables + m.rowBytes.Load() + stored.entries*filterBytes + stored.bytes/dataPerIndex
+	return max(size/8, (size-needed)/8*7)
+}
+
+// limitHeads sets the limit of the table of heads for the current size of the database and its memtables.
+func (e *engine) limitHeads() {
+	memTables := e.db.Metrics().MemTable
+	usual := 2 * e.memTableBytes(e.room.total()) // one is written, and one is flushed or kept for reuse
+	reserved := max(usual, int64(memTables.Size+memTables.ZombieSize))
+	e.cached.heads.SetLimit(e.memory.headLimit(reserved, e.ledger.load()))
+}
+
+// keepHeadsLimited calls limitHeads whenever that is signaled, until the engine stops.
+func (e *engine) keepHeadsLimited() {
+	for {
+		select {
+		case <-e.memory.changed:
+			e.limitHeads()
+		case <-e.stopping.Done():
+			return
+		}
+	}
+}

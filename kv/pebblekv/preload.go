@@ -1,0 +1,80 @@
+package pebblekv
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+const (
+	// preloadFactor is how many times the size of its cache a store may hold to be preloaded. Of a larger one,
+	// too much would be read for the few heads that fit.
+	preloadFactor = 4
+	// preloadKeys is how many entries are read from one view of the database.
+	preloadKeys = 1024
+	// preloadRest is how many times as long the preload rests as it works.
+	preloadRest = 3
+)
+
+// worthPreloading reports whether the table of heads should be filled after opening.
+func (e *engine) worthPreloading() bool {
+	stored := e.ledger.load()
+	return stored.entries > 0 && stored.bytes+stored.entries*overhead <= preloadFactor*e.cache
+}
+
+// preload fills the free space in the table of heads, so that the first use of a key need not read it. It
+// stops at an error, which the next request for that entry gets too.
+func (e *engine) preload() {
+	for from := []byte{prefixEntries}; from != nil && e.stopping.Err() == nil; {
+		began := time.Now()
+		view, err := e.viewFrom(from)
+		if err != nil {
+			return
+		}
+		from = e.preloadView(view)
+		sleep.For(e.stopping, preloadRest*time.Since(began))
+	}
+}
+
+// view is an iterator over the entries as they were at one time.
+type view struct {
+	*pebble.Iterator
+	number uint64 // a stripe that a writer has unlocked since has at least this in lastView
+}
+
+func (e *engine) viewFrom(from []byte) (view, error) {
+	number := e.views.Add(1)
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: []byte{prefixEntries + 1}})
+	return view{Iterator: it, number: number}, err
+}
+
+// preloadView caches the first heads of a view, and closes it. It skips the keys that may have been written
+// since the view was taken. It returns the key at which to continue, or nil.
+func (e *engine) preloadView(v view) (next []byte) {
+	defer func() { _ = v.Close() }() // an error only ends the preload
+	var data []byte
+	count := 0
+	for ok := v.First(); ok; ok = v.Next() {
+		if count == preloadKeys {
+			return bytes.Clone(v.Key())
+		}
+		count++
+		entry, err := e.scanned(v.Iterator)
+		if err != nil {
+			return nil
+		}
+		lock := &e.stripes[e.stripe(entry.Key)]
+		if !lock.parts.TryAcquire(1) {
+			continue
+		}
+		if lock.lastView < v.number {
+			data = appendHead(data[:0], &entry)
+			e.cached.heads.Offer(entry.Key, data)
+		}
+		lock.parts.Release(1)
+	}
+	return nil
+}
