@@ -20,7 +20,7 @@ RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1 -tags assertions,pebblegozstd
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test test-full sim sim-cover cross race race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test test-full sim sim-cover cross race race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -191,6 +191,13 @@ bench-peers: servers build # beside Redis, etcd, Memcached and Olric, into docs/
 bench-pairs: servers build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about ten minutes, on Linux
 	cd bench && $(GO) run . pairs --docs ../docs
 	$(MAKE) docs
+
+RELEASE = 1fd8338
+bench-release: build # plain reads and writes beside those of RELEASE, into docs/benchmarks.md: about 15 minutes, on Linux, as root
+	rm -rf bin/release && mkdir bin/release && git archive $(RELEASE) | tar -x -C bin/release
+	cd bin/release && $(GO) build -buildvcs=false -ldflags='-s -w' -o ../thunderdb-release ./cmd/thunderdb
+	rm -rf bin/release
+	cd bench && $(GO) run . release --before ../bin/thunderdb-release $(or $(ARGS),--docs ../docs)
 
 bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)

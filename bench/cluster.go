@@ -22,6 +22,7 @@ type cluster struct {
 	launch.Subnet
 	dir       string
 	processes []*exec.Cmd
+	groups    []launch.MemoryGroup
 	ring      *thunder.Ring            // cached by atOwner
 	etcd      map[int][]*etcdv3.Client // by node; see dialEtcd
 }
@@ -81,7 +82,16 @@ func (c *cluster) addNode() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(c.program, args...)
+	args = append([]string{c.program}, args...)
+	if c.memoryLimit > 0 {
+		group, err := launch.NewMemoryGroup(c.memoryLimit)
+		if err != nil {
+			return fmt.Errorf("limit the memory, which needs root: %w", err)
+		}
+		c.groups = append(c.groups, group)
+		args = append(group.Prefix(), args...)
+	}
+	cmd := exec.Command(args[0], args[1:]...)
 	if err := launch.Start(cmd, c.path("log", i)); err != nil {
 		return err
 	}
@@ -94,6 +104,9 @@ func (c *cluster) close() {
 		closeAll(clients)
 	}
 	launch.Kill(c.processes...)
+	for _, group := range c.groups {
+		_ = group.Remove()
+	}
 	_ = os.RemoveAll(c.dir)
 }
 

@@ -7,10 +7,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 const (
@@ -27,8 +31,24 @@ func keys(count int) []string {
 	return all
 }
 
-// valueOf returns a key's value: the key reversed, which compression does not detect.
+// Keys with largePrefix have values of largeValueSize.
+const (
+	largePrefix    = "4k:"
+	largeValueSize = 4000
+)
+
+// noise is incompressible, and large values are parts of it.
+var noise = sync.OnceValue(func() string {
+	data := make([]byte, 16<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // it never fails
+	return string(data)
+})
+
+// valueOf returns a key's value. Unless that is large, it is the key reversed, which compression does not detect.
 func valueOf(key string) string {
+	if strings.HasPrefix(key, largePrefix) {
+		return noise()[kv.Partition([]byte(key), len(noise())-largeValueSize):][:largeValueSize]
+	}
 	value := []byte(key)
 	slices.Reverse(value)
 	return string(value)
@@ -140,7 +160,7 @@ func (c *cluster) prepare(ctx context.Context, keys []string) ([][]string, error
 		return nil, err
 	}
 	shares, err := c.share(keys)
-	if err == nil && !c.cold && c.load != nil {
+	if err == nil && c.load != nil {
 		err = c.sweep(ctx, shares, client.get)
 	}
 	return shares, err
@@ -150,8 +170,11 @@ func (c *cluster) prepare(ctx context.Context, keys []string) ([][]string, error
 type workload struct {
 	name           string
 	do             operation
-	clients, depth int // depth is the length of a pipeline
+	clients, depth int  // depth is the length of a pipeline
+	long           bool // it runs longFactor times as long on a system that compacts, to include that work
 }
+
+const longFactor = 5
 
 // throughput is the results of several runs of a workload.
 type throughput struct {
@@ -161,6 +184,9 @@ type throughput struct {
 
 // saturate runs a workload as fast as possible, and adds the result to t.
 func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, length time.Duration, t *throughput) error {
+	if w.long && c.compacts {
+		length *= longFactor
+	}
 	return withConnections(c, w.clients, c.nodes, c.dial, func(all []client) error {
 		// Some clients connect at their first request.
 		if err := parallel(w.clients, func(i int) error { return all[i].get(ctx, shares[i%c.nodes][i:i+1]) }); err != nil {
@@ -184,6 +210,19 @@ func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, l
 		t.rates, t.micros = append(t.rates, rate*depth/1000), append(t.micros, cpu*1e6/calls/depth)
 		return nil
 	})
+}
+
+// takeTurns measures a workload on two clusters alternately. Each has its shares of the keys.
+func takeTurns(ctx context.Context, sides []*cluster, shares [2][][]string, w workload, rounds int, length time.Duration) ([2]throughput, error) {
+	var results [2]throughput
+	for range rounds {
+		for i, c := range sides {
+			if err := cmp.Or(c.saturate(ctx, shares[i], w, length, &results[i]), c.awaitIdle(ctx)); err != nil {
+				return results, fmt.Errorf("%s: %w", c.name, err)
+			}
+		}
+	}
+	return results, nil
 }
 
 // connectTime is how long clients have to connect before pace's first write is due.

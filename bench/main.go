@@ -1,6 +1,6 @@
 // Command bench measures ThunderDB, and regenerates the figures in its documentation. It needs Linux.
 //
-//	go run . peers|pairs|scale|share|keyspace|cache [flags]
+//	go run . peers|pairs|release|scale|share|keyspace|cache [flags]
 //
 // Each subcommand is in the files of its name. They share the systems (systems.go), their processes
 // (cluster.go), clients (clients.go) and load (load.go), and the output (report.go).
@@ -21,10 +21,11 @@ type subcommand func(*pflag.FlagSet) func(context.Context, *report) error
 
 func main() {
 	subcommands := map[string]subcommand{
-		"peers": peersCommand, "pairs": pairsCommand, "scale": scaleCommand, "share": shareCommand, "keyspace": keyspaceCommand, "cache": cacheCommand,
+		"peers": peersCommand, "pairs": pairsCommand, "release": releaseCommand,
+		"scale": scaleCommand, "share": shareCommand, "keyspace": keyspaceCommand, "cache": cacheCommand,
 	}
 	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
-		log.Fatal("usage: bench peers|pairs|scale|share|keyspace|cache [flags]")
+		log.Fatal("usage: bench peers|pairs|release|scale|share|keyspace|cache [flags]")
 	}
 	flags := pflag.NewFlagSet(os.Args[1], pflag.ExitOnError)
 	run := subcommands[os.Args[1]](flags)

@@ -21,7 +21,7 @@ type pair struct {
 	own, base      measurement
 }
 
-func pairs(program string, coldKeys int) []pair {
+func pairs(program string) []pair {
 	const addJob = `local id = redis.call('INCR', KEYS[1]) redis.call('HSET', 'job:'..id, 'data', ARGV[1]) return redis.call('LPUSH', KEYS[2], id)`
 	script := func(id uint64) []args { return []args{{"EVAL", addJob, 2, "id", "wait", id}} }
 	job := func(id uint64) []args {
@@ -29,7 +29,6 @@ func pairs(program string, coldKeys int) []pair {
 	}
 	multi := func(id uint64) []args { return inMulti(job(id)) }
 	ours, withRedis := []*system{onDisk(program)}, []*system{onDisk(program), syncedRedis()}
-	caches := []*system{onDisk(program), thunderdb(program, "192 MiB cache", 3, 3, "--store", "disk:DIR", "--disk-cache", "192MiB")}
 	return []pair{
 		{"1,000 pipelined scripts", "one by one", ours, jobs(1000, script, slices.Clone), jobs(1, script, slices.Clone)},
 		{"1,000 pipelined MULTIs", "one by one", ours, jobs(1000, multi, slices.Clone), jobs(1, multi, slices.Clone)},
@@ -38,7 +37,6 @@ func pairs(program string, coldKeys int) []pair {
 		{"a script deletes 120,000 computed keys", "Redis", withRedis, deleteKeys(120_000, false), deleteKeys(120_000, false)},
 		{"asynq drains a backlog", "Redis", withRedis, runJobs(true), runJobs(true)},
 		{"HINCRBY on a hash of 40,000 fields", "400 fields", ours, increment(40_000), increment(400)},
-		{fmt.Sprintf("reads of %gM keys, default cache", float64(coldKeys)/million), "192 MiB", caches, readAmong(coldKeys), readAmong(coldKeys)},
 	}
 }
 
@@ -48,20 +46,19 @@ func pairsCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	only := flags.String("only", "", "a `regexp` that selects rows")
 	rounds := flags.Int("rounds", 3, "measurements per figure")
 	length := flags.Duration("time", 2*time.Second, "the length of one measurement")
-	coldKeys := flags.Int("keys", coldKeyCount, "keys in the row that compares cache sizes")
 	return func(ctx context.Context, r *report) error {
 		chosen, err := regexp.Compile(*only)
 		switch {
 		case err != nil:
 			return fmt.Errorf("--only: %w", err)
-		case *rounds < 1 || *length <= 0 || *coldKeys < connections:
-			return fmt.Errorf("--rounds and --time must be above 0, and --keys at least %d", connections)
+		case *rounds < 1 || *length <= 0:
+			return errors.New("--rounds and --time must be above 0")
 		case *docs != "" && *only != "":
 			return errors.New("--docs needs a full run, without --only")
 		}
 		r.section = " of pairs"
 		r.table("", "", "per second", "baseline", "per second", "ratio")
-		for _, p := range pairs(*program, *coldKeys) {
+		for _, p := range pairs(*program) {
 			if !chosen.MatchString(p.name) || len(installed(slices.Clone(p.systems)...)) < len(p.systems) {
 				continue
 			}
@@ -145,27 +142,5 @@ func increment(fields int) measurement {
 		return overRESP(1, func(conn *respClient, _ string) error {
 			return conn.pipeline(args{"HINCRBY", hash, fmt.Sprint("member:", rand.IntN(fields)), 1})
 		})(ctx, c, length)
-	}
-}
-
-// readAmong reads random keys. Its first call loads them, and warms the caches for 15 times as long.
-func readAmong(count int) measurement {
-	var shares [][]string
-	return func(ctx context.Context, c *cluster, length time.Duration) (_ float64, err error) {
-		if shares == nil {
-			c.cold = true
-			if shares, err = c.prepare(ctx, keys(count)); err != nil {
-				return 0, err
-			}
-			warm := workload{"warm-up", client.get, connections, 16}
-			if err := cmp.Or(c.awaitIdle(ctx), c.saturate(ctx, shares, warm, 15*length, new(throughput))); err != nil {
-				return 0, err
-			}
-		}
-		var t throughput
-		if err := c.saturate(ctx, shares, workloads[reads], length, &t); err != nil {
-			return 0, err
-		}
-		return 1000 * t.rates[0], nil
 	}
 }

@@ -73,12 +73,10 @@ func (p *peers) systems() (chosen []*system) {
 
 // comparedSystems lists systems with the same guarantees next to each other.
 func comparedSystems(program string) []*system {
-	cold := onDisk(program).variant(", 3M keys", nil)
-	cold.cold = true
 	return []*system{
 		thunderdb(program, "one node", 1, 1), redisServer("one node"), memcached(),
-		thunderdb(program, "RF=1", 3, 1), ownerRouted(program), redisCluster(), olric(1),
+		thunderdb(program, "RF=1", 3, 1), redisCluster(),
 		thunderdb(program, "RF=3", 3, 3), olric(3),
-		onDisk(program), cold, overHTTP(program), etcd(),
+		onDisk(program), overHTTP(program), etcd(),
 	}
 }

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"log"
 	"math/rand/v2"
 	"slices"
@@ -22,7 +20,7 @@ func comparisons(program string) []comparison {
 	largeWrites := workload{"writes of 100 KB", func(to client, _ context.Context, keys []string) error {
 		_, err := to.(*respClient).Do("SET", "large"+keys[0], value[rand.IntN(1000):]) // neighboring values differ
 		return err
-	}, commandClients, 1}
+	}, commandClients, 1, false}
 	oneNode := func(c *cluster, _ int) (client, error) { return dialHTTP(c, 0) }
 	return []comparison{
 		{thunderdb(program, "RF=1", 3, 1), redisCluster(), keyCount, workloads[:4]},
@@ -62,18 +60,12 @@ func (p *peers) compare(ctx context.Context, pair comparison, sides []*cluster) 
 		}
 	}
 	for _, w := range pair.workloads {
-		var results [2]throughput
-		var ratios samples
-		for round := range p.rounds {
-			for i, c := range sides {
-				if err := cmp.Or(c.saturate(ctx, shares[i], w, p.length, &results[i]), c.awaitIdle(ctx)); err != nil {
-					return fmt.Errorf("%s: %w", c.name, err)
-				}
-			}
-			ratios = append(ratios, results[0].rates[round]/results[1].rates[round])
+		results, err := takeTurns(ctx, sides, shares, w, p.rounds, p.length)
+		if err != nil {
+			return err
 		}
 		log.Printf("%s: %s: %.1fk/s against %.1fk/s", pair.ours.name, w.name, results[0].rates.median(), results[1].rates.median())
-		p.row(pair.ours.name, w.name, pair.theirs.name, ratios.ratio())
+		p.row(pair.ours.name, w.name, pair.theirs.name, results[0].rates.over(results[1].rates).ratio())
 	}
 	return nil
 }

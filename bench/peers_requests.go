@@ -16,27 +16,31 @@ import (
 
 // The tables of plain reads and writes: throughput, CPU time, loading, memory and latency.
 
+const keyCount = 100_000
+
+// The indexes of workloads.
 const (
-	keyCount     = 100_000
-	coldKeyCount = 3 * million // more than a disk cache of 192 MiB holds
+	reads = iota
+	writes
+	pipelinedReads
+	pipelinedWrites
+	singleClient
+	manyClients
 )
 
-// The indexes of single reads and writes in workloads.
-const reads, writes = 0, 1
-
 var workloads = [...]workload{
-	reads:  {"reads", client.get, connections, 1},
-	writes: {"writes", client.put, connections, 1},
-	{"reads, pipeline 16", client.get, connections, 16},
-	{"writes, pipeline 16", client.put, connections, 16},
-	{"writes, 1 client", client.put, 1, 1},
-	{"writes, 1,000 clients", client.put, 1000, 1},
+	reads:           {"reads", client.get, connections, 1, false},
+	writes:          {"writes", client.put, connections, 1, true},
+	pipelinedReads:  {"reads, pipeline 16", client.get, connections, 16, false},
+	pipelinedWrites: {"writes, pipeline 16", client.put, connections, 16, true},
+	singleClient:    {"writes, 1 client", client.put, 1, 1, false},
+	manyClients:     {"writes, 1,000 clients", client.put, 1000, 1, false},
 }
 
 type requestRow struct {
 	*system
 	results [len(workloads)]throughput
-	loads   samples // seconds for a million records
+	loading time.Duration // of a million records; 0 if the system has no bulk load
 }
 
 func (p *peers) requests(ctx context.Context) error {
@@ -50,15 +54,12 @@ func (p *peers) requests(ctx context.Context) error {
 	if len(names) == 0 {
 		return errors.New("--only matches no installed system")
 	}
-	for round := range p.rounds {
-		for _, row := range p.measured {
-			log.Printf("round %d of %d: %s", round+1, p.rounds, row.name)
-			if err := row.run(ctx, func(c *cluster) error { return row.measure(ctx, c, p.length) }); err != nil {
-				return err
-			}
-		}
+	systems := each(p.measured, func(row *requestRow) *system { return row.system })
+	if err := runAll(ctx, systems, func(clusters []*cluster) error { return p.measureRequests(ctx, clusters) }); err != nil {
+		return err
 	}
-	p.printf("Figures are medians of %d runs of %s, with minimum and maximum.\n%s.\n", p.rounds, p.length, strings.Join(versions, ", "))
+	p.printf("Figures are medians of %d runs of %s, or %s for writes on disk by 100 clients, with minimum and maximum.\n%s.\n",
+		p.rounds, p.length, longFactor*p.length, strings.Join(versions, ", "))
 	p.workloadTable("Throughput (thousands of requests/s)", func(t throughput) samples { return t.rates })
 	p.printf("\n![Reads per second](images/reads.svg)\n![Writes per second](images/writes.svg)\n")
 	for _, w := range []int{reads, writes} {
@@ -66,10 +67,10 @@ func (p *peers) requests(ctx context.Context) error {
 		p.images[workloads[w].name+".svg"] = barChart("thousands of "+workloads[w].name+" per second", names, rates)
 	}
 	p.workloadTable("CPU per request, all nodes (µs)", func(t throughput) samples { return t.micros })
-	p.table("Loading a million records", "", "seconds")
+	p.table("Loading a million records, one run", "", "seconds")
 	for _, row := range p.measured {
-		if row.loads != nil {
-			p.row(row.name, row.loads.spread())
+		if row.loading > 0 {
+			p.row(row.name, fmt.Sprintf("%.1f", row.loading.Seconds()))
 		}
 	}
 	return nil
@@ -82,25 +83,46 @@ func (p *peers) workloadTable(title string, of func(throughput) samples) {
 	}
 }
 
-// measure adds one sample of each workload, and one of a bulk load.
-func (r *requestRow) measure(ctx context.Context, c *cluster, length time.Duration) error {
-	count := keyCount
-	if r.cold {
-		count = coldKeyCount
-	}
-	all := keys(count + million)
-	shares, err := c.prepare(ctx, all[:count])
-	for i, w := range workloads {
-		if err == nil && (w.depth == 1 || r.pipelines) && (w.clients <= connections || !r.fewClients) {
-			err = c.saturate(ctx, shares, w, length, &r.results[i])
+// measureRequests fills in p.measured, which has a row for each cluster. The clusters take turns.
+func (p *peers) measureRequests(ctx context.Context, clusters []*cluster) (err error) {
+	all := keys(keyCount + million)
+	shares := make([][][]string, len(clusters))
+	for i, c := range clusters {
+		if shares[i], err = c.prepare(ctx, all[:keyCount]); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	if err != nil || r.load == nil || r.cold {
-		return err
+	for round := range p.rounds {
+		for i, c := range clusters {
+			log.Printf("round %d of %d: %s", round+1, p.rounds, c.name)
+			if err := p.measured[i].measure(ctx, c, shares[i], p.length); err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			}
+		}
 	}
-	took, err := r.load(ctx, c, all[count:])
-	r.loads = append(r.loads, took.Seconds())
-	return err
+	for i, c := range clusters {
+		if c.load == nil {
+			continue
+		}
+		p.measured[i].loading, err = c.load(ctx, c, all[keyCount:])
+		if err := cmp.Or(err, c.awaitIdle(ctx)); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+	}
+	return nil
+}
+
+// measure adds one sample of each workload that the system supports.
+func (r *requestRow) measure(ctx context.Context, c *cluster, shares [][]string, length time.Duration) error {
+	for i, w := range workloads {
+		if w.depth > 1 && !r.pipelines || w.clients > connections && r.fewClients {
+			continue
+		}
+		if err := c.saturate(ctx, shares, w, length, &r.results[i]); err != nil {
+			return err
+		}
+	}
+	return c.awaitIdle(ctx)
 }
 
 // memory loads a million records into each single node, and measures it a minute later.

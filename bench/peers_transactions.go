@@ -26,8 +26,7 @@ func (p *peers) transactions(ctx context.Context) error {
 		{"MULTI on two random keys", "SET", overRESP(0, func(conn *respClient, key string) error {
 			return conn.pipeline(args{"MULTI"}, args{"INCR", "n" + key}, args{"DECR", "n" + pick(commandKeys)}, args{"EXEC"})
 		})},
-		{"ZADD into 10,000 members", "SET", rescore("small", 10_000, 1)},
-		{"ZADD into a million members", "SET", rescore("large", million, 20)},
+		{"ZADD into a million members", "SET", rescore("large", million)},
 		{"`/v1/txn` or Txn: one condition, two writes", "SET", conditionalWrites(commandKeys)},
 		{"the same among 100 keys", "SET", conditionalWrites(commandKeys[:100])},
 		{"asynq jobs, enqueued and processed", "SET", runJobs(false)},
@@ -64,8 +63,9 @@ func pushAndPop(queue string, elements int) measurement {
 	}
 }
 
-// rescore gives random members random scores. ThunderDB runs longer by a factor, to include checkpoints.
-func rescore(set string, members int, longer time.Duration) measurement {
+// rescore gives random members random scores. ThunderDB runs longer, to include checkpoints.
+func rescore(set string, members int) measurement {
+	const longer = 10
 	return func(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
 		if err := c.grow(ctx, "ZADD", set, members); err != nil {
 			return 0, err

@@ -22,6 +22,15 @@ func (s samples) quantile(q float64) float64 {
 
 func (s samples) median() float64 { return s.quantile(0.5) }
 
+// over returns the ratio of each sample to the one at the same index in base.
+func (s samples) over(base samples) samples {
+	ratios := make(samples, len(s))
+	for i := range s {
+		ratios[i] = s[i] / base[i]
+	}
+	return ratios
+}
+
 // spread formats the median and the range.
 func (s samples) spread() string {
 	if len(s) == 0 {

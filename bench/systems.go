@@ -29,7 +29,8 @@ type system struct {
 	name, program string
 	version       string // set by installed
 	nodes         int
-	cold          bool // it holds coldKeyCount keys, and caches are not warmed
+	memoryLimit   int  // of each node, in bytes, including its page cache; 0 for none
+	compacts      bool // it keeps its data on disk, and reorganizes it from time to time
 	pipelines     bool
 	fewClients    bool // it is not measured with 1,000 clients
 	staysEmpty    bool // startup is not checked with a write
@@ -76,6 +77,7 @@ func installed(systems ...*system) []*system {
 func thunderdb(program, name string, nodes, replicas int, flags ...string) *system {
 	return &system{
 		name: "ThunderDB, " + name, program: program, nodes: nodes, pipelines: true, dial: dialRedis, load: importFile,
+		compacts: slices.Contains(flags, "disk:DIR"),
 		args: func(c *cluster, i int) ([]string, error) {
 			args := []string{
 				"serve", "--name", fmt.Sprint("n", i), "--replicas", strconv.Itoa(replicas), "--redis", c.addr(i, clientPort),
@@ -217,7 +219,7 @@ func olric(replicas int) *system {
 func etcd() *system {
 	url := func(c *cluster, i, port int) string { return "http://" + c.addr(i, port) }
 	return &system{
-		name: "etcd, RF=3, disk", program: "etcd", nodes: 3, dial: dialEtcd,
+		name: "etcd, RF=3, disk", program: "etcd", nodes: 3, compacts: true, dial: dialEtcd,
 		args: func(c *cluster, i int) ([]string, error) {
 			var members []string
 			for m := range max(c.nodes, i+1) {

@@ -94,10 +94,10 @@ type heavyTally struct {
 
 func startHeavyRun(t *testing.T, store string) *heavyRun {
 	limit := int(numberFromEnv(t, "HEAVY_MIB", 256)) << 20
-	cgroups := []string{memoryGroup(t, limit), memoryGroup(t, limit), memoryGroup(t, limit)} // first, so they outlive the nodes
+	cgroups := [][]string{memoryGroup(t, limit), memoryGroup(t, limit), memoryGroup(t, limit)} // first, so they outlive the nodes
 	r := &heavyRun{t: t, nodes: newNodes(t, len(cgroups)), maxWrite: 8 << 20, tallies: map[string]*heavyTally{}}
 	for i, n := range r.nodes {
-		n.inside = []string{"sh", "-c", `echo $$ > "$0"/cgroup.procs && exec "$@"`, cgroups[i]}
+		n.inside = cgroups[i]
 		n.args = append(n.args, "--redis", n.ip+":6379", "--log-level", "info")
 		if i > 0 {
 			n.args = append(n.args, "--join", r.nodes[0].ip+":7946")

@@ -8,15 +8,14 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
 // Whatever clients do, a node stays within the memory of its container, and answers health
@@ -36,7 +35,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			t.Parallel()
 			n := newNodes(t, 1)[0]
 			n.args = append(n.args, test.args...)
-			n.inside = []string{"sh", "-c", `echo $$ > "$0"/cgroup.procs && exec "$@"`, memoryGroup(t, test.mib<<20)}
+			n.inside = memoryGroup(t, test.mib<<20)
 			n.start()
 			awaitMembers(t, []*node{n}, 1)
 			besiege(t, n, test.valueMiB)
@@ -52,29 +51,20 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// memoryGroup makes a cgroup with a limit of memory, and returns its directory.
-func memoryGroup(t *testing.T, limit int) string {
+// memoryGroup makes a cgroup with a memory limit, and returns the prefix that runs a command in it.
+func memoryGroup(t *testing.T, limit int) []string {
 	t.Helper()
-	dir, file := "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
-	if _, err := os.Stat(dir); err != nil {
-		dir, file = "/sys/fs/cgroup", "memory.max"
-	}
-	dir = filepath.Join(dir, fmt.Sprintf("thunderdb-%d-%d", os.Getpid(), groups.Add(1)))
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		lack(t, "no cgroup can be made here: %v", err)
+	group, err := launch.NewMemoryGroup(limit)
+	if err != nil {
+		lack(t, "no cgroup for memory can be made here: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := os.Remove(dir); err != nil {
+		if err := group.Remove(); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(limit)), 0o600); err != nil {
-		lack(t, "no cgroup for memory can be made here: %v", err)
-	}
-	return dir
+	return group.Prefix()
 }
-
-var groups atomic.Int64
 
 // peakMemory returns how many bytes of the process were resident at most.
 func (n *node) peakMemory() int {
