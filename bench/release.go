@@ -103,10 +103,8 @@ func releaseCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 func (r *release) compare(ctx context.Context, s scenario, sides []*cluster) error {
 	unused, used := s.keys()
 	shares := slices.Repeat([][]string{used}, sides[0].nodes)
-	for _, c := range sides {
-		if err := r.prepare(ctx, c, unused, shares); err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
-		}
+	if err := r.prepare(ctx, sides, unused, shares); err != nil {
+		return err
 	}
 	for _, w := range s.workloads {
 		results, err := takeTurns(ctx, sides, [2][][]string{shares, shares}, w, r.rounds, r.length)
@@ -127,14 +125,14 @@ func (r *release) compare(ctx context.Context, s scenario, sides []*cluster) err
 	return nil
 }
 
-// prepare loads the keys, with those in use last, and warms the caches.
-func (r *release) prepare(ctx context.Context, c *cluster, unused []string, shares [][]string) error {
-	began := time.Now()
-	if err := cmp.Or(c.fill(ctx, slices.Concat(unused, shares[0])), c.awaitIdle(ctx)); err != nil {
+// prepare loads both clusters at once, with the keys in use last, and then warms their caches.
+func (r *release) prepare(ctx context.Context, sides []*cluster, unused []string, shares [][]string) error {
+	all := slices.Concat(unused, shares[0])
+	if err := parallel(len(sides), func(i int) error { return cmp.Or(sides[i].fill(ctx, all), sides[i].awaitIdle(ctx)) }); err != nil {
 		return err
 	}
-	log.Printf("%s: loaded in %.0f s", c.name, time.Since(began).Seconds())
-	return c.saturate(ctx, shares, workloads[pipelinedReads], r.length, new(throughput))
+	_, err := takeTurns(ctx, sides, [2][][]string{shares, shares}, workloads[pipelinedReads], 2, r.length)
+	return err
 }
 
 // loadInStoredOrder is a load function for much data. It writes the keys in the order in which a disk store
