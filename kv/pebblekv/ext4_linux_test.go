@@ -87,6 +87,7 @@ func TestPowerLossOnExt4KeepsAcknowledgedWrites(t *testing.T) {
 	m := newModel()
 	for _, steps := range []int{5, 40, 400, 7} { // 400 fill several logs, so that Pebble reuses one
 		s := mustOpen(t, fs.config())
+		t.Cleanup(func() { _ = s.Close() }) // so that a failed test can unmount
 		m.check(t, s)
 		for range steps {
 			if err := w.step(s, m); err != nil {
@@ -119,7 +120,7 @@ func TestFullExt4RefusesWritesAndServesReads(t *testing.T) {
 	untilTaken(t, s, m, wideEntry(0, 100))
 	filler := filepath.Join(fs.dir, "filler")
 	fillUp(t, filler)
-	for n := 1; ; n++ { // until the log has to grow; the store's own limit does not apply to deletions at first
+	for n := 1; ; n++ { // deletions are accepted the longest
 		e := deletionOf(wideEntry(n, 0))
 		err := put(s, e)
 		if errors.Is(err, kv.ErrFull) {

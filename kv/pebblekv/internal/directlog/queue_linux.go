@@ -10,31 +10,28 @@ import (
 	"time"
 	"unsafe"
 
-	"golang.org/x/sys/cpu"
 	"golang.org/x/sys/unix"
 )
 
-// request is struct iocb of linux/aio_abi.h, on a little-endian machine.
+// request is struct iocb of linux/aio_abi.h.
 type request struct {
-	data     uint64
-	key      uint32
-	rwFlags  uint32
-	opcode   uint16
-	priority int16
-	fd       uint32
-	buffer   uint64
-	bytes    uint64
-	offset   int64
-	_        uint64
-	flags    uint32
-	eventFD  uint32
+	_       [16]byte // aio_data, aio_key, aio_rw_flags
+	opcode  uint16
+	_       int16 // aio_reqprio
+	fd      uint32
+	buffer  uint64
+	bytes   uint64
+	offset  int64
+	_       uint64 // aio_reserved2
+	flags   uint32
+	eventFD uint32
 }
 
 // completion is struct io_event of linux/aio_abi.h.
 type completion struct {
-	data, request uint64
-	result        int64 // the bytes written, or a negated error number
-	_             int64
+	_      [16]byte // data, obj
+	result int64    // the bytes written, or a negated error number
+	_      int64
 }
 
 const (
@@ -56,9 +53,6 @@ type queue struct {
 }
 
 func newQueue() (*queue, error) {
-	if cpu.IsBigEndian {
-		return nil, errors.ErrUnsupported
-	}
 	fd, err := unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC)
 	if err != nil {
 		return nil, err
