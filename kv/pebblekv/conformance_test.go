@@ -74,7 +74,7 @@ func TestConformanceWithAStrainedCache(t *testing.T) {
 	for name, strain := range map[string]func(*config){
 		"no memory":              func(cfg *config) { cfg.cache = 1 },
 		"one page":               func(cfg *config) { cfg.cache = 32 << 10 },
-		"all keys have one hash": func(cfg *config) { cfg.headHash = func([]byte) uint64 { return 0 } },
+		"all keys have one hash": func(cfg *config) { cfg.headHashMask = 0 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -88,7 +88,7 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 
 // startCache creates the entry cache, and starts the goroutines that maintain it until close.
 func (e *engine) startCache() {
-	e.cached = e.memory.newEntryCache(e.headHash)
+	e.cached = e.memory.newEntryCache(e.headHashMask)
 	e.limitHeads()
 	e.stopping, e.stop = context.WithCancel(context.Background())
 	e.background.Go(e.keepHeadsLimited)

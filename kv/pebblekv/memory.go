@@ -29,12 +29,10 @@ func newCacheMemory(bytes int64) *cacheMemory {
 	return &cacheMemory{blocks: pebble.NewCache(bytes), changed: make(chan struct{}, 1)}
 }
 
-// newEntryCache returns a cache that borrows this memory. hash may be nil.
-func (m *cacheMemory) newEntryCache(hash func(key []byte) uint64) entryCache {
-	if hash == nil {
-		seed := maphash.MakeSeed()
-		hash = func(key []byte) uint64 { return maphash.Bytes(seed, key) }
-	}
+// newEntryCache returns a cache that borrows this memory.
+func (m *cacheMemory) newEntryCache(hashMask uint64) entryCache {
+	seed := maphash.MakeSeed()
+	hash := func(key []byte) uint64 { return maphash.Bytes(seed, key) & hashMask }
 	size := m.blocks.MaxSize()
 	rowsAllocated := func() {
 		m.rowBytes.Store(2 * size / rowShare)

@@ -3,6 +3,7 @@ package pebblekv
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -58,19 +59,19 @@ const (
 
 // config is what all engines of one store have in common.
 type config struct {
-	dir        string // of the store
-	fs         vfs.FS
-	direct     directlog.FS // fs with faster syncs of logs, while the store is open; may be nil
-	partitions int
-	noSync     bool
-	cache      int64
-	memTable   int64
-	openTables int
-	stripes    int                     // a power of two
-	headHash   func(key []byte) uint64 // for the table of heads; nil means a hash with a random seed
-	pace       pace
-	log        hclog.Logger
-	observer   *atomic.Pointer[kv.Observer]
+	dir          string // of the store
+	fs           vfs.FS
+	direct       directlog.FS // fs with faster syncs of logs, while the store is open; may be nil
+	partitions   int
+	noSync       bool
+	cache        int64
+	memTable     int64
+	openTables   int
+	stripes      int    // a power of two
+	headHashMask uint64 // the bits of a key's hash that the table of heads uses; fewer make keys collide
+	pace         pace
+	log          hclog.Logger
+	observer     *atomic.Pointer[kv.Observer]
 }
 
 // pace is how long a store waits for what.
@@ -91,7 +92,7 @@ func (o Options) config(dir string) (config, error) {
 	c := config{
 		dir: dir, fs: o.FS, partitions: o.Partitions, noSync: o.NoSync, cache: o.CacheBytes,
 		memTable: o.MemTableBytes, openTables: o.OpenTables, stripes: stripeCount, pace: usualPace, log: o.Logger,
-		observer: new(atomic.Pointer[kv.Observer]),
+		headHashMask: math.MaxUint64, observer: new(atomic.Pointer[kv.Observer]),
 	}
 	if dir == "" {
 		return c, fmt.Errorf("disk store: no directory is given")
