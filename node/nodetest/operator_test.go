@@ -115,15 +115,20 @@ func (o *operator) wipe(name string) {
 // pass lets time pass, and treats nodes that exit as the server does.
 func (o *operator) pass(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); o.c.Pass(min(time.Until(end), 500*time.Millisecond)) {
-		for _, name := range slices.Sorted(maps.Keys(o.running)) {
-			l := o.c.life(name)
-			select {
-			case <-l.node.Left():
-				o.kill(name, true)
-			case <-l.done:
-				o.rejoin(l)
-			default:
-			}
+		o.handleExits()
+	}
+}
+
+// handleExits stops the nodes that have left, and restarts those that have exited for another reason.
+func (o *operator) handleExits() {
+	for _, name := range slices.Sorted(maps.Keys(o.running)) {
+		l := o.c.life(name)
+		select {
+		case <-l.node.Left():
+			o.kill(name, true)
+		case <-l.done:
+			o.rejoin(l)
+		default:
 		}
 	}
 }

@@ -222,6 +222,7 @@ func permanent(e *kv.Entry) bool {
 func (s *search) awaitEmptyStores() {
 	s.t.Helper()
 	err := s.await(time.Second, func() error {
+		s.operator.handleExits() // a node that has left keeps its entries, and may exit just after the cluster is OK
 		var errs []error
 		for _, name := range s.Live() {
 			left := slices.DeleteFunc(s.entries(name), func(e kv.Entry) bool { return permanent(&e) })

@@ -102,10 +102,26 @@ func TestExportIsOneCutOfAllJournals(t *testing.T) {
 			}
 			load.stop()
 			c.Pass(3 * time.Second)
-			c.accept(c.Live()[0], incrAll(tags[1]+"x", tags[1]+"y")...)
-			c.expectHolder(tags[1]+"x", c.home(tags[1]))
+			c.expectRunsAtHome(tags[1])
 		})
 	}
+}
+
+// expectRunsAtHome checks that a tag's home journal claims the keys of a transaction. A brief claim can be
+// released before it is read, so the transaction is repeated until a claim is seen.
+func (c *txnCluster) expectRunsAtHome(tag string) {
+	c.t.Helper()
+	for attempt := range 20 {
+		key := fmt.Sprint(tag, "x", attempt)
+		c.accept(c.Live()[0], incrAll(key, key+"y")...)
+		if holder, claimed := c.holder(key); claimed {
+			if holder != c.home(tag) {
+				c.t.Fatalf("%s is claimed by journal %d, want %d", key, holder, c.home(tag))
+			}
+			return
+		}
+	}
+	c.t.Fatalf("no key with the tag %s was claimed", tag)
 }
 
 // transfer moves money or an element from a key with a tag, mostly to another with that tag.
