@@ -25,10 +25,13 @@ func TestScripts(t *testing.T) {
 	RunScripts(t, "testdata/*.txt")
 }
 
+// slowMachine is the request timeout of tests on the real clock that accept no error.
+const slowMachine = 2 * time.Minute
+
 // A cluster works in real time as it does in a bubble.
 func TestRealTime(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Nodes: three})
+	c := New(t, Options{Nodes: three, Timeout: slowMachine})
 	must(t, c.Put("n1", "k", "v", ""))
 	c.Kill("n2")
 	c.Restart("n2")

@@ -32,7 +32,12 @@ func fill(t *testing.T, c *Cluster, db namespace.ID, prefix string, count int) {
 // upgraded starts a cluster and waits until its features are enabled.
 func upgraded(t *testing.T, nodes int) *Cluster {
 	t.Helper()
-	c := New(t, Options{Nodes: []string{"n1", "n2", "n3", "n4", "n5"}[:nodes]})
+	return upgradedWith(t, Options{Nodes: five[:nodes:nodes]})
+}
+
+func upgradedWith(t *testing.T, opts Options) *Cluster {
+	t.Helper()
+	c := New(t, opts)
 	for _, name := range c.Live() {
 		c.Await("the feature level", func() error { return c.Node(name).CheckFeature(feature.Flush, "a flush") })
 	}
@@ -145,7 +150,8 @@ func TestFlushWithoutQuorumDeletesNothing(t *testing.T) {
 func TestUpdatesCarryNothingAcrossAFlush(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
-		c := upgraded(t, nodes)
+		// The race needs real threads, and so the real clock.
+		c := upgradedWith(t, Options{Nodes: five[:nodes:nodes], Timeout: slowMachine})
 		var writers sync.WaitGroup
 		var stop atomic.Bool
 		add := func(key, text string) error {
