@@ -3,6 +3,7 @@ package origin
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
@@ -18,6 +19,10 @@ type download struct {
 	// lease is nil while the download waits for memory, and stop ends that wait.
 	lease *work.Lease
 	stop  context.CancelFunc
+	// memoryWait is how long the request has waited for memory, at the executor and here.
+	memoryWait time.Duration
+	// admitted is when the download got its lease.
+	admitted time.Time
 	// data is what has arrived.
 	data []byte
 }
@@ -31,7 +36,7 @@ func (o *Origin) receivePart(c *Call, data []byte) {
 	}
 	dl := c.download
 	if dl == nil {
-		o.startDownload(c, &download{size: part.Size, wrote: part.Wrote})
+		o.startDownload(c, &download{size: part.Size, wrote: part.Wrote, memoryWait: c.times.Memory})
 		return
 	}
 	isNext := part.Offset == len(dl.data) && len(part.Data) <= dl.size-part.Offset
@@ -62,6 +67,7 @@ func (o *Origin) startDownload(c *Call, dl *download) {
 		o.fail(c, work.ErrBusy)
 	default:
 		o.waiting.Go(func() {
+			began := time.Now()
 			lease, err := pool.Wait(ctx, class, dl.size)
 			o.client.mu.Lock()
 			defer o.client.mu.Unlock()
@@ -71,6 +77,7 @@ func (o *Origin) startDownload(c *Call, dl *download) {
 			case err != nil:
 				o.fail(c, err)
 			default:
+				dl.memoryWait += time.Since(began)
 				o.admit(dl, lease)
 			}
 		})
@@ -79,6 +86,7 @@ func (o *Origin) startDownload(c *Call, dl *download) {
 
 func (o *Origin) admit(dl *download, lease *work.Lease) {
 	dl.lease = lease
+	dl.admitted = time.Now()
 	dl.data = make([]byte, 0, dl.size)
 	o.signal()
 }
@@ -95,16 +103,23 @@ func (o *Origin) endDownload(c *Call) {
 
 // failure returns the error of a call that ends during its download.
 func (dl *download) failure(cause error) error {
-	if dl.lease == nil && !errors.Is(cause, work.ErrTooLarge) {
+	lackedMemory := dl.lease == nil || dl.admittedTooLate(cause)
+	if lackedMemory && !errors.Is(cause, work.ErrTooLarge) {
 		cause = work.ErrBusy
 	}
 	switch {
 	case dl.wrote:
 		return format.Uncertain(errors.New("the transaction was committed, but its reply could not be delivered: " + cause.Error()))
-	case dl.lease == nil:
+	case lackedMemory:
 		return cause
 	}
 	return format.NotApplied(cause)
+}
+
+// admittedTooLate reports whether a call has reached its deadline after a wait for memory that was longer than the
+// time left for the download. The nodes are then overloaded, not unavailable.
+func (dl *download) admittedTooLate(cause error) bool {
+	return errors.Is(cause, context.DeadlineExceeded) && dl.memoryWait > time.Since(dl.admitted)
 }
 
 // wantedParts returns what the next frame asks for.
