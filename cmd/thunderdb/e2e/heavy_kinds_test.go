@@ -325,8 +325,15 @@ func heavyHTTP(reads map[string]heavyRead) map[string]func(*heavyJob) {
 		"http-kv": func(j *heavyJob) {
 			j.request(j.between(50, 200), http.MethodGet, "/v1/kv/string0", "", digestOf(filler(stringBytes)), readWhole)
 		},
-		"http-kv-collection": func(j *heavyJob) { // each is larger than a value may be
-			j.request(j.between(4, 12), http.MethodGet, "/v1/kv/"+[]string{"long", "wide", "hash"}[j.dice.IntN(3)], "", noReply, readWhole)
+		"http-kv-collection": func(j *heavyJob) {
+			// Each list is larger than a value may be.
+			j.request(j.between(4, 12), http.MethodGet, "/v1/kv/"+[]string{"long", "wide"}[j.dice.IntN(2)], "", noReply, readWhole)
+			// The hash is above the value limit of the memory store, and within that of the disk store.
+			want := noReply
+			if j.onDisk {
+				want = digestOf(elementsOf(0, memberCount)).times(2)
+			}
+			j.request(j.between(4, 12), http.MethodGet, "/v1/kv/hash", "", want, readJSON(""))
 		},
 		"http-kv-write": func(j *heavyJob) {
 			j.store(func() {

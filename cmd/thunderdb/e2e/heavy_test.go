@@ -75,9 +75,10 @@ func numberFromEnv(t *testing.T, name string, otherwise uint64) uint64 {
 
 // heavyRun is a cluster with limited memory, and what became of its heavy requests.
 type heavyRun struct {
-	t     *testing.T
-	ctx   context.Context // ends when a node has died
-	nodes []*node
+	t      *testing.T
+	ctx    context.Context // ends when a node has died
+	nodes  []*node
+	onDisk bool
 	// Only the holder of storing adds data, and at most maxWrite bytes, so the store never fills.
 	storing  sync.Mutex
 	maxWrite int
@@ -95,14 +96,14 @@ type heavyTally struct {
 func startHeavyRun(t *testing.T, store string) *heavyRun {
 	limit := int(numberFromEnv(t, "HEAVY_MIB", 256)) << 20
 	cgroups := [][]string{memoryGroup(t, limit), memoryGroup(t, limit), memoryGroup(t, limit)} // first, so they outlive the nodes
-	r := &heavyRun{t: t, nodes: newNodes(t, len(cgroups)), maxWrite: 8 << 20, tallies: map[string]*heavyTally{}}
+	r := &heavyRun{t: t, nodes: newNodes(t, len(cgroups)), onDisk: store == "disk", maxWrite: 8 << 20, tallies: map[string]*heavyTally{}}
 	for i, n := range r.nodes {
 		n.inside = cgroups[i]
 		n.args = append(n.args, "--redis", n.ip+":6379", "--log-level", "info")
 		if i > 0 {
 			n.args = append(n.args, "--join", r.nodes[0].ip+":7946")
 		}
-		if store == "disk" {
+		if r.onDisk {
 			n.args, r.maxWrite = append(n.args, onDisk(t.TempDir())...), 60<<20
 		}
 		n.start()
