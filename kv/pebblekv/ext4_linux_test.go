@@ -67,8 +67,15 @@ func (fs *ext4) cutPower() {
 	}
 }
 
+// restart mounts a copy of the image. A mount namespace that another test has created meanwhile keeps the
+// failed file system alive, and mounting the same image would return that one.
 func (fs *ext4) restart() {
 	fs.unmount()
+	copied := filepath.Join(fs.t.TempDir(), "image")
+	if out, err := exec.CommandContext(fs.t.Context(), "cp", fs.image, copied).CombinedOutput(); err != nil {
+		fs.t.Fatalf("%v: %s", err, out)
+	}
+	fs.image = copied
 	if out, err := fs.mount(); err != nil {
 		fs.t.Fatalf("%v: %s", err, out)
 	}
