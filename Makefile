@@ -149,10 +149,12 @@ thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down:
 # uses the CPU that they leave, and prints its output last, so that a failure is always at the end.
 CHECK_TIMED = test-full deploycheck e2e heavy race
 CHECK_UNTIMED = apidiff race-build lint sim
+# That work is a process group (set -m), so that a failure ends its compilers too.
+check: SHELL = bash
 check: fmt build tools # what CI runs
-	@nice -n 19 $(MAKE) --no-print-directory -j1 $(CHECK_UNTIMED) >bin/check.log 2>&1 & untimed=$$!; \
-	trap 'kill $$untimed 2>/dev/null; exit 1' INT TERM; \
-	$(MAKE) --no-print-directory -j1 $(CHECK_TIMED) || { kill $$untimed 2>/dev/null; exit 1; }; \
+	@set -m; nice -n 19 $(MAKE) --no-print-directory -j1 $(CHECK_UNTIMED) >bin/check.log 2>&1 </dev/null & untimed=$$!; set +m; \
+	trap 'kill -- -$$untimed 2>/dev/null; exit 1' INT TERM; \
+	$(MAKE) --no-print-directory -j1 $(CHECK_TIMED) || { kill -- -$$untimed 2>/dev/null; exit 1; }; \
 	wait $$untimed; status=$$?; cat bin/check.log; exit $$status
 
 fmt:
