@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -107,7 +108,7 @@ func (gs *writeGroups) do(ctx context.Context, call *peer.Call) {
 	gs.mu.Unlock()
 	select {
 	case <-g.done:
-	case <-ctx.Done():
+	case <-httpconn.Cancelled(ctx):
 		if errors.Is(ctx.Err(), context.Canceled) {
 			kv.FailAll(call.Results, fmt.Errorf("wait for the replicas: %w", ctx.Err()))
 			return

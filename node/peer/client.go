@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -96,6 +97,10 @@ func (c *Client) doOnce(ctx context.Context, call *Call) error {
 	p, err := c.begin(ctx, call, deadline)
 	if p == nil {
 		return err
+	}
+	// The call's own timer is reused, so it costs less than one of ctx.
+	if p.endsWithin(time.Until(deadline), httpconn.Cancelled(ctx)) {
+		return c.calls.put(p)
 	}
 	return c.await(ctx, p)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -49,7 +50,11 @@ func (c *Client) doOnceWhileResponsive(ctx context.Context, call *Call) error {
 	}
 	// Intervals are counted, not measured: this process may be the one that was paused.
 	for heard, silent := c.lastHeard(), time.Duration(0); silent < suspectAfter && (silent == 0 || !c.Suspect(time.Now())); {
-		if p.endsWithin(probeEvery, ctx.Done()) {
+		interrupted := httpconn.Cancelled(ctx)
+		if time.Until(deadline) <= probeEvery {
+			interrupted = ctx.Done() // Most calls end long before, and so need no timer for their deadline.
+		}
+		if p.endsWithin(probeEvery, interrupted) {
 			return c.calls.put(p)
 		}
 		if ctx.Err() != nil {

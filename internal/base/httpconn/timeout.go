@@ -82,6 +82,15 @@ func (t *Timeout) Done() <-chan struct{} {
 	return t.timed.Done()
 }
 
+// Cancelled returns a channel that is closed when the request of ctx is cancelled. Unlike ctx.Done, it starts no
+// timer, so it may stay open after the deadline and after [Timeout.End]. The caller must limit its wait itself.
+func Cancelled(ctx context.Context) <-chan struct{} {
+	if t, ok := ctx.(*Timeout); ok {
+		return t.Context.Done()
+	}
+	return ctx.Done()
+}
+
 // Err returns why the context has ended, or nil.
 func (t *Timeout) Err() error {
 	t.mu.Lock()
