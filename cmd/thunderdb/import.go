@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/tool/follow"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 )
 
@@ -38,6 +39,7 @@ commands is refused, unless you pass --format text.
 
 redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS, copies a
 running Redis server or Cluster. The password can also be in REDISCLI_AUTH.
+--follow also applies its later writes; Ctrl-C then catches up and finishes.
 
 Rejected lines and keys are listed on standard error and the import continues.
 The exit code is 1 if any was rejected.`,
@@ -46,6 +48,7 @@ The exit code is 1 if any was rejected.`,
   consul kv export | thunderdb import -
   thunderdb import dump.rdb --dry-run
   thunderdb import redis://old:6379
+  thunderdb import redis://old:6379 --follow
   thunderdb export --addr old:8080 | thunderdb import - --format ndjson`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
@@ -55,10 +58,15 @@ The exit code is 1 if any was rejected.`,
 	sourceTLS := addSourceTLSFlags(cmd.Flags())
 	var i importer
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "report what the cluster would reject, and store nothing")
-	scopeEnv(cmd, "dry-run")
+	cmd.Flags().BoolVar(&i.follow, "follow", false, "replicate a Redis source until interrupted")
+	cmd.Flags().BoolVar(&i.verify, "verify", false, "compare with a Redis source instead of importing; with --follow, compare at the end")
+	scopeEnv(cmd, "dry-run", "follow", "verify")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if i.layout, err = readLayout(); err != nil {
 			return usageError{err}
+		}
+		if err := i.checkLiveFlags(args[0]); err != nil {
+			return err
 		}
 		source, err := i.source(args[0], format.value, *sourceTLS, cmd.InOrStdin())
 		if err != nil {
@@ -68,6 +76,11 @@ The exit code is 1 if any was rejected.`,
 			return err
 		}
 		defer i.client.Close()
+		if i.follow {
+			if i.connect, err = connector(cmd); err != nil {
+				return err
+			}
+		}
 		i.stdout, i.stderr, i.began = cmd.OutOrStdout(), cmd.ErrOrStderr(), time.Now()
 		return source(cmd.Context())
 	}
@@ -79,6 +92,8 @@ type importer struct {
 	client         *client.Client
 	layout         client.CSVLayout
 	dryRun         bool
+	follow, verify bool
+	connect        follow.Connect
 	stdout, stderr io.Writer
 	began          time.Time
 }

@@ -55,8 +55,14 @@ func parseRedisSource(url string, files certs.Files) (*migrate.Redis, error) {
 	return source, nil
 }
 
-// fromRedis imports the keys of a running server.
+// fromRedis imports, follows or verifies the keys of a running server.
 func (i *importer) fromRedis(ctx context.Context, source *migrate.Redis) error {
+	if i.follow {
+		return i.followRedis(ctx, source)
+	}
+	if i.verify {
+		return i.verifyRedis(ctx, source)
+	}
 	inventory, err := source.Inventory(ctx)
 	if err != nil {
 		return err

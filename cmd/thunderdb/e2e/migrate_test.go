@@ -16,13 +16,13 @@ import (
 // realRedis is a redis-server with a connection.
 type realRedis struct {
 	*server
-	t    *testing.T
+	t    testing.TB
 	conn redigo.Conn
 	dir  string
 }
 
 // startRedis starts a redis-server that loads any dump.rdb in dir.
-func startRedis(t *testing.T, dir string, flags ...string) *realRedis {
+func startRedis(t testing.TB, dir string, flags ...string) *realRedis {
 	t.Helper()
 	kind := redisServer()
 	args := kind.args
@@ -33,7 +33,7 @@ func startRedis(t *testing.T, dir string, flags ...string) *realRedis {
 	return &realRedis{s, t, dialRedis(t, s.addr), dir}
 }
 
-func dialRedis(t *testing.T, addr string) redigo.Conn {
+func dialRedis(t testing.TB, addr string) redigo.Conn {
 	t.Helper()
 	conn, err := redigo.Dial("tcp", addr)
 	if err != nil {

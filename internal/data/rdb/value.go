@@ -26,6 +26,16 @@ func (v *Value) Read(add func(collection.Element) error) error {
 	return cmp.Or(v.d.err, v.d.rejected)
 }
 
+// Map makes Read pass each element through change.
+func (v *Value) Map(change func(collection.Element) collection.Element) {
+	read := v.read
+	v.read = func(d *decoder) {
+		add := d.add
+		d.add = func(e collection.Element) error { return add(change(e)) }
+		read(d)
+	}
+}
+
 // value returns the value that follows a type byte, and false if the type is unknown.
 func (d *decoder) value(code byte) (Value, bool) {
 	t, read := encodingOf(code)

@@ -79,6 +79,12 @@ func ParseURL(text string) (*Redis, error) {
 // String returns the server's address, without credentials.
 func (r *Redis) String() string { return net.JoinHostPort(r.host, r.port) }
 
+// Database returns the database that the URL selects, if it selects one.
+func (r *Redis) Database() (db int, selected bool) { return r.db, r.db != allDatabases }
+
+// Includes reports whether a database is part of the source.
+func (r *Redis) Includes(db int) bool { return r.db == allDatabases || r.db == db }
+
 // Inventory says where the keys of a Redis are.
 type Inventory struct {
 	// Keys is their number, if nothing changes.
@@ -107,13 +113,17 @@ func (r *Redis) on(ctx context.Context, addr string, f func(*conn) error) error 
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return errors.New("read Redis at " + addr + ": " + err.Error())
+	text := "read Redis at " + addr + ": " + err.Error()
+	if _, refused := errors.AsType[RefusedError](err); refused {
+		return RefusedError(text)
+	}
+	return errors.New(text)
 }
 
 // Inventory connects to every master and finds its databases.
 func (r *Redis) Inventory(ctx context.Context) (_ *Inventory, err error) {
 	inv := &Inventory{redis: r}
-	if inv.slots, err = r.masters(ctx); err != nil {
+	if inv.slots, err = r.masters(ctx, r.String()); err != nil {
 		return nil, err
 	}
 	addrs := slices.Compact(slices.Sorted(maps.Values(inv.slots)))
@@ -128,10 +138,10 @@ func (r *Redis) Inventory(ctx context.Context) (_ *Inventory, err error) {
 	return inv, nil
 }
 
-// masters returns the addresses of a cluster's masters, or none for a standalone server.
-func (r *Redis) masters(ctx context.Context) (map[slotRange]string, error) {
+// masters asks a server for the addresses of its cluster's masters. It returns none for a standalone server.
+func (r *Redis) masters(ctx context.Context, addr string) (map[slotRange]string, error) {
 	masters := map[slotRange]string{}
-	return masters, r.on(ctx, r.String(), func(c *conn) error {
+	return masters, r.on(ctx, addr, func(c *conn) error {
 		slots, err := c.do("CLUSTER", "SLOTS")
 		if _, refused := errors.AsType[replyError](err); refused {
 			if hello, _ := c.do("HELLO", "2"); hello.field("mode") != "cluster" { // a server without HELLO has no ACLs either
@@ -145,7 +155,7 @@ func (r *Redis) masters(ctx context.Context) (map[slotRange]string, error) {
 		for _, s := range slots.items {
 			span, host := slotRange{s.at(0).int(), s.at(1).int()}, s.at(2, 0).text
 			if host == "" || host == "?" {
-				host = r.host
+				host, _, _ = net.SplitHostPort(addr)
 			}
 			masters[span], covered = net.JoinHostPort(host, s.at(2, 1).text), covered+span.last-span.first+1
 		}
@@ -216,7 +226,7 @@ func (inv *Inventory) Each(ctx context.Context, visit func(*rdb.Item) error, war
 	if len(inv.slots) == 0 {
 		return nil
 	}
-	after, err := inv.redis.masters(ctx)
+	after, err := inv.redis.masters(ctx, inv.redis.String())
 	if err == nil && !maps.Equal(after, inv.slots) {
 		err = errors.New("the Redis Cluster moved slots or failed over during the import, so keys may be missing; run it again")
 	}

@@ -1,0 +1,188 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+)
+
+const (
+	readBytes = 64 << 10
+	// silenceLimit is Redis's default repl-timeout. An idle master sends PING every 10 s.
+	silenceLimit = time.Minute
+)
+
+var errNewSnapshot = errors.New("a new snapshot replaces this stream")
+
+// feed is an uninterrupted part of a shard's stream, which may span several connections.
+type feed struct {
+	start    checkpoint
+	snapshot *tempFile // It is nil if the feed continues from a stored checkpoint.
+	spool    *spool
+	// ctx is cancelled with errNewSnapshot when the next feed is ready.
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	mu       sync.Mutex // guards received
+	received migrate.Position
+}
+
+func newFeed(ctx context.Context, start checkpoint, snapshot *tempFile) *feed {
+	f := &feed{start: start, snapshot: snapshot, spool: newSpool(segmentBytes), received: start.Position}
+	f.ctx, f.cancel = context.WithCancelCause(ctx)
+	return f
+}
+
+// end returns the position after the last byte in the spool.
+func (f *feed) end() migrate.Position {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.received
+}
+
+func (f *feed) setEnd(p migrate.Position) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.received = p
+}
+
+func (f *feed) close() {
+	f.spool.close()
+	if f.snapshot != nil {
+		f.snapshot.close()
+	}
+}
+
+// permanent reports whether reconnecting to the source cannot help.
+func permanent(err error) bool {
+	_, refused := errors.AsType[migrate.RefusedError](err)
+	_, disk := errors.AsType[diskError](err)
+	return refused || disk
+}
+
+// receive copies the shard's stream into feeds, and reconnects as often as necessary. It never waits for the target.
+func (s *shard) receive(ctx context.Context) error {
+	var reported string
+	for failures := 0; ; failures++ {
+		addr := s.master()
+		err := s.receiveFrom(ctx, addr)
+		if s.connected.Swap(false) {
+			failures = 0
+		}
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case permanent(err):
+			return fmt.Errorf("replicate %s: %w", addr, err)
+		case failures == 0 || err.Error() != reported:
+			reported = err.Error()
+			s.say("reconnecting: %v", err)
+		}
+		sleep.For(ctx, retryPauses.Delay(failures))
+	}
+}
+
+// receiveFrom uses one connection until it fails.
+func (s *shard) receiveFrom(ctx context.Context, addr string) error {
+	from := s.progress.Load().applied
+	if f := s.latest.Load(); f != nil {
+		from.Position = f.end()
+	}
+	link, err := s.source.Replicate(ctx, addr, from.Position)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	if link.Full {
+		if from.ID != "" {
+			s.say("the source cannot resume, so the import starts over; a larger repl-backlog-size may prevent this")
+		}
+		snapshot, err := receiveSnapshot(link)
+		if err != nil {
+			return err
+		}
+		s.offer(newFeed(ctx, checkpoint{Position: link.Start}, snapshot))
+	} else {
+		s.say("resumed at offset %d", link.Start.Offset)
+		if s.latest.Load() == nil {
+			s.offer(newFeed(ctx, from, nil))
+		}
+	}
+	f := s.latest.Load()
+	f.setEnd(link.Start)
+	s.connected.Store(true)
+	return runAll(ctx,
+		func(context.Context) error { return f.fill(link) },
+		func(ctx context.Context) error {
+			defer link.Close() // This interrupts fill.
+			return s.acknowledge(ctx, link, addr)
+		})
+}
+
+func receiveSnapshot(link *migrate.Link) (*tempFile, error) {
+	snapshot, err := newTempFile()
+	if err != nil {
+		return nil, err
+	}
+	if err := link.CopySnapshot(snapshot); err != nil {
+		snapshot.close()
+		return nil, fmt.Errorf("receive the snapshot: %w", err)
+	}
+	return snapshot, nil
+}
+
+// offer passes a feed to the applier, in place of all earlier ones.
+func (s *shard) offer(f *feed) {
+	if old := s.latest.Swap(f); old != nil {
+		old.cancel(errNewSnapshot)
+	}
+	select {
+	case unused := <-s.feeds:
+		unused.close()
+	default:
+	}
+	s.feeds <- f
+}
+
+func (f *feed) fill(link *migrate.Link) error {
+	silence := time.AfterFunc(silenceLimit, link.Close)
+	defer silence.Stop()
+	buffer := make([]byte, readBytes)
+	for end := link.Start; ; {
+		n, err := link.Read(buffer)
+		if !silence.Reset(silenceLimit) {
+			return fmt.Errorf("the source sent nothing for %v", silenceLimit)
+		}
+		if err != nil {
+			return err
+		}
+		if err := f.spool.push(frame{buffer[:n], time.Now()}); err != nil {
+			return err
+		}
+		end.Offset += int64(n)
+		f.setEnd(end)
+	}
+}
+
+// acknowledge reports the applied offset, not the received one, so that WAIT on the source waits for the target.
+func (s *shard) acknowledge(ctx context.Context, link *migrate.Link, addr string) error {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for s.master() == addr {
+		if err := link.Acknowledge(s.applied().Offset); err != nil {
+			return err
+		}
+		select {
+		case <-ticker.C:
+		case <-s.advanced:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return errors.New("the shard has a new master")
+}

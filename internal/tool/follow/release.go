@@ -1,0 +1,81 @@
+package follow
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/data/collection"
+)
+
+// release restores all held expiries. Clients may write meanwhile.
+func (t *target) release(ctx context.Context, fields bool) error {
+	// A key that a client renames can escape a pass, so passes repeat until one finds nothing.
+	for found := true; found; {
+		found = false
+		err := t.listAll(ctx, func(db int, keys []client.KeyInfo) error {
+			var ops []op
+			for _, k := range keys {
+				if k.Expires != nil && isHeld(k.Expires.UnixMilli()) {
+					found = true
+					ops = append(ops, call(db, "release", k.RawKey()))
+				}
+			}
+			return t.do(ctx, ops...)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !fields {
+		return nil
+	}
+	return t.listAll(ctx, func(db int, keys []client.KeyInfo) error { return t.releaseFields(ctx, db, keys) })
+}
+
+// scanFieldsScript takes pairs of a key and an HSCAN cursor. Until it has seen about 1,000 fields, it returns
+// a list for each: the next cursor, and the fields that have an expiry.
+const scanFieldsScript = `
+local results, seen = {}, 0
+for i = 1, #ARGV, 2 do
+	local page = redis.pcall('HSCAN', ARGV[i], ARGV[i + 1], 'COUNT', 500, 'NOVALUES')
+	local result = {page[1] or '0'}
+	for _, field in ipairs(page[2] or {}) do
+		seen = seen + 1
+		if redis.call('HPEXPIRETIME', ARGV[i], 'FIELDS', 1, field)[1] > 0 then result[#result + 1] = field end
+	end
+	results[#results + 1] = result
+	if seen >= 1000 then break end
+end
+return results`
+
+func (t *target) releaseFields(ctx context.Context, db int, keys []client.KeyInfo) error {
+	const maxArgs = 2 * 100
+	var scans []string // Each unfinished hash has its name and cursor here.
+	for _, k := range keys {
+		if k.Type == collection.Hash.String() {
+			scans = append(scans, k.RawKey(), "0")
+		}
+	}
+	for len(scans) > 0 {
+		args := append([]string{"EVAL_RO", scanFieldsScript, "0"}, scans[:min(len(scans), maxArgs)]...)
+		var results [][]client.String
+		if err := t.read(ctx, call(db, args...), &results); err != nil {
+			return err
+		}
+		var ops []op
+		for _, result := range results {
+			name := scans[0]
+			scans = scans[2:]
+			if cursor := string(result[0]); cursor != "0" {
+				scans = append(scans, name, cursor)
+			}
+			for _, field := range result[1:] {
+				ops = append(ops, call(db, "releaseField", name, string(field)))
+			}
+		}
+		if err := t.do(ctx, ops...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

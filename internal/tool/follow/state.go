@@ -1,0 +1,84 @@
+package follow
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+)
+
+// An unfinished import has a hash with its state, and a manifest for each shard, in database 0 of the target.
+const (
+	stateKey       = "thunderdb:import"
+	manifestPrefix = stateKey + ":keys:"
+
+	fieldToken      = "token"       // identifies the last commit
+	fieldSource     = "source"      // the URL without credentials
+	fieldLayout     = "layout"      // see migrate.Topology
+	fieldShards     = "shards"      // the number of manifests
+	fieldSafeUntil  = "safe-until"  // no key expires before this Unix second; 0 invalidates the checkpoints
+	fieldComplete   = "complete"    // present once only the release of expiries is left
+	fieldHeldFields = "held-fields" // present if the expiry of a hash field may be held
+)
+
+func (k key) reserved() bool {
+	return k.db == 0 && (k.name == stateKey || strings.HasPrefix(k.name, manifestPrefix))
+}
+
+// state holds the fields of stateKey. It is empty if no import is in progress.
+type state map[string]string
+
+func readState(ctx context.Context, c *client.Client) (s state, err error) {
+	reply, err := c.Command(ctx, 0, []string{"HGETALL", stateKey})
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(reply, &s)
+	return s, err
+}
+
+func (s state) number(field string) int64 {
+	n, _ := strconv.ParseInt(s[field], 10, 64) // A missing field is 0.
+	return n
+}
+
+// resumable reports whether the checkpoints still describe the target's keys.
+func (s state) resumable() bool { return time.Now().Unix() < s.number(fieldSafeUntil) }
+
+func setState(fieldsAndValues ...string) op {
+	return call(0, append([]string{"HSET", stateKey}, fieldsAndValues...)...)
+}
+
+func noteHeldFields() op { return setState(fieldHeldFields, "1") }
+
+// checkpoint is the position up to which a shard's stream was applied.
+type checkpoint struct {
+	migrate.Position
+	db int // A master that resumes does not repeat its last SELECT.
+}
+
+func checkpointField(shard int) string { return "checkpoint:" + itoa(shard) }
+
+func (c checkpoint) save(shard int) op {
+	return setState(checkpointField(shard), fmt.Sprintf("%s %d %d", c.ID, c.Offset, c.db))
+}
+
+func dropCheckpoint(shard int) op { return call(0, "HDEL", stateKey, checkpointField(shard)) }
+
+// checkpoint returns a shard's checkpoint, which is zero until its snapshot is loaded.
+func (s state) checkpoint(shard int) (c checkpoint) {
+	if _, err := fmt.Sscan(s[checkpointField(shard)], &c.ID, &c.Offset, &c.db); err != nil {
+		return checkpoint{}
+	}
+	return c
+}
+
+// reached reports whether everything before head was applied.
+func (c checkpoint) reached(head migrate.Position) bool {
+	return c.ID == head.ID && c.Offset >= head.Offset
+}

@@ -1,0 +1,55 @@
+package follow
+
+import "time"
+
+// Phase is what an import is doing. With several shards, it is the earliest phase of any.
+type Phase int
+
+// The phases, from earliest to latest.
+const (
+	Connecting Phase = iota // waiting for the source, or receiving its snapshot
+	Loading                 // storing a snapshot
+	Following               // applying writes
+	Stopping                // restoring expiries
+)
+
+// Status describes the progress of an import.
+type Status struct {
+	Phase    Phase
+	Keys     int64         // This many keys were loaded from snapshots.
+	Writes   int64         // This process has applied this many commands.
+	LagBytes int64         // This much of the stream was received but not yet applied.
+	Lag      time.Duration // The oldest command that is being applied has waited this long.
+}
+
+// Status returns the progress. It may be called at any time.
+func (f *Follower) Status() Status {
+	shards := *f.shards.Load()
+	status := Status{Phase: Following, Writes: f.writes.Load()}
+	if len(shards) == 0 {
+		status.Phase = Connecting
+	}
+	for _, s := range shards {
+		status.Keys += s.loaded.Load()
+		if !s.connected.Load() {
+			status.Phase = Connecting
+		}
+		feed := s.latest.Load()
+		p := s.progress.Load()
+		switch {
+		case feed == nil:
+		case feed != p.feed:
+			status.Phase = min(status.Phase, Loading)
+			status.LagBytes += feed.end().Offset - feed.start.Offset
+		default:
+			status.LagBytes += max(0, feed.end().Offset-p.applied.Offset)
+		}
+		if !p.oldest.IsZero() {
+			status.Lag = max(status.Lag, time.Since(p.oldest))
+		}
+	}
+	if f.stopping.Load() {
+		status.Phase = Stopping
+	}
+	return status
+}

@@ -1,0 +1,199 @@
+package follow
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+const (
+	// pageKeys is the number of keys in a page of a listing or a manifest.
+	pageKeys = 1000
+	// maxLuaArgs is the most arguments that commit.lua can pass to a command.
+	maxLuaArgs = 7900
+)
+
+//go:embed commit.lua
+var commitScript string
+
+var (
+	errSuperseded = errors.New("another import has taken over, or the key " + stateKey + " was deleted")
+	errLapsed     = errors.New("keys may have expired in the cluster while the import was interrupted")
+)
+
+// target is the cluster that receives the import. It is safe for concurrent use.
+//
+// Each commit replaces the token in the state with a new one, on the condition that it finds the token of
+// the previous commit. So a commit can be sent again, and a delayed one has no effect.
+type target struct {
+	nodes
+	databases []int        // The import covers these.
+	lead      atomic.Int64 // Expiries within this time.Duration from now are held.
+
+	turn     sync.Mutex // guards the following fields, and is held during a commit
+	token    string
+	sequence int
+	acquired bool
+}
+
+// batch is the argument of a commit.
+type batch struct {
+	ops      []op
+	manifest string // The helpers that record keys append to this list.
+	guarded  bool   // The commit fails with errLapsed if a key may have expired.
+}
+
+// outcome is the reply of commit.lua.
+type outcome struct {
+	Superseded, Lapsed bool
+	Recorded           int // This many entries were added to the manifest.
+	Failed             int // The op with this index returned Error.
+	Error              string
+}
+
+func (t *target) state(ctx context.Context) (s state, err error) {
+	err = t.read(ctx, call(0, "HGETALL", stateKey), &s)
+	return s, err
+}
+
+// listAll visits the pages of keys of the databases that the import covers.
+func (t *target) listAll(ctx context.Context, visit func(db int, keys []client.KeyInfo) error) error {
+	for _, db := range t.databases {
+		if err := t.list(ctx, db, func(keys []client.KeyInfo) error { return visit(db, keys) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// acquire makes all commits fail that are in flight, from any process, and returns the state. Only its first
+// call takes the import over from another process. It must not run concurrently with commit.
+func (t *target) acquire(ctx context.Context, source string) (state, error) {
+	if !t.acquired {
+		err := t.retry(ctx, 0, func(c *client.Client) error {
+			_, err := c.Command(ctx, 0, []string{"HSET", stateKey, fieldToken, t.newToken(), fieldSource, source})
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		t.acquired = true
+	}
+	for {
+		s, err := t.state(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if !strings.HasPrefix(s[fieldToken], t.owner) {
+			return nil, errSuperseded
+		}
+		t.token = s[fieldToken]
+		if _, err := t.commit(ctx, batch{}); !errors.Is(err, errSuperseded) {
+			return s, err
+		}
+	}
+}
+
+func (t *target) newToken() string {
+	t.sequence++
+	return t.owner + "-" + itoa(t.sequence)
+}
+
+// do commits ops in order, in as many transactions as necessary.
+func (t *target) do(ctx context.Context, ops ...op) error {
+	for page := range slices.Chunk(ops, pageKeys) {
+		err := inParts(page, func(part []op) error {
+			_, err := t.commit(ctx, batch{ops: part})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// exceedsLimit reports whether a commit needed too much memory or time, and so has changed nothing.
+func exceedsLimit(err error) bool {
+	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrRefused)
+}
+
+// inParts commits items together, or in ever smaller parts if that exceeds a limit.
+func inParts[T any](items []T, commit func([]T) error) error {
+	if len(items) == 0 {
+		return nil
+	}
+	err := commit(items)
+	if len(items) == 1 || !exceedsLimit(err) {
+		return err
+	}
+	half := len(items) / 2
+	if err := inParts(items[:half], commit); err != nil {
+		return err
+	}
+	return inParts(items[half:], commit)
+}
+
+// commit applies a batch exactly once, as one transaction, and returns the number of keys that it has recorded.
+func (t *target) commit(ctx context.Context, b batch) (recorded int, err error) {
+	t.turn.Lock()
+	defer t.turn.Unlock()
+	token := t.newToken()
+	var reply json.RawMessage
+	err = t.retry(ctx, 0, func(c *client.Client) (err error) {
+		reply, err = c.Command(ctx, 0, t.encode(b, token))
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	result, err := parseOutcome(reply)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("decode the reply to a batch: %w", err)
+	case result.Superseded:
+		return 0, errSuperseded
+	case result.Lapsed:
+		return 0, errLapsed
+	}
+	t.token = token
+	if result.Error != "" {
+		return 0, cannotApply(b.ops[result.Failed], errors.New(result.Error))
+	}
+	return result.Recorded, nil
+}
+
+func parseOutcome(reply json.RawMessage) (result outcome, err error) {
+	var text client.String
+	if err := json.Unmarshal(reply, &text); err != nil {
+		return result, err
+	}
+	err = json.Unmarshal([]byte(text), &result)
+	return result, err
+}
+
+func (t *target) encode(b batch, token string) []string {
+	horizon := t.horizon()
+	args := []string{
+		"EVAL", commitScript, "1", stateKey, t.token, token, b.manifest, strconv.FormatBool(b.guarded),
+		itoa(horizon), itoa(heldShift), itoa(heldEnd),
+	}
+	for _, o := range b.ops {
+		args = append(args, itoa(o.db), itoa(len(o.args)))
+		start := len(args)
+		args = append(args, o.args...)
+		if o.expiryArg != 0 {
+			args[start+o.expiryArg] = itoa(holdBefore(o.expires, horizon))
+		}
+	}
+	return args
+}

@@ -1,0 +1,112 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ErrResharding is returned while a Redis Cluster moves slots.
+var ErrResharding = errors.New("the Redis Cluster is moving slots")
+
+// Topology lists the shards of a source. A standalone server is one shard.
+type Topology struct {
+	// Masters has an address for each shard, in the order of their first slots.
+	Masters []string
+	// Layout identifies the assignment of slots to shards, which a failover does not change.
+	// It is empty for a standalone server.
+	Layout string
+}
+
+// Topology asks the URL's server for the shards, or else the masters of an earlier result.
+func (r *Redis) Topology(ctx context.Context, earlier Topology) (Topology, error) {
+	slots, err := r.masters(ctx, r.String())
+	for _, addr := range earlier.Masters {
+		if err != nil && addr != r.String() {
+			slots, err = r.masters(ctx, addr)
+		}
+	}
+	if err != nil {
+		return Topology{}, err
+	}
+	if len(slots) == 0 {
+		return Topology{Masters: []string{r.String()}}, nil
+	}
+	return topologyOf(slots), nil
+}
+
+func topologyOf(slots map[slotRange]string) Topology {
+	var t Topology
+	var layout []byte
+	byFirstSlot := func(a, b slotRange) int { return cmp.Compare(a.first, b.first) }
+	for _, span := range slices.SortedFunc(maps.Keys(slots), byFirstSlot) {
+		if !slices.Contains(t.Masters, slots[span]) {
+			t.Masters = append(t.Masters, slots[span])
+		}
+		layout = fmt.Appendf(layout, "%d:%d,", span.first, slices.Index(t.Masters, slots[span]))
+	}
+	t.Layout = fmt.Sprintf("%.16x", sha256.Sum256(layout))
+	return t
+}
+
+// openSlot matches a slot that is being exported or imported in the reply to CLUSTER NODES.
+var openSlot = regexp.MustCompile(`\[\d+-[<>]-`)
+
+// CheckStable returns ErrResharding unless all masters agree with a topology and have no open slots.
+func (r *Redis) CheckStable(ctx context.Context, t Topology) error {
+	if t.Layout == "" {
+		return nil
+	}
+	for _, addr := range t.Masters {
+		nodes, err := r.query(ctx, addr, "CLUSTER", "NODES")
+		if err != nil {
+			return err
+		}
+		slots, err := r.masters(ctx, addr)
+		if err != nil {
+			return err
+		}
+		if openSlot.MatchString(nodes) || topologyOf(slots).Layout != t.Layout {
+			return ErrResharding
+		}
+	}
+	return nil
+}
+
+// Head returns the end of a server's replication stream.
+func (r *Redis) Head(ctx context.Context, addr string) (Position, error) {
+	info, err := r.query(ctx, addr, "INFO", "replication")
+	if err != nil {
+		return Position{}, err
+	}
+	var head Position
+	for line := range strings.FieldsSeq(info) {
+		switch name, value, _ := strings.Cut(line, ":"); name {
+		case "master_replid":
+			head.ID = value
+		case "master_repl_offset":
+			head.Offset, err = strconv.ParseInt(value, 10, 64)
+		}
+	}
+	if err != nil || head.ID == "" {
+		return head, forbidden(errors.New("INFO of " + addr + " has no replication offset"))
+	}
+	return head, nil
+}
+
+// query runs a command that replication depends on, and returns its text.
+func (r *Redis) query(ctx context.Context, addr string, args ...string) (text string, err error) {
+	err = r.on(ctx, addr, func(c *conn) error {
+		reply, err := c.do(args...)
+		text = reply.text
+		return classifyRefusal(err)
+	})
+	return text, err
+}
