@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -336,6 +337,26 @@ func TestImportReadsEveryMasterOfARedisCluster(t *testing.T) {
 	}
 }
 
+// migrationSteps returns the guide's commands outside and inside its section on live migration.
+func migrationSteps(t *testing.T, source *realRedis, n *node) (offline, live []step) {
+	guide := strings.NewReplacer("old:6379", source.addr, "node1", n.ip).Replace(read(t, "../../../docs/migrating.md"))
+	before, rest, _ := strings.Cut(guide, "\n## Live migration")
+	section, after, _ := strings.Cut(rest, "\n## ")
+	return tour(before + after), tour(section)
+}
+
+func runMigrationStep(t *testing.T, n *node, dir string, s step) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), followPatience)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "bash", "-c", s.command)
+	shell.Dir = dir
+	shell.Env = append(os.Environ(), "THUNDERDB_ADDR="+n.base, "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
+	if out, err := shell.CombinedOutput(); err != nil || !s.want.MatchString(plain(string(out))) {
+		t.Fatalf("$ %s\n%s(%v) want:\n%v", s.command, out, err, s.want)
+	}
+}
+
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "redis-cli", "redis-check-rdb")
@@ -345,16 +366,12 @@ func TestMigrationGuide(t *testing.T) {
 	source.do("SELECT", 2)
 	source.do("SET", "session:1", "x", "EX", 3999)
 	n, _ := startWithRedisPort(t, 1, "--max-value", "1MiB")
-	steps := tour(strings.NewReplacer("old:6379", source.addr, "node1", n.ip).Replace(read(t, "../../../docs/migrating.md")))
+	steps, _ := migrationSteps(t, source, n)
 	if len(steps) < 8 {
 		t.Fatalf("the guide has %d commands", len(steps))
 	}
 	for _, step := range steps {
-		shell := exec.CommandContext(t.Context(), "bash", "-c", step.command)
-		shell.Dir, shell.Env = dir, append(os.Environ(), "THUNDERDB_ADDR="+n.base, "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
-		if out, err := shell.CombinedOutput(); err != nil || !step.want.MatchString(plain(string(out))) {
-			t.Errorf("$ %s\n%s(%v) want:\n%v", step.command, out, err, step.want)
-		}
+		runMigrationStep(t, n, dir, step)
 	}
 	if got := startRedis(t, dir, "--dbfilename", "back.rdb").do("DEBUG", "DIGEST"); got != source.do("DEBUG", "DIGEST") {
 		t.Error("back.rdb differs from the source")

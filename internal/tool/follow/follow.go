@@ -99,6 +99,9 @@ func (f *Follower) preflight(ctx context.Context) error {
 	if len(s) > 0 && s[fieldSource] != sourceName(f.source) {
 		return fmt.Errorf("the cluster has an unfinished import from %q; finish that one first, or discard it by flushing the cluster", s[fieldSource])
 	}
+	if s[fieldComplete] != "" {
+		return nil // The source is no longer needed.
+	}
 	topology, err := f.source.Topology(ctx, migrate.Topology{})
 	if err == nil {
 		_, err = heads(ctx, f.source, topology)
@@ -150,6 +153,9 @@ func (f *Follower) round(ctx, stop context.Context, restart error) error {
 		return err
 	}
 	topology := f.topology.Load()
+	if restart == nil && !s.resumable() && s.checkpoint(0).ID != "" {
+		f.say("%v, so the import starts over", errLapsed)
+	}
 	if restart != nil || !s.resumable() || s[fieldLayout] != topology.Layout {
 		if err := f.reset(ctx, s); err != nil {
 			return err

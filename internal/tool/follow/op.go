@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/tool/keylog"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
 // key is a key and its database.
@@ -16,7 +18,20 @@ type key struct {
 
 func (k key) String() string { return keylog.Key{DB: k.db, Name: []byte(k.name)}.String() }
 
-// op is a command for the target. A name in lower case is one of the helpers in commit.lua.
+// check returns an error if a key cannot be imported.
+func (k key) check() error {
+	switch {
+	case k.db >= namespace.Databases:
+		return fmt.Errorf("ThunderDB has only the databases 0 to %d", namespace.Databases-1)
+	case k.name == "" || len(k.name) > validate.MaxKey:
+		return fmt.Errorf("a key must have 1 to %d bytes", validate.MaxKey)
+	case k.reserved():
+		return errReservedKey
+	}
+	return nil
+}
+
+// op is a command for the target. A name that starts in lower case is one of the helpers in commit.lua.
 type op struct {
 	db   int
 	args []string

@@ -7,29 +7,36 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 )
 
+// releasePasses bounds the passes of a release. A key that a client renames can escape one.
+const releasePasses = 5
+
 // release restores all held expiries. Clients may write meanwhile.
 func (t *target) release(ctx context.Context, fields bool) error {
-	// A key that a client renames can escape a pass, so passes repeat until one finds nothing.
-	for found := true; found; {
-		found = false
-		err := t.listAll(ctx, func(db int, keys []client.KeyInfo) error {
-			var ops []op
-			for _, k := range keys {
-				if k.Expires != nil && isHeld(k.Expires.UnixMilli()) {
-					found = true
-					ops = append(ops, call(db, "release", k.RawKey()))
-				}
-			}
-			return t.do(ctx, ops...)
-		})
-		if err != nil {
+	for range releasePasses {
+		found, err := t.releaseKeys(ctx)
+		if err == nil && fields {
+			err = t.listAll(ctx, func(db int, keys []client.KeyInfo) error { return t.releaseFields(ctx, db, keys) })
+		}
+		if err != nil || !found {
 			return err
 		}
 	}
-	if !fields {
-		return nil
-	}
-	return t.listAll(ctx, func(db int, keys []client.KeyInfo) error { return t.releaseFields(ctx, db, keys) })
+	return nil
+}
+
+// releaseKeys makes one pass, and reports whether it has found a held expiry.
+func (t *target) releaseKeys(ctx context.Context) (found bool, err error) {
+	err = t.listAll(ctx, func(db int, keys []client.KeyInfo) error {
+		var ops []op
+		for _, k := range keys {
+			if k.Expires != nil && isHeld(k.Expires.UnixMilli()) {
+				found = true
+				ops = append(ops, call(db, "release", k.RawKey()))
+			}
+		}
+		return t.do(ctx, ops...)
+	})
+	return found, err
 }
 
 // scanFieldsScript takes pairs of a key and an HSCAN cursor. Until it has seen about 1,000 fields, it returns
@@ -68,6 +75,9 @@ func (t *target) releaseFields(ctx context.Context, db int, keys []client.KeyInf
 			scans = scans[2:]
 			if cursor := string(result[0]); cursor != "0" {
 				scans = append(scans, name, cursor)
+			}
+			if len(result) > 1 { // A listing can show the expiry of the last field in place of the key's.
+				ops = append(ops, call(db, "release", name))
 			}
 			for _, field := range result[1:] {
 				ops = append(ops, call(db, "releaseField", name, string(field)))

@@ -9,7 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/rdb"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
 const (
@@ -70,7 +69,7 @@ func (s *shard) record(ctx context.Context, snapshot *tempFile) error {
 			heldFields = heldFields || e.Expires != 0
 			return nil
 		})
-		if !item.Library && k.storable() {
+		if !item.Library && k.check() == nil {
 			keys = append(keys, k)
 		}
 		if len(keys) < recordKeys {
@@ -87,10 +86,6 @@ func (s *shard) record(ctx context.Context, snapshot *tempFile) error {
 		return err
 	}
 	return s.manifest.add(ctx, keys)
-}
-
-func (k key) storable() bool {
-	return k.db < namespace.Databases && k.name != "" && len(k.name) <= validate.MaxKey
 }
 
 // store loads all keys of a snapshot. If any is rejected it fails, because later commands may depend on that key.

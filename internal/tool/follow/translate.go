@@ -16,7 +16,6 @@ var (
 	errUnsupported = errors.New("ThunderDB does not support this command")
 	errSyntax      = errors.New("its arguments are invalid")
 	errReservedKey = errors.New("this key is reserved for the state of the import; rename it")
-	errDatabase    = fmt.Errorf("ThunderDB has only the databases 0 to %d", namespace.Databases-1)
 )
 
 var commands = sync.OnceValue(func() *command.Index[*command.Command] {
@@ -102,11 +101,8 @@ func parseDatabase(text string) (int, error) {
 // add adds the translation of one command.
 func (u *unit) add(keys []key, ops ...op) error {
 	for _, k := range keys {
-		if k.db >= namespace.Databases {
-			return errDatabase
-		}
-		if k.reserved() {
-			return errReservedKey
+		if err := k.check(); err != nil {
+			return err
 		}
 	}
 	for _, o := range ops {

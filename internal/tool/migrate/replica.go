@@ -60,7 +60,7 @@ func (l *Link) handshake() error {
 	if _, err := l.conn.do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
 		return err
 	}
-	// Valkey 9 withholds its own RDB format from replicas that announce no version. Redis rejects the option.
+	// Valkey learns from this that its newest RDB format is understood. Redis rejects the option.
 	_, err := l.conn.do("REPLCONF", "version", "9.0.0")
 	if _, refused := errors.AsType[replyError](err); err != nil && !refused {
 		return err
