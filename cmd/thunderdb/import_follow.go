@@ -68,7 +68,12 @@ func (i *importer) followRedis(ctx context.Context, source *migrate.Redis) error
 	if err != nil || !i.verify {
 		return err
 	}
-	return i.verifyRedis(context.WithoutCancel(ctx), source)
+	c, err := follower.Client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return i.verifyRedis(context.WithoutCancel(ctx), source, c)
 }
 
 // showStatus keeps a line up to date on a terminal, and otherwise prints it when it has changed.
@@ -108,8 +113,8 @@ func describeImport(s follow.Status) string {
 }
 
 // verifyRedis compares a server with the cluster.
-func (i *importer) verifyRedis(ctx context.Context, source *migrate.Redis) error {
-	totals, err := follow.Verify(ctx, source, i.client, func(line string) { _, _ = fmt.Fprintln(i.stderr, line) })
+func (i *importer) verifyRedis(ctx context.Context, source *migrate.Redis, c *client.Client) error {
+	totals, err := follow.Verify(ctx, source, c, func(line string) { _, _ = fmt.Fprintln(i.stderr, line) })
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func (i *importer) fromRedis(ctx context.Context, source *migrate.Redis) error {
 		return i.followRedis(ctx, source)
 	}
 	if i.verify {
-		return i.verifyRedis(ctx, source)
+		return i.verifyRedis(ctx, source, i.client)
 	}
 	inventory, err := source.Inventory(ctx)
 	if err != nil {

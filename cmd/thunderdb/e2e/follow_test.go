@@ -274,7 +274,7 @@ func TestFollowAppliesEachWriteOnceDespiteFailures(t *testing.T) {
 
 	f.kill()
 	load.awaitRounds()
-	f = startFollower(nodes[0], source.addr)
+	f = startFollower(nodes[0], source.addr, "--verify")
 	f.awaitApplied(source)
 	for range 5 {
 		const sum = "return (redis.call('GET', 'credit') or 0) + (redis.call('GET', 'debit') or 0)"

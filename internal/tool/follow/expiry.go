@@ -57,6 +57,15 @@ func released(at int64) int64 {
 	return at
 }
 
+// storedExpiry is holdBefore for a key that is about to be written.
+func (t *target) storedExpiry(k key, at, horizon int64) int64 {
+	stored := holdBefore(at, horizon)
+	if isHeld(stored) {
+		t.held.add(k, at)
+	}
+	return stored
+}
+
 func (t *target) leadTime() time.Duration { return max(minLead, time.Duration(t.lead.Load())) }
 
 // horizon returns the time before which expiries are held.
@@ -94,13 +103,14 @@ func (t *target) keepHolding(ctx context.Context, manifests []*manifest) error {
 func (t *target) sweep(ctx context.Context, manifests []*manifest) error {
 	began := time.Now()
 	defer func() { t.lead.Store(int64(max(t.leadTime(), leadSweeps*time.Since(began)))) }()
+	t.held.forgetBefore(began.UnixMilli())
 	safe := t.markSafe()
 	horizon := t.horizon()
-	near := map[key]bool{}
+	near := map[key]int64{}
 	err := t.listAll(ctx, func(db int, keys []client.KeyInfo) error {
 		for _, k := range keys {
 			if k.Expires != nil && k.Expires.UnixMilli() < horizon {
-				near[key{db, k.RawKey()}] = true
+				near[key{db, k.RawKey()}] = k.Expires.UnixMilli()
 			}
 		}
 		if len(near) < maxRemembered {
@@ -118,15 +128,16 @@ func (t *target) sweep(ctx context.Context, manifests []*manifest) error {
 	return err
 }
 
-// holdRecorded holds the expiries of those keys that came from the source, and empties the set.
-func (t *target) holdRecorded(ctx context.Context, keys map[key]bool, manifests []*manifest) error {
+// holdRecorded holds the expiries of those keys that came from the source, and empties the map.
+func (t *target) holdRecorded(ctx context.Context, keys map[key]int64, manifests []*manifest) error {
 	var ops []op
 	for _, m := range manifests {
 		if len(keys) == 0 {
 			break
 		}
 		err := m.scan(ctx, func(k key) {
-			if keys[k] {
+			if at, near := keys[k]; near {
+				t.held.add(k, at)
 				delete(keys, k)
 				ops = append(ops, call(k.db, "hold", k.name))
 			}

@@ -51,6 +51,11 @@ func New(source *migrate.Redis, connect Connect, say func(format string, args ..
 	return f
 }
 
+// Client returns a new client for the node that Run has used last. The user's addresses may be down by then.
+func (f *Follower) Client() (*client.Client, error) {
+	return f.target.connect(f.target.members[f.target.current.Load()], 0)
+}
+
 func sourceName(source *migrate.Redis) string {
 	if db, selected := source.Database(); selected {
 		return source.String() + "/" + itoa(db)

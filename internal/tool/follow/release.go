@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -12,6 +13,10 @@ const releasePasses = 5
 
 // release restores all held expiries. Clients may write meanwhile.
 func (t *target) release(ctx context.Context, fields bool) error {
+	t.held.forgetBefore(time.Now().Add(-time.Second).UnixMilli())
+	if err := t.do(ctx, t.held.releaseOps()...); err != nil {
+		return err
+	}
 	for range releasePasses {
 		found, err := t.releaseKeys(ctx)
 		if err == nil && fields {

@@ -46,7 +46,7 @@ func (s *shard) items(snapshot *tempFile) migrate.Source {
 			if !s.source.Includes(item.DB) && !item.Library {
 				return nil
 			}
-			item.Expires = holdBefore(item.Expires, s.target.horizon())
+			item.Expires = s.target.storedExpiry(key{item.DB, string(item.Key)}, item.Expires, s.target.horizon())
 			if item.Value.Type == collection.Hash {
 				item.Value.Map(holdField)
 			}

@@ -20,6 +20,9 @@ const (
 	pageKeys = 1000
 	// maxLuaArgs is the most arguments that commit.lua can pass to a command.
 	maxLuaArgs = 7900
+	// A batch of at least largeBatchOps is withdrawn after maxTimeouts.
+	largeBatchOps = 500
+	maxTimeouts   = 3
 )
 
 //go:embed commit.lua
@@ -27,6 +30,7 @@ var commitScript string
 
 var (
 	errSuperseded = errors.New("another import has taken over, or the key " + stateKey + " was deleted")
+	errTooSlow    = errors.New("the cluster cannot commit it within the time limit of a request")
 	errLapsed     = errors.New("keys may have expired in the cluster while the import was interrupted")
 )
 
@@ -38,6 +42,7 @@ type target struct {
 	nodes
 	databases []int        // The import covers these.
 	lead      atomic.Int64 // Expiries within this time.Duration from now are held.
+	held      heldKeys
 
 	turn     sync.Mutex // guards the following fields, and is held during a commit
 	token    string
@@ -124,7 +129,7 @@ func (t *target) do(ctx context.Context, ops ...op) error {
 
 // exceedsLimit reports whether a commit needed too much memory or time, and so has changed nothing.
 func exceedsLimit(err error) bool {
-	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrRefused)
+	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrRefused) || errors.Is(err, errTooSlow)
 }
 
 // inParts commits items together, or in ever smaller parts if that exceeds a limit.
@@ -148,18 +153,13 @@ func (t *target) commit(ctx context.Context, b batch) (recorded int, err error) 
 	t.turn.Lock()
 	defer t.turn.Unlock()
 	token := t.newToken()
-	var reply json.RawMessage
-	err = t.retry(ctx, 0, func(c *client.Client) (err error) {
-		reply, err = c.Command(ctx, 0, t.encode(b, token))
-		return err
-	})
-	if err != nil {
-		return 0, err
+	result, err := t.send(ctx, b, token)
+	if errors.Is(err, errTooSlow) {
+		result, err = t.withdraw(ctx, token)
 	}
-	result, err := parseOutcome(reply)
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("decode the reply to a batch: %w", err)
+		return 0, err
 	case result.Superseded:
 		return 0, errSuperseded
 	case result.Lapsed:
@@ -170,6 +170,50 @@ func (t *target) commit(ctx context.Context, b batch) (recorded int, err error) 
 		return 0, cannotApply(b.ops[result.Failed], errors.New(result.Error))
 	}
 	return result.Recorded, nil
+}
+
+// send repeats a commit until it has the outcome. It gives up with errTooSlow, and an unknown outcome,
+// if a large batch keeps timing out although the cluster responds.
+func (t *target) send(ctx context.Context, b batch, token string) (outcome, error) {
+	var reply json.RawMessage
+	var timeouts int
+	err := t.retry(ctx, 0, func(c *client.Client) (err error) {
+		reply, err = c.Command(ctx, 0, t.encode(b, token))
+		timedOut := errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrOverloaded) || errors.Is(err, context.DeadlineExceeded)
+		if timedOut && len(b.ops) >= largeBatchOps && t.hasOwnState(ctx, int(t.current.Load())) {
+			timeouts++
+		}
+		if timeouts == maxTimeouts {
+			return nil
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return outcome{}, err
+	case timeouts == maxTimeouts:
+		return outcome{}, errTooSlow
+	}
+	result, err := parseOutcome(reply)
+	if err != nil {
+		return result, fmt.Errorf("decode the reply to a batch: %w", err)
+	}
+	return result, nil
+}
+
+// withdraw returns the outcome of a commit if it has taken effect. Otherwise it ensures that
+// the commit never will, and returns errTooSlow.
+func (t *target) withdraw(ctx context.Context, token string) (outcome, error) {
+	rival := t.newToken()
+	result, err := t.send(ctx, batch{}, rival)
+	if err != nil {
+		return result, err
+	}
+	if result.Superseded {
+		return t.send(ctx, batch{}, token)
+	}
+	t.token = rival
+	return result, errTooSlow
 }
 
 func parseOutcome(reply json.RawMessage) (result outcome, err error) {
@@ -192,7 +236,7 @@ func (t *target) encode(b batch, token string) []string {
 		start := len(args)
 		args = append(args, o.args...)
 		if o.expiryArg != 0 {
-			args[start+o.expiryArg] = itoa(holdBefore(o.expires, horizon))
+			args[start+o.expiryArg] = itoa(t.storedExpiry(key{o.db, o.args[1]}, o.expires, horizon))
 		}
 	}
 	return args

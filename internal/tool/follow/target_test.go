@@ -30,10 +30,16 @@ type fixture struct {
 	*shard
 	t    *testing.T
 	lose sync.Map // The next reply for each of these paths is lost.
+	// If timeOut is set, it handles the requests above 16 KiB, which then time out.
+	timeOut func(*http.Request)
 }
 
 // RoundTrip implements http.RoundTripper.
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
+	if f.timeOut != nil && r.ContentLength > 16<<10 {
+		f.timeOut(r)
+		return nil, context.DeadlineExceeded
+	}
 	reply, err := http.DefaultTransport.RoundTrip(r)
 	if _, lost := f.lose.LoadAndDelete(r.URL.Path); lost && err == nil {
 		io.Copy(io.Discard, reply.Body)
@@ -105,6 +111,22 @@ func TestARepeatedOrDelayedBatchIsAppliedOnce(t *testing.T) {
 	f.want("GET n", `"1"`)
 }
 
+func TestABatchThatTimesOutIsDividedOnlyIfItWasNotApplied(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	increments := slices.Repeat([]op{call(0, "INCR", "n")}, 1000)
+	f.timeOut = func(*http.Request) {}
+	f.must(f.target.do(t.Context(), increments...))
+	f.want("GET n", `"1000"`)
+	f.timeOut = func(r *http.Request) {
+		reply, err := http.DefaultTransport.RoundTrip(r)
+		f.must(err)
+		reply.Body.Close()
+	}
+	f.must(f.target.do(t.Context(), increments...))
+	f.want("GET n", `"2000"`)
+}
+
 func TestOnlyTheSourceExpiresKeysAndFields(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -132,6 +154,11 @@ func TestSweepHoldsOnlyImportedKeysThatExpireSoon(t *testing.T) {
 	f.want("PEXPIRETIME near", itoa(near+heldShift))
 	f.want("PEXPIRETIME far", itoa(far))
 	f.want("PEXPIRETIME unrelated", itoa(near))
+
+	f.must(f.replicate("SET urgent 1 PXAT 5"))
+	if ops := f.target.held.releaseOps(); len(ops) != 2 || ops[0].args[1] != "urgent" || ops[1].args[1] != "near" {
+		t.Errorf("a release would start with %v", ops)
+	}
 }
 
 func TestNothingIsAppliedOnceAKeyMayHaveExpired(t *testing.T) {
