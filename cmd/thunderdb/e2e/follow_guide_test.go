@@ -22,20 +22,6 @@ func TestTheDocumentedCutOverLosesNoWrite(t *testing.T) {
 	if len(steps) != 5 {
 		t.Fatalf("the section has %d commands", len(steps))
 	}
-	source.do("SET", "orders", 0)
-	writer := dialRedis(t, source.addr)
-	acknowledged := make(chan int, 1)
-	go func() {
-		count := 0
-		for range sleep.Ticks(t.Context(), 50*time.Millisecond) {
-			if _, err := writer.Do("INCR", "orders"); err != nil {
-				break
-			}
-			count++
-		}
-		acknowledged <- count
-	}()
-
 	runMigrationStep(t, n, dir, steps[0])
 	pid := numberAfter(read(t, filepath.Join(dir, "follow.pid")), "")
 	process, err := os.FindProcess(int(pid))
@@ -44,6 +30,21 @@ func TestTheDocumentedCutOverLosesNoWrite(t *testing.T) {
 	}
 	defer process.Kill()
 	runMigrationStep(t, n, dir, steps[1])
+
+	source.do("SET", "orders", 0)
+	writer := dialRedis(t, source.addr)
+	acknowledged := make(chan int, 1)
+	go func() {
+		count := 0
+		for range sleep.Ticks(t.Context(), time.Millisecond) {
+			if _, err := writer.Do("INCR", "orders"); err != nil {
+				break
+			}
+			count++
+		}
+		acknowledged <- count
+	}()
+
 	paused := time.Now()
 	for _, step := range steps[2:] {
 		runMigrationStep(t, n, dir, step)

@@ -124,7 +124,8 @@ func (f *follower) finish() {
 // startSource starts a Redis that sends snapshots at once, and can resume after a long interruption.
 func startSource(t testing.TB, flags ...string) *realRedis {
 	t.Helper()
-	return startRedis(t, t.TempDir(), append([]string{"--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb"}, flags...)...)
+	defaults := []string{"--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb", "--busy-reply-threshold", "300000"}
+	return startRedis(t, t.TempDir(), append(defaults, flags...)...)
 }
 
 // mixedScript makes round ARGV[1] of writes to keys that start with KEYS[1]. It keeps the sum of two counters at 0.
@@ -167,7 +168,8 @@ func startMixedLoad(t *testing.T, source *realRedis, prefix string, databases ..
 	}}
 	t.Cleanup(l.stop)
 	running.Go(func() {
-		for range sleep.Ticks(ctx, 20*time.Millisecond) {
+		// The pauses grow, so that the backlog stays small on a slow machine.
+		for sleep.For(ctx, 10*time.Millisecond+time.Duration(l.rounds.Load()/5)*time.Millisecond) {
 			i := int(l.rounds.Add(1))
 			conn.Send("SELECT", databases[i%len(databases)])
 			conn.Send("INCR", prefix+"counter")

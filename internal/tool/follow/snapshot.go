@@ -32,7 +32,8 @@ func (s *shard) load(ctx context.Context, f *feed) error {
 	if err := s.record(ctx, f.snapshot); err != nil {
 		return fmt.Errorf("read the snapshot of %s: %w", s.master(), err)
 	}
-	if err := s.store(ctx, f.snapshot); err != nil {
+	store := func(ctx context.Context) error { return s.store(ctx, f.snapshot) }
+	if err := runAll(ctx, store, s.target.awaitTakeover); err != nil {
 		return err
 	}
 	_, err := s.target.commit(ctx, batch{ops: []op{f.start.save(s.index)}, guarded: true})

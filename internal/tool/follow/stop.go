@@ -15,7 +15,7 @@ const (
 	catchUpInterval = 10 * time.Millisecond
 	// quietTime is how long a stopping import watches for further writes.
 	quietTime = 100 * time.Millisecond
-	// sourcePatience is how long a stopping import waits for a source that does not answer or send.
+	// sourcePatience is how long a stopping import waits for a source that sends nothing.
 	sourcePatience = 30 * time.Second
 )
 
@@ -23,14 +23,9 @@ var errStoppedEarly = errors.New("stopped before the copy was complete")
 
 // heads returns the end of each shard's stream.
 func heads(ctx context.Context, source *migrate.Redis, topology migrate.Topology) ([]migrate.Position, error) {
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(sourcePatience))
-	defer cancel()
 	var all []migrate.Position
 	for _, addr := range topology.Masters {
 		head, err := source.Head(ctx, addr)
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("read Redis at %s: no reply within %v", addr, sourcePatience)
-		}
 		if err != nil {
 			return nil, err
 		}

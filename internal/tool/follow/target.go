@@ -11,8 +11,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
 const (
@@ -106,6 +108,21 @@ func (t *target) acquire(ctx context.Context, source string) (state, error) {
 			return s, err
 		}
 	}
+}
+
+// awaitTakeover returns errSuperseded when another process has acquired the import. It guards bulk loads,
+// which do not check the token.
+func (t *target) awaitTakeover(ctx context.Context) error {
+	for range sleep.Ticks(ctx, time.Second) {
+		s, err := t.state(ctx)
+		if err != nil {
+			return err
+		}
+		if !strings.HasPrefix(s[fieldToken], t.owner) {
+			return errSuperseded
+		}
+	}
+	return context.Cause(ctx)
 }
 
 func (t *target) newToken() string {

@@ -11,7 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
+
+const queryTimeout = 30 * time.Second
 
 // ErrResharding is returned while a Redis Cluster moves slots.
 var ErrResharding = errors.New("the Redis Cluster is moving slots")
@@ -27,10 +30,10 @@ type Topology struct {
 
 // Topology asks the URL's server for the shards, or else the masters of an earlier result.
 func (r *Redis) Topology(ctx context.Context, earlier Topology) (Topology, error) {
-	slots, err := r.masters(ctx, r.String())
+	slots, err := r.mastersPromptly(ctx, r.String())
 	for _, addr := range earlier.Masters {
 		if err != nil && addr != r.String() {
-			slots, err = r.masters(ctx, addr)
+			slots, err = r.mastersPromptly(ctx, addr)
 		}
 	}
 	if err != nil {
@@ -40,6 +43,21 @@ func (r *Redis) Topology(ctx context.Context, earlier Topology) (Topology, error
 		return Topology{Masters: []string{r.String()}}, nil
 	}
 	return topologyOf(slots), nil
+}
+
+// mastersPromptly is masters with a time limit, so that a server that hangs does not hide its own failover.
+func (r *Redis) mastersPromptly(ctx context.Context, addr string) (map[slotRange]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	slots, err := r.masters(ctx, addr)
+	return slots, explainTimeout(err, addr)
+}
+
+func explainTimeout(err error, addr string) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("read Redis at %s: no reply within %v", addr, queryTimeout)
+	}
+	return err
 }
 
 func topologyOf(slots map[slotRange]string) Topology {
@@ -69,7 +87,7 @@ func (r *Redis) CheckStable(ctx context.Context, t Topology) error {
 		if err != nil {
 			return err
 		}
-		slots, err := r.masters(ctx, addr)
+		slots, err := r.mastersPromptly(ctx, addr)
 		if err != nil {
 			return err
 		}
@@ -103,10 +121,12 @@ func (r *Redis) Head(ctx context.Context, addr string) (Position, error) {
 
 // query runs a command that replication depends on, and returns its text.
 func (r *Redis) query(ctx context.Context, addr string, args ...string) (text string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
 	err = r.on(ctx, addr, func(c *conn) error {
 		reply, err := c.do(args...)
 		text = reply.text
 		return classifyRefusal(err)
 	})
-	return text, err
+	return text, explainTimeout(err, addr)
 }
