@@ -79,6 +79,8 @@ type Config struct {
 	NotifyKeyspaceEvents string
 	// PublicSentinel lets clients without a token look up addresses with SENTINEL commands.
 	PublicSentinel bool
+	// Cluster presents the nodes to clients as a Redis Cluster. Any node still serves any key.
+	Cluster bool
 }
 
 const (

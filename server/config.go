@@ -38,6 +38,9 @@ type Config struct {
 	// RedisStrictOrder makes each pipelined Redis command take effect before the next. By default,
 	// consecutive commands of one kind on different keys run concurrently, which is much faster.
 	RedisStrictOrder bool
+	// RedisCluster presents the nodes to Redis clients as a Redis Cluster. Any node still serves
+	// any key. It requires Listen.Redis; set it on all nodes.
+	RedisCluster bool
 	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET
 	// stores a value for the whole cluster.
 	NotifyKeyspaceEvents string
@@ -202,6 +205,9 @@ func (c *Config) check() error {
 	}
 	if c.Tokens != "" && c.Token == "" {
 		return fmt.Errorf("%s needs %s: without a cluster token, clients are not authenticated", c.setting("Tokens"), c.setting("Token"))
+	}
+	if c.RedisCluster && c.Listen.Redis == "" {
+		return fmt.Errorf("%s needs %s, the address for Redis clients", c.setting("RedisCluster"), c.setting("Listen.Redis"))
 	}
 	if _, err := notify.ParseFlags(c.NotifyKeyspaceEvents); err != nil {
 		return fmt.Errorf("%s: %w", c.setting("NotifyKeyspaceEvents"), err)

@@ -221,7 +221,7 @@ func (i *instance) open(ctx context.Context) error {
 		Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Now: i.node.Now, Value: i.largestValue(),
 		Connections: clients.Connections, Memory: i.redisMemory,
 		StrictOrder: i.RedisStrictOrder, MemoryUsage: i.storeMemoryUsage(), Eviction: i.node.Eviction,
-		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents, PublicSentinel: i.Sentinel.Public,
+		NotifyKeyspaceEvents: i.NotifyKeyspaceEvents, PublicSentinel: i.Sentinel.Public, Cluster: i.RedisCluster,
 	}, i.served, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, transactions, watches, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls), sizeMetrics(i.local), storeLatency(substrate.WriteLatency))

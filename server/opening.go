@@ -45,6 +45,7 @@ func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 	if i.redis != nil {
 		resp := redisapi.New(redisapi.Config{
 			Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Drain: drain, PublicSentinel: i.Sentinel.Public,
+			Cluster: i.RedisCluster,
 		}, b, i.Logger.Named("redis"))
 		giveBack = append(giveBack, i.lend(serving, i.redis, resp.Serve))
 	}

@@ -24,6 +24,7 @@ var flagOf = map[string]string{
 	"TLS.ClientAuth":          "--tls-client-auth",
 	"TLS.Optional":            "--tls-optional",
 	"Listen.HTTP":             "--http",
+	"RedisCluster":            "--redis-cluster",
 	"RedisStrictOrder":        "--redis-strict-order",
 	"NotifyKeyspaceEvents":    "--notify-keyspace-events",
 	"Listen.Redis":            "--redis",

@@ -34,6 +34,7 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	l := &o.cfg.Listen
 	f.StringVar(&l.HTTP, "http", "127.0.0.1:8080", "`HOST:PORT` for HTTP clients")
 	f.StringVar(&l.Redis, "redis", "", "`HOST:PORT` for Redis clients, such as 127.0.0.1:6379 (default: disabled)")
+	f.BoolVar(&o.cfg.RedisCluster, "redis-cluster", false, redisClusterUsage+"; needs --redis; set it on all nodes")
 	f.StringVar(&o.cfg.NotifyKeyspaceEvents, "notify-keyspace-events", "", "`CLASSES` of Redis keyspace notifications, such as KEA; CONFIG SET overrides it")
 	f.BoolVar(&o.cfg.RedisStrictOrder, "redis-strict-order", false, "run pipelined Redis commands strictly in order, also across keys (slower)")
 	f.StringVar(&l.Gossip, "gossip", "127.0.0.1:7946", "`HOST:PORT` for gossip, UDP and TCP")
@@ -101,5 +102,7 @@ func (o *serveOptions) loggingFlags(f *pflag.FlagSet) {
 	f.Var(&o.log.level, "log-level", logLevelUsage)
 	f.Var(&o.log.format, "log-format", "log format")
 }
+
+const redisClusterUsage = "present the nodes as a Redis Cluster, for cluster clients"
 
 const logLevelUsage = "log `LEVEL`: trace, debug, info, warn or error"
