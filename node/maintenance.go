@@ -52,3 +52,6 @@ func (c coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref
 
 // TakesPart implements [maintenance.Coordinator].
 func (c coordinator) TakesPart() error { return c.n.monitor.TakesPart() }
+
+// Expired returns how many expired entries the node has removed from its store since it started.
+func (n *Node) Expired() int64 { return n.upkeep.Expired() }

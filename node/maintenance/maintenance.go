@@ -101,6 +101,8 @@ type Maintenance struct {
 	hints  *hints.Log
 	stalls hintStalls
 	hinted bool // as saveHints has saved it
+
+	expired atomic.Int64
 }
 
 var _ topology.Data = (*Maintenance)(nil)
@@ -165,7 +167,8 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	}
 	if expirer, ok := m.Store.(kv.Expirer); ok { // whether an entry is live does not depend on it
 		every(sweepEvery, "cannot remove expired entries; will retry", func(ctx context.Context) error {
-			_, err := expirer.Expire(ctx, m.Clock.Passed(), sweepBudget)
+			removed, err := expirer.Expire(ctx, m.Clock.Passed(), sweepBudget)
+			m.expired.Add(int64(removed))
 			return err
 		})
 	}
@@ -173,6 +176,9 @@ func (m *Maintenance) Run(ctx context.Context) error {
 	group.Go(func() error { return m.replayHints(ctx) })
 	return group.Wait()
 }
+
+// Expired returns how many expired entries have been removed from the store.
+func (m *Maintenance) Expired() int64 { return m.expired.Load() }
 
 // settlePromises ends promises that were not kept for a while. Its error is that of the last one
 // that could not be.
