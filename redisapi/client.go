@@ -119,6 +119,12 @@ func firstClientID() int64 { return 1e15 + rand.Int64N(7e15) }
 
 // info returns the line of a connection in CLIENT LIST.
 func (c *conn) info() string {
+	// These fields describe the internals of Redis, but some clients fail without them.
+	const placeholders = "fd=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 tot-mem=0 events=r"
+	unread := 0
+	if sub := c.subs.receiver.Load(); sub != nil {
+		unread = sub.unread()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a, now, resp := &c.about, time.Now(), 2
@@ -134,9 +140,11 @@ func (c *conn) info() string {
 	if a.tracking {
 		flags += "t"
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d cmd=%s user=default lib-name=%s lib-ver=%s resp=%d\n",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
+		"multi=%d omem=%d %s cmd=%s user=default redir=%d lib-name=%s lib-ver=%s resp=%d\n",
 		a.id, c.RemoteAddr(), c.LocalAddr(), a.name, int(now.Sub(a.since).Seconds()), int(now.Sub(a.active).Seconds()), cmp.Or(flags, "N"), a.db,
-		a.subscriptions[channels], a.subscriptions[patterns], a.subscriptions[shards], a.last, a.lib, a.version, resp)
+		a.subscriptions[channels], a.subscriptions[patterns], a.subscriptions[shards],
+		c.tx.received.Load()-1, unread, placeholders, a.last, c.tracking.active.redirectID(), a.lib, a.version, resp)
 }
 
 // onOrOff takes what concerns a memory policy that there is not: no client is cut off for it, and

@@ -38,6 +38,7 @@ func (c *conn) Evict() {
 		c.Cut()
 		return
 	}
+	c.s.stats.rejected.Add(1)
 	c.evicted.Store(true)
 	c.dismiss()
 	c.cutWhenStalled()

@@ -24,6 +24,7 @@ func TestConnectionLimitSparesEstablishedClients(t *testing.T) {
 		t.Errorf("the worker got %q", got)
 	}
 	extra.wantReply(t, ":1", "LLEN", "q")
+	expectReplies(t, extra, [2]string{"INFO stats", `.*~rejected_connections:1~.*`})
 	var dropped dto.Metric
 	if err := s.metrics.dropped.Write(&dropped); err != nil || dropped.GetCounter().GetValue() != 1 {
 		t.Errorf("dropped connections: %v, %v", &dropped, err)

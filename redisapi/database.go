@@ -68,8 +68,12 @@ func infoKeyspace(c *conn) (lines []string) {
 func flushDB(c *conn, args [][]byte) error  { return c.flush(c.db(), args) }
 func flushAll(c *conn, args [][]byte) error { return c.flush(node.AllDatabases, args) }
 
+func isFlushMode(arg []byte) bool {
+	return strings.EqualFold(string(arg), "SYNC") || strings.EqualFold(string(arg), "ASYNC")
+}
+
 func (c *conn) flush(db int, args [][]byte) error {
-	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "SYNC") && !strings.EqualFold(string(args[1]), "ASYNC") {
+	if len(args) > 2 || len(args) == 2 && !isFlushMode(args[1]) {
 		return command.ErrSyntax
 	}
 	if c.grant.Check(auth.Write) == nil && c.grant.CheckAllKeys() == nil {

@@ -72,12 +72,7 @@ func sections() []section {
 				fmt.Sprint("tracking_clients:", c.s.tracker.Stats().Clients)}
 		}},
 		{"Memory", infoMemory},
-		{"Persistence", func(c *conn) []string {
-			if c.s.loading() != nil {
-				return []string{"loading:1"} // some clients wait for a 0 before they begin
-			}
-			return []string{"loading:0"}
-		}},
+		{"Persistence", infoPersistence},
 		{"Stats", infoStats},
 		{"Replication", infoReplication},
 		{"CPU", infoCPU},
@@ -150,4 +145,18 @@ func infoTransactions(c *conn) []string {
 		lines = append(lines, fmt.Sprintf("journal%d:executor=%s,state=%s", e.Journal, e.Node, e.State))
 	}
 	return lines
+}
+
+// infoPersistence reports the values of a Redis server that has nothing to save, because stores use
+// neither snapshots nor an append-only file.
+func infoPersistence(c *conn) []string {
+	loading := "loading:0" // some clients wait for this before they begin
+	if c.s.loading() != nil {
+		loading = "loading:1"
+	}
+	return []string{
+		loading, "async_loading:0", "rdb_changes_since_last_save:0", "rdb_bgsave_in_progress:0",
+		fmt.Sprint("rdb_last_save_time:", c.s.started.Unix()), "rdb_last_bgsave_status:ok",
+		"aof_enabled:0", "aof_rewrite_in_progress:0", "aof_last_bgrewrite_status:ok", "aof_last_write_status:ok",
+	}
 }

@@ -90,3 +90,44 @@ func TestLatencyMonitorKeepsTheWorstOfRecentSeconds(t *testing.T) {
 		}
 	})
 }
+
+func TestFunctionsAndDistantBitsAreAsInRedis(t *testing.T) {
+	t.Parallel()
+	theirs := dialRaw(t, "unix", redisServer(t))
+	ours := dialRaw(t, "tcp", start(t, newFake(t), Config{}))
+	for _, line := range []string{
+		"FUNCTION LIST", "FUNCTION LIST withcode LIBRARYNAME a*", "FUNCTION LIST LIBRARYNAME", "FUNCTION LIST what",
+		"FUNCTION FLUSH", "FUNCTION FLUSH async", "FUNCTION FLUSH what",
+		"GETBIT k 2147483648", "SET k v", "GETBIT k 4294967295", "GETBIT k 4294967296",
+		"BITFIELD k GET u8 4294967295 SET u8 8 1", "BITFIELD_RO k GET i64 #67108863", "BITFIELD_RO k GET i64 #67108864", "GET k",
+	} {
+		args := strings.Fields(line)
+		if want, got := theirs.do(t, args...), ours.do(t, args...); got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+	expectReplies(t, ours, [][2]string{
+		{"SETBIT k 536870912 1", `-ERR bit offset.*`},
+		{"BITFIELD k INCRBY u8 536870905 1", `-ERR bit offset.*`},
+	}...)
+}
+
+func TestFieldsThatClientsRequire(t *testing.T) {
+	t.Parallel()
+	addr := start(t, newTransactional(t, 0), Config{})
+	c := dialRaw(t, "tcp", addr)
+	for field := range strings.FieldsSeq("fd multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll omem tot-mem redir") {
+		expectReplies(t, c, [2]string{"CLIENT INFO", `.* ` + field + `=-?\d+ .*`})
+	}
+	for field := range strings.FieldsSeq("rdb_last_save_time rdb_changes_since_last_save rdb_bgsave_in_progress aof_enabled total_system_memory") {
+		expectReplies(t, c, [2]string{"INFO", `.*~` + field + `:\d+~.*`})
+	}
+	expectReplies(t, c, [][2]string{
+		{"HELLO 2", `.*~version~\$5~7\.4\.0~.*`},
+		{"EVAL return(redis.REDIS_VERSION) 0", `\$5~` + protocolVersion + `~`},
+		{"CLIENT TRACKING ON", `\+OK~`},
+		{"MULTI", `\+OK~`},
+		{"GET k", `\+QUEUED~`},
+	}...)
+	expectReplies(t, dialRaw(t, "tcp", addr), [2]string{"CLIENT LIST", `.* multi=1 .* redir=0 .* multi=-1 .* redir=-1 .*`})
+}

@@ -10,7 +10,7 @@ import (
 
 // protocolVersion is the version of Redis whose commands are spoken: clients choose by it what
 // they send.
-const protocolVersion = "7.2.4"
+const protocolVersion = "7.4.0"
 
 // loading returns an error while the node does not serve.
 func (s *Server) loading() error {

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
@@ -23,6 +25,7 @@ import (
 type stats struct {
 	hits, misses   atomic.Int64 // keys that read commands found and did not find
 	received, sent atomic.Int64 // bytes
+	rejected       atomic.Int64 // connections in use that were closed at the limit
 	perSecond      atomic.Int64 // commands in the last second
 	peak           atomic.Int64 // the most used_memory that was seen
 	latency        latencyMonitor
@@ -70,7 +73,7 @@ func configResetStat(c *conn, _ [][]byte) error {
 		r.tally.atReset.Store(new(r.tally.counts()))
 	}
 	s := &c.s.stats
-	for _, counter := range []*atomic.Int64{&s.hits, &s.misses, &s.received, &s.sent, &s.peak} {
+	for _, counter := range []*atomic.Int64{&s.hits, &s.misses, &s.received, &s.sent, &s.rejected, &s.peak} {
 		counter.Store(0)
 	}
 	s.mu.Lock()
@@ -124,7 +127,10 @@ func infoMemory(c *conn) []string {
 	lines := sizeLines("used_memory", used)
 	if resident := process.ResidentBytes(); resident > 0 {
 		lines = append(lines, sizeLines("used_memory_rss", resident)...)
+		lines = append(lines, fmt.Sprintf("mem_fragmentation_ratio:%.2f", float64(resident)/float64(max(1, used))))
 	}
+	total, _ := memlimit.FromSystem() // 0 stands for unknown
+	lines = append(lines, sizeLines("total_system_memory", int64(total))...)
 	return slices.Concat(lines, sizeLines("used_memory_peak", max(used, c.s.stats.peak.Load())), sizeLines("maxmemory", limit), []string{
 		"maxmemory_policy:" + policy,
 		fmt.Sprint("max_value_bytes:", c.s.service.MaxValue()),
@@ -157,6 +163,7 @@ func infoStats(c *conn) []string {
 		fmt.Sprint("instantaneous_ops_per_sec:", s.perSecond.Load()),
 		fmt.Sprint("total_net_input_bytes:", s.received.Load()),
 		fmt.Sprint("total_net_output_bytes:", s.sent.Load()),
+		fmt.Sprint("rejected_connections:", s.rejected.Load()),
 		fmt.Sprint("keyspace_hits:", s.hits.Load()),
 		fmt.Sprint("keyspace_misses:", s.misses.Load()),
 		fmt.Sprint("pubsub_channels:", subscribed[channels]),
@@ -169,9 +176,21 @@ func infoStats(c *conn) []string {
 		fmt.Sprint("total_size_refusals:", tooLarge),
 	}
 	if _, evicted := c.s.eviction(); c.grant.CheckAllKeys() == nil {
-		lines = append(lines, fmt.Sprint("evicted_keys:", evicted))
+		lines = append(lines, fmt.Sprint("expired_keys:", c.s.expiredKeys()), fmt.Sprint("evicted_keys:", evicted))
 	}
 	return lines
+}
+
+// expiryCounter is a Node that counts the expired entries that it removes.
+type expiryCounter interface{ Expired() int64 }
+
+var _ expiryCounter = (*node.Node)(nil)
+
+func (s *Server) expiredKeys() int64 {
+	if n, ok := s.node.(expiryCounter); ok {
+		return n.Expired()
+	}
+	return 0
 }
 
 func infoCommandStats(c *conn) (lines []string) {

@@ -137,7 +137,7 @@ func newTable() table {
 	for _, cmd := range command.All() {
 		rows = append(rows, dataRow(&cmd))
 	}
-	rows = slices.Concat(rows, scriptRows(), serverCommands(), sentinelRows(), probeRows())
+	rows = slices.Concat(rows, scriptRows(), functionRows(), serverCommands(), sentinelRows(), probeRows())
 	for _, container := range slices.Sorted(maps.Keys(command.NewIndex(rows).Subcommands)) {
 		rows = append(rows, define(container+"|help", 2, help, 0, "Returns this text."))
 	}

@@ -156,7 +156,9 @@ func (k *keyTracking) start(m trackingMode, target *conn) error {
 		added = []string{""}
 	}
 	m.prefixes = t.prefixes
+	c.mu.Lock() // CLIENT LIST reads the mode
 	t.trackingMode = m
+	c.mu.Unlock()
 	t.to.configure(target, m.noLoop)
 	k.set(t)
 	for _, prefix := range added {

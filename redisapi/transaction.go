@@ -3,6 +3,7 @@ package redisapi
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/dustin/go-humanize"
 
@@ -31,6 +32,8 @@ type transaction struct {
 	bytes int
 	// replaying is set while EXEC runs its commands, which must not block.
 	replaying bool
+	// received counts MULTI and the commands since. Other goroutines read it for CLIENT LIST.
+	received atomic.Int64
 }
 
 // commandQueue holds the commands queued since MULTI.
@@ -83,7 +86,10 @@ func unwatch(c *conn, _ [][]byte) error {
 func (tx *transaction) queuing() bool { return tx.queue != nil }
 
 // begin starts to queue commands.
-func (tx *transaction) begin() { tx.queue = &commandQueue{db: tx.c.session.DB} }
+func (tx *transaction) begin() {
+	tx.queue = &commandQueue{db: tx.c.session.DB}
+	tx.received.Store(1)
+}
 
 // watch makes the next EXEC conditional on the keys being unchanged.
 func (tx *transaction) watch(keys [][]byte) error {
@@ -103,6 +109,7 @@ func (tx *transaction) unwatch() {
 // end drops the queued commands and the watched keys.
 func (tx *transaction) end() {
 	tx.queue = nil
+	tx.received.Store(0)
 	tx.bytes = 0
 	tx.unwatch()
 	tx.c.rest()
@@ -118,6 +125,7 @@ func (tx *transaction) abort(reply error) {
 // add queues a command for EXEC, or aborts the transaction if err is set. It replies in either case.
 func (tx *transaction) add(r *row, args [][]byte, err error) {
 	tx.c.progress()
+	tx.received.Add(1)
 	if err != nil {
 		tx.abort(errExecAbort)
 	} else if tx.queue.aborted == nil {

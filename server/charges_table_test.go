@@ -160,6 +160,7 @@ var neverLarge = map[string]string{
 		acl|whoami, GET /v1/whoami`,
 	"its reply is a number or a status": `time, wait, role, config|set, config|resetstat, slowlog|len, slowlog|reset, latency|reset,
 		command|count, pubsub|numpat, client|kill, client|unblock, script|flush, script|kill, module|list, sentinel|myid,
+		function|list, function|flush,
 		sentinel|ckquorum, sentinel|failover, GET /livez, GET /readyz, GET /startupz, GET /ping, POST /v1/cluster/leave,
 		POST /v1/cluster/recover, POST /v1/cluster/forget/{name}, POST /v1/cluster/replicas/{n}`,
 	"its reply comes from a table of a fixed size": `info, config|get, command|list, slowlog|get, latency|latest, latency|history,

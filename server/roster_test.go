@@ -87,3 +87,11 @@ func TestClientsAndSubscriptionsOfAllNodes(t *testing.T) {
 	nodes[2].cut.Store(true)
 	awaitReply(t, c, "[all 1]", "pubsub", "numsub", "all")
 }
+
+func TestInfoCountsExpiredKeys(t *testing.T) {
+	t.Parallel()
+	c, do := redisSession(t, run(t, Config{Listen: Listen{Redis: "127.0.0.1:0"}}))
+	do("INFO stats", "*expired_keys:0*")
+	do("SET k v PX 1", "OK")
+	awaitReply(t, c, "*expired_keys:1*", "info", "stats")
+}

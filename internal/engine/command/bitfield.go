@@ -49,6 +49,9 @@ func parseFields(args [][]byte) (fields []field, err error) {
 		}
 		args = args[3:]
 		if f.verb != "GET" {
+			if !writableBits(f.at, f.width) {
+				return nil, errBitOffset
+			}
 			if f.n, err = ParseInt(args[0]); err != nil {
 				return nil, err
 			}

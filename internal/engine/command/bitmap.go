@@ -25,19 +25,24 @@ func bitmapCommands() []Command {
 
 const errBitOffset = resp.Error("ERR bit offset is not an integer or out of range")
 
-// parseBit returns the number of a bit. Where a field of so many bits may be meant, #2 is the
-// third such.
-func parseBit(text []byte, field int64) (int64, error) {
+// maxBit is the highest offset that Redis accepts. A read allocates nothing, so it may go that far.
+const maxBit = 1<<32 - 1
+
+// parseBit parses a bit offset. If width is not 0, #2 stands for the third field of that many bits.
+func parseBit(text []byte, width int64) (int64, error) {
 	times := int64(1)
-	if field > 0 && len(text) > 0 && text[0] == '#' {
-		times, text = field, text[1:]
+	if width > 0 && len(text) > 0 && text[0] == '#' {
+		times, text = width, text[1:]
 	}
 	n, err := ParseInt(text)
-	if err != nil || n < 0 || n > 8*maxString/times || n*times+field > 8*maxString || n*times == 8*maxString {
+	if err != nil || n < 0 || n > maxBit/times {
 		return 0, errBitOffset
 	}
 	return n * times, nil
 }
+
+// writableBits reports whether a value may grow to include width bits at an offset.
+func writableBits(at, width int64) bool { return at+width <= 8*maxString }
 
 func bitAt(value []byte, at int64) int64 {
 	if at/8 >= int64(len(value)) {
@@ -58,6 +63,9 @@ func setBit(ks Keyspace, args [][]byte) resp.Value {
 	at, err := parseBit(args[2], 0)
 	if err != nil {
 		return resp.Fail(err)
+	}
+	if !writableBits(at, 1) {
+		return resp.Fail(errBitOffset)
 	}
 	to := string(args[3])
 	if to != "0" && to != "1" {

@@ -21,7 +21,7 @@ func redisLibrary() library {
 	}, map[string]lua.LValue{
 		"LOG_DEBUG": n(0), "LOG_VERBOSE": n(1), "LOG_NOTICE": n(2), "LOG_WARNING": n(3),
 		"REPL_NONE": n(0), "REPL_AOF": n(1), "REPL_SLAVE": n(2), "REPL_REPLICA": n(2), "REPL_ALL": n(3),
-		"REDIS_VERSION": lua.LString("7.2.0"), "REDIS_VERSION_NUM": n(0x070200),
+		"REDIS_VERSION": lua.LString("7.4.0"), "REDIS_VERSION_NUM": n(0x070400),
 	}}
 }
 
