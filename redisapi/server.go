@@ -107,6 +107,7 @@ type Server struct {
 	stats       stats
 
 	conns  connlimit.Conns
+	byID   sync.Map // of *conn
 	idBase int64
 	lastID atomic.Int64 // of a connection, above idBase
 	port   atomic.Int64 // of the listener
@@ -213,6 +214,8 @@ func (s *Server) accept(ctx context.Context, l net.Listener, connections *sync.W
 		s.metrics.dropped.Add(float64(len(s.conns.Enter(c, s.cfg.Connections))))
 		connections.Go(func() {
 			defer s.conns.Leave(c)
+			s.byID.Store(c.about.id, c)
+			defer s.byID.Delete(c.about.id)
 			c.serve()
 		})
 	}
