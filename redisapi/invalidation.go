@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/engine/tracking"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
@@ -17,8 +16,6 @@ const (
 	// invalidationChannel carries the redirected invalidations of RESP2 clients.
 	invalidationChannel = "__redis__:invalidate"
 
-	errNoRedirect = resp.Error("ERR The client ID you want redirect to does not exist")
-
 	// maxOwnWrites bounds what a NOLOOP connection remembers. Beyond it, a client hears of its own writes.
 	maxOwnWrites = 1024
 )
@@ -28,8 +25,8 @@ type invalidations struct {
 	own    *subscriber
 	broken atomic.Bool // the target has closed
 
-	mu     sync.Mutex // guards what follows
-	target *conn      // nil unless messages are redirected
+	mu     sync.Mutex   // guards what follows
+	target *redirection // nil unless messages are redirected
 	noLoop bool
 	// While a NOLOOP connection waits for the versions of its writes, changes are held.
 	writing bool
@@ -37,33 +34,15 @@ type invalidations struct {
 	written []tracking.Change // the latest of them
 }
 
-// redirectTarget returns the connection with an ID, or nil for 0.
-func (k *keyTracking) redirectTarget(id int64) (target *conn, err error) {
-	if id == 0 {
-		return target, nil
-	}
-	c := k.c
-	found := c.s.clientsWhere(func(other *conn) bool { return other.about.id == id })
-	if len(found) == 0 {
-		return nil, errNoRedirect + "; both connections must go to the same node"
-	}
-	target = found[0]
-	target.mu.Lock()
-	defer target.mu.Unlock()
-	switch {
-	case c.grant.Check(auth.Admin) != nil && !c.grant.Equal(target.grant):
-		err = resp.Error("NOPERM the client to redirect to has another token")
-	case target.about.resp3 && target.subs.receiver.Load() == nil:
-		err = resp.Error("ERR the client to redirect to must call CLIENT ID or subscribe first")
-	}
-	return target, err
-}
-
-func (v *invalidations) configure(target *conn, noLoop bool) {
+// configure changes the options. Only the goroutine that serves the connection calls it.
+func (v *invalidations) configure(target *redirection, noLoop bool) {
 	v.mu.Lock()
-	defer v.mu.Unlock()
+	old := v.target
 	v.target, v.noLoop = target, noLoop
+	v.mu.Unlock()
+	old.stop()
 	v.broken.Store(false)
+	target.start(v)
 }
 
 // Invalidate implements tracking.Receiver.
@@ -78,16 +57,16 @@ func (v *invalidations) Invalidate(changes ...tracking.Change) {
 }
 
 func (v *invalidations) invalidate(changes []tracking.Change) {
-	var keys []resp.Value
+	var keys [][]byte
 	grant := v.own.grant()
 	for _, change := range changes {
 		_, key := namespace.Split([]byte(change.Key))
 		if grant != nil && grant.CheckKey(key) == nil && (!v.noLoop || !slices.Contains(v.written, change)) {
-			keys = append(keys, resp.Bulk(key))
+			keys = append(keys, key)
 		}
 	}
 	if len(keys) > 0 {
-		v.send(resp.Array(keys...))
+		v.send(tracking.Batch{Keys: keys})
 	}
 }
 
@@ -95,22 +74,38 @@ func (v *invalidations) invalidate(changes []tracking.Change) {
 func (v *invalidations) Flush() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.send(resp.Null())
+	v.send(tracking.Batch{Flush: true})
 }
 
-func (v *invalidations) send(keys resp.Value) {
-	if v.target == nil {
-		v.own.pushValue("invalidate", "", keys)
-		return
+func (v *invalidations) send(b tracking.Batch) {
+	switch {
+	case v.target == nil:
+		v.own.pushValue("invalidate", "", invalidatedKeys(b))
+	case v.target.relay != nil:
+		v.target.relay.Add(b)
+	default:
+		if !v.target.local.pushRedirected(b) {
+			v.reportBroken(v.target.id)
+		}
 	}
-	to, channel := v.target.subs.receiver.Load(), ""
-	if v.target.subscribes() {
-		channel = invalidationChannel
+}
+
+// reportBroken tells the client that the target of its redirection has closed.
+func (v *invalidations) reportBroken(target int64) {
+	v.broken.Store(true)
+	v.own.pushValue("tracking-redir-broken", "", resp.Int(target))
+}
+
+// invalidatedKeys returns the payload of an invalidation message.
+func invalidatedKeys(b tracking.Batch) resp.Value {
+	if b.Flush {
+		return resp.Null()
 	}
-	if to != nil && !to.pushValue("invalidate", channel, keys) {
-		v.broken.Store(true)
-		v.own.pushValue("tracking-redir-broken", "", resp.Int(v.target.about.id))
+	keys := make([]resp.Value, len(b.Keys))
+	for i, key := range b.Keys {
+		keys[i] = resp.Bulk(key)
 	}
+	return resp.Array(keys...)
 }
 
 // pushValue sends a RESP3 push, or else a message on a channel unless that is "". It reports whether the client is still there.

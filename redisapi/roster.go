@@ -17,6 +17,8 @@ func (l localClients) Count(q *roster.Query) (counts []int) {
 		return []int{l.s.kill(q.Args, q.Caller)}
 	case roster.Unblock:
 		return []int{l.s.unblock(q.Args)}
+	case roster.Redirect:
+		return []int{int(l.s.answerRedirect(q.Caller, q.Redirection))}
 	}
 	for _, channel := range q.Args {
 		counts = append(counts, l.s.subscribers.count(q.Kind, channel, q.Verb == roster.Receivers && q.Kind == channels))

@@ -30,6 +30,8 @@ type keyTracking struct {
 	c *conn
 	// active is nil while tracking is off. It is written under c.mu, which other goroutines hold to read it.
 	active *tracked
+	// inbox watches the clients of other nodes that redirect to this connection.
+	inbox tracking.Inbox
 }
 
 // tracked is the state of a connection that has tracking on.
@@ -115,9 +117,9 @@ func (m *trackingMode) check(old *tracked) error {
 // clientTracking is CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP].
 func clientTracking(c *conn, args [][]byte) error {
 	m, err := parseTracking(args[3:])
-	var target *conn
-	if err == nil {
-		target, err = c.tracking.redirectTarget(m.redirect)
+	var target *redirection
+	if err == nil && m.redirect != 0 {
+		target, err = c.findTarget(m.redirect)
 	}
 	switch word := strings.ToUpper(string(args[2])); {
 	case err != nil:
@@ -135,7 +137,7 @@ func clientTracking(c *conn, args [][]byte) error {
 }
 
 // start turns tracking on, or changes its options. The invalidations go to target unless that is nil.
-func (k *keyTracking) start(m trackingMode, target *conn) error {
+func (k *keyTracking) start(m trackingMode, target *redirection) error {
 	c := k.c
 	if err := m.check(k.active); err != nil {
 		return err
@@ -178,6 +180,7 @@ func (k *keyTracking) start(m trackingMode, target *conn) error {
 func (k *keyTracking) stop() {
 	if k.active != nil {
 		k.active.client.Close()
+		k.active.to.configure(nil, false)
 		k.set(nil)
 	}
 }

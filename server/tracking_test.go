@@ -41,3 +41,23 @@ func TestTrackingRespectsTokenPrefixes(t *testing.T) {
 		t.Errorf("a message outside the prefix was delivered: %q", got)
 	}
 }
+
+func TestRedirectToAnotherNodeChecksTheToken(t *testing.T) {
+	t.Parallel()
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	if err := os.WriteFile(tokens, fmt.Appendf(nil, "app sha256:%x read prefix=mine/\n", sha256.Sum256([]byte(scopedToken))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	nodes := runThree(t, Config{Token: frontEndToken, Tokens: tokens})
+	for token, want := range map[string]string{scopedToken: "+OK\r\n+OK\r\n+OK", frontEndToken: "-NOPERM"} {
+		replies := dialLines(t, nodes[0].RedisAddr(), "AUTH "+token+";CLIENT ID")(":")
+		_, id, _ := strings.Cut(strings.TrimSpace(replies), ":")
+		eventually(t, func() error {
+			got := dialLines(t, nodes[1].RedisAddr(), "AUTH "+scopedToken+";CLIENT TRACKING ON REDIRECT "+id+";QUIT")("")
+			if !strings.Contains(got, want) {
+				return fmt.Errorf("got %q, want %q", got, want)
+			}
+			return nil
+		})
+	}
+}

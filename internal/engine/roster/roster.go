@@ -37,6 +37,9 @@ const (
 	Receivers   Verb = "receivers"   // of a message to the channel Args[0], including patterns
 	Kill        Verb = "kill"        // Args are those of CLIENT KILL
 	Unblock     Verb = "unblock"     // Args are those of CLIENT UNBLOCK
+
+	// These have no Args, so a release that does not know them returns no counts.
+	Redirect Verb = "redirect"
 )
 
 // The verbs for [Roster.List].
@@ -52,9 +55,22 @@ type Query struct {
 	Args   [][]byte `json:",omitempty"`
 	Caller int64    `json:",omitempty"` // the ID of the client that asks
 
+	Redirection *Redirection `json:",omitempty"`
+
 	// The roster sets these.
 	Part, Parts uint64   `json:",omitempty"`
 	Slots       []uint16 `json:",omitempty"`
+}
+
+func (q *Query) hasArguments() bool {
+	switch q.Verb {
+	case Receivers, Names:
+		return len(q.Args) == 1
+	case Redirect:
+		return q.Redirection != nil
+	default:
+		return true
+	}
 }
 
 var partSeed = maphash.MakeSeed()
@@ -100,13 +116,16 @@ type Roster struct {
 	peers peers // It is nil without Attach.
 
 	// These semaphores bound the connections to each peer. Counts do not wait behind lists.
-	counting, listing chan struct{}
-	cache             receiverCache
+	counting, listing, direct chan struct{}
+	cache                     receiverCache
 }
 
 // New returns a roster. Its Local must be set before use.
 func New() *Roster {
-	return &Roster{counting: make(chan struct{}, 8), listing: make(chan struct{}, 2), cache: receiverCache{started: time.Now()}}
+	return &Roster{
+		counting: make(chan struct{}, 8), listing: make(chan struct{}, 2), direct: make(chan struct{}, 8),
+		cache: receiverCache{started: time.Now()},
+	}
 }
 
 // Attach connects the roster to those of the other members. It must be called before n runs.
@@ -118,7 +137,7 @@ func (r *Roster) question() node.Question[Query, answer] {
 
 // serve answers another member's query.
 func (r *Roster) serve(_ context.Context, q *Query) (*answer, error) {
-	if q.Kind >= Kinds || (q.Verb == Receivers || q.Verb == Names) && len(q.Args) != 1 {
+	if q.Kind >= Kinds || !q.hasArguments() {
 		return nil, fmt.Errorf("invalid query %q about clients", q.Verb)
 	}
 	if q.Verb == Receivers {
