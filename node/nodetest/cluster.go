@@ -70,6 +70,7 @@ type Options struct {
 	extend func(*life, *node.Config) layer
 	// redisConnections limits those of each process that extend gives a Redis port.
 	redisConnections int
+	roster           bool // lets each Redis server reach the clients of the others
 	// sweeps makes each such process remove expired hash fields.
 	sweeps bool
 	// retain is txn.Config.Retain for each such process.

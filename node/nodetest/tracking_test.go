@@ -274,11 +274,39 @@ func TestTrackingBroadcastsAnExpiryThatPrecedesTheListing(t *testing.T) {
 
 func TestTrackingRedirects(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
-		target := c.dial("n1")
+	testRedirect(t, "n1")
+}
+
+func TestTrackingRedirectsToAnotherNode(t *testing.T) {
+	t.Parallel()
+	testRedirect(t, "n3")
+}
+
+func TestRedirectAcrossAPartitionFlushesAndDisconnects(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{roster: true}, func(t *testing.T, c *txnCluster) {
+		target := c.cachingClient("n3", "")
+		id := target.do("CLIENT ID")
+		cc := c.cachingClient("n1", "REDIRECT "+id)
+		c.cachingClient("n2", "REDIRECT "+id).do("CLIENT TRACKING OFF")
+		c.Pass(5 * time.Second)
+		target.expectMessages("an idle period")
+		c.Partition([]string{"n1", "n2"}, []string{"n3"})
+		target.expectMessages("the partition", "flush")
+		c.Pass(3 * time.Second)
+		if got := cc.do("PING"); got != "" {
+			t.Errorf("the tracking connection is still open: %q", got)
+		}
+		c.Heal()
+	})
+}
+
+func testRedirect(t *testing.T, targetNode string) {
+	txnRounds(t, "", Options{roster: true}, func(t *testing.T, c *txnCluster) {
+		target := c.dial(targetNode)
 		id := target.pipeline([]string{"CLIENT", "ID"}, []string{"SUBSCRIBE", "__redis__:invalidate"})[0]
-		if got := c.do("n2", "CLIENT", "TRACKING", "ON", "REDIRECT", id); !strings.Contains(got, "the same node") {
-			t.Errorf("through another node: %q", got)
+		if got := c.do("n2", "CLIENT", "TRACKING", "ON", "REDIRECT", "1"); !strings.Contains(got, "does not exist") {
+			t.Errorf("to an unknown client: %q", got)
 		}
 		cc := c.cachingClient("n1", "REDIRECT "+id)
 		cc.do("MGET a b")

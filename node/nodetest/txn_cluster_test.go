@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
 	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
+	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -100,6 +101,7 @@ type process struct {
 	layer     *txn.Layer
 	watches   *watch.Hub
 	bus       *notify.Bus
+	roster    *roster.Roster
 	substrate node.Substrate
 	port      *redisPort
 	requests  *budget.Budget
@@ -156,7 +158,7 @@ func (c *txnCluster) checkMemoryReturned(t *testing.T) {
 
 // Engines implements service.Assembled.
 func (p *process) Engines() service.Engines {
-	return service.Engines{Watches: p.watches, Notifications: p.bus, Transactions: p.layer}
+	return service.Engines{Watches: p.watches, Notifications: p.bus, Transactions: p.layer, Roster: p.roster}
 }
 
 func (p *process) start() {
@@ -170,6 +172,10 @@ func (p *process) start() {
 	}
 	p.watches.Attach(p.AttachWatches(p.watches))
 	p.bus.Attach(p.AttachNotifications(p.bus))
+	if p.c.opts.roster {
+		p.roster = roster.New()
+		p.roster.Attach(p.Node)
+	}
 	p.port.closed, p.port.close = context.WithCancel(p.life.clients)
 	server := redisapi.New(redisapi.Config{Memory: p.requests, Now: p.Now, Drain: time.Second, Connections: p.c.opts.redisConnections}, p, p.c.logger(p.life.name))
 	ctx, stopLayer := context.WithCancel(p.life.clients)
