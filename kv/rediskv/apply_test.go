@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -295,7 +296,7 @@ func TestGroups(t *testing.T) {
 		names := append(s.layout.books(g), s.layout.hash(g), s.layout.hash(g+clusterGroups))
 		for _, name := range names {
 			slot, err := member.ClusterKeySlot(context.Background(), name).Result()
-			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != slotOf(name) {
+			if err != nil || int(slot)/(slots/clusterGroups) != g || int(slot) != hashslot.Of(name) {
 				t.Errorf("%s of group %d has slot %d, %v", name, g, slot, err)
 			}
 		}

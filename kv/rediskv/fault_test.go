@@ -15,6 +15,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -323,7 +324,7 @@ func TestClusterMoves(t *testing.T) {
 	l := startLoad(t, s, 200*time.Millisecond)
 	l.more(t)
 	for _, group := range s.layout.groups[:12] { // of the first third, which the first node has
-		moveSlot(t, slotOf(group), nodes[0], nodes[1])
+		moveSlot(t, hashslot.Of(group), nodes[0], nodes[1])
 	}
 	l.more(t)
 	nodes[1].kill()

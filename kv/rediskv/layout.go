@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
-	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -16,7 +16,7 @@ const (
 	// Redis Cluster: many against its nodes, few against a batch's entries.
 	clusterGroups = 128
 	// slots is how many slots a Redis Cluster has.
-	slots = 16384
+	slots = hashslot.Count
 )
 
 // layout names the keys of a namespace.
@@ -44,38 +44,13 @@ func newLayout(namespace string, partitions, groups int) *layout {
 // below to.
 func aim(tag string, from, to int) string {
 	tag += "."
-	start := crc16(0, tag)
+	start := hashslot.Checksum(0, tag)
 	for n := 0; ; n++ {
 		number := strconv.Itoa(n)
-		if slot := int(crc16(start, number)) % slots; from <= slot && slot < to {
+		if slot := int(hashslot.Checksum(start, number)) % slots; from <= slot && slot < to {
 			return tag + number
 		}
 	}
-}
-
-// slotOf returns the slot of a key: that of its hash tag, if it has one.
-func slotOf(key string) int {
-	_, rest, _ := strings.Cut(key, "{")
-	if tag, _, ok := strings.Cut(rest, "}"); ok && tag != "" {
-		key = tag
-	}
-	return int(crc16(0, key)) % slots
-}
-
-// crc16 goes on with the checksum that slots are made of, which begins with 0
-// (CRC-16/XMODEM; Redis Cluster specification, appendix A).
-func crc16(crc uint16, text string) uint16 {
-	for i := range len(text) {
-		crc ^= uint16(text[i]) << 8
-		for range 8 {
-			if crc&0x8000 != 0 {
-				crc = crc<<1 ^ 0x1021
-			} else {
-				crc <<= 1
-			}
-		}
-	}
-	return crc
 }
 
 // place returns the partition of a key and its group.
