@@ -30,6 +30,7 @@ type conn struct {
 	timing   timing
 	usage
 
+	cluster   clusterState
 	tx        transaction
 	subs      subscriptions
 	tracking  keyTracking
@@ -147,6 +148,9 @@ func (c *conn) parse(args [][]byte, err error) request {
 }
 
 func (c *conn) receive(req request) {
+	if c.s.cfg.Cluster && req.err == nil {
+		req.err = c.reloadRedirect(req.row, req.args)
+	}
 	switch {
 	case c.overflow.active:
 		c.overflow.discarded++

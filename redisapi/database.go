@@ -39,6 +39,10 @@ func (c *conn) use(db namespace.ID) {
 func (c *conn) db() int { return int(c.session.DB) }
 
 func dbSize(c *conn, _ [][]byte) error {
+	if c.listedElsewhere("*") {
+		c.out.Int(0)
+		return nil
+	}
 	size, err := c.session.Size()
 	if err != nil {
 		return command.Rejection(err)

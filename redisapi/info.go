@@ -55,7 +55,7 @@ func sections() []section {
 		{"Server", func(c *conn) []string {
 			up := int(time.Since(c.s.started).Seconds())
 			return []string{
-				"redis_version:" + protocolVersion, "server_name:thunderdb", "thunderdb_version:" + c.s.cfg.Software, "redis_mode:standalone",
+				"redis_version:" + protocolVersion, "server_name:thunderdb", "thunderdb_version:" + c.s.cfg.Software, "redis_mode:" + c.s.serverMode(),
 				"os:" + runtime.GOOS, "arch_bits:" + strconv.Itoa(strconv.IntSize), fmt.Sprint("process_id:", os.Getpid()), fmt.Sprint("tcp_port:", c.s.port.Load()),
 				"run_id:" + processID(), fmt.Sprint("server_time_usec:", c.s.cfg.Now().UnixMicro()),
 				fmt.Sprint("uptime_in_seconds:", up), fmt.Sprint("uptime_in_days:", up/86_400),
@@ -79,7 +79,7 @@ func sections() []section {
 		{"Modules", func(*conn) []string { return nil }},
 		{"Commandstats", infoCommandStats},
 		{"Errorstats", infoErrorStats},
-		{"Cluster", func(*conn) []string { return []string{"cluster_enabled:0"} }},
+		{"Cluster", infoCluster},
 		{"Transactions", infoTransactions},
 		{"Sentinel", infoSentinel},
 		{"Keyspace", func(c *conn) []string {

@@ -77,6 +77,10 @@ func (c *conn) describeCommand(name string) {
 	if r.flags&noAuth != 0 {
 		flags = append(flags, "no_auth")
 	}
+	if r.flags&onChannels != 0 {
+		flags = append(flags, "pubsub")
+	}
+	keys := r.routingKeys()
 	c.out.Array(10)
 	c.out.String(r.Name)
 	c.out.Int(int64(r.Arity))
@@ -84,9 +88,9 @@ func (c *conn) describeCommand(name string) {
 	for _, flag := range flags {
 		c.out.Status(flag)
 	}
-	c.out.Int(int64(r.Keys.First))
-	c.out.Int(int64(r.Keys.Last))
-	c.out.Int(int64(r.Keys.Step))
+	c.out.Int(int64(keys.First))
+	c.out.Int(int64(keys.Last))
+	c.out.Int(int64(keys.Step))
 	c.out.Set(0)   // categories of access
 	c.out.Array(0) // tips
 	c.out.Array(0) // more of the keys
@@ -94,6 +98,17 @@ func (c *conn) describeCommand(name string) {
 	for _, part := range parts {
 		c.describeCommand(part)
 	}
+}
+
+// routingKeys returns the arguments by which cluster clients choose a node. Shard channels count as keys.
+func (r *row) routingKeys() command.Keys {
+	switch r.Name {
+	case "spublish":
+		return command.Keys{First: 1, Last: 1, Step: 1}
+	case "ssubscribe", "sunsubscribe":
+		return command.Keys{First: 1, Last: -1, Step: 1}
+	}
+	return r.Keys
 }
 
 // commandList is COMMAND LIST [FILTERBY PATTERN pattern | MODULE name | ACLCAT category]. There are

@@ -19,6 +19,16 @@ func (l localClients) Count(q *roster.Query) (counts []int) {
 		return []int{l.s.unblock(q.Args)}
 	case roster.Redirect:
 		return []int{int(l.s.answerRedirect(q.Caller, q.Redirection))}
+	case roster.AnnounceClients:
+		if l.s.cfg.Cluster {
+			l.s.slots.Learn(q.Announcement)
+		}
+		return nil
+	case roster.ListsFor:
+		if !l.s.cfg.Cluster || l.s.slots.ListsFor(q.Client) {
+			return []int{1}
+		}
+		return []int{0}
 	}
 	for _, channel := range q.Args {
 		counts = append(counts, l.s.subscribers.count(q.Kind, channel, q.Verb == roster.Receivers && q.Kind == channels))

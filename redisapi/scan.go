@@ -20,6 +20,10 @@ func (c *conn) readKeys(s command.Selection) ([][]byte, uint64, error) {
 }
 
 func (c *conn) listKeys(s command.Selection) error {
+	if s.First == 0 && c.listedElsewhere(s.Pattern) { // Any node continues a scan.
+		c.out.Value(s.Reply(nil, 0))
+		return nil
+	}
 	keys, next, err := c.readKeys(s)
 	if err == nil {
 		c.out.Value(s.Reply(keys, next))

@@ -26,6 +26,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/engine/slots"
 	"github.com/thunderdb/thunderdb/internal/engine/tracking"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -104,6 +105,7 @@ type Server struct {
 	subscribers subscribers
 	notifier    notifier
 	tracker     *tracking.Tracker
+	slots       *slots.Directory // nil without Config.Cluster
 	stats       stats
 
 	conns  connlimit.Conns
@@ -148,6 +150,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	s.notifier.flags.Store(&flags)
 	s.service.Roster.Local = localClients{s}
 	s.tracker = s.newTracker()
+	s.slots = s.newSlots()
 	s.service.ReportHolders(s.holders())
 	s.service.Top.Clients = func() int { return len(s.clientsWhere()) }
 	return s
@@ -168,6 +171,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	beside.Go(func() { s.expel(commands) })
 	beside.Go(func() { s.shedClients(commands) })
 	beside.Go(func() { s.sampleRate(commands) })
+	beside.Go(func() { s.runSlots(commands) })
 	served := make(chan error, 1)
 	go func() { served <- s.accept(commands, httpconn.Listener{Listener: l}, &connections) }()
 	var err error

@@ -141,7 +141,7 @@ func hello(c *conn, args [][]byte) error {
 	c.out.String("id")
 	c.out.Int(id)
 	c.out.String("mode")
-	c.out.String("standalone")
+	c.out.String(c.s.serverMode())
 	c.out.String("role")
 	c.out.String("master")
 	c.out.String("modules")

@@ -32,6 +32,7 @@ const (
 	whileSubscribed                   // allowed for a RESP2 subscriber
 	secret                            // its arguments may contain a password
 	wholeDatabase                     // depends on more than its keys; see exec.go
+	onChannels                        // its arguments name channels, by which cluster clients route it
 )
 
 func (r *row) usesKeys() bool { return r.flags&write != 0 || r.Keys.Any() }
@@ -66,14 +67,14 @@ func serverCommands() []*row {
 		define("unwatch", 1, unwatch, 0, "Forgets all watched keys."),
 
 		// Pub/Sub: pubsub.go, subscriptions.go.
-		define("publish", 3, nil, 0, "Publishes a message to a channel."),
-		define("subscribe", -2, subscribe(channels), whileSubscribed, "Subscribes to channels."),
-		define("unsubscribe", -1, unsubscribe(channels), whileSubscribed, "Unsubscribes from channels."),
-		define("psubscribe", -2, subscribe(patterns), whileSubscribed, "Subscribes to channel patterns."),
-		define("punsubscribe", -1, unsubscribe(patterns), whileSubscribed, "Unsubscribes from channel patterns."),
-		define("spublish", 3, nil, 0, "Publishes a message to a shard channel."),
-		define("ssubscribe", -2, subscribe(shards), whileSubscribed, "Subscribes to shard channels."),
-		define("sunsubscribe", -1, unsubscribe(shards), whileSubscribed, "Unsubscribes from shard channels."),
+		define("publish", 3, nil, onChannels, "Publishes a message to a channel."),
+		define("subscribe", -2, subscribe(channels), whileSubscribed|onChannels, "Subscribes to channels."),
+		define("unsubscribe", -1, unsubscribe(channels), whileSubscribed|onChannels, "Unsubscribes from channels."),
+		define("psubscribe", -2, subscribe(patterns), whileSubscribed|onChannels, "Subscribes to channel patterns."),
+		define("punsubscribe", -1, unsubscribe(patterns), whileSubscribed|onChannels, "Unsubscribes from channel patterns."),
+		define("spublish", 3, nil, onChannels, "Publishes a message to a shard channel."),
+		define("ssubscribe", -2, subscribe(shards), whileSubscribed|onChannels, "Subscribes to shard channels."),
+		define("sunsubscribe", -1, unsubscribe(shards), whileSubscribed|onChannels, "Unsubscribes from shard channels."),
 		define("pubsub|channels", -2, pubsub, 0, "Lists the channels with subscribers on any node."),
 		define("pubsub|numsub", -2, pubsub, 0, "Counts the subscribers of channels on any node."),
 		define("pubsub|numpat", 2, pubsub, 0, "Counts the patterns with subscribers on any node."),
@@ -137,7 +138,7 @@ func newTable() table {
 	for _, cmd := range command.All() {
 		rows = append(rows, dataRow(&cmd))
 	}
-	rows = slices.Concat(rows, scriptRows(), functionRows(), serverCommands(), sentinelRows(), probeRows())
+	rows = slices.Concat(rows, scriptRows(), functionRows(), serverCommands(), sentinelRows(), clusterRows(), probeRows())
 	for _, container := range slices.Sorted(maps.Keys(command.NewIndex(rows).Subcommands)) {
 		rows = append(rows, define(container+"|help", 2, help, 0, "Returns this text."))
 	}

@@ -160,7 +160,7 @@ var neverLarge = map[string]string{
 		acl|whoami, GET /v1/whoami`,
 	"its reply is a number or a status": `time, wait, role, config|set, config|resetstat, slowlog|len, slowlog|reset, latency|reset,
 		command|count, pubsub|numpat, client|kill, client|unblock, script|flush, script|kill, module|list, sentinel|myid,
-		function|list, function|flush,
+		function|list, function|flush, cluster|info, cluster|myid, cluster|keyslot, asking, readonly, readwrite,
 		sentinel|ckquorum, sentinel|failover, GET /livez, GET /readyz, GET /startupz, GET /ping, POST /v1/cluster/leave,
 		POST /v1/cluster/recover, POST /v1/cluster/forget/{name}, POST /v1/cluster/replicas/{n}`,
 	"its reply comes from a table of a fixed size": `info, config|get, command|list, slowlog|get, latency|latest, latency|history,
@@ -169,4 +169,5 @@ var neverLarge = map[string]string{
 	"its reply has a few fields for each member": `sentinel|get-master-addr-by-name, sentinel|master, sentinel|masters,
 		sentinel|replicas, sentinel|slaves, sentinel|sentinels, GET /v1/cluster, GET /v1/cluster/replicas/{n}`,
 	"its reply has one line for each connection, and those are limited": "client|list",
+	"its reply has a few fields for each master":                        "cluster|slots, cluster|shards, cluster|nodes",
 }

@@ -1,19 +1,6 @@
 package roster
 
-import (
-	"context"
-
-	"github.com/thunderdb/thunderdb/internal/engine/tracking"
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
-)
-
-// Redirection is the argument of the verb Redirect. Query.Caller is the tracking client.
-type Redirection struct {
-	Target int64 // the ID of the connection that gets the invalidations
-	// Grant is that of the tracking client. It is set only in the query that searches for the target.
-	Grant *auth.Grant `json:",omitempty"`
-	tracking.Batch
-}
+import "context"
 
 // Find returns another member whose count is not 0, and that count. The count is 0 if there is none.
 func (r *Roster) Find(ctx context.Context, q Query) (member string, count int, err error) {

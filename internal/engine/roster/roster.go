@@ -39,7 +39,9 @@ const (
 	Unblock     Verb = "unblock"     // Args are those of CLIENT UNBLOCK
 
 	// These have no Args, so a release that does not know them returns no counts.
-	Redirect Verb = "redirect"
+	Redirect        Verb = "redirect"         // delivers Redirection
+	AnnounceClients Verb = "announce-clients" // delivers Announcement
+	ListsFor        Verb = "lists-for"        // 1 if the node lists all keys for Client
 )
 
 // The verbs for [Roster.List].
@@ -55,7 +57,9 @@ type Query struct {
 	Args   [][]byte `json:",omitempty"`
 	Caller int64    `json:",omitempty"` // the ID of the client that asks
 
-	Redirection *Redirection `json:",omitempty"`
+	Redirection  *Redirection  `json:",omitempty"`
+	Announcement *Announcement `json:",omitempty"`
+	Client       uint64        `json:",omitempty"` // the ID of a ClusterClient
 
 	// The roster sets these.
 	Part, Parts uint64   `json:",omitempty"`
@@ -68,6 +72,8 @@ func (q *Query) hasArguments() bool {
 		return len(q.Args) == 1
 	case Redirect:
 		return q.Redirection != nil
+	case AnnounceClients:
+		return q.Announcement != nil
 	default:
 		return true
 	}

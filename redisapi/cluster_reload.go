@@ -1,0 +1,97 @@
+package redisapi
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// go-redis keeps dialing a failed master until it is redirected, or its map is a minute old. So after a
+// master is lost, the others answer a command of each go-redis connection with an ASK that names themselves.
+// The client repeats the command, and reloads its map.
+
+const (
+	// reloadWindow is go-redis's default ClusterStateReloadInterval.
+	reloadWindow = time.Minute
+	// A client may reload from a node that has not noticed the loss. So the prompt is repeated every
+	// promptInterval, until one comes at least mapsAgreeAfter later than the loss.
+	promptInterval = 250 * time.Millisecond
+	mapsAgreeAfter = 2 * time.Second
+	// probation is how many commands must fit this node's slots after one that did not. A standalone client,
+	// which would report ASK as an error, rarely sends that many.
+	probation = 32
+)
+
+// reloadPrompt is a connection's state for those prompts.
+type reloadPrompt struct {
+	last      time.Time
+	asking    bool // the next command has been redirected already
+	probation int  // the commands that remain of it
+}
+
+// due takes a command, and reports whether a prompt should replace its reply. expected says whether a
+// cluster client would send its key here.
+func (p *reloadPrompt) due(expected bool, lostMaster time.Time) bool {
+	switch {
+	case p.asking:
+		p.asking = false
+	case !expected:
+		p.probation = probation
+	case p.probation > 0:
+		p.probation--
+	case !lostMaster.IsZero() && p.last.Sub(lostMaster) < mapsAgreeAfter:
+		return time.Since(lostMaster) < timelimit.Of(reloadWindow) && time.Since(p.last) >= promptInterval
+	}
+	return false
+}
+
+func asking(c *conn, _ [][]byte) error {
+	c.cluster.reload.asking = true
+	c.out.OK()
+	return nil
+}
+
+// reloadRedirect returns the ASK that replaces a valid command, or nil. Earlier commands must have been
+// dispatched, so it is not for those that are read ahead.
+func (c *conn) reloadRedirect(r *row, args [][]byte) error {
+	if !strings.HasPrefix(c.about.lib, "go-redis") {
+		return nil
+	}
+	slot, hasKey := firstSlot(r, args)
+	t := c.s.slots.Topology()
+	if !hasKey || !c.cluster.reload.due(c.s.slots.Expects(slot), t.LostMaster) {
+		return nil
+	}
+	own, isMaster := t.Own()
+	if !isMaster || !c.mayRedirect(r) {
+		return nil
+	}
+	c.cluster.reload.last = time.Now()
+	if !c.s.slots.Knows(c.application()) {
+		return nil
+	}
+	return resp.Error(fmt.Sprintf("ASK %d %s", slot, own.Addr))
+}
+
+func firstSlot(r *row, args [][]byte) (slot int, hasKey bool) {
+	for key := range r.Keys.Of(args) {
+		return hashslot.Of(string(key)), true
+	}
+	return 0, false
+}
+
+// mayRedirect reports whether a command has the same effect if the client repeats it on another connection.
+// In a pipeline, that holds only for the last; retry.go explains how it is recognized.
+func (c *conn) mayRedirect(r *row) bool {
+	inTransaction := c.tx.queuing() || c.session.Watching() || r.flags&notQueued != 0
+	mayBlock := r.data != nil && r.data.Timeout != nil // the repetition would lack its longer read timeout
+	stateful := c.session.DB != 0 || c.repliesOff || c.skipReply
+	if inTransaction || mayBlock || stateful {
+		return false
+	}
+	return (c.exchange.commands == 1 || c.exchange.received < unsplitBytes) && !c.inputWaits()
+}
