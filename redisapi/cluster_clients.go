@@ -26,11 +26,16 @@ func (s *Server) newSlots() *slots.Directory {
 	if !s.cfg.Cluster {
 		return nil
 	}
-	return slots.New(slots.Config{
-		View:      func(ctx context.Context) sentinel.View { return s.service.Sentinel.Lookup(ctx) },
-		Peers:     s.service.Roster,
-		Connected: s.connectedApplications,
-	})
+	return slots.New(slots.Config{View: s.clusterView, Peers: s.service.Roster, Connected: s.connectedApplications})
+}
+
+// clusterView is empty until the node serves. A lookup starts the heartbeats, by which a node that still
+// waits for its ring would count as isolated, and close its first connections.
+func (s *Server) clusterView(ctx context.Context) sentinel.View {
+	if s.loading() != nil {
+		return sentinel.View{}
+	}
+	return s.service.Sentinel.Lookup(ctx)
 }
 
 func (s *Server) runSlots(ctx context.Context) {
