@@ -93,18 +93,21 @@ func (d *Directory) Run(ctx context.Context) {
 func (d *Directory) Topology() *Topology { return d.topology.Load() }
 
 func (d *Directory) refresh(ctx context.Context) Map {
-	m := assign(d.cfg.View(ctx))
-	old := d.Topology()
-	if len(m.Masters) == 0 || slices.Equal(m.Masters, old.Masters) {
-		return m
+	for {
+		old := d.Topology() // before the view, so that an older view never replaces a newer one
+		m := assign(d.cfg.View(ctx))
+		if len(m.Masters) == 0 || slices.Equal(m.Masters, old.Masters) {
+			return m
+		}
+		next := &Topology{Map: m, LostMaster: old.LostMaster}
+		if m.lacksAddressOf(old.Map) {
+			next.LostMaster = time.Now()
+		}
+		if d.topology.CompareAndSwap(old, next) {
+			sleep.Wake(d.changed)
+			return m
+		}
 	}
-	next := &Topology{Map: m, LostMaster: old.LostMaster}
-	if m.lacksAddressOf(old.Map) {
-		next.LostMaster = time.Now()
-	}
-	d.topology.CompareAndSwap(old, next) // after a conflict, the next poll decides
-	sleep.Wake(d.changed)
-	return m
 }
 
 // Current returns the map. If that has no masters, it first waits briefly for some.
