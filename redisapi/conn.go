@@ -19,6 +19,7 @@ import (
 type conn struct {
 	*httpconn.Conn
 	s       *Server
+	port    port
 	ctx     context.Context
 	in      resp.Reader
 	out     resp.Writer
@@ -139,7 +140,7 @@ func (c *conn) parse(args [][]byte, err error) request {
 	c.exchange.commands++
 	req := request{args: args, err: err, skipped: err != nil}
 	if err == nil {
-		req.row, req.err = c.s.commands.Find(args)
+		req.row, req.err = c.findCommand(args)
 	}
 	if req.err == nil && req.row.data != nil && !c.in.Unauthenticated {
 		req.err = c.s.service.Admit(req.row.data, args)

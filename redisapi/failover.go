@@ -43,7 +43,7 @@ func (o *outage) lasts(now time.Time, isolated, serving bool) bool {
 	return now.Sub(o.since) >= outagePatience
 }
 
-// shedClients closes connections during an outage, until ctx ends.
+// shedClients closes connections during an outage and at its end, until ctx ends.
 func (s *Server) shedClients(ctx context.Context) {
 	if !s.service.DetectsIsolation() {
 		return
@@ -57,11 +57,24 @@ func (s *Server) shedClients(ctx context.Context) {
 				c.dismiss()
 			}
 		}
+		s.announcePromotion()
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
+	}
+}
+
+// announcePromotion closes the connections that last saw the role slave, once the node is a master again.
+// Some clients read the role only when they connect, and send no writes to a replica.
+func (s *Server) announcePromotion() {
+	if !s.reportedReplica.Load() || !s.isMaster() {
+		return
+	}
+	s.reportedReplica.Store(false)
+	for _, c := range s.clientsWhere(func(c *conn) bool { return c.discovery.sawReplica.Load() }) {
+		c.dismiss()
 	}
 }
 

@@ -3,6 +3,7 @@ package redisapi
 import (
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -45,6 +46,27 @@ func TestIsolatedNodeDisconnectsItsClients(t *testing.T) {
 	wantClosedAfter(t, blocked, "$1\r\na\r\n")
 	wantClosedAfter(t, subscriber, "")
 	wantClosedAfter(t, late, "$1\r\nc\r\n")
+}
+
+func TestClientThatSawAReplicaIsDisconnectedAtThePromotion(t *testing.T) {
+	t.Parallel()
+	for _, question := range [][]string{{"ROLE"}, {"INFO", "replication"}} {
+		n := &partitioned{transactional: newTransactional(t, 0)}
+		n.isolated.Store(true)
+		s := New(Config{}, n, hclog.NewNullLogger())
+		s.started = s.started.Add(time.Hour) // the outage itself then closes nothing
+		addr := serve(t, s)
+		asker, other := dialRaw(t, "tcp", addr), dialRaw(t, "tcp", addr)
+		other.do(t, "ECHO", "a")
+		if got := asker.do(t, question...); !strings.Contains(got, "slave\r\n") {
+			t.Fatalf("%s: got %q", question, got)
+		}
+		n.isolated.Store(false)
+		wantClosedAfter(t, asker, "")
+		if got := other.do(t, question...); !strings.Contains(got, "master\r\n") {
+			t.Errorf("%s: got %q", question, got)
+		}
+	}
 }
 
 func TestOutageOutlastsItsPatience(t *testing.T) {

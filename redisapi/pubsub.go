@@ -22,7 +22,7 @@ func (s *Server) Deliver(message *kv.Op) int {
 	}
 	var permitted func(*subscriber) bool
 	// Clients can subscribe to these without the permission, for the node's own events.
-	if bytes.HasPrefix(message.Key, []byte(notifyPrefix)) || isSentinelChannel(k, message.Key) || string(message.Key) == invalidationChannel {
+	if bytes.HasPrefix(message.Key, []byte(notifyPrefix)) || string(message.Key) == invalidationChannel {
 		permitted = func(who *subscriber) bool {
 			grant := who.grant()
 			return grant != nil && grant.CheckSubscribe(message.Key) == nil

@@ -132,7 +132,7 @@ func TestRightsToChannels(t *testing.T) {
 		{reader, "PSUBSCRIBE __keyspace@*__:app/*", ok},
 		{reader, "SUBSCRIBE __keyspace@0__:ap", outside},
 		{reader, "PSUBSCRIBE __keyspace@0__:log/*", outside},
-		{reader, "PSUBSCRIBE *", outside},
+		{reader, "PSUBSCRIBE ?*", outside},
 		{reader, "SUBSCRIBE __keys", outside},
 		{reader, "SSUBSCRIBE __keyspace@0__:app/a", outside},
 		{reader, "PUBSUB CHANNELS __keyspace@0__:*", outside},

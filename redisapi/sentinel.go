@@ -15,10 +15,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
-// A node that can name no master answers as if it did not know the name. Clients then ask the next
-// Sentinel, whereas some give up after an error reply.
-
-const errNoMaster = resp.Error("ERR No such master with that name")
+// A node that can name no master closes the connection, because no reply makes all clients ask the next
+// Sentinel: Predis and Redisson give up after a null, and redis-rb and redis-py after an error.
 
 // handicap delays the named node's first answer to go-redis, which asks all Sentinels and then follows
 // the fastest. A node that is paused could not announce its own replacement.
@@ -30,8 +28,11 @@ func sentinelRows() []*row {
 		define("sentinel|get-master-addr-by-name", 3, sentinelAddr, 0, "Returns the address of the node to use for a name."),
 		define("sentinel|master", 3, ofMaster(sentinelMaster), 0, "Describes the node to use for a name."),
 		define("sentinel|masters", 2, sentinelMasters, 0, "Describes the nodes of the configured and recently used names."),
-		define("sentinel|replicas", 3, sentinelReplicas, 0, "Lists the nodes other than that of a name."),
-		define("sentinel|slaves", 3, sentinelReplicas, 0, "Lists the nodes other than that of a name."),
+		define("sentinel|get-primary-addr-by-name", 3, sentinelAddr, 0, "Valkey's name for GET-MASTER-ADDR-BY-NAME."),
+		define("sentinel|primary", 3, ofMaster(sentinelMaster), 0, "Valkey's name for MASTER."),
+		define("sentinel|primaries", 2, sentinelMasters, 0, "Valkey's name for MASTERS."),
+		define("sentinel|replicas", 3, ofMaster(sentinelReplicas), 0, "Returns an empty list: every node is a master."),
+		define("sentinel|slaves", 3, ofMaster(sentinelReplicas), 0, "Returns an empty list: every node is a master."),
 		define("sentinel|sentinels", 3, sentinelSentinels, 0, "Lists the nodes other than this one."),
 		define("sentinel|ckquorum", 3, sentinelCheckQuorum, 0, "Checks that this node can name a master."),
 		define("sentinel|myid", 2, sentinelMyID, 0, "Returns this node's Sentinel ID."),
@@ -59,7 +60,7 @@ func ofMaster(run func(*conn, *sentinel.View, *sentinel.Master)) func(*conn, [][
 	return func(c *conn, args [][]byte) error {
 		v := c.lookUp(string(args[2]))
 		if len(v.Masters) == 0 {
-			return errNoMaster
+			return errHangUp
 		}
 		run(c, &v, &v.Masters[0])
 		return nil
@@ -70,8 +71,7 @@ func sentinelAddr(c *conn, args [][]byte) error {
 	first := !c.discovery.used.Load()
 	v := c.lookUp(string(args[2]))
 	if len(v.Masters) == 0 {
-		c.out.NullArray()
-		return nil
+		return errHangUp
 	}
 	if first && v.Masters[0].Node.Name == v.Self && len(v.Nodes) > 1 && strings.HasPrefix(c.about.lib, "go-redis") {
 		time.Sleep(handicap)
@@ -83,8 +83,13 @@ func sentinelAddr(c *conn, args [][]byte) error {
 	return nil
 }
 
+// sentinelMasters leaves a connection to the Redis port open and unmarked, because StackExchange.Redis
+// sends the command on its data connections.
 func sentinelMasters(c *conn, _ [][]byte) error {
-	v := c.lookUp()
+	v := c.s.sentinel.Lookup(c.ctx)
+	if len(v.Masters) == 0 && c.port == sentinelPort {
+		return errHangUp
+	}
 	c.out.Array(len(v.Masters))
 	for i := range v.Masters {
 		sentinelMaster(c, &v, &v.Masters[i])
@@ -95,29 +100,17 @@ func sentinelMasters(c *conn, _ [][]byte) error {
 func sentinelMaster(c *conn, v *sentinel.View, m *sentinel.Master) {
 	c.describeNode(v, m.Node, m.Name, "master",
 		"role-reported", "master", "config-epoch", fmt.Sprint(m.Epoch),
-		"num-slaves", strconv.Itoa(len(nodesBut(v, m.Node.Name))), "num-other-sentinels", strconv.Itoa(len(nodesBut(v, v.Self))),
+		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(len(c.otherSentinels(v))),
 		"quorum", strconv.Itoa(v.Quorum), "failover-timeout", fmt.Sprint(v.Timeout.Milliseconds()), "parallel-syncs", "1")
 }
 
-func sentinelReplicas(c *conn, args [][]byte) error {
-	return ofMaster(func(c *conn, v *sentinel.View, m *sentinel.Master) {
-		replicas := nodesBut(v, m.Node.Name)
-		host, port := splitAddr(m.Node.Addr)
-		c.out.Array(len(replicas))
-		for _, n := range replicas {
-			link := "ok"
-			if !n.Serving {
-				link = "err"
-			}
-			c.describeNode(v, n, n.Addr, "slave", "role-reported", "slave", "master-link-status", link,
-				"master-host", host, "master-port", port, "slave-priority", "100", "slave-repl-offset", "0")
-		}
-	})(c, args)
-}
+// sentinelReplicas lists none: every node has the role master, and clients check the role of a replica.
+func sentinelReplicas(c *conn, _ *sentinel.View, _ *sentinel.Master) { c.out.Array(0) }
 
-func sentinelSentinels(c *conn, args [][]byte) error {
-	v := c.lookUp(string(args[2]))
-	others := nodesBut(&v, v.Self)
+// sentinelSentinels ignores the name, because all names have the same Sentinels.
+func sentinelSentinels(c *conn, _ [][]byte) error {
+	v := c.lookUp()
+	others := c.otherSentinels(&v)
 	c.out.Array(len(others))
 	for _, n := range others {
 		c.describeNode(&v, n, runID(n.Name), "sentinel", "last-hello-message", fmt.Sprint(n.Silence.Milliseconds()))
@@ -130,7 +123,7 @@ func sentinelCheckQuorum(c *conn, args [][]byte) error {
 	if len(v.Masters) == 0 {
 		return resp.Error("NOQUORUM this node reaches no majority, or no node that serves Redis clients")
 	}
-	usable := slices.DeleteFunc(v.Nodes, func(n sentinel.Node) bool { return !n.Serving })
+	usable := slices.DeleteFunc(v.Sentinels, func(n sentinel.Node) bool { return !n.Serving })
 	c.out.Status(fmt.Sprintf("OK %d usable Sentinels", len(usable)))
 	return nil
 }
@@ -172,8 +165,15 @@ func (c *conn) describeNode(v *sentinel.View, n sentinel.Node, name, flags strin
 	}
 }
 
-func nodesBut(v *sentinel.View, name string) []sentinel.Node {
-	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n sentinel.Node) bool { return n.Name == name })
+// otherSentinels returns the other nodes that this client can use as Sentinels, with Addr set accordingly.
+func (c *conn) otherSentinels(v *sentinel.View) (others []sentinel.Node) {
+	for _, n := range v.Sentinels {
+		n.Addr = c.port.addrOf(n)
+		if n.Name != v.Self && n.Addr != "" {
+			others = append(others, n)
+		}
+	}
+	return others
 }
 
 // runID returns 40 hexadecimal digits, as Redis uses.
@@ -189,8 +189,18 @@ func (s *Server) isMaster() bool {
 	return s.node.Serves() != nil && time.Since(s.started) < startPatience || !s.sentinel.Isolated() && !s.service.Isolated()
 }
 
+// reportsMaster is isMaster for a reply. It remembers a negative answer for announcePromotion.
+func (c *conn) reportsMaster() bool {
+	master := c.s.isMaster()
+	c.discovery.sawReplica.Store(!master)
+	if !master {
+		c.s.reportedReplica.Store(true)
+	}
+	return master
+}
+
 func role(c *conn, _ [][]byte) error {
-	if c.s.isMaster() {
+	if c.reportsMaster() {
 		c.out.Array(3)
 		c.out.String("master")
 		c.out.Int(0)
@@ -207,18 +217,18 @@ func role(c *conn, _ [][]byte) error {
 }
 
 func infoReplication(c *conn) []string {
-	if c.s.isMaster() {
+	if c.reportsMaster() {
 		return []string{"role:master", "connected_slaves:0"}
 	}
 	return []string{"role:slave", "master_link_status:down", "connected_slaves:0"}
 }
 
 func infoSentinel(c *conn) []string {
-	v := c.lookUp()
+	v := c.s.sentinel.Lookup(c.ctx)
 	lines := []string{fmt.Sprint("sentinel_masters:", len(v.Masters)), "sentinel_tilt:0"}
 	for i, m := range v.Masters {
-		lines = append(lines, fmt.Sprintf("master%d:name=%s,status=ok,address=%s,slaves=%d,sentinels=%d",
-			i, m.Name, m.Node.Addr, len(v.Nodes)-1, len(nodesBut(&v, v.Self))+1))
+		lines = append(lines, fmt.Sprintf("master%d:name=%s,status=ok,address=%s,slaves=0,sentinels=%d",
+			i, m.Name, m.Node.Addr, len(c.otherSentinels(&v))+1))
 	}
 	return lines
 }

@@ -1,13 +1,16 @@
 package redisapi
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 
@@ -22,14 +25,26 @@ const keptFor = 200 * time.Millisecond
 
 // discovery is a connection's state for Sentinel.
 type discovery struct {
-	used atomic.Bool // it has used the node as a Sentinel
-	kept time.Time   // when failsOver last waited
+	used       atomic.Bool // it has used the node as a Sentinel
+	sawReplica atomic.Bool // the last role that it was told is slave
+	kept       time.Time   // when failsOver last waited
 }
 
-// isSentinelChannel reports whether any client may subscribe to a channel. The node publishes only on
-// the first, but clients subscribe to all three together.
-func isSentinelChannel(k kind, name []byte) bool {
-	return k == channels && slices.Contains([]string{auth.SwitchChannel, "+replica-reconf-done", "+slave-reconf-done"}, string(name))
+// usesSentinel reports whether the client treats the node as a Sentinel on this connection.
+func (c *conn) usesSentinel() bool { return c.port == sentinelPort || c.discovery.used.Load() }
+
+// selectsEvents reports whether a channel or pattern is specific to Sentinel events.
+func selectsEvents(k kind, name []byte) bool {
+	if k == patterns && string(name) == "switch-master" { // node-redis omits the plus sign
+		return true
+	}
+	if k == shards || bytes.IndexAny(name, "+-[") != 0 {
+		return false
+	}
+	unpublished := []string{"+replica-reconf-done", "+slave-reconf-done"} // clients subscribe to these too
+	return slices.ContainsFunc(append(auth.SentinelChannels(), unpublished...), func(channel string) bool {
+		return string(name) == channel || k == patterns && glob.Match(name, []byte(channel))
+	})
 }
 
 // transferrer is a Node that tracks its transfers of large values.
@@ -54,16 +69,66 @@ func (s *Server) RunSentinel(ctx context.Context) error {
 // sentinelEvents implements sentinel.Listener.
 type sentinelEvents struct{ *Server }
 
-func (s sentinelEvents) Switched(name, from, to string) {
-	s.logger.Info("a Sentinel name has moved", "name", name, "from", from, "to", to)
-	oldHost, oldPort := splitAddr(from)
-	host, port := splitAddr(to)
-	s.subscribers.deliverIf(nil, channels, []byte(auth.SwitchChannel), fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, host, port))
+// Switched publishes the events of a failover in Redis's order and formats. All of them follow the move,
+// so a client that reacts to any with a lookup finds the new node.
+func (s sentinelEvents) Switched(sw sentinel.Switch) {
+	s.logger.Info("a Sentinel name has moved", "name", sw.Name, "from", sw.From, "to", sw.To)
+	from, to := eventAddr(sw.From), eventAddr(sw.To)
+	master := fmt.Sprintf("master %s %s", sw.Name, from)
+	for _, p := range []port{sentinelPort, redisPort} {
+		if sw.Failed {
+			s.publish(p, "+sdown", master)
+			s.publish(p, "+odown", fmt.Sprintf("%s #quorum %d/%[2]d", master, sw.Quorum))
+		}
+		s.publish(p, "+new-epoch", fmt.Sprint(sw.Epoch))
+		s.publish(p, "+failover-end", master)
+		s.publish(p, auth.SwitchChannel, fmt.Sprintf("%s %s %s", sw.Name, from, to))
+		// After a manual failover, this is the only event that node-redis receives.
+		s.publish(p, "+slave", fmt.Sprintf("slave %s %s @ %s %s", sw.From, from, sw.Name, to))
+	}
+}
+
+// PeerChanged publishes one event for each name, as Redis does.
+func (s sentinelEvents) PeerChanged(peer sentinel.Node, change sentinel.PeerChange, masters []sentinel.Master) {
+	channel := [...]string{sentinel.Discovered: "+sentinel", sentinel.Failed: "+sdown", sentinel.Recovered: "-sdown"}[change]
+	for _, p := range []port{sentinelPort, redisPort} {
+		addr := p.addrOf(peer)
+		if addr == "" {
+			continue
+		}
+		for _, m := range masters {
+			s.publish(p, channel, fmt.Sprintf("sentinel %s %s @ %s %s", runID(peer.Name), eventAddr(addr), m.Name, eventAddr(m.Node.Addr)))
+		}
+	}
+}
+
+// publish sends an event to this node's subscribers on one port. A subscriber of * on the Redis port may
+// be an application or Lettuce, so it gets only the event that Lettuce needs.
+func (s sentinelEvents) publish(p port, channel, message string) {
+	wants := func(who *subscriber) bool {
+		return who.c.port == p && (who.c.usesSentinel() || channel == auth.SwitchChannel)
+	}
+	s.eventSubscribers.deliverIf(wants, channels, []byte(channel), []byte(message))
+	if p == redisPort {
+		s.subscribers.deliverIf(wants, channels, []byte(channel), []byte(message))
+	}
+}
+
+func eventAddr(addr string) string {
+	host, port := splitAddr(addr)
+	return host + " " + port
+}
+
+// LostMajority disconnects the subscribers of events, so that they follow another Sentinel.
+func (s sentinelEvents) LostMajority() {
+	for _, c := range s.clientsWhere((*conn).usesSentinel, (*conn).subscribes) {
+		c.dismiss()
+	}
 }
 
 // Demoted disconnects all clients, because the node cannot tell which of them came by which name.
 func (s sentinelEvents) Demoted(isolated bool) {
-	clients := s.clientsWhere(func(c *conn) bool { return !c.discovery.used.Load() })
+	clients := s.clientsWhere(func(c *conn) bool { return !c.usesSentinel() })
 	s.logger.Info("disconnecting Redis clients, so that they ask Sentinel again", "clients", len(clients), "isolated", isolated)
 	for _, c := range clients {
 		c.dismiss()

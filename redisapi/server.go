@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
@@ -101,7 +102,11 @@ type Server struct {
 	limits   resp.Limits
 	started  time.Time
 
-	sentinel    *sentinel.Sentinel // nil if the node has none
+	sentinel         *sentinel.Sentinel  // nil if the node has none
+	sentinelCommands command.Index[*row] // those of the Sentinel port
+	eventSubscribers subscribers         // they receive only this node's Sentinel events
+	reportedReplica  atomic.Bool         // a connection may have discovery.sawReplica
+
 	subscribers subscribers
 	notifier    notifier
 	tracker     *tracking.Tracker
@@ -145,6 +150,7 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	if s.sentinel = s.service.Sentinel; cfg.PublicSentinel {
 		s.commands.allowPublicDiscovery()
 	}
+	s.sentinelCommands = newSentinelCommands(s.commands.rows, cfg.PublicSentinel)
 	flags, _ := notify.ParseFlags(cfg.NotifyKeyspaceEvents)
 	s.notifier.s, s.notifier.hub, s.notifier.syncs = s, s.service.Watches, make(chan chan struct{})
 	s.notifier.flags.Store(&flags)
@@ -159,6 +165,12 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 // Serve answers the connections of l until ctx ends. Then it closes l, answers what it has read
 // by then, for Config.Drain at most, and closes the connections. It returns when all are closed.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	return s.ServeWithSentinel(ctx, l, nil)
+}
+
+// ServeWithSentinel is like Serve, and also answers on sentinelOnly as a Redis Sentinel, unless that is nil.
+// The listeners share tokens and limits. If one fails, both are closed.
+func (s *Server) ServeWithSentinel(ctx context.Context, l, sentinelOnly net.Listener) error {
 	if addr, ok := l.Addr().(*net.TCPAddr); ok {
 		s.port.Store(int64(addr.Port))
 	}
@@ -172,17 +184,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	beside.Go(func() { s.shedClients(commands) })
 	beside.Go(func() { s.sampleRate(commands) })
 	beside.Go(func() { s.runSlots(commands) })
-	served := make(chan error, 1)
-	go func() { served <- s.accept(commands, httpconn.Listener{Listener: l}, &connections) }()
-	var err error
-	select {
-	case err = <-served:
-	case <-ctx.Done():
-		_ = l.Close() // accept says what else is wrong
-		if failed := <-served; !errors.Is(failed, net.ErrClosed) {
-			err = failed
-		}
-	}
+	err := s.acceptAll(ctx, commands, []net.Listener{redisPort: l, sentinelPort: sentinelOnly}, &connections)
 	for c := range s.conns.All() {
 		c.(*conn).finish()
 		c.(*conn).stopWaiting(errHangUp)
@@ -201,9 +203,33 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return err
 }
 
+// acceptAll accepts connections until ctx ends or a listener fails, and closes the listeners. It skips nil ones.
+// The connections run under the context commands.
+func (s *Server) acceptAll(ctx, commands context.Context, byPort []net.Listener, connections *sync.WaitGroup) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for p, l := range byPort {
+		if l == nil {
+			continue
+		}
+		group.Go(func() error {
+			<-ctx.Done()
+			_ = l.Close() // accept reports any other failure
+			return nil
+		})
+		group.Go(func() error {
+			err := s.accept(commands, httpconn.Listener{Listener: l}, port(p), connections)
+			if ctx.Err() != nil && errors.Is(err, net.ErrClosed) {
+				return nil
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
 // accept serves each connection, and returns the listener's error. A lack of file descriptors
 // is none: it waits for some.
-func (s *Server) accept(ctx context.Context, l net.Listener, connections *sync.WaitGroup) error {
+func (s *Server) accept(ctx context.Context, l net.Listener, p port, connections *sync.WaitGroup) error {
 	for {
 		accepted, err := l.Accept()
 		switch {
@@ -215,6 +241,7 @@ func (s *Server) accept(ctx context.Context, l net.Listener, connections *sync.W
 			return fmt.Errorf("accept a connection: %w", err)
 		}
 		c := s.newConn(ctx, accepted.(*httpconn.Conn))
+		c.port = p
 		s.metrics.dropped.Add(float64(len(s.conns.Enter(c, s.cfg.Connections))))
 		connections.Go(func() {
 			defer s.conns.Leave(c)

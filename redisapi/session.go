@@ -141,7 +141,11 @@ func hello(c *conn, args [][]byte) error {
 	c.out.String("id")
 	c.out.Int(id)
 	c.out.String("mode")
-	c.out.String(c.s.serverMode())
+	if c.port == sentinelPort {
+		c.out.String("sentinel")
+	} else {
+		c.out.String(c.s.serverMode())
+	}
 	c.out.String("role")
 	c.out.String("master")
 	c.out.String("modules")

@@ -18,7 +18,8 @@ const (
 	// nameBytes is about what a subscription takes beside the name of its channel.
 	nameBytes = 160
 
-	errSubscriptions = resp.Error("OOM command not allowed: subscriptions have reached their share of the node's memory")
+	errSubscriptions      = resp.Error("OOM command not allowed: subscriptions have reached their share of the node's memory")
+	errEventSubscriptions = resp.Error("ERR too many subscriptions for a Sentinel connection")
 )
 
 // subscriber is the part of a connection that receives messages.
@@ -30,9 +31,9 @@ const (
 // Publishers never wait. A client that does not read its messages is disconnected.
 type subscriber struct {
 	c        *conn
-	names    [kinds]map[string]struct{} // its subscriptions; the turn guards them
-	charged  atomic.Int64               // bytes for names
-	progress atomic.Int64               // when the client last read or had nothing to read, in Unix nanoseconds
+	names    [kinds]map[string]*subscribers // its subscriptions, each with its index; the turn guards them
+	charged  atomic.Int64                   // bytes for names
+	progress atomic.Int64                   // when the client last read or had nothing to read, in Unix nanoseconds
 	turn     turn
 	wake     chan struct{} // something is in the queue; capacity 1
 	writing  sync.WaitGroup
@@ -65,35 +66,40 @@ func (s *subscriber) memory() *clientmem.Ledger { return s.c.s.service.Ledger }
 func subscriptionBytes(name string) int { return nameBytes + len(name) + len(name)/8 }
 
 // add subscribes to a channel or a pattern. A connection's first few subscriptions always succeed.
-func (s *subscriber) add(k kind, name string) error {
-	if _, known := s.names[k][name]; known {
+func (s *subscriber) add(k kind, name string, index *subscribers) error {
+	if s.names[k][name] == index {
 		return nil
 	}
+	s.remove(k, name) // the connection's token may have changed
 	size := subscriptionBytes(name)
-	if int(s.charged.Load())+size <= small {
+	switch {
+	case int(s.charged.Load())+size <= small:
 		s.memory().Add(clientmem.Subscriptions, size)
-	} else if !s.memory().TryAdd(clientmem.Subscriptions, size) {
+	case index == &s.c.s.eventSubscribers: // these need no permission, so they must not use up the shared memory
+		return errEventSubscriptions
+	case !s.memory().TryAdd(clientmem.Subscriptions, size):
 		return errSubscriptions
 	}
 	s.charged.Add(int64(size))
 	if s.names[k] == nil {
-		s.names[k] = map[string]struct{}{}
+		s.names[k] = map[string]*subscribers{}
 	}
-	s.names[k][name] = struct{}{}
-	s.c.s.subscribers.add(k, name, s)
+	s.names[k][name] = index
+	index.add(k, name, s)
 	return nil
 }
 
 // remove undoes add.
 func (s *subscriber) remove(k kind, name string) {
-	if _, known := s.names[k][name]; !known {
+	index, known := s.names[k][name]
+	if !known {
 		return
 	}
 	delete(s.names[k], name)
 	if len(s.names[k]) == 0 {
 		s.names[k] = nil // a map never shrinks
 	}
-	s.c.s.subscribers.remove(k, name, s)
+	index.remove(k, name, s)
 	size := subscriptionBytes(name)
 	s.charged.Add(-int64(size))
 	s.memory().Add(clientmem.Subscriptions, -size)

@@ -40,29 +40,25 @@ func (s *subscriptions) subscribe(k kind, verb []byte, names [][]byte) error {
 	if err := c.s.loading(); err != nil {
 		return err
 	}
+	forEvents := false
 	for _, name := range names {
-		if len(name) > command.MaxKey {
-			return command.ErrChannelLength
-		}
-		switch {
-		case isSentinelChannel(k, name):
-			c.lookUp() // This starts the heartbeats.
-		case c.in.Unauthenticated:
-			return errNoAuth
-		case k == channels && string(name) == invalidationChannel:
-		default:
-			if err := s.permit(k, name); err != nil && !mayBeNotified(c.grant, k, name) {
-				return err
-			}
-		}
-	}
-	defer c.s.service.Roster.Announce(c.ctx, k, names)
-	var watched uint
-	for _, name := range names {
-		if err := s.open().add(k, string(name)); err != nil {
+		index, err := s.indexFor(k, name)
+		if err != nil {
 			return err
 		}
-		if databases := notifiedDatabases(k, name); databases&^watched != 0 {
+		forEvents = forEvents || index == &c.s.eventSubscribers || selectsEvents(k, name)
+	}
+	if forEvents {
+		c.lookUp() // This starts the heartbeats.
+	}
+	defer s.announce(k, names)
+	var watched uint
+	for _, name := range names {
+		index, _ := s.indexFor(k, name) // checked above
+		if err := s.open().add(k, string(name), index); err != nil {
+			return err
+		}
+		if databases := notifiedDatabases(k, name); databases&^watched != 0 && index == &c.s.subscribers {
 			watched |= databases
 			c.s.notifier.sync(c.ctx)
 		}
@@ -71,12 +67,45 @@ func (s *subscriptions) subscribe(k kind, verb []byte, names [][]byte) error {
 	return nil
 }
 
+// indexFor returns the index that a subscription belongs in, or why it is refused. On the Redis port, the
+// subscriptions of Sentinel clients need no permission, but then receive only Sentinel events.
+func (s *subscriptions) indexFor(k kind, name []byte) (*subscribers, error) {
+	server := s.c.s
+	if len(name) > command.MaxKey {
+		return nil, command.ErrChannelLength
+	}
+	if s.c.port == sentinelPort {
+		return &server.eventSubscribers, nil
+	}
+	err := s.permit(k, name)
+	switch {
+	case err == nil:
+		return &server.subscribers, nil
+	case selectsEvents(k, name), k == patterns && string(name) == "*":
+		return &server.eventSubscribers, nil
+	}
+	return nil, err
+}
+
+// announce tells the other nodes of changed subscriptions, unless those cannot receive their messages.
+func (s *subscriptions) announce(k kind, names [][]byte) {
+	if s.c.port == redisPort {
+		s.c.s.service.Roster.Announce(s.c.ctx, k, names)
+	}
+}
+
 // permit returns an error unless the client may subscribe to a channel, or to all that match a pattern.
 func (s *subscriptions) permit(k kind, name []byte) error {
-	if k == patterns {
-		name = glob.Prefix(name)
+	prefix := name
+	switch {
+	case s.c.in.Unauthenticated:
+		return errNoAuth
+	case k == channels && string(name) == invalidationChannel:
+		return nil
+	case k == patterns:
+		prefix = glob.Prefix(name)
 	}
-	if err := s.c.grant.CheckSubscribe(name); err != nil {
+	if err := s.c.grant.CheckSubscribe(prefix); err != nil && !mayBeNotified(s.c.grant, k, name) {
 		return command.Rejection(err)
 	}
 	return nil
@@ -100,7 +129,7 @@ func (s *subscriptions) unsubscribe(k kind, verb []byte, names [][]byte) {
 	if len(names) == 0 {
 		s.confirm(k, verb, nil)
 	} else if s.sub != nil {
-		s.c.s.service.Roster.Announce(s.c.ctx, k, names)
+		s.announce(k, names)
 	}
 }
 

@@ -42,10 +42,11 @@ type announcement struct {
 	gossip     netip.AddrPort // its port is 0 if that is the one which is bound
 	peer, http string         // host:port
 	redis      string         // host:port, or "" if there is no listener or no address for it
+	sentinel   string         // likewise
 }
 
-// bound is the addresses of a node's listeners. redis is the zero value without that listener.
-type bound struct{ gossip, peer, http, redis netip.AddrPort }
+// bound is the addresses of a node's listeners. redis and sentinel are zero without those listeners.
+type bound struct{ gossip, peer, http, redis, sentinel netip.AddrPort }
 
 // network is what the choice of addresses depends on, apart from the configuration.
 type network struct {
@@ -157,6 +158,7 @@ func (c *Config) announce(at bound, n *network) (out announcement, err error) {
 	}
 	out.http = joinHostPort(host, cmp.Or(port, at.http.Port()))
 	out.redis = a.forRedis(at.redis)
+	out.sentinel = a.forRedis(at.sentinel)
 	return out, nil
 }
 

@@ -167,6 +167,7 @@ var neverLarge = map[string]string{
 		latency|doctor, latency|histogram, GET /metrics, GET /v1/top, GET /v1/slowlog, GET /v1/ring, GET /, GET /console/{file},
 		GET /v1/openapi.yaml`,
 	"its reply has a few fields for each member": `sentinel|get-master-addr-by-name, sentinel|master, sentinel|masters,
+		sentinel|get-primary-addr-by-name, sentinel|primary, sentinel|primaries,
 		sentinel|replicas, sentinel|slaves, sentinel|sentinels, GET /v1/cluster, GET /v1/cluster/replicas/{n}`,
 	"its reply has one line for each connection, and those are limited": "client|list",
 	"its reply has a few fields for each master":                        "cluster|slots, cluster|shards, cluster|nodes",

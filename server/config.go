@@ -74,6 +74,9 @@ type Listen struct {
 	Redis  string // Redis protocol; disabled by default
 	Gossip string // membership, UDP and TCP; 127.0.0.1:0 by default
 	Peer   string // replication between nodes; 127.0.0.1:0 by default
+	// Sentinel is where the node is only a Redis Sentinel, conventionally on port 26379. It is
+	// disabled by default, and requires Redis.
+	Sentinel string
 	// Advertise is the IP address or host name at which others reach the node. The default is
 	// the listen address. For a wildcard, it is the local address that routes to the other nodes,
 	// and the node follows a change of that address.
@@ -221,7 +224,7 @@ func (c *Config) check() error {
 	if err := c.Listen.check(c.setting); err != nil {
 		return err
 	}
-	if err := c.Sentinel.check(c.setting); err != nil {
+	if err := c.Sentinel.check(&c.Listen, c.setting); err != nil {
 		return err
 	}
 	if c.Token == "" {

@@ -56,6 +56,7 @@ type instance struct {
 	tls        *tlsconn.TLS // nil for none
 	http, peer net.Listener // beneath TLS
 	redis      net.Listener // the same, nil where nothing listens for Redis's protocol
+	sentinel   net.Listener // beneath TLS; nil without Listen.Sentinel
 	boot       uint64       // see membership.NodeMeta
 	pool       *membership.Pool
 	known      keepsake
@@ -106,6 +107,11 @@ func (i *instance) listen() (err error) {
 			return err
 		}
 	}
+	if i.Listen.Sentinel != "" {
+		if i.sentinel, err = i.listenAt("Sentinel", i.Listen.Sentinel); err != nil {
+			return err
+		}
+	}
 	if err := i.chooseAddresses(); err != nil {
 		return err
 	}
@@ -130,7 +136,7 @@ func (i *instance) chooseAddresses() error {
 		return err
 	}
 	i.seeds = n.seeds
-	i.bound = bound{gossip: gossip, peer: addrOf(i.peer), http: addrOf(i.http), redis: addrOf(i.redis)}
+	i.bound = bound{gossip: gossip, peer: addrOf(i.peer), http: addrOf(i.http), redis: addrOf(i.redis), sentinel: addrOf(i.sentinel)}
 	if i.announced, err = i.announce(i.bound, n); err != nil {
 		return err
 	}
@@ -327,7 +333,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 		{"client", func(ctx context.Context) error { return local.serve(ctx, i.node, i.local) }},
 	}
 	if i.redis != nil {
-		parts = append(parts, part{"redis", func(ctx context.Context) error { return i.resp.Serve(ctx, i.tls.Clients(i.redis)) }})
+		parts = append(parts, part{"redis", i.serveRedis})
 	}
 	parts = append(parts, part{"sentinel", i.resp.RunSentinel}) // stops first, so that clients learn where to go
 	for _, part := range parts {
@@ -351,7 +357,7 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 
 // close closes what was opened; the listeners may be closed already.
 func (i *instance) close() {
-	for _, l := range []net.Listener{i.http, i.peer, i.redis} {
+	for _, l := range []net.Listener{i.http, i.peer, i.redis, i.sentinel} {
 		if l != nil {
 			_ = l.Close()
 		}

@@ -50,6 +50,9 @@ func (l *Listen) all() []address {
 	if l.Redis != "" {
 		all = append(all, address{"Redis", l.Redis})
 	}
+	if l.Sentinel != "" {
+		all = append(all, address{"Sentinel", l.Sentinel})
+	}
 	return all
 }
 

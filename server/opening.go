@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,9 @@ func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 		}, b, i.Logger.Named("redis"))
 		giveBack = append(giveBack, i.lend(serving, i.redis, resp.Serve))
 	}
+	if i.sentinel != nil {
+		giveBack = append(giveBack, i.lend(serving, i.sentinel, closeConnections))
+	}
 	err = do()
 	stop()
 	for _, back := range giveBack {
@@ -70,6 +74,24 @@ func (i *instance) lend(ctx context.Context, l net.Listener, serve func(context.
 		}
 		return tcp.SetDeadline(time.Time{})
 	}
+}
+
+// closeConnections closes each connection of l until ctx ends, so that its client asks the next Sentinel
+// without waiting for a timeout.
+func closeConnections(ctx context.Context, l net.Listener) error {
+	var accepting sync.WaitGroup
+	defer accepting.Wait()
+	accepting.Go(func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			_ = c.Close()
+		}
+	})
+	<-ctx.Done()
+	return l.Close()
 }
 
 // borrowed is a listener that is given back and not closed.

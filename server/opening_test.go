@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/redis/go-redis/v9"
@@ -20,7 +21,7 @@ import (
 func TestWhileOpening(t *testing.T) {
 	t.Parallel()
 	var listeners []net.Listener
-	for range 2 {
+	for range 3 {
 		l, err := new(Config).listenAt("HTTP", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -33,8 +34,17 @@ func TestWhileOpening(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := instance{start: start{Config: Config{Name: "n1", Logger: hclog.NewNullLogger()}, secret: secret}, http: listeners[0], redis: listeners[1]}
+	i := instance{start: start{Config: Config{Name: "n1", Logger: hclog.NewNullLogger()}, secret: secret}, http: listeners[0], redis: listeners[1], sentinel: listeners[2]}
 	err = i.whileOpening(t.Context(), func() error {
+		c, err := net.Dial("tcp", i.sentinel.Addr().String())
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(patience))
+		if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
+			t.Errorf("the Sentinel port sent %q, %v, want the connection to be closed", got, err)
+		}
 		for path, want := range map[string]int{
 			"/livez": 200, "/readyz": 503, "/v1/kv/k": 503, "/v1/keys": 503, "/v1/cluster": 200, "/v1/ring": 503, "/startupz": 503,
 			"/v1/explain/k": 503, "/snapshot": 503, "/get/k": 503, "/ping": 200, "/metrics": 200, "/v1/watch": 503,

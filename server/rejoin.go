@@ -105,6 +105,9 @@ func (i *instance) again() start {
 	if i.redis != nil {
 		next.Listen.Redis = atPort(next.Listen.Redis, i.redis.Addr().String())
 	}
+	if i.sentinel != nil {
+		next.Listen.Sentinel = atPort(next.Listen.Sentinel, i.sentinel.Addr().String())
+	}
 	next.Listen.Gossip = atPort(next.Listen.Gossip, i.pool.ListenAddr())
 	return next
 }

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +18,9 @@ type Sentinel struct {
 	// Advertise is the host:port at which clients reach Listen.Redis. The default is that listener's
 	// port at Listen.Advertise. With "none", clients are never sent to this node.
 	Advertise string
+	// PortAdvertise is where clients reach Listen.Sentinel, as host:port, :port or a host. The default is
+	// that listener's port at the host of Advertise. With "none", other nodes do not list the port.
+	PortAdvertise string
 	// Names lists master names besides "mymaster" for SENTINEL MASTERS, which is how redis-py looks one
 	// up. Clients that ask by name can use any.
 	Names []string
@@ -25,7 +30,16 @@ type Sentinel struct {
 
 const advertiseNone = "none"
 
-func (c *Sentinel) check(name settingNames) error {
+func (c *Sentinel) check(l *Listen, name settingNames) error {
+	if l.Sentinel != "" && l.Redis == "" {
+		return fmt.Errorf("%s needs %s, the address to which it sends clients", name("Listen.Sentinel"), name("Listen.Redis"))
+	}
+	if c.PortAdvertise != "" && l.Sentinel == "" {
+		return fmt.Errorf("%s needs %s", name("Sentinel.PortAdvertise"), name("Listen.Sentinel"))
+	}
+	if _, _, err := splitAdvertised(c.PortAdvertise); err != nil {
+		return fmt.Errorf("%s %q: %w", name("Sentinel.PortAdvertise"), c.PortAdvertise, err)
+	}
 	for _, master := range c.Names {
 		if !sentinel.ValidName(master) {
 			return fmt.Errorf("%s %q: want 1 to 128 printable ASCII characters without spaces", name("Sentinel.Names"), master)
@@ -59,10 +73,35 @@ func (i *instance) sentinelAddr() string {
 	return i.announced.redis
 }
 
+// portAddr returns the address at which other nodes list the Sentinel port, or "" for none. bound is
+// the listener's port, or 0 without one, and announced its address by the rules of announce.go.
+func (c *Sentinel) portAddr(bound uint16, announced string) string {
+	if bound == 0 || cmp.Or(c.PortAdvertise, c.Advertise) == advertiseNone {
+		return ""
+	}
+	host, port, _ := splitAdvertised(c.PortAdvertise) // check has passed
+	redisHost, _, _ := net.SplitHostPort(c.Advertise) // empty unless it is an address
+	defaultHost, _, _ := net.SplitHostPort(announced)
+	host = cmp.Or(host, redisHost, defaultHost)
+	if host == "" {
+		return ""
+	}
+	return joinHostPort(host, cmp.Or(port, bound))
+}
+
+// serveRedis serves the Redis port, and the Sentinel port if there is one.
+func (i *instance) serveRedis(ctx context.Context) error {
+	if i.sentinel == nil {
+		return i.resp.Serve(ctx, i.tls.Clients(i.redis))
+	}
+	return i.resp.ServeWithSentinel(ctx, i.tls.Clients(i.redis), i.tls.Clients(i.sentinel))
+}
+
 func (i *instance) newSentinel() *sentinel.Sentinel {
 	s := sentinel.New(sentinel.Config{
 		Name: i.Name, Boot: i.boot, Addr: i.sentinelAddr(), Names: i.Sentinel.Names, Members: i.sentinelMembers,
-		Available: func() bool { return i.node.Serves() == nil && !i.node.Isolated() },
+		SentinelAddr: i.Sentinel.portAddr(i.bound.sentinel.Port(), i.announced.sentinel),
+		Available:    func() bool { return i.node.Serves() == nil && !i.node.Isolated() },
 	})
 	s.Attach(i.node)
 	return s

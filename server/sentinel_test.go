@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"errors"
@@ -124,24 +125,27 @@ func TestSentinelCommands(t *testing.T) {
 		c := redis.NewSentinelClient(redistest.Patient(&redis.Options{Addr: asked.RedisAddr(), Protocol: protocol}))
 		defer c.Close()
 		got, err := c.Master(t.Context(), "app").Result()
-		for field, want := range map[string]string{"name": "app", "ip": host, "port": port, "flags": "master", "num-slaves": "2", "num-other-sentinels": "2", "quorum": "2"} {
+		for field, want := range map[string]string{"name": "app", "ip": host, "port": port, "flags": "master", "num-slaves": "0", "num-other-sentinels": "2", "quorum": "2"} {
 			if got[field] != want || len(got["runid"]) != 40 {
 				t.Errorf("RESP%d: got %v, %v, want %s %s", protocol, got, err, field, want)
 			}
 		}
-		for flags, list := range map[string]*redis.MapStringStringSliceCmd{"slave": c.Replicas(t.Context(), "app"), "sentinel": c.Sentinels(t.Context(), "app")} {
-			want := map[string]bool{nodes[2].RedisAddr(): true, asked.RedisAddr(): flags == "slave", master.RedisAddr(): flags != "slave"}
-			if len(list.Val()) != 2 || slices.ContainsFunc(list.Val(), func(n map[string]string) bool { return n["flags"] != flags || !want[n["ip"]+":"+n["port"]] }) {
-				t.Errorf("RESP%d: %v", protocol, list)
-			}
+		list := c.Sentinels(t.Context(), "app")
+		want := map[string]bool{nodes[2].RedisAddr(): true, master.RedisAddr(): true}
+		if len(list.Val()) != 2 || slices.ContainsFunc(list.Val(), func(n map[string]string) bool { return n["flags"] != "sentinel" || !want[n["ip"]+":"+n["port"]] }) {
+			t.Errorf("RESP%d: %v", protocol, list)
 		}
 	}
 	_, do := redisSession(t, asked.Server)
 	do("SENTINEL GET-MASTER-ADDR-BY-NAME app", "["+spaced(master.RedisAddr())+"]")
 	do("SENTINEL MASTERS", "[[name app *] [name jobs *] [name mymaster *]]")
-	do("SENTINEL SLAVES app", "[[* flags slave *] [* flags slave *]]")
+	do("SENTINEL SLAVES app", "[]")
+	do("SENTINEL REPLICAS app", "[]")
+	do("SENTINEL GET-PRIMARY-ADDR-BY-NAME app", "["+spaced(master.RedisAddr())+"]")
+	do("SENTINEL PRIMARY app", "[name app *]")
+	do("SENTINEL PRIMARIES", "[[name app *] [name jobs *] [name mymaster *]]")
 	do("SENTINEL CKQUORUM app", "OK 3 usable*")
-	do("INFO sentinel", "*sentinel_masters:3*name=app,status=ok,address="+master.RedisAddr()+",slaves=2,sentinels=3*")
+	do("INFO sentinel", "*sentinel_masters:3*name=app,status=ok,address="+master.RedisAddr()+",slaves=0,sentinels=3*")
 	do("ROLE", "[master 0 []]")
 
 	events := dialLines(t, master.RedisAddr(), "SUBSCRIBE +switch-master")
@@ -157,12 +161,16 @@ func TestSentinelCommands(t *testing.T) {
 
 func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	t.Parallel()
-	nodes := awaitMaster(t, runThree(t, Config{}, partitionable))
+	nodes := awaitMaster(t, runThree(t, Config{Listen: Listen{Sentinel: "127.0.0.1:0"}}, partitionable))
 	old := nodes[0]
 	events := dialLines(t, nodes[1].RedisAddr(), "SUBSCRIBE +switch-master")
 	idle := dialLines(t, old.RedisAddr(), "SET k 1")
 	events(":1\r\n")
 	idle("OK")
+	stranded := dialLines(t, old.SentinelAddr(), "SUBSCRIBE +switch-master")
+	down := dialLines(t, nodes[1].RedisAddr(), "PSUBSCRIBE [-+]sdown [-+]odown")
+	stranded(":1\r\n")
+	down(":2\r\n")
 	old.cut.Store(true)
 	write := dialLines(t, old.RedisAddr(), "ECHO a;SET k 2;ECHO b")
 	dialLines(t, old.RedisAddr(), "PING")("PONG") // the write's connection was accepted before this one
@@ -174,8 +182,12 @@ func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	}
 	idle("")
 	events("app " + spaced(old.RedisAddr()))
+	stranded("")
+	wantHangUp(t, old.RedisAddr(), "SENTINEL GET-MASTER-ADDR-BY-NAME app")
+	wantHangUp(t, old.SentinelAddr(), "HELLO 3", "SENTINEL MASTERS")
+	down("+sdown\r\n")
+	down("master app " + spaced(old.RedisAddr()) + " #quorum 2/2\r\n")
 	_, do := redisSession(t, old.Server)
-	do("SENTINEL GET-MASTER-ADDR-BY-NAME app", "redis: nil")
 	do("SENTINEL MASTERS", "[]")
 	do("SENTINEL CKQUORUM app", "NOQUORUM*")
 	do("ROLE", "[slave *")
@@ -184,6 +196,12 @@ func TestSentinelOnAnIsolatedNode(t *testing.T) {
 }
 
 func TestSentinelClientFailsOverByTLS(t *testing.T) {
+	t.Parallel()
+	t.Run("Redis port", func(t *testing.T) { failOverByTLS(t, Listen{}) })
+	t.Run("Sentinel port", func(t *testing.T) { failOverByTLS(t, Listen{Sentinel: "127.0.0.1:0"}) })
+}
+
+func failOverByTLS(t *testing.T, listen Listen) {
 	t.Parallel()
 	dir := certs.Dir(t.TempDir())
 	if err := errors.Join(dir.MakeCA(), dir.MakeNode("node", []string{"127.0.0.1"})); err != nil {
@@ -195,9 +213,10 @@ func TestSentinelClientFailsOverByTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes := runSentinels(t, Config{Token: token, TLS: TLS{CA: files.CA, Cert: files.Cert, Key: files.Key}})
+	nodes := runSentinels(t, Config{Listen: listen, Token: token, TLS: TLS{CA: files.CA, Cert: files.Cert, Key: files.Key}})
 	c := redis.NewFailoverClient(&redis.FailoverOptions{ // it discovers the other Sentinels
-		MasterName: "app", SentinelAddrs: []string{nodes[0].RedisAddr()}, Password: token, SentinelPassword: token, TLSConfig: &tls.Config{RootCAs: ca},
+		MasterName: "app", SentinelAddrs: []string{cmp.Or(nodes[0].SentinelAddr(), nodes[0].RedisAddr())},
+		Password: token, SentinelPassword: token, TLSConfig: &tls.Config{RootCAs: ca},
 		DialTimeout: redistest.Timeout, ReadTimeout: redistest.Timeout, WriteTimeout: redistest.Timeout,
 	})
 	defer c.Close()
@@ -272,6 +291,9 @@ func TestPublishingOnSentinelChannels(t *testing.T) {
 	dialLines(t, s.RedisAddr(), subscribe)(":2\r\n") // without a token, it receives only the node's own events
 	for _, c := range [][3]string{
 		{writer, "PUBLISH +switch-master forged", "-NOPERM"},
+		{writer, "PUBLISH +sentinel forged", "-NOPERM"},
+		{writer, "PUBLISH +reboot forged", "-NOPERM"},
+		{writer, "PUBLISH +sdown forged", "-NOPERM"},
 		{ownerToken, "PUBLISH +switch-master first", ":1\r\n"},
 		{writer, "PUBLISH +slave-reconf-done second", ":1\r\n"},
 	} {

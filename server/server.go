@@ -79,6 +79,14 @@ func (s *Server) RedisAddr() string {
 	return s.first.redis.Addr().String()
 }
 
+// SentinelAddr returns the host:port of the Sentinel listener, or "" if it is disabled.
+func (s *Server) SentinelAddr() string {
+	if s.first.sentinel == nil {
+		return ""
+	}
+	return s.first.sentinel.Addr().String()
+}
+
 // GossipAddr returns the host:port that other nodes list in Cluster.Join.
 func (s *Server) GossipAddr() string { return s.current.Load().pool.Addr() }
 

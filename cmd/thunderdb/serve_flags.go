@@ -47,7 +47,9 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 
 func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {
 	s := &o.cfg.Sentinel
-	f.StringVar(&s.Advertise, "sentinel-advertise", "", "`HOST:PORT` at which Sentinel clients reach this node, or none (default: the port of --redis at --advertise)")
+	f.StringVar(&o.cfg.Listen.Sentinel, "sentinel", "", "`HOST:PORT` for Sentinel clients, such as 127.0.0.1:26379; needs --redis (default: disabled)")
+	f.StringVar(&s.Advertise, "sentinel-advertise", "", "`HOST:PORT` at which Sentinel clients reach --redis, or none (default: the port of --redis at --advertise)")
+	f.StringVar(&s.PortAdvertise, "sentinel-port-advertise", "", "`[HOST]:PORT` at which clients reach --sentinel, or none (default: its port at the host of --sentinel-advertise)")
 	f.StringSliceVar(&s.Names, "sentinel-name", nil, "master `NAME` to list besides mymaster, for redis-py and Celery; repeatable")
 	f.BoolVar(&s.Public, "sentinel-public", false, "let Sentinel clients look up the nodes' addresses without a token")
 }

@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -49,6 +50,10 @@ func (s *state) merge(m *message, now time.Time) {
 			s.beats[node] = b
 			s.renew(node, old.heard) // a transfer may be more recent than this heartbeat
 		}
+		if kept, known := s.beats[node]; known && b.Boot == old.Boot {
+			kept.SentinelAddr = cmp.Or(old.SentinelAddr, b.SentinelAddr)
+			s.beats[node] = kept
+		}
 	}
 	for node, age := range m.Transfers {
 		s.renew(node, now.Add(-max(0, age)))
@@ -57,6 +62,9 @@ func (s *state) merge(m *message, now time.Time) {
 		a, old := m.Slots[slot], s.slots[slot]
 		if a.Epoch > old.Epoch || a.Epoch == old.Epoch && a.Node != old.Node && score(slot, a.Node) > score(slot, old.Node) {
 			s.slots[slot] = a
+		}
+		if a.isFollowed() || old.isFollowed() {
+			s.slots[slot].Passive = false
 		}
 	}
 	for name, at := range m.Names {

@@ -10,11 +10,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-// Node is a node that has an address for Redis clients.
+// Node is a node that has an address for Redis or Sentinel clients.
 type Node struct {
 	Name, Addr string
 	Serving    bool
 	Silence    time.Duration // since its last heartbeat
+	// SentinelAddr is empty unless the node has a separate Sentinel port.
+	SentinelAddr string
 }
 
 // Master is the node of a name.
@@ -28,11 +30,12 @@ type Master struct {
 type View struct {
 	// Masters omits the names for which no serving node is known. It is empty on an isolated node, so
 	// that clients ask another.
-	Masters []Master
-	Nodes   []Node // sorted by name
-	Self    string
-	Quorum  int
-	Timeout time.Duration // after which a silent node has failed
+	Masters   []Master
+	Nodes     []Node // those with an Addr, sorted by name
+	Sentinels []Node // those with an Addr or a SentinelAddr, sorted by name
+	Self      string
+	Quorum    int
+	Timeout   time.Duration // after which a silent node has failed
 }
 
 // Lookup returns the nodes of some names, or with none, of all names that are configured or were looked
@@ -52,13 +55,19 @@ func (s *Sentinel) Lookup(ctx context.Context, names ...string) View {
 		return slices.Sorted(maps.Keys(s.names))
 	}
 	s.await(ctx, s.timeout()/2+interval, func(now time.Time) bool { return s.isCertain(wanted(), now) })
-	now, changed := time.Now(), false
+	now := time.Now()
+	changed := s.reassign(now)
 	for _, name := range names {
 		changed = s.learn(name, now.UnixMilli()) || changed
 	}
 	for _, name := range wanted() {
-		if slot := slotOf(name); s.slots[slot].Node == "" && !s.majorityAt.IsZero() {
+		slot := slotOf(name)
+		if s.slots[slot].Node == "" && !s.majorityAt.IsZero() {
 			changed = s.move(slot, now) || changed
+		}
+		if len(names) > 0 && s.slots[slot].Passive {
+			s.slots[slot].Passive = false
+			changed = true
 		}
 	}
 	if changed {
@@ -80,26 +89,37 @@ func (s *state) isCertain(names []string, now time.Time) bool {
 	}
 	return s.hearsMajority(recent) && !slices.ContainsFunc(names, func(name string) bool {
 		if node := s.slots[slotOf(name)].Node; node != "" {
-			return inDoubt(node)
+			aboutToMove := !s.serves(node, recent) && s.successor(slotOf(name), now) != ""
+			return inDoubt(node) || aboutToMove
 		}
 		return slices.ContainsFunc(s.members, func(m Member) bool { return m.Up && !m.Legacy && inDoubt(m.Name) })
 	})
 }
 
+func (s *state) quorum() int { return len(s.members)/2 + 1 }
+
 func (s *state) view(names []string, now time.Time) View {
-	v := View{Self: s.self, Quorum: len(s.members)/2 + 1, Timeout: s.timeout()}
+	v := View{Self: s.self, Quorum: s.quorum(), Timeout: s.timeout()}
 	describe := func(node string) Node {
 		b := s.beats[node]
-		return Node{node, b.Addr, s.serves(node, now.Add(-v.Timeout)), now.Sub(b.heard)}
+		silence := now.Sub(b.heard)
+		return Node{Name: node, Addr: b.Addr, SentinelAddr: b.SentinelAddr, Serving: b.Serving && silence < v.Timeout, Silence: silence}
 	}
 	for _, node := range slices.Sorted(maps.Keys(s.beats)) {
-		if n := describe(node); n.Addr != "" && (n.Serving || slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == node })) {
+		n := describe(node)
+		if !n.Serving && !s.isMember(node) {
+			continue
+		}
+		if n.Addr != "" || n.SentinelAddr != "" {
+			v.Sentinels = append(v.Sentinels, n)
+		}
+		if n.Addr != "" {
 			v.Nodes = append(v.Nodes, n)
 		}
 	}
 	for _, name := range names {
 		a := s.slots[slotOf(name)]
-		if n := describe(a.Node); n.Serving && !s.majorityAt.IsZero() {
+		if n := describe(a.Node); n.Serving && n.Addr != "" && !s.majorityAt.IsZero() {
 			v.Masters = append(v.Masters, Master{name, n, a.Epoch})
 		}
 	}

@@ -29,20 +29,14 @@ type Config struct {
 	Boot uint64 // differs at each start
 	// Addr is the host:port for Redis clients. A node without one is never named.
 	Addr string
+	// SentinelAddr is the host:port at which the node is only a Sentinel, if it has one.
+	SentinelAddr string
 	// Names are listed even if no client has asked for them.
 	Names []string
 	// Members returns the members of the ring, or none if it is unknown.
 	Members func() []Member
 	// Available reports whether the node serves requests.
 	Available func() bool
-}
-
-// Listener receives events from [Sentinel.Run]. Its methods must not block.
-type Listener interface {
-	// Switched reports that a name has a new address.
-	Switched(name, from, to string)
-	// Demoted reports that this node has lost a name to another node, or is isolated while it has one.
-	Demoted(isolated bool)
 }
 
 // Sentinel is one node's part. It sends nothing until a client has used Sentinel on some node. It is safe
@@ -124,7 +118,8 @@ func (s *Sentinel) beat(available bool) {
 	s.checkTransfers(now)
 	s.checkMajority(now)
 	s.beats[s.self] = beat{
-		Boot: s.cfg.Boot, Seq: s.beats[s.self].Seq + 1, Addr: s.cfg.Addr, Serving: available && s.isolatedAt.IsZero(), heard: now,
+		Boot: s.cfg.Boot, Seq: s.beats[s.self].Seq + 1, Addr: s.cfg.Addr, SentinelAddr: s.cfg.SentinelAddr,
+		Serving: available && s.isolatedAt.IsZero(), heard: now,
 	}
 	for _, name := range s.cfg.Names {
 		s.learn(name, now.UnixMilli())
@@ -152,19 +147,6 @@ func (s *Sentinel) activate() {
 	if idle {
 		s.beat(s.cfg.Available())
 		sleep.Wake(s.news)
-	}
-}
-
-func (s *Sentinel) announce(l Listener) {
-	s.mu.Lock()
-	switches, demoted := s.events()
-	isolated := !s.isolatedAt.IsZero()
-	s.mu.Unlock()
-	for _, sw := range switches {
-		l.Switched(sw.name, sw.from, sw.to)
-	}
-	if demoted {
-		l.Demoted(isolated)
 	}
 }
 

@@ -23,9 +23,11 @@ type cluster struct {
 	stops   map[string]func()
 	drops   func(from, to string) bool // for calls from one node to another
 	busy    string                     // the node that does not serve
+	paused  map[string]chan struct{}   // a node's heartbeats wait until its channel is closed
 	calls   int
 	boots   uint64
 	events  map[string][]string
+	health  []string // the events about failures, at all nodes
 }
 
 func simulate(t *testing.T, size int, test func(*cluster)) {
@@ -53,9 +55,14 @@ func (c *cluster) set(change func()) { locked(c, func() any { change(); return n
 func (c *cluster) start(name, addr string) {
 	c.boots++
 	s := New(Config{
-		Name: name, Boot: c.boots, Addr: addr, Names: []string{"of-" + name},
-		Members:   func() []Member { return locked(c, func() []Member { return slices.Clone(c.members) }) },
-		Available: func() bool { return locked(c, func() bool { return c.busy != name }) },
+		Name: name, Boot: c.boots, Addr: addr, SentinelAddr: name + ":26379", Names: []string{"of-" + name},
+		Members: func() []Member { return locked(c, func() []Member { return slices.Clone(c.members) }) },
+		Available: func() bool {
+			if resume := locked(c, func() chan struct{} { return c.paused[name] }); resume != nil {
+				<-resume
+			}
+			return locked(c, func() bool { return c.busy != name })
+		},
 	})
 	s.send = func(ctx context.Context, to string, m *message) (*message, error) { return c.call(ctx, name, to, m) }
 	ctx, cancel := context.WithCancel(context.Background())
@@ -114,8 +121,22 @@ type listener struct {
 func (l listener) note(event string) {
 	l.set(func() { l.events[l.node] = append(l.events[l.node], event) })
 }
-func (l listener) Switched(name, from, to string) { l.note(name + " " + from + " " + to) }
-func (l listener) Demoted(isolated bool)          { l.note(fmt.Sprint("demoted ", isolated)) }
+
+func (l listener) noteHealth(event string) {
+	l.set(func() { l.health = append(l.health, l.node+": "+event) })
+}
+
+func (l listener) Switched(sw Switch) {
+	l.note(sw.Name + " " + sw.From + " " + sw.To)
+	l.noteHealth(fmt.Sprint(sw.Name, " failed ", sw.Failed))
+}
+
+func (l listener) PeerChanged(peer Node, change PeerChange, _ []Master) {
+	l.noteHealth(peer.SentinelAddr + []string{Discovered: " new", Failed: " down", Recovered: " up"}[change])
+}
+
+func (l listener) LostMajority()         { l.noteHealth("isolated") }
+func (l listener) Demoted(isolated bool) { l.note(fmt.Sprint("demoted ", isolated)) }
 
 func (c *cluster) wantEvents(node string, want ...string) {
 	c.t.Helper()

@@ -19,6 +19,7 @@ import (
 //  3. Any other node reassigns a slot under the next epoch, if its node is not serving or has been silent.
 //     Silence counts only if the observer has heard a majority throughout, because the fault may be its own.
 //  4. The higher epoch wins, and then the higher score.
+//  5. A slot is passive until a client asks for one of its names on any node.
 const (
 	interval = 200 * time.Millisecond // between heartbeats
 	slots    = 64
@@ -34,6 +35,8 @@ type beat struct {
 	Seq     uint64 `json:"seq"`
 	Addr    string `json:"addr,omitempty"`
 	Serving bool   `json:"serving"`
+	// SentinelAddr is constant for a Boot. Older releases drop it from the heartbeats that they relay.
+	SentinelAddr string `json:"sentinel,omitempty"`
 	// Age replaces heard in a message, so that clocks need not agree.
 	Age   time.Duration `json:"age"`
 	heard time.Time
@@ -43,7 +46,13 @@ type beat struct {
 type assignment struct {
 	Epoch uint64 `json:"epoch"`
 	Node  string `json:"node"`
+	// Passive means that the slot's names have only been listed, which clients that do not use Sentinel
+	// do too. A node that loses such a slot keeps its clients if it can serve them.
+	Passive bool `json:"passive,omitempty"`
 }
+
+// isFollowed reports whether a client has asked for one of the slot's names.
+func (a assignment) isFollowed() bool { return a.Node != "" && !a.Passive }
 
 // state is what a node knows. Its methods take the time, and do no I/O.
 type state struct {
@@ -64,10 +73,7 @@ type state struct {
 	majorityAt time.Time // since when it has heard a majority; zero if it does not
 	isolatedAt time.Time // zero unless it is isolated
 
-	announced struct {
-		nodes, addrs [slots]string
-		isolated     bool
-	}
+	announced announced
 }
 
 func hash(text string) uint64 {
@@ -103,9 +109,12 @@ func (s *state) hearsMajority(after time.Time) bool {
 	return direct && 2*heard > len(s.members)
 }
 
+// wasPaused reports whether this node's own heartbeat is overdue.
+func (s *state) wasPaused(now time.Time) bool { return now.Sub(s.lastBeat) > s.timeout()/2+interval }
+
 // checkPause starts over after a pause of this process, which explains any silence.
 func (s *state) checkPause(now time.Time) {
-	if now.Sub(s.lastBeat) > s.timeout()/2+interval {
+	if s.wasPaused(now) {
 		s.began, s.majorityAt = now, time.Time{}
 	}
 	s.lastBeat = now
@@ -115,7 +124,7 @@ func (s *state) checkMajority(now time.Time) {
 	switch {
 	case s.hearsMajority(now.Add(-s.timeout())):
 		s.majorityAt, s.isolatedAt = cmp.Or(s.majorityAt, now), time.Time{}
-	case now.Sub(s.began) > s.timeout():
+	case now.Sub(s.began) > s.timeout() && !s.wasPaused(now):
 		s.majorityAt, s.isolatedAt = time.Time{}, cmp.Or(s.isolatedAt, now)
 	default:
 		s.majorityAt = time.Time{}
@@ -130,7 +139,7 @@ func (s *state) serves(node string, after time.Time) bool {
 
 // reassign applies rule 3, and reports whether a slot has moved.
 func (s *state) reassign(now time.Time) (moved bool) {
-	if s.majorityAt.IsZero() || now.Sub(s.lastBeat) > s.timeout()/2+interval {
+	if s.majorityAt.IsZero() || s.wasPaused(now) {
 		return false
 	}
 	after := now.Add(-s.timeout())
@@ -143,16 +152,22 @@ func (s *state) reassign(now time.Time) (moved bool) {
 	return moved
 }
 
-// move gives a slot to the best other node, if there is one.
-func (s *state) move(slot int, now time.Time) bool {
-	best := ""
+// successor returns the best other node for a slot, or "".
+func (s *state) successor(slot int, now time.Time) (best string) {
 	for node := range s.beats {
 		if node != s.slots[slot].Node && s.serves(node, now.Add(-s.timeout())) && (best == "" || score(slot, node) > score(slot, best)) {
 			best = node
 		}
 	}
+	return best
+}
+
+// move gives a slot to its successor, if there is one.
+func (s *state) move(slot int, now time.Time) bool {
+	best := s.successor(slot, now)
 	if best != "" {
-		s.slots[slot] = assignment{s.slots[slot].Epoch + 1, best}
+		old := s.slots[slot]
+		s.slots[slot] = assignment{Epoch: old.Epoch + 1, Node: best, Passive: !old.isFollowed()}
 	}
 	return best != ""
 }
@@ -173,40 +188,14 @@ func (s *state) learn(name string, at int64) bool {
 
 func (s *state) forgetNodes(now time.Time) {
 	maps.DeleteFunc(s.beats, func(node string, b beat) bool {
-		return now.Sub(b.heard) > forgetAfter && !slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == node })
+		return now.Sub(b.heard) > forgetAfter && !s.isMember(node)
 	})
+}
+
+func (s *state) isMember(node string) bool {
+	return slices.ContainsFunc(s.members, func(m Member) bool { return m.Name == node })
 }
 
 func (s *state) hasSlot() bool {
 	return slices.ContainsFunc(s.slots[:], func(a assignment) bool { return a.Node == s.self })
-}
-
-type switchover struct{ name, from, to string }
-
-// events returns what has happened since its last call.
-func (s *state) events() (switches []switchover, demoted bool) {
-	was, now := s.announced, &s.announced
-	for slot, a := range s.slots {
-		now.nodes[slot], now.addrs[slot] = a.Node, cmp.Or(s.beats[a.Node].Addr, was.addrs[slot])
-		demoted = demoted || was.nodes[slot] == s.self && a.Node != s.self
-	}
-	if now.addrs != was.addrs {
-		for _, name := range slices.Sorted(maps.Keys(s.names)) {
-			if slot := slotOf(name); was.addrs[slot] != "" && was.addrs[slot] != now.addrs[slot] {
-				switches = append(switches, switchover{name, was.addrs[slot], now.addrs[slot]})
-			}
-		}
-	}
-	now.isolated = !s.isolatedAt.IsZero()
-	return switches, demoted || now.isolated && !was.isolated && s.hasSlot()
-}
-
-// recordFirstAssignments makes each slot's first assignment the baseline for events. A client can
-// look it up before the announcer runs, and must still be told when it changes.
-func (s *state) recordFirstAssignments() {
-	for slot, a := range s.slots {
-		if s.announced.addrs[slot] == "" && s.announced.nodes[slot] != s.self {
-			s.announced.nodes[slot], s.announced.addrs[slot] = a.Node, s.beats[a.Node].Addr
-		}
-	}
 }
