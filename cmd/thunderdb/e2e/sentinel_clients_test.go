@@ -3,43 +3,81 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
 )
 
 // sentinelClientVar makes the test binary run as a client, which lets it run in a network namespace.
 const sentinelClientVar = "E2E_SENTINEL_CLIENT"
 
-// runSentinelClient does not return.
-func runSentinelClient(library string) {
-	var addrs []string
+// jobWriter stores the name of a job.
+type jobWriter func(job string) error
+
+func sentinelAddrs(port string) (addrs []string) {
 	for host := range strings.FieldsSeq(os.Getenv("SENTINELS")) {
-		addrs = append(addrs, host+":6379")
+		addrs = append(addrs, host+":"+port)
 	}
+	return addrs
+}
+
+func newFailoverClient(port string) *redis.Client {
 	token := os.Getenv("TOKEN")
-	db := redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: addrs, Password: token, SentinelPassword: token,
+	return redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: "mymaster", SentinelAddrs: sentinelAddrs(port), Password: token, SentinelPassword: token,
 		DialTimeout: time.Second, ReadTimeout: 500 * time.Millisecond, MaxRetries: -1,
 	})
-	write := func(job string) error { return db.Set(context.Background(), "go:"+job, 1, 0).Err() }
-	if library == "asynq" {
-		producer := asynq.NewClientFromRedisClient(db)
-		write = func(job string) error {
-			_, err := producer.Enqueue(asynq.NewTask(job, nil), asynq.Queue("held"), asynq.TaskID(job))
-			if err == nil {
-				_, err = producer.Enqueue(asynq.NewTask(job, nil))
-			}
-			return err
-		}
-		work := func(_ context.Context, task *asynq.Task) error { return recordJob("LEDGER", task.Type()) }
-		if err := asynq.NewServerFromRedisClient(db, asynq.Config{}).Start(asynq.HandlerFunc(work)); err != nil {
-			panic(err)
-		}
+}
+
+func goRedisJobWriter() jobWriter {
+	db := newFailoverClient("26379")
+	return func(job string) error { return db.Set(context.Background(), "go:"+job, 1, 0).Err() }
+}
+
+func asynqJobWriter() jobWriter {
+	db := newFailoverClient("6379")
+	work := func(_ context.Context, task *asynq.Task) error { return recordJob("LEDGER", task.Type()) }
+	if err := asynq.NewServerFromRedisClient(db, asynq.Config{}).Start(asynq.HandlerFunc(work)); err != nil {
+		panic(err)
 	}
+	producer := asynq.NewClientFromRedisClient(db)
+	return func(job string) error {
+		_, err := producer.Enqueue(asynq.NewTask(job, nil), asynq.Queue("held"), asynq.TaskID(job))
+		if err == nil {
+			_, err = producer.Enqueue(asynq.NewTask(job, nil))
+		}
+		return err
+	}
+}
+
+// rueidisJobWriter connects on first use, because that can time out on a slow machine.
+func rueidisJobWriter() jobWriter {
+	token := os.Getenv("TOKEN")
+	dialer := net.Dialer{Timeout: time.Second, KeepAlive: time.Second}
+	var db rueidis.Client
+	return func(job string) error {
+		if db == nil {
+			connected, err := rueidis.NewClient(rueidis.ClientOption{
+				InitAddress: sentinelAddrs("26379"), Password: token, Dialer: dialer, ConnWriteTimeout: time.Second,
+				Sentinel: rueidis.SentinelOption{MasterSet: "mymaster", Password: token, Dialer: dialer},
+			})
+			if err != nil {
+				return err
+			}
+			db = connected
+		}
+		return db.Do(context.Background(), db.B().Set().Key("rueidis:"+job).Value("1").Build()).Error()
+	}
+}
+
+// runSentinelClient does not return.
+func runSentinelClient(library string) {
+	write := map[string]func() jobWriter{"go-redis": goRedisJobWriter, "asynq": asynqJobWriter, "rueidis": rueidisJobWriter}[library]()
 	for n := 0; ; n++ {
 		job := fmt.Sprint("job-", n)
 		err := write(job)

@@ -27,19 +27,23 @@ func TestSentinelFailover(t *testing.T) {
 	runSentinelFaults(t, "partition", "kill")
 }
 
-// runSentinelFaults applies each fault to the node that Sentinel names, under five client libraries.
+// runSentinelFaults applies each fault to the node that Sentinel names, under seven client libraries.
 // It logs how long their writes paused.
 func runSentinelFaults(t *testing.T, faults ...string) {
-	need(t, "nft", "redis-cli", "ruby", "sidekiq")
+	need(t, "nft", "redis-cli", "ruby", "sidekiq", "php")
+	if _, err := os.Stat("/usr/share/php/Predis"); err != nil {
+		lack(t, "php-predis is not installed")
+	}
 	needPython(t, "celery")
 	l := newLAN(t, 3)
 	l.ip("-n", l.hub(), "addr", "add", "10.77.0.100/24", "dev", "br0")
 	for _, n := range l.nodes {
-		n.args = append(n.args, "--redis", n.ip+":6379", "--token", sentinelToken)
+		n.args = append(n.args, "--redis", n.ip+":6379", "--sentinel", n.ip+":26379", "--token", sentinelToken)
+		n.args = append(n.args, "--sentinel-public") // Predis 1.1 sends no password to Sentinels
 		n.start()
 	}
 	l.awaitSentinels()
-	apps := startSentinelApps(l)
+	apps := startSentinelApps(l, faults)
 	awaitProgress(t, apps, time.Now())
 	for i, fault := range faults {
 		named := l.awaitSentinels()
@@ -163,10 +167,15 @@ type sentinelApp struct {
 	list         []string // the command that returns the names
 }
 
-func startSentinelApps(l *lan) (apps []*sentinelApp) {
+// startSentinelApps starts the clients. Celery and asynq use the Redis ports as their Sentinels.
+func startSentinelApps(l *lan, faults []string) (apps []*sentinelApp) {
 	self, err := os.Executable()
 	if err != nil {
 		l.t.Fatal(err)
+	}
+	php := []string{"php"}
+	if slices.Contains(faults, "pause") || slices.Contains(faults, "unplug") {
+		php = append(php, "-d", "default_socket_timeout=1") // PHP waits a minute for a silent node
 	}
 	for _, spec := range []struct {
 		name, list string
@@ -174,6 +183,8 @@ func startSentinelApps(l *lan) (apps []*sentinelApp) {
 	}{
 		{"redis-py", "keys py:*", [][]string{{debianPython, "redis_app.py"}}},
 		{"go-redis", "keys go:*", [][]string{{self}}},
+		{"rueidis", "keys rueidis:*", [][]string{{self}}},
+		{"Predis", "keys php:*", [][]string{append(php, "predis_app.php")}},
 		{"asynq", "lrange asynq:{held}:pending 0 -1", [][]string{{self}}},
 		{"Sidekiq", "lrange queue:held 0 -1", [][]string{{"ruby", "sidekiq_app.rb"}, {"sidekiq", "-r", "./sidekiq_app.rb"}}},
 		{"Celery", "lrange celery-held 0 -1", [][]string{

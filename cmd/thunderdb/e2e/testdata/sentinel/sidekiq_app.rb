@@ -2,7 +2,7 @@
 require "sidekiq"
 
 token = ENV.fetch("TOKEN")
-sentinels = ENV.fetch("SENTINELS").split.map { |host| {host: host, port: 6379, password: token} }
+sentinels = ENV.fetch("SENTINELS").split.map { |host| {host: host, port: 26379, password: token} }
 settings = {url: "redis://mymaster/0", password: token, sentinels: sentinels, network_timeout: 1}
 Sidekiq.configure_server { |config| config.redis = settings }
 Sidekiq.configure_client { |config| config.redis = settings }
