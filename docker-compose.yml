@@ -1,5 +1,6 @@
-# A three-node cluster that tolerates one failure. HTTP is on localhost ports 8080-8082 and the
-# Redis protocol on 6379-6381. Data stays in volumes until `docker compose down -v`.
+# A three-node cluster that tolerates one failure. HTTP is on localhost ports 8080-8082, the
+# Redis protocol on 6379-6381 and Sentinel on 26379-26381. Data stays in volumes until
+# `docker compose down -v`.
 #
 #   docker compose up
 #
@@ -18,7 +19,7 @@
 #   export THUNDERDB_TOKEN=$(openssl rand -hex 32)
 #
 # Redis Sentinel clients are sent to the localhost ports. If they run in containers on this network
-# instead, clear the address:
+# instead, give them thunder1:26379, thunder2:26380 and thunder3:26381, and clear the address:
 #
 #   export THUNDERDB_SENTINEL_ADVERTISE=
 #
@@ -69,30 +70,33 @@ services:
     build: .
     image: thunderdb
     hostname: thunder1 # the default for --name
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:6379:6379"]
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:6379:6379", "127.0.0.1:26379:26379"]
     environment:
       <<: *environment
       THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6379}
+      THUNDERDB_SENTINEL: 0.0.0.0:26379 # the published port, so that it is right from both sides
     volumes: ["thunder1:/data"]
 
   thunder2:
     <<: *node
     build: .
     hostname: thunder2
-    ports: ["127.0.0.1:8081:8080", "127.0.0.1:6380:6379"]
+    ports: ["127.0.0.1:8081:8080", "127.0.0.1:6380:6379", "127.0.0.1:26380:26380"]
     environment:
       <<: *environment
       THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6380}
+      THUNDERDB_SENTINEL: 0.0.0.0:26380
     volumes: ["thunder2:/data"]
 
   thunder3:
     <<: *node
     build: .
     hostname: thunder3
-    ports: ["127.0.0.1:8082:8080", "127.0.0.1:6381:6379"]
+    ports: ["127.0.0.1:8082:8080", "127.0.0.1:6381:6379", "127.0.0.1:26381:26381"]
     environment:
       <<: *environment
       THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6381}
+      THUNDERDB_SENTINEL: 0.0.0.0:26381
     volumes: ["thunder3:/data"]
 
   node:

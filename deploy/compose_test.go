@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,6 +26,10 @@ func TestComposeAdvertisesPublishedPorts(t *testing.T) {
 			if published, ok := strings.CutSuffix(port, ":6379"); ok {
 				want = published
 			}
+		}
+		port, listens := strings.CutPrefix(service.Environment["THUNDERDB_SENTINEL"], "0.0.0.0:")
+		if listens != (want != "none") || listens && !slices.Contains(service.Ports, "127.0.0.1:"+port+":"+port) {
+			t.Errorf("%s has the Sentinel port %q, and publishes %q", name, port, service.Ports)
 		}
 		if got := service.Environment["THUNDERDB_SENTINEL_ADVERTISE"]; got != "${THUNDERDB_SENTINEL_ADVERTISE-"+want+"}" {
 			t.Errorf("%s advertises %q, want %s by default", name, got, want)

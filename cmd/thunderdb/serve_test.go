@@ -10,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/redistest"
 )
 
 // output takes what a program writes, a write each. What does not fit, because
@@ -141,6 +144,11 @@ func TestDemo(t *testing.T) {
 	}
 	if item, err := connect(t, addrs[1]).Get(t.Context(), "greeting"); err != nil || string(item.Value) != "good morning" {
 		t.Errorf("get = %+v, %v", item, err)
+	}
+	sentinel := redis.NewClient(redistest.Patient(&redis.Options{Addr: p.await(p.stdout, `mymaster at (\S+)\.\n`)[0]}))
+	defer sentinel.Close()
+	if info := sentinel.Info(t.Context(), "server"); !strings.Contains(info.Val(), "redis_mode:sentinel") {
+		t.Errorf("the address for Sentinel clients answers %v", info)
 	}
 	if code := p.stop(); code != exitDone {
 		t.Errorf("demo ended with %d", code)

@@ -28,7 +28,7 @@ func TestSystemd(t *testing.T) {
 	}
 	here := strings.NewReplacer("/etc/thunderdb/certs", dir, "/var/lib/thunderdb", filepath.Join(dir, "data"),
 		"10.0.0.1:7946,10.0.0.2:7946,10.0.0.3:7946", "", "10.0.0.1:8080", "127.0.0.1:0", "10.0.0.1:6379", "127.0.0.1:0",
-		"10.0.0.1:7946", "127.0.0.1:0", "10.0.0.1:7947", "127.0.0.1:0")
+		"10.0.0.1:7946", "127.0.0.1:0", "10.0.0.1:7947", "127.0.0.1:0", "10.0.0.1:26379", "127.0.0.1:0")
 	for line := range strings.Lines(string(file)) {
 		if name, value, is := strings.Cut(strings.TrimSpace(line), "="); is && name[0] != '#' {
 			t.Setenv(name, here.Replace(value))

@@ -26,6 +26,7 @@ services:
       - serve
       - --http=${ADDRESS}:8080
       - --redis=${ADDRESS}:6379
+      - --sentinel=${ADDRESS}:26379 # open it to the same clients as 6379
       - --gossip=${ADDRESS}:7946
       - --peer=${ADDRESS}:7947
       - --store=disk:/data

@@ -133,7 +133,7 @@ func (c *compose) checkKeys() {
 	if got, err := theirs.Get(c.t.Context(), "key-1").Result(); got != "value-1" {
 		c.t.Errorf("get key 1 by Redis's protocol: %q, %v", got, err)
 	}
-	sentinel := redis.NewSentinelClient(theirs.Options())
+	sentinel := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + c.sentinels[2]})
 	defer sentinel.Close()
 	for i := range 20 {
 		got, err := sentinel.GetMasterAddrByName(c.t.Context(), fmt.Sprint("app", i)).Result()
@@ -150,7 +150,7 @@ type compose struct {
 	name          string   // of the project
 	line, project []string // the command, and its options
 	// Ports of this machine, by node.
-	ports, redis [3]string
+	ports, redis, sentinels [3]string
 }
 
 func newCompose(t *testing.T) *compose {
@@ -186,6 +186,12 @@ func (c *compose) publish(path string) string {
 		c.t.Fatal(err)
 	}
 	out := string(text)
+	var replacements []string
+	for i := range c.sentinels {
+		c.sentinels[i] = freePort(c.t)
+		replacements = append(replacements, fmt.Sprint(":", 26379+i), ":"+c.sentinels[i])
+	}
+	out = strings.NewReplacer(replacements...).Replace(out)
 	for first, ports := range map[int]*[3]string{8080: &c.ports, 6379: &c.redis} {
 		for i := range ports {
 			ports[i] = freePort(c.t)

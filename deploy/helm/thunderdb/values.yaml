@@ -20,6 +20,10 @@ tls:
 
 # Serve the Redis protocol on port 6379.
 redis: false
+# Serve Redis Sentinel on port 26379, which is recommended for failover. It requires redis.
+sentinel: false
+# Present the pods as a Redis Cluster, for cluster clients. It requires redis.
+redisCluster: false
 # The HOST:PORT of each pod for Sentinel clients, such as "$(POD_NAME).db.example.org:6379" for clients
 # outside of Kubernetes. The default is the pod's name in the headless service.
 sentinelAdvertise: ""

@@ -5,6 +5,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -51,13 +52,11 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 			return nil, err
 		}
 	}
-	if cfg.Listen.Redis == "" {
-		cfg.Listen.Redis = anyPort
-		if usual := (ports{"127.0.0.1", 6379}); http.first != 0 && usual.free(nodes) == nil {
-			cfg.Listen.Redis = usual.of(0)
-		}
+	redis, err := newPorts("redis", cmp.Or(cfg.Listen.Redis, usualAddr(ports{"127.0.0.1", 6379}, http, nodes)))
+	if err != nil {
+		return nil, err
 	}
-	redis, err := newPorts("redis", cfg.Listen.Redis)
+	sentinel, err := newPorts("sentinel", cmp.Or(cfg.Listen.Sentinel, usualAddr(ports{redis.host, 26379}, http, nodes)))
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +68,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 		cfg.Name = fmt.Sprintf("n%d", i+1)
 		cfg.Logger = logger.Named(cfg.Name)
 		cfg.Listen.HTTP, cfg.Listen.Redis = http.of(i), redis.of(i)
+		cfg.Listen.Sentinel = sentinel.of(i)
 		s, err := server.New(cfg)
 		if err != nil {
 			for _, s := range servers {
@@ -107,6 +107,8 @@ Or put a value through one node, and get it through another:
   %[4]s %[5]s://%[3]s/v1/kv/greeting
   redis-cli -p %[6]s get greeting
 
+Sentinel clients find the master mymaster at %[10]s.
+
 Add a node, in another terminal:
 
   %[7]s serve --name n%[8]d --join %[9]s \
@@ -114,7 +116,7 @@ Add a node, in another terminal:
 
 Kill nodes while clients write to them: %[7]s demo --chaos
 Ctrl-C stops these. Nothing is kept.
-`, len(servers), first, last, curl, scheme, redisPort, invocation(os.Args[0]), len(servers)+1, servers[0].GossipAddr())
+`, len(servers), first, last, curl, scheme, redisPort, invocation(os.Args[0]), len(servers)+1, servers[0].GossipAddr(), servers[0].SentinelAddr())
 	return err
 }
 

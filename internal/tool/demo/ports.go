@@ -34,6 +34,15 @@ func seedAddr(http ports) string {
 	return seed.of(0)
 }
 
+// usualAddr returns the first of a protocol's usual ports, if those are free and the demo has fixed
+// HTTP ports. Otherwise it lets the system choose.
+func usualAddr(usual, http ports, nodes int) string {
+	if http.first == 0 || usual.free(nodes) != nil {
+		usual.first = 0
+	}
+	return usual.of(0)
+}
+
 // ports are those of the nodes for one protocol.
 type ports struct {
 	host  string

@@ -12,6 +12,9 @@ spec:
     {{- if .Values.redis }}
     - {name: redis, port: 6379, targetPort: redis}
     {{- end }}
+    {{- if .Values.sentinel }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
 ---
 # Headless service for peer discovery, which must work before any pod is ready.
 apiVersion: v1

@@ -61,6 +61,14 @@ spec:
             {{- end }}
             {{- if .Values.redis }}
             - --redis=0.0.0.0:6379
+            {{- else if or .Values.sentinel .Values.redisCluster }}
+            {{- fail "sentinel and redisCluster require redis=true" }}
+            {{- end }}
+            {{- if .Values.sentinel }}
+            - --sentinel=0.0.0.0:26379
+            {{- end }}
+            {{- if .Values.redisCluster }}
+            - --redis-cluster
             {{- end }}
             {{- if .Values.tls.clientAuth }}
             {{- $_ := required "tls.clientAuth requires tls.secret" .Values.tls.secret }}
@@ -108,6 +116,9 @@ spec:
             - {name: peer, containerPort: 7947}
             {{- if .Values.redis }}
             - {name: redis, containerPort: 6379}
+            {{- end }}
+            {{- if .Values.sentinel }}
+            - {name: sentinel, containerPort: 26379}
             {{- end }}
           startupProbe: # do not restart a joining node while it receives its data
             {{- include "thunderdb.probe" (list . "startup") | nindent 12 }}
