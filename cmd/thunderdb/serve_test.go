@@ -135,7 +135,7 @@ func TestServe(t *testing.T) {
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	p := start(t, "demo", "--nodes", "2", "--http", "127.0.0.1:0")
-	addrs := p.await(p.stdout, `(?s)curl -X PUT -d 'good morning' http://(\S+)/v1/kv/greeting\n  curl http://(\S+)/v1/kv/greeting\n`)
+	addrs := p.await(p.stdout, `(?s)curl -X PUT -d 'good morning' http://(\S+)/v1/kv/greeting\n  curl http://(\S+)/v1/kv/greeting\n.*mymaster at (\S+)\.\n`)
 	if addrs[0] == addrs[1] {
 		t.Errorf("both lines name %s", addrs[0])
 	}
@@ -145,7 +145,7 @@ func TestDemo(t *testing.T) {
 	if item, err := connect(t, addrs[1]).Get(t.Context(), "greeting"); err != nil || string(item.Value) != "good morning" {
 		t.Errorf("get = %+v, %v", item, err)
 	}
-	sentinel := redis.NewClient(redistest.Patient(&redis.Options{Addr: p.await(p.stdout, `mymaster at (\S+)\.\n`)[0]}))
+	sentinel := redis.NewClient(redistest.Patient(&redis.Options{Addr: addrs[2]}))
 	defer sentinel.Close()
 	if info := sentinel.Info(t.Context(), "server"); !strings.Contains(info.Val(), "redis_mode:sentinel") {
 		t.Errorf("the address for Sentinel clients answers %v", info)
