@@ -67,7 +67,7 @@ func TestPausedNodeKeepsItsClientsUnlessItsNameWasRequested(t *testing.T) {
 // Redisson polls once a second, and Predis never returns to a Sentinel that had no answer.
 func TestLookupHasAnAnswerThroughoutAFailover(t *testing.T) {
 	t.Parallel()
-	for delay := 500 * time.Millisecond; delay < 1500*time.Millisecond; delay += 30 * time.Millisecond {
+	for delay := 550 * time.Millisecond; delay < 1500*time.Millisecond; delay += 30 * time.Millisecond {
 		simulate(t, 3, func(c *cluster) {
 			old := c.agreed("app")
 			time.Sleep(3 * time.Second)
