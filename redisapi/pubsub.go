@@ -28,6 +28,9 @@ func (s *Server) Deliver(message *kv.Op) int {
 			return grant != nil && grant.CheckSubscribe(message.Key) == nil
 		}
 	}
+	if redirectsClients(k, message.Key) {
+		permitted = func(who *subscriber) bool { return !who.c.discovery.followsSwitches.Load() }
+	}
 	return s.subscribers.deliverIf(permitted, k, message.Key, message.Value)
 }
 

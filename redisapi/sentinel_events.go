@@ -25,9 +25,10 @@ const keptFor = 200 * time.Millisecond
 
 // discovery is a connection's state for Sentinel.
 type discovery struct {
-	used       atomic.Bool // it has used the node as a Sentinel
-	sawReplica atomic.Bool // the last role that it was told is slave
-	kept       time.Time   // when failsOver last waited
+	used            atomic.Bool // it has used the node as a Sentinel
+	sawReplica      atomic.Bool // the last role that it was told is slave
+	followsSwitches atomic.Bool // it has subscribed to auth.SwitchChannel by name
+	kept            time.Time   // when failsOver last waited
 }
 
 // usesSentinel reports whether the client treats the node as a Sentinel on this connection.
@@ -41,10 +42,19 @@ func selectsEvents(k kind, name []byte) bool {
 	if k == shards || bytes.IndexAny(name, "+-[") != 0 {
 		return false
 	}
-	unpublished := []string{"+replica-reconf-done", "+slave-reconf-done"} // clients subscribe to these too
-	return slices.ContainsFunc(append(auth.SentinelChannels(), unpublished...), func(channel string) bool {
+	subscribed := []string{
+		auth.SwitchChannel, "+sdown", "-sdown", "+odown", "-odown", "+new-epoch", "+failover-end",
+		"+slave", "+sentinel", "+reboot", "+replica-reconf-done", "+slave-reconf-done",
+	}
+	return slices.ContainsFunc(subscribed, func(channel string) bool {
 		return string(name) == channel || k == patterns && glob.Match(name, []byte(channel))
 	})
+}
+
+// redirectsClients reports whether a channel is open to applications, although some Sentinel clients connect to the
+// address in its messages and send their tokens there.
+func redirectsClients(k kind, channel []byte) bool {
+	return k == channels && (string(channel) == "+sentinel" || string(channel) == "+reboot")
 }
 
 // transferrer is a Node that tracks its transfers of large values.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
@@ -47,6 +48,9 @@ func (s *subscriptions) subscribe(k kind, verb []byte, names [][]byte) error {
 			return err
 		}
 		forEvents = forEvents || index == &c.s.eventSubscribers || selectsEvents(k, name)
+		if string(name) == auth.SwitchChannel {
+			c.discovery.followsSwitches.Store(true)
+		}
 	}
 	if forEvents {
 		c.lookUp() // This starts the heartbeats.

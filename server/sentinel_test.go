@@ -285,15 +285,15 @@ func TestPublishingOnSentinelChannels(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	os.WriteFile(tokens, fmt.Appendf(nil, "app sha256:%x write", sha256.Sum256([]byte(writer))), 0o600)
 	s := run(t, Config{Token: ownerToken, Tokens: tokens, Listen: Listen{Redis: "127.0.0.1:0"}, Sentinel: Sentinel{Public: true}})
-	const subscribe = "SUBSCRIBE +switch-master +slave-reconf-done"
+	const subscribe = "SUBSCRIBE +sentinel +reboot +switch-master +slave-reconf-done"
 	reader := dialLines(t, s.RedisAddr(), "AUTH "+ownerToken+";"+subscribe)
-	reader(":2\r\n")
-	dialLines(t, s.RedisAddr(), subscribe)(":2\r\n") // without a token, it receives only the node's own events
+	reader(":4\r\n")
+	dialLines(t, s.RedisAddr(), "AUTH "+ownerToken+";SUBSCRIBE +reboot")(":1\r\n") // an application
+	dialLines(t, s.RedisAddr(), subscribe)(":4\r\n")                               // without a token, it receives only the node's own events
 	for _, c := range [][3]string{
 		{writer, "PUBLISH +switch-master forged", "-NOPERM"},
-		{writer, "PUBLISH +sentinel forged", "-NOPERM"},
-		{writer, "PUBLISH +reboot forged", "-NOPERM"},
-		{writer, "PUBLISH +sdown forged", "-NOPERM"},
+		{writer, "PUBLISH +sentinel forged", ":0\r\n"},
+		{writer, "PUBLISH +reboot forged", ":1\r\n"},
 		{ownerToken, "PUBLISH +switch-master first", ":1\r\n"},
 		{writer, "PUBLISH +slave-reconf-done second", ":1\r\n"},
 	} {

@@ -5,7 +5,6 @@ package auth
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -134,16 +133,10 @@ func (g *Grant) CheckListing(prefix []byte) error {
 // SwitchChannel tells Sentinel clients where to connect, and so where to send their tokens.
 const SwitchChannel = "+switch-master"
 
-// SentinelChannels returns the channels of the Sentinel events that nodes publish, or whose contents
-// clients act on. Publishing to them needs the admin permission.
-func SentinelChannels() []string {
-	return []string{SwitchChannel, "+sdown", "-sdown", "+odown", "-odown", "+new-epoch", "+failover-end", "+slave", "+sentinel", "+reboot"}
-}
-
 // CheckPublish returns an error unless the client may publish to a channel.
 func (g *Grant) CheckPublish(channel []byte) error {
-	if slices.Contains(SentinelChannels(), string(channel)) && g.Check(Admin) != nil {
-		return g.deny("needs the admin permission to publish to %s", string(channel))
+	if string(channel) == SwitchChannel && g.Check(Admin) != nil {
+		return g.deny("needs the admin permission to publish to %s", SwitchChannel)
 	}
 	return g.checkChannel(Write, channel)
 }
