@@ -222,7 +222,7 @@ func startRQ(t *testing.T, run queueRun) jobQueue {
 
 const debianPython = "/usr/bin/python3"
 
-func needPython(t *testing.T, module string) {
+func needPython(t testing.TB, module string) {
 	t.Helper()
 	if exec.Command(debianPython, "-c", "import importlib.util as u; assert u.find_spec('"+module+"')").Run() != nil {
 		lack(t, "python3-%s is not installed", module)

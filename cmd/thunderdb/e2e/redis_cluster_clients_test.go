@@ -25,7 +25,7 @@ type clusterLibrary struct {
 	scan    func() ([]string, error) // joins the keys of all masters
 }
 
-func goRedisCluster(t *testing.T, seeds []string) clusterLibrary {
+func goRedisCluster(t testing.TB, seeds []string) clusterLibrary {
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: slices.Clone(seeds)})
 	t.Cleanup(func() { c.Close() })
 	return clusterLibrary{
@@ -47,7 +47,7 @@ func goRedisCluster(t *testing.T, seeds []string) clusterLibrary {
 	}
 }
 
-func rueidisCluster(t *testing.T, seeds []string) clusterLibrary {
+func rueidisCluster(t testing.TB, seeds []string) clusterLibrary {
 	var c rueidis.Client
 	await(t, clusterPatience, func() (err error) {
 		c, err = rueidis.NewClient(rueidis.ClientOption{InitAddress: slices.Clone(seeds)})
@@ -78,7 +78,7 @@ func rueidisCluster(t *testing.T, seeds []string) clusterLibrary {
 	}
 }
 
-func redisPyCluster(t *testing.T, seeds []string) clusterLibrary {
+func redisPyCluster(t testing.TB, seeds []string) clusterLibrary {
 	cmd := exec.CommandContext(t.Context(), debianPython, append([]string{"testdata/redis_cluster.py"}, seeds...)...)
 	cmd.Stderr = os.Stderr
 	in, inErr := cmd.StdinPipe()

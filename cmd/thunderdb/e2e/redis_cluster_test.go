@@ -22,7 +22,7 @@ func TestRedisClusterFailover(t *testing.T) {
 
 // runRedisClusterFailover kills a node while clients write, and adds another node. For each library,
 // it returns the longest pause of any writer, or the time from the kill to the last error if that is longer.
-func runRedisClusterFailover(t *testing.T, victim int) map[string]time.Duration {
+func runRedisClusterFailover(t testing.TB, victim int) map[string]time.Duration {
 	needPython(t, "redis")
 	nodes := newNodes(t, 4)
 	survivor := nodes[(victim+1)%3]
@@ -45,7 +45,7 @@ func runRedisClusterFailover(t *testing.T, victim int) map[string]time.Duration 
 	t.Cleanup(writing.Wait)
 	seeds := []string{nodes[victim].ip + ":6379", survivor.ip + ":6379"}
 	var loads []*clusterLoad
-	for _, connect := range []func(*testing.T, []string) clusterLibrary{goRedisCluster, rueidisCluster, redisPyCluster} {
+	for _, connect := range []func(testing.TB, []string) clusterLibrary{goRedisCluster, rueidisCluster, redisPyCluster} {
 		load := &clusterLoad{clusterLibrary: connect(t, seeds)}
 		loads = append(loads, load)
 		for writer := range load.writers {
@@ -72,7 +72,7 @@ func runRedisClusterFailover(t *testing.T, victim int) map[string]time.Duration 
 	return pauses
 }
 
-func awaitClusterMasters(t *testing.T, asked *node, masters int) {
+func awaitClusterMasters(t testing.TB, asked *node, masters int) {
 	t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: asked.ip + ":6379"})
 	defer c.Close()
@@ -124,7 +124,7 @@ func (l *clusterLoad) record(key string, err error, pause time.Duration) {
 }
 
 // awaitSteadyWrites waits for so many new writes without an error that they cover all masters.
-func awaitSteadyWrites(t *testing.T, loads []*clusterLoad) {
+func awaitSteadyWrites(t testing.TB, loads []*clusterLoad) {
 	t.Helper()
 	for _, l := range loads {
 		l.mu.Lock()
