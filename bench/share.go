@@ -59,7 +59,7 @@ func shareCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 				r.row(w.title, cells...)
 			}
 		}
-		return r.save(*docs, "scale.md")
+		return r.save(*docs, "design/performance.md")
 	}
 }
 
