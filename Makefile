@@ -70,7 +70,7 @@ AT_SIZE = TestTransactionRepliesAreLimitedOnlyByMemory
 # The packages whose goroutines share state. The others compute on one goroutine, or wait for a disk or another server; soak-race has them.
 RACE_PACKAGES = ./client ./httpapi ./redisapi ./server ./membership ./kv/memorykv ./internal/service ./internal/budget
 RACE_PACKAGES += $(addprefix ./node/,. antientropy clock hints internal/... maintenance peer replica topology)
-RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel top txn/... watch)
+RACE_PACKAGES += $(addprefix ./internal/engine/,fieldexpiry largekeys notify roster sentinel slots top txn/... watch)
 RACE_PACKAGES += $(addprefix ./internal/base/,ask clientmem connlimit gate httpconn sizegate socket tlsconn transfer work)
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
@@ -207,7 +207,7 @@ bench-cache: servers build # the cache hit rate beside Redis: about a minute, on
 bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
 	cd bench && $(GO) run . keyspace --docs ../docs
 
-bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/scale.md unless ARGS is set: about ten minutes, on Linux
+bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/design/performance.md unless ARGS is set: about ten minutes, on Linux
 	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
 
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
@@ -231,7 +231,7 @@ PYTHON = /usr/lib/python3/dist-packages
 CLIENTS = curl:curl bash:bash ip:iproute2 nft:nftables busybox:busybox-static chromium:chromium
 CLIENTS += django-admin:python3-django-redis $(PYTHON)/redis:python3-redis php:php-cli /usr/share/doc/php-redis:php-redis
 CLIENTS += sidekiq:ruby-sidekiq rq:python3-rq $(PYTHON)/celery:python3-celery $(PYTHON)/channels_redis:python3-channels-redis
-CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis
+CLIENTS += node:nodejs /usr/share/nodejs/redis:node-redis /usr/share/php/Predis:php-predis
 export PATH := $(PATH):$(CURDIR)/bin/tools/bin
 
 servers:
