@@ -214,7 +214,7 @@ func (p *Pool) logChanges(old, next *View) {
 		case n.Name == p.cfg.Name:
 		case n.Status == Down && known && was.Status == Down:
 		case n.Status == Down && n.Member:
-			p.log.Warn("node down: its replicas are unavailable; restart it, or run thunderdb forget if it is permanently lost",
+			p.log.Warn("node down: its replicas are unavailable; restart it, or follow the advice of thunderdb status if it is permanently lost",
 				"node", n.Name, "addr", n.Gossip)
 		case n.Status == Down:
 			p.log.Info("node down", "node", n.Name, "addr", n.Gossip)

@@ -93,7 +93,7 @@ func advice(err error) string {
 	case errors.Is(err, client.ErrUnauthorized):
 		return "pass the token with --token @FILE or THUNDERDB_TOKEN"
 	case oserr.ConnectionRefused(err) && !errors.Is(err, errNoAnswer):
-		return "no node is listening at that address: start one (try thunderdb demo) or check --addr"
+		return "no node is listening at that address: start one (try thunderdb demo), or give another node with --addr"
 	}
 	return tlsAdvice(err)
 }
