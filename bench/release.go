@@ -85,7 +85,7 @@ func releaseCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		}
 		r.report = out
 		r.section = " of release"
-		r.table("", "", "workload", "thousands/s", "release", "ratio", "CPU ratio")
+		r.table("", "", "workload", "thousands/s", "release", "ratio", "CPU per request (µs)", "CPU ratio")
 		for _, s := range scenarios() {
 			s.workloads = slices.DeleteFunc(slices.Clone(s.workloads), func(w workload) bool { return !chosen.MatchString(s.name + ": " + w.name) })
 			if len(s.workloads) == 0 {
@@ -113,7 +113,8 @@ func (r *release) compare(ctx context.Context, s scenario, sides []*cluster) err
 		}
 		now, before := results[0], results[1]
 		rates := fmt.Sprintf("%.1f | %.1f", now.rates.median(), before.rates.median())
-		r.row(s.name, w.name, rates, now.rates.over(before.rates).ratio(), fmt.Sprintf("%.2f", now.micros.over(before.micros).median()))
+		cpu := fmt.Sprintf("%.1f | %.2f", now.micros.median(), now.micros.over(before.micros).median())
+		r.row(s.name, w.name, rates, now.rates.over(before.rates).ratio(), cpu)
 	}
 	for _, c := range sides {
 		_, resident, err := c.usage()
