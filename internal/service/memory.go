@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"time"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
@@ -112,6 +113,16 @@ func (s *Session) Hold(n int) error {
 	}
 	s.usage.held = n
 	return nil
+}
+
+// memoryCameTooLate reports whether waiting for Config.Memory has left a write less than a tenth of its timeout.
+// If it started, it would probably fail as though the cluster were down, or have an unknown outcome.
+func (s *Session) memoryCameTooLate(timeout time.Duration) bool {
+	if s.Arrival.IsZero() {
+		return false
+	}
+	lastStart := s.Arrival.Add(timeout - timeout/10)
+	return s.usage.room.WaitedPast(lastStart)
 }
 
 func (s *Session) tryHold(n int) bool {

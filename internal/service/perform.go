@@ -58,6 +58,9 @@ func (s *Session) perform(ops []kv.Op, held int) (replies []node.Reply, bytes in
 	if err == nil && expected == 0 {
 		err = s.beginReading(int64(reading) * s.Memory.Largest.Load())
 	}
+	if err == nil && writes && s.memoryCameTooLate(s.timeout) {
+		err = ErrMemory
+	}
 	if err != nil {
 		return failed(ops, err), 0
 	}
@@ -183,6 +186,10 @@ func (s *Session) transact(req txn.Request) (txn.Answer, error) {
 		timeout := s.timeout
 		if !s.oneShot {
 			timeout += req.Timeout() - new(txn.Request).Timeout()
+		}
+		if s.memoryCameTooLate(timeout) {
+			s.trace.transaction(ErrMemory)
+			return txn.Answer{}, ErrMemory
 		}
 		ctx := httpconn.NewTimeout(s.ctx, s.Arrival, timeout)
 		answer, err := s.Transactions.DoInParts(ctx, req)

@@ -61,11 +61,15 @@ type Room struct {
 	Conn   *httpconn.Conn // whose client it is for; nil in tests
 	taken  int
 	failed time.Time // when it last waited in vain
+	served time.Time // when it last got memory after a wait
 	share  *share    // of its address; nil while nothing is taken
 }
 
 // Taken returns how many bytes the room has.
 func (r *Room) Taken() int { return r.taken }
+
+// WaitedPast reports whether the room has waited for memory that it got only after t.
+func (r *Room) WaitedPast(t time.Time) bool { return r.served.After(t) }
 
 // New returns a memory that takes its bytes from a budget. Who needs more waits for patience at
 // most.
@@ -97,8 +101,10 @@ func (m *Memory) Take(ctx context.Context, r *Room, n int) bool {
 	if !ok {
 		r.failed = time.Now()
 		m.short.Add(1)
+		return false
 	}
-	return ok
+	r.served = time.Now()
+	return true
 }
 
 // Shortages returns a counter that grows while rooms wait, and when one has waited in vain.
