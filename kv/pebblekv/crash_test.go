@@ -129,7 +129,7 @@ func (m *model) checkScan(t testing.TB, s *Store) {
 				found += here
 				break
 			}
-			if !allowedError(err) || tries == 10 {
+			if !errors.Is(err, kv.ErrUnavailable) || tries == 10 {
 				t.Fatal(err)
 			}
 		}

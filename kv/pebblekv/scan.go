@@ -1,7 +1,7 @@
 package pebblekv
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -31,58 +31,69 @@ func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, 
 	if partition < 0 || partition >= s.cfg.partitions {
 		return fmt.Errorf("scan: no partition %d among %d", partition, s.cfg.partitions)
 	}
-	e, err := s.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer e.users.leave()
-	next := appendEntryKey(nil, partition, from)
-	upper := appendPartitionEnd(nil, partition)
+	cursor := scanCursor{next: appendEntryKey(nil, partition, from), upper: appendPartitionEnd(nil, partition)}
 	if len(end) > 0 {
-		upper = appendEntryKey(upper[:0], partition, end)
+		cursor.upper = appendEntryKey(cursor.upper[:0], partition, end)
 	}
-	for next != nil && kv.Before(next, upper) {
-		if next, err = e.scanSome(ctx, next, upper, visit); err != nil {
-			return err
+	return s.read(ctx, func(e *engine) error {
+		for !cursor.done && kv.Before(cursor.next, cursor.upper) {
+			if err := e.scanSome(ctx, &cursor, visit); err != nil {
+				return err
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
-// scanSome visits entries until the view that it takes is old, and returns the
-// key to go on with; nil at the end.
-func (e *engine) scanSome(ctx context.Context, from, upper []byte, visit func(*kv.Entry) bool) (next []byte, err error) {
-	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: upper})
+// scanCursor is the range of Pebble's keys that a scan has yet to visit. It stays valid if the store is reopened.
+type scanCursor struct {
+	next, upper []byte
+	done        bool
+}
+
+// movePast sets the cursor to the smallest key above key.
+func (c *scanCursor) movePast(key []byte) {
+	c.next = append(c.next[:0], key...)
+	c.next = append(c.next, 0)
+}
+
+// scanSome visits entries and advances the cursor, until the scan is done or its view is older than scanAge.
+func (e *engine) scanSome(ctx context.Context, cursor *scanCursor, visit func(*kv.Entry) bool) error {
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: cursor.next, UpperBound: cursor.upper}) // it copies the bounds
 	if err != nil {
-		return nil, e.mapError("scan", err)
+		return e.mapError("scan", err)
 	}
 	defer func() { _ = it.Close() }() // it.Error has been asked
 	taken := time.Now()
 	n := 0
 	var entry kv.Entry // escapes, so it is allocated once
 	for ok := it.First(); ok; ok = it.Next() {
-		if n++; n%scanCheck == 0 {
+		n++
+		if n%scanCheck == 0 {
 			if err := ctx.Err(); err != nil {
-				return nil, err
+				return err
 			}
 			if time.Since(taken) > scanAge {
-				return bytes.Clone(it.Key()), nil
+				return nil
 			}
 		}
 		if entry, err = e.scanned(it); err != nil {
-			return nil, err
+			return err
 		}
+		cursor.movePast(it.Key())
 		if !visit(&entry) {
-			return nil, nil
+			cursor.done = true
+			return nil
 		}
 	}
 	if err := it.Error(); err != nil {
-		return nil, e.mapError("scan", err)
+		return e.mapError("scan", err)
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
+	if err := cmp.Or(ctx.Err(), e.trusted()); err != nil {
+		return err
 	}
-	return nil, e.trusted()
+	cursor.done = true
+	return nil
 }
 
 // scanned returns the entry that an iterator stands at.
