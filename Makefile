@@ -4,6 +4,8 @@ GO ?= go
 LINT = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 E2E = ./cmd/thunderdb/e2e
 UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
+# The model checks and the tests of the stores' test suite are left to test-full.
+QUICK_UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest|kvtest|internal/model/.*)$$')
 
 # The same for all, so that each package is compiled once; but the race detector
 # needs cgo. The program and the tests are linked without DWARF, so none is made.
@@ -33,18 +35,18 @@ release: # an archive for each of PLATFORMS in dist/, and their checksums
 
 DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
 # The tag makes the product check its invariants.
-UNIT_TESTS = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions' .ci/test "$(UNITS)" -vet=off -timeout 30m -skip '$(DEPLOY_CHECKS)'
+unit_tests = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions' .ci/test "$(1)" -vet=off -timeout 30m -skip '$(DEPLOY_CHECKS)'
 # These simulations cover each layer. They run on the standard runtime in test and race, and sim runs all.
 SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnceWithout|TestFlushSurvives|TestHotKeysStay
 SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
 SIMULATIONS := $(SIMULATIONS)|TestPipelined(Scripts|Transactions)|TestSlowLog|TestWatch(Reports|Resumes)|TestTracking(Modes|Redirects)|TestEvents(Follow|Survive)
 
 test: servers # the quick unit tests and some simulations: minutes, with an empty cache too
-	@$(UNIT_TESTS) -short
+	@$(call unit_tests,$(QUICK_UNITS)) -short
 	$(GOTEST) -tags assertions -run '$(SIMULATIONS)' ./node/nodetest
 
 test-full: servers # all unit tests; the mode "list" skips the simulations of nodetest, which sim runs
-	@$(UNIT_TESTS)
+	@$(call unit_tests,$(UNITS))
 	NODETEST_MODE=list $(GOTEST) -tags assertions ./node/nodetest
 
 # CONTRIBUTING.md describes TEST, SEED, SEEDS and TIMELINE. They count only on make's command line.

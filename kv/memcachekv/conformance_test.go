@@ -12,6 +12,9 @@ func TestConformance(t *testing.T) {
 	for name, servers := range map[string]int{"one": 1, "three": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if testing.Short() && servers > 1 {
+				t.Skip("the same suite runs on one server")
+			}
 			addrs := sharedServers(t, servers)
 			kvtest.Config{
 				MaxValue: open(t, Options{}, addrs...).MaxValue(),

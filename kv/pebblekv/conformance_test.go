@@ -54,12 +54,20 @@ func conformance(partitions int, config func(t *testing.T) config) (kvtest.Confi
 		}
 }
 
+func skipRepeatedSuite(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("TestConformanceOnDisk runs the same suite")
+	}
+}
+
 func TestConformanceInMemory(t *testing.T) {
+	skipRepeatedSuite(t)
 	t.Parallel()
 	suite, open := conformance(fewPartitions, func(*testing.T) config {
 		return small("/store", vfs.NewMem())
 	})
-	if !raceEnabled && !testing.Short() { // filling a store takes longer than the rest of the suite
+	if !raceEnabled { // filling a store takes longer than the rest of the suite
 		suite.OpenFull = func(t *testing.T) kv.Store {
 			cfg := small("/store", &limitedFS{MemFS: vfs.NewMem(), total: 8 << 20})
 			cfg.partitions = fewPartitions
@@ -70,6 +78,7 @@ func TestConformanceInMemory(t *testing.T) {
 }
 
 func TestConformanceWithAStrainedCache(t *testing.T) {
+	skipRepeatedSuite(t)
 	t.Parallel()
 	for name, strain := range map[string]func(*config){
 		"no memory":              func(cfg *config) { cfg.cache = 1 },
@@ -78,9 +87,6 @@ func TestConformanceWithAStrainedCache(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && name != "all keys have one hash" {
-				t.Skip("it takes long")
-			}
 			suite, open := conformance(fewPartitions, func(*testing.T) config {
 				cfg := small("/store", vfs.NewMem())
 				strain(&cfg)
