@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -87,6 +88,13 @@ func (fs *ext4) config() config {
 	return cfg
 }
 
+// freezeFreeSpace makes a store admit small writes by the space that is free now. After cutPower, ext4 can
+// report that it is nearly full, and the store would then refuse a write without trying to sync it.
+func freezeFreeSpace(s *Store) {
+	s.room.ask()
+	s.room.asked.Add(int64(time.Hour))
+}
+
 func TestPowerLossOnExt4KeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	fs := mountExt4(t, "64M")
@@ -101,6 +109,7 @@ func TestPowerLossOnExt4KeepsAcknowledgedWrites(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		freezeFreeSpace(s)
 		fs.cutPower()
 		late := []kv.Entry{{Key: []byte("late"), Version: version(int(w.time))}}
 		if err := s.Apply(t.Context(), late, nil); !errors.Is(err, kv.ErrUnavailable) {
