@@ -19,6 +19,10 @@ func wideEntry(n, size int) kv.Entry {
 	return e
 }
 
+func deletionOf(e kv.Entry) kv.Entry {
+	return kv.Entry{Key: e.Key, Version: kv.Version{Time: e.Version.Time + 1}, Deleted: true}
+}
+
 func put(s *Store, e kv.Entry) error {
 	return s.Apply(context.Background(), []kv.Entry{e}, nil)
 }

@@ -121,6 +121,10 @@ func (m *model) checkRead(t *testing.T, s *Store, key []byte) {
 	t.Fatalf("%q is %+v, want %+v (%v)", key, got, sure, ok)
 }
 
+// upkeepPatience is how long a test waits for the store's background work. Pebble waits half a minute
+// before it retries a compaction that had no room.
+const upkeepPatience = time.Minute
+
 // await repeats try while its error is one that may pass, for so long at most.
 func await(t *testing.T, most time.Duration, what string, try func() error) {
 	t.Helper()

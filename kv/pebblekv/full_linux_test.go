@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -50,10 +49,6 @@ func fillUp(t *testing.T, path string) {
 	}
 }
 
-func deletionOf(e kv.Entry) kv.Entry {
-	return kv.Entry{Key: e.Key, Version: kv.Version{Time: e.Version.Time + 1}, Deleted: true}
-}
-
 // untilFull writes entries until the store is full, and returns how many.
 func untilFull(t *testing.T, s *Store, m *model, size, most int) int {
 	t.Helper()
@@ -71,10 +66,6 @@ func untilFull(t *testing.T, s *Store, m *model, size, most int) int {
 	t.Fatalf("the store took %d entries of %d bytes, and is not full", most, size)
 	return 0
 }
-
-// upkeepPatience is how long Pebble may take to win back room: it leaves alone for
-// half a minute what it had no room to compact.
-const upkeepPatience = time.Minute
 
 // untilTaken repeats a write that gets ErrFull.
 func untilTaken(t *testing.T, s *Store, m *model, e kv.Entry) {
