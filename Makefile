@@ -197,7 +197,7 @@ bench-pairs: servers build # pipelines, scripts and queues beside their baseline
 	$(MAKE) docs
 
 RELEASE = 1fd8338
-bench-release: build # plain reads and writes beside those of RELEASE, into docs/benchmarks.md: about 15 minutes, on Linux, as root
+bench-release: build # plain reads and writes beside those of RELEASE, into docs/benchmarks.md: about 20 minutes, on Linux, as root
 	rm -rf bin/release && mkdir bin/release && git archive $(RELEASE) | tar -x -C bin/release
 	cd bin/release && $(GO) build -buildvcs=false -ldflags='-s -w' -o ../thunderdb-release ./cmd/thunderdb
 	rm -rf bin/release
