@@ -187,12 +187,12 @@ bench: servers # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
-bench-peers: servers build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 40 minutes, on Linux
+bench-peers: servers build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 30 minutes, on Linux
 	@.ci/install unpack etcd:etcd-server
 	cd bench && $(GO) run . peers --docs ../docs
 	$(MAKE) docs
 
-bench-pairs: servers build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about ten minutes, on Linux
+bench-pairs: servers build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about five minutes, on Linux
 	cd bench && $(GO) run . pairs --docs ../docs
 	$(MAKE) docs
 
