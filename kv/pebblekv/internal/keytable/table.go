@@ -14,10 +14,6 @@ const (
 	maxKey = 255
 	// maxRecord is the most bytes that a key and its value may have together.
 	maxRecord = 511
-
-	// shardBytes is about the size of the largest shard, which bounds the time to resize one.
-	shardBytes = 256 << 10
-	maxShards  = 1 << 16
 )
 
 // Config configures a [Table].
@@ -41,12 +37,26 @@ type Table struct {
 // New returns an empty table. It caches nothing until [Table.SetLimit] is called.
 func New(cfg Config) *Table {
 	t := &Table{cfg: cfg}
-	count := min(maxShards, 1<<bits.Len64(uint64(cfg.MaxBytes/shardBytes)))
-	t.shards = make([]shard, count)
+	t.shards = make([]shard, shardCount(cfg.MaxBytes))
 	for i := range t.shards {
 		t.shards[i].table = t
 	}
 	return t
+}
+
+// shardCount returns the number of shards for a table of up to maxBytes. Small shards are quick to resize.
+// But each shard in use takes at least a page, so with too many, a few keys would take a page each.
+func shardCount(maxBytes int64) int {
+	const (
+		smallShardBytes = 256 << 10
+		maxSmallShards  = 1 << 10
+		largeShardBytes = 4 << 20
+		maxShards       = 1 << 16
+	)
+	shardsOf := func(bytes int64) int { return 1 << bits.Len64(uint64(maxBytes/bytes)) }
+	preferred := min(shardsOf(smallShardBytes), maxSmallShards)
+	needed := min(shardsOf(largeShardBytes), maxShards)
+	return max(preferred, needed)
 }
 
 // hash is the hash of a key. Different parts of it choose the shard, the tag and the page.

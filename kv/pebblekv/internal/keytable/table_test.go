@@ -117,6 +117,23 @@ func TestMemoryFollowsTheContent(t *testing.T) {
 	}
 }
 
+func TestFewKeysTakeLittleOfAHighLimit(t *testing.T) {
+	t.Parallel()
+	const keys = 20_000
+	for _, limit := range []int64{3 << 30, 32 << 30} {
+		table, taken := newTable(limit, nil)
+		for n := range keys {
+			table.Put(keyOf(n), keyOf(n))
+		}
+		if most := limit / 500; *taken > most {
+			t.Errorf("%d keys take %d of %d bytes, want at most %d", keys, *taken, limit, most)
+		}
+		if share := hits(table, 0, keys); share < 0.99 {
+			t.Errorf("with a limit of %d bytes, %.2f of the keys are cached, want nearly all", limit, share)
+		}
+	}
+}
+
 func TestKeysInUseSurviveALoadAndALowerLimit(t *testing.T) {
 	t.Parallel()
 	const hot = 1000
