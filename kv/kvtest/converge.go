@@ -67,7 +67,7 @@ func writeShuffled(store kv.Store, seed, writes, keys int) error {
 // readForward reads a key until done is closed.
 func readForward(store kv.Store, k []byte, done <-chan struct{}) error {
 	var seen kv.Version
-	for !isDone(done) {
+	for !pollDone(done) {
 		e, err := store.Get(context.Background(), k, nil)
 		if seen.IsZero() && errors.Is(err, kv.ErrNotFound) {
 			continue // not written yet

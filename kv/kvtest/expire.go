@@ -72,7 +72,7 @@ func (s *suite) testExpireDuringWrites(t *testing.T) {
 	var sweeps atomic.Int64 // those that found something
 	done := make(chan struct{})
 	group.Go(func() {
-		for !isDone(done) {
+		for !pollDone(done) {
 			n, err := store.(kv.Expirer).Expire(context.Background(), start, 5)
 			if err != nil {
 				t.Error(err)

@@ -112,7 +112,7 @@ func (s *suite) testMetadataWhole(t *testing.T) {
 func uniform(b byte) []byte { return bytes.Repeat([]byte{b}, 1+37*int(b)) }
 
 func loadWhole(meta kv.Metadata, done <-chan struct{}) error {
-	for !isDone(done) {
+	for !pollDone(done) {
 		data, err := meta.LoadMeta(context.Background(), "fact")
 		if errors.Is(err, kv.ErrNotFound) {
 			continue // not saved yet

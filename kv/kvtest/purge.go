@@ -220,7 +220,7 @@ func (s *suite) testPurgeDuringWrites(t *testing.T) {
 			}
 		})
 		purging.Go(func() {
-			for !t.Failed() && !isDone(done) {
+			for !t.Failed() && !pollDone(done) {
 				n, err := purgeNewest(store, &h, key(w), at(int(newest[w].Load())))
 				if err != nil {
 					t.Error(err)

@@ -100,7 +100,7 @@ func (s *suite) testScanAmongWriters(t *testing.T) {
 // third round, so many at a time. It reports whether it came to the end.
 func writeRound(t *testing.T, store kv.Store, keys [][]byte, n, size int, done <-chan struct{}) bool {
 	for from := 0; from < len(keys); from += size {
-		if isDone(done) {
+		if pollDone(done) {
 			return false
 		}
 		var batch []kv.Entry

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -192,8 +193,10 @@ func inParallel(t *testing.T, n int, work func(worker int) error) {
 	group.Wait()
 }
 
-// isDone reports whether done is closed.
-func isDone(done <-chan struct{}) bool {
+// pollDone yields the CPU, and reports whether done is closed. Without the yield, a loop that polls a
+// store runs for its whole time slice between any two steps of the writers that it waits for.
+func pollDone(done <-chan struct{}) bool {
+	runtime.Gosched()
 	select {
 	case <-done:
 		return true
