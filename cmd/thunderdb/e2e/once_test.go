@@ -14,7 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 )
 
-// counters are clients of one node, at their default settings, that accept no error.
+// counters are clients of one node that accept no error.
 type counters struct {
 	t       *testing.T
 	redis   *redis.Client
@@ -26,9 +26,20 @@ type counters struct {
 	stop    func()
 }
 
+// counterOptions returns the options of the counters' Redis client. By default, go-redis resends a
+// command that has no reply after 5 s, which counts it twice. Only the soak, which has the machine to
+// itself, keeps that default. TestWritesApplyExactlyOnceWithoutErrors bounds the delay on a fake clock.
+func counterOptions(n *node) *redis.Options {
+	options := &redis.Options{Addr: n.ip + ":6379"}
+	if !fullLoad {
+		options.ReadTimeout = time.Minute
+	}
+	return options
+}
+
 func startCounters(t *testing.T, n *node) *counters {
 	t.Helper()
-	c := &counters{t: t, redis: redis.NewClient(&redis.Options{Addr: n.ip + ":6379"})}
+	c := &counters{t: t, redis: redis.NewClient(counterOptions(n))}
 	var err error
 	if c.http, err = client.New(n.url("")); err != nil {
 		t.Fatal(err)
