@@ -16,13 +16,14 @@ export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 GOTEST = $(GO) test -vet=off -timeout 30m
 
 # CONTRIBUTING.md says why on one processor. By the tag Pebble has the zstd of the
-# static binary; to compile the one in C takes a minute.
-RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1 -tags assertions,pebblegozstd
+# static binary; to compile the one in C takes a minute. Without GORACE, each package's tests
+# sleep for a second before they exit.
+RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 -tags assertions,pebblegozstd
 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test test-full sim sim-cover cross race race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -77,8 +78,14 @@ RACE_PACKAGES += $(addprefix ./internal/base/,ask clientmem connlimit gate httpc
 # This test measures the heap of one request at a time.
 HEAP_CHARGES = TestLargeRequestsAreCharged
 RACE_TESTS = -skip '$(SIZE_LIMITS)|$(AT_SIZE)|$(HEAP_CHARGES)' $(RACE_PACKAGES)
-race: servers # the quick tests of the concurrent packages, and some simulations under the race detector
+race: servers race-build # the quick tests of the concurrent packages, and some simulations under the race detector
+	$(MAKE) --no-print-directory -j2 race-sim race-units
+
+# The simulations are one process on one CPU, so race runs them beside the other tests.
+race-sim:
 	NODETEST_ROUNDS=1 $(RACE) -run '$(SIMULATIONS)' ./node/nodetest
+
+race-units: servers
 	$(RACE) -short $(RACE_TESTS)
 
 race-build: # compiles the packages for race, and runs no test
