@@ -21,6 +21,28 @@ const modulePrefix = "github.com/thunderdb/thunderdb/"
 
 func countersDir(dir string) string { return filepath.Join(dir, "counters") }
 
+// collectCounters calls run with an empty directory for its coverage counters, and then moves them
+// to the shared one. At exit, a test binary reads all the counters in its directory, so with a
+// shared directory each run would be slower than the one before.
+func collectCounters(shared string, run func(dir string)) error {
+	own, err := os.MkdirTemp(filepath.Dir(shared), "run")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(own)
+	run(own)
+	files, err := os.ReadDir(own)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if err := os.Rename(filepath.Join(own, file.Name()), filepath.Join(shared, file.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // reportCoverage merges the counters of all runs. It writes the unreached blocks to a file, and a summary to out.
 func reportCoverage(ctx context.Context, dir, file string, out io.Writer) error {
 	merged := filepath.Join(dir, "profile.txt")

@@ -38,8 +38,23 @@ type outcome struct {
 	err     error
 }
 
-// once runs the simulation in a new process.
+// once runs the simulation, and collects its coverage if the program records any.
 func (r run) once(ctx context.Context, timeline bool) outcome {
+	if r.program.coverDir == "" {
+		return r.inNewProcess(ctx, timeline)
+	}
+	o := outcome{run: r}
+	err := collectCounters(r.program.coverDir, func(dir string) {
+		o = r.inNewProcess(ctx, timeline, "-test.gocoverdir="+dir)
+	})
+	if err != nil {
+		o.err = errors.Join(o.err, fmt.Errorf("collect the coverage counters: %w", err))
+	}
+	return o
+}
+
+// inNewProcess runs the simulation's test binary with additional flags.
+func (r run) inNewProcess(ctx context.Context, timeline bool, flags ...string) outcome {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	env := []string{"GOGC=off", replay.ModeVariable + "=" + replay.ModeRun, replay.SeedVariable + "=" + strconv.FormatUint(r.seed, 10)}
@@ -47,9 +62,7 @@ func (r run) once(ctx context.Context, timeline bool) outcome {
 		env = append(env, replay.TimelineVariable+"=1")
 	}
 	cmd := r.program.command(ctx, exactly(r.test), env...)
-	if r.program.coverDir != "" {
-		cmd.Args = append(cmd.Args, "-test.gocoverdir="+r.program.coverDir)
-	}
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Cancel = func() error {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return cmd.Process.Signal(syscall.SIGQUIT) // prints the stacks

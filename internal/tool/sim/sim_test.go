@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -64,6 +66,42 @@ func TestARunThatDiffersDoesNotReplay(t *testing.T) {
 			t.Errorf("%+v counts as a replay of %+v", second, first)
 		}
 	}
+}
+
+func TestARunDoesNotSeeTheCountersOfEarlierRuns(t *testing.T) {
+	t.Parallel()
+	shared := t.TempDir()
+	for _, counters := range []string{"first", "second"} {
+		err := collectCounters(shared, func(dir string) {
+			if found := fileNames(t, dir); len(found) > 0 {
+				t.Errorf("the %s run found %q in its directory", counters, found)
+			}
+			for _, name := range []string{counters, "metadata"} {
+				if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := fileNames(t, shared), []string{"first", "metadata", "second"}; !slices.Equal(got, want) {
+		t.Errorf("collected %q, want %q", got, want)
+	}
+}
+
+func fileNames(t *testing.T, dir string) []string {
+	t.Helper()
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, file := range files {
+		names = append(names, file.Name())
+	}
+	return names
 }
 
 func TestUnreachedStatementsAreListedAndCounted(t *testing.T) {
