@@ -45,6 +45,11 @@ var edits = []edit{
 	{"runtime/select.go", 1, "cheaprandn(uint32(norder + 1))", "simOrder() % uint32(norder+1)"},
 	{"runtime/time.go", 1, "t.rand = cheaprand()", "t.rand = simOrder()"},
 
+	// The run queue never overflows. An overflow reorders the queue, and the runtime's own goroutines would decide when it happens.
+	{"runtime/runtime2.go", 1, "[256]guintptr", "[simRunQueue]guintptr"},
+	{"runtime/proc.go", 1, "*[256]guintptr", "*[simRunQueue]guintptr"},
+	{"runtime/proc.go", 1, "\tvar batch [len(pp.runq)/2 + 1]*g\n", "\tsimRunQueueIsFull()\n\tvar batch []*g\n"},
+
 	// The shape of the timer heap has no effect, and neither have the addresses by which select sorts its channels.
 	{"runtime/time.go", 1, "\tif period < 0 {\n", "\tsimRemoveStopped(t)\n\tif period < 0 {\n"},
 	{"runtime/time.go", 1, "maybeRunChan(c *hchan) {\n", "maybeRunChan(c *hchan) {\n\tsimRemoveStopped(t)\n"},
