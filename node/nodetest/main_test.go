@@ -4,6 +4,11 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	timelimit.Relax() // for the few tests on the real clock; simulations keep the usual limits
+	goleak.VerifyTestMain(m)
+}
