@@ -1,12 +1,14 @@
 package nodetest
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -123,6 +125,36 @@ func TestSegmentsAreFreedAfterACrashDuringResignation(t *testing.T) {
 		c.Restart(executor)
 		c.AwaitSettled()
 		c.expect("1", others[0], "DEL", "list")
+		c.awaitNoPages()
+	})
+}
+
+// An executor is killed while it holds the claims on the internal keys of an import, which nobody continues.
+func TestAbandonedImportIsFreedAfterACrash(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		const stagingTTL = 15 * time.Minute
+		executor, others := c.someExecutor()
+		layer := c.process(others[0]).layer
+		in := layer.Import([]byte("list"), collection.List, nil, "abandoned", 0)
+		for n := range 40 {
+			must(t, in.Add(t.Context(), collection.Element{Name: []byte(pad(fmt.Sprint(n)))}))
+		}
+		must(t, in.Suspend(t.Context(), 1))
+		c.Pass(5 * time.Second) // the journal drops the first part, so a takeover does not learn of its keys
+
+		ctx, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
+		c.trap.arm(txn.StepCommit, 0, func(name string) {
+			giveUp()
+			c.Kill(name)
+		})
+		if err := in.Suspend(ctx, 2); err == nil {
+			t.Fatal("the second part was staged, though its executor was killed")
+		}
+		c.Restart(executor)
+		c.AwaitSettled()
+		c.Pass(stagingTTL)
 		c.awaitNoPages()
 	})
 }

@@ -143,6 +143,10 @@ const (
 	PartElements = 4096
 )
 
+// StagingPrefix starts the stored keys in which imports collect their parts. These are the only internal keys that
+// transactions claim.
+var StagingPrefix = namespace.Internal.Key([]byte("txn/import/"))
+
 // EncodePart returns the inline form of elements, in the order given.
 func EncodePart(t collection.Type, elements []collection.Element) []byte {
 	c := collection.New(t)

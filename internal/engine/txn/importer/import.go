@@ -48,7 +48,7 @@ func New(client Client, key []byte, t collection.Type, cond *kv.Condition, id st
 	name.Text(id)
 	sum := sha256.Sum256(append(name, key...))
 	target := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: bytes.Clone(key), ContentType: t.ContentType()}, If: cond}
-	return &Import{client: client, next: step{staging: slices.Concat(stagingPrefix, sum[:16]), target: target, after: after}}
+	return &Import{client: client, next: step{staging: slices.Concat(format.StagingPrefix, sum[:16]), target: target, after: after}}
 }
 
 // Add appends an element, whose bytes must not change afterwards.

@@ -10,11 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/stream"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
-
-var stagingPrefix = namespace.Internal.Key([]byte("txn/import/"))
 
 // stagingTTL is how long an import may pause between two steps.
 const stagingTTL = 15 * time.Minute
@@ -80,7 +77,7 @@ func decodeStep(data []byte) (*step, error) {
 	s.staged = d.Version()
 	s.after = d.Int()
 	s.number = d.Int()
-	if !bytes.HasPrefix(s.staging, stagingPrefix) || s.number < 0 {
+	if !bytes.HasPrefix(s.staging, format.StagingPrefix) || s.number < 0 {
 		return nil, format.ErrMalformed
 	}
 	return s, d.Err()

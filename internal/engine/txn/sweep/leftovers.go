@@ -113,7 +113,10 @@ func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
 // scanLeftovers scans once for each kind of leftover.
 func (s *Sweeper) scanLeftovers(ctx context.Context) storage.ScanResult {
 	var total storage.ScanResult
-	for _, scan := range []func(context.Context) storage.ScanResult{s.removeSegments, s.releaseClaims, s.checkTrees, s.removePages} {
+	scans := []func(context.Context) storage.ScanResult{
+		s.removeSegments, s.releaseClientKeys, s.releaseStagingKeys, s.checkTrees, s.removePages,
+	}
+	for _, scan := range scans {
 		part := scan(ctx)
 		if !part.Finished {
 			return total
@@ -145,9 +148,19 @@ func (s *Sweeper) isStraySegment(key []byte) bool {
 	return !slices.ContainsFunc(s.inherited, func(span format.Span) bool { return span.Contains(epoch, number) })
 }
 
-// releaseClaims touches the keys that earlier executors have claimed.
-func (s *Sweeper) releaseClaims(ctx context.Context) storage.ScanResult {
-	return s.cfg.Store.Scan(ctx, node.ListRequest{DB: node.AllDatabases}, func(entries []node.Listed) error {
+// releaseClientKeys releases the claims in all databases.
+func (s *Sweeper) releaseClientKeys(ctx context.Context) storage.ScanResult {
+	return s.releaseClaims(ctx, node.ListRequest{DB: node.AllDatabases})
+}
+
+// releaseStagingKeys releases the claims on the parts of imports. A claim does not expire, and no client reads those keys.
+func (s *Sweeper) releaseStagingKeys(ctx context.Context) storage.ScanResult {
+	return s.releaseClaims(ctx, storage.InternalKeys(format.StagingPrefix, false))
+}
+
+// releaseClaims touches those of the listed keys that earlier executors have claimed.
+func (s *Sweeper) releaseClaims(ctx context.Context, listing node.ListRequest) storage.ScanResult {
+	return s.cfg.Store.Scan(ctx, listing, func(entries []node.Listed) error {
 		var keys [][]byte
 		for i := range entries {
 			c, claimed := claim.Parse(&entries[i].Entry)
