@@ -78,6 +78,11 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 		answers = p.said(i).answers
 		verdict = n.eviction.Verdict(key, to, answers)
 	}
+	if verdict == evict.Unknown && survivorsHaveAnswered(p.s, to, answers) {
+		// No later round can learn more, and the entry may be the only copy of an acknowledged write.
+		// A round that failed here would also leave promises that keep the rebalance from copying it.
+		verdict = evict.Current
+	}
 	switch verdict {
 	case evict.Current:
 		return newestPromised(eviction.WithoutFloors(answers), n), nil
@@ -86,4 +91,15 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 	default:
 		return promised{floor: n.eviction.AdoptFloor(key, answers)}, nil
 	}
+}
+
+// survivorsHaveAnswered reports whether each replica that a read could ask has either answered or been forgotten.
+func survivorsHaveAnswered(s *topology.State, to *topology.ReplicaPlan, answers []quorum.Answer) bool {
+	for at, m := range to.Members {
+		isSilent := to.Read.Of.Has(at) && !eviction.HasAnswered(answers, at)
+		if isSilent && !s.Forgotten(m.Storage) {
+			return false
+		}
+	}
+	return true
 }

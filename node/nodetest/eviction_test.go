@@ -237,6 +237,43 @@ func TestVolatileEvictionKeepsKeysWithoutTTL(t *testing.T) {
 	}
 }
 
+// n2 holds keys that n3 has missed, and n3's floors have risen above them. Only the lost n1 could have ruled out a newer
+// value, so conditional writes fail. Their promises must not block the rebalance, which is what makes the keys available again.
+func TestWritesToUnverifiableKeysDoNotBlockAReplacement(t *testing.T) {
+	t.Parallel()
+	scenario(t, cacheOptions("volatile-lru"), func(t *testing.T, c *Cluster) {
+		const keys = 20
+		c.FailStore("n3", errors.New("a failure that leaves no hint"))
+		for i := range keys {
+			must(t, c.Put("n1", fmt.Sprint(i), "kept", ""))
+		}
+		c.FailStore("n3", nil)
+		flood(t, c, "n1", 4)
+		c.Kill("n1")
+
+		writers := c.newClients([]string{"n2", "n3"}, 50*time.Millisecond)
+		defer writers.stop()
+		for i := range keys {
+			appendNothing := &kv.Change{Func: funcAppend, Args: [][]byte{nil}}
+			writers.repeat(i, func(_ *rand.Rand, through string) {
+				c.Do(t.Context(), through, &kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: fmt.Append(nil, i)}, Change: appendNothing})
+			})
+		}
+		c.Pass(time.Second)
+		c.Wipe("n1")
+		c.AwaitSettled()
+		writers.stop()
+
+		for _, name := range three {
+			for i := range keys {
+				if got, err := c.Get(name, fmt.Sprint(i), ""); got != "kept" {
+					t.Errorf("key %d through %s = %q, %v", i, name, got, err)
+				}
+			}
+		}
+	})
+}
+
 func TestHotKeysStayOnAllReplicas(t *testing.T) {
 	t.Parallel()
 	scenario(t, cacheOptions("allkeys-lru"), func(t *testing.T, c *Cluster) {
