@@ -36,6 +36,30 @@ func (s *search) startLargeLists() workload {
 	return workload{clients: cs, verify: func() {}}
 }
 
+// startCachedLists fills the stores with large lists that have a TTL, so that the sweeper must evict them.
+// A list is evicted whole or not at all.
+func (s *search) startCachedLists() workload {
+	cs := s.newClients(nil, s.plan.pace)
+	var lists []largeList
+	cs.repeat(0, func(dice *rand.Rand, _ string) {
+		tag := oneOf(dice, s.hashTags[0], s.hashTags[1], "")
+		l := largeList{search: s, clients: cs, dice: dice, key: fmt.Sprint(tag, "cached", len(lists)), length: 100 + dice.IntN(100)}
+		lists = append(lists, l)
+		l.run(func(conn *redisConn) string {
+			return conn.multi(pushes(l.key, 0, l.length), []string{"EXPIRE", l.key, "3600"})
+		})
+		earlier := oneOf(dice, lists...)
+		if reply, ok := earlier.do("LRANGE", earlier.key, "0", "-1"); ok {
+			earlier.expectUnlessAbsent(elements(reply))
+		}
+	})
+	return workload{clients: cs, verify: func() {
+		for _, l := range lists {
+			l.expectUnlessAbsent(elements(s.mustAnswer("LRANGE", l.key, "0", "-1")))
+		}
+	}}
+}
+
 // largeList is a list that has one client. Between transactions, it holds the numbers below length.
 type largeList struct {
 	search  *search
@@ -70,6 +94,12 @@ func (l *largeList) create() bool {
 func (l *largeList) expect(found []string) {
 	if want := numbers(0, l.length); !slices.Equal(found, elements(want)) {
 		l.search.t.Errorf("%s holds %v, want %s", l.key, found, want)
+	}
+}
+
+func (l *largeList) expectUnlessAbsent(found []string) {
+	if len(found) > 0 {
+		l.expect(found)
 	}
 }
 

@@ -80,6 +80,9 @@ func drawPlan(seed uint64) searchPlan {
 	if slices.Contains(p.faults, "clock skew") {
 		p.skew = oneOf(dice, toleratedSkew, toleratedSkew, 3*time.Second)
 	}
+	if p.runs("cached lists") && !p.runs("eviction") {
+		p.workloads = append(p.workloads, "eviction")
+	}
 	if p.runs("eviction") {
 		p.options.MaxMemory = 4 * cacheBytes
 		p.options.Eviction = map[string]string{"": oneOf(dice, "volatile-lru", "volatile-ttl", "allkeys-lru", "allkeys-lfu")}

@@ -36,6 +36,8 @@ var searchWorkloads = map[string]func(*search) workload{
 	"watch":               (*search).startWatch,
 	"flush":               (*search).startFlush,
 	"export":              (*search).startExport,
+	"import":              (*search).startImport,
+	"cached lists":        (*search).startCachedLists,
 }
 
 // repeat starts a client that calls step with a random running node, again and again.
