@@ -46,9 +46,9 @@ test: servers # the quick unit tests and some simulations: minutes, with an empt
 	@$(call unit_tests,$(QUICK_UNITS)) -short
 	$(GOTEST) -tags assertions -run '$(SIMULATIONS)' ./node/nodetest
 
-test-full: servers # all unit tests; the mode "list" skips the simulations of nodetest, which sim runs
+test-full: servers # all unit tests, except for the simulations of nodetest, which sim runs
 	@$(call unit_tests,$(UNITS))
-	NODETEST_MODE=list $(GOTEST) -tags assertions ./node/nodetest
+	NODETEST_MODE=skip $(GOTEST) -tags assertions ./node/nodetest
 
 # CONTRIBUTING.md describes TEST, SEED, SEEDS and TIMELINE. They count only on make's command line.
 given = $(if $(filter command line,$(origin $(1))),$($(1)))

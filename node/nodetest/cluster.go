@@ -119,6 +119,7 @@ type Cluster struct {
 // which prints the seed if it fails.
 func New(t testing.TB, opts Options) *Cluster {
 	t.Helper()
+	replay.SkipWhileListing(t) // only a cluster on the real clock gets here during a listing
 	if opts = opts.withDefaults(); opts.Seed == 0 {
 		opts.Seed = NextSeed(t)
 	}

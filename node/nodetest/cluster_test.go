@@ -28,18 +28,8 @@ func TestScripts(t *testing.T) {
 // slowMachine is the request timeout of tests on the real clock that accept no error.
 const slowMachine = 2 * time.Minute
 
-// skipRealClockIfShort keeps a test out of the listing of make sim, which make check runs at the
-// lowest priority. make test-full runs the test.
-func skipRealClockIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("it runs a cluster on the real clock")
-	}
-}
-
 // A cluster works in real time as it does in a bubble.
 func TestRealTime(t *testing.T) {
-	skipRealClockIfShort(t)
 	t.Parallel()
 	c := New(t, Options{Nodes: three, Timeout: slowMachine})
 	must(t, c.Put("n1", "k", "v", ""))

@@ -148,7 +148,6 @@ func TestFlushWithoutQuorumDeletesNothing(t *testing.T) {
 
 // An append that read its key before the flush must not write the old value back after it.
 func TestUpdatesCarryNothingAcrossAFlush(t *testing.T) {
-	skipRealClockIfShort(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		// The race needs real threads, and so the real clock.

@@ -105,25 +105,27 @@ func TestHangingStoreAndAWrongClock(t *testing.T) {
 	})
 }
 
-// Keys stay linearizable while a store hangs, and when it does at last what it was
-// asked for. In a bubble conditional writes would stop the clock.
+// Keys stay linearizable while a store hangs, and when it then performs the operations that have waited.
 func TestHistoryOverAHangingStore(t *testing.T) {
 	t.Parallel()
+	needSlowStores(t)
 	for _, reads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("reads=%v", reads), func(t *testing.T) {
 			t.Parallel()
-			c := New(t, Options{Nodes: three, Timeout: 2 * time.Second})
-			r := c.Record(HistoryOptions{PerKey: 40, Every: 30 * time.Millisecond})
-			c.Hang("n1", reads)
-			c.Await("n1 to notice", func() error {
-				if c.Node("n1").Ready() == nil {
-					return errors.New("it is ready")
-				}
-				return nil
+			var h *History
+			scenario(t, Options{Timeout: 2 * time.Second}, func(_ *testing.T, c *Cluster) {
+				r := c.Record(HistoryOptions{PerKey: 40, Every: 30 * time.Millisecond})
+				c.Hang("n1", reads)
+				c.Await("n1 to notice", func() error {
+					if c.Node("n1").Ready() == nil {
+						return errors.New("it is ready")
+					}
+					return nil
+				})
+				c.Unhang("n1")
+				c.AwaitSettled()
+				h = r.Stop()
 			})
-			c.Unhang("n1")
-			c.AwaitSettled()
-			h := r.Stop()
 			checkHistory(t, h, registers)
 		})
 	}

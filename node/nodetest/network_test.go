@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/net/nettest"
+
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 )
 
 // two returns a network with hosts a and b, and a connection from a to b.
@@ -34,6 +36,7 @@ func two(t *testing.T) (n *Network, a, b *Host, there, here net.Conn) {
 
 func TestConnIsOne(t *testing.T) {
 	t.Parallel()
+	replay.SkipWhileListing(t) // nettest uses the real clock
 	nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
 		_, a, b, c1, c2 := two(t)
 		return c1, c2, func() { a.Crash(); b.Crash() }, nil

@@ -26,7 +26,7 @@ const (
 	SeedVariable = "NODETEST_SEED"
 	// RoundsVariable is how often the tests that have rounds repeat their scenario, each time with another seed.
 	RoundsVariable = "NODETEST_ROUNDS"
-	// ModeVariable is ModeList or ModeRun in a process that `make sim` has started.
+	// ModeVariable is set by the Makefile's targets, to one of the modes below.
 	ModeVariable = "NODETEST_MODE"
 	// TimelineVariable, unless it is empty, makes simulations print their events.
 	TimelineVariable = "NODETEST_TIMELINE"
@@ -38,6 +38,8 @@ const (
 	ModeList = "list"
 	// ModeRun says that the process has the deterministic runtime, and runs one simulation.
 	ModeRun = "run"
+	// ModeSkip skips all simulations, and leaves the other tests.
+	ModeSkip = "skip"
 )
 
 // The beginnings of the lines that `make sim` reads.
@@ -57,6 +59,8 @@ func Run(t *testing.T, simulation func(t *testing.T)) {
 	case ModeList:
 		fmt.Printf("%s%d %s\n", ListPrefix, NextSeed(t), t.Name())
 		t.SkipNow()
+	case ModeSkip:
+		t.Skip("it is a simulation; run make sim")
 	case ModeRun:
 		// The runtime collects garbage while the bubble is idle, and reports a deadlock at once.
 		debug.SetGCPercent(-1)
@@ -70,6 +74,15 @@ func Run(t *testing.T, simulation func(t *testing.T)) {
 		defer alarm.Stop()
 	}
 	synctest.Test(t, simulation)
+}
+
+// SkipWhileListing skips a test that is not a simulation while `make sim` lists the simulations. A listing must
+// start every test to learn the names of its subtests, and may get too little CPU for one on the real clock.
+func SkipWhileListing(t testing.TB) {
+	t.Helper()
+	if os.Getenv(ModeVariable) == ModeList {
+		t.Skip("it is not a simulation")
+	}
 }
 
 // seededReader reads from math/rand, which the deterministic runtime seeds.

@@ -92,7 +92,7 @@ func exactly(test string) string {
 }
 
 // list returns the simulations at or below a test's name, or all if that is empty, with their fixed seeds.
-// The tests that are not simulations run meanwhile, and must pass.
+// The other tests run meanwhile and must pass, except for those on the real clock (replay.SkipWhileListing).
 func (p program) list(ctx context.Context, test string) ([]run, error) {
 	pattern := ""
 	if test != "" {
