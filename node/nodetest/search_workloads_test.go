@@ -38,6 +38,7 @@ var searchWorkloads = map[string]func(*search) workload{
 	"export":              (*search).startExport,
 	"import":              (*search).startImport,
 	"cached lists":        (*search).startCachedLists,
+	"wide transactions":   (*search).startWideTransactions,
 }
 
 // repeat starts a client that calls step with a random running node, again and again.
