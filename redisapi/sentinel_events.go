@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -146,7 +147,7 @@ func (s sentinelEvents) Demoted(isolated bool) {
 	if !isolated {
 		return
 	}
-	time.AfterFunc(demotionPatience, func() {
+	time.AfterFunc(timelimit.Of(demotionPatience), func() {
 		if !s.sentinel.Isolated() {
 			return
 		}

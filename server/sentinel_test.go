@@ -159,40 +159,59 @@ func TestSentinelCommands(t *testing.T) {
 	}
 }
 
+// Only the node that is cut off gets a short timeout, because on a slow machine the others would miss each other's heartbeats.
+// Package sentinel tests on a fake clock that they move the names of a silent node.
 func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	t.Parallel()
-	nodes := awaitMaster(t, runThree(t, Config{Listen: Listen{Sentinel: "127.0.0.1:0"}}, partitionable))
-	old := nodes[0]
-	events := dialLines(t, nodes[1].RedisAddr(), "SUBSCRIBE +switch-master")
+	old := awaitMaster(t, runThree(t, Config{Listen: Listen{Sentinel: "127.0.0.1:0"}}, partitionable))[0]
 	idle := dialLines(t, old.RedisAddr(), "SET k 1")
-	events(":1\r\n")
-	idle("OK")
 	stranded := dialLines(t, old.SentinelAddr(), "SUBSCRIBE +switch-master")
-	down := dialLines(t, nodes[1].RedisAddr(), "PSUBSCRIBE [-+]sdown [-+]odown")
+	idle("OK")
 	stranded(":1\r\n")
-	down(":2\r\n")
+
 	old.cut.Store(true)
+	defer old.cut.Store(false)
 	write := dialLines(t, old.RedisAddr(), "ECHO a;SET k 2;ECHO b")
 	dialLines(t, old.RedisAddr(), "PING")("PONG") // the write's connection was accepted before this one
-	for _, n := range nodes {
-		n.first.local.Sentinel.SetTimeout(time.Second)
-	}
+	old.first.local.Sentinel.SetTimeout(time.Second)
 	if got := write(""); got != "$1\r\na\r\n" {
 		t.Errorf("a write got %q, want the connection to be closed", got)
 	}
 	idle("")
-	events("app " + spaced(old.RedisAddr()))
 	stranded("")
+
 	wantHangUp(t, old.RedisAddr(), "SENTINEL GET-MASTER-ADDR-BY-NAME app")
 	wantHangUp(t, old.SentinelAddr(), "HELLO 3", "SENTINEL MASTERS")
+	for command, want := range map[string]string{
+		"SENTINEL MASTERS": "*0\r\n", "SENTINEL CKQUORUM app": "-NOQUORUM", "ROLE": "$5\r\nslave\r\n", "INFO replication": "role:slave",
+	} {
+		var got string
+		eventually(t, func() error { // an isolated node closes connections that are a few seconds old
+			got = dialLines(t, old.RedisAddr(), command+";QUIT")("")
+			if got == "" {
+				return fmt.Errorf("%s got no reply", command)
+			}
+			return nil
+		})
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestSentinelAnnouncesTheFailureOfAMaster(t *testing.T) {
+	t.Parallel()
+	nodes := runSentinels(t, Config{})
+	old := nodes[0]
+	switches := dialLines(t, nodes[1].RedisAddr(), "SUBSCRIBE +switch-master")
+	down := dialLines(t, nodes[1].RedisAddr(), "PSUBSCRIBE [-+]sdown [-+]odown")
+	switches(":1\r\n")
+	down(":2\r\n")
+	master := "app " + spaced(old.RedisAddr())
+	old.stop()
+	switches(master)
 	down("+sdown\r\n")
-	down("master app " + spaced(old.RedisAddr()) + " #quorum 2/2\r\n")
-	_, do := redisSession(t, old.Server)
-	do("SENTINEL MASTERS", "[]")
-	do("SENTINEL CKQUORUM app", "NOQUORUM*")
-	do("ROLE", "[slave *")
-	do("INFO replication", "*role:slave*")
-	old.cut.Store(false)
+	down("master " + master + " #quorum 2/2\r\n")
 }
 
 func TestSentinelClientFailsOverByTLS(t *testing.T) {
