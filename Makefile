@@ -97,15 +97,16 @@ e2e: tools # processes, a network cut for longer than gossip remembers, the imag
 # -count 1, because Go's cache does not know what the program under test was built from.
 # The tests mostly wait, so more of them run at a time than there are CPUs.
 e2e-short: tools
-	$(GOTEST) -count 1 -parallel 5 -skip $(HEAVY) $(E2E)
+	$(GOTEST) -count 1 -parallel 5 -skip '$(RUN_ALONE)' $(E2E)
 
 e2e-long: tools
 	$(GOTEST) -count 1 -parallel 2 -tags long -run 'Partition|Compose' $(E2E)
 
-# It needs all CPUs: beside a compiler, its clients' default timeouts would measure the machine.
+# These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
-heavy: tools # heavy clients on small nodes
-	$(GOTEST) -count 1 -run $(HEAVY) $(E2E)
+RUN_ALONE = $(HEAVY)|TestCountsExactlyThroughFailures
+heavy: tools # heavy clients on small nodes, and counters through failures, one test at a time
+	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
 SOAK_E2E = soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy
