@@ -218,7 +218,7 @@ func TestConsole(t *testing.T) {
 	s.click("#save")
 	s.see("#conflict", "Another client changed this key")
 	s.see("#conflict pre", "good evening")
-	s.click("#conflict button")
+	s.press("#conflict button")
 	s.see("#said", "Saved: ")
 	if r := send(http.MethodGet, nodes[1].key("greeting"), "", "Authorization", "Bearer "+token); r.body != "good night" {
 		t.Errorf("what was saved is %+v", r)
