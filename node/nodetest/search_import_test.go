@@ -76,8 +76,7 @@ func (l *importedList) replace(dice *rand.Rand) {
 		if err == nil {
 			continue
 		}
-		mayBeEvicted := l.search.plan.runs("eviction") // staged parts have a TTL
-		if errors.Is(err, kv.ErrRefused) && !mayBeEvicted {
+		if errors.Is(err, kv.ErrRefused) {
 			l.search.t.Errorf("part %d of %s into %s: %v", number, id, l.key, err)
 		}
 		l.unfinished = append(l.unfinished, id)
