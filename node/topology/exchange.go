@@ -19,12 +19,32 @@ const (
 	askForce    = "ring-force"  // to adopt a record that nobody voted on
 )
 
-// askTimeout bounds one question, changeTimeout one that needs votes, or by which
-// partitions may have to be emptied.
 const (
-	askTimeout    = 2 * time.Second
-	changeTimeout = 10 * time.Second
+	// askTimeout bounds an exchange. It need not wait for a slow store, because a repeated
+	// exchange finds the state already saved.
+	askTimeout = 2 * time.Second
+	// voteTimeout includes the time to save the vote, because each attempt needs a new one.
+	voteTimeout = askTimeout + saveTimeout
+	// changeTimeout includes both phases of the vote, and the proposer's saves of its promise,
+	// its vote and the result.
+	changeTimeout = 2*voteTimeout + 3*saveTimeout
+	// forceTimeout includes the time to empty incoming partitions.
+	forceTimeout = 10 * time.Second
 )
+
+// timeoutOf returns how long to wait for the answer to a question.
+func timeoutOf(question string) time.Duration {
+	switch question {
+	case askPrepare, askAccept:
+		return voteTimeout
+	case askChange:
+		return changeTimeout
+	case askForce:
+		return forceTimeout
+	default:
+		return askTimeout
+	}
+}
 
 // knowledge returns what this keeper knows.
 func (k *Keeper) knowledge() Knowledge {
@@ -133,11 +153,7 @@ func (k *Keeper) exchange(ctx context.Context, node string, in Knowledge) (Knowl
 
 // ask asks a node a question.
 func (k *Keeper) ask(ctx context.Context, node, question string, in, out any) error {
-	timeout := askTimeout
-	if question == askChange || question == askForce {
-		timeout = changeTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeoutOf(question))
 	defer cancel()
 	return k.asker.Ask(ctx, node, question, in, out)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -14,6 +15,19 @@ import (
 // rankDelay is how much longer each member waits than the one before it, by name, before it
 // proposes a record.
 const rankDelay = 500 * time.Millisecond
+
+// contention counts this node's proposals that other proposals have interrupted.
+type contention struct {
+	version uint64 // of the ring that the proposals were to replace
+	losses  int
+}
+
+// rankDelay returns the delay per rank for the next proposal. It doubles with each loss, so that it
+// soon exceeds the duration of a vote. Otherwise members with slow stores or links would
+// interrupt each other forever.
+func (c contention) rankDelay() time.Duration {
+	return sleep.Backoff{First: rankDelay, Max: changeTimeout}.Delay(c.losses)
+}
 
 // reconcile proposes the next version if the ring differs from what it should be. It waits a
 // tick for more nodes, so that those that come together join together.
@@ -28,10 +42,13 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	if d.wanted.IsZero() {
 		d.wanted = time.Now()
 	}
+	if d.contention.version != s.Version() {
+		d.contention = contention{version: s.Version()}
+	}
 	wait := d.cfg.tick()
 	for _, m := range s.Ring.Members()[:s.Self] {
 		if wait <= time.Since(d.wanted) && d.isUp(view, m) {
-			wait += rankDelay
+			wait += d.contention.rankDelay()
 		}
 	}
 	if time.Since(d.wanted) < wait {
@@ -49,9 +66,12 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	if err == nil && record.Version > 0 {
 		err = d.propose(ctx, s, record)
 	}
-	if !errors.Is(err, errOvertaken) {
-		d.complain("cannot change the topology yet", err)
+	if errors.Is(err, errOvertaken) {
+		d.contention.losses++
+		d.wanted = time.Now() // the delay must not overlap the lost attempt
+		return
 	}
+	d.complain("cannot change the topology yet", err)
 }
 
 // wants returns what the next record should do: take in nodes that are up, forget members

@@ -62,6 +62,8 @@ type driver struct {
 	altering []ring.Member // see altered
 	steady   time.Time     // since when that and the members have been as they are
 
+	contention contention // delays proposals after others have interrupted them
+
 	surveyed *survey        // the latest
 	working  sync.WaitGroup // what Run has started
 	contacts contacts
