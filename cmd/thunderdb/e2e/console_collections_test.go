@@ -100,7 +100,7 @@ func editHash(w workbench) {
 	w.submit("already exists")
 	w.press("[name=add]")
 	w.set("Field", "raw")
-	w.click(chromedp.CSS(labelled("Value in hexadecimal")))
+	w.click(labelled("Value in hexadecimal"))
 	w.set("Value", "c3 28")
 	w.submit("Added.")
 	w.want("\xc3\x28", "HGET", "hash", "raw")

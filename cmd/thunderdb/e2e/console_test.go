@@ -32,9 +32,20 @@ func (s *screen) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-func (s *screen) click(selector chromedp.CSS) {
+// click waits until an element is visible and not covered, and clicks it. The page finds and clicks
+// it in one step, because a notice can appear at any time and move it away from the pointer.
+func (s *screen) click(selector string) {
 	s.t.Helper()
-	s.do(chromedp.Click(selector))
+	s.wait(fmt.Sprintf(`(target => {
+		if (!target) return false;
+		target.scrollIntoView({ block: "nearest", behavior: "instant" });
+		const box = target.getBoundingClientRect();
+		const underPointer = document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2);
+		if (!target.contains(underPointer) || target.disabled) return false;
+		target.focus();
+		target.click();
+		return true;
+	})(document.querySelector(%q))`, selector))
 }
 
 // fill replaces what a field holds, as pasting does. A final "\r" presses Enter.
@@ -103,7 +114,7 @@ func (s *screen) count(selector string, n int) {
 	s.wait(fmt.Sprintf(`[...document.querySelectorAll(%q)].filter(e => e.checkVisibility()).length === %d`, selector, n))
 }
 
-// press focuses a button and presses Enter, which unlike a click does not depend on the layout.
+// press focuses a button and presses Enter.
 func (s *screen) press(selector string) {
 	s.t.Helper()
 	s.focus(selector)
@@ -218,7 +229,7 @@ func TestConsole(t *testing.T) {
 	s.click("#save")
 	s.see("#conflict", "Another client changed this key")
 	s.see("#conflict pre", "good evening")
-	s.press("#conflict button")
+	s.click("#conflict button")
 	s.see("#said", "Saved: ")
 	if r := send(http.MethodGet, nodes[1].key("greeting"), "", "Authorization", "Bearer "+token); r.body != "good night" {
 		t.Errorf("what was saved is %+v", r)
