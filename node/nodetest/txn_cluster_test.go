@@ -47,6 +47,7 @@ type txnCluster struct {
 	upgrading           atomic.Bool            // feature.LargeAnswers is not enabled
 	atLevel1            atomic.Bool            // Redis clients see no feature of level 2
 	stall               atomic.Int64           // how long the executor's next validation takes
+	handOffStall        atomic.Int64           // how long the writes that complete the next handoff wait
 	spilled             atomic.Int64           // bytes written to segments
 	claimSteps, fetches atomic.Int64           // round trips of executors that claim keys, and that read their values
 	gate                chan string            // see gatedProgram

@@ -82,6 +82,38 @@ func TestInterruptedTreeHandoffCompletesOnDemand(t *testing.T) {
 	})
 }
 
+// Journal 0 has committed a header that gives a tree away, and is slow to store it. The receiver has restarted, so
+// until then each journal says that the other has the tree.
+func TestRequestWaitsForAStalledTreeHandoffWithoutSpinning(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Nodes: five, Partitions: 64, retain: brief}, func(t *testing.T, c *txnCluster) {
+		list := c.tags(1)[0]
+		first, home, rest := c.executorsOf(list)
+		conn := c.dial(rest[0])
+		defer conn.close()
+		conn.multi(pushes(list, 0, 40), []string{"INCR", "untagged"})
+		c.Pass(3 * time.Second)
+		c.trap.arm(txn.StepHandOff, 0, func(string) {
+			c.Kill(home)
+			c.handOffStall.Store(int64(4 * time.Second))
+		})
+		for range 2 {
+			c.start(func() string { return c.do(home, "LINDEX", list, "0") })
+			c.Pass(300 * time.Millisecond)
+		}
+		c.awaitVictim()
+		c.Restart(home)
+
+		runsBefore := c.process(first).layer.Stats().Runs
+		if got := conn.multi([]string{"LPOP", list}, []string{"INCR", "untagged"}); got != "[0 2]" {
+			t.Errorf("got %s", got)
+		}
+		if runs := c.process(first).layer.Stats().Runs - runsBefore; runs > 200 {
+			t.Errorf("journal 0 ran programs %d times for one request", runs)
+		}
+	})
+}
+
 // The claim of a missing key waits at journal 0 for its waiter, whose node is slow.
 func TestCountDuringAHandoff(t *testing.T) {
 	t.Parallel()

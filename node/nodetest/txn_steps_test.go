@@ -78,6 +78,9 @@ func (p *process) step(step txn.Step) {
 	if step == txn.StepValidate {
 		time.Sleep(time.Duration(p.c.stall.Swap(0)))
 	}
+	if step == txn.StepHandOff {
+		time.Sleep(time.Duration(p.c.handOffStall.Swap(0)))
+	}
 	if step == txn.StepValidateAside {
 		if hook := p.c.whileFrozen.Swap(nil); hook != nil {
 			(*hook)()

@@ -42,7 +42,7 @@ func (m *migration) addItem(p *pull, item string) {
 func (b *batch) startPulls(ctx context.Context, r *session.Request, g Group, first *foreignItem) {
 	e := b.e
 	m := &e.migration
-	r.Pulls++
+	delay := countPull(r, first.name)
 	needed := map[Group]bool{g: true}
 	maps.Copy(needed, r.Groups)
 	pulls := map[claim.Journal]*pull{}
@@ -66,12 +66,29 @@ func (b *batch) startPulls(ctx context.Context, r *session.Request, g Group, fir
 	}
 	for _, p := range pulls {
 		m.pulls[p] = true
-		e.helpers.Go(func() { e.pull(ctx, p) })
+		e.helpers.Go(func() { e.pull(ctx, p, delay) })
 	}
 }
 
+// countPull records that a request pulls an item, and returns how long the pull must wait first. A pull that is
+// repeated backs off: until a tree's new header is stored, each of two journals can say that the other has the tree.
+func countPull(r *session.Request, item string) (delay time.Duration) {
+	r.Pulls++
+	if item != r.Pulled {
+		r.Pulled = item
+		r.RepeatedPulls = 0
+		return 0
+	}
+	delay = sleep.Backoff{First: time.Millisecond, Max: pullPatience}.Delay(r.RepeatedPulls)
+	r.RepeatedPulls++
+	return delay
+}
+
 // pull gets the items and their waiters, and then lets the parked requests run. It has a goroutine of its own.
-func (e *executor) pull(ctx context.Context, p *pull) {
+func (e *executor) pull(ctx context.Context, p *pull, delay time.Duration) {
+	if delay > 0 {
+		sleep.For(ctx, delay)
+	}
 	e.l.store.Before(StepPull)
 	answer, err := e.awaitHandoff(ctx, p)
 	if err != nil {

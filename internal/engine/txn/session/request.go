@@ -80,6 +80,9 @@ type Progress struct {
 	Groups map[format.Group]bool
 	// Pulls counts the handoffs that it has caused.
 	Pulls int
+	// Pulled is the item of the last handoff, and RepeatedPulls counts how often in a row it was pulled again.
+	Pulled        string
+	RepeatedPulls int
 }
 
 // Run is a request's run in the background.
