@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -173,13 +174,33 @@ func (o *operator) recovers(d time.Duration) bool {
 	return true
 }
 
-// mustRecover fails the test unless all nodes come to report OK without any action.
+// mustRecover fails the test unless all nodes come to report OK without any action. It also accepts that a node
+// with a full store joins meanwhile, because no status can name that fault before the node receives data.
 func (o *operator) mustRecover() {
-	if !o.recovers(3 * time.Minute) {
-		stuck := o.unwell()[0]
-		st := o.status(stuck)
-		o.t.Fatalf("there was nothing to do, but %s still reports %+v, %+v", stuck, st.Problems, st.Change)
+	fullBefore := o.fullNonMembers()
+	if o.recovers(3 * time.Minute) {
+		return
 	}
+	if len(o.fullNonMembers()) < len(fullBefore) {
+		return
+	}
+	stuck := o.unwell()[0]
+	st := o.status(stuck)
+	o.t.Fatalf("there was nothing to do, but %s still reports %+v, %+v", stuck, st.Problems, st.Change)
+}
+
+// fullNonMembers returns the running nodes that have a full store and are not in the newest ring.
+func (o *operator) fullNonMembers() []string {
+	var names []string
+	for _, name := range o.c.Live() {
+		n := o.c.Node(name)
+		r := cmp.Or(n.NextRing(), n.Ring())
+		isMember := r != nil && r.Index(name) >= 0
+		if !isMember && errors.Is(o.c.failing(name), kv.ErrFull) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // repair asks a random node for its status and follows the advice, until all nodes report OK.
