@@ -331,6 +331,20 @@ func (l *Lease) Share() *Lease {
 	return l
 }
 
+// TryShare is like Share for a lease that its owners may release at any time. It returns nil if they have.
+func (l *Lease) TryShare() *Lease {
+	if l == nil {
+		return nil
+	}
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	if l.owners <= 0 {
+		return nil
+	}
+	l.owners++
+	return l
+}
+
 // Release returns the memory once all owners have called it.
 func (l *Lease) Release() {
 	if l == nil {

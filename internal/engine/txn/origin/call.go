@@ -233,8 +233,8 @@ func (o *Origin) finish(c *Call, r format.Result) {
 		o.end(c, r)
 		return
 	}
-	r.Lease = r.Lease.Share()
-	if r.Lease == nil { // an older executor has sent the answer unasked
+	r.Lease = r.Lease.TryShare()
+	if r.Lease == nil { // this node's executor has stopped, or an older one has sent the answer unasked
 		r.Lease = o.client.Memory.Force(size)
 	}
 	o.frees = true

@@ -105,3 +105,23 @@ func TestIgnoredFrameDoesNotCountForAMovedCall(t *testing.T) {
 		t.Errorf("got %v, want an unknown outcome", c.err)
 	}
 }
+
+// An executor on the same node may stop, and release its results, before the origin has read its reply.
+func TestAnswerHoldsMemoryAfterItsExecutorHasStopped(t *testing.T) {
+	t.Parallel()
+	l := newTestClient()
+	answer := make([]byte, 1<<20)
+	lease := l.Memory.Force(len(answer))
+	lease.Release()
+
+	c, _ := l.At(0).Start(t.Context(), &Request{Program: "read"})
+	l.At(0).receive(&format.Reply{Results: []format.Result{{ID: c.request.ID, Data: answer, Lease: lease}}})
+	result := <-c.events
+	if used := l.Memory.Stats().Used; used != len(answer) {
+		t.Errorf("the answer holds %d bytes of the pool, want %d", used, len(answer))
+	}
+	result.Lease.Release()
+	if used := l.Memory.Stats().Used; used != 0 {
+		t.Errorf("%d bytes are still in use", used)
+	}
+}
