@@ -285,6 +285,22 @@ func TestTransactionThatStartsLateMayBeRetried(t *testing.T) {
 	})
 }
 
+// Many round trips would be the transaction's own fault, but one long wait for the executor is not.
+func TestLargeTransactionThatWaitsThroughAStallMayBeRetried(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, _ := c.someExecutor()
+		conn := c.dial(executor)
+		defer conn.close()
+		c.accept(executor, incrAll("x", "y")...) // the transaction must get these from a batch
+		c.stall.Store(int64(9500 * time.Millisecond))
+		got := conn.multi(append([]string{"EXISTS"}, numberedKeys(1100)...), []string{"INCR", "x"})
+		if !notExecuted(got) {
+			t.Errorf("got %q, want an error that allows a retry", got)
+		}
+	})
+}
+
 func TestSmallTransactionOnSlowLinksMayBeRetried(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {

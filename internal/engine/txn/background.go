@@ -72,6 +72,8 @@ type runState struct {
 	lockedUntil time.Time
 	// took is the time of the last attempt's program, and running that of all attempts without their fetches.
 	took, running time.Duration
+	// longestStep is the longest wait for a step to pass through a batch.
+	longestStep time.Duration
 	// announced counts the keys and pages that all attempts have asked to be fetched.
 	announced int
 	// The program starts to guess once fetches, the number of its waits for keys, reaches guessAfter.
@@ -163,10 +165,11 @@ func (g *background) explain(err error, ran time.Duration) error {
 	return errTooSlow
 }
 
-// ownTime returns how much of a run's time was due to the transaction. A large one also accounts for its waits.
+// ownTime returns how much of a run's time was due to the transaction. A large one also accounts for its waits,
+// except for the longest wait for the executor, which may have lasted through an outage.
 func (g *background) ownTime(ran time.Duration) time.Duration {
 	if g.announced > minKeys || format.ListBytes(g.template.Args) > work.Free {
-		return ran
+		return ran - g.longestStep
 	}
 	return g.running
 }
@@ -363,7 +366,12 @@ func (s *backgroundStep) program(tx *Tx, _ [][]byte) ([]byte, error) {
 }
 
 // submit passes a step through a batch, and waits for that.
-func (g *background) submit(s *backgroundStep) error { return g.submitWithError(s, nil) }
+func (g *background) submit(s *backgroundStep) error {
+	began := time.Now()
+	err := g.submitWithError(s, nil)
+	g.longestStep = max(g.longestStep, time.Since(began))
+	return err
+}
 
 // submitWithError is like submit. Unless failure is nil, that is the step's outcome.
 func (g *background) submitWithError(s *backgroundStep, failure error) error {
