@@ -16,6 +16,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 )
 
 type watchable interface {
@@ -73,6 +74,18 @@ func TestWatchEvents(t *testing.T) {
 	})
 }
 
+// awaitWriteBack waits until a key that a transaction has written is in the store, and no longer claimed.
+func awaitWriteBack(t *testing.T, s *Server, key string) {
+	t.Helper()
+	eventually(t, func() error {
+		entry, err := s.first.store.Get(t.Context(), []byte(key), nil)
+		if err == nil && claim.Is(&entry) {
+			return fmt.Errorf("%s is still claimed", key)
+		}
+		return err
+	})
+}
+
 func TestWatchLargeCollectionAndFlush(t *testing.T) {
 	t.Parallel()
 	s := run(t, Config{Listen: Listen{Redis: "127.0.0.1:0"}})
@@ -80,6 +93,7 @@ func TestWatchLargeCollectionAndFlush(t *testing.T) {
 	for _, key := range numbered("k", 1100) { // enough for a flush by timestamp
 		s.Client().Put(t.Context(), key, nil)
 	}
+	awaitWriteBack(t, s, "list") // otherwise the watch may report the list twice
 	expect := expectEvents(t, s.Client(), client.WatchOptions{Prefix: "list", Initial: true})
 	expect("resync", "put list list", "synced")
 	mustCommand(t, s, "LSET", "list", "5", "itemX")
