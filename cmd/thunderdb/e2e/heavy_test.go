@@ -51,8 +51,10 @@ func TestHeavyClientsHarmNobody(t *testing.T) { // not parallel with other tests
 			stop := startBystander(r)
 			defer stop()
 			if soakTime(t) == 0 && selected == "" {
-				ctx, cancel := context.WithTimeout(r.ctx, heavyShortTime)
+				// Not a deadline: a dial can fail on that before ctx.Err shows it, and would count as a wrong result.
+				ctx, cancel := context.WithCancel(r.ctx)
 				defer cancel()
+				defer time.AfterFunc(heavyShortTime, cancel).Stop()
 				r.work(ctx, seed, kinds, names[i*len(names)/2:(i+1)*len(names)/2], heavyShortTime)
 			} else {
 				r.work(r.ctx, seed, kinds, names, max(soakTime(t), heavyShortTime))
