@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/health"
 )
 
 // Config configures a node. The zero value is a single node with the memory store, listening on
@@ -44,6 +45,9 @@ type Config struct {
 	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET
 	// stores a value for the whole cluster.
 	NotifyKeyspaceEvents string
+	// Deployment says how the nodes are run, so that status can name the command that starts one:
+	// "compose" for docker-compose.yml, or "compose-machines" for deploy/compose. It may be empty.
+	Deployment string
 
 	TLS     TLS
 	Listen  Listen
@@ -211,6 +215,9 @@ func (c *Config) check() error {
 	}
 	if c.RedisCluster && c.Listen.Redis == "" {
 		return fmt.Errorf("%s needs %s, the address for Redis clients", c.setting("RedisCluster"), c.setting("Listen.Redis"))
+	}
+	if err := health.Deployment(c.Deployment).Validate(); err != nil {
+		return fmt.Errorf("%s %q: %w", c.setting("Deployment"), c.Deployment, err)
 	}
 	if _, err := notify.ParseFlags(c.NotifyKeyspaceEvents); err != nil {
 		return fmt.Errorf("%s: %w", c.setting("NotifyKeyspaceEvents"), err)

@@ -18,7 +18,8 @@ func TestBadConfigs(t *testing.T) {
 		}
 	}
 	for says, cfg := range map[string]Config{
-		"Config.Name: ":                            {Name: "a/b"},
+		"Config.Name: ": {Name: "a/b"},
+		`Config.Deployment "swarm": want compose`:  {Deployment: "swarm"},
 		"Config.Token: want at least 16":           {Token: "short"},
 		"Config.Token: the token has leading":      {Token: "0123456789abcdef\n"},
 		"Config.Tokens needs Config.Token":         {Tokens: "clients"},

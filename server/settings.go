@@ -18,6 +18,7 @@ var flagOf = map[string]string{
 	"Tokens":                  "--tokens",
 	"Token":                   "--token",
 	"Insecure":                "--insecure",
+	"Deployment":              "--deployment",
 	"TLS.CA":                  "--tls-ca",
 	"TLS.Cert":                "--tls-cert",
 	"TLS.Key":                 "--tls-key",

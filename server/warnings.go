@@ -13,7 +13,7 @@ import (
 
 // processHealth collects the input for the warnings in status.
 func (i *instance) processHealth() health.Process {
-	var p health.Process
+	p := health.Process{Deployment: health.Deployment(i.Deployment)}
 	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
 	p.SizeRefusals, p.LastSizeRefusal = i.local.Sizes.Refusals()
 	p.MaxValue, p.Load = i.local.MaxValue(), i.local.Top.Load()

@@ -140,8 +140,9 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	}
 	slices.Sort(stopped)
 	stopped = slices.Compact(stopped)
-	p.Do = fmt.Sprintf("Start %s. No data is lost if %s, so look for the disks or volumes. If %s, %s is in a network partition: ask another node with --addr. ",
-		list(stopped), english.PluralWord(len(stopped), "it returns with its store", "they return with their stores"),
+	p.Do = fmt.Sprintf("Start %s%s. No data is lost if %s, so look for the disks or volumes. If %s, %s is in a network partition: ask another node with --addr. ",
+		list(stopped), deploymentOf(v.Stats).withStartCommand(stopped...),
+		english.PluralWord(len(stopped), "it returns with its store", "they return with their stores"),
 		english.PluralWord(len(stopped), "it is running", "they are running"), v.Self)
 	p.Do += v.forceAdvice(lost[0])
 	return p
@@ -208,28 +209,29 @@ func (v *View) remedy(m *ring.Member) string {
 
 // revive says what to do about a member that is down.
 func (v *View) revive(m *ring.Member) string {
+	start := "Start it" + deploymentOf(v.Stats).withStartCommand(m.Name)
 	if !v.State.Intact(UpIn(v.Pool)) {
-		return "Start it. " + v.forceAdvice(m.Name)
+		return start + ". " + v.forceAdvice(m.Name)
 	}
 	forget := fmt.Sprintf("`thunderdb forget %s`", m.Name)
 	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) {
 		if q.Why == nil {
-			return fmt.Sprintf("Start it, or wait: %s it in %s.", replaces(q.New), inWords(q.Ends.Sub(v.Now)))
+			return fmt.Sprintf("%s, or wait: %s it in %s.", start, replaces(q.New), inWords(q.Ends.Sub(v.Now)))
 		}
-		return fmt.Sprintf("Start it, or if it is permanently lost, run %s: %s cannot join until then.", forget, list(q.New))
+		return fmt.Sprintf("%s, or if it is permanently lost, run %s: %s cannot join until then.", start, forget, list(q.New))
 	}
 	joining := v.joining()
 	if slices.Contains(joining, m.Name) {
-		return fmt.Sprintf("Start it, or cancel its join with %s.", forget)
+		return fmt.Sprintf("%s, or cancel its join with %s.", start, forget)
 	}
 	if len(joining) > 0 {
-		return fmt.Sprintf("Start it, or run %s: %s cannot finish joining until then.", forget, list(joining))
+		return fmt.Sprintf("%s, or run %s: %s cannot finish joining until then.", start, forget, list(joining))
 	}
 	a := v.Down[m.Storage]
 	if a.Forgotten.IsZero() || v.State.Settled() && len(ShortOfSpace(v.State.Ring, v.Pool, v.Stats)) > 0 {
-		return fmt.Sprintf("Start it. If it is permanently lost, start a replacement: `thunderdb serve --replace %s ...`", m.Name)
+		return fmt.Sprintf("%s. If it is permanently lost, start a replacement: `thunderdb serve --replace %s ...`", start, m.Name)
 	}
-	return fmt.Sprintf("Start it, or run %s. It will be removed automatically in %s.", forget, inWords(a.Forgotten.Sub(v.Now)))
+	return fmt.Sprintf("%s, or run %s. It will be removed automatically in %s.", start, forget, inWords(a.Forgotten.Sub(v.Now)))
 }
 
 // replaces names the candidates for replacing a member, followed by the verb.

@@ -50,7 +50,7 @@ func (v *View) fullStores() []Problem {
 	for _, m := range v.away() {
 		p.What += fmt.Sprintf(", and %s %s", m.Name, v.how(m))
 		if v.lapseOf(m) == gone {
-			remedies += ", or start " + m.Name
+			remedies += ", or start " + m.Name + deploymentOf(v.Stats).withStartCommand(m.Name)
 		}
 	}
 	if slices.ContainsFunc(full, func(name string) bool { return v.Stats[name].Unwritable }) {

@@ -82,7 +82,7 @@ func (v *View) Problems() []Problem {
 	} {
 		out = append(out, find(v)...)
 	}
-	return append(withAdvice(worstFirst(out)), v.Warnings()...)
+	return slices.Concat(withAdvice(worstFirst(out)), v.sharedContainers(), v.Warnings())
 }
 
 func worstFirst(problems []Problem) []Problem {

@@ -101,8 +101,9 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		Do: "Run `thunderdb recover` to continue from them. It deletes nothing, but writes that no store has stay lost.",
 	}
 	if len(down) > 0 {
-		p.Do = fmt.Sprintf("Start %s, then run `thunderdb recover` to continue from the remaining keys. "+
-			"Recent writes may be missing. %s, add --force to continue without %[1]s. That loses the data that no other member holds.", list(down), lastResort)
+		p.Do = fmt.Sprintf("Start %s%s, then run `thunderdb recover` to continue from the remaining keys. "+
+			"Recent writes may be missing. %s, add --force to continue without %[1]s. That loses the data that no other member holds.",
+			list(down), deploymentOf(stats).withStartCommand(down...), lastResort)
 	}
 	if s == nil {
 		return []Problem{p} // it explains why there is no ring

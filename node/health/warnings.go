@@ -25,6 +25,8 @@ type Process struct {
 	MaxValue int `json:"max_value,omitempty"`
 	// Load is nil for an earlier release.
 	Load *Load `json:"load,omitempty"`
+	// Deployment is how the node is run, or "" if that is unknown.
+	Deployment Deployment `json:"deployment,omitempty"`
 }
 
 // The alerts in deploy/prometheus use the same thresholds.
