@@ -13,12 +13,22 @@ import (
 )
 
 // conn is a connection by TLS. An accepted one may turn out to be plain, if TLS is optional.
+//
+// It must not expose the handshake methods of tls.Conn. From Go 1.27, net/http calls them, and
+// would consume the first byte before begin has seen it.
 type conn struct {
-	*tls.Conn
+	net.Conn // It is the same connection as the field secure.
+	secure   *tls.Conn
 	under    *peeked
 	accepted *TLS        // nil once it is known how the other end speaks; of who reads
 	plain    atomic.Bool // under is used without TLS
 }
+
+// ConnectionState returns the state of TLS. An accepted connection has none before its first Read.
+func (c *conn) ConnectionState() tls.ConnectionState { return c.secure.ConnectionState() }
+
+// NetConn returns the connection below TLS.
+func (c *conn) NetConn() net.Conn { return c.under }
 
 // peeked is a TCP connection of which the first byte was read already.
 type peeked struct {
@@ -59,7 +69,7 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, err
 		}
 	}
-	from := net.Conn(c.Conn)
+	from := c.Conn
 	if c.plain.Load() {
 		from = c.under
 	}
@@ -85,7 +95,7 @@ func (c *conn) begin() error {
 	var err error
 	switch {
 	case first[0] == recordHandshake:
-		err = c.Handshake()
+		err = c.secure.Handshake()
 	case t.cfg.Optional:
 		c.plain.Store(true)
 	default:
@@ -139,7 +149,7 @@ func (c *conn) CloseWrite() error {
 		return c.under.Conn.(interface{ CloseWrite() error }).CloseWrite()
 	}
 	defer c.cutSoon().Stop()
-	return c.Conn.CloseWrite()
+	return c.secure.CloseWrite()
 }
 
 // farewell is how long it may take to tell the other end that the connection ends. TLS would

@@ -163,7 +163,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	under := &peeked{Conn: accepted}
-	return &conn{Conn: tls.Server(under, l.config), under: under, accepted: l.tls}, nil
+	secure := tls.Server(under, l.config)
+	return &conn{Conn: secure, secure: secure, under: under, accepted: l.tls}, nil
 }
 
 // Dial connects to another node.
@@ -173,9 +174,9 @@ func (t *TLS) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return dialed, err
 	}
 	under := &peeked{Conn: dialed}
-	c := &conn{Conn: tls.Client(under, t.current().dials), under: under}
-	if err = c.HandshakeContext(ctx); err == nil {
-		return c, nil
+	secure := tls.Client(under, t.current().dials)
+	if err = secure.HandshakeContext(ctx); err == nil {
+		return &conn{Conn: secure, secure: secure, under: under}, nil
 	}
 	_ = dialed.Close() // never used
 	if plain := (tls.RecordHeaderError{}); t.cfg.Optional && errors.As(err, &plain) {

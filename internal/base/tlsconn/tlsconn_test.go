@@ -326,7 +326,8 @@ func TestCloseDoesNotWait(t *testing.T) {
 		client := tls.Client(there, node.held.Load().dials)
 		go func() { _ = client.Handshake() }()
 		under := &peeked{Conn: here}
-		c := &conn{Conn: tls.Server(under, node.held.Load().clients), under: under, accepted: node}
+		secure := tls.Server(under, node.held.Load().clients)
+		c := &conn{Conn: secure, secure: secure, under: under, accepted: node}
 		_ = c.SetReadDeadline(time.Now().Add(time.Second))
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatal(err)
@@ -338,4 +339,27 @@ func TestCloseDoesNotWait(t *testing.T) {
 			t.Errorf("it took %s", took)
 		}
 	})
+}
+
+// From Go 1.27, net/http calls HandshakeContext on any connection that has it.
+func TestServesAServerThatStartsTheHandshakeItself(t *testing.T) {
+	t.Parallel()
+	optional := opened(t, Config{Files: cluster(t).Files("node"), Optional: true})
+	addr := serve(t, func(l net.Listener) net.Listener { return eagerListener{optional.Peers(l)} })
+	for name, dialer := range map[string]*TLS{"TLS": optional, "plain": nil} {
+		if got, err := ask(t, dialer.Dial, addr); got != served {
+			t.Errorf("%s: got %q, %v", name, got, err)
+		}
+	}
+}
+
+// eagerListener starts the handshake of each connection that offers it.
+type eagerListener struct{ net.Listener }
+
+func (l eagerListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if h, ok := c.(interface{ HandshakeContext(context.Context) error }); ok && h.HandshakeContext(context.Background()) != nil {
+		_ = c.Close()
+	}
+	return c, err
 }
