@@ -44,9 +44,9 @@ func collectCounters(shared string, run func(dir string)) error {
 }
 
 // reportCoverage merges the counters of all runs. It writes the unreached blocks to a file, and a summary to out.
-func reportCoverage(ctx context.Context, dir, file string, out io.Writer) error {
+func (tc toolchain) reportCoverage(ctx context.Context, dir, file string, out io.Writer) error {
 	merged := filepath.Join(dir, "profile.txt")
-	if _, err := goCommand(ctx, "tool", "covdata", "textfmt", "-i="+countersDir(dir), "-o="+merged); err != nil {
+	if _, err := tc.run(ctx, "tool", "covdata", "textfmt", "-i="+countersDir(dir), "-o="+merged); err != nil {
 		return err
 	}
 	profiles, err := cover.ParseProfiles(merged)

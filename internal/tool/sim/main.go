@@ -79,8 +79,12 @@ func simulate(ctx context.Context, o options, out io.Writer) error {
 	}
 	defer os.RemoveAll(dir)
 
-	fmt.Fprintln(out, "building the simulations with the deterministic runtime")
-	programs, err := build(ctx, dir, o.cover != "")
+	tc, err := selectToolchain(ctx, dir, findToolchain)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "building the simulations with the deterministic runtime of", tc.Version)
+	programs, err := tc.build(ctx, dir, o.cover != "")
 	if err != nil {
 		return err
 	}
@@ -98,7 +102,7 @@ func simulate(ctx context.Context, o options, out io.Writer) error {
 	err = runAll(ctx, plan(found, o), o, out)
 	if o.cover != "" {
 		// After an interrupt, the report covers the runs that have finished.
-		err = errors.Join(err, reportCoverage(context.WithoutCancel(ctx), dir, o.cover, out))
+		err = errors.Join(err, tc.reportCoverage(context.WithoutCancel(ctx), dir, o.cover, out))
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
-	"go/version"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,9 @@ import (
 
 // supportedGo is the release of Go whose source the edits fit.
 const supportedGo = "go1.26"
+
+// fallbackGo is the toolchain that is selected if the installed one is of another release.
+const fallbackGo = supportedGo + ".8"
 
 // The files that are added to Go's source.
 var (
@@ -78,16 +80,9 @@ var edits = []edit{
 	{"internal/runtime/maps/runtime_faststr.go", 4, "typ.Hasher(", "simHash(typ, "},
 }
 
-// toolchain is an installation of Go.
-type toolchain struct {
-	Version string `json:"GOVERSION"`
-	Root    string `json:"GOROOT"`
-}
-
 // patchedSources returns the new contents of files, by their paths below GOROOT/src.
 func (tc toolchain) patchedSources() (map[string]string, error) {
-	release, _, _ := strings.Cut(tc.Version, " ")
-	if version.Lang(release) != supportedGo {
+	if !tc.supported() {
 		return nil, fmt.Errorf("the deterministic runtime needs %s, and this is %s; install that release, or adapt internal/tool/sim/overlay.go", supportedGo, tc.Version)
 	}
 	sources := map[string]string{

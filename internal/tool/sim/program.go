@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -23,33 +22,8 @@ type program struct {
 	coverDir string // receives the coverage counters; it is empty unless they are collected
 }
 
-// goCommand runs the go command, and returns its standard output.
-func goCommand(ctx context.Context, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("go %s: %w", args[0], err)
-	}
-	return out, nil
-}
-
-func installedToolchain(ctx context.Context) (toolchain, error) {
-	var tc toolchain
-	env, err := goCommand(ctx, "env", "-json", "GOVERSION", "GOROOT")
-	if err != nil {
-		return tc, err
-	}
-	err = json.Unmarshal(env, &tc)
-	return tc, err
-}
-
 // build compiles the tests of all packages into dir, with the deterministic runtime and the assertions.
-func build(ctx context.Context, dir string, cover bool) ([]program, error) {
-	tc, err := installedToolchain(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (tc toolchain) build(ctx context.Context, dir string, cover bool) ([]program, error) {
 	overlay, err := tc.writeOverlay(dir)
 	if err != nil {
 		return nil, err
@@ -63,7 +37,7 @@ func build(ctx context.Context, dir string, cover bool) ([]program, error) {
 			return nil, err
 		}
 	}
-	if _, err := goCommand(ctx, append(args, packages...)...); err != nil {
+	if _, err := tc.run(ctx, append(args, packages...)...); err != nil {
 		return nil, err
 	}
 	var programs []program
