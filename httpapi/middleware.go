@@ -81,6 +81,9 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if !w.route.public && !w.route.urgent {
+		s.service.AwaitStartup(r.Context())
+	}
 	err = do.handle(w, r)
 	if do.needs == auth.Admin {
 		s.recordAct(w.grant, r, err)

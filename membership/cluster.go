@@ -24,3 +24,8 @@ func family(cluster string) string {
 func SameCluster(a, b string) bool {
 	return a == b || family(a) == family(b) && (strings.HasSuffix(a, anyGeneration) || strings.HasSuffix(b, anyGeneration))
 }
+
+// isAdmitted reports whether a node with this identity has been admitted to its cluster.
+func isAdmitted(cluster string) bool {
+	return cluster != "" && !strings.HasSuffix(cluster, anyGeneration)
+}

@@ -99,8 +99,8 @@ type Timing struct {
 	// one that is down and not in the ring stays in the view; 0 means 30 s.
 	Dead time.Duration
 	// Join is how often seeds are tried until the node has joined, and for how
-	// long one that is silent is waited for where another answers; 0 means
-	// 500 ms.
+	// long one that is silent is waited for where another answers. Members also call
+	// absent nodes this often. 0 means 500 ms.
 	Join time.Duration
 	// Rejoin is how often seeds and absent nodes are tried after that; 0 means
 	// 3 s.

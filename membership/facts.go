@@ -59,6 +59,9 @@ type NodeMeta struct {
 	Eviction uint8
 	// ValueMiB is the largest value that the node accepts, in MiB rounded down. Earlier releases leave it 0.
 	ValueMiB uint8
+	// Seedless says that the node has no seeds but itself. If it knows no cluster, it joins the one whose
+	// members call it by its name and gossip address. Earlier releases leave it false.
+	Seedless bool
 }
 
 // Levels are a node's feature levels, with Enabled <= Required <= Supported. All are 0 for
@@ -90,6 +93,7 @@ const (
 	flagMember
 	flagLeaving
 	flagLasts
+	flagSeedless
 )
 
 // encode returns f as: the format's version, boot (8 bytes, big endian), ring
@@ -113,6 +117,9 @@ func (f *NodeMeta) encode() ([]byte, error) {
 	}
 	if f.Lasts {
 		flags |= flagLasts
+	}
+	if f.Seedless {
+		flags |= flagSeedless
 	}
 	buf := []byte{factsVersion}
 	buf = binary.BigEndian.AppendUint64(buf, f.Boot)
@@ -176,6 +183,7 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 	f.Member = flags&flagMember != 0
 	f.Leaving = flags&flagLeaving != 0
 	f.Lasts = flags&flagLasts != 0
+	f.Seedless = flags&flagSeedless != 0
 	weight := r.Varint()
 	f.Weight = int(weight)
 	for _, s := range []*string{&f.Cluster, &f.HTTP, &f.Peer, &f.Zone, &f.Software} {

@@ -25,49 +25,52 @@ type knownPeer struct {
 	Gossip string `json:"gossip"`
 }
 
-// savedPeer is an element of the saved list. The first has only a Format, and releases that save
+// savedPeer is an element of the saved list. The first has only Format and Seedless, and releases that save
 // no format skip it because it has no address.
 type savedPeer struct {
 	knownPeer
 	Format int `json:"format,omitempty"`
+	// Seedless lists the nodes without seeds, including those that have left the ring; see call.go.
+	Seedless []knownPeer `json:"seedless,omitempty"`
 }
 
 const knownFormat = 1
 
 // SavedAddrs returns the gossip addresses that a pool has saved, sorted. It is for package server.
 func SavedAddrs(from PeerStore) ([]string, error) {
-	known, err := loadKnown(from)
+	known, _, err := loadKnown(from)
 	return slices.Sorted(maps.Values(known)), err
 }
 
 // loadKnown returns the gossip addresses of the nodes that were met in an
-// earlier life, by name.
-func loadKnown(from PeerStore) (map[string]string, error) {
+// earlier life, by name, and the nodes without seeds.
+func loadKnown(from PeerStore) (addrs map[string]string, seedless []knownPeer, err error) {
 	data, err := from.Load()
 	if err != nil {
-		return nil, fmt.Errorf("load known peers: %w", err)
+		return nil, nil, fmt.Errorf("load known peers: %w", err)
 	}
 	if data == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var peers []savedPeer
 	if err := json.Unmarshal(data, &peers); err != nil {
-		return nil, fmt.Errorf("load known peers: %w", err)
+		return nil, nil, fmt.Errorf("load known peers: %w", err)
 	}
-	out := make(map[string]string, len(peers))
+	addrs = make(map[string]string, len(peers))
 	for _, p := range peers {
 		if err := feature.CheckFormat(p.Format, knownFormat); err != nil {
-			return nil, fmt.Errorf("load known peers: %w", err)
+			return nil, nil, fmt.Errorf("load known peers: %w", err)
 		}
 		if _, _, err := splitSeed(p.Gossip); err == nil {
-			out[p.Name] = p.Gossip
+			addrs[p.Name] = p.Gossip
 		}
+		seedless = append(seedless, slices.DeleteFunc(p.Seedless, knownPeer.invalid)...)
 	}
-	return out, nil
+	return addrs, seedless, nil
 }
 
-func saveKnown(to PeerStore, peers []knownPeer) error {
-	saved := []savedPeer{{Format: knownFormat}}
+func saveKnown(to PeerStore, peers, seedless []knownPeer) error {
+	saved := []savedPeer{{Format: knownFormat, Seedless: seedless}}
 	for _, p := range peers {
 		saved = append(saved, savedPeer{knownPeer: p})
 	}
@@ -86,12 +89,13 @@ func (p *Pool) recall() {
 	if p.cfg.Known == nil {
 		return
 	}
-	loaded, err := loadKnown(p.cfg.Known)
+	loaded, seedless, err := loadKnown(p.cfg.Known)
 	if err != nil { // the seeds still do, so it is no reason not to start
 		p.log.Warn("cannot load the saved peer addresses", "error", err)
 	}
 	delete(loaded, p.cfg.Name)
 	p.table.recall(loaded)
+	p.first.learn(seedless)
 }
 
 // remember saves the known peers whenever they have changed, until ctx ends.
@@ -100,14 +104,16 @@ func (p *Pool) remember(ctx context.Context) {
 	if p.cfg.Known == nil {
 		return
 	}
-	var saved []knownPeer
+	var saved, savedSeedless []knownPeer
 	for range sleep.Ticks(ctx, p.cfg.Timing.Probe) {
 		peers := p.table.known()
-		if slices.Equal(peers, saved) {
+		seedless := p.first.seedless()
+		if slices.Equal(peers, saved) && slices.Equal(seedless, savedSeedless) {
 			continue
 		}
-		if err := saveKnown(p.cfg.Known, peers); err == nil {
+		if err := saveKnown(p.cfg.Known, peers, seedless); err == nil {
 			saved = peers
+			savedSeedless = seedless
 		} else if p.logged.Allow("save") {
 			p.log.Warn("cannot save the peer addresses", "error", err)
 		}

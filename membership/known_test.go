@@ -32,23 +32,23 @@ func known(d *drawer) func(*Config) { return func(c *Config) { c.Known = d } }
 func TestKnownPeers(t *testing.T) {
 	t.Parallel()
 	d := new(drawer)
-	if got, err := loadKnown(d); err != nil || len(got) != 0 {
+	if got, _, err := loadKnown(d); err != nil || len(got) != 0 {
 		t.Errorf("nothing saved: %v, %v", got, err)
 	}
 	for _, peers := range [][]knownPeer{
 		{{"a", "10.0.0.1:7946"}, {"b", "bad"}, {"c", "[::1]:1"}},
 		{{"a", "10.0.0.1:7946"}, {"b", "a:b:c"}},
 	} {
-		if err := saveKnown(d, peers); err != nil {
+		if err := saveKnown(d, peers, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	got, err := loadKnown(d)
+	got, _, err := loadKnown(d)
 	if want := map[string]string{"a": "10.0.0.1:7946"}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("loaded %v, %v, want %v", got, err, want)
 	}
 	d.err = errors.New("no store")
-	if _, err := loadKnown(d); !errors.Is(err, d.err) {
+	if _, _, err := loadKnown(d); !errors.Is(err, d.err) {
 		t.Errorf("a failing store: %v", err)
 	}
 }
@@ -85,7 +85,7 @@ func TestKnownPeersOutliveTheProcess(t *testing.T) {
 func untilKnown(t *testing.T, d *drawer, a *testNode) {
 	t.Helper()
 	until(t, "a to be remembered", func() bool {
-		saved, err := loadKnown(d)
+		saved, _, err := loadKnown(d)
 		return err == nil && saved["a"] == a.Addr()
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
@@ -14,6 +15,11 @@ import (
 func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 	var out netdiag.Gossip
 	out.NoUDP, out.OneWay = p.table.packetFaults(&p.cfg.Timing)
+	out.Splits = p.splits.current(nodes, time.Now().Add(-p.cfg.Timing.Dead))
+	out.AwaitsCall = cluster == "" && p.unnamed.pending()
+	if caller := p.caller.Load(); caller != nil {
+		out.Caller = caller.Gossip
+	}
 	relevant := map[string]bool{}
 	present := map[string]bool{}
 	for _, n := range nodes {

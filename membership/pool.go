@@ -34,6 +34,12 @@ type Pool struct {
 
 	sightings sightings
 
+	// These are the state of calls; see call.go.
+	first   firstNodes
+	splits  splits
+	unnamed unnamedCaller
+	caller  atomic.Pointer[knownPeer] // the member whose call this node has followed
+
 	self     atomic.Pointer[words]  // replaced whole, by Update alone
 	gossiped atomic.Pointer[[]byte] // the metadata that memberlist has for this node
 	view     atomic.Pointer[View]
@@ -107,6 +113,8 @@ func New(cfg Config) (*Pool, error) {
 		received: p.table.receive,
 
 		incompatible: p.sight,
+		called:       p.called,
+		overheard:    p.overhear,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("gossip on %s: %w", cfg.Listen, err)
@@ -185,6 +193,7 @@ func (p *Pool) publishLocked() {
 		grace:   p.cfg.Timing.Probe - p.cfg.Timing.ProbeTimeout,
 		keep:    p.cfg.Timing.Dead,
 	})
+	p.first.update(nodes, p.table.resolvedSeeds())
 	self := Node{Name: p.cfg.Name, Gossip: p.Addr(), NodeMeta: facts, Status: Joining}
 	if p.joined.Load() {
 		self.Status = facts.status()
@@ -240,6 +249,8 @@ func (p *Pool) refuse(cluster, addr string, dialed bool) {
 	at := caller(addr, dialed)
 	switch {
 	case !p.met.Allow("foreign " + cluster + at):
+	case p.unnamed.pending():
+		// The cluster may turn out to be this node's own.
 	case p.seeks():
 		p.log.Info("ignoring another cluster that expects one of its members at this address",
 			"addr", p.Addr(), "other_cluster", cluster, "other_addr", at)
@@ -302,6 +313,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	var working sync.WaitGroup
 	working.Go(func() { p.follow(ctx, ml) })
 	working.Go(func() { p.remember(ctx) })
+	working.Go(func() { p.keepCalling(ctx) })
 	working.Go(func() {
 		<-ctx.Done()
 		p.net.hangUp() // so that nobody need wait for a dial

@@ -18,7 +18,7 @@ import (
 //
 //  1. Who knows no cluster calls its seeds and nobody else. It gossips with others that
 //     know none. Members that call it, because one of theirs was at its address before
-//     it, learn no more than that it is none of them.
+//     it, learn no more than that it is none of them. The exception is in call.go.
 //  2. Each stream begins with the cluster that its sender belongs to. So seeds that are
 //     members say which is theirs, and from then on the node goes by that one as a
 //     Newcomer: it is let in there, and nowhere else. What others know of a cluster is

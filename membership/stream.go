@@ -97,6 +97,10 @@ func (s *stream) receive() error {
 		s.t.gate.drop(s.addr, dialed, err)
 		return err
 	}
+	if message, isCall := decodeCall(body); isCall && !dialed {
+		return s.answerCall(&theirs, message)
+	}
+	s.t.gate.overheard(&theirs, body)
 	s.record(contact{outcome: netdiag.Answered, stamp: theirs})
 	if err := s.t.gate.judge(&theirs, s.addr, dialed); err != nil {
 		return s.refuse(err)

@@ -244,3 +244,40 @@ func (t *table) known() []knownPeer {
 	slices.SortFunc(out, func(a, b knownPeer) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
+
+// expect adds a node that has not been met yet, so that it is dialed.
+func (t *table) expect(n knownPeer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.loaded == nil {
+		t.loaded = make(map[string]string)
+	}
+	t.loaded[n.Name] = n.Gossip
+}
+
+// missing returns the known nodes that are down or have failed their latest probe.
+func (t *table) missing() []knownPeer {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var out []knownPeer
+	for _, r := range t.nodes {
+		if !r.up || !r.doubt.IsZero() {
+			out = append(out, r.node.identity())
+		}
+	}
+	for name, addr := range t.loaded {
+		out = append(out, knownPeer{Name: name, Gossip: addr})
+	}
+	return out
+}
+
+// answersPackets reports whether a node is up, and UDP is known to work between it and this one.
+func (t *table) answersPackets(n knownPeer) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.nodes[n.Name]
+	if r == nil || !r.up || r.node.Gossip != n.Gossip {
+		return false
+	}
+	return r.packets.misses == 0 && !r.packets.last.IsZero()
+}

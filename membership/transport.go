@@ -62,6 +62,9 @@ type gate struct {
 	received func(boot uint64, now time.Time)          // a UDP packet from a node of this cluster
 
 	incompatible func(addr string, dialed bool, protocol int) // contact with another gossip protocol
+
+	called    func(cluster string, message callMessage) (reply callMessage) // a call from any cluster
+	overheard func(theirs *stamp, body []byte)                              // any other message from any cluster
 }
 
 // judge returns nil where a node with this stamp may pass, else ErrForeign.
@@ -266,13 +269,19 @@ func (t *transport) admit(theirs *stamp, sealed []byte, from string) []byte {
 		return nil
 	}
 	body, err := key.open(sealed, theirs)
-	if err == nil && t.gate.judge(theirs, from, false) != nil {
-		return nil // it has been told
-	}
-	if err == nil {
-		err = t.inspector.packet(body)
-	}
 	if err != nil {
+		t.gate.drop(from, false, err)
+		return nil
+	}
+	if message, isCall := decodeCall(body); isCall {
+		t.gate.called(theirs.cluster, message)
+		return nil
+	}
+	t.gate.overheard(theirs, body)
+	if t.gate.judge(theirs, from, false) != nil {
+		return nil // judge has logged it
+	}
+	if err := t.inspector.packet(body); err != nil {
 		t.gate.drop(from, false, err)
 		return nil
 	}
@@ -322,7 +331,6 @@ func (t *transport) WriteTo(body []byte, addr string) (time.Time, error) {
 // beacon sends a packet that memberlist ignores: a negative acknowledgement without fields. If the
 // connection that follows fails, the receiver still learns that this node is running.
 func (t *transport) beacon(addr string) {
-	const emptyMap = 0x80                             // in MessagePack
 	_, _ = t.WriteTo([]byte{nackMsg, emptyMap}, addr) // the connection reports any failure
 }
 

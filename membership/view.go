@@ -39,6 +39,8 @@ type Node struct {
 	Facts Facts
 }
 
+func (n *Node) identity() knownPeer { return knownPeer{Name: n.Name, Gossip: n.Gossip} }
+
 // View is what the pool looked like at one moment. It never changes.
 type View struct {
 	nodes   []Node   // sorted by name, each name once

@@ -22,11 +22,15 @@ func StoredName(ctx context.Context, meta kv.Metadata) (string, error) {
 func (n *Node) Contact() (reached bool, answered time.Time) { return n.links.Contact() }
 
 // NetworkFaults returns how many of this node's links it has found faulty, and how many of its seeds
-// answer for another cluster.
+// answer for another cluster. The latter is at least 1 if this node has found its cluster split.
 func (n *Node) NetworkFaults() (links, foreignSeeds int) {
 	report := n.links.Report()
 	if report == nil {
 		return 0, 0
 	}
-	return len(report.Faults), len(report.OtherClusters())
+	foreignSeeds = len(report.OtherClusters())
+	if len(report.Splits) > 0 {
+		foreignSeeds = max(foreignSeeds, 1)
+	}
+	return len(report.Faults), foreignSeeds
 }

@@ -85,6 +85,7 @@ func (c *conn) finish() {
 // client may close its connection right after sending.
 func (c *conn) serve() {
 	defer c.cleanUp()
+	c.s.service.AwaitStartup(c.ctx)
 	for !c.quit.Load() && c.ctx.Err() == nil {
 		c.rejectDiscarded()
 		args, err := c.in.Next()

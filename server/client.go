@@ -64,20 +64,30 @@ func (c *Client) set(n *node.Node, s *service.Service) {
 	c.node, c.service = n, s
 }
 
+var errNotRunning = fmt.Errorf("%w: the node is not running", node.ErrNotReady)
+
 // ready returns nil if the node serves and holds its part of the data, and otherwise what it waits for.
 func (c *Client) ready() error {
-	return c.with(context.Background(), func(*service.Session) error { return c.node.Ready() })
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if c.node == nil {
+		return errNotRunning
+	}
+	return c.node.Ready()
 }
 
 // with calls do with a session of the running node.
 func (c *Client) with(ctx context.Context, do func(*service.Session) error) error {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
+	if c.service != nil {
+		c.service.AwaitStartup(ctx)
+	}
 	if ctx.Err() != nil {
 		return peer.ErrLate
 	}
 	if c.node == nil {
-		return fmt.Errorf("%w: the node is not running", node.ErrNotReady)
+		return errNotRunning
 	}
 	session := c.service.Open(ctx, new(clientmem.Room), auth.Cluster)
 	defer session.Close()

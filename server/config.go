@@ -97,8 +97,14 @@ type Listen struct {
 // Cluster configures membership and replication.
 type Cluster struct {
 	// Join lists the gossip addresses of seed nodes, which are retried until one answers. A DNS
-	// name may resolve to several. Without seeds, the node bootstraps a new cluster.
+	// name may resolve to several.
+	//
+	// Without seeds, a node with an empty store bootstraps a new cluster. On a fixed gossip port it
+	// first listens for two seconds, and rejoins a cluster that expects its name at that address.
 	Join []string
+	// New makes a node without seeds bootstrap immediately, even if a cluster expects it. It is for
+	// temporary clusters, as in tests and demos.
+	New bool
 	// Bootstrap lets a node with seeds create a cluster, once a majority of them is up and none
 	// is in a cluster. If DNS names in Join give fewer addresses than Replicas, the node first waits
 	// a minute for more. Nodes that DNS hides from each other for longer create separate clusters,
@@ -162,9 +168,6 @@ const (
 	MaxReplicas = node.MaxReplicas
 	// maxValue is the largest Limits.Value: a value is in memory while it travels.
 	maxValue = 64 << 20
-	// foundingWait is for how long a founder looks for a cluster to join first, while
-	// enough of its seeds are up.
-	foundingWait = 5 * time.Second
 )
 
 // Validate checks c as [New] does, without opening files, listeners or the store.
@@ -268,6 +271,8 @@ func (c *Cluster) check(name settingNames) error {
 		return fmt.Errorf("%s %d: want 1 to %d", name("Cluster.Replicas"), c.Replicas, MaxReplicas)
 	case c.BootstrapExpect < 0:
 		return fmt.Errorf("%s %d: want at least 1", name("Cluster.BootstrapExpect"), c.BootstrapExpect)
+	case c.New && len(c.Join) > 0:
+		return fmt.Errorf("%s is for a node without %s", name("Cluster.New"), name("Cluster.Join"))
 	case len(c.Replace) > 0 && len(c.Join) == 0:
 		return fmt.Errorf("%s is for a node that joins a cluster: it needs %s", name("Cluster.Replace"), name("Cluster.Join"))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -18,6 +19,8 @@ import (
 //     it is not tried where nobody could decide on it;
 //   - where they have not, for they are being filled or are down, the process goes on
 //     until they have, and says whom it waits for;
+//   - while the cluster is split, a node that has keys keeps serving, because it could restart on the
+//     other side, and a rolling restart would then discard all of this side's keys;
 //   - whoever sends a second signal ends it at once;
 //   - what could not be handed over is said.
 
@@ -50,8 +53,28 @@ func (i *instance) leaveFirst(ctx context.Context) {
 	if i.Store.outlives() || i.Store.Discard || i.node.Serves() != nil {
 		return
 	}
+	i.outlastSplit(ctx)
 	i.node.Stopping() // new clients should go elsewhere already
 	depart(ctx, i.node, i.Logger)
+}
+
+// outlastSplit blocks while the node has keys and knows of a split, or until ctx is cancelled.
+func (i *instance) outlastSplit(ctx context.Context) {
+	var logged time.Time
+	for {
+		splits := i.pool.View().Network().Splits
+		if len(splits) == 0 || i.node.Stats().Keys == 0 {
+			return
+		}
+		if time.Since(logged) >= neededEvery {
+			what, do := splits[0].Describe()
+			i.Logger.Warn("shutdown delayed: the other cluster lacks this node's data; send a second signal to exit anyway", "reason", what, "advice", do)
+			logged = time.Now()
+		}
+		if !sleep.For(ctx, departPoll) {
+			return
+		}
+	}
 }
 
 // depart makes a node leave, and logs what came of it. ctx ends it early.

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"time"
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
@@ -42,6 +41,7 @@ type start struct {
 
 	defaultName bool // Config.Name was not given, so the store's name takes precedence
 	restarted   bool // this is not the first instance
+	seedless    bool // see membership.NodeMeta; later instances keep it although they get seeds
 	// others and inherited come from an instance that has ended with errReannounce: the gossip
 	// addresses of the nodes that it knew, and its store, which this instance has to close.
 	others    []netip.AddrPort
@@ -75,6 +75,8 @@ type instance struct {
 	local  *service.Service // of the embedded client and --data
 	api    *httpapi.Server
 	resp   *redisapi.Server
+
+	startup chan struct{} // see holdRequests; nil if requests never wait
 
 	httpMemory, redisMemory *budget.Budget // request memory; nil without a plan
 }
@@ -143,13 +145,14 @@ func (i *instance) chooseAddresses() error {
 	if i.restarted {
 		return nil // its seeds include the nodes that it has met, whatever they announce
 	}
+	i.seedless = i.dependsOnCalls()
 	return i.checkLoopback(i.bound, i.announced, n)
 }
 
 // facts returns what this node says of itself by gossip.
 func (i *instance) facts() membership.NodeMeta {
 	facts := membership.NodeMeta{
-		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer,
+		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer, Seedless: i.seedless,
 		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
 	}
 	if i.rejoins != "" {
@@ -217,10 +220,13 @@ func (i *instance) open(ctx context.Context) error {
 	i.fields.Notifications = bus
 	cluster.Keys, cluster.Roster = i.node, roster.New()
 	cluster.Roster.Attach(i.node)
+	if i.listensForCall() {
+		i.startup = make(chan struct{})
+	}
 	i.served = served{i.node, service.Engines{
 		Transactions: transactions, Watches: watches, Notifications: bus, Sentinel: i.newSentinel(), Roster: cluster.Roster,
 		Scripts: service.NewScripts(i.node, bus), Sizes: i.newSizes(valueLimit), Top: i.newMonitor(transactions, substrate),
-		Ledger: watches.Memory,
+		Ledger: watches.Memory, Startup: i.startup,
 	}}
 	i.local = newLocalService(i.served, i.largestValue(), i.Logger.Named("client"))
 	i.resp = redisapi.New(redisapi.Config{
@@ -264,19 +270,6 @@ func (n served) Engines() service.Engines { return n.engines }
 // Load implements httpapi.Node.
 func (n served) Load(ctx context.Context, report func(node.Failure)) httpapi.Load {
 	return n.Node.Load(ctx, report)
-}
-
-// founds reports whether the node may found a cluster.
-func (s *start) founds() bool {
-	return s.rejoins == "" && (s.Cluster.Bootstrap || s.Cluster.BootstrapExpect > 0 || len(s.Cluster.Join) == 0)
-}
-
-// foundingWait is nothing where there is nobody to wait for.
-func (s *start) foundingWait() time.Duration {
-	if len(s.Cluster.Join) == 0 && s.Cluster.BootstrapExpect <= 1 {
-		return 0
-	}
-	return foundingWait
 }
 
 // run runs all parts, and has local reach the node, until ctx ends, one of them fails, or the node has
@@ -334,6 +327,9 @@ func (i *instance) startParts(ctx context.Context, local *Client, ended func()) 
 	}
 	if i.redis != nil {
 		parts = append(parts, part{"redis", i.serveRedis})
+	}
+	if i.startup != nil {
+		parts = append(parts, part{"startup", i.holdRequests}) // stops before the clients are drained
 	}
 	parts = append(parts, part{"sentinel", i.resp.RunSentinel}) // stops first, so that clients learn where to go
 	for _, part := range parts {

@@ -131,7 +131,7 @@ func readiness(n *node.Node) *metrics {
 func networkMetrics(n *node.Node) *metrics {
 	return &metrics{[]metric{
 		gauge("thunderdb_network_faults", "Faults of this node's links to running nodes, such as a blocked port; at most 8."),
-		gauge("thunderdb_foreign_seeds", "Seeds of this node that answer for another cluster."),
+		gauge("thunderdb_foreign_seeds", "Seeds of this node that answer for another cluster; at least 1 if it has found its cluster split."),
 	}, func() ([]float64, error) {
 		links, foreignSeeds := n.NetworkFaults()
 		return []float64{float64(links), float64(foreignSeeds)}, nil

@@ -33,8 +33,7 @@ func (i *instance) next(ctx context.Context, err error) (*start, error) {
 	case errors.Is(err, node.ErrForsaken):
 		i.Logger.Warn("the members of the cluster to join are unreachable or were force-removed: retrying "+i.setting("Cluster.Join"),
 			"name", i.Name)
-		next = i.again()
-		next.rejoins = "" // as if it had never heard of that cluster
+		next = i.afterLostCluster()
 	default:
 		return nil, err
 	}
@@ -120,13 +119,19 @@ func (i *instance) rejoin() start {
 	}
 	next.Cluster.Replace = nil // it comes back to a place of its own
 	// The store may have lost the peers' addresses.
-	next.Cluster.Join = slices.Clone(next.Cluster.Join)
+	next.Cluster.Join = i.knownSeeds()
+	return next
+}
+
+// knownSeeds returns the node's seeds, and the gossip addresses of all other nodes that it knows.
+func (i *instance) knownSeeds() []string {
+	seeds := slices.Clone(i.Cluster.Join)
 	for _, n := range i.pool.View().Nodes() {
-		if n.Name != i.Name && n.Gossip != "" && !slices.Contains(next.Cluster.Join, n.Gossip) {
-			next.Cluster.Join = append(next.Cluster.Join, n.Gossip)
+		if n.Name != i.Name && n.Gossip != "" && !slices.Contains(seeds, n.Gossip) {
+			seeds = append(seeds, n.Gossip)
 		}
 	}
-	return next
+	return seeds
 }
 
 // empty removes all that a node keeps.

@@ -55,6 +55,8 @@ type Engines struct {
 	Sizes   *Sizes
 	// Ledger accounts for the subscriptions, tracked keys and unsent events of all of the node's clients.
 	Ledger *clientmem.Ledger
+	// Startup is closed when requests need not wait any longer; see [Service.AwaitStartup].
+	Startup <-chan struct{}
 }
 
 // Assembled is a Node with engines.

@@ -13,7 +13,11 @@ import (
 // usually its symptoms. Only Self, Pool and Stats have to be set, and State if there is a ring.
 func (v *View) WithNetwork(problems []Problem) []Problem {
 	var faults []netdiag.Fault
-	var found, warnings []Problem
+	var warnings []Problem
+	found, splitFrom := v.splits()
+	for i := range found {
+		found[i].State = deferToSplit(found[i], problems)
+	}
 	for _, name := range slices.Sorted(maps.Keys(v.Stats)) {
 		report := v.Stats[name].Network
 		if report == nil {
@@ -22,6 +26,8 @@ func (v *View) WithNetwork(problems []Problem) []Problem {
 		faults = append(faults, report.Faults...)
 		for _, seed := range report.Seeds {
 			switch p := v.seedProblem(name, seed); {
+			case slices.Contains(splitFrom, seed.Cluster):
+				// The split says more.
 			case p.Warning == "":
 				found = append(found, p)
 			case v.State != nil: // a node that is still looking for its cluster explains its seeds already

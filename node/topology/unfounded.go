@@ -66,6 +66,8 @@ func (k *Keeper) whyNotFounder(self *membership.Node, view *membership.View) err
 	switch {
 	case !k.cfg.Founder && !recovers:
 		return whyNotJoined(view, silent)
+	case view.Network().AwaitsCall:
+		return &Unfounded{"a cluster expects a member at this address, which may be this node", "Wait a few seconds"}
 	case onlyOwnSeed && len(view.Foreign()) > 0:
 		return &Unfounded{
 			fmt.Sprintf("--join lists only this node, but cluster %s expects a member at its address", view.Foreign()[0]),

@@ -66,6 +66,7 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 	cfg.Limits.Memory = min(server.HeapLimit(), debug.SetMemoryLimit(-1)) / int64(nodes)
 	for i := range nodes {
 		cfg.Name = fmt.Sprintf("n%d", i+1)
+		cfg.Cluster.New = i == 0 // A node that was added to an earlier demo may still be running.
 		cfg.Logger = logger.Named(cfg.Name)
 		cfg.Listen.HTTP, cfg.Listen.Redis = http.of(i), redis.of(i)
 		cfg.Listen.Sentinel = sentinel.of(i)

@@ -30,7 +30,8 @@ type Fault struct {
 type Report struct {
 	Faults []Fault `json:"faults,omitempty"`
 	// Seeds are those that answer for another cluster, or that are not gossip addresses.
-	Seeds []Seed `json:"seeds,omitempty"`
+	Seeds  []Seed  `json:"seeds,omitempty"`
+	Splits []Split `json:"splits,omitempty"`
 }
 
 // OtherClusters returns the seeds that answer for another cluster. r may be nil.

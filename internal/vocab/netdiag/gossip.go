@@ -12,6 +12,12 @@ type Gossip struct {
 	OneWay []string
 	// Failed lists the nodes whose gossip address has failed the latest connection.
 	Failed []FailedDial
+	// Splits lists the nodes that were recently met on the other side of a split, sorted by address.
+	Splits []Split
+	// AwaitsCall says that a cluster has contacted this node's address, and may yet call it by name.
+	AwaitsCall bool
+	// Caller is the gossip address of the member whose call this node has followed, or "".
+	Caller string
 }
 
 // FailedDial is a connection to a node's gossip address that has failed.
@@ -23,5 +29,6 @@ type FailedDial struct {
 // Equal reports whether two observations are the same.
 func (g *Gossip) Equal(o *Gossip) bool {
 	return slices.Equal(g.Seeds, o.Seeds) && slices.Equal(g.NoUDP, o.NoUDP) &&
-		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed)
+		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) &&
+		slices.Equal(g.Splits, o.Splits) && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller
 }

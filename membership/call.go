@@ -1,0 +1,156 @@
+package membership
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+)
+
+// A node that has no seeds and has lost its store cannot find its cluster, so the cluster calls it:
+//
+//  1. Every Timing.Join, members call the nodes that are down, and the first nodes: those without
+//     seeds, and the members' own seeds. A call names the node and its gossip address.
+//  2. First nodes are called even while they seem up, because a restart can be faster than the
+//     failure detector. They are also called after they have left the ring, because a node with the
+//     memory store leaves whenever it stops. Members tell later members about them.
+//  3. A node without seeds and without a cluster joins the caller's, if the name, the address and the
+//     gossip key are its own. All other calls are ignored.
+//  4. If such a node has created a cluster in the meantime, both sides record a split.
+//
+// This file is the caller's side, and called.go the receiver's.
+
+const (
+	// callersPerRound is about how many members of a large cluster call in each round.
+	callersPerRound = 8
+	// callRounds is after how many rounds a call's connection times out. Calls overlap, so that one
+	// to a host that is rebooting does not delay the next.
+	callRounds = 4
+)
+
+// keepCalling applies rules 1 and 2 until ctx is cancelled.
+func (p *Pool) keepCalling(ctx context.Context) {
+	var calling sync.WaitGroup
+	defer calling.Wait()
+	var briefed time.Time
+	for range sleep.Ticks(ctx, p.cfg.Timing.Join) {
+		if !isAdmitted(p.self.Load().facts.Cluster) {
+			continue
+		}
+		others := p.othersUp()
+		if len(others) > 0 && time.Since(briefed) >= p.cfg.Timing.Rejoin {
+			briefed = time.Now()
+			calling.Go(func() { p.brief(others[rand.IntN(len(others))]) })
+		}
+		if rand.IntN(len(others)+1) >= callersPerRound {
+			continue
+		}
+		for _, callee := range p.callees() {
+			message := callMessage{From: p.identity(), To: callee}
+			if p.table.answersPackets(callee) {
+				_, _ = p.net.WriteTo(message.encode(nackMsg), callee.Gossip) // The next round repeats it.
+				continue
+			}
+			calling.Go(func() { p.call(message) })
+		}
+	}
+}
+
+// identity returns this node's name and gossip address.
+func (p *Pool) identity() knownPeer { return knownPeer{Name: p.cfg.Name, Gossip: p.Addr()} }
+
+// othersUp returns the other nodes that are not down.
+func (p *Pool) othersUp() []knownPeer {
+	var others []knownPeer
+	for _, n := range p.View().Nodes() {
+		if n.Name != p.cfg.Name && n.Status != Down {
+			others = append(others, n.identity())
+		}
+	}
+	return others
+}
+
+// callees returns the nodes to call in one round: all first nodes, and a sample of the missing ones.
+func (p *Pool) callees() []knownPeer {
+	callees := p.first.all()
+	missing := p.table.missing()
+	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
+	for _, n := range missing[:min(len(missing), maxDials)] {
+		if !slices.Contains(callees, n) {
+			callees = append(callees, n)
+		}
+	}
+	return slices.DeleteFunc(callees, func(n knownPeer) bool { return n.Gossip == p.Addr() })
+}
+
+// call sends a call over TCP, and records a split if the reply shows one.
+func (p *Pool) call(message callMessage) {
+	theirs, reply := p.net.exchange(message.To.Gossip, message, callRounds*p.cfg.Timing.Join)
+	if reply.Split {
+		p.recordSplit(netdiag.Split{Founder: message.To.Name, Node: message.To.Name, Addr: message.To.Gossip, Cluster: theirs.cluster})
+	}
+}
+
+// brief tells a member about the first nodes that are absent, which it may never have met.
+func (p *Pool) brief(member knownPeer) {
+	up := p.othersUp()
+	absent := slices.DeleteFunc(p.first.seedless(), func(n knownPeer) bool { return slices.Contains(up, n) })
+	if len(absent) > 0 {
+		p.net.exchange(member.Gossip, callMessage{From: p.identity(), To: member, Absent: absent}, p.cfg.Timing.Stream)
+	}
+}
+
+// exchange sends a message on a new connection, and returns the reply with its stamp. Both are zero if
+// there is none. It records no contact, because the regular dials diagnose the network.
+func (t *transport) exchange(addr string, message callMessage, timeout time.Duration) (stamp, callMessage) {
+	if t.loses(addr, false) {
+		return stamp{}, callMessage{}
+	}
+	conn, err := t.sockets.dial(t.ctx, addr, timeout)
+	if err != nil {
+		return stamp{}, callMessage{}
+	}
+	s := &stream{Conn: conn, t: t, addr: addr, name: message.To.Name}
+	s.stop = context.AfterFunc(t.ctx, func() { _ = conn.Close() })
+	defer s.Close()
+	_ = s.SetDeadline(time.Now().Add(timeout)) // It fails only on a closed connection.
+	theirs, body, err := s.roundTrip(message.encode(pingMsg))
+	if err != nil {
+		return stamp{}, callMessage{}
+	}
+	reply, _ := decodeCall(body)
+	return theirs, reply
+}
+
+// roundTrip writes a message and returns the decrypted reply, from whichever cluster it comes.
+func (s *stream) roundTrip(message []byte) (stamp, []byte, error) {
+	if _, err := s.Write(message); err != nil {
+		return stamp{}, nil, err
+	}
+	theirs, err := readStamp(s.Conn)
+	if err != nil {
+		return stamp{}, nil, err
+	}
+	key := s.t.keys.find(theirs.key)
+	if key == nil {
+		return stamp{}, nil, ErrKey
+	}
+	sealed, err := s.body()
+	if err != nil {
+		return stamp{}, nil, err
+	}
+	body, err := key.open(sealed, &theirs)
+	return theirs, body, err
+}
+
+// answerCall replies to a call. It returns io.EOF, at which memberlist closes a stream without logging.
+func (s *stream) answerCall(theirs *stamp, message callMessage) error {
+	reply := s.t.gate.called(theirs.cluster, message)
+	_, _ = s.Write(reply.encode(ackMsg)) // The caller repeats its call.
+	return io.EOF
+}

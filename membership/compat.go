@@ -1,0 +1,86 @@
+package membership
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// Releases up to d0a25a59 send no calls. But every Timing.Rejoin they offer their state to seeds and
+// missing members, and for Timing.Dead that state still lists a node that is down. A node without
+// seeds takes such an offer for a call. After any other gossip from a cluster, it waits for the offer.
+
+// overhear inspects gossip that is not a call.
+func (p *Pool) overhear(theirs *stamp, body []byte) {
+	if !p.cfg.Facts.Seedless || !p.seeks() || !isAdmitted(theirs.cluster) {
+		return
+	}
+	if message, ok := callInState(body, theirs.boot, p.identity()); ok {
+		p.called(theirs.cluster, message)
+		return
+	}
+	// The sender may first have to find out that this node is down.
+	p.unnamed.begin(time.Now().Add(p.cfg.Timing.Silence + p.cfg.Timing.Rejoin))
+	sleep.Wake(p.changed)
+}
+
+// callInState returns a call to self if body is a push/pull that lists it. boot identifies the sender.
+func callInState(body []byte, boot uint64, self knownPeer) (callMessage, bool) {
+	if len(body) == 0 || body[0] != pushPullMsg || checkPushPull(body[1:]) != nil {
+		return callMessage{}, false
+	}
+	decoder := codec.NewDecoderBytes(body[1:], new(codec.MsgpackHandle))
+	var header struct{ Nodes int }
+	if err := decoder.Decode(&header); err != nil {
+		return callMessage{}, false
+	}
+	var message callMessage
+	for range header.Nodes {
+		var state struct { // The fields are memberlist's.
+			Name       string
+			Addr, Meta []byte
+			Port       uint16
+		}
+		if err := decoder.Decode(&state); err != nil {
+			return callMessage{}, false
+		}
+		listed := knownPeer{Name: state.Name, Gossip: hostPort(state.Addr, state.Port)}
+		if listed == self {
+			message.To = listed
+		} else if facts, err := decodeFacts(state.Meta); err == nil && facts.Boot == boot {
+			message.From = listed
+		}
+	}
+	return message, message.To == self && !message.From.invalid()
+}
+
+// unnamedCaller is the one wait for a cluster to say which node it expects at this address. It is safe
+// for concurrent use.
+type unnamedCaller struct {
+	mu    sync.Mutex // guards until
+	until time.Time  // zero until the wait begins
+}
+
+func (u *unnamedCaller) begin(until time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.until.IsZero() {
+		u.until = until
+	}
+}
+
+// dismiss ends the wait, because the cluster has called another node.
+func (u *unnamedCaller) dismiss() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.until = time.Now()
+}
+
+func (u *unnamedCaller) pending() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return time.Now().Before(u.until)
+}
