@@ -5,7 +5,9 @@ RUN go mod download
 COPY . .
 # --build-arg VERSION=… overrides the version that .ci/version finds.
 ARG VERSION
-RUN version=${VERSION:-$(.ci/version)} \
+# A copy of the source may have Windows line ends, with which the scripts would not run.
+RUN sed -i 's/\r$//' .ci/version .ci/licenses \
+ && version=${VERSION:-$(.ci/version)} \
  && CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -buildvcs=false -o /out/thunderdb \
     -ldflags="-s -w -X github.com/thunderdb/thunderdb/server.linkedVersion=$version" ./cmd/thunderdb \
  && .ci/licenses >/out/LICENSES \
