@@ -112,13 +112,14 @@ func (k *keyspace) measure(ctx context.Context, c *cluster, conn *respClient, si
 	if err != nil {
 		return err
 	}
+	loadRow := "load the next " + inMillions(k.step)
 	for _, q := range []query{
 		{"list a prefix of 10 keys", 9, 10, func() (int, error) { return count(db.Keys(ctx, prefix())) }},
 		{"the same with `KEYS`", 9, 10, func() (int, error) { return length(conn.Do("KEYS", prefix()+"*")) }},
 		{"100 sorted keys", 9, 100, func() (int, error) { return count(db.SortedKeys(ctx, thunder.KeyRange{Start: prefix()}, 100)) }},
 		{"`DBSIZE`", 51, size, dbSize},
 		{"`SCAN 0 COUNT 10`", 51, scanned, scan},
-		{"load the next " + inMillions(k.step), 1, 0, func() (int, error) { return 0, k.load(ctx, db, k.step) }},
+		{loadRow, 1, 0, func() (int, error) { return 0, k.load(ctx, db, k.step) }},
 		{"`FLUSHALL`, then `DBSIZE`", 1, 0, func() (left int, err error) {
 			if k.keys, err = 0, conn.pipeline(args{"FLUSHALL"}); err != nil {
 				return 0, err
@@ -130,6 +131,10 @@ func (k *keyspace) measure(ctx context.Context, c *cluster, conn *respClient, si
 		cell, err := q.measure(c)
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.name, err)
+		}
+		if q.name == loadRow { // The manual takes the time of a load from the peers subcommand.
+			log.Println(q.name, cell)
+			continue
 		}
 		k.add(q.name, cell)
 	}

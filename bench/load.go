@@ -212,7 +212,7 @@ func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, l
 	})
 }
 
-// takeTurns measures a workload on two clusters alternately. Each has its shares of the keys.
+// takeTurns measures a workload on one cluster, or on two alternately. Each has its shares of the keys.
 func takeTurns(ctx context.Context, sides []*cluster, shares [2][][]string, w workload, rounds int, length time.Duration) ([2]throughput, error) {
 	var results [2]throughput
 	for range rounds {
