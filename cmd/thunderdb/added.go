@@ -1,29 +1,16 @@
 package main
 
-// This file runs the nodes that users add to the cluster of docker-compose.yml. Compose does not
-// recreate the container of a `run`, so these nodes share a volume, with a store for each name:
-//
-//   - serve-added runs a new node in the container of `docker compose run node`.
-//   - resume-added is a service that `docker compose up` starts; see added_resume.go.
-//   - The disk store's lock keeps a node from running twice.
-//   - A node that has left the cluster deletes its store.
+// The commands in this file run the services `node` and `added` of docker-compose.yml.
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
-)
 
-// addedNodes is the directory of the added nodes' stores, and the flags of serve that they share.
-type addedNodes struct {
-	dir   string
-	flags []string
-}
+	"github.com/thunderdb/thunderdb/internal/tool/added"
+)
 
 func newServeAddedCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -34,7 +21,9 @@ func newServeAddedCommand() *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 	}
 	name := cmd.Flags().String("name", "", "node `NAME`, unique in the cluster (default: the host name)")
+	service := cmd.Flags().String("scaled-service", "", "Compose `SERVICE` whose scaled containers take over members of the cluster at --addr")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		scaled := *name == "" && *service != "" && added.InService(cmd.Context(), *service)
 		if *name == "" {
 			if *name, err = os.Hostname(); err != nil {
 				return fmt.Errorf("get the host name: %w", err)
@@ -43,7 +32,12 @@ func newServeAddedCommand() *cobra.Command {
 		if !isFileName(*name) {
 			return usageError{fmt.Errorf("--name %q: want a name that is also valid for a directory", *name)}
 		}
-		return addedNodes{dir: args[0], flags: args[1:]}.serve(cmd.Context(), *name, cmd.ErrOrStderr())
+		return withAddedNodes(cmd, args, func(nodes added.Nodes) error {
+			if scaled {
+				return nodes.RunScaled(cmd.Context(), *name)
+			}
+			return nodes.RunOneOff(cmd.Context(), *name)
+		})
 	}
 	return cmd
 }
@@ -52,17 +46,37 @@ func isFileName(name string) bool {
 	return name != "." && filepath.IsLocal(name) && filepath.Base(name) == name
 }
 
-// serve runs a node as the serve command does, until ctx is done or the node has left the cluster.
-func (a addedNodes) serve(ctx context.Context, name string, log io.Writer, flags ...string) error {
-	store := filepath.Join(a.dir, name)
-	root := newRootCommand()
-	root.SetArgs(slices.Concat([]string{"serve"}, a.flags, flags, []string{"--name=" + name, "--store=disk:" + store}))
-	root.SetErr(log)
-	if err := root.ExecuteContext(ctx); err != nil || ctx.Err() != nil {
+func newResumeAddedCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "resume-added DIR -- [SERVE FLAGS]",
+		Short: "Run the members whose stores are in DIR, for docker-compose.yml",
+		Long: `Resume-added runs a node for each store in DIR that belongs to a member of the cluster at
+--addr and is not in use. It tries each store once, so a node that is stopped later stays
+stopped. It runs until it is interrupted, even if there is no such store.`,
+		Example: "  docker compose up",
+		Hidden:  true,
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return withAddedNodes(cmd, args, func(nodes added.Nodes) error { return nodes.Resume(cmd.Context()) })
+		},
+	}
+}
+
+// withAddedNodes calls run for the directory and the flags of serve in args.
+func withAddedNodes(cmd *cobra.Command, args []string, run func(added.Nodes) error) error {
+	token, err := nodeTokenOf(cmd)
+	if err != nil {
 		return err
 	}
-	if err := os.RemoveAll(store); err != nil {
-		return fmt.Errorf("delete the store of %s, which has left the cluster: %w", name, err)
+	seeds, err := clientPerAddr(cmd)
+	defer func() {
+		for _, seed := range seeds {
+			seed.Close()
+		}
+	}()
+	if err != nil {
+		return err
 	}
-	return nil
+	cluster := &composeCluster{seeds: seeds, flags: args[1:], sharedLog: cmd.Name() == "resume-added", stderr: cmd.ErrOrStderr()}
+	return run(added.Nodes{Dir: args[0], Token: token, Cluster: cluster})
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/added"
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
@@ -68,11 +69,11 @@ func (c *addedCluster) awaitMember(name, status string) (member *client.Member) 
 func TestAddedNodeIsResumedUntilItLeaves(t *testing.T) {
 	t.Parallel()
 	c := newAddedCluster(t)
-	added := c.add("n4", "--weight=2", "--zone=b")
+	n4 := c.add("n4", "--weight=2", "--zone=b")
 	c.awaitMember("n4", "alive")
 	early := c.resume()
 	early.await(early.stderr, `^n4 \| not running here: .* is in use`)
-	if code := added.stop(); code != exitDone {
+	if code := n4.stop(); code != exitDone {
 		t.Fatalf("the added node exited with %d", code)
 	}
 	c.awaitMember("n4", "down")
@@ -115,7 +116,7 @@ func TestResumeAsksEverySeedAboutMembership(t *testing.T) {
 		want  error
 	}{
 		"member":                  {[]client.Cluster{with}, nil},
-		"removed":                 {[]client.Cluster{without}, errNotMember},
+		"removed":                 {[]client.Cluster{without}, added.ErrNotMember},
 		"only one seed knows it":  {[]client.Cluster{without, outdated, with}, nil},
 		"it may be draining":      {[]client.Cluster{draining}, nil},
 		"no seed has a majority":  {[]client.Cluster{outdated}, context.DeadlineExceeded},
