@@ -16,7 +16,9 @@ import (
 //     other line ends the search, so ordinary text in a stream is not delayed.
 //   - Syntax that is also plausible as text, such as "a=1 b", needs more evidence: a comment, or an
 //     unmistakable line. Without that, it is read as text with a warning.
-//   - If the file name suggests a kind, half of the first lines are enough.
+//   - If the file name suggests a kind, half of the first lines are enough. So is a section header on the first.
+//   - Syntax that is common in text, such as "Sign in: x" or "title:My Shop", counts only under such a file
+//     name, and needs more than half of the lines. A setting that repeats, as in "user:a" and "user:b", is a key prefix.
 
 // Kind is a kind of file that must not be read as text.
 type Kind struct {
@@ -26,6 +28,8 @@ type Kind struct {
 	extensions []string
 	// sure and plausible match lines of this kind. Only the latter are plausible as text too.
 	sure, plausible *regexp.Regexp
+	// loose matches lines that are common in text too. Its match identifies the setting.
+	loose *regexp.Regexp
 	// enough is the number of sure lines that settles the matter whatever follows.
 	enough int
 	// repeats is set if plausible lines count toward enough. As text, they would overwrite each other.
@@ -37,8 +41,11 @@ type Kind struct {
 const (
 	convertAdvice = "convert it to a JSON object of keys and values"
 	envName       = `[A-Za-z_]\w*`
-	settingName   = `([\pL\d_./-]|\\.)+`
-	redisCommand  = `([MP]?SETEX|M?SET(NX)?|HM?SET|HSETNX|[LR]PUSH|[SZX]ADD|GEOADD|PFADD|SETBIT|DEL|UNLINK|P?EXPIRE(AT)?|SELECT|` +
+	settingName   = `([\pL\d_./-]|\\.|\[\d+\])+`
+	// shellVariable matches the ways in which shells print and declare a variable.
+	shellVariable = `(export|declare|typeset|readonly|local)(\s+-[-a-zA-Z]+)+\s+` + envName + `(=|$)|` +
+		`(declare|typeset|readonly)\s+[A-Z_][A-Z\d_]*=|\$[Ee]nv:` + envName + `\s*=`
+	redisCommand = `([MP]?SETEX|M?SET(NX)?|HM?SET|HSETNX|[LR]PUSH|[SZX]ADD|GEOADD|PFADD|SETBIT|DEL|UNLINK|P?EXPIRE(AT)?|SELECT|` +
 		`[HZ]?INCRBY(FLOAT)?|INCR|DECR(BY)?|[HX]DEL|[LSZ]REM|XGROUP|` +
 		`(BF|CF|CMS|TOPK|TDIGEST|TS|JSON|FT|GRAPH)\.(M?ADD(NX)?|M?SET|INSERT|RESERVE|CREATE|\w*INCRBY|INITBY\w+|ARRAPPEND|MERGE|SUGADD|LOADCHUNK|QUERY))`
 )
@@ -46,33 +53,46 @@ const (
 // comment also matches the fence around a file that was copied from Markdown.
 var comment = regexp.MustCompile("^([#!;]|// |```)")
 
+var (
+	sectionHeader = regexp.MustCompile(`^\[+[^\]]+\]+\s*$`)
+	// typicalKey matches a line of text whose key is like user:1 or a URL.
+	typicalKey = regexp.MustCompile(`^[^\s=:]+:(\d+[\s:]|//)`)
+)
+
 // kinds is in order of preference.
 var kinds = []Kind{
 	{
 		Name: "JSON", Advice: "import it as NDJSON", enough: 1,
 		sure: regexp.MustCompile(`^\s*(\[\s*)?\{\s*"([^"\\]|\\.)*"\s*:|^\s*(\[\s*\{?|\{)\s*$`),
 	},
-	{Name: "XML", Advice: convertAdvice, enough: 1, sure: regexp.MustCompile(`^<(\?xml|!DOCTYPE) `)},
+	{
+		Name: "XML", Advice: convertAdvice, enough: 1, extensions: []string{".xml", ".config", ".plist", ".resx"},
+		sure:  regexp.MustCompile(`^<(\?xml|!DOCTYPE) `),
+		loose: regexp.MustCompile(`^<.*>\s*$`),
+	},
 	{
 		Name: "Redis commands", Advice: "pipe it to redis-cli", enough: 2, repeats: true, extensions: []string{".redis"},
 		sure:      regexp.MustCompile(`^(` + redisCommand + ` \S+ |(MULTI|FLUSHALL|FLUSHDB)$)`),
 		plausible: regexp.MustCompile(`^((?i)` + redisCommand + `|APPEND|RENAME|RESTORE|AUTH) .`),
 	},
 	{
-		Name: "a .env file", Advice: convertAdvice, enough: 3, extensions: []string{".env"}, multiline: true,
-		sure:      regexp.MustCompile(`^(export\s+` + envName + `=|[A-Z]+_[A-Z\d_]*=[^\s=]|[A-Z\d]+=[^\s=]+\s|` + envName + `=(["']|\S*$))`),
+		Name: "a .env file", Advice: convertAdvice, enough: 3, extensions: []string{".env", ".envrc", ".sh", ".csh", ".fish"}, multiline: true,
+		sure:      regexp.MustCompile(`^(` + shellVariable + `|export\s+` + envName + `=|[A-Z]+_[A-Z\d_]*=[^\s=]|[A-Z\d]+=[^\s=]+\s|` + envName + `=(["']|\S*$))`),
 		plausible: regexp.MustCompile(`^` + envName + `=`),
+		loose:     regexp.MustCompile(`^(?i:export|declare|typeset|readonly|local|env|setenv|setx?|unset)\s+(-\w+\s+)*"?` + envName),
 	},
 	{
 		Name: "YAML", Advice: convertAdvice + ", as with yq -o json", enough: 3, extensions: []string{".yaml", ".yml"},
 		sure:      regexp.MustCompile(`^(---( |$)|%YAML |(- +)?("[^"]*"|'[^']*'|[^\s:=]+):([ \x{a0}]|$))`),
 		plausible: regexp.MustCompile(`^(- |[^\s=]+: )`),
+		loose:     regexp.MustCompile(`^([^:{\[]|\{+\w+\}|\[\w+\])+:([\s\x{a0}]|$)`),
 	},
 	{
 		Name: "a .properties, INI or TOML file", Advice: convertAdvice, enough: 3, multiline: true,
-		extensions: []string{".properties", ".ini", ".toml", ".conf", ".cfg", ".env"},
-		sure:       regexp.MustCompile(`^(\[+[^\]]+\]+\s*$|[a-z][\w-]*(\.[\w-]+)+=[^\s=]|(export\s+)?(` + settingName + `|"[^"]*")(\s+[=:](\s|$)|: |=(["']|\S*$)))`),
+		extensions: []string{".properties", ".ini", ".toml", ".conf", ".cfg", ".cnf", ".prefs", ".env"},
+		sure:       regexp.MustCompile(`^(\[+[^\]]+\]+\s*$|[a-z][\w-]*(\.[\w-]+|\[\d+\])+=[^\s=]|(export\s+)?(` + settingName + `|"[^"]*")(\s+[=:](\s|$)|: |=(["']|\S*$)))`),
 		plausible:  regexp.MustCompile(`^(` + settingName + `\s*=|[\]}],?$)`),
+		loose:      regexp.MustCompile(`^([^\s=]+=[^\s=]|[^\s:=]+:|(\S+\\ )+\S+|\S+( [\pL\d_.-]+)+\s+=|\p{Lu}\p{Ll}+( \pL+)+=)`),
 	},
 }
 
@@ -125,12 +145,18 @@ type evidence struct {
 
 	sure, plausible, against int
 	comments                 int
+	loose                    []string // has the matches of Kind.loose
+	typical                  int      // counts those of them that also match typicalKey
+	colons                   bool     // another of them ends its name with a colon
+	sectioned                bool     // the first line is a section header of this kind
 
 	continued bool // the last line ended with a backslash
 	quote     byte // opened a value that is not closed yet, or 0
 }
 
 func (e *evidence) matches() int { return e.sure + e.plausible }
+
+func (e *evidence) lines() int { return e.matches() + len(e.loose) + e.against }
 
 // settled reports whether enough lines have matched.
 func (e *evidence) settled() bool {
@@ -142,7 +168,7 @@ func (e *evidence) settled() bool {
 
 // undecided reports whether further lines matter.
 func (e *evidence) undecided() bool {
-	if e.settled() || e.matches()+e.against >= sampleRows {
+	if e.settled() || e.lines() >= sampleRows {
 		return false
 	}
 	return e.against == 0 || e.named
@@ -158,13 +184,24 @@ const (
 	likelyAndNamed
 )
 
+// confirmsName reports whether the lines suffice for a file whose name suggests the kind.
+func (e *evidence) confirmsName() bool {
+	loose := len(e.loose) - e.typical
+	against := e.against
+	if !e.colons { // Only beside "title:My Shop" may "timeout:30 seconds" be a setting.
+		against += e.typical
+	}
+	if e.matches() == 0 {
+		return loose > against
+	}
+	return e.sectioned || e.matches()+loose >= against
+}
+
 func (e *evidence) verdict() verdict {
 	switch {
-	case e.matches() == 0:
-		return unlikely
-	case e.named && e.matches() >= e.against:
+	case e.named && e.confirmsName():
 		return likelyAndNamed
-	case e.against > 0:
+	case e.matches() == 0 || e.against > 0:
 		return unlikely
 	case e.sure > 0 || e.comments > 0 || e.settled():
 		return likely
@@ -186,11 +223,22 @@ func (e *evidence) add(line string) {
 		e.comments++
 		return
 	case e.kind.sure.MatchString(trimmed):
+		if e.lines() == 0 {
+			e.sectioned = sectionHeader.MatchString(trimmed)
+		}
 		e.sure++
 	case e.kind.plausible != nil && e.kind.plausible.MatchString(trimmed):
 		e.plausible++
-	case e.matches() > 0 && (trimmed != line || !strings.ContainsAny(line, " \t")):
+	case e.matches()+len(e.loose) > 0 && (trimmed != line || !strings.ContainsAny(line, " \t")):
 		return // it is no record of text either
+	case e.isLoose(trimmed):
+		setting := e.kind.loose.FindString(trimmed)
+		e.loose = append(e.loose, setting)
+		if typicalKey.MatchString(trimmed) {
+			e.typical++
+		} else if strings.HasSuffix(setting, ":") {
+			e.colons = true
+		}
 	default:
 		e.against++
 		return
@@ -199,6 +247,15 @@ func (e *evidence) add(line string) {
 		e.continued = strings.HasSuffix(line, `\`)
 		e.quote = openQuote(line)
 	}
+}
+
+// isLoose reports whether a line counts as a further setting because of the file's name.
+func (e *evidence) isLoose(line string) bool {
+	if !e.named || e.kind.loose == nil {
+		return false
+	}
+	setting := e.kind.loose.FindString(line)
+	return setting != "" && !slices.Contains(e.loose, setting)
 }
 
 // openQuote returns the quote that starts the value of an assignment and is not closed, or 0.
