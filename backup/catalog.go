@@ -52,6 +52,7 @@ type Backup struct {
 
 	irregular  atomic.Value // *irregular, once Check has succeeded
 	target     Target
+	onlyDB     *int    // set by OnlyDatabase
 	after      *Backup // that it has the changes since, nil where it has all
 	understood bool    // its manifest was parsed and has a known format
 	denied     bool    // its manifest cannot be read for lack of permission

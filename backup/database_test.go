@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -45,5 +46,16 @@ func TestBackupsCarryAllDatabasesAndNoticeAFlush(t *testing.T) {
 	totals, err := saved.Restore(t.Context(), from, "", KeepVersions, nil)
 	if err != nil || totals.Stored != 2200 || export(t, from) != want {
 		t.Errorf("restore after FLUSHALL: %+v, %v", totals, err)
+	}
+}
+
+func TestRestoreRefusesAClientOfAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	saved := backUp(t, startNode(t), dir(t.TempDir()), true)
+	db, err := client.Options{DB: 3, Tries: 1}.New("127.0.0.1:1")
+	must(t, err)
+	defer db.Close()
+	if _, err := saved.Restore(t.Context(), db, "", Missing, nil); !errors.Is(err, client.ErrBadRequest) {
+		t.Errorf("got %v, want ErrBadRequest", err)
 	}
 }

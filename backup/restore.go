@@ -21,6 +21,14 @@ type Content struct {
 	Invalid int64 // records that cannot be restored; those without a readable key count for every prefix
 }
 
+// OnlyDatabase returns a view of the backup whose Check, Restore and DryRun skip the keys of other databases.
+func (b *Backup) OnlyDatabase(db int) *Backup {
+	return &Backup{
+		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Invalid: b.Invalid, Fallback: b.Fallback,
+		target: b.target, onlyDB: &db, after: b.after, understood: b.understood, denied: b.denied,
+	}
+}
+
 // Check reads the whole backup, with those that it consists of, and says what it has of the keys
 // with a prefix. The error is ErrDamaged where it is not as it was written.
 func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
@@ -57,7 +65,11 @@ func (b *Backup) values(ctx context.Context, prefix string, known *irregular, vi
 		if r.invalid != nil && r.key == "" {
 			return visit(r, false)
 		}
-		if r.deleted || r.key == LeaseKey || !bytes.HasPrefix(namespace.ClientKey([]byte(r.key)), []byte(prefix)) {
+		db, key := namespace.Split([]byte(r.key))
+		if b.onlyDB != nil && int(db) != *b.onlyDB {
+			return nil
+		}
+		if r.deleted || r.key == LeaseKey || !bytes.HasPrefix(key, []byte(prefix)) {
 			return nil
 		}
 		return visit(r, !r.expires.IsZero() && !r.expires.After(now))
@@ -122,6 +134,9 @@ func (b *Backup) DryRun(ctx context.Context, db *client.Client, prefix string, r
 func (b *Backup) send(
 	ctx context.Context, db *client.Client, prefix string, report func(client.BulkLine), opts ...client.Option,
 ) (totals client.BulkLine, invalid []string, err error) {
+	if db.DB() != 0 { // It would receive the keys of database 0.
+		return totals, nil, fmt.Errorf("%w: a restore needs a client without Options.DB; select a database with OnlyDatabase", client.ErrBadRequest)
+	}
 	if b.surveyed() == nil {
 		if _, err := b.Check(ctx, prefix); err != nil {
 			return totals, nil, err

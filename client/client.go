@@ -43,8 +43,8 @@ type Options struct {
 	// The client learns the ring in the background and follows its changes. It falls back to any node
 	// if the owner fails or cannot be reached at its advertised address.
 	RouteToOwner bool
-	// DB selects a database, 0 to 15, for the methods on single keys, listings and DeleteRange. Unless it
-	// is 0, Batch, Txn, Watch, Import and the exports fail with [ErrBadRequest].
+	// DB selects a database, 0 to 15, for the methods on single keys, listings, DeleteRange, Txn and Watch,
+	// and for imported records that name none. Unless it is 0, Batch and the exports fail with [ErrBadRequest].
 	DB int
 }
 

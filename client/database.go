@@ -10,6 +10,9 @@ import (
 // those that cannot honor it. Commands and explanations set it themselves.
 var keyRoutes = []string{"/v1/kv/", "/v1/keys", "/v1/batch", "/v1/txn", "/v1/watch", "/v1/bulk", "/v1/export"}
 
+// DB returns the database that [Options.DB] has selected.
+func (c *Client) DB() int { return c.db }
+
 // inDatabase returns r, or a copy that selects the client's database.
 func (c *Client) inDatabase(r *request) *request {
 	if c.db == 0 || !slices.ContainsFunc(keyRoutes, func(route string) bool { return strings.HasPrefix(r.path, route) }) {

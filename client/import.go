@@ -69,7 +69,8 @@ func (c *Client) Import(
 	var err error
 	if proxied {
 		parts := importParts{client: c, request: r, progress: progress, opts: opts, ndjson: format.is(NDJSON)}
-		parts.canPut = parts.ndjson && !settings.KeepVersions && !settings.ImportDryRun
+		plain := !settings.KeepVersions && !settings.ImportDryRun
+		parts.canPut = parts.ndjson && plain && c.db == 0
 		err = parts.run(ctx, up)
 	} else {
 		r.upload = up

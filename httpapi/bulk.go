@@ -24,7 +24,7 @@ import (
 )
 
 // bulkParams are the query parameters of an import.
-var bulkParams = []string{"r", "w", "versions", "half_duplex", "import", "verbatim"}
+var bulkParams = []string{"db", "r", "w", "consistency", "versions", "half_duplex", "import", "verbatim"}
 
 // bulk serves POST /v1/bulk and bulkCheckPath. It reads records and hands them to the node as
 // fast as that takes them, and answers meanwhile. Nothing is kept but what is
@@ -45,10 +45,14 @@ func (s *Server) bulk(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	db, err := s.parseOptionalDatabase(r.URL.Query())
+	if err != nil {
+		return err
+	}
 	id := r.URL.Query().Get("import")
 	parser, err := records.NewParser(s.service, in, records.Options{
 		Format: client.Format(r.Header.Get("Content-Type")), Reserve: s.reserver(r, &kept), Warn: answer.warn,
-		ID: id, DryRun: answer.dry,
+		DB: db, ID: id, DryRun: answer.dry,
 		CheckKind: !verbatim && id == "", // a request with an ID may start in the middle of a file
 	})
 	if err != nil {

@@ -61,7 +61,7 @@ func (s *Server) runCommand(w http.ResponseWriter, r *http.Request) error {
 // checkNoDatabase rejects ?db= on the routes that would silently use database 0.
 func checkNoDatabase(to *route, u *url.URL) error {
 	if !to.databases && strings.Contains(u.RawQuery, "db=") && cmp.Or(u.Query().Get("db"), "0") != "0" {
-		return invalid("db applies only to /v1/kv/, /v1/keys, /v1/explain/ and %s", commandPath)
+		return invalid(adviceDB)
 	}
 	return nil
 }
@@ -80,6 +80,14 @@ func (s *Server) parseDatabase(query url.Values) (namespace.ID, error) {
 		return 0, err
 	}
 	return db, s.service.CheckDatabase(db)
+}
+
+// parseOptionalDatabase returns the database that ?db= selects, and 0 if it is absent or empty.
+func (s *Server) parseOptionalDatabase(query url.Values) (namespace.ID, error) {
+	if strings.Join(query["db"], "") == "" {
+		return 0, nil
+	}
+	return s.parseDatabase(query)
 }
 
 func (s *Server) readCommand(r *http.Request, b *body) ([][]byte, error) {

@@ -24,6 +24,7 @@ paths:
       - $ref: "#/components/parameters/key"
       - $ref: "#/components/parameters/db"
       - $ref: "#/components/parameters/consistency"
+      - $ref: "#/components/parameters/consistencyQuery"
       - $ref: "#/components/parameters/timeout"
     get:
       operationId: getValue
@@ -103,6 +104,7 @@ paths:
       summary: Run an atomic transaction
       description: Runs `then` if all conditions hold, and otherwise `else`. If an operation fails, nothing is changed.
       parameters:
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -128,6 +130,7 @@ paths:
         - $ref: "#/components/parameters/r"
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/consistencyQuery"
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -209,6 +212,9 @@ paths:
       summary: Delete the keys of a prefix or range
       description: Needs prefix, match, start or end, and the read and write permissions. Not atomic.
       parameters:
+        - $ref: "#/components/parameters/w"
+        - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/consistencyQuery"
         - $ref: "#/components/parameters/match"
         - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/prefix"
@@ -231,6 +237,7 @@ paths:
         - $ref: "#/components/parameters/r"
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/consistencyQuery"
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -251,8 +258,10 @@ paths:
       tags: [many keys]
       summary: Import a stream of records
       parameters:
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
+        - $ref: "#/components/parameters/consistencyQuery"
         - name: If-None-Match
           in: header
           description: With `*`, existing keys are skipped
@@ -292,6 +301,7 @@ paths:
       tags: [many keys]
       summary: Report what /v1/bulk would reject, and store nothing
       parameters:
+        - $ref: "#/components/parameters/db"
         - {name: half_duplex, in: query, description: As for /v1/bulk, schema: {type: boolean}}
         - {name: import, in: query, description: As for /v1/bulk, schema: {type: string}}
         - {name: verbatim, in: query, description: As for /v1/bulk, schema: {type: boolean}}
@@ -343,6 +353,7 @@ paths:
       tags: [many keys]
       summary: Stream the changes of a key or prefix as server-sent events
       parameters:
+        - $ref: "#/components/parameters/db"
         - $ref: "#/components/parameters/prefix"
         - {name: key, in: query, description: Watch one key instead of a prefix, schema: {type: string}}
         - {name: initial, in: query, description: Start with the current state unless there is a cursor, schema: {type: boolean}}
@@ -627,6 +638,12 @@ components:
       in: header
       description: How many replicas must take part
       schema: {enum: [one, quorum, all], default: quorum}
+    consistencyQuery:
+      name: consistency
+      in: query
+      description: The same as ThunderDB-Consistency (one, quorum or all), in any letter case
+      allowEmptyValue: true
+      schema: {type: string}
     timeout:
       name: ThunderDB-Timeout
       in: header

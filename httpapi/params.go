@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -91,8 +92,8 @@ func parseSwitch(query url.Values, name string) (bool, error) {
 }
 
 // How many replicas must take part is asked for by the header
-// ThunderDB-Consistency, for whatever the request does, or by the parameters r
-// for what it reads and w for what it writes, which win over the header.
+// ThunderDB-Consistency or the parameter consistency, for whatever the request does, or by
+// the parameters r for what it reads and w for what it writes, which win over both.
 // Whether there are as many replicas is for the node to judge.
 
 // parseNeeds returns what a request asks for. Its error is also that of a timeout.
@@ -100,12 +101,10 @@ func parseNeeds(h http.Header, query url.Values) (n service.Needs, err error) {
 	if _, err := parseTimeout(h); err != nil {
 		return n, err
 	}
-	if levels, ok := h[requestConsistency]; ok {
-		if n.Read, err = parseLevel(levels); err != nil {
-			return n, err
-		}
-		n.Write = n.Read
+	if n.Read, err = parseLevel(h, query); err != nil {
+		return n, err
 	}
+	n.Write = n.Read
 	if len(query) == 0 {
 		return n, nil
 	}
@@ -115,16 +114,27 @@ func parseNeeds(h http.Header, query url.Values) (n service.Needs, err error) {
 	return n, err
 }
 
-// parseLevel returns the need of a level, which may be given several times
-// alike.
-func parseLevel(levels []string) (int, error) {
-	level, err := alike("ThunderDB-Consistency is given twice", levels)
+// parseLevel returns the need of a request's level, which may be given several times
+// alike, and 0 if it has none.
+func parseLevel(h http.Header, query url.Values) (int, error) {
+	name := "ThunderDB-Consistency"
+	levels := slices.Clip(h[requestConsistency])
+	for _, level := range query["consistency"] {
+		if level != "" {
+			name = "consistency"
+			levels = append(levels, strings.ToLower(level))
+		}
+	}
+	if len(levels) == 0 {
+		return 0, nil
+	}
+	level, err := alike(name+" is given twice", levels)
 	if err != nil {
 		return 0, err
 	}
 	need, known := service.NeedOf(client.Consistency(level))
 	if !known {
-		return 0, invalid("ThunderDB-Consistency %q: want one, quorum or all", level)
+		return 0, invalid("%s %q: want one, quorum or all", name, level)
 	}
 	return need, nil
 }

@@ -42,6 +42,12 @@ func TestConsistency(t *testing.T) {
 		{"POST", "/v1/batch", batch, "", []int{0, 0, 0}},
 		{"POST", "/v1/bulk?w=1", "a 1\nb 2\n", "", []int{1, 1}},
 		{"POST", "/v1/bulk", "a 1\n", level + "all", []int{kv.All}},
+		{"GET", "/v1/kv/k?consistency=one", "", "", []int{1}},
+		{"PUT", "/v1/kv/k?consistency=all", "v", level + "all", []int{kv.All}},
+		{"PUT", "/v1/kv/k?consistency=all", "v", level + "one", nil},
+		{"PUT", "/v1/kv/k?consistency=all&w=1", "v", "", []int{1}},
+		{"POST", "/v1/batch?consistency=one", batch, "", []int{1, 1, 1}},
+		{"POST", "/v1/bulk?consistency=ALL", "a 1\n", "", []int{kv.All}},
 		{"GET", "/get/k?r=1", "", "", []int{1}},
 		{"POST", "/put", `{"a":1}`, level + "all", []int{kv.All}},
 		{"DELETE", "/delete/k?w=3", "", "", []int{3}},
@@ -61,6 +67,21 @@ func TestConsistency(t *testing.T) {
 		if !slices.Equal(got, test.want) {
 			t.Errorf("%s %s with %q needs %v, want %v", test.method, test.target, test.header, got, test.want)
 		}
+	}
+}
+
+func TestDeletionOfARangeUsesTheLevel(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	s := f.serve(t, Config{})
+	ask(s, "PUT", "/v1/kv/k", "v")
+	var got []int
+	f.do = func(_ context.Context, op *kv.Op) error {
+		got = append(got, op.Need)
+		return nil
+	}
+	if w := ask(s, "DELETE", "/v1/keys?prefix=k&consistency=all", ""); !slices.Equal(got, []int{kv.All}) {
+		t.Errorf("the deletes need %v, want all replicas: %s", got, w.Body)
 	}
 }
 

@@ -48,7 +48,7 @@ func (s *Server) parseRange(query url.Values, by *auth.Grant) (keyRange, error) 
 }
 
 // deletionParams are the query parameters of DELETE /v1/keys.
-var deletionParams = []string{"db", "prefix", "match", "start", "end", "cursor", "dry_run"}
+var deletionParams = []string{"db", "prefix", "match", "start", "end", "cursor", "dry_run", "w", "consistency"}
 
 // parseDeletion is strict, because a misspelled parameter would delete more than intended.
 func (s *Server) parseDeletion(u *url.URL, by *auth.Grant) (req keyRange, dryRun bool, err error) {
@@ -78,9 +78,14 @@ func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	needs, err := requestNeeds(r)
+	if err != nil {
+		return err
+	}
 	req.Limit = service.PageKeys
 	session := s.open(w, r, new(room))
 	defer session.Close()
+	session.Needs = needs
 	stop := time.Now().Add(time.Until(session.Deadline()) / 3)
 	for doc := (client.Deletion{DryRun: dryRun}); ; {
 		page, err := session.List(req.ListRequest)

@@ -11,7 +11,11 @@ func (s *Server) runTxn(w http.ResponseWriter, r *http.Request) error {
 	if need, err := requestNeeds(r); err != nil {
 		return err
 	} else if need != (service.Needs{}) {
-		return invalid("transactions always use a quorum; remove r, w and ThunderDB-Consistency")
+		return invalid("transactions always use a quorum; remove r, w, consistency and ThunderDB-Consistency")
+	}
+	db, err := s.parseOptionalDatabase(r.URL.Query())
+	if err != nil {
+		return err
 	}
 	var b body
 	defer s.release(&b)
@@ -20,6 +24,7 @@ func (s *Server) runTxn(w http.ResponseWriter, r *http.Request) error {
 	}
 	session := s.open(w, r, &b.room)
 	defer session.Close()
+	session.DB = db
 	session.Copies = replyCopies
 	reply, writes, err := session.Txn(b.bytes)
 	if err != nil {

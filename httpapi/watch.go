@@ -43,9 +43,9 @@ func parseWatch(r *http.Request) (opts client.WatchOptions, err error) {
 	if err != nil {
 		return opts, err
 	}
-	known := []string{"key", "prefix", "initial", "cursor", "values", "scan"}
+	known := []string{"key", "prefix", "initial", "cursor", "values", "scan", "db"}
 	for name, values := range query {
-		if !slices.Contains(known, name) && name != "db" || len(values) > 1 {
+		if !slices.Contains(known, name) || len(values) > 1 {
 			return opts, invalid("unknown or repeated parameter %q: want %s", name, strings.Join(known, ", "))
 		}
 	}
@@ -72,6 +72,10 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	db, err := s.parseOptionalDatabase(query)
+	if err != nil {
+		return err
+	}
 	// Watches last indefinitely, so they have their own limit, and leave requests theirs.
 	s.leave()
 	defer s.enter()
@@ -87,7 +91,7 @@ func (s *Server) watchKeys(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	watcher, err := s.service.WatchChanges(ctx, grantOf(w), asked)
+	watcher, err := s.service.WatchChanges(ctx, grantOf(w), db, asked)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

@@ -13,7 +13,7 @@ import (
 //   - a different spelling of one that the action reads, or
 //   - an option of Consul, etcd, Redis or another route, unless its value asks for nothing.
 //
-// All others, such as trace_id, are ignored.
+// All others are ignored, such as trace_id, and options such as raw or stale that concern only reads.
 
 // foreignOption is a group of parameters with the same equivalent here.
 type foreignOption struct {
@@ -24,6 +24,8 @@ type foreignOption struct {
 	// typos is set if misspellings of the first name are refused too. It suits only names that no
 	// unrelated word resembles: "match" is one edit from "batch".
 	typos bool
+	// harmlessOnKey is set if the option cannot change the write of a single key.
+	harmlessOnKey bool
 }
 
 var (
@@ -32,6 +34,8 @@ var (
 )
 
 const (
+	adviceDB     = "db applies only to /v1/kv/, /v1/keys, /v1/explain/, /v1/txn, /v1/command, /v1/bulk and /v1/watch"
+	adviceExists = "send If-None-Match: * to create a key, or If-Match: * to replace one, on /v1/kv/"
 	adviceETag   = "send the key's ETag in If-Match to replace one version, or If-None-Match: * to create a key, on /v1/kv/"
 	advicePrefix = "to delete many keys, use DELETE /v1/keys with prefix, match, start or end"
 	adviceTTL    = "set ttl or ThunderDB-TTL on PUT or PATCH of /v1/kv/, or ttl on each record or operation"
@@ -40,27 +44,26 @@ const (
 var foreignOptions = []foreignOption{
 	// Options of other routes.
 	{names: "ttl ttlms ttlsec ttlseconds thunderdbttl ex px exat pxat expire expires expiry expiration expiresin expiresat expirationttl",
-		advice: adviceTTL, typos: true},
-	{names: "db database", advice: "db applies only to /v1/kv/, /v1/keys and /v1/command; in an import, set db on each record",
-		neutral: neutralZero, typos: true},
+		advice: adviceTTL, neutral: neutralZero, typos: true},
+	{names: "db database", advice: adviceDB, neutral: neutralZero, typos: true},
 	{names: "dryrun", neutral: neutralFalse, typos: true,
 		advice: "dry_run applies only to DELETE /v1/keys; the other dry runs are POST /v1/bulk/check, POST /v1/command/check and GET /v1/cluster/replicas/N"},
-	{names: "prefix", advice: advicePrefix, typos: true},
-	{names: "match start end cursor recurse rangeend fromkey", advice: advicePrefix},
+	{names: "prefix", advice: advicePrefix, neutral: []string{""}, typos: true},
+	{names: "match start end cursor rangeend", advice: advicePrefix, neutral: []string{""}},
+	{names: "recurse fromkey", advice: advicePrefix, neutral: neutralFalse},
 	{names: "key", advice: "put the key in the body or the path, or use /v1/kv/?key=KEY without a key in the path"},
-	{names: "type", advice: "type applies only to PUT of /v1/kv/; in an import, set type on each record"},
-	{names: "r w consistency thunderdbconsistency consistent stale quorum serializable",
-		advice: "select a consistency level with ThunderDB-Consistency, r or w, on the routes that write keys"},
-	{names: "force", advice: "force applies only to /v1/cluster/forget/ and /v1/cluster/recover", neutral: neutralFalse, typos: true},
-	{names: "versions halfduplex import verbatim", advice: "it applies only to POST " + bulkPath, neutral: neutralFalse, typos: true},
-	{names: "limit sort sorted keys separator keysonly countonly sortorder sorttarget", advice: "to list keys, use GET /v1/keys"},
-	{names: "since scope", advice: "to export keys, use GET /v1/export"},
-	{names: "initial values scan wait waitindex index stream", advice: "to wait for changes, use GET /v1/watch"},
+	{names: "type", advice: "type applies only to PUT of /v1/kv/; in an import, set type on each record", neutral: []string{""}},
+	{names: "thunderdbconsistency quorum", advice: "select a level with consistency, r or w",
+		neutral: append([]string{"", "true", "True", "TRUE", "quorum"}, neutralFalse...)},
+	{names: "force", advice: "force applies only to /v1/cluster/forget/ and /v1/cluster/recover", neutral: neutralFalse, typos: true, harmlessOnKey: true},
+	{names: "versions", advice: "it applies only to POST " + bulkPath, neutral: neutralFalse, typos: true},
+	{names: "limit keys countonly since scope", advice: "it cannot restrict a write of many keys; to select keys, use GET /v1/keys or /v1/export",
+		neutral: neutralFalse, harmlessOnKey: true},
 
 	// Options of Consul and etcd, and the conditions of Redis's SET.
 	{names: "cas previndex modifyindex rev revision modrevision createrevision version etag ifmatch ifnonematch", advice: adviceETag},
-	{names: "prevexist nx xx ifexists ifnotexists", advice: "send If-None-Match: * to create a key, or If-Match: * to replace one, on /v1/kv/",
-		typos: true},
+	{names: "prevexist", advice: adviceExists, typos: true},
+	{names: "nx xx ifexists ifnotexists", advice: adviceExists, neutral: neutralFalse},
 	{names: "prevvalue", advice: "compare the value in a condition of POST /v1/txn", typos: true},
 	{names: "acquire release",
 		advice: "there are no sessions; on /v1/kv/, take a lock with If-None-Match: * and a ttl, and release it with DELETE and If-Match"},
@@ -70,7 +73,6 @@ var foreignOptions = []foreignOption{
 	{names: "ignorelease keepttl", advice: "to keep the ttl, send SET with KEEPTTL to POST /v1/command", neutral: neutralFalse},
 	{names: "prevkv", advice: "to get the previous value, put a get before the write in POST /v1/txn", neutral: neutralFalse},
 	{names: "value", advice: "send the value as the request body"},
-	{names: "raw novalueonsuccess", advice: "values are never wrapped: GET of /v1/kv/ returns the bytes of a PUT's body", neutral: neutralFalse},
 	{names: "flags contenttype", advice: "the only metadata of a value is its Content-Type header", neutral: neutralZero},
 	{names: "dc datacenter", advice: "send the request to a node of the cluster that should store it", neutral: []string{""}},
 	{names: "ns namespace partition", advice: "separate keys with db or a key prefix", neutral: []string{"", "default"}},
@@ -92,7 +94,7 @@ func checkWriteParams(r *http.Request, to *route, accepted []string) error {
 		if slices.Contains(accepted, name) || len(query[name]) == 0 {
 			continue
 		}
-		if err := checkUnreadParam(name, query[name], accepted); err != nil {
+		if err := checkUnreadParam(name, query[name], accepted, to.hasKey); err != nil {
 			return err
 		}
 	}
@@ -100,7 +102,7 @@ func checkWriteParams(r *http.Request, to *route, accepted []string) error {
 }
 
 // checkUnreadParam checks a parameter that is not among the accepted ones.
-func checkUnreadParam(name string, values, accepted []string) error {
+func checkUnreadParam(name string, values, accepted []string, onKey bool) error {
 	folded := foldName(name)
 	for _, ours := range accepted {
 		if folded == foldName(ours) || isTypo(folded, foldName(ours)) {
@@ -108,7 +110,8 @@ func checkUnreadParam(name string, values, accepted []string) error {
 		}
 	}
 	for _, option := range foreignOptions {
-		if option.matches(folded) && !option.isNeutral(values) {
+		harmless := onKey && option.harmlessOnKey || option.isNeutral(values)
+		if !harmless && option.matches(folded) {
 			return invalid("parameter %.64q is not supported here: %s", name, option.advice)
 		}
 	}

@@ -62,6 +62,11 @@ func TestWritesRefuseMisspelledAndMisplacedParameters(t *testing.T) {
 	t.Parallel()
 	for target, advice := range map[string]string{
 		"PUT /v1/kv/k?W=3":                       `"w"`,
+		"PUT /v1/kv/k?consistency=most":          "one, quorum or all",
+		"PUT /v1/kv/k?consistancy=all":           `"consistency"`,
+		"PUT /v1/kv/k?quorum=3":                  "consistency",
+		"POST /v1/txn?consistency=one":           "always use a quorum",
+		"POST /v1/bulk?limit=1":                  "many keys",
 		"PUT /v1/kv/k?bd=3":                      `"db"`,
 		"PUT /v1/kv/k?tpye=hash":                 `"type"`,
 		"PUT /v1/kv/k?key=other":                 "path",
@@ -94,6 +99,22 @@ func TestWritesIgnoreHarmlessParameters(t *testing.T) {
 	for request := range dataWrites {
 		if status, detail, changed := writeWithQuery(t, request, query); status >= 300 || !changed {
 			t.Errorf("%s: %d %q, changed %t", request, status, detail, changed)
+		}
+	}
+}
+
+func TestWritesIgnoreOptionsThatCannotChangeTheirEffect(t *testing.T) {
+	t.Parallel()
+	for request := range dataWrites {
+		queries := "consistency=quorum consistency=QUORUM consistency= consistent quorum=true stale serializable=true raw " +
+			"noValueOnSuccess=true sorted=true wait=5s nx=false recurse=false prefix= expires=0 verbatim=true"
+		if strings.HasSuffix(request, "/k") {
+			queries += " force=true limit=10"
+		}
+		for query := range strings.FieldsSeq(queries) {
+			if status, detail, changed := writeWithQuery(t, request, query); status >= 300 || !changed {
+				t.Errorf("%s?%s: %d %q, changed %t", request, query, status, detail, changed)
+			}
 		}
 	}
 }

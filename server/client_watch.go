@@ -49,7 +49,7 @@ func (c *Client) Watch(ctx context.Context, asked client.WatchOptions) iter.Seq2
 func (c *Client) watch(ctx context.Context, opts client.WatchOptions, emit func(watch.Event) bool) error {
 	var watcher *watch.Watcher
 	err := c.with(ctx, func(s *service.Session) (err error) {
-		watcher, err = s.WatchChanges(ctx, s.Grant, opts)
+		watcher, err = s.WatchChanges(ctx, s.Grant, s.DB, opts)
 		return err
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 )
 
@@ -55,4 +56,31 @@ func TestHTTPSelectsDatabasesAndPatterns(t *testing.T) {
 	request("GET", "/v1/kv/a:1:x", "", "200 0")
 	request("POST", "/v1/command?db=1", `["flushall","sync"]`, `200 {"result":"OK"}*`)
 	request("GET", "/v1/kv/a:1:x", "", "404 *")
+}
+
+func TestWatchSeesOnlyTheTransactionsOfItsDatabase(t *testing.T) {
+	t.Parallel()
+	s := run(t, Config{Name: "n1", Listen: Listen{Redis: "127.0.0.1:0"}})
+	_, redis := redisSession(t, s)
+	c, err := client.Options{DB: 3}.New(s.HTTPAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for e, err := range c.Watch(t.Context(), client.WatchOptions{}) {
+		if err == nil && e.Kind == client.EventSynced {
+			redis("SET k zero", "OK")
+			_, err = c.TxnJSON(t.Context(), []byte(`{"then":[{"op":"append","key":"k","value":"three"}]}`))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Kind == client.EventPut {
+			if e.RawKey() != "k" || string(e.RawValue()) != "three" {
+				t.Errorf("got %q = %q, want k = three", e.RawKey(), e.RawValue())
+			}
+			break
+		}
+	}
+	redis("GET k", "zero")
 }

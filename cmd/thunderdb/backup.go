@@ -26,7 +26,7 @@ func newBackupCommand() *cobra.Command {
 		Short: "Back up a running cluster to a directory or S3",
 		Long: `Backup takes an incremental backup if TARGET has a recent, intact backup of this
 cluster, and a full backup otherwise. It includes every write that was acknowledged
-before it started. See also thunderdb backups and thunderdb restore.
+before it started, in all databases. See also thunderdb backups and thunderdb restore.
 
 ` + targetHelp,
 		Example: `  thunderdb backup /mnt/backups
@@ -77,7 +77,7 @@ func openBackups(cmd *cobra.Command, target string) (backup.Target, *client.Clie
 	if err != nil {
 		return nil, nil, usageError{err}
 	}
-	c, err := newClient(cmd, client.Options{})
+	c, err := newClusterClient(cmd, client.Options{})
 	if err == nil && serverTooOld(cmd.Context(), c) { // it would ignore the options of a backup or restore
 		c.Close()
 		return nil, nil, errServerTooOld

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -10,23 +9,26 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
-// Every command on keys has --db, and so reads THUNDERDB_DB. One that cannot work in a single
-// database refuses it, because it would touch other keys than the user expects.
+// Every command on keys has --db, and so reads THUNDERDB_DB. Those that otherwise cover all
+// databases say when one is selected, because the variable may have been set for another command.
 
 const dbFlag = "db"
 
 // database is the value of --db.
-type database namespace.ID
+type database struct {
+	id            namespace.ID
+	onCommandLine bool // set only for the commands of inAllDatabases
+}
 
 // Set implements pflag.Value.
 func (d *database) Set(text string) error {
 	id, err := validate.Database(text)
-	*d = database(id)
+	d.id = id
 	return err
 }
 
 // String implements pflag.Value.
-func (d *database) String() string { return fmt.Sprint(int(*d)) }
+func (d *database) String() string { return fmt.Sprint(int(d.id)) }
 
 // Type implements pflag.Value.
 func (*database) Type() string { return "int" }
@@ -34,7 +36,7 @@ func (*database) Type() string { return "int" }
 // databaseOf returns the database that a command's --db selects, or 0.
 func databaseOf(cmd *cobra.Command) int {
 	if f := cmd.Flags().Lookup(dbFlag); f != nil {
-		return int(*f.Value.(*database))
+		return int(f.Value.(*database).id)
 	}
 	return 0
 }
@@ -45,32 +47,31 @@ func inAnyDatabase(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// inDatabaseZero makes a command refuse the other databases.
-func inDatabaseZero(cmd *cobra.Command) *cobra.Command {
-	return refuseDatabase(cmd, "works only in database 0", func() bool { return databaseOf(cmd) != 0 })
-}
-
-// inAllDatabases makes a command refuse to be limited to one. THUNDERDB_DB=0 only restates the default
-// of other commands, and is allowed.
-func inAllDatabases(cmd *cobra.Command) *cobra.Command {
-	var onCommandLine bool
+// inAllDatabases gives --db to a command that covers all databases by default.
+func inAllDatabases(cmd *cobra.Command, usage string) *cobra.Command {
+	db := new(database)
+	cmd.Flags().Var(db, dbFlag, usage)
 	checkArgs := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error { // runs before the environment is read
-		onCommandLine = cmd.Flags().Changed(dbFlag)
+		db.onCommandLine = cmd.Flags().Changed(dbFlag)
 		return checkArgs(cmd, args)
 	}
-	return refuseDatabase(cmd, "covers all databases, and each record names its own", func() bool {
-		return onCommandLine || databaseOf(cmd) != 0
-	})
+	return cmd
 }
 
-func refuseDatabase(cmd *cobra.Command, reason string, refused func() bool) *cobra.Command {
-	inAnyDatabase(cmd).Flags().Lookup(dbFlag).Hidden = true
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if refused() {
-			return errors.New(cmd.Name() + " " + reason + "; remove --db, or unset THUNDERDB_DB")
-		}
-		return nil
+func databaseFlag(cmd *cobra.Command) *database { return cmd.Flags().Lookup(dbFlag).Value.(*database) }
+
+// selectedDatabase returns the database that is selected for a command of inAllDatabases, if any.
+// THUNDERDB_DB=0 only restates the default of other commands, and selects none.
+func selectedDatabase(cmd *cobra.Command) (db int, selected bool) {
+	flag := databaseFlag(cmd)
+	return int(flag.id), flag.onCommandLine || flag.id != 0
+}
+
+// databaseSetting names the flag or variable that has selected the database.
+func databaseSetting(cmd *cobra.Command) string {
+	if databaseFlag(cmd).onCommandLine {
+		return "--db"
 	}
-	return cmd
+	return "THUNDERDB_DB"
 }

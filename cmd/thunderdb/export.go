@@ -46,13 +46,21 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 			case format.value == "" && strings.HasSuffix(prefixOf(args), ".rdb"):
 				_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is taken as a key prefix; to write a file, use --file\n", args[0])
 			}
-			return withClient(cmd, client.Options{}, func(c *client.Client) error {
-				to := func(out io.Writer) error { return write(cmd.Context(), c, prefixOf(args), out, cmd.ErrOrStderr()) }
-				if file == "" || file == "-" {
-					return to(cmd.OutOrStdout())
-				}
-				return replaceFile(file, to)
-			})
+			c, err := newClusterClient(cmd, client.Options{})
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			from := exportSource{client: c, prefix: prefixOf(args)}
+			from.db, from.oneDB = selectedDatabase(cmd)
+			if from.oneDB {
+				cmd.PrintErrf("exporting only database %d, as %s says\n", from.db, databaseSetting(cmd))
+			}
+			to := func(out io.Writer) error { return write(cmd.Context(), from, out, cmd.ErrOrStderr()) }
+			if file == "" || file == "-" {
+				return to(cmd.OutOrStdout())
+			}
+			return replaceFile(file, to)
 		},
 	}
 	cmd.Flags().Var(format, "format", "output format (default: rdb for a --file named *.rdb, otherwise ndjson)")
@@ -62,14 +70,14 @@ TTLs, only Redis 7.4 and later load it, and export warns.`,
 }
 
 // exportRDB is like export, in Redis's format.
-func exportRDB(ctx context.Context, c *client.Client, prefix string, out, stderr io.Writer) error {
+func exportRDB(ctx context.Context, from exportSource, out, stderr io.Writer) error {
 	size := int64(-1)
 	if isTerminal(stderr) {
-		size = expected(ctx, c, prefix)
+		size = expected(ctx, from)
 	}
 	bar := newProgress(stderr, size)
 	defer bar.finish()
-	totals, err := migrate.Export(c.Export(ctx, prefix), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
+	totals, err := migrate.Export(from.records(ctx), out, func(t migrate.Exported) { bar.update(t.Keys, t.Keys, 0) })
 	if err == nil && totals.Typed > 0 {
 		bar.message(fmt.Sprintf("warning: RDB has no content types; dropped those of %d of %d keys", totals.Typed, totals.Keys))
 	}
@@ -83,27 +91,27 @@ func exportRDB(ctx context.Context, c *client.Client, prefix string, out, stderr
 
 // export writes the records to out, showing the progress on stderr unless it
 // would run into what out shows.
-func export(ctx context.Context, c *client.Client, prefix string, out, stderr io.Writer) error {
+func export(ctx context.Context, from exportSource, out, stderr io.Writer) error {
 	if isTerminal(out) || !isTerminal(stderr) {
-		return c.ExportTo(ctx, prefix, out)
+		return from.writeTo(ctx, out)
 	}
-	bar := newProgress(stderr, expected(ctx, c, prefix))
+	bar := newProgress(stderr, expected(ctx, from))
 	defer bar.finish()
-	return c.ExportTo(ctx, prefix, &lineCounter{w: out, bar: bar})
+	return from.writeTo(ctx, &lineCounter{w: out, bar: bar})
 }
 
 // expected returns how many records an export will have, about, or -1 where
 // that is not known.
-func expected(ctx context.Context, c *client.Client, prefix string) int64 {
-	if prefix != "" {
+func expected(ctx context.Context, from exportSource) int64 {
+	if from.prefix != "" || from.oneDB {
 		return -1
 	}
 	// Who cannot say how much there is may still give it.
-	state, err := c.Cluster(ctx)
+	state, err := from.client.Cluster(ctx)
 	if err != nil {
 		return -1
 	}
-	ring, err := c.Ring(ctx)
+	ring, err := from.client.Ring(ctx)
 	if err != nil {
 		return -1
 	}

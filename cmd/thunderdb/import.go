@@ -56,7 +56,7 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().Var(format, "format", "input format (default: from the file extension)")
 	readLayout := addLayoutFlags(cmd.Flags())
 	sourceTLS := addSourceTLSFlags(cmd.Flags())
-	var i importer
+	i := importer{cmd: cmd}
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "report what the cluster would reject, and store nothing")
 	cmd.Flags().BoolVar(&i.follow, "follow", false, "replicate a Redis source until interrupted")
 	cmd.Flags().BoolVar(&i.verify, "verify", false, "compare with a Redis source instead of importing; with --follow, compare at the end")
@@ -72,7 +72,7 @@ The exit code is 1 if any was rejected.`,
 		if err != nil {
 			return err
 		}
-		if i.client, err = newClient(cmd, client.Options{}); err != nil {
+		if i.client, err = newClusterClient(cmd, client.Options{}); err != nil {
 			return err
 		}
 		defer i.client.Close()
@@ -89,7 +89,8 @@ The exit code is 1 if any was rejected.`,
 
 // importer is one run of import.
 type importer struct {
-	client         *client.Client
+	cmd            *cobra.Command
+	client         *client.Client // ignores --db
 	layout         client.CSVLayout
 	dryRun         bool
 	follow, verify bool
@@ -123,7 +124,7 @@ func (i *importer) source(name, format string, tls certs.Files, stdin io.Reader)
 		if in.format == formatRDB {
 			err = i.fromRDB(ctx, name, in)
 		} else {
-			err = i.fromText(ctx, in)
+			err = withClient(i.cmd, client.Options{}, func(c *client.Client) error { return i.fromText(ctx, c, in) })
 		}
 		return errors.Join(err, in.Close())
 	}, nil
@@ -137,12 +138,15 @@ func (i *importer) options() []client.Option {
 }
 
 // fromText loads in, showing bad lines and the progress on stderr.
-func (i *importer) fromText(ctx context.Context, in *input) error {
+func (i *importer) fromText(ctx context.Context, c *client.Client, in *input) error {
+	if c.DB() != 0 {
+		i.cmd.PrintErrf("importing into database %d, as %s says\n", c.DB(), databaseSetting(i.cmd))
+	}
 	// The bar measures the file, for only of that the end is known.
 	bar := newProgress(i.stderr, in.size)
 	layout := i.layout
 	layout.Delimiter = cmp.Or(layout.Delimiter, in.delimiter)
-	totals, err := i.client.Import(ctx, in.format, in, func(l client.BulkLine) {
+	totals, err := c.Import(ctx, in.format, in, func(l client.BulkLine) {
 		switch {
 		case l.Line > 0:
 			bar.message(fmt.Sprintf("%s %d: %s", in.unit, l.Line, l.Error))

@@ -55,8 +55,23 @@ func parseRedisSource(url string, files certs.Files) (*migrate.Redis, error) {
 	return source, nil
 }
 
+// keepDatabases refuses --db, and warns of THUNDERDB_DB, for a source in which every key has a database.
+func (i *importer) keepDatabases() error {
+	const reason = "the keys of a Redis server or snapshot keep their databases"
+	switch db := databaseFlag(i.cmd); {
+	case db.onCommandLine:
+		return usageError{errors.New(reason + "; remove --db")}
+	case db.id != 0:
+		i.cmd.PrintErrln("warning: ignoring THUNDERDB_DB, because", reason)
+	}
+	return nil
+}
+
 // fromRedis imports, follows or verifies the keys of a running server.
 func (i *importer) fromRedis(ctx context.Context, source *migrate.Redis) error {
+	if err := i.keepDatabases(); err != nil {
+		return err
+	}
 	if i.follow {
 		return i.followRedis(ctx, source)
 	}
@@ -74,6 +89,9 @@ func (i *importer) fromRedis(ctx context.Context, source *migrate.Redis) error {
 
 // fromRDB imports a snapshot. Unless that can be read only once, it is verified before anything is stored.
 func (i *importer) fromRDB(ctx context.Context, name string, in *input) error {
+	if err := i.keepDatabases(); err != nil {
+		return err
+	}
 	if in.size >= 0 && !i.dryRun {
 		if err := i.verifyRDB(ctx, name); err != nil {
 			return fmt.Errorf("read %s: %w; nothing was imported", name, err)

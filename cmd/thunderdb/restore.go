@@ -44,6 +44,14 @@ It verifies the backup and asks for confirmation before it writes anything.
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
+			remarks := leftOut(all, b, moment)
+			if cluster == "" {
+				remarks += originWarning(cmd.Context(), c, b)
+			}
+			if db, selected := selectedDatabase(cmd); selected {
+				b = b.OnlyDatabase(db)
+				remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(cmd))
+			}
 			has, err := b.Check(cmd.Context(), prefix)
 			if errors.Is(err, backup.ErrDamaged) {
 				return fmt.Errorf("%w\nNothing was restored. Find an intact backup with `thunderdb backups TARGET --verify` and select it with --at", err)
@@ -52,7 +60,7 @@ It verifies the backup and asks for confirmation before it writes anything.
 				return err
 			}
 			mode := modeOf(overwrite, keepVersions)
-			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+leftOut(all, b, moment), dryRun, yes); err != nil {
+			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+remarks, dryRun, yes); err != nil {
 				return err
 			}
 			if dryRun {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +25,7 @@ func chooseBackup(ctx context.Context, c *client.Client, from backup.Target, clu
 			return nil, nil, fmt.Errorf("identify this cluster: %w\n%w", err, ambiguousSource(all))
 		}
 		if cluster = defaultSource(all, ring.Cluster, at); cluster == "" {
-			return nil, nil, ambiguousSource(all)
+			return nil, nil, fmt.Errorf("this cluster (%s) has no backup that qualifies, and %w", ring.Cluster, ambiguousSource(all))
 		}
 	}
 	if cluster != "" {
@@ -38,20 +37,25 @@ func chooseBackup(ctx context.Context, c *client.Client, from backup.Target, clu
 	return b, all, err
 }
 
-// defaultSource returns the cluster to restore from when several share a target, or "" if the user
-// has to choose. It is the connected cluster, self, if that had a backup by the time at. Otherwise
-// it is the only cluster that had one, provided that its backups stopped before any other's began:
-// that is a lost predecessor, not a neighbor.
+// defaultSource returns the cluster to restore from when several share a target: the connected one,
+// self, if it had a backup by the time at. Otherwise it returns "", and the user has to choose.
 func defaultSource(all []*backup.Backup, self string, at time.Time) string {
-	known := slices.DeleteFunc(slices.Clone(all), func(b *backup.Backup) bool { return b.Cluster == "" })
-	early := slices.DeleteFunc(slices.Clone(known), func(b *backup.Backup) bool { return !at.IsZero() && b.Ended.After(at) })
-	if len(backup.OfCluster(early, self)) > 0 {
-		return self
-	}
-	if ids := backup.Clusters(early); len(ids) == 1 {
-		if theirs := backup.OfCluster(known, ids[0]); slices.Equal(theirs, known[:len(theirs)]) {
-			return ids[0]
+	for _, b := range backup.OfCluster(all, self) {
+		if b.Cluster != "" && (at.IsZero() || !b.Ended.After(at)) {
+			return self
 		}
+	}
+	return ""
+}
+
+// originWarning returns a line of warning unless the backup is of the connected cluster.
+func originWarning(ctx context.Context, c *client.Client, b *backup.Backup) string {
+	ring, err := c.Ring(ctx)
+	switch {
+	case err != nil:
+		return "warning: this cluster could not be identified, so the backup may be of another cluster\n"
+	case len(backup.OfCluster([]*backup.Backup{b}, ring.Cluster)) == 0:
+		return fmt.Sprintf("warning: the backup is of another cluster; this one is %s, and has no usable backup in the target\n", ring.Cluster)
 	}
 	return ""
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +19,8 @@ func TestRestoreSourceOnSharedTarget(t *testing.T) {
 		"own backup is not the newest": {"ab", "a", time.Time{}, "a"},
 		"after a forced removal":       {"ab", "a.2", time.Time{}, "a.2"},
 		"new cluster":                  {"ab", "c", time.Time{}, ""},
-		"predecessor":                  {"aab", "b", time.Unix(1, 0), "a"},
+		"before its first backup":      {"aab", "b", time.Unix(1, 0), ""},
+		"new cluster, early":           {"aab", "c", time.Unix(1, 0), ""},
 		"neighbor":                     {"aaba", "b", time.Unix(1, 0), ""},
 	} {
 		var all []*backup.Backup
@@ -26,6 +29,26 @@ func TestRestoreSourceOnSharedTarget(t *testing.T) {
 		}
 		if got := defaultSource(all, c.self, c.at); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestRestoreSaysWhenTheBackupIsOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	own := serveNode(t, "own")
+	other := serveNode(t, "other")
+	own.awaitCluster(settledWith(1))
+	other.awaitCluster(settledWith(1))
+	target := t.TempDir()
+	var out bytes.Buffer
+	if code := run(t.Context(), []string{"backup", target, "--addr", own.addr}, nil, &out, &out); code != 0 {
+		t.Fatal(&out)
+	}
+	for addr, warns := range map[string]bool{own.addr: false, other.addr: true} {
+		out.Reset()
+		code := run(t.Context(), []string{"restore", target, "--yes", "--addr", addr}, nil, &out, &out)
+		if code != 0 || strings.Contains(out.String(), "another cluster") != warns {
+			t.Errorf("exit code %d, want a warning: %t; got %s", code, warns, &out)
 		}
 	}
 }

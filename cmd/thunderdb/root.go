@@ -66,12 +66,14 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 	addTLSFlags(root.PersistentFlags())
 	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand(), newTokenCommand())
 	addGroup(root, "Keys:", inAnyDatabase(newGetCommand()), inAnyDatabase(newPutCommand()), inAnyDatabase(newAddCommand()),
-		inAnyDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inDatabaseZero(newWatchCommand()),
-		inDatabaseZero(newTxnCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
-		inAllDatabases(newImportCommand()), inAllDatabases(newExportCommand()))
+		inAnyDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inAnyDatabase(newWatchCommand()),
+		inAnyDatabase(newTxnCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
+		inAllDatabases(newImportCommand(), "database for the records that name none, 0 to 15"),
+		inAllDatabases(newExportCommand(), "export only this database, 0 to 15 (default: all)"))
 	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),
-		newReplicasCommand(), newBackupCommand(), newBackupsCommand(), inAllDatabases(newRestoreCommand()))
-	addGroup(root, "Tools:", inDatabaseZero(newBenchCommand()), newChaosCommand(), newVersionCommand(),
+		newReplicasCommand(), newBackupCommand(), newBackupsCommand(),
+		inAllDatabases(newRestoreCommand(), "restore only this database, 0 to 15 (default: all)"))
+	addGroup(root, "Tools:", inAnyDatabase(newBenchCommand()), newChaosCommand(), newVersionCommand(),
 		newDemoNodeCommand(), newServeAddedCommand(), newResumeAddedCommand())
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)
@@ -90,8 +92,14 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddCommand(commands...)
 }
 
-// newClient returns a client of the nodes that --addr names.
+// newClient returns a client of the nodes that --addr names, in the database of --db.
 func newClient(cmd *cobra.Command, opts client.Options) (*client.Client, error) {
+	opts.DB = databaseOf(cmd)
+	return newClusterClient(cmd, opts)
+}
+
+// newClusterClient returns a client of the nodes that --addr names, and ignores --db.
+func newClusterClient(cmd *cobra.Command, opts client.Options) (*client.Client, error) {
 	addrs, err := cmd.Flags().GetStringSlice("addr")
 	if err != nil {
 		return nil, err
@@ -102,7 +110,6 @@ func newClient(cmd *cobra.Command, opts client.Options) (*client.Client, error) 
 	if opts, err = withSecrets(cmd, opts); err != nil {
 		return nil, err
 	}
-	opts.DB = databaseOf(cmd)
 	c, err := opts.New(addrs...)
 	if err != nil {
 		return nil, usageError{err}

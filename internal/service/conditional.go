@@ -3,7 +3,6 @@ package service
 import (
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/engine/condtxn"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -18,9 +17,10 @@ func (s *Session) Txn(doc []byte) (result []byte, writes bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
+	request.DB = s.DB
 	for key := range request.Keys() {
-		s.noteKey(0, key)
-		s.sample(namespace.ID(0).Key(key))
+		s.noteKey(s.DB, key)
+		s.sample(s.DB.Key(key))
 	}
 	s.limitReply()
 	answer, err := request.Run(s.transactJoined)

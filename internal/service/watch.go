@@ -7,6 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 // CheckWatch returns an error unless a client may watch a key or, if that is empty, a prefix.
@@ -17,11 +18,12 @@ func CheckWatch(g *auth.Grant, key, prefix string) error {
 	return g.CheckListing([]byte(prefix))
 }
 
-// WatchChanges starts a watch, which the caller must close.
-func (s *Service) WatchChanges(ctx context.Context, g *auth.Grant, asked client.WatchOptions) (*watch.Watcher, error) {
+// WatchChanges starts a watch in a database, which the caller must close.
+func (s *Service) WatchChanges(ctx context.Context, g *auth.Grant, db namespace.ID, asked client.WatchOptions) (*watch.Watcher, error) {
 	opts, err := watch.NewOptions(asked, s.Key)
 	if err = cmp.Or(CheckWatch(g, asked.Key, asked.Prefix), err); err != nil {
 		return nil, err
 	}
+	opts.DB = db
 	return s.Watches.Watch(ctx, opts)
 }

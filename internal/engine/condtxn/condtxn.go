@@ -11,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -75,6 +76,8 @@ type Request struct {
 	// Writes reports whether either branch has a write, and Gets counts the gets of both.
 	Writes bool
 	Gets   int
+	// DB is the database of all keys. The caller may set it before Run.
+	DB namespace.ID
 
 	sections [sections]txn.Encoder
 	steps    int
@@ -100,9 +103,13 @@ func (r *Request) Run(do func(txn.Request) ([]byte, error)) (Answer, error) {
 	var options txn.Encoder
 	options.Int(r.maxRead)
 	args := [][]byte{r.sections[ifSection], r.sections[thenSection], r.sections[elseSection], options}
+	if r.DB != 0 {
+		// This is a separate argument so that an executor that does not know it refuses the request.
+		args = append(args, []byte{byte(r.DB)})
+	}
 	var groups txn.Groups
 	for key := range r.Keys() {
-		groups.Add(txn.GroupOf(0, key))
+		groups.Add(txn.GroupOf(r.DB, key))
 	}
 	data, err := do(txn.Request{Program: Name, Args: args, Keys: r.steps, Group: groups.Common()})
 	return Answer{r, data}, err

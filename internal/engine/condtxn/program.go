@@ -18,13 +18,14 @@ var errMalformed = errors.New("the executor does not understand this transaction
 
 // Program is the [txn.Program] that runs a [Request]. The layer needs the functions "add" and "append".
 func Program(tx *txn.Tx, args [][]byte) ([]byte, error) {
-	if len(args) != sections+1 {
+	db, ok := databaseOf(args)
+	if !ok {
 		return nil, errMalformed
 	}
 	for _, section := range args[:sections] {
 		d := txn.Decode(section)
 		for d.More() {
-			tx.Prefetch(namespace.ID(0).Key(decodeStep(d).key))
+			tx.Prefetch(db.Key(decodeStep(d).key))
 		}
 		if d.Err() != nil {
 			return nil, errMalformed
@@ -33,13 +34,13 @@ func Program(tx *txn.Tx, args [][]byte) ([]byte, error) {
 	branch := thenSection
 	for i, d := 0, txn.Decode(args[ifSection]); d.More() && branch == thenSection; i++ {
 		condition := decodeStep(d)
-		if ok, err := holds(tx, &condition); err != nil {
+		if ok, err := holds(tx, db, &condition); err != nil {
 			return nil, stepError(ifSection, i, &condition, err)
 		} else if !ok {
 			branch = elseSection
 		}
 	}
-	r := run{tx: tx, answer: make(txn.Encoder, 0, 128), maxRead: txn.Decode(args[sections]).Int()}
+	r := run{tx: tx, db: db, answer: make(txn.Encoder, 0, 128), maxRead: txn.Decode(args[sections]).Int()}
 	r.answer.Bool(branch == thenSection)
 	for i, d := 0, txn.Decode(args[branch]); d.More() && tx.Err() == nil; i++ {
 		op := decodeStep(d)
@@ -50,12 +51,23 @@ func Program(tx *txn.Tx, args [][]byte) ([]byte, error) {
 	return r.answer, nil
 }
 
+// databaseOf returns the database of a request, or false if its arguments are not the sections, the options
+// and an optional database.
+func databaseOf(args [][]byte) (namespace.ID, bool) {
+	const required = sections + 1
+	if len(args) == required+1 && len(args[required]) == 1 {
+		db := namespace.ID(args[required][0])
+		return db, db < namespace.Databases
+	}
+	return 0, len(args) == required
+}
+
 func stepError(section, index int, s *step, err error) error {
 	return fmt.Errorf("%s[%d], key %.100q: %w; nothing was changed", sectionNames[section], index, s.key, err)
 }
 
-func holds(tx *txn.Tx, c *step) (bool, error) {
-	e := tx.Get(namespace.ID(0).Key(c.key))
+func holds(tx *txn.Tx, db namespace.ID, c *step) (bool, error) {
+	e := tx.Get(db.Key(c.key))
 	switch c.kind {
 	case ifExists, ifAbsent:
 		return (e != nil) == (c.kind == ifExists), nil
@@ -95,13 +107,14 @@ func parseInteger(text []byte) (int64, bool) {
 // run is the execution of one branch.
 type run struct {
 	tx            *txn.Tx
+	db            namespace.ID
 	answer        txn.Encoder
 	read, maxRead int
 	appended      int // the sizes of all values that appends have built
 }
 
 func (r *run) perform(s *step) error {
-	op := kv.Op{Entry: kv.Entry{Key: namespace.ID(0).Key(s.key)}}
+	op := kv.Op{Entry: kv.Entry{Key: r.db.Key(s.key)}}
 	if s.ttl != 0 {
 		op.Expires = r.tx.Now() + s.ttl
 	}

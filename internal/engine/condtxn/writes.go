@@ -2,7 +2,6 @@ package condtxn
 
 import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -17,7 +16,7 @@ func (a Answer) Writes(now int64) (ops []kv.Op, results []kv.Result) {
 		s, r := decodeStep(steps), kv.Result{}
 		answer.Replaced(&r)
 		answer.Entry()
-		op := kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: namespace.ID(0).Key(s.key)}, Change: &kv.Change{Func: opNames[s.kind]}}
+		op := kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: a.request.DB.Key(s.key)}, Change: &kv.Change{Func: opNames[s.kind]}}
 		if s.ttl != 0 {
 			op.Expires = now + s.ttl
 		}

@@ -26,6 +26,8 @@ type jsonParser struct {
 	lines   *ingest.Lines
 	service *service.Service
 	reserve func(bytes int) error
+	db      namespace.ID               // for the records that name none
+	warn    func(string)               // nil after the first warning
 	members [len(recordMembers)][]byte // nil where absent, in the order of recordMembers
 	space   []byte                     // for strings that do not stand in the line as they are
 	typ     string                     // the last content type, for most records have the same
@@ -73,14 +75,29 @@ func (p *jsonParser) Next(rec *node.Record) error {
 		if err := p.record(rec); err != nil {
 			return ingest.BadLine(err)
 		}
-		var db namespace.ID
-		if text := p.members[memberDB]; text != nil {
-			if db, err = validate.Database(string(text)); err != nil {
-				return ingest.BadLine(err)
-			}
+		db, err := p.database()
+		if err != nil {
+			return ingest.BadLine(err)
 		}
 		return accept(rec, p.service, db)
 	}
+}
+
+// database returns the database of the current record.
+func (p *jsonParser) database() (namespace.ID, error) {
+	text := p.members[memberDB]
+	if text == nil {
+		return p.db, nil
+	}
+	db, err := validate.Database(string(text))
+	if err != nil {
+		return 0, err
+	}
+	if p.db != 0 && db != p.db && p.warn != nil {
+		p.warn(fmt.Sprintf("a record names database %d; such records go to their own database instead of %d", db, p.db))
+		p.warn = nil
+	}
+	return db, nil
 }
 
 // onlyContentTypeIsBinary reports whether all other members are UTF-8. Releases up to 85f0f7e exported a content

@@ -31,6 +31,8 @@ type Parser interface {
 type Options struct {
 	Format client.Format
 	Layout client.CSVLayout
+	// DB is the database of the records that name none. Unless it is 0, Warn hears of the first that names another.
+	DB namespace.ID
 	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
 	// Warn receives remarks about the kind of the input, and the layout of a CSV file.
@@ -60,17 +62,18 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	switch longest := s.Key + s.Value; client.Format(format) {
 	case client.Text:
 		text := lines(longest + len(" \r\n"))
-		return &kindChecker{Parser: &textParser{text, s}, lines: text, text: true, warn: opts.Warn, checked: !opts.CheckKind}, nil
+		return &kindChecker{Parser: &textParser{text, s, opts.DB}, lines: text, text: true, warn: opts.Warn, checked: !opts.CheckKind}, nil
 	case client.CSV:
 		// Every byte may be a quote, which is written twice.
 		rows := lines(2*longest + len("\"\",\"\"\r\n"))
 		table := ingest.NewTable(rows, ingest.Layout{}, opts.Warn)
 		table.SetLayout(ingest.Layout(opts.Layout))
-		return &kindChecker{Parser: &csvParser{table, s}, lines: rows, checked: !opts.CheckKind}, nil
+		return &kindChecker{Parser: &csvParser{table, s, opts.DB}, lines: rows, checked: !opts.CheckKind}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
 		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
-		return &partsParser{jsonParser: &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve}, id: opts.ID, dry: opts.DryRun}, nil
+		objects := &jsonParser{lines: lines(longest), service: s, reserve: opts.Reserve, db: opts.DB, warn: opts.Warn}
+		return &partsParser{jsonParser: objects, id: opts.ID, dry: opts.DryRun}, nil
 	}
 	return nil, validate.Errorf(client.ErrMediaType, "want the Content-Type text/plain, text/csv or application/x-ndjson; thunderdb import reads more formats")
 }
@@ -109,6 +112,7 @@ func accept(rec *node.Record, s *service.Service, db namespace.ID) error {
 type csvParser struct {
 	table   *ingest.Table
 	service *service.Service
+	db      namespace.ID
 }
 
 func (p *csvParser) Next(rec *node.Record) error {
@@ -117,7 +121,7 @@ func (p *csvParser) Next(rec *node.Record) error {
 	if err != nil {
 		return err
 	}
-	return accept(rec, p.service, 0)
+	return accept(rec, p.service, p.db)
 }
 
 // textParser reads plain text: a line each, the key, a space, the
@@ -126,6 +130,7 @@ func (p *csvParser) Next(rec *node.Record) error {
 type textParser struct {
 	lines   *ingest.Lines
 	service *service.Service
+	db      namespace.ID
 }
 
 var errNoSpace = ingest.BadLine(errors.New("no space or tab between key and value"))
@@ -153,6 +158,6 @@ func (p *textParser) Next(rec *node.Record) error {
 			return errNoSpace
 		}
 		rec.Key, rec.Value, rec.ContentType = key, line[len(key)+1:], service.TextType
-		return accept(rec, p.service, 0)
+		return accept(rec, p.service, p.db)
 	}
 }
