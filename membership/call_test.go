@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"bytes"
 	"fmt"
 	"reflect"
 	"testing"
@@ -15,8 +14,8 @@ func defaultTiming(c *Config) { c.Timing = Timing{} }
 
 func seedless(c *Config) { c.Facts.Seedless = true }
 
-func keyOf(b byte) func(*Config) {
-	return func(c *Config) { c.Key = bytes.Repeat([]byte{b}, KeySize) }
+func withKey(b byte) func(*Config) {
+	return func(c *Config) { c.Key = keyOf(b) }
 }
 
 func withoutUDP(c *Config) {
@@ -74,7 +73,7 @@ func TestRestartedFirstNodeIsCalledInTime(t *testing.T) {
 		edit func(*Config)
 	}{
 		"two nodes":   {2, edits()},
-		"with a key":  {3, keyOf(1)},
+		"with a key":  {3, withKey(1)},
 		"without UDP": {3, withoutUDP},
 		"24 nodes":    {24, edits()},
 	}
@@ -117,7 +116,7 @@ func TestUnrelatedNodeAtTheSameAddressIgnoresCalls(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*Config){
 		"another name": func(c *Config) { c.Name = "other" },
-		"another key":  keyOf(2),
+		"another key":  withKey(2),
 		"no key":       func(c *Config) { c.Key = nil },
 		"its own seeds": func(c *Config) {
 			c.Facts.Seedless = false
@@ -127,9 +126,9 @@ func TestUnrelatedNodeAtTheSameAddressIgnoresCalls(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, func(t *testing.T, lab *lab) {
-				nodes := startRed(t, lab, 2, keyOf(1))
+				nodes := startRed(t, lab, 2, withKey(1))
 				nodes[0].kill()
-				other := restartEmpty(t, nodes[0], keyOf(1), edit)
+				other := restartEmpty(t, nodes[0], withKey(1), edit)
 				other.wantClusterAfter(t, callDeadline, "")
 				if other.View().Network().AwaitsCall {
 					t.Error("the node still waits for a call")

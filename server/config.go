@@ -22,7 +22,8 @@ import (
 // free loopback ports.
 type Config struct {
 	// Name identifies the node and must be unique in the cluster. The default is the name in the
-	// disk store, if a node has used that before, and otherwise the host name.
+	// disk store, if a node has used that before, and otherwise the host name. A joining node with the
+	// memory or disk store adds a suffix if another node has the host name.
 	Name string
 	// Token is the cluster token. It authenticates nodes and fully privileged clients, and
 	// encrypts gossip. If it is empty, anyone who can reach the node has full access.
@@ -78,6 +79,9 @@ type Listen struct {
 	Redis  string // Redis protocol; disabled by default
 	Gossip string // membership, UDP and TCP; 127.0.0.1:0 by default
 	Peer   string // replication between nodes; 127.0.0.1:0 by default
+	// StandardPorts makes HTTP, Gossip and Peer default to the ports 8080, 7946 and 7947. If one of them
+	// is in use, a node with Cluster.Join takes 8081, 7956 and 7957, or the next such set that is free.
+	StandardPorts bool
 	// Sentinel is where the node is only a Redis Sentinel, conventionally on port 26379. It is
 	// disabled by default, and requires Redis.
 	Sentinel string

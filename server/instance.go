@@ -40,6 +40,7 @@ type start struct {
 	seeder  *seeder // shared by all instances
 
 	defaultName bool // Config.Name was not given, so the store's name takes precedence
+	nameChosen  bool // Config.Name comes from distinctName
 	restarted   bool // this is not the first instance
 	seedless    bool // see membership.NodeMeta; later instances keep it although they get seeds
 	// others and inherited come from an instance that has ended with errReannounce: the gossip
@@ -60,6 +61,7 @@ type instance struct {
 	boot       uint64       // see membership.NodeMeta
 	pool       *membership.Pool
 	known      keepsake
+	newStore   bool // no node had used the store; set only with defaultName
 
 	bound     bound
 	seeds     []netip.AddrPort // as they resolved when the addresses were chosen

@@ -96,12 +96,15 @@ func (c *Config) listenFault(field, addr string, err error) error {
 	switch {
 	case oserr.AddressInUse(err):
 		advice = ": choose another port, or find the process with ss -lntup; each node on a machine needs its own ports"
+		if c.Listen.StandardPorts && len(c.Cluster.Join) == 0 {
+			advice += "; to add this node to a running cluster, set " + c.setting("Cluster.Join")
+		}
 	case oserr.AddressUnavailable(err):
 		advice = ": this machine has no such address: use one of its own, or 0.0.0.0 for all"
 	case errors.Is(err, fs.ErrPermission):
 		advice = ": ports below 1024 require privileges: choose a higher port"
 	}
-	return fmt.Errorf("%s %s: %w%s", c.setting("Listen."+field), addr, err, advice)
+	return &listenError{field: field, err: fmt.Errorf("%s %s: %w%s", c.setting("Listen."+field), addr, err, advice)}
 }
 
 var errHasPort = errors.New("want a host without a port")

@@ -38,6 +38,7 @@ func (i *instance) adoptStore(ctx context.Context) error {
 		if err != nil {
 			return i.Store.fault(err, i.setting)
 		}
+		i.newStore = stored == ""
 		if stored != "" && stored != name {
 			i.Logger.Info("using the name in the store instead of the host name", "name", stored, "host", name)
 			name = stored

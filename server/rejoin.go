@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
 
@@ -18,6 +19,9 @@ import (
 func (i *instance) next(ctx context.Context, err error) (*start, error) {
 	if errors.Is(err, errReannounce) {
 		return i.reannounce(), nil
+	}
+	if errors.Is(err, membership.ErrDuplicateName) && i.mayRename() {
+		return i.rename(ctx)
 	}
 	next := i.rejoin()
 	switch {

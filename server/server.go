@@ -31,6 +31,7 @@ var ErrEnded = errors.New("the node has shut down")
 // known before [Server.Run] starts the node. A configuration error names the field at fault.
 func New(cfg Config) (*Server, error) {
 	defaultName := cfg.Name == ""
+	standardFields := cfg.Listen.standardFields()
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -47,7 +48,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := newInstance(start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, defaultName: defaultName})
+	first, err := firstInstance(start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, defaultName: defaultName}, standardFields)
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +70,14 @@ func (s *Server) HTTPAddr() string {
 		ip = net.IPv4(127, 0, 0, 1)
 	}
 	return net.JoinHostPort(ip.String(), strconv.Itoa(addr.Port))
+}
+
+// URL returns the URL of the HTTP API and the web console at [Server.HTTPAddr].
+func (s *Server) URL() string {
+	if s.first.tls != nil {
+		return "https://" + s.HTTPAddr()
+	}
+	return "http://" + s.HTTPAddr()
 }
 
 // RedisAddr returns the host:port of the Redis protocol listener, or "" if it is disabled.
@@ -174,7 +183,7 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	var beside sync.WaitGroup
 	beside.Go(func() {
 		if s.AwaitReady(meanwhile) == nil {
-			i.Logger.Info("ready", "name", i.Name)
+			i.Logger.Info("ready", "name", i.Name, "url", s.URL())
 			i.warnReplicas()
 		}
 	})

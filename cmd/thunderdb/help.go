@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -142,12 +143,30 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 	if !errors.As(err, &unknown) {
 		return err
 	}
-	if unknown.GetSpecifiedShortnames() != "" {
-		return fmt.Errorf("%w\nPut -- before an argument that starts with a dash, as in: %s -- -text", err, cmd.CommandPath())
+	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
+		name, _, _ := strings.Cut(letters, "=")
+		return fmt.Errorf("%w%s\nPut -- before an argument that starts with a dash, as in: %s -- -text", err, meantFlag(cmd, name), cmd.CommandPath())
+	}
+	if question := meantFlag(cmd, unknown.GetSpecifiedName()); question != "" {
+		return fmt.Errorf("%w%s", err, question)
 	}
 	flags := &cobra.Command{} // cobra knows which of its commands are called alike
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		flags.AddCommand(&cobra.Command{Use: "--" + f.Name, Hidden: f.Hidden, Run: func(*cobra.Command, []string) {}})
 	})
 	return fmt.Errorf("%w%s", err, meant(flags, "--"+unknown.GetSpecifiedName()))
+}
+
+// suggestFor is a flag annotation that lists what other programs call the flag.
+const suggestFor = "suggest-for"
+
+// meantFlag asks whether the user meant the long flag that has this name or is suggested for it. It
+// returns "" if there is none.
+func meantFlag(cmd *cobra.Command, name string) (question string) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Name == name || slices.Contains(f.Annotations[suggestFor], "--"+name) {
+			question = ": did you mean --" + f.Name + "?"
+		}
+	})
+	return question
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 	"time"
@@ -23,18 +24,22 @@ func newServeCommand() *cobra.Command {
 		Use:        "serve",
 		SuggestFor: []string{"start", "run", "server", "join"},
 		Short:      "Start a node",
-		Long: `Start a node. Without --join it bootstraps a new cluster. With --join it joins the
-cluster of the seed nodes, and retries until one of them answers. To create a cluster
-of several nodes, give all of them the same --join and --bootstrap-expect.`,
+		Long: `Start a node. Without --join, an empty node listens for two seconds: it rejoins a cluster
+that expects its name at its address, and otherwise bootstraps a new one.
+
+With --join it joins the cluster of the seed nodes, and retries until one of them
+answers. Beside other nodes, it takes free ports and a free name unless they are given,
+and prints its URL. To create a cluster on several machines, give all nodes the same
+--join and --bootstrap-expect.`,
 		Example: `  thunderdb serve
-  thunderdb serve --name n2 --join 127.0.0.1:7946 \
-      --http 127.0.0.1:8081 --gossip 127.0.0.1:7956 --peer 127.0.0.1:7957`,
+  thunderdb serve --join 127.0.0.1:7946    # in another terminal, for each further node`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := setSecrets(cmd, cfg); err != nil {
 				return err
 			}
 			cfg.Store.NoSync = !o.sync
+			useStandardPorts(cmd.Flags(), &cfg.Listen)
 			err := checkServe(cmd.Flags(), &cfg.Cluster)
 			var schedule *backup.Schedule
 			if err == nil {
@@ -52,11 +57,22 @@ of several nodes, give all of them the same --join and --bootstrap-expect.`,
 			heaptune.Limit(server.HeapLimit())
 			keepPrivate()
 			cfg.Logger = o.log.logger(cmd.ErrOrStderr())
-			return serve(cmd.Context(), *cfg, o.data, schedule)
+			return serve(cmd.Context(), *cfg, o.data, schedule, cmd.OutOrStdout())
 		},
 	}
 	o.addFlags(cmd)
 	return cmd
+}
+
+// useStandardPorts leaves the choice of the addresses that were not given to the server. A port that is
+// announced explicitly is part of a port mapping, so it keeps its default.
+func useStandardPorts(f *pflag.FlagSet, l *server.Listen) {
+	l.StandardPorts = true
+	for name, addr := range map[string]*string{"http": &l.HTTP, "gossip": &l.Gossip, "peer": &l.Peer} {
+		if !f.Changed(name) && !f.Changed(name+"-advertise") {
+			*addr = ""
+		}
+	}
 }
 
 // checkServe checks flags of which a zero or empty value would stand for a default in a
@@ -96,13 +112,16 @@ func orNever(flag string, after *time.Duration) error {
 
 // serve runs a node until ctx ends or it has left the cluster. Beside it loads a file into it, and
 // makes backups, where these are not "" and nil.
-func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule) error {
+func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule, stdout io.Writer) error {
 	if schedule != nil {
 		cfg.Metrics, cfg.BackupErr = schedule.Metrics(), schedule.Err
 	}
 	s, err := server.New(cfg)
 	if err != nil {
 		return err
+	}
+	if cfg.Listen.HTTP == "" && s.HTTPAddr() != standardHTTP {
+		_, _ = fmt.Fprintln(stdout, "This node serves", s.URL()) // The log has the URL too.
 	}
 	running, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup

@@ -32,7 +32,7 @@ func (o *serveOptions) addFlags(cmd *cobra.Command) {
 
 func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	l := &o.cfg.Listen
-	f.StringVar(&l.HTTP, "http", "127.0.0.1:8080", "`HOST:PORT` for HTTP clients")
+	f.StringVar(&l.HTTP, "http", standardHTTP, "`HOST:PORT` for HTTP clients")
 	f.StringVar(&l.Redis, "redis", "", "`HOST:PORT` for Redis clients, such as 127.0.0.1:6379 (default: disabled)")
 	f.BoolVar(&o.cfg.RedisCluster, "redis-cluster", false, redisClusterUsage+"; needs --redis; set it on all nodes")
 	f.StringVar(&o.cfg.NotifyKeyspaceEvents, "notify-keyspace-events", "", "`CLASSES` of Redis keyspace notifications, such as KEA; CONFIG SET overrides it")
@@ -56,8 +56,9 @@ func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {
 
 func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
 	c := &o.cfg.Cluster
-	f.StringVar(&o.cfg.Name, "name", "", "node `NAME`, unique in the cluster (default: the name in the disk store, or else the host name)")
+	f.StringVar(&o.cfg.Name, "name", "", "node `NAME`, unique in the cluster (default: the name in the disk store, or else the host name, with a suffix if that is taken)")
 	f.StringSliceVar(&c.Join, "join", nil, "gossip `HOST:PORT` of a seed node; repeatable or comma-separated, and a DNS name may resolve to several")
+	f.Lookup("join").Annotations = map[string][]string{suggestFor: {"--seed", "--seeds", "--peers", "--retry-join"}}
 	f.IntVar(&c.BootstrapExpect, "bootstrap-expect", 0, "create a cluster once `N` nodes, including a majority of the --join nodes, have been up for 5 s and none is in a cluster; can stay set on every node")
 	f.BoolVar(&c.Bootstrap, "bootstrap", false, "as --bootstrap-expect, but a majority of the --join nodes is enough, so a DNS name that omits nodes for over a minute can split the cluster; implied without --join")
 	f.IntVar(&c.Replicas, "replicas", 3, "replication factor of a new cluster, 1 to 7; change it later with thunderdb replicas")
@@ -105,6 +106,9 @@ func (o *serveOptions) loggingFlags(f *pflag.FlagSet) {
 	f.Var(&o.log.level, "log-level", logLevelUsage)
 	f.Var(&o.log.format, "log-format", "log format")
 }
+
+// standardHTTP is the default of --http.
+const standardHTTP = "127.0.0.1:8080"
 
 const redisClusterUsage = "present the nodes as a Redis Cluster, for cluster clients"
 

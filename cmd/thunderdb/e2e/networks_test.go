@@ -27,6 +27,10 @@ func TestRealNetworks(t *testing.T) {
 		{"a name is slow to list the nodes", nameListsNodesLate},
 		{"bootstrap-expect with one seed", bootstrapExpectWithOneSeed},
 		{"two clusters", twoClusters},
+		{"a partition hides the call", partitionHidesTheCall},
+		{"a cluster is lost after its call", clusterIsLostAfterItsCall},
+		{"joining takes one flag", joinWithOneFlag},
+		{"a node of an earlier demo", demoBesideANodeOfAnEarlierDemo},
 		{"two networks and Docker bridges", unreachableDefaultNetworks},
 		{"the first node guesses wrong", firstNodeGuessesWrong},
 		{"host names resolve to loopback", hostNamesOnLoopback},
@@ -125,6 +129,12 @@ func firstNodeGuessesWrong(t *testing.T) {
 	s.hosts[2].serve("--join", h1.ip)
 	s.awaitOK()
 	s.hosts[2].wantKey("early", "kept")
+
+	// After a restart it guesses wrong again, and must still follow the members' call.
+	h1.node.kill()
+	h1.node.start()
+	s.awaitOK()
+	h1.wantKey("early", "kept")
 	s.shareKeys()
 }
 

@@ -108,16 +108,15 @@ Or put a value through one node, and get it through another:
   %[4]s %[5]s://%[3]s/v1/kv/greeting
   redis-cli -p %[6]s get greeting
 
-Sentinel clients find the master mymaster at %[10]s.
+Sentinel clients find the master mymaster at %[9]s.
 
 Add a node, in another terminal:
 
-  %[7]s serve --name n%[8]d --join %[9]s \
-    --http 127.0.0.1:0 --gossip 127.0.0.1:0 --peer 127.0.0.1:0
+  %[7]s serve --join %[8]s
 
 Kill nodes while clients write to them: %[7]s demo --chaos
 Ctrl-C stops these. Nothing is kept.
-`, len(servers), first, last, curl, scheme, redisPort, invocation(os.Args[0]), len(servers)+1, servers[0].GossipAddr(), servers[0].SentinelAddr())
+`, len(servers), first, last, curl, scheme, redisPort, invocation(os.Args[0]), servers[0].GossipAddr(), servers[0].SentinelAddr())
 	return err
 }
 
