@@ -205,14 +205,14 @@ func (c *firstCluster) awaitOneCluster() {
 		for _, port := range c.ports {
 			out, _ := c.try("curl -sS 127.0.0.1:%d/v1/cluster", port)
 			var status client.Cluster
-			if err := json.Unmarshal([]byte(out), &status); err != nil || status.ClusterID == "" {
+			if err := json.Unmarshal([]byte(out), &status); err != nil || status.Name == "" {
 				return fmt.Errorf("port %d answers %s", port, out)
 			}
 			if c.id == "" {
-				c.id = status.ClusterID
+				c.id = status.Name
 			}
-			if status.ClusterID != c.id {
-				c.t.Fatalf("port %d is in the cluster %s, want %s", port, status.ClusterID, c.id)
+			if status.Name != c.id {
+				c.t.Fatalf("port %d is in the cluster %s, want %s", port, status.Name, c.id)
 			}
 			if status.State != "ok" || !status.Settled || len(status.Members) != len(c.ports) {
 				return fmt.Errorf("port %d answers %s", port, out)

@@ -53,6 +53,10 @@ func (term terminal) command(line string) *exec.Cmd {
 	shell := exec.Command("bash", "-c", "thunderdb() { return 127; }\n"+strings.ReplaceAll(line, "127.0.0.1", term.ip))
 	shell.Dir = "../../.."
 	shell.Env = append(os.Environ(), "THUNDERDB_HTTP="+term.ip+":8080", "THUNDERDB_REDIS="+term.redisFor(line), "THUNDERDB_ADDR="+term.ip+":8080")
+	if strings.Contains(line, " serve ") {
+		// The node would choose these ports on 127.0.0.1, as TestFirstClusterSurvivesRestarts checks.
+		shell.Env = append(shell.Env, "THUNDERDB_HTTP="+term.ip+":8083", "THUNDERDB_GOSSIP="+term.ip+":7976", "THUNDERDB_PEER="+term.ip+":7977")
+	}
 	return shell
 }
 
