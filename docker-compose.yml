@@ -1,40 +1,27 @@
 # A three-node cluster that tolerates one failure. HTTP is on localhost ports 8080-8082, the
-# Redis protocol on 6379-6381 and Sentinel on 26379-26381. Data stays in volumes until
-# `docker compose down -v`.
+# Redis protocol on 6379-6381 and Sentinel on 26379-26381. The manual is docs/compose.md.
 #
 #   docker compose up
 #
-# Add a node, as often as you like:
+# Settings go into the file .env, and take effect with `docker compose up -d`:
 #
-#   docker compose run -d node
-#
-# Compose does not recreate such a container, so the service `added` takes over. Each time it
-# starts, as after `down` and `up` or a reboot, it runs the added members whose containers are
-# stopped or gone. To make it look again, run `docker compose restart added`. Compose v2 removes
-# the containers of `run` only with `down --remove-orphans`; until then they keep running.
+#   echo COMPOSE_PROFILES=thunder4 >>.env    # adds a node; `six` adds thunder4 to thunder6
+#   echo THUNDER1_REDIS_PORT=16379 >>.env    # if a local Redis has port 6379
 #
 # Without a token, anyone who can reach a port, including other containers on this network, can
 # read and write. Set one before you publish the ports beyond localhost:
 #
-#   export THUNDERDB_TOKEN=$(openssl rand -hex 32)
+#   echo THUNDERDB_TOKEN=$(openssl rand -hex 32) >>.env
 #
-# Redis Sentinel clients are sent to the localhost ports. If they run in containers on this network
-# instead, give them thunder1:26379, thunder2:26380 and thunder3:26381, and clear the address:
+# Data stays in volumes. To delete it, with the containers of all profiles:
 #
-#   export THUNDERDB_SENTINEL_ADVERTISE=
-#
-# Decommission a node:
-#
-#   docker exec CONTAINER /thunderdb leave
-#
-# For a node that runs in `added`, append `--addr` and its HTTP address from `thunderdb status`.
-# An added node then exits for good. The first three restart and rejoin, so follow up with
-# `docker compose stop SERVICE`.
+#   docker compose --profile six --profile more down -v --remove-orphans
 
 x-container: &container
-  environment: &environment
-    THUNDERDB_TOKEN: ${THUNDERDB_TOKEN:-}
-    THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-none} # an added node publishes no port
+  environment:
+    - &token THUNDERDB_TOKEN=${THUNDERDB_TOKEN:-}
+    - &deployment THUNDERDB_DEPLOYMENT=compose
+    - &advertise THUNDERDB_SENTINEL_ADVERTISE=${THUNDERDB_SENTINEL_ADVERTISE-none}
   stop_grace_period: 30s # draining takes up to 10 s; a memory store also needs time to move its data
   restart: unless-stopped
   read_only: true # except /data
@@ -70,41 +57,131 @@ services:
     build: .
     image: thunderdb
     hostname: thunder1 # the default for --name
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:6379:6379", "127.0.0.1:26379:26379"]
+    ports:
+      - 127.0.0.1:${THUNDER1_HTTP_PORT:-8080}:8080
+      - 127.0.0.1:${THUNDER1_REDIS_PORT:-6379}:6379
+      - 127.0.0.1:${THUNDER1_SENTINEL_PORT:-26379}:${THUNDER1_SENTINEL_PORT:-26379}
     environment:
-      <<: *environment
-      THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6379}
-      THUNDERDB_SENTINEL: 0.0.0.0:26379 # the published port, so that it is right from both sides
+      - *token
+      - *deployment
+      - *advertise
+      # This overrides the line above unless you set that variable, which changes the name here to
+      # an unused one. docker-compose 1.29 cannot nest one variable in the default of another.
+      - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER1_REDIS_PORT:-6379}
+      - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER1_SENTINEL_PORT:-26379} # the same port inside and outside
+      - THUNDERDB_ZONE=thunder1
     volumes: ["thunder1:/data"]
 
   thunder2:
     <<: *node
     build: .
     hostname: thunder2
-    ports: ["127.0.0.1:8081:8080", "127.0.0.1:6380:6379", "127.0.0.1:26380:26380"]
+    ports:
+      - 127.0.0.1:${THUNDER2_HTTP_PORT:-8081}:8080
+      - 127.0.0.1:${THUNDER2_REDIS_PORT:-6380}:6379
+      - 127.0.0.1:${THUNDER2_SENTINEL_PORT:-26380}:${THUNDER2_SENTINEL_PORT:-26380}
     environment:
-      <<: *environment
-      THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6380}
-      THUNDERDB_SENTINEL: 0.0.0.0:26380
+      - *token
+      - *deployment
+      - *advertise
+      - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER2_REDIS_PORT:-6380}
+      - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER2_SENTINEL_PORT:-26380}
+      - THUNDERDB_ZONE=thunder2
     volumes: ["thunder2:/data"]
 
   thunder3:
     <<: *node
     build: .
     hostname: thunder3
-    ports: ["127.0.0.1:8082:8080", "127.0.0.1:6381:6379", "127.0.0.1:26381:26381"]
+    ports:
+      - 127.0.0.1:${THUNDER3_HTTP_PORT:-8082}:8080
+      - 127.0.0.1:${THUNDER3_REDIS_PORT:-6381}:6379
+      - 127.0.0.1:${THUNDER3_SENTINEL_PORT:-26381}:${THUNDER3_SENTINEL_PORT:-26381}
     environment:
-      <<: *environment
-      THUNDERDB_SENTINEL_ADVERTISE: ${THUNDERDB_SENTINEL_ADVERTISE-127.0.0.1:6381}
-      THUNDERDB_SENTINEL: 0.0.0.0:26381
+      - *token
+      - *deployment
+      - *advertise
+      - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER3_REDIS_PORT:-6381}
+      - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER3_SENTINEL_PORT:-26381}
+      - THUNDERDB_ZONE=thunder3
     volumes: ["thunder3:/data"]
 
+  thunder4:
+    <<: *node
+    build: .
+    profiles: [thunder4, six]
+    command: &joiner
+      - serve
+      - --http=0.0.0.0:8080
+      - --redis=0.0.0.0:6379
+      - --gossip=0.0.0.0:7946
+      - --peer=0.0.0.0:7947
+      - --store=disk:/data
+      - *join
+      - --insecure
+    hostname: thunder4
+    ports:
+      - 127.0.0.1:${THUNDER4_HTTP_PORT:-8083}:8080
+      - 127.0.0.1:${THUNDER4_REDIS_PORT:-6382}:6379
+      - 127.0.0.1:${THUNDER4_SENTINEL_PORT:-26382}:${THUNDER4_SENTINEL_PORT:-26382}
+    environment:
+      - *token
+      - *deployment
+      - *advertise
+      - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER4_REDIS_PORT:-6382}
+      - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER4_SENTINEL_PORT:-26382}
+      - THUNDERDB_ZONE=thunder4
+    volumes: ["thunder4:/data"]
+
+  thunder5:
+    <<: *node
+    build: .
+    profiles: [thunder5, six]
+    command: *joiner
+    hostname: thunder5
+    ports:
+      - 127.0.0.1:${THUNDER5_HTTP_PORT:-8084}:8080
+      - 127.0.0.1:${THUNDER5_REDIS_PORT:-6383}:6379
+      - 127.0.0.1:${THUNDER5_SENTINEL_PORT:-26383}:${THUNDER5_SENTINEL_PORT:-26383}
+    environment:
+      - *token
+      - *deployment
+      - *advertise
+      - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER5_REDIS_PORT:-6383}
+      - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER5_SENTINEL_PORT:-26383}
+      - THUNDERDB_ZONE=thunder5
+    volumes: ["thunder5:/data"]
+
+  thunder6:
+    <<: *node
+    build: .
+    profiles: [thunder6, six]
+    command: *joiner
+    hostname: thunder6
+    ports:
+      - 127.0.0.1:${THUNDER6_HTTP_PORT:-8085}:8080
+      - 127.0.0.1:${THUNDER6_REDIS_PORT:-6384}:6379
+      - 127.0.0.1:${THUNDER6_SENTINEL_PORT:-26384}:${THUNDER6_SENTINEL_PORT:-26384}
+    environment:
+      - *token
+      - *deployment
+      - *advertise
+      - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER6_REDIS_PORT:-6384}
+      - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER6_SENTINEL_PORT:-26384}
+      - THUNDERDB_ZONE=thunder6
+    volumes: ["thunder6:/data"]
+
+  # The nodes of `docker compose run -d node` keep their stores in one volume, and `added` runs
+  # those whose containers are gone. They share the unnamed zone, so they hold at most one replica
+  # of a key between them. Prefer thunder4 to thunder6.
   node:
     <<: *node
     image: thunderdb # built for thunder1
     profiles: [more]
+    environment: [*token, *deployment, *advertise, THUNDERDB_SCALED_SERVICE=node]
     command:
       - serve-added
+      - &seeds --addr=thunder1:8080,thunder2:8080,thunder3:8080
       - /data # the store is /data/NAME
       - --
       - --http=0.0.0.0:8080
@@ -121,7 +198,7 @@ services:
     build: .
     command:
       - resume-added
-      - --addr=thunder1:8080,thunder2:8080,thunder3:8080
+      - *seeds
       - /data
       - --
       - --http=0.0.0.0:0 # the nodes share this container, so each takes free ports
@@ -136,4 +213,7 @@ volumes:
   thunder1:
   thunder2:
   thunder3:
+  thunder4:
+  thunder5:
+  thunder6:
   added:

@@ -35,6 +35,7 @@ services:
       THUNDERDB_NAME: ${NODE:?set NODE in .env to the name of this node}
       THUNDERDB_ADDR: ${ADDRESS:?set ADDRESS in .env to the IP address of this machine}:8080
       THUNDERDB_JOIN: ${SEEDS:?set SEEDS in .env to the gossip addresses of the nodes}
+      THUNDERDB_DEPLOYMENT: compose-machines
       THUNDERDB_TOKEN: "@/certs/token"
       # THUNDERDB_TOKENS: /certs/clients # the applications' tokens, from `thunderdb token create`
       THUNDERDB_TLS_CA: /certs/ca.crt

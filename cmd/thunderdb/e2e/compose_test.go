@@ -3,12 +3,10 @@
 package e2e
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,24 +22,9 @@ import (
 func TestCompose(t *testing.T) {
 	t.Parallel() // beside the network that is cut
 	c := newCompose(t)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.run("logs", "--tail", "30"))
-		}
-		c.run("down", "-v", "--remove-orphans", "--rmi", "local")
-		c.docker("rmi", "-f", "thunderdb")
-	})
-	c.run("build")
 	c.checkImage()
 	c.checkMachines()
-	c.run("up", "-d")
-	c.awaitAlive(3)
-	for i := range composeKeys {
-		if r := send(http.MethodPut, c.url(i%3, fmt.Sprint("key-", i)), fmt.Sprint("value-", i)); r.status != 201 {
-			t.Errorf("put key %d: %+v", i, r)
-		}
-	}
-	c.checkKeys()
+	c.start()
 	c.awaitHealthy("thunder1", "thunder2", "thunder3")
 
 	// All of it goes away but the volumes.
@@ -70,6 +53,8 @@ func TestCompose(t *testing.T) {
 		}
 	}
 	c.checkAddedNodesReturn(fourth)
+	c.checkAddedCanFail()
+	c.checkPlainService()
 }
 
 // checkAddedNodesReturn adds nodes until the first three are no majority, and removes all containers.
@@ -94,7 +79,8 @@ func (c *compose) checkAddedNodesReturn(fourth string) {
 		c.t.Error("the fourth node no longer runs in its own container")
 	}
 
-	c.run("down", "--remove-orphans") // without the flag, Compose v2 would leave the added containers running
+	c.run("down", "--remove-orphans")
+	c.awaitNoContainerRuns()
 	c.run("up", "-d")
 	c.awaitAddedLogs("lost | not running here: it is not a member")
 	c.awaitAlive(6)
@@ -110,6 +96,34 @@ func (c *compose) checkAddedNodesReturn(fourth string) {
 	c.checkKeys()
 }
 
+// checkAddedCanFail kills the container that runs two of the five members.
+func (c *compose) checkAddedCanFail() {
+	c.t.Helper()
+	c.awaitAdvice("share one container")
+	c.run("kill", "added")
+	c.checkKeys()
+	c.run("restart", "added")
+	c.awaitAlive(5)
+}
+
+// checkPlainService adds thunder4 and a token to five members, and removes thunder4 again.
+func (c *compose) checkPlainService() {
+	c.t.Helper()
+	c.setenv("COMPOSE_PROFILES", "thunder4")
+	c.setToken()
+	c.awaitAlive(6)
+	c.awaitHealthy("thunder4")
+	if r := send(http.MethodGet, c.url(3, "key-1"), "", c.header()...); r.body != "value-1" {
+		c.t.Errorf("get through thunder4: %+v", r)
+	}
+	if r := send(http.MethodGet, c.url(3, "key-1"), ""); r.status != http.StatusUnauthorized {
+		c.t.Errorf("get through thunder4 without the token: %+v", r)
+	}
+	c.remove("thunder4")
+	c.awaitAlive(5)
+	c.checkKeys()
+}
+
 func (c *compose) awaitAddedLogs(texts ...string) {
 	c.t.Helper()
 	await(c.t, time.Minute, func() error { return mentions(c.run("logs", "added"), texts...) })
@@ -118,22 +132,35 @@ func (c *compose) awaitAddedLogs(texts ...string) {
 // composeKeys is how many keys are written at first.
 const composeKeys = 30
 
+// start creates the cluster, and writes the keys.
+func (c *compose) start() {
+	c.t.Helper()
+	c.run("up", "-d")
+	c.awaitAlive(3)
+	for i := range composeKeys {
+		if r := send(http.MethodPut, c.url(i%3, fmt.Sprint("key-", i)), fmt.Sprint("value-", i)); r.status != 201 {
+			c.t.Errorf("put key %d: %+v", i, r)
+		}
+	}
+	c.checkKeys()
+}
+
 // checkKeys reads them through each of the three.
 func (c *compose) checkKeys() {
 	c.t.Helper()
 	for i := range composeKeys {
 		for asked := range 3 {
-			if r := send(http.MethodGet, c.url(asked, fmt.Sprint("key-", i)), ""); r.body != fmt.Sprint("value-", i) {
+			if r := send(http.MethodGet, c.url(asked, fmt.Sprint("key-", i)), "", c.header()...); r.body != fmt.Sprint("value-", i) {
 				c.t.Errorf("get key %d through thunder%d: %+v", i, asked+1, r)
 			}
 		}
 	}
-	theirs := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + c.redis[2]})
+	theirs := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + c.redis[2], Password: c.token})
 	defer theirs.Close()
 	if got, err := theirs.Get(c.t.Context(), "key-1").Result(); got != "value-1" {
 		c.t.Errorf("get key 1 by Redis's protocol: %q, %v", got, err)
 	}
-	sentinel := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + c.sentinels[2]})
+	sentinel := redis.NewSentinelClient(&redis.Options{Addr: "127.0.0.1:" + c.sentinels[2], Password: c.token})
 	defer sentinel.Close()
 	for i := range 20 {
 		got, err := sentinel.GetMasterAddrByName(c.t.Context(), fmt.Sprint("app", i)).Result()
@@ -141,91 +168,6 @@ func (c *compose) checkKeys() {
 			c.t.Errorf("Sentinel names %q, %v, want a published port", got, err)
 		}
 	}
-}
-
-// compose runs docker-compose, v1 or v2, on the project's own file, but for the
-// ports of this machine that it publishes: they may be in use.
-type compose struct {
-	t             *testing.T
-	name          string   // of the project
-	line, project []string // the command, and its options
-	// Ports of this machine, by node.
-	ports, redis, sentinels [3]string
-}
-
-func newCompose(t *testing.T) *compose {
-	t.Helper()
-	need(t, "docker")
-	c := &compose{t: t, name: fmt.Sprint("thunderdbtest", os.Getpid()), line: []string{"docker", "compose"}}
-	if exec.Command("docker", "compose", "version").Run() != nil {
-		need(t, "docker-compose")
-		c.line = []string{"docker-compose"}
-	}
-	if out, err := exec.Command("docker", "info").CombinedOutput(); err != nil {
-		lack(t, "docker does not run: %v: %s", err, out)
-	}
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "docker-compose.yml")
-	write(t, file, c.publish(filepath.Join(root, "docker-compose.yml")))
-	c.project = append(c.project, "-p", c.name, "--project-directory", root, "-f", file)
-	if exec.Command("docker", "image", "inspect", "golang:1.26").Run() != nil {
-		c.standIn()
-	}
-	return c
-}
-
-// publish returns the compose file with free ports in place of those that it
-// publishes.
-func (c *compose) publish(path string) string {
-	c.t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	out := string(text)
-	var replacements []string
-	for i := range c.sentinels {
-		c.sentinels[i] = freePort(c.t)
-		replacements = append(replacements, fmt.Sprint(":", 26379+i), ":"+c.sentinels[i])
-	}
-	out = strings.NewReplacer(replacements...).Replace(out)
-	for first, ports := range map[int]*[3]string{8080: &c.ports, 6379: &c.redis} {
-		for i := range ports {
-			ports[i] = freePort(c.t)
-			was := fmt.Sprintf(`"127.0.0.1:%d:%d"`, first+i, first)
-			if !strings.Contains(out, was) {
-				c.t.Fatalf("the compose file does not publish %s", was)
-			}
-			out = strings.Replace(out, was, fmt.Sprintf(`"127.0.0.1:%s:%d"`, ports[i], first), 1)
-			out = strings.Replace(out, fmt.Sprintf("ADVERTISE-127.0.0.1:%d}", first+i), "ADVERTISE-127.0.0.1:"+ports[i]+"}", 1)
-		}
-	}
-	return out
-}
-
-// output runs a program that must succeed and returns what it printed.
-func (c *compose) output(line ...string) string {
-	c.t.Helper()
-	cmd := exec.Command(line[0], line[1:]...)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil {
-		c.t.Fatalf("%s: %v\n%s%s", strings.Join(line, " "), err, out.Bytes(), errs.Bytes())
-	}
-	return strings.TrimSpace(out.String())
-}
-
-func (c *compose) run(args ...string) string {
-	c.t.Helper()
-	return c.output(slices.Concat(c.line, c.project, args)...)
-}
-
-func (c *compose) docker(args ...string) string {
-	c.t.Helper()
-	return c.output(append([]string{"docker"}, args...)...)
 }
 
 // checkImage checks what the README says of the image.
@@ -282,45 +224,4 @@ func (c *compose) checkMachines() {
 	if got := machine(3, "exec", "-T", "node", "/thunderdb", "get", "key"); got != "value" {
 		c.t.Errorf("get key at the third machine: %q", got)
 	}
-}
-
-// url returns a key's address at thunder<i+1>.
-func (c *compose) url(i int, key string) string {
-	return c.base(i) + "/v1/kv/" + key
-}
-
-func (c *compose) base(i int) string { return "http://127.0.0.1:" + c.ports[i] }
-
-func (c *compose) node(i int) *node {
-	return &node{t: c.t, name: fmt.Sprintf("thunder%d", i+1), base: c.base(i)}
-}
-
-func (c *compose) address(service string) string {
-	c.t.Helper()
-	return c.docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", c.run("ps", "-q", service))
-}
-
-// awaitAlive waits until each of the three sees so many members up in a
-// settled ring.
-func (c *compose) awaitAlive(members int) {
-	c.t.Helper()
-	var nodes []*node
-	for i := range 3 {
-		nodes = append(nodes, c.node(i))
-	}
-	awaitMembers(c.t, nodes, members)
-}
-
-// awaitHealthy waits until the health check says so.
-func (c *compose) awaitHealthy(services ...string) {
-	c.t.Helper()
-	await(c.t, time.Minute, func() error {
-		for _, service := range services {
-			state := c.docker("inspect", "-f", "{{.State.Health.Status}}", c.run("ps", "-q", service))
-			if state != "healthy" {
-				return fmt.Errorf("%s is %s", service, state)
-			}
-		}
-		return nil
-	})
 }
