@@ -142,7 +142,7 @@ soak-sizes: servers # large backups, full disks and large requests
 
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
-soak-upgrades: SOAK_TESTS = RollingUpgrade
+soak-upgrades: SOAK_TESTS = RollingUpgrade|OfEachRelease
 soak-churn: SOAK_TESTS = ^TestChurn$$
 soak-outage: SOAK_TESTS = ChurnWhileAMemberIsDown
 soak-queues: SOAK_TESTS = JobQueuesAtLength
@@ -204,7 +204,7 @@ bench-pairs: servers build # pipelines, scripts and queues beside their baseline
 	cd bench && $(GO) run . pairs --docs ../docs
 	$(MAKE) docs
 
-RELEASE = 1fd8338
+RELEASE = d0a25a59
 bench-release: build # plain reads and writes beside those of RELEASE, into docs/benchmarks.md: about 20 minutes, on Linux, as root
 	rm -rf bin/release && mkdir bin/release && git archive $(RELEASE) | tar -x -C bin/release
 	cd bin/release && $(GO) build -buildvcs=false -ldflags='-s -w' -o ../thunderdb-release ./cmd/thunderdb

@@ -11,7 +11,7 @@ import (
 )
 
 // Level is a version of the peer protocol's extensions and of the stored formats. Each level
-// includes those below it. Release 5c5d0bd is at level 0, 85f0f7e at level 1, and 1fd8338 at level 2.
+// includes those below it. Release 5c5d0bd is at level 0, 85f0f7e at level 1, and 1fd8338 and d0a25a59 at level 2.
 type Level = uint32
 
 // Supported is the highest level that this build implements.
