@@ -117,7 +117,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A seed of {{ $labels.job }} belongs to another cluster.
-          description: The two clusters have separate keys, and can each grant the same lock. `thunderdb status` names the seed.
+          description: The two clusters have separate keys, and can each grant the same lock. `thunderdb status` names the seed, or the node at which the cluster has split.
 
       - alert: ThunderDBNetworkFault
         expr: max by (job) (thunderdb_network_faults) > 0

@@ -54,7 +54,9 @@ func clusterIsLostAfterItsCall(t *testing.T) {
 	h2.drop("ip saddr " + h1.ip + " th dport { 7946, 7947 }")
 	h1.drop("meta length gt 300") // A call is smaller than that, and the state of two nodes is larger.
 	h1.node.start()
-	h1.awaitLog("rejoining the cluster that expects this node", "the members of the cluster to join are unreachable")
+	h1.awaitLog("rejoining the cluster that expects this node")
+	h1.drop("ip saddr " + h2.ip)
+	h1.awaitLog("the members of the cluster to join are unreachable")
 	h1.awaitHeadline("DOWN", "missing: "+h2.ip)
 
 	// Once the other member has lost its data too, they start afresh.

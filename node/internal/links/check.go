@@ -35,6 +35,7 @@ type request struct {
 	From     string `json:"from"`
 	Boot     uint64 `json:"boot,string"`
 	Loopback bool   `json:"loopback,omitempty"` // the sender's peer listener is bound to loopback
+	Addr     string `json:"addr,omitempty"`     // the address that was dialed; earlier releases omit it
 	Padding  string `json:"padding,omitempty"`
 	Reply    int    `json:"reply,omitempty"` // asks for so many bytes of padding
 }
@@ -77,7 +78,10 @@ func (c *Checker) answer(_ context.Context, raw json.RawMessage) (any, error) {
 	view := c.cfg.Pool.View()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reached = true
+	// After a restart, a check may arrive at an address that this node no longer announces.
+	if self, _ := view.Find(c.name); in.Addr == "" || in.Addr == self.Peer {
+		c.reached = true
+	}
 	sender, known := view.Find(in.From)
 	if !known || sender.Boot != in.Boot {
 		return out, nil
@@ -127,7 +131,7 @@ func (c *Checker) check(ctx context.Context, p plan) result {
 
 func (c *Checker) newSession(target *membership.Node) *session {
 	c.mu.Lock()
-	s := &session{base: request{From: c.name, Boot: c.cfg.Client.Self.Boot, Loopback: c.loopback}}
+	s := &session{base: request{From: c.name, Boot: c.cfg.Client.Self.Boot, Loopback: c.loopback, Addr: target.Peer}}
 	c.mu.Unlock()
 	cfg := c.cfg.Client
 	cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
