@@ -80,12 +80,23 @@ func (s *Server) readBatch(elements *json.Decoder) ([]kv.Op, error) {
 			return nil, validate.Errorf(client.ErrTooLarge, "the batch has more operations than the limit of %d", s.limits.BatchOps)
 		}
 		op, err := s.readBatchOp(elements)
+		if err != nil && endsEarly(elements, err) {
+			return nil, errors.New("the JSON does not end with ]")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("element %d: %w", i, err)
 		}
 		ops = append(ops, op)
 	}
 	return ops, endOfJSON(elements, json.Delim(']'))
+}
+
+// endsEarly reports whether err says that the input has ended before the next element. From Go 1.27,
+// Decoder.More is true there.
+func endsEarly(d *json.Decoder, err error) bool {
+	_, syntax := errors.AsType[*json.SyntaxError](err)
+	rest, _ := io.ReadAll(d.Buffered()) // It is in memory.
+	return syntax && len(bytes.TrimSpace(rest)) == 0
 }
 
 // plainType returns err without the names of Go's types, where it is about those: an

@@ -221,6 +221,9 @@ func (s *Server) readPairs(pairs *json.Decoder, by *auth.Grant) ([]kv.Op, error)
 			return nil, validate.Errorf(client.ErrTooLarge, "the object has more pairs than the limit of %d; use /v1/bulk for more", s.limits.BatchOps)
 		}
 		op, err := s.readPair(pairs)
+		if err != nil && endsEarly(pairs, err) {
+			return nil, errors.New("the JSON does not end with }")
+		}
 		if err == nil {
 			err = s.service.Check(by, &op)
 		}

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -55,7 +56,11 @@ func checkDescribed(s *Server, r *http.Request, body string, w *httptest.Respons
 				r.Header.Set("Content-Type", mediaType)
 			}
 		}
-		r.Body = io.NopCloser(strings.NewReader(strings.TrimPrefix(body, charset.Mark)))
+		body = strings.TrimPrefix(body, charset.Mark)
+		if to.path == "/put" || to.path == "/batch" {
+			body = withoutRepeatedNames(body)
+		}
+		r.Body = io.NopCloser(strings.NewReader(body))
 		if err := openapi3filter.ValidateRequest(r.Context(), in); err != nil {
 			return fmt.Errorf("the request: %w", err)
 		}
@@ -78,6 +83,17 @@ func checkDescribed(s *Server, r *http.Request, body string, w *httptest.Respons
 		}
 	}
 	return nil
+}
+
+// withoutRepeatedNames keeps the last member of each name in a JSON object. The legacy routes accept
+// repeated names, which the validator cannot decode from Go 1.27.
+func withoutRepeatedNames(object string) string {
+	var members map[string]json.RawMessage
+	if json.Unmarshal([]byte(object), &members) != nil {
+		return object
+	}
+	unique, _ := json.Marshal(members) // They have just been decoded.
+	return string(unique)
 }
 
 // Each method of each route is described, and nothing else. HEAD goes with GET.

@@ -27,7 +27,7 @@ func (p *pipes) dial(ctx context.Context, _ string) (net.Conn, error) {
 	p.dials.Add(1)
 	here, there := net.Pipe()
 	select {
-	case p.conns <- there:
+	case p.conns <- acceptedPipe{there}:
 		return here, nil
 	case <-p.closed:
 		return nil, errors.New("connection refused")
@@ -51,6 +51,11 @@ func (p *pipes) Close() error {
 }
 
 func (p *pipes) Addr() net.Addr { return pipeAddr{} }
+
+// acceptedPipe shows the caller the end of the stream when the server shuts down its sending half, as TCP does.
+type acceptedPipe struct{ net.Conn }
+
+func (p acceptedPipe) CloseWrite() error { return p.Close() }
 
 type pipeAddr struct{}
 
