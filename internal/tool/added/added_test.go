@@ -27,7 +27,7 @@ func inProject(t *testing.T, test func(*testing.T, *project)) {
 	synctest.Test(t, func(t *testing.T) { test(t, &project{t: t, dir: t.TempDir()}) })
 }
 
-// container is a Cluster that has every node but "forgotten", and rejects the token "wrong".
+// container is a Cluster that has every node but "forgotten" and "unlisted", and rejects the token "wrong".
 type container struct {
 	*project
 	id, token string
@@ -40,7 +40,10 @@ func (c container) Member(ctx context.Context, name string) ([]string, error) {
 	if name == "forgotten" {
 		return nil, ErrNotMember
 	}
-	return nil, ctx.Err()
+	if name == "unlisted" {
+		return nil, nil
+	}
+	return []string{"--weight=1"}, ctx.Err()
 }
 
 func (c container) Serve(ctx context.Context, name, dir string, _ []string) error {
@@ -109,6 +112,7 @@ func TestScaledContainerSkipsOtherStores(t *testing.T) {
 	t.Parallel()
 	inProject(t, func(t *testing.T, p *project) {
 		p.start("forgotten", "", Nodes.RunScaled)()
+		p.start("unlisted", "", Nodes.RunScaled)()
 		p.start("oneoff", "", Nodes.RunOneOff)()
 		p.start("old", "", Nodes.RunScaled)()
 		oldRelease, err := tryLock(filepath.Join(p.dir, "old", "LOCK"))

@@ -66,6 +66,9 @@ func (n Nodes) RunScaled(ctx context.Context, name string) error {
 			continue
 		}
 		flags, err := n.Cluster.Member(ctx, s.name)
+		if err == nil && len(flags) == 0 { // The store may be left from a deleted cluster.
+			continue
+		}
 		if err == nil {
 			err = n.takeOver(ctx, s, flags)
 		}
