@@ -114,6 +114,16 @@ func parseNeeds(h http.Header, query url.Values) (n service.Needs, err error) {
 	return n, err
 }
 
+// levelOfParameter returns the level that a value of the parameter consistency means. It accepts the
+// names that other stores have for the default guarantee.
+func levelOfParameter(value string) string {
+	level := strings.ToLower(value)
+	if slices.Contains([]string{"default", "strong", "consistent", "linearizable", "majority"}, level) {
+		return string(client.Quorum)
+	}
+	return level
+}
+
 // parseLevel returns the need of a request's level, which may be given several times
 // alike, and 0 if it has none.
 func parseLevel(h http.Header, query url.Values) (int, error) {
@@ -122,7 +132,7 @@ func parseLevel(h http.Header, query url.Values) (int, error) {
 	for _, level := range query["consistency"] {
 		if level != "" {
 			name = "consistency"
-			levels = append(levels, strings.ToLower(level))
+			levels = append(levels, levelOfParameter(level))
 		}
 	}
 	if len(levels) == 0 {

@@ -106,7 +106,7 @@ func TestWritesIgnoreHarmlessParameters(t *testing.T) {
 func TestWritesIgnoreOptionsThatCannotChangeTheirEffect(t *testing.T) {
 	t.Parallel()
 	for request := range dataWrites {
-		queries := "consistency=quorum consistency=QUORUM consistency= consistent quorum=true stale serializable=true raw " +
+		queries := "consistency=quorum consistency=QUORUM consistency=strong consistency= consistent quorum=true stale serializable=true raw " +
 			"noValueOnSuccess=true sorted=true wait=5s nx=false recurse=false prefix= expires=0 verbatim=true"
 		if strings.HasSuffix(request, "/k") {
 			queries += " force=true limit=10"
