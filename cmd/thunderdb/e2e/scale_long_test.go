@@ -36,9 +36,6 @@ func soakTime(t *testing.T) time.Duration {
 // than memberlist remembers the dead.
 const cutTime = 75 * time.Second
 
-// storedReleases returns the releases whose stores and backups are opened: all of them.
-func storedReleases() []*release { return releases }
-
 // upgradeStores returns the stores on which a release is upgraded node by node: memory and disk.
 func upgradeStores(*release) []backing { return backings()[:2] }
 

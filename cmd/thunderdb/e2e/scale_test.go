@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"slices"
 	"testing"
 	"time"
 )
@@ -25,16 +24,10 @@ func soakTime(*testing.T) time.Duration { return 0 }
 // than a node doubts what it holds, and asks others before it writes.
 const cutTime = 6 * time.Second
 
-// storedReleases returns the releases whose stores and backups are opened. It omits one whose formats
-// are those of the next. That one is upgraded on disk instead.
-func storedReleases() []*release {
-	return slices.DeleteFunc(slices.Clone(releases), func(r *release) bool { return r == journalsRelease })
-}
-
 // upgradeStores returns the stores on which a release is upgraded node by node. Older releases use memory,
 // because each is refused in its own way when it rejoins empty. TestOpensTheStoresOfEachRelease covers their disks.
 func upgradeStores(r *release) []backing {
-	if r == releases[len(releases)-1] || !slices.Contains(storedReleases(), r) {
+	if r == releases[len(releases)-1] {
 		return backings()[1:2]
 	}
 	return backings()[:1]

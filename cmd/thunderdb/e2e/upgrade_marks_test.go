@@ -15,7 +15,7 @@ import (
 // After a purge, only the marks that a release has saved show that a key in an old snapshot was deleted.
 func TestMarksOfEachReleaseKeepKeysDeleted(t *testing.T) {
 	var clusters []*snapshotCluster
-	for _, r := range storedReleases() {
+	for _, r := range releases {
 		if r.has(feature.MajorityCollection) {
 			clusters = append(clusters, deleteAfterSnapshot(t, r))
 		}

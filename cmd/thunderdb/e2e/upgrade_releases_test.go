@@ -19,13 +19,12 @@ type release struct {
 }
 
 var (
-	firstRelease    = newRelease("87364f8", 0) // cannot share a cluster with later ones, and has no backups
-	rollingRelease  = newRelease("5c5d0bd", 0) // the oldest that upgrades node by node
-	txnRelease      = newRelease("85f0f7e", 1) // the first with transactions, collections and databases
-	journalsRelease = newRelease("1fd8338", 2) // the first with several executors
+	firstRelease   = newRelease("87364f8", 0) // cannot share a cluster with later ones, and has no backups
+	rollingRelease = newRelease("5c5d0bd", 0) // the oldest that upgrades node by node
+	txnRelease     = newRelease("85f0f7e", 1) // the first with transactions, collections and databases
 
 	// releases lists every release, oldest first.
-	releases = []*release{firstRelease, rollingRelease, txnRelease, journalsRelease, newRelease("d0a25a59", 2)}
+	releases = []*release{firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), newRelease("d0a25a59", 2)}
 )
 
 func newRelease(commit string, level feature.Level) *release {

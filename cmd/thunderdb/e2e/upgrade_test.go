@@ -225,7 +225,7 @@ func TestOpensTheStoresOfEachRelease(t *testing.T) {
 		r.program(t)
 	}
 	t.Parallel()
-	for _, r := range storedReleases() {
+	for _, r := range releases {
 		for _, store := range backings()[1:] {
 			t.Run(r.commit+"/"+store.name, func(t *testing.T) {
 				t.Parallel()
@@ -283,7 +283,7 @@ func TestOpensTheStoresOfEachRelease(t *testing.T) {
 
 func TestRestoresTheBackupsOfEachRelease(t *testing.T) {
 	t.Parallel()
-	for _, r := range storedReleases() {
+	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
 			nodes, target := newNodes(t, 2), t.TempDir()
