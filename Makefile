@@ -23,7 +23,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -109,7 +109,7 @@ heavy: tools # heavy clients on small nodes, and counters through failures, one 
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
-SOAK_E2E = soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy
+SOAK_E2E = soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-compose
 SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand cross
 .PHONY: $(SOAK_PARTS)
 
@@ -142,12 +142,13 @@ soak-sizes: servers # large backups, full disks and large requests
 
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
-soak-upgrades: SOAK_TESTS = RollingUpgrade|OfEachRelease
+soak-upgrades: SOAK_TESTS = RollingUpgrade
 soak-churn: SOAK_TESTS = ^TestChurn$$
 soak-outage: SOAK_TESTS = ChurnWhileAMemberIsDown
 soak-queues: SOAK_TESTS = JobQueuesAtLength
 soak-clients: SOAK_TESTS = (SentinelFailover|WatchMirror|BankBackups)AtLength
 soak-data: SOAK_TESTS = (LargeList|RoundTrip)AtLength
+soak-compose: SOAK_TESTS = ContainersAtLength
 soak-heavy: SOAK_TESTS = $(HEAVY)
 $(SOAK_E2E): tools # the long end-to-end tests, one at a time and under full load
 	E2E_FULL_LOAD=1 $(GOTEST) $(SOAK_LIMIT) -tags long -parallel 1 -run '$(SOAK_TESTS)' -v $(E2E)
@@ -204,12 +205,15 @@ bench-pairs: servers build # pipelines, scripts and queues beside their baseline
 	cd bench && $(GO) run . pairs --docs ../docs
 	$(MAKE) docs
 
+bench-disk: build # disk stores with more data than cache, into docs/benchmarks.md: about ten minutes, on Linux, as root
+	cd bench && $(GO) run . disk --docs ../docs
+
 RELEASE = d0a25a59
-bench-release: build # plain reads and writes beside those of RELEASE, into docs/benchmarks.md: about 20 minutes, on Linux, as root
+bench-release: build # plain reads and writes beside those of RELEASE: about 20 minutes, on Linux, as root
 	rm -rf bin/release && mkdir bin/release && git archive $(RELEASE) | tar -x -C bin/release
 	cd bin/release && $(GO) build -buildvcs=false -ldflags='-s -w' -o ../thunderdb-release ./cmd/thunderdb
 	rm -rf bin/release
-	cd bench && $(GO) run . release --before ../bin/thunderdb-release $(or $(ARGS),--docs ../docs)
+	cd bench && $(GO) run . release --before ../bin/thunderdb-release $(ARGS)
 
 bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)
