@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -37,15 +38,18 @@ const (
 func (p *Pool) keepCalling(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
-	var briefed time.Time
+	var lastSlowRound time.Time
 	for range sleep.Ticks(ctx, p.cfg.Timing.Join) {
 		if !isAdmitted(p.self.Load().facts.Cluster) {
 			continue
 		}
 		others := p.othersUp()
-		if len(others) > 0 && time.Since(briefed) >= p.cfg.Timing.Rejoin {
-			briefed = time.Now()
-			calling.Go(func() { p.brief(others[rand.IntN(len(others))]) })
+		if time.Since(lastSlowRound) >= p.cfg.Timing.Rejoin {
+			lastSlowRound = time.Now()
+			calling.Go(func() { p.brief(others) })
+			for _, split := range p.View().Network().Splits {
+				calling.Go(func() { p.recheckSplit(split) })
+			}
 		}
 		if rand.IntN(len(others)+1) >= callersPerRound {
 			continue
@@ -92,26 +96,31 @@ func (p *Pool) callees() []knownPeer {
 func (p *Pool) call(message callMessage) {
 	theirs, reply := p.net.exchange(message.To.Gossip, message, callRounds*p.cfg.Timing.Join)
 	if reply.Split {
-		p.recordSplit(netdiag.Split{Founder: message.To.Name, Node: message.To.Name, Addr: message.To.Gossip, Cluster: theirs.cluster})
+		p.recordSplit(netdiag.Split{FirstNode: message.To.Name, Node: message.To.Name, Addr: message.To.Gossip, Cluster: theirs.cluster})
 	}
 }
 
-// brief tells a member about the first nodes that are absent, which it may never have met.
-func (p *Pool) brief(member knownPeer) {
-	up := p.othersUp()
+// brief tells one of the running nodes about the first nodes that are absent, which it may never have met.
+func (p *Pool) brief(up []knownPeer) {
 	absent := slices.DeleteFunc(p.first.seedless(), func(n knownPeer) bool { return slices.Contains(up, n) })
-	if len(absent) > 0 {
+	if len(up) > 0 && len(absent) > 0 {
+		member := up[rand.IntN(len(up))]
 		p.net.exchange(member.Gossip, callMessage{From: p.identity(), To: member, Absent: absent}, p.cfg.Timing.Stream)
 	}
 }
 
-// exchange sends a message on a new connection, and returns the reply with its stamp. Both are zero if
-// there is none. It records no contact, because the regular dials diagnose the network.
-func (t *transport) exchange(addr string, message callMessage, timeout time.Duration) (stamp, callMessage) {
+// connect opens a connection. It records no contact, because the regular dials diagnose the network.
+func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error) {
 	if t.loses(addr, false) {
-		return stamp{}, callMessage{}
+		return nil, errLost
 	}
-	conn, err := t.sockets.dial(t.ctx, addr, timeout)
+	return t.sockets.dial(t.ctx, addr, timeout)
+}
+
+// exchange sends a message on a new connection, and returns the reply with its stamp. Both are zero if
+// there is none.
+func (t *transport) exchange(addr string, message callMessage, timeout time.Duration) (stamp, callMessage) {
+	conn, err := t.connect(addr, timeout)
 	if err != nil {
 		return stamp{}, callMessage{}
 	}

@@ -178,6 +178,16 @@ func TestLaterMemberCallsAFirstNodeThatItNeverMet(t *testing.T) {
 	})
 }
 
+func TestFirstNodeIsCalledAlthoughAJoinerHasItsName(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, lab *lab) {
+		nodes := startRed(t, lab, 2)
+		drainFirst(t, nodes)
+		seeAll(t, nodes[1], lab.start(t, "n1", edits(defaultTiming, member, of("red"), seeds(nodes[1].Addr()))))
+		restartEmpty(t, nodes[0]).wantClusterAfter(t, callDeadline, Newcomer("red"))
+	})
+}
+
 func TestBothSidesReportASplitUntilItIsResolved(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T, lab *lab) {
@@ -194,6 +204,16 @@ func TestBothSidesReportASplitUntilItIsResolved(t *testing.T) {
 			wantSplits(t, 2, first)
 			wantSplits(t, 1, nodes[1:]...)
 		}
+
+		lab.move(first.Addr(), 1) // Another partition does not end it.
+		time.Sleep(2 * time.Minute)
+		wantSplits(t, 2, first)
+		wantSplits(t, 1, nodes[1:]...)
+		lab.move(first.Addr(), 0)
+		nodes[2].kill()
+		nodes = nodes[:2]
+		time.Sleep(time.Minute)
+		wantSplits(t, 1, first)
 
 		first.kill()
 		nodes[0] = restartEmpty(t, first)
@@ -216,6 +236,11 @@ func TestStateOfAnEarlierReleaseCountsAsACall(t *testing.T) {
 		time.Sleep(callDeadline)
 		first.wait(t, "the end of its wait", func(v *View) bool { return !v.Network().AwaitsCall })
 		first.wantClusterAfter(t, 0, Newcomer("red"))
+
+		seeAll(t, first, second)
+		first.kill()
+		first = restartEmpty(t, first, member, of("blue"))
+		first.wait(t, "a split", func(v *View) bool { return len(v.Network().Splits) == 1 })
 	})
 }
 

@@ -1,12 +1,6 @@
 package membership
 
 import (
-	"maps"
-	"slices"
-	"strings"
-	"sync"
-	"time"
-
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
@@ -20,6 +14,7 @@ func (p *Pool) called(cluster string, message callMessage) callMessage {
 	switch {
 	case !isAdmitted(cluster), message.To.Name != p.cfg.Name:
 		p.unnamed.dismiss()
+		sleep.Wake(p.changed)
 	case family(cluster) == family(own.Cluster):
 		p.first.learn(message.Absent)
 	case !own.Seedless:
@@ -28,7 +23,7 @@ func (p *Pool) called(cluster string, message callMessage) callMessage {
 		p.rejoin(cluster, message.From)
 	case isAdmitted(own.Cluster):
 		reply.Split = true
-		p.recordSplit(netdiag.Split{Founder: p.cfg.Name, Node: message.From.Name, Addr: message.From.Gossip, Cluster: cluster})
+		p.recordSplit(netdiag.Split{FirstNode: p.cfg.Name, Node: message.From.Name, Addr: message.From.Gossip, Cluster: cluster})
 	}
 	return reply
 }
@@ -49,44 +44,4 @@ func (p *Pool) rejoin(cluster string, caller knownPeer) {
 		f.Founding = false
 	})
 	sleep.Wake(p.claims.changed)
-}
-
-func (p *Pool) recordSplit(split netdiag.Split) {
-	p.splits.add(split, time.Now())
-	sleep.Wake(p.changed)
-	if p.logged.Allow("split") {
-		what, do := split.Describe()
-		p.log.Error("the cluster is split", "reason", what, "advice", do)
-	}
-}
-
-// splits holds the nodes that were met on the other side of a split. It is safe for concurrent use.
-type splits struct {
-	mu      sync.Mutex // guards lastMet
-	lastMet map[netdiag.Split]time.Time
-}
-
-func (s *splits) add(split netdiag.Split, now time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.lastMet == nil {
-		s.lastMet = make(map[netdiag.Split]time.Time)
-	}
-	if _, known := s.lastMet[split]; known || len(s.lastMet) < maxForeign {
-		s.lastMet[split] = now
-	}
-}
-
-// current returns the splits, sorted by address. It drops those whose node was last met before
-// since, or has restarted in this cluster, whose nodes are given.
-func (s *splits) current(nodes []Node, since time.Time) []netdiag.Split {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.lastMet, func(split netdiag.Split, met time.Time) bool {
-		rejoined := slices.ContainsFunc(nodes, func(n Node) bool { return n.Gossip == split.Addr && n.Status == Alive })
-		return rejoined || met.Before(since)
-	})
-	return slices.SortedFunc(maps.Keys(s.lastMet), func(a, b netdiag.Split) int {
-		return strings.Compare(a.Addr+" "+a.Cluster, b.Addr+" "+b.Cluster)
-	})
 }

@@ -15,11 +15,14 @@ import (
 
 // overhear inspects gossip that is not a call.
 func (p *Pool) overhear(theirs *stamp, body []byte) {
-	if !p.cfg.Facts.Seedless || !p.seeks() || !isAdmitted(theirs.cluster) {
+	if !p.cfg.Facts.Seedless || !isAdmitted(theirs.cluster) || family(theirs.cluster) == family(p.self.Load().facts.Cluster) {
 		return
 	}
 	if message, ok := callInState(body, theirs.boot, p.identity()); ok {
 		p.called(theirs.cluster, message)
+		return
+	}
+	if !p.seeks() {
 		return
 	}
 	// The sender may first have to find out that this node is down.

@@ -24,8 +24,15 @@ type firstNode struct {
 	seedless bool
 }
 
+// replaces reports whether n is old after a restart with other settings. A node with seeds at another
+// address may only share the host name, so old is still called.
+func (n firstNode) replaces(old firstNode) bool {
+	sameNode := n.Name == old.Name && (n.seedless || n.Gossip == old.Gossip)
+	return sameNode && n != old
+}
+
 // update adds the first nodes among the nodes of this cluster. It drops those that are no seeds any
-// more, and those whose name a running member now uses in another way.
+// more, and those that a running member replaces.
 func (f *firstNodes) update(nodes []Node, seeds []netdiag.Seed) {
 	isSeed := func(addr string) bool {
 		return slices.ContainsFunc(seeds, func(seed netdiag.Seed) bool { return seed.Addr == addr })
@@ -39,7 +46,7 @@ func (f *firstNodes) update(nodes []Node, seeds []netdiag.Seed) {
 			continue
 		}
 		current := firstNode{knownPeer: n.identity(), seedless: n.Seedless}
-		f.nodes = slices.DeleteFunc(f.nodes, func(old firstNode) bool { return old.Name == n.Name && old != current })
+		f.nodes = slices.DeleteFunc(f.nodes, current.replaces)
 		if n.Seedless || isSeed(n.Gossip) {
 			f.add(current)
 		}

@@ -41,6 +41,7 @@ type start struct {
 
 	defaultName bool // Config.Name was not given, so the store's name takes precedence
 	nameChosen  bool // Config.Name comes from distinctName
+	portSet     int  // see ports.go
 	restarted   bool // this is not the first instance
 	seedless    bool // see membership.NodeMeta; later instances keep it although they get seeds
 	// others and inherited come from an instance that has ended with errReannounce: the gossip
@@ -177,6 +178,7 @@ func (i *instance) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	i.savePortSet()
 	i.known.meta = i.store
 	if err := i.adoptStore(ctx); err != nil {
 		return err

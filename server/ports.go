@@ -3,13 +3,18 @@ package server
 import (
 	"errors"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 )
 
 // This file implements Listen.StandardPorts. The ports come in numbered sets, and a node that joins takes
-// the first set that is free. So a node that restarts beside the same nodes gets the same ports.
+// the first set that is free. So a node that restarts beside the same nodes gets the same ports. A node
+// with the disk store starts its search at the set that it had before.
 
 // maxPortSets keeps the gossip and peer ports within a small range.
 const maxPortSets = 64
@@ -54,9 +59,12 @@ func firstInstance(from start, fields []string) (*instance, error) {
 	if len(fields) == 0 || len(from.Cluster.Join) == 0 {
 		return newInstance(from.withPortSet(0, fields))
 	}
-	reserved := from.reservedAddrs()
+	former, used := from.Store.formerPortSet()
+	mayBeOwnSeed := from.founds() || used && former == 0
+	reserved := from.reservedAddrs(mayBeOwnSeed)
 	var lastErr error
-	for number := range maxPortSets {
+	for tried := range maxPortSets {
+		number := (former + tried) % maxPortSets
 		set := portSet(number)
 		if slices.ContainsFunc(fields, func(field string) bool { return slices.Contains(reserved, set[field]) }) {
 			continue
@@ -74,6 +82,7 @@ func firstInstance(from start, fields []string) (*instance, error) {
 // withPortSet returns the settings with the given fields of Listen taken from a port set.
 func (s *start) withPortSet(number int, fields []string) start {
 	next := *s
+	next.portSet = number
 	for _, field := range fields {
 		*next.Listen.required()[field] = portSet(number)[field].String()
 	}
@@ -88,16 +97,50 @@ func (s *start) withPortSet(number int, fields []string) start {
 
 // reservedAddrs returns the addresses that the node must not choose although they may be free: those of
 // its other listeners, and that of its only seed, which may not have started yet.
-func (s *start) reservedAddrs() []netip.AddrPort {
+func (s *start) reservedAddrs(mayBeOwnSeed bool) []netip.AddrPort {
 	var given []string
 	for _, a := range s.Listen.all() {
 		given = append(given, a.addr)
 	}
 	reserved := parseAddrs(given)
-	if len(s.Cluster.Join) == 1 && !s.founds() {
+	if len(s.Cluster.Join) == 1 && !mayBeOwnSeed {
 		n := thisNetwork()
 		n.resolveSeeds(s.Cluster.Join)
 		reserved = append(reserved, n.seeds...)
 	}
 	return reserved
+}
+
+// portsFile, in a disk store's directory, has the number of the node's port set unless that is 0. It is
+// not part of the store's metadata, because the listeners open before the store.
+const portsFile = "PORTS"
+
+// formerPortSet returns the port set of the node that has used the store, and false if the store is
+// known to be new.
+func (s *Store) formerPortSet() (number int, used bool) {
+	if s.kind() != storeDisk {
+		return 0, s.outlives()
+	}
+	// Opening the store reports an unreadable directory, and the number is only a preference.
+	files, _ := os.ReadDir(s.dir())
+	text, _ := os.ReadFile(filepath.Join(s.dir(), portsFile))
+	number, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil || number < 0 || number >= maxPortSets {
+		number = 0
+	}
+	return number, len(files) > 0
+}
+
+// savePortSet records the first port set other than 0 that the node of an open disk store has taken.
+func (i *instance) savePortSet() {
+	if i.portSet == 0 || i.Store.kind() != storeDisk {
+		return
+	}
+	if former, _ := i.Store.formerPortSet(); former != 0 {
+		return
+	}
+	text := strconv.Itoa(i.portSet) + "\n"
+	if err := os.WriteFile(filepath.Join(i.Store.dir(), portsFile), []byte(text), 0o600); err != nil {
+		i.Logger.Warn("cannot save this node's ports; they may change when it restarts", "error", err)
+	}
 }

@@ -18,7 +18,7 @@ func (v *View) splits() (problems []Problem, clusters []string) {
 				continue
 			}
 			what, do := split.Describe()
-			problems = append(problems, Problem{State: Degraded, Node: split.Founder, What: what, Do: do})
+			problems = append(problems, Problem{State: Degraded, Node: split.FirstNode, What: what, Do: do})
 			clusters = append(clusters, split.Cluster)
 		}
 	}

@@ -63,6 +63,8 @@ func (k *Keeper) whyNotFounder(self *membership.Node, view *membership.View) err
 	fresh, silent := census(self, view)
 	onlyOwnSeed := fresh == 1 && len(view.Seeds()) > 0 && len(silent) == 0
 	lacksNodes := !recovers && freshNodes(view) < k.cfg.Expect
+	// A node without seeds takes the members of a cluster that has called it as its seeds.
+	wasCalled := self.Seedless && !slices.ContainsFunc(view.Network().Seeds, func(s netdiag.Seed) bool { return s.Listed })
 	switch {
 	case !k.cfg.Founder && !recovers:
 		return whyNotJoined(view, silent)
@@ -83,6 +85,11 @@ func (k *Keeper) whyNotFounder(self *membership.Node, view *membership.View) err
 			fmt.Sprintf("--bootstrap-expect waits for %d nodes, and has found %d", k.cfg.Expect, freshNodes(view)),
 			"Start the other nodes with the same --join, or with this node as their seed",
 		})
+	case fresh <= len(silent) && wasCalled:
+		return &Unfounded{
+			"the cluster that expects this node is unreachable; missing: " + strings.Join(silent, ", "),
+			"Start its members, or check the network. If they are permanently gone, restart this node to create a new cluster",
+		}
 	case fresh <= len(silent):
 		return withFailedSeeds(view, Unfounded{
 			"--bootstrap waits until a majority of the nodes in --join are up and in no cluster; missing: " + strings.Join(silent, ", "),

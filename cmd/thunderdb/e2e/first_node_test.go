@@ -57,7 +57,7 @@ func clusterIsLostAfterItsCall(t *testing.T) {
 	h1.awaitLog("rejoining the cluster that expects this node")
 	h1.drop("ip saddr " + h2.ip)
 	h1.awaitLog("the members of the cluster to join are unreachable")
-	h1.awaitHeadline("DOWN", "missing: "+h2.ip)
+	h1.awaitHeadline("DOWN", "the cluster that expects this node is unreachable; missing: "+h2.ip)
 
 	// Once the other member has lost its data too, they start afresh.
 	h2.node.kill()
@@ -99,6 +99,22 @@ func joinWithOneFlag(t *testing.T) {
 		h.node = h.run(args)
 		h.awaitFailure(want)
 	}
+}
+
+func diskNodesKeepTheirPorts(t *testing.T) {
+	h := newHost(t, "laptop")
+	const join = "serve --join 127.0.0.1:7946 --store disk:"
+	first := h.run("serve --store disk:a")
+	second := h.run(join + "b")
+	h.awaitText("cat "+second.log, "url=http://127.0.0.1:8081")
+	first.kill()
+	second.kill()
+
+	// Both now have the same seed, which is the first one's own address.
+	h.node = h.run(join + "b")
+	h.awaitLog("http=127.0.0.1:8081")
+	h.node = h.run(join + "a")
+	h.awaitLog("ready: name=laptop url=http://127.0.0.1:8080")
 }
 
 func demoBesideANodeOfAnEarlierDemo(t *testing.T) {

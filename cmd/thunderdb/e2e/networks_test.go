@@ -30,6 +30,7 @@ func TestRealNetworks(t *testing.T) {
 		{"a partition hides the call", partitionHidesTheCall},
 		{"a cluster is lost after its call", clusterIsLostAfterItsCall},
 		{"joining takes one flag", joinWithOneFlag},
+		{"disk nodes keep their ports", diskNodesKeepTheirPorts},
 		{"a node of an earlier demo", demoBesideANodeOfAnEarlierDemo},
 		{"two networks and Docker bridges", unreachableDefaultNetworks},
 		{"the first node guesses wrong", firstNodeGuessesWrong},

@@ -5,8 +5,8 @@ import "fmt"
 // Split is evidence that one cluster has become two: a node without seeds has restarted empty, and has
 // created a cluster before a call from its former cluster reached it.
 type Split struct {
-	// Founder is the name of the node that both clusters claim.
-	Founder string `json:"founder"`
+	// FirstNode is the name of the node that both clusters claim.
+	FirstNode string `json:"first_node"`
 	// Node and Addr are the name and gossip address of a node in the other cluster.
 	Node string `json:"node"`
 	Addr string `json:"addr"`
@@ -17,9 +17,9 @@ type Split struct {
 // Describe returns the problem and its remedy.
 func (s Split) Describe() (what, do string) {
 	what = fmt.Sprintf("the cluster is split: %s restarted empty and did not rejoin, so %s (%s) belongs to another cluster, %s, with separate keys and locks",
-		s.Founder, s.Node, s.Addr, s.Cluster)
+		s.FirstNode, s.Node, s.Addr, s.Cluster)
 	do = fmt.Sprintf("Send all clients to one cluster, and copy the keys that it lacks with `thunderdb export` and `thunderdb import`. "+
 		"Then restart the other cluster's nodes with empty stores and --join. "+
-		"If the clusters are meant to be separate, give %s another --gossip address.", s.Founder)
+		"If the clusters are meant to be separate, give %s another --gossip address.", s.FirstNode)
 	return what, do
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestFoundingWait(t *testing.T) {
+func TestWaitBeforeBootstrap(t *testing.T) {
 	t.Parallel()
 	const own, other = "10.0.0.1:7946", "10.0.0.2:7946"
 	for name, test := range map[string]struct {
