@@ -77,6 +77,9 @@ func TestRestartedFirstNodeIsCalledInTime(t *testing.T) {
 		"without UDP": {3, withoutUDP},
 		"24 nodes":    {24, edits()},
 	}
+	if testing.Short() {
+		delete(clusters, "24 nodes")
+	}
 	stops := map[string]func(*testing.T, []*testNode){
 		"killed":  func(_ *testing.T, nodes []*testNode) { nodes[0].kill() },
 		"drained": drainFirst,
