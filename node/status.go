@@ -84,9 +84,37 @@ type MemberState struct {
 	Requests, RequestMicros, Repaired int64
 	StoreBytes, StoreLimit            int64
 	Tombstones                        int64 // deleted and expired keys that still take space
+	StoreDamage
 	// Deprecated: Use Version, which has the same value.
 	Software string
 }
+
+// StoreDamage describes the damage to the files of a disk store.
+type StoreDamage struct {
+	// DamagedPartitions counts the partitions that the store does not serve until they are repaired.
+	DamagedPartitions int
+	// DamagedFile is the path of the file whose damage was found last. It is "" if all damage is repaired.
+	DamagedFile string
+	// DamageFound counts the damaged files in the life of the store.
+	DamageFound int64
+	// Scrubs reports whether the store verifies its files in the background. Scrubbed is when it last
+	// finished, or zero.
+	Scrubs   bool
+	Scrubbed time.Time
+}
+
+// storeDamage converts a node's report, which is nil if its store detects no damage.
+func storeDamage(d *health.Damage) StoreDamage {
+	if d == nil {
+		return StoreDamage{}
+	}
+	return StoreDamage{
+		DamagedPartitions: len(d.Partitions), DamagedFile: d.File(), DamageFound: d.Found, Scrubs: true, Scrubbed: d.Scrubbed,
+	}
+}
+
+// StoreDamage returns the damage to this node's store. It does not wait for the disk.
+func (n *Node) StoreDamage() StoreDamage { return storeDamage(n.monitor.Damage()) }
 
 // Status is the state of the cluster, as the node asked sees it.
 type Status struct {
@@ -190,7 +218,7 @@ func memberState(seen membership.Node, held map[string]health.Stats) MemberState
 		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Software: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
 		Eviction: evict.Policy(seen.Eviction).String(), Evicted: has.Evicted,
 		Silent: !answered, Requests: has.Requests, RequestMicros: has.Micros, Repaired: has.Repaired,
-		StoreBytes: has.StoreBytes, StoreLimit: has.StoreLimit, Tombstones: has.Tombstones,
+		StoreBytes: has.StoreBytes, StoreLimit: has.StoreLimit, Tombstones: has.Tombstones, StoreDamage: storeDamage(has.Damage),
 	}
 }
 

@@ -39,6 +39,8 @@ type Stats struct {
 	Future time.Duration `json:"future,omitempty"`
 	// Quarantine is set from when its store lost data until it is a member again.
 	Quarantine Quarantine `json:"quarantine,omitempty"`
+	// Damage is nil if its store detects no damage.
+	Damage *Damage `json:"damage,omitempty"`
 	// Unchecked says that hints are lost which this node kept, and that it has not
 	// compared its copies with the others' since.
 	Unchecked bool `json:"unchecked,omitempty"`

@@ -15,8 +15,10 @@ import (
 const (
 	errorTooManyOpenFiles  syscall.Errno = 4
 	errorWriteProtect      syscall.Errno = 19
+	errorCRC               syscall.Errno = 23
 	errorHandleDiskFull    syscall.Errno = 39
 	errorDiskFull          syscall.Errno = 112
+	errorIODevice          syscall.Errno = 1117
 	errorConnectionRefused syscall.Errno = 1225
 	errorConnectionAborted syscall.Errno = 1236
 	errorDiskQuotaExceeded syscall.Errno = 1295
@@ -38,6 +40,7 @@ type condition struct{ posix, windows codes }
 var (
 	diskFull           = condition{codes{syscall.ENOSPC, syscall.EDQUOT}, codes{errorDiskFull, errorHandleDiskFull, errorDiskQuotaExceeded}}
 	readOnlyDisk       = condition{codes{syscall.EROFS}, codes{errorWriteProtect}}
+	unreadableData     = condition{codes{syscall.EIO, syscall.EBADMSG}, codes{errorCRC, errorIODevice}}
 	addressInUse       = condition{codes{syscall.EADDRINUSE}, codes{wsaEADDRINUSE, wsaEACCES}}
 	addressUnavailable = condition{codes{syscall.EADDRNOTAVAIL}, codes{wsaEADDRNOTAVAIL}}
 	connectionRefused  = condition{codes{syscall.ECONNREFUSED}, codes{wsaECONNREFUSED, errorConnectionRefused}}
@@ -56,6 +59,10 @@ func DiskFull(err error) bool { return diskFull.matches(err, runtime.GOOS) }
 
 // ReadOnlyDisk reports whether err says that a file system is read-only.
 func ReadOnlyDisk(err error) bool { return readOnlyDisk.matches(err, runtime.GOOS) }
+
+// UnreadableData reports whether an error from reading says that the disk cannot return the data, or that the file
+// system has found its checksum wrong.
+func UnreadableData(err error) bool { return unreadableData.matches(err, runtime.GOOS) }
 
 // AddressInUse reports whether an error from listening says that the port is taken. That includes the ports that Windows
 // has reserved, or that another process holds exclusively, for which it denies access.
