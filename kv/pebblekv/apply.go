@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -41,7 +43,10 @@ func (s *Store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 	defer e.users.leave()
 	b := works.Get().(*work)
 	defer b.release()
-	b.engine, b.entries, b.done, b.purpose = e, entries, done, purposeIn(ctx)
+	b.engine = e
+	b.entries = entries
+	b.done = done
+	b.purpose = purposeIn(ctx)
 	return b.apply(ctx)
 }
 
@@ -53,7 +58,8 @@ type work struct {
 	done    []kv.Applied // of an Apply; may be nil
 	purged  []bool       // of a Purge; may be nil
 
-	purpose purpose // of its values
+	purpose purpose         // of its values
+	caller  context.Context // It says whether the call belongs to a repair.
 
 	places []place
 	locks  []uint32         // the stripes of a piece, sorted
@@ -94,6 +100,7 @@ func (w *work) release() {
 	}
 	w.engine, w.entries, w.done, w.purged, w.full, w.unread = nil, nil, nil, nil, nil, nil
 	w.old = head{}
+	w.caller = nil
 	works.Put(w)
 }
 
@@ -108,6 +115,7 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 	if w.readOnly {
 		return w.room.refusal()
 	}
+	w.caller = ctx
 	w.place()
 	for rest := w.places; len(rest) > 0; {
 		if err := ctx.Err(); err != nil {
@@ -127,12 +135,12 @@ func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) 
 			}
 			return err
 		}
-		if w.unread != nil {
+		if w.unread != nil && !errors.Is(w.unread, damage.ErrPartition) { // Damage fails only its own partition.
 			return w.unread
 		}
 		rest = rest[n:]
 	}
-	return w.full
+	return cmp.Or(w.unread, w.full)
 }
 
 // largeBytesOf returns the size of the large values that a piece writes or replaces.
@@ -224,6 +232,9 @@ func runLen(places []place) int {
 // applyKey offers entries of one key, in order, and puts the one that wins into
 // the batch.
 func (w *work) applyKey(places []place) error {
+	if places = w.passGate(places); len(places) == 0 {
+		return nil
+	}
 	p := places[0]
 	w.key = appendEntryKey(w.key[:0], int(p.partition), p.key())
 	old, err := w.held()
@@ -255,6 +266,19 @@ func (w *work) applyKey(places []place) error {
 		return nil
 	}
 	return w.stage(int(p.partition), old, winner)
+}
+
+// passGate returns those places of one key whose callers may use its partition, and fails the others.
+func (w *work) passGate(places []place) []place {
+	partition := int(places[0].partition)
+	if !w.gate.IsClosed(partition) {
+		return places
+	}
+	return slices.DeleteFunc(slices.Clone(places), func(p place) bool {
+		err := w.gate.Check(p.of.caller, partition)
+		p.of.unread = cmp.Or(p.of.unread, err)
+		return err != nil
+	})
 }
 
 // held returns the head of the entry under w.key, or nil if there is none. It has no value, and is valid

@@ -31,6 +31,10 @@ func (c *counts) add(d counts) {
 	c.bytes += d.bytes
 }
 
+func (c counts) minus(d counts) counts {
+	return counts{entries: c.entries - d.entries, keys: c.keys - d.keys, bytes: c.bytes - d.bytes}
+}
+
 func (c counts) append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.entries))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.keys))

@@ -9,11 +9,16 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
 
 // engine is one opening of the database, from then until the disk fails or the
@@ -22,6 +27,7 @@ type engine struct {
 	*config
 	db       *pebble.DB
 	disk     *guard
+	tracker  *synced.Tracker // It is nil if the engine is read-only.
 	room     *room
 	readOnly bool // it was opened while the disk had no room
 	ledger   ledger
@@ -44,30 +50,27 @@ type engine struct {
 	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
 	largeReads, largeWrites *sizegate.Gate
 
-	metaMu sync.RWMutex // held while metadata is being saved
+	metaMu sync.RWMutex // guards meta; held while metadata is being saved
+	meta   map[string][]byte
 	sweep  sweeper
 	groups groups
 }
 
 // openEngine opens the database, which may be new. Its error is a fault where
 // the disk failed, and otherwise one of kv's.
-func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
-	if readOnly {
-		// What it shows was not written into synced tables, as it is otherwise.
-		if err := syncLogs(cfg); err != nil {
-			return nil, err
-		}
-	}
-	cfg.notifyReopened()
+func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engine, err error) {
 	e = &engine{
-		config: cfg, room: room, readOnly: readOnly,
-		disk: newGuard(cfg.databaseFS(), room.noteShort, cfg.pace.shortPause), seed: maphash.MakeSeed(), users: newUsers(),
+		config: cfg, room: room, readOnly: readOnly, seed: maphash.MakeSeed(), users: newUsers(),
 		groups: newGroups(), largeReads: sizegate.New(cfg.largeBytes()), largeWrites: sizegate.New(cfg.largeBytes()),
 	}
-	e.disk.spare = room.spares
+	if err := e.openDisk(known); err != nil {
+		return nil, err
+	}
+	cfg.notifyReopened()
 	e.memory = newCacheMemory(cfg.cache)
 	defer e.memory.blocks.Unref() // the database holds a reference while it is open
-	if err := e.openDB(); err != nil {
+	if err := e.openDB(known); err != nil {
+		e.closeTracker()
 		return nil, err
 	}
 	if err = e.load(); err == nil {
@@ -78,12 +81,58 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 	}
 	if err != nil {
 		_ = e.db.Close() // it was not used, and the error says why
+		e.closeTracker()
 		return nil, err
 	}
 	room.ledger.Store(&e.ledger)
 	e.stripes = newStripes(cfg.stripes)
 	e.startCache()
+	if e.tracker != nil {
+		e.background.Go(e.keepRecordSynced)
+	}
 	return e, nil
+}
+
+// openDisk creates the file system through which Pebble works.
+func (e *engine) openDisk(known verified) error {
+	fs := e.databaseFS()
+	if e.readOnly {
+		// What it shows was not written into synced tables, as it is otherwise.
+		if err := syncLogs(e.config); err != nil {
+			return err
+		}
+	} else {
+		path := e.path(syncedName)
+		tracker, err := synced.NewTracker(e.fs, path, synced.Record{Partitions: e.partitions, Files: known.files})
+		if err != nil {
+			return &fault{op: "write", path: path, err: err}
+		}
+		e.tracker = tracker
+		if err := e.syncDir(e.dir); err != nil {
+			e.closeTracker()
+			return err
+		}
+		fs = tracker.Wrap(fs) // beneath the guard, which only pretends syncs once it is broken
+	}
+	e.disk = newGuard(fs, e.room.noteShort, e.pace.shortPause)
+	e.disk.spare = e.room.spares
+	e.disk.suspect = func(path string) { e.suspects.add(path, false) }
+	return nil
+}
+
+// recordSyncEvery bounds the writes whose damage cannot be told from a torn write after a power cut.
+const recordSyncEvery = time.Second
+
+// keepRecordSynced syncs SYNCED until the engine is closed.
+func (e *engine) keepRecordSynced() {
+	_ = logthrottle.Every(e.stopping, e.log, recordSyncEvery, "cannot save "+syncedName+", so damage to the newest writes may go unnoticed",
+		func(context.Context) error { return e.tracker.Sync() }) // It returns nil.
+}
+
+func (e *engine) closeTracker() {
+	if e.tracker != nil {
+		_ = e.tracker.Close() // An older record is still true.
+	}
 }
 
 // startCache creates the entry cache, and starts the goroutines that maintain it until close.
@@ -99,36 +148,57 @@ func (e *engine) startCache() {
 
 // openDB opens the database itself. Pebble panics on some of what it cannot
 // have written.
-func (e *engine) openDB() (err error) {
+func (e *engine) openDB(known verified) (err error) {
+	path := e.path(databaseName)
 	defer func() {
 		if r := recover(); r != nil {
 			e.log.Error("opening the database panicked", "panic", r, "stack", string(debug.Stack()))
-			err = e.corrupt(fmt.Errorf("%v", r))
+			err = lost(path, fmt.Errorf("%v", r))
 		}
 		if f := e.disk.fault(); f != nil && err != nil {
 			err = f
 		}
 	}()
-	path := e.path(databaseName)
-	e.db, err = pebble.Open(path, e.pebble(e.disk, e.memory, e.room.total(), e.readOnly))
-	if err != nil {
+	opts := e.pebble(e.disk, e.memory, e.room.total(), e.readOnly)
+	opts.FS = checkedFS{FS: opts.FS, disk: e.disk, suspects: e.suspects}
+	if e.db, err = pebble.Open(path, opts); err == nil {
+		return nil
+	}
+	inconsistent := e.inconsistentTables(err)
+	if len(inconsistent) == 0 {
+		return e.mapOpen(err)
+	}
+	if err := e.suspectTables(inconsistent, known); err != nil {
+		return err
+	}
+	opts.DisableConsistencyCheck = true
+	if e.db, err = pebble.Open(path, opts); err != nil {
 		return e.mapOpen(err)
 	}
 	return nil
 }
 
-// load reads what is kept in memory.
-func (e *engine) load() error {
-	data, closer, err := e.db.Get(countsKey)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil
+// load reads what is kept in memory. A node cannot vote without its metadata, so damage to that is a loss.
+func (e *engine) load() (err error) {
+	if e.meta, err = e.readAllMeta(); err == nil {
+		e.ledger.sum, err = e.readCounts(e.db)
 	}
-	if err != nil {
-		return e.mapError("read counts", err)
+	if !errors.Is(err, kv.ErrCorrupt) {
+		return err
 	}
-	defer closer.Close()
-	e.ledger.sum, err = parseCounts(data)
-	return err
+	for path := range e.suspects.list() {
+		findings, failed := e.findDamage(context.Background(), path, false)
+		if failed != nil {
+			return hiding(kv.ErrUnavailable, failed)
+		}
+		if findings.Cause != nil {
+			return lost(path, fmt.Errorf("the node's own state cannot be read: %w", findings.Cause))
+		}
+	}
+	if errors.Is(err, damage.ErrPartition) { // The read has failed, but no table is damaged.
+		return hiding(kv.ErrUnavailable, err)
+	}
+	return lost(e.path(databaseName), err)
 }
 
 // close waits until nobody uses the engine, and closes it. It may be called
@@ -139,6 +209,7 @@ func (e *engine) close() error {
 		e.users.retire()
 		e.background.Wait()
 		e.closeErr = e.db.Close()
+		e.closeTracker()
 		if f := e.disk.fault(); f != nil {
 			e.closeErr = f
 		}
@@ -173,26 +244,33 @@ func (e *engine) mapError(op string, err error) error {
 	if ferr := e.trusted(); ferr != nil {
 		return ferr
 	}
-	if pebble.IsCorruptionError(err) || errors.Is(err, kv.ErrCorrupt) {
+	var read *table.ReadError
+	switch {
+	case errors.As(err, &read) && table.IsDamage(read.Err):
+		return damage.Errorf("%s: file %s is damaged: %s: see thunderdb status", op, read.Path, plain(read.Err))
+	case pebble.IsCorruptionError(err):
+		return damage.Errorf("%s: a table in %s is damaged: %s: see thunderdb status", op, e.dir, plain(err))
+	case errors.Is(err, kv.ErrCorrupt):
 		return e.corrupt(fmt.Errorf("%s: %w", op, err))
 	}
 	return hiding(kv.ErrUnavailable, fmt.Errorf("%s: %w", op, err))
 }
 
-// whatToDo is what helps where a store is damaged. A copy in place of a replica
+// whatToDo is the advice for damage that the store cannot repair. A copy in place of a replica
 // would break what that has promised to the others.
 const whatToDo = "keep the damaged files, which may hold the only copy of some keys; " +
-	"in a cluster whose other members are healthy, restart it with an empty directory to rebuild it from the other replicas; restore a copy only on a single node"
+	"if thunderdb status reports no problem with any other member, restart this node with an empty directory " +
+	"to rebuild it from the other replicas; restore a copy only on a single node"
 
 // plain returns the text of an error of Pebble's without the details for its own
 // log, which have lines of their own.
 func plain(err error) string {
-	return strings.ReplaceAll(err.Error(), "\n<corruption detail carrier>", "")
+	return strings.ReplaceAll(strings.ReplaceAll(err.Error(), "\n<corruption detail carrier>", ""), "\n", "; ")
 }
 
 // corrupt returns ErrCorrupt with what is damaged and what to do.
 func (c *config) corrupt(cause error) error {
-	return fmt.Errorf("%w: %s: stop the node, keep %s aside, and %s", kv.ErrCorrupt, plain(cause), c.dir, whatToDo)
+	return fmt.Errorf("%w: %s: stop the node of %s, and %s", kv.ErrCorrupt, plain(cause), c.dir, whatToDo)
 }
 
 // users counts who uses an engine.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"math"
 	"sync"
 
@@ -258,27 +257,13 @@ func (w *work) sweepKey(indexed []byte, now int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if old == nil {
-		return false, w.checkPurged(indexed)
+	if old == nil || old.Deleted || old.Expires != expires {
+		// A write has removed this key of the index in between, or the entry was excised with a damaged table.
+		return false, w.batch.Delete(indexed, nil)
 	}
-	if old.Deleted || old.Expires != expires || old.Live(now) {
-		return false, nil // it was written in between, and the index with it
+	if old.Live(now) {
+		return false, nil
 	}
 	tombstone := kv.Entry{Key: key, Version: old.Version, Expires: old.Expires, Deleted: true}
 	return true, w.stage(partition, old, &tombstone)
-}
-
-// checkPurged returns an error where a key of the index stands for an entry that
-// is not there, and is there itself: one that was purged in between has gone
-// with its entry.
-func (w *work) checkPurged(indexed []byte) error {
-	_, closer, err := w.db.Get(indexed)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return w.mapError("sweep", err)
-	}
-	defer closer.Close()
-	return w.corrupt(errors.New("the expiry index refers to a missing entry"))
 }

@@ -183,7 +183,7 @@ func TestFaults(t *testing.T) {
 // store goes on.
 func TestUnreadable(t *testing.T) {
 	t.Parallel()
-	d := newDamage(t)
+	d := newFixture(t)
 	var failing atomic.Bool
 	disk := d.cfg.fs
 	d.cfg.fs = errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
 )
 
 // The directory of a store. FORMAT is written first under another name, and
@@ -27,16 +27,32 @@ const (
 	lockName     = "LOCK"
 	holderName   = "HOLDER"
 	databaseName = "pebble"
+	syncedName   = "SYNCED" // see package synced
+	historyName  = "DAMAGE" // see incidents.go
+	keptName     = "damaged"
 	trialName    = "TRIAL" // there for a moment, see room.roomy
 
 	formatVersion = 1
 	formatTitle   = "ThunderDB disk store"
+	// repairLine follows the title while an incident is open. Earlier releases expect the version there.
+	repairLine = "under repair\n"
+)
+
+// dirState is what FORMAT says about a directory.
+type dirState int
+
+const (
+	created dirState = iota // The database has yet to be made.
+	sound
+	underRepair
 )
 
 // formatText is the content of FORMAT.
 func formatText(version, partitions int) string {
 	return fmt.Sprintf("%s\nformat %d\npartitions %d\n", formatTitle, version, partitions)
 }
+
+var errLaterFormat = errors.New("use the version that wrote it")
 
 // checkFormat refuses what is not what formatText wrote for these partitions.
 func checkFormat(path, text string, partitions int) error {
@@ -45,12 +61,12 @@ func checkFormat(path, text string, partitions int) error {
 	if title != formatTitle {
 		return fmt.Errorf("%w: %s is not a ThunderDB store marker: %s", kv.ErrCorrupt, path, whatToDo)
 	}
-	if _, err := fmt.Sscanf(rest, "format %d\n", &version); err != nil {
+	if _, err := fmt.Sscanf(rest, "format %d\n", &version); err != nil || version < 1 {
 		return fmt.Errorf("%w: %s has no format version: %s", kv.ErrCorrupt, path, whatToDo)
 	}
-	if version != formatVersion {
-		return fmt.Errorf("%s: the store has format %d, but this version supports only format %d: use the version that wrote it",
-			path, version, formatVersion)
+	if version > formatVersion {
+		return fmt.Errorf("%s: the store has format %d, but this version supports only format %d: %w",
+			path, version, formatVersion, errLaterFormat)
 	}
 	if _, err := fmt.Sscanf(rest, "format %d\npartitions %d\n", &version, &had); err != nil {
 		return fmt.Errorf("%w: %s has no partition count: %s", kv.ErrCorrupt, path, whatToDo)
@@ -62,40 +78,93 @@ func checkFormat(path, text string, partitions int) error {
 	return nil
 }
 
-// prepare sees to it that there is a directory which is a store's, and reports
-// whether the database in it has still to be made. The directory is locked.
-func (c *config) prepare() (fresh bool, err error) {
+// writeFormat replaces FORMAT.
+func (c *config) writeFormat(repairing bool) error {
+	text := formatText(formatVersion, c.partitions)
+	if repairing {
+		text = strings.Replace(text, "\n", "\n"+repairLine, 1)
+	}
+	return c.replaceFile(formatName, text)
+}
+
+// replaceFile durably replaces a file of the store in one step.
+func (c *config) replaceFile(name, text string) error {
+	temporary := c.path(name + ".tmp")
+	if err := writeFile(c.fs, temporary, text); err != nil {
+		return unavailable(err)
+	}
+	if err := c.fs.Rename(temporary, c.path(name)); err != nil {
+		return unavailable(err)
+	}
+	return c.syncDir(c.dir)
+}
+
+// prepare sees to it that there is a directory which is a store's. The directory is locked.
+func (c *config) prepare() (dirState, error) {
 	text, err := readFile(c.fs, c.path(formatName))
-	if err == nil {
-		_ = c.fs.Remove(c.path(trialName)) // there where the process ended during a trial
-		return false, checkFormat(c.path(formatName), text, c.partitions)
+	if err != nil && !c.isFileDamage(err) {
+		return 0, hiding(kv.ErrUnavailable, err)
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return false, hiding(kv.ErrUnavailable, err)
+	if errors.Is(err, fs.ErrNotExist) {
+		return c.prepareUnformatted()
 	}
+	_ = c.fs.Remove(c.path(trialName)) // there where the process ended during a trial
+	withoutRepair := strings.Replace(text, repairLine, "", 1)
+	if err := checkFormat(c.path(formatName), withoutRepair, c.partitions); err != nil {
+		return c.restoreFormat(err)
+	}
+	if withoutRepair != text {
+		return underRepair, nil
+	}
+	return sound, nil
+}
+
+// restoreFormat writes a damaged FORMAT again if SYNCED shows what it said. Otherwise it returns the refusal. A
+// FORMAT that names a later version is never replaced, because that release may have left SYNCED behind.
+func (c *config) restoreFormat(refusal error) (dirState, error) {
+	record, found := synced.Load(c.fs, c.path(syncedName))
+	if !found || record.Partitions != c.partitions || errors.Is(refusal, errLaterFormat) {
+		return 0, refusal
+	}
+	h, _, err := readHistory(c)
+	if err != nil {
+		return 0, err
+	}
+	if err := c.writeFormat(h.anyOpen()); err != nil {
+		return 0, err
+	}
+	c.log.Warn("a file of the store was damaged, and is written again", "path", c.path(formatName))
+	if h.anyOpen() {
+		return underRepair, nil
+	}
+	return sound, nil
+}
+
+// prepareUnformatted is prepare for a directory without FORMAT.
+func (c *config) prepareUnformatted() (dirState, error) {
 	names, err := c.fs.List(c.dir)
 	if err != nil {
-		return false, hiding(kv.ErrUnavailable, err)
+		return 0, hiding(kv.ErrUnavailable, err)
 	}
 	began := slices.Contains(names, unfinished)
 	slices.Sort(names)
 	for _, name := range names {
 		switch {
 		case name == lockName, name == holderName, name == unfinished, name == "lost+found":
-		case name == databaseName && began:
+		case began && (name == databaseName || name == syncedName):
 		default:
-			return false, fmt.Errorf("%s contains %s, which is not part of a store: use a new or empty directory",
-				c.dir, name)
+			return c.restoreFormat(fmt.Errorf("%s contains %s, which is not part of a store: use a new or empty directory",
+				c.dir, name))
 		}
 	}
 	// Its end was never acknowledged, so what was begun may go.
 	if err := c.fs.RemoveAll(c.path(databaseName)); err != nil {
-		return false, unavailable(err)
+		return 0, unavailable(err)
 	}
 	if err := writeFile(c.fs, c.path(unfinished), formatText(formatVersion, c.partitions)); err != nil {
-		return false, unavailable(err)
+		return 0, unavailable(err)
 	}
-	return true, c.syncDir(c.dir)
+	return created, c.syncDir(c.dir)
 }
 
 // finish makes a new store one, when its database is there.
@@ -104,23 +173,6 @@ func (c *config) finish() error {
 		return unavailable(err)
 	}
 	return c.syncDir(c.dir)
-}
-
-// checkDatabase refuses a store whose database is gone, which Pebble would make
-// anew.
-func (c *config) checkDatabase() error {
-	path := c.path(databaseName)
-	gone := errors.New("its MANIFEST is missing")
-	if _, err := c.fs.Stat(path); err == nil {
-		desc, err := pebble.Peek(path, c.fs)
-		if err == nil && desc.Exists {
-			return nil
-		}
-		if err != nil {
-			gone = err
-		}
-	}
-	return c.corrupt(fmt.Errorf("the database in %s is damaged or missing: %w", path, gone))
 }
 
 // makeDir creates the store's directory so that it lasts.
@@ -276,7 +328,7 @@ func (e *engine) mapOpen(err error) error {
 	case isIOError(err):
 		return hiding(kv.ErrUnavailable, fmt.Errorf("open %s: %w", e.path(databaseName), err))
 	}
-	return e.corrupt(fmt.Errorf("open %s: %w", e.path(databaseName), err))
+	return lost(e.path(databaseName), err)
 }
 
 // isIOError reports whether it was the operating system that failed, other than

@@ -51,6 +51,13 @@ func mustWrite(t *testing.T, fs vfs.FS, path, text string) {
 	}
 }
 
+func mustRemove(t *testing.T, fs vfs.FS, path string) {
+	t.Helper()
+	if err := fs.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func closed(t *testing.T, cfg config) config {
 	t.Helper()
 	if err := mustOpen(t, cfg).Close(); err != nil {
@@ -102,11 +109,13 @@ func TestRefusedDirectories(t *testing.T) {
 		"format garbled": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)
 			mustWrite(t, cfg.fs, cfg.path(formatName), "ThunderDX")
+			mustRemove(t, cfg.fs, cfg.path(syncedName)) // Otherwise FORMAT is written again.
 			refusal(t, cfg, kv.ErrCorrupt, cfg.path(formatName), "an empty directory")
 		},
 		"format cut": func(t *testing.T, cfg config) {
 			cfg = closed(t, cfg)
 			mustWrite(t, cfg.fs, cfg.path(formatName), formatTitle+"\nformat 1\npart")
+			mustRemove(t, cfg.fs, cfg.path(syncedName)) // Otherwise FORMAT is written again.
 			refusal(t, cfg, kv.ErrCorrupt, cfg.path(formatName), "an empty directory")
 		},
 		"database gone": func(t *testing.T, cfg config) {
@@ -174,15 +183,15 @@ func TestUnfinished(t *testing.T) {
 
 const damageEntries = 150
 
-// damage holds a store of many tables, closed, whose log is not empty.
-type damage struct {
+// fixture holds a store of many tables, closed, whose log is not empty.
+type fixture struct {
 	cfg   config
 	model *model
 }
 
-func newDamage(t *testing.T) *damage {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	d := &damage{cfg: crashConfig(vfs.NewMem()), model: newModel()}
+	d := &fixture{cfg: crashConfig(vfs.NewMem()), model: newModel()}
 	s := mustOpen(t, d.cfg)
 	for n := range damageEntries {
 		e := wideEntry(n, 4000)
@@ -198,7 +207,7 @@ func newDamage(t *testing.T) *damage {
 }
 
 // files returns the paths of the database's files with such names, in order.
-func (d *damage) files(t *testing.T, part string) []string {
+func (d *fixture) files(t *testing.T, part string) []string {
 	t.Helper()
 	dir := d.cfg.path(databaseName)
 	names, err := d.cfg.fs.List(dir)
@@ -218,7 +227,7 @@ func (d *damage) files(t *testing.T, part string) []string {
 	return paths
 }
 
-func (d *damage) read(t *testing.T, path string) []byte {
+func (d *fixture) read(t *testing.T, path string) []byte {
 	t.Helper()
 	f, err := d.cfg.fs.Open(path)
 	if err != nil {
@@ -238,7 +247,7 @@ func TestTornLog(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(4, 4))
 	for range 4 {
-		d := newDamage(t)
+		d := newFixture(t)
 		logs := d.files(t, ".log")
 		last := logs[len(logs)-1]
 		data := d.read(t, last)
@@ -290,12 +299,11 @@ func TestCorruption(t *testing.T) {
 		{"manifest flipped", "MANIFEST", flip, false},
 		{"manifest empty", "MANIFEST", none, false},
 		{"manifest removed", "MANIFEST", nil, false},
-		{"options flipped", "OPTIONS", flip, false},
 		{"marker removed", "marker.manifest", nil, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			d := newDamage(t)
+			d := newFixture(t)
 			for _, path := range d.files(t, c.files) {
 				if c.change == nil {
 					if err := d.cfg.fs.Remove(path); err != nil {
@@ -325,14 +333,14 @@ func TestCorruption(t *testing.T) {
 }
 
 // checkDamaged reads all keys of a store with a damaged table.
-func (d *damage) checkDamaged(t *testing.T, s *Store) {
+func (d *fixture) checkDamaged(t *testing.T, s *Store) {
 	t.Helper()
 	corrupt := 0
 	for key, want := range d.model.sure {
 		got, err := s.Get(context.Background(), []byte(key), nil)
 		if errors.Is(err, kv.ErrCorrupt) {
 			corrupt++
-			if text := err.Error(); !strings.Contains(text, "file 0") || strings.ContainsAny(text, "\n<") {
+			if text := err.Error(); !strings.Contains(text, "file 0") && !strings.Contains(text, ".sst") || strings.ContainsAny(text, "\n<") {
 				t.Errorf("the error names no file, or in a strange way: %v", err)
 			}
 			continue

@@ -43,6 +43,9 @@ func (s *Store) getCached(key, dst []byte, withValue bool) (kv.Entry, bool) {
 		return kv.Entry{}, false
 	}
 	defer parts.Release(1)
+	if e.gate.CheckKey(context.Background(), key) != nil {
+		return kv.Entry{}, false
+	}
 	room := scratches.Get().(*scratch)
 	defer scratches.Put(room)
 	var cached head
@@ -68,6 +71,9 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return kv.Entry{}, err
 	}
 	defer parts.Release(1)
+	if err := e.gate.CheckKey(ctx, key); err != nil {
+		return kv.Entry{}, err
+	}
 	if cached, found := e.cached.entry(key, &room.row); found {
 		return e.copyOut(cached.Entry, dst)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/time/rate"
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/kv"
@@ -39,7 +40,7 @@ import (
 //     it tries again at once. The store takes no more values for a while. It gets
 //     it before the disk is full, so that the log has room meanwhile.
 //  5. A file that cannot be removed is none either, nor one that cannot be
-//     read: Pebble returns those errors to whoever reads.
+//     read: Pebble returns those errors to the reader. See suspects.go.
 //
 // Pebble's Fatalf is called for the failures above, which cannot happen with a
 // guard, and for states that it thinks impossible. It breaks the guard and
@@ -70,14 +71,17 @@ type guard struct {
 	short func()         // called when a compaction had no room
 	spare func(int) bool // whether a compaction may write so many bytes; nil: it may
 	pause time.Duration  // of that compaction
-	ended chan struct{}  // closed when the guard breaks
+	// suspect, unless it is nil, is told of each table whose read has failed. failedReads paces those readers.
+	suspect     func(path string)
+	failedReads *rate.Limiter
+	ended       chan struct{} // closed when the guard breaks
 
 	writing sync.RWMutex // held for reading while something is changed
 	broken  atomic.Pointer[fault]
 }
 
 func newGuard(fs vfs.FS, short func(), pause time.Duration) *guard {
-	return &guard{FS: fs, short: short, pause: pause, ended: make(chan struct{})}
+	return &guard{FS: fs, short: short, pause: pause, ended: make(chan struct{}), failedReads: rate.NewLimiter(corruptRate, corruptRate)}
 }
 
 // fault returns what broke the guard, or nil.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/time/rate"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 )
@@ -46,10 +45,19 @@ const (
 	corruptRate  = 10
 )
 
+// noteDamage makes a table a suspect after a read of it has failed.
+func (g *guard) noteDamage(path string) {
+	if g.suspect != nil {
+		g.suspect(path)
+	}
+	if !g.failedReads.Allow() {
+		time.Sleep(corruptPause)
+	}
+}
+
 // listener tells the log what Pebble meets in the background.
 func (g *guard) listener(log hclog.Logger) *pebble.EventListener {
 	var logged logthrottle.Throttle
-	met := rate.NewLimiter(corruptRate, corruptRate)
 	return &pebble.EventListener{
 		BackgroundError: func(err error) { // Pebble's lock is held: this must not wait
 			if g.fault() == nil && logged.Allow("upkeep") {
@@ -61,11 +69,9 @@ func (g *guard) listener(log hclog.Logger) *pebble.EventListener {
 				return
 			}
 			if logged.Allow(info.Path) {
-				log.Error("a file of the store is corrupt: "+whatToDo, "path", info.Path, "error", plain(info.Details))
+				log.Warn("a read has met a bad block", "path", info.Path, "error", plain(info.Details))
 			}
-			if !met.Allow() {
-				time.Sleep(corruptPause)
-			}
+			g.noteDamage(info.Path)
 		},
 	}
 }

@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// An engine keeps all metadata in memory, so that it can write it again if its table is damaged.
+
+var metaKeys = pebble.KeyRange{Start: []byte{prefixMeta}, End: []byte{prefixMeta + 1}}
 
 // LoadMeta implements [kv.Metadata].
 func (s *Store) LoadMeta(ctx context.Context, name string) (data []byte, err error) {
@@ -23,14 +26,10 @@ func (s *Store) LoadMeta(ctx context.Context, name string) (data []byte, err err
 func (e *engine) loadMeta(name string) ([]byte, error) {
 	e.metaMu.RLock()
 	defer e.metaMu.RUnlock()
-	data, closer, err := e.db.Get(metaKey(name))
-	if errors.Is(err, pebble.ErrNotFound) {
+	data, found := e.meta[name]
+	if !found {
 		return nil, cmp.Or(e.trusted(), kv.ErrNotFound)
 	}
-	if err != nil {
-		return nil, e.mapError("load "+name, err)
-	}
-	defer closer.Close()
 	return bytes.Clone(data), e.trusted()
 }
 
@@ -48,6 +47,37 @@ func (s *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
 	defer e.metaMu.Unlock()
 	if err := e.db.Set(metaKey(name), data, pebble.Sync); err != nil {
 		return e.mapError("save "+name, err)
+	}
+	e.meta[name] = bytes.Clone(data)
+	return e.trusted()
+}
+
+// readAllMeta returns the metadata in the database, by name.
+func (e *engine) readAllMeta() (map[string][]byte, error) {
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: metaKeys.Start, UpperBound: metaKeys.End})
+	if err != nil {
+		return nil, e.mapError("read the metadata", err)
+	}
+	meta := map[string][]byte{}
+	for ok := it.First(); ok; ok = it.Next() {
+		meta[string(it.Key()[1:])] = bytes.Clone(it.Value())
+	}
+	if err := it.Close(); err != nil {
+		return nil, e.mapError("read the metadata", err)
+	}
+	return meta, nil
+}
+
+// writeAllMeta saves metadata in one batch. metaMu is held.
+func (e *engine) writeAllMeta(meta map[string][]byte) error {
+	batch := e.db.NewBatch()
+	for name, data := range meta {
+		if err := batch.Set(metaKey(name), data, nil); err != nil {
+			return e.mapError("write the metadata", err)
+		}
+	}
+	if err := e.db.Apply(batch, pebble.Sync); err != nil {
+		return e.mapError("write the metadata", err)
 	}
 	return e.trusted()
 }

@@ -41,8 +41,15 @@ func (w *work) notifyEnd() {
 
 // notifyReopened reports that writes which were not synced may be gone.
 func (c *config) notifyReopened() {
+	if c.observer.Load() != nil {
+		c.notifyUnknown(c.allPartitions())
+	}
+}
+
+// notifyUnknown reports that partitions have changed in a way that the observer cannot follow.
+func (c *config) notifyUnknown(partitions []int) {
 	if o := c.observer.Load(); o != nil {
-		for p := range c.partitions {
+		for _, p := range partitions {
 			(*o).Begin(p)
 			(*o).End(p, false)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/directlog"
 )
@@ -38,6 +39,9 @@ type Options struct {
 	// OpenTables is how many tables may be open as files, of which there is one for each
 	// few MiB; 0 means 1,000. The store has a few other files open, too.
 	OpenTables int
+	// SetAside makes Open succeed for a store that may have lost acknowledged writes or metadata. It moves the
+	// files into the directory "damaged", and the store starts without entries. A node quarantines such a store.
+	SetAside bool
 	// FS is the file system; nil means the operating system's.
 	FS vfs.FS
 	// Logger tells what the store does by itself; nil means nobody wants to
@@ -72,6 +76,10 @@ type config struct {
 	pace         pace
 	log          hclog.Logger
 	observer     *atomic.Pointer[kv.Observer]
+	setAside     bool
+	// Each opening of the store gets its own gate and suspects, which its engines share.
+	gate     *damage.Gate
+	suspects *suspects
 }
 
 // pace is how long a store waits for what.
@@ -92,7 +100,7 @@ func (o Options) config(dir string) (config, error) {
 	c := config{
 		dir: dir, fs: o.FS, partitions: o.Partitions, noSync: o.NoSync, cache: o.CacheBytes,
 		memTable: o.MemTableBytes, openTables: o.OpenTables, stripes: stripeCount, pace: usualPace, log: o.Logger,
-		headHashMask: math.MaxUint64, observer: new(atomic.Pointer[kv.Observer]),
+		headHashMask: math.MaxUint64, observer: new(atomic.Pointer[kv.Observer]), setAside: o.SetAside,
 	}
 	if dir == "" {
 		return c, fmt.Errorf("disk store: no directory is given")
@@ -180,6 +188,8 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 	opts.EventListener.WALCreated = func(pebble.WALCreateInfo) { memory.signal() } // a memtable is added
 	opts.EventListener.FlushEnd = func(pebble.FlushInfo) { memory.signal() }
 	opts.Experimental.SpanPolicyFunc = c.endOfPart
+	// Otherwise a flush would do the work of an excision, and repeat it forever if it met a bad block.
+	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	for i := range opts.Levels {
 		// Apply looks for each key in each level. So filters are seldom wrong, and a table's index
 		// is one block.

@@ -40,6 +40,9 @@ func (w *work) reportPurged(index int32, purged bool) {
 // purgeKey puts into the batch that a key's entry goes, where it has one of the
 // versions of places, which are of that key.
 func (w *work) purgeKey(places []place) error {
+	if places = w.passGate(places); len(places) == 0 {
+		return nil
+	}
 	p := places[0]
 	w.key = appendEntryKey(w.key[:0], int(p.partition), p.key())
 	old, err := w.held()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -20,20 +21,34 @@ import (
 //     it would show what may be lost.
 //  3. The engine that failed is closed behind: calls that use it end by
 //     themselves, with an error.
+//  4. If the disk has lost something that was synced, the store stays closed.
 
 // openRoom is how many bytes opening takes beside a copy of the log.
 const openRoom = 1 << 20
 
-// openEngine opens the database, for reading only where there is no room for
-// more.
+// openEngine verifies and opens an existing database. The error is a *damage.LossError if that cannot be trusted.
 func (s *Store) openEngine() (*engine, error) {
-	e, err := openEngine(&s.cfg, s.room, false)
+	for _, in := range s.incidents.load().tableIncidents() {
+		if in.Metadata && in.Stage == stageKept {
+			return nil, lost(in.File, errors.New("the repair of its metadata was interrupted"))
+		}
+	}
+	known, err := s.cfg.verifyDatabase()
+	if err != nil {
+		return nil, err
+	}
+	return s.openVerified(known)
+}
+
+// openVerified opens the database, for reading only if there is no space for more.
+func (s *Store) openVerified(known verified) (*engine, error) {
+	e, err := openEngine(&s.cfg, s.room, known, false)
 	var f *fault
 	if !errors.As(err, &f) {
 		return e, err
 	}
 	if noRoom(f) && !f.sync {
-		if e, rerr := openEngine(&s.cfg, s.room, true); rerr == nil {
+		if e, rerr := openEngine(&s.cfg, s.room, known, true); rerr == nil {
 			if !s.full {
 				s.full = true
 				s.cfg.log.Error("the disk is full: reads continue, but writes and deletes are rejected: free some space or enlarge the disk",
@@ -111,6 +126,12 @@ func (s *Store) mend(old *engine, cause error) {
 		e, err := s.openEngine()
 		if err == nil {
 			s.install(e)
+			return
+		}
+		if loss := (*damage.LossError)(nil); errors.As(err, &loss) {
+			s.cfg.log.Error("cannot reopen the store, because it has lost data", "error", loss)
+			s.replace(&condition{err: hiding(kv.ErrLost, loss), again: true})
+			close(s.lost)
 			return
 		}
 		if s.said.Allow(err.Error()) {

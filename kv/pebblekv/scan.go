@@ -31,7 +31,7 @@ func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, 
 	if partition < 0 || partition >= s.cfg.partitions {
 		return fmt.Errorf("scan: no partition %d among %d", partition, s.cfg.partitions)
 	}
-	cursor := scanCursor{next: appendEntryKey(nil, partition, from), upper: appendPartitionEnd(nil, partition)}
+	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, from), upper: appendPartitionEnd(nil, partition)}
 	if len(end) > 0 {
 		cursor.upper = appendEntryKey(cursor.upper[:0], partition, end)
 	}
@@ -47,6 +47,7 @@ func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, 
 
 // scanCursor is the range of Pebble's keys that a scan has yet to visit. It stays valid if the store is reopened.
 type scanCursor struct {
+	partition   int
 	next, upper []byte
 	done        bool
 }
@@ -64,6 +65,10 @@ func (e *engine) scanSome(ctx context.Context, cursor *scanCursor, visit func(*k
 		return e.mapError("scan", err)
 	}
 	defer func() { _ = it.Close() }() // it.Error has been asked
+	// The gate closes before entries are removed, so a view that was taken before this check has them all.
+	if err := e.gate.Check(ctx, cursor.partition); err != nil {
+		return err
+	}
 	taken := time.Now()
 	n := 0
 	var entry kv.Entry // escapes, so it is allocated once

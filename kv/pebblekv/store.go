@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -33,6 +34,10 @@ type Store struct {
 	said *logthrottle.Throttle
 	full bool // it was said that the disk is; of who opens the database
 
+	incidents *incidentLog
+	scrubbed  atomic.Pointer[time.Time] // It is nil before the first pass has ended.
+	lost      chan struct{}             // It is closed if reopening has found that writes are lost.
+
 	now    atomic.Pointer[condition]
 	closed atomic.Bool
 	stop   chan struct{}  // closed by Close
@@ -51,8 +56,8 @@ type condition struct {
 }
 
 // Open opens the store in a directory, which is created where it does not
-// exist, and starts a goroutine that opens it anew after a failure of the disk;
-// Close ends it. The error says what is wrong with the directory and what to
+// exist, and starts goroutines that look for damage and reopen it after a failure
+// of the disk; Close ends them. The error says what is wrong with the directory and what to
 // do; it is ErrCorrupt where what is in it is damaged, ErrFull where the disk
 // has no room even to open it for reading, and ErrUnavailable where the disk
 // does not work.
@@ -73,7 +78,12 @@ func open(cfg config) (*Store, error) {
 		return nil, err
 	}
 	cfg.openDirect()
-	s := &Store{cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle), stop: make(chan struct{})}
+	cfg.gate = damage.NewGate(cfg.partitions)
+	cfg.suspects = newSuspects()
+	s := &Store{
+		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle),
+		lost: make(chan struct{}), stop: make(chan struct{}),
+	}
 	e, err := s.openFirst()
 	if err != nil {
 		cfg.closeDirect()
@@ -81,29 +91,50 @@ func open(cfg config) (*Store, error) {
 	}
 	s.now.Store(&condition{engine: e, over: make(chan struct{})})
 	s.work.Go(s.watch)
+	ctx, cancel := context.WithCancel(context.Background())
+	s.work.Go(func() { s.containDamage(ctx) })
+	s.work.Go(func() { s.keepScrubbing(ctx) })
+	s.work.Go(func() {
+		<-s.stop
+		cancel()
+	})
 	return s, nil
 }
 
 // openFirst opens the database, and makes it where the store is new.
 func (s *Store) openFirst() (*engine, error) {
-	fresh, err := s.cfg.prepare()
+	state, err := s.cfg.prepare()
 	if err != nil {
 		return nil, err
 	}
 	s.cfg.keepPrivate() // only now is it known to be a store's
-	if !fresh {
-		if err := s.cfg.checkDatabase(); err != nil {
-			return nil, err
-		}
+	var intact bool
+	if s.incidents, intact, err = loadIncidents(&s.cfg, state == underRepair); err != nil {
+		return nil, err
+	}
+	switch {
+	case state == created:
+		return s.create()
+	case !intact:
+		return s.afterLoss(&damage.LossError{File: s.cfg.path(historyName), Cause: "it is unreadable, and a repair was in progress"})
+	case s.incidents.load().interruptedReplacement():
+		return s.replaceDatabase()
 	}
 	e, err := s.openEngine()
+	if loss := (*damage.LossError)(nil); errors.As(err, &loss) {
+		return s.afterLoss(loss)
+	}
+	return e, err
+}
+
+// create makes the database of a new store.
+func (s *Store) create() (*engine, error) {
+	e, err := s.openVerified(verified{})
 	if err != nil {
 		return nil, err
 	}
-	if fresh {
-		if err := s.cfg.finish(); err != nil {
-			return nil, errors.Join(err, e.close())
-		}
+	if err := s.cfg.finish(); err != nil {
+		return nil, errors.Join(err, e.close())
 	}
 	return e, nil
 }

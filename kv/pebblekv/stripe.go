@@ -38,6 +38,18 @@ func (s *stripe) unlock(view uint64) {
 	s.parts.Release(allParts)
 }
 
+// lockAll waits until no key is being read from the cache or written, and keeps it so until unlock is called.
+func (e *engine) lockAll() (unlock func()) {
+	for i := range e.stripes {
+		e.stripes[i].lock()
+	}
+	return func() {
+		for i := range e.stripes {
+			e.stripes[i].unlock(e.views.Load())
+		}
+	}
+}
+
 // stripe returns the number of a key's lock.
 func (e *engine) stripe(key []byte) uint32 {
 	return uint32(maphash.Bytes(e.seed, key)) & uint32(len(e.stripes)-1)

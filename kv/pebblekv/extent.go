@@ -1,0 +1,94 @@
+package pebblekv
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// extent is a set of the units in which the database is repaired. Their spans cover all keys without a gap. So the
+// extent of a bad block also covers the keys at which Pebble would seek into that block to cut a table.
+type extent struct {
+	// Metadata is the counts and the metadata, and Expiry is the expiry index.
+	Metadata bool `json:"metadata,omitempty"`
+	Expiry   bool `json:"expiry,omitempty"`
+	// Closed lists partitions in ascending order. It is never modified.
+	Closed []int `json:"closed,omitempty"`
+}
+
+var (
+	metadataSpan = pebble.KeyRange{Start: []byte{0}, End: []byte{prefixExpiry}}
+	expirySpan   = pebble.KeyRange{Start: []byte{prefixExpiry}, End: []byte{prefixEntries}}
+)
+
+func partitionSpan(partition int) pebble.KeyRange {
+	span := pebble.KeyRange{Start: appendEntryKey(nil, partition, nil), End: appendPartitionEnd(nil, partition)}
+	if partition == 0 {
+		span.Start = expirySpan.End
+	}
+	return span
+}
+
+// extentOf returns the units that have keys from first to last, including both.
+func (c *config) extentOf(first, last []byte) extent {
+	if bytes.Compare(first, last) > 0 {
+		return extent{}
+	}
+	overlaps := func(span pebble.KeyRange) bool {
+		return bytes.Compare(span.Start, last) <= 0 && bytes.Compare(first, span.End) < 0
+	}
+	x := extent{Metadata: overlaps(metadataSpan), Expiry: overlaps(expirySpan)}
+	p := sort.Search(c.partitions, func(p int) bool { return bytes.Compare(first, partitionSpan(p).End) < 0 })
+	for ; p < c.partitions && overlaps(partitionSpan(p)); p++ {
+		x.Closed = append(x.Closed, p)
+	}
+	return x
+}
+
+func (c *config) allPartitions() []int {
+	return c.extentOf([]byte{prefixEntries}, []byte{prefixEntries + 1}).Closed
+}
+
+func (x extent) empty() bool { return !x.Metadata && !x.Expiry && len(x.Closed) == 0 }
+
+func (x extent) union(other extent) extent {
+	partitions := slices.Concat(x.Closed, other.Closed)
+	slices.Sort(partitions)
+	return extent{Metadata: x.Metadata || other.Metadata, Expiry: x.Expiry || other.Expiry, Closed: slices.Compact(partitions)}
+}
+
+// without removes partitions, which must be in ascending order.
+func (x extent) without(partitions []int) extent {
+	x.Closed = slices.DeleteFunc(slices.Clone(x.Closed), func(p int) bool {
+		_, found := slices.BinarySearch(partitions, p)
+		return found
+	})
+	return x
+}
+
+func (x extent) contains(other extent) bool {
+	return (x.Metadata || !other.Metadata) && (x.Expiry || !other.Expiry) && len(other.without(x.Closed).Closed) == 0
+}
+
+// spans returns the keys of the extent, with adjacent units merged.
+func (x extent) spans() (spans []pebble.KeyRange) {
+	add := func(span pebble.KeyRange) {
+		if last := len(spans) - 1; last >= 0 && bytes.Equal(spans[last].End, span.Start) {
+			spans[last].End = span.End
+		} else {
+			spans = append(spans, span)
+		}
+	}
+	if x.Metadata {
+		add(metadataSpan)
+	}
+	if x.Expiry {
+		add(expirySpan)
+	}
+	for _, p := range x.Closed {
+		add(partitionSpan(p))
+	}
+	return spans
+}

@@ -1,0 +1,256 @@
+package pebblekv
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/salvage"
+)
+
+// The file DAMAGE records what the store has found damaged, and how far each repair is. It is outside the database
+// because that may be what is damaged. It holds a line of JSON and a line with the CRC-32 of that.
+//
+// While an incident is open, FORMAT says so too. Earlier releases then refuse the store, instead of serving its
+// emptied partitions, and the loss of DAMAGE cannot go unnoticed.
+
+const (
+	incidentsFormat = 1
+	// endedIncidents is how many incidents are remembered after their repair.
+	endedIncidents = 8
+)
+
+// stage is how far the repair of an incident is. Each stage is saved before the work of the next begins.
+type stage string
+
+const (
+	// stageFound has changed no file yet.
+	stageFound stage = "found"
+	// stageKept has set the affected files aside.
+	stageKept stage = "kept"
+	// stageEmptied has removed the damaged keys from the database, or has created a new database.
+	stageEmptied stage = "emptied"
+	// stageQuarantined follows for a whole store, once its node has a new identity.
+	stageQuarantined stage = "quarantined"
+)
+
+// incident is one damaged file. Its slices are never modified.
+type incident struct {
+	damage.Incident
+	Number int64 `json:"number"`
+	Stage  stage `json:"stage"`
+	// extent has the partitions that are still closed.
+	extent
+	// Tables lists the tables in Kept, unless the whole database is there.
+	Tables []salvage.Table `json:"tables,omitempty"`
+	// Salvaged says that entries were taken from Kept. It is then left to the operator.
+	Salvaged bool `json:"salvaged,omitempty"`
+}
+
+func (in *incident) open() bool { return in.Repaired.IsZero() }
+
+// awaitsEmptying reports whether the damaged keys may still be in the database.
+func (in *incident) awaitsEmptying() bool {
+	return in.open() && (in.Stage == stageFound || in.Stage == stageKept)
+}
+
+// history is the content of DAMAGE.
+type history struct {
+	Format      int                `json:"format"`
+	Replication damage.Replication `json:"replication,omitempty"`
+	Found       int64              `json:"found,omitempty"`
+	Incidents   []incident         `json:"incidents,omitempty"`
+	// Recount says that the counts are wrong since an incident, and Reindex that the expiry index is incomplete.
+	Recount bool `json:"recount,omitempty"`
+	Reindex bool `json:"reindex,omitempty"`
+}
+
+// add appends a new incident.
+func (h *history) add(in incident) {
+	h.Found++
+	in.Number = h.Found
+	in.Found = time.Now()
+	h.Incidents = append(h.Incidents, in)
+}
+
+// where returns the incidents that match, oldest first.
+func (h *history) where(matches func(*incident) bool) (found []*incident) {
+	for i := range h.Incidents {
+		if matches(&h.Incidents[i]) {
+			found = append(found, &h.Incidents[i])
+		}
+	}
+	return found
+}
+
+// wholeIncidents returns the open incidents for which the whole database was set aside.
+func (h *history) wholeIncidents() []*incident {
+	return h.where(func(in *incident) bool { return in.open() && in.Whole })
+}
+
+// tableIncidents returns the open incidents whose damaged keys may still be in the database.
+func (h *history) tableIncidents() []*incident {
+	return h.where(func(in *incident) bool { return in.awaitsEmptying() && !in.Whole })
+}
+
+func (h *history) anyOpen() bool { return len(h.where((*incident).open)) > 0 }
+
+// emptied returns the closed partitions that no incident has yet to empty.
+func (h *history) emptied() []int {
+	var closed, pending extent
+	for _, in := range h.where((*incident).open) {
+		closed = closed.union(in.extent)
+		if in.awaitsEmptying() {
+			pending = pending.union(in.extent)
+		}
+	}
+	return closed.without(pending.Closed).Closed
+}
+
+// trim forgets the oldest incidents that have ended.
+func (h *history) trim() {
+	excess := len(h.Incidents) - len(h.where((*incident).open)) - endedIncidents
+	h.Incidents = slices.DeleteFunc(h.Incidents, func(in incident) bool {
+		if in.open() {
+			return false
+		}
+		excess--
+		return excess >= 0
+	})
+}
+
+// incidentLog is the history of a store, with the gate that follows from it. It is safe for concurrent use.
+type incidentLog struct {
+	cfg     *config
+	current atomic.Pointer[history] // It is never modified.
+
+	mu     sync.Mutex // guards marked, and changes of current and of the gate
+	marked bool       // FORMAT says that an incident is open.
+}
+
+// loadIncidents reads DAMAGE and closes its partitions. intact is false if open incidents may have been lost with it.
+func loadIncidents(cfg *config, marked bool) (l *incidentLog, intact bool, err error) {
+	l = &incidentLog{cfg: cfg, marked: marked}
+	h, found, err := readHistory(cfg)
+	if err != nil {
+		return nil, false, err
+	}
+	if !found {
+		h.Found = cfg.highestKept()
+	}
+	l.current.Store(h)
+	for _, in := range h.where((*incident).open) {
+		cfg.gate.Close(in.Closed, in.File)
+	}
+	cfg.gate.MarkEmptied(h.emptied())
+	return l, found || !marked, nil
+}
+
+// readHistory returns an empty history if DAMAGE is missing or damaged.
+func readHistory(cfg *config) (h *history, found bool, err error) {
+	text, err := readFile(cfg.fs, cfg.path(historyName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !cfg.isFileDamage(err) {
+		return nil, false, unavailable(err)
+	}
+	line, checksum, _ := strings.Cut(text, "\n")
+	h = new(history)
+	if checksum != checksumLine(line) || json.Unmarshal([]byte(line), h) != nil {
+		return new(history), false, nil
+	}
+	if err := feature.CheckFormat(h.Format, incidentsFormat); err != nil {
+		return nil, false, fmt.Errorf("%s: %w", cfg.path(historyName), err)
+	}
+	return h, true, nil
+}
+
+func checksumLine(line string) string {
+	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(line))), 16) + "\n"
+}
+
+// load returns the current history, which must not be modified.
+func (l *incidentLog) load() *history { return l.current.Load() }
+
+// changed returns a changed copy of the history. mu is held.
+func (l *incidentLog) changed(change func(*history)) *history {
+	next := *l.load()
+	next.Format = incidentsFormat
+	next.Incidents = slices.Clone(next.Incidents)
+	change(&next)
+	next.trim()
+	return &next
+}
+
+// note adds an incident and closes its partitions at once, even if the disk cannot save that. The next update does.
+func (l *incidentLog) note(in incident) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cfg.gate.Close(in.Closed, in.File)
+	l.current.Store(l.changed(func(h *history) { h.add(in) }))
+}
+
+// update changes the history durably. After an error it is unchanged in memory.
+func (l *incidentLog) update(change func(*history)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.updateLocked(change)
+}
+
+func (l *incidentLog) updateLocked(change func(*history)) error {
+	next := l.changed(change)
+	line, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	if err := l.cfg.replaceFile(historyName, string(line)+"\n"+checksumLine(string(line))); err != nil {
+		return err
+	}
+	if marked := next.anyOpen(); marked != l.marked {
+		if err := l.cfg.writeFormat(marked); err != nil {
+			return err
+		}
+		l.marked = marked
+	}
+	l.current.Store(next)
+	l.cfg.gate.MarkEmptied(next.emptied())
+	return nil
+}
+
+// keptDir returns the directory for the files that an incident sets aside.
+func (c *config) keptDir(number int64) string {
+	return c.fs.PathJoin(c.path(keptName), strconv.FormatInt(number, 10))
+}
+
+// highestKept returns the highest number of such a directory, so that a new history does not reuse one.
+func (c *config) highestKept() (highest int64) {
+	names, _ := c.fs.List(c.path(keptName)) // It usually does not exist.
+	for _, name := range names {
+		number, _ := strconv.ParseInt(name, 10, 64)
+		highest = max(highest, number)
+	}
+	return highest
+}
+
+// end marks an incident as repaired. It deletes the files that were set aside, unless they were salvaged.
+func (c *config) end(in *incident) {
+	in.Repaired = time.Now()
+	in.Tables = nil
+	if in.Salvaged {
+		c.log.Warn("the files that were set aside are no longer used; delete them when you do not need them", "dir", in.Kept)
+		return
+	}
+	if err := c.fs.RemoveAll(c.keptDir(in.Number)); err != nil {
+		c.log.Warn("cannot delete the files that were set aside", "dir", in.Kept, "error", err)
+		return
+	}
+	in.Kept = ""
+}

@@ -1,0 +1,126 @@
+// Package synced proves that Pebble's write-ahead logs and MANIFEST still hold all that was synced to them.
+//
+// Pebble takes a bad record in these files for a write that a crash has torn, and silently ignores the rest. So a
+// [Tracker] records the length and the checksum of each file after every sync, before anybody is told of the sync.
+// [Verify] compares the files with that record before Pebble opens them.
+//
+// The record is one sector, which is overwritten in place and synced only once in a while. It is exact after a crash
+// of the process. After a power cut it may be older than the files, and then still true: they only grow.
+package synced
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// The record has a header, the files, zeros, and the checksum of all that. Numbers are big-endian.
+const (
+	recordSize   = 512
+	magic        = "TDBSYNC1"
+	headerSize   = len(magic) + 4 + 1 // the magic, the number of partitions, the number of files
+	fileSize     = 1 + 8 + 8 + 4      // the fields of File
+	checksumSize = 4
+	maxFiles     = (recordSize - headerSize - checksumSize) / fileSize
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Kind is the kind of a tracked file.
+type Kind byte
+
+// The kinds of tracked files.
+const (
+	Log      Kind = 'L'
+	Manifest Kind = 'M'
+)
+
+// Name identifies a file in Pebble's directory.
+type Name struct {
+	Kind   Kind
+	Number uint64
+}
+
+// ParseName returns false for the name of a file that is neither a log nor a MANIFEST.
+func ParseName(base string) (Name, bool) {
+	kind := Log
+	digits, ok := strings.CutSuffix(base, ".log")
+	if !ok {
+		kind = Manifest
+		digits, ok = strings.CutPrefix(base, "MANIFEST-")
+	}
+	number, err := strconv.ParseUint(digits, 10, 64)
+	return Name{Kind: kind, Number: number}, ok && err == nil
+}
+
+func (n Name) String() string {
+	if n.Kind == Log {
+		return fmt.Sprintf("%06d.log", n.Number)
+	}
+	return fmt.Sprintf("MANIFEST-%06d", n.Number)
+}
+
+// File is the synced prefix of a file.
+type File struct {
+	Name
+	Length   int64
+	Checksum uint32
+}
+
+// Record is what a store has synced.
+type Record struct {
+	// Partitions repeats the store's number of partitions, so that its FORMAT file can be rewritten.
+	Partitions int
+	Files      []File
+}
+
+// encode fills out. There must be at most maxFiles files.
+func (r *Record) encode(out *[recordSize]byte) {
+	clear(out[:])
+	data := append(out[:0], magic...)
+	data = binary.BigEndian.AppendUint32(data, uint32(r.Partitions))
+	data = append(data, byte(len(r.Files)))
+	for _, f := range r.Files {
+		data = append(data, byte(f.Kind))
+		data = binary.BigEndian.AppendUint64(data, f.Number)
+		data = binary.BigEndian.AppendUint64(data, uint64(f.Length))
+		data = binary.BigEndian.AppendUint32(data, f.Checksum)
+	}
+	const body = recordSize - checksumSize
+	binary.BigEndian.PutUint32(out[body:], crc32.Checksum(out[:body], castagnoli))
+}
+
+// Load returns the record at path. It returns false if there is none that is intact.
+func Load(fs vfs.FS, path string) (Record, bool) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return Record{}, false
+	}
+	defer f.Close()
+	var data [recordSize]byte
+	if _, err := io.ReadFull(f, data[:]); err != nil {
+		return Record{}, false
+	}
+	const body = recordSize - checksumSize
+	count := int(data[headerSize-1])
+	intact := binary.BigEndian.Uint32(data[body:]) == crc32.Checksum(data[:body], castagnoli)
+	if !intact || !bytes.HasPrefix(data[:], []byte(magic)) || count > maxFiles {
+		return Record{}, false
+	}
+	r := Record{Partitions: int(binary.BigEndian.Uint32(data[len(magic):]))}
+	for i := range count {
+		field := data[headerSize+i*fileSize:]
+		r.Files = append(r.Files, File{
+			Name:     Name{Kind: Kind(field[0]), Number: binary.BigEndian.Uint64(field[1:])},
+			Length:   int64(binary.BigEndian.Uint64(field[9:])),
+			Checksum: binary.BigEndian.Uint32(field[17:]),
+		})
+	}
+	return r, true
+}

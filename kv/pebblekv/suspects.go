@@ -1,0 +1,224 @@
+package pebblekv
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
+)
+
+// A damaged table is handled by one goroutine, in these steps:
+//
+//  1. A failed read or the scrub (scrub.go) makes the table a suspect.
+//  2. All its blocks are verified. The partitions of the bad ones are closed (this file).
+//  3. The tables with keys of these partitions are set aside, and the partitions are cut out of the database
+//     (excise.go). Compactions no longer meet the damage, and the node can refill the partitions (control.go).
+//  4. The counts and the expiry index are rebuilt (recount.go).
+
+// suspects is the tables that await an inspection. It is safe for concurrent use.
+type suspects struct {
+	added chan struct{} // Its capacity is 1.
+	// hindrance is the error that keeps the last inspection or excision from completing, or nil.
+	hindrance atomic.Pointer[error]
+
+	mu     sync.Mutex
+	byPath map[string]bool // The value says that the damage was seen past the page cache.
+}
+
+func newSuspects() *suspects {
+	return &suspects{added: make(chan struct{}, 1), byPath: map[string]bool{}}
+}
+
+func (s *suspects) add(path string, uncached bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, known := s.byPath[path]
+	s.byPath[path] = s.byPath[path] || uncached
+	if !known {
+		sleep.Wake(s.added)
+	}
+}
+
+func (s *suspects) list() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.byPath)
+}
+
+func (s *suspects) remove(path string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.byPath, path)
+}
+
+// errNewSuspect interrupts work that can wait.
+var errNewSuspect = errors.New("another table is suspect")
+
+// containDamage runs steps 2 to 4 whenever there is a suspect, until ctx ends. It backs off after a failure.
+func (s *Store) containDamage(ctx context.Context) {
+	backoff := sleep.Backoff{First: s.cfg.pace.roomCheck, Max: 30 * s.cfg.pace.lastRetry}
+	for failures := 0; ctx.Err() == nil; {
+		err := s.readOnce(ctx, func(e *engine) error { return s.containOnce(ctx, e) })
+		if err == nil || errors.Is(err, errNewSuspect) {
+			failures = 0
+			s.cfg.suspects.hindrance.Store(nil)
+			select {
+			case <-ctx.Done():
+			case <-s.cfg.suspects.added:
+				sleep.For(ctx, s.cfg.pace.roomCheck) // Reads that fail for another reason must not keep it busy.
+			}
+			continue
+		}
+		s.cfg.suspects.hindrance.Store(&err)
+		if ctx.Err() == nil && s.said.Allow("contain") {
+			s.cfg.log.Warn("cannot isolate the damage to the store yet; will retry", "dir", s.cfg.dir, "error", err)
+		}
+		sleep.For(ctx, backoff.Delay(failures))
+		failures++
+	}
+}
+
+func (s *Store) containOnce(ctx context.Context, e *engine) error {
+	var failed error
+	for path, uncached := range s.cfg.suspects.list() {
+		if err := s.inspect(ctx, e, path, uncached); err != nil {
+			failed = err
+			continue
+		}
+		s.cfg.suspects.remove(path)
+	}
+	if err := errors.Join(failed, s.emptyDamaged(ctx, e)); err != nil {
+		return err
+	}
+	return s.recount(ctx, e)
+}
+
+// inspect verifies a table, and opens an incident if the database uses a bad block of it.
+func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bool) error {
+	findings, err := s.cfg.findDamage(ctx, path, uncached)
+	if err != nil || findings.Cause == nil {
+		return err
+	}
+	// The tables are listed afterwards, because a compaction may have deleted the file meanwhile.
+	tables, err := e.tables()
+	if err != nil {
+		return err
+	}
+	var damaged extent
+	for _, t := range tables {
+		if e.tablePath(&t) != path {
+			continue
+		}
+		for _, bad := range findings.Ranges {
+			damaged = damaged.union(e.extentOf(clamp(bad, &t)))
+		}
+	}
+	known := slices.ContainsFunc(s.incidents.load().tableIncidents(), func(in *incident) bool {
+		return in.File == path && in.contains(damaged)
+	})
+	if damaged.empty() || known {
+		return nil
+	}
+	cause := plain(findings.Cause)
+	s.incidents.note(incident{
+		Incident: damage.Incident{File: path, Cause: cause, Partitions: len(damaged.Closed)},
+		Stage:    stageFound, extent: damaged,
+	})
+	s.cfg.log.Error("a file of the store is damaged; its partitions are unavailable on this node until they are repaired: see thunderdb status",
+		"path", path, "partitions", len(damaged.Closed), "error", cause)
+	return nil
+}
+
+// clamp returns the part of a range that a table uses. A virtual table uses only a part of its file.
+func clamp(r table.Range, t *pebble.SSTableInfo) (first, last []byte) {
+	first = t.Smallest.UserKey
+	if bytes.Compare(r.First, first) > 0 {
+		first = r.First
+	}
+	last = t.Largest.UserKey
+	if r.Last != nil && bytes.Compare(r.Last, last) < 0 {
+		last = r.Last
+	}
+	return first, last
+}
+
+// findDamage verifies a table. An I/O error counts as damage only if it repeats while the disk otherwise works.
+func (c *config) findDamage(ctx context.Context, path string, uncached bool) (table.Findings, error) {
+	inspector := c.inspector(uncached)
+	findings, err := inspector.Inspect(ctx, path)
+	if err != nil || !oserr.UnreadableData(findings.Cause) {
+		return findings, err
+	}
+	sleep.For(ctx, c.pace.roomCheck)
+	if err := c.checkDisk(); err != nil {
+		return table.Findings{}, err
+	}
+	return inspector.Inspect(ctx, path)
+}
+
+func (c *config) inspector(uncached bool) table.Inspector {
+	open := func(path string) (vfs.File, error) { return c.fs.Open(path) }
+	if uncached {
+		open = func(path string) (vfs.File, error) { return table.OpenUncached(c.fs, path) }
+	}
+	return table.Inspector{Open: open, Options: readerOptions()}
+}
+
+// readerOptions returns the options for reading a table apart from its database.
+func readerOptions() sstable.ReaderOptions {
+	opts := &pebble.Options{Merger: countsMerger()}
+	opts.EnsureDefaults()
+	return opts.MakeReaderOptions()
+}
+
+// checkDisk returns an error unless one of two small files can be read from the disk. A disk that fails every read
+// may be back in a moment with all its data.
+func (c *config) checkDisk() error {
+	var err error
+	for _, name := range []string{formatName, syncedName} {
+		var f vfs.File
+		if f, err = table.OpenUncached(c.fs, c.path(name)); err != nil {
+			continue
+		}
+		_, err = f.ReadAt(make([]byte, 1), 0)
+		_ = f.Close() // It was only read.
+		if err == nil || errors.Is(err, io.EOF) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the disk fails all reads: %w", err)
+}
+
+// isFileDamage reports whether an error of reading a file means that the file is damaged or missing.
+func (c *config) isFileDamage(err error) bool {
+	return table.IsDamage(err) && (!oserr.UnreadableData(err) || c.checkDisk() == nil)
+}
+
+// tables lists the tables of all levels.
+func (e *engine) tables() ([]pebble.SSTableInfo, error) {
+	levels, err := e.db.SSTables()
+	if err != nil {
+		return nil, e.mapError("list the tables", err)
+	}
+	return slices.Concat(levels...), e.trusted()
+}
+
+func tableName(t *pebble.SSTableInfo) string { return t.BackingSSTNum.String() + ".sst" }
+
+func (c *config) tablePath(t *pebble.SSTableInfo) string {
+	return c.fs.PathJoin(c.path(databaseName), tableName(t))
+}

@@ -1,0 +1,110 @@
+package pebblekv
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
+)
+
+// Pebble deletes the tables that its MANIFEST does not name, and takes a bad record for the end of a file. So the
+// MANIFEST and the logs are verified before it opens them; see package synced.
+
+// verified is what is known about a database before it is opened.
+type verified struct {
+	// files has the MANIFEST and the logs that it needs. It is empty for a new database, and for one that an
+	// earlier release has used last.
+	files []synced.File
+}
+
+// lost returns the error for a file without which the database cannot be trusted.
+func lost(file string, cause error) error {
+	return &damage.LossError{File: file, Cause: plain(cause)}
+}
+
+// lostUnlessTransient is lost for an error of reading the file, if that means damage.
+func (c *config) lostUnlessTransient(file string, err error) error {
+	if !c.isFileDamage(err) {
+		return hiding(kv.ErrUnavailable, fmt.Errorf("read %s: %w", file, err))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("it is missing")
+	}
+	return lost(file, err)
+}
+
+// verifyDatabase returns a *damage.LossError if the database lacks something that was synced to it.
+func (c *config) verifyDatabase() (verified, error) {
+	dir := c.path(databaseName)
+	desc, err := pebble.Peek(dir, c.fs)
+	if err != nil {
+		return verified{}, c.lostUnlessTransient(dir, err)
+	}
+	if !desc.Exists || desc.FormatMajorVersion == pebble.FormatDefault {
+		return verified{}, lost(dir, errors.New("a marker file is missing"))
+	}
+	record, _ := synced.Load(c.fs, c.path(syncedName))
+	files, err := synced.Verify(c.fs, dir, desc.ManifestFilename, record)
+	if bad := (*synced.FileError)(nil); errors.As(err, &bad) {
+		return verified{}, c.lostUnlessTransient(bad.Path, bad.Err)
+	}
+	c.dropDamagedOptions(desc.OptionsFilename)
+	return verified{files: files}, err
+}
+
+// dropDamagedOptions removes Pebble's OPTIONS file if Pebble would refuse it. Each opening writes a new one.
+func (c *config) dropDamagedOptions(path string) {
+	if path == "" {
+		return
+	}
+	text, err := readFile(c.fs, path)
+	if err == nil {
+		opts := &pebble.Options{Merger: countsMerger()}
+		opts.EnsureDefaults()
+		err = opts.CheckCompatibility(c.path(databaseName), text)
+	}
+	if c.isFileDamage(err) && c.fs.Remove(path) == nil {
+		c.log.Warn("a file of the store was damaged, and is written again", "path", path, "error", plain(err))
+	}
+}
+
+// inconsistentTable matches a table that is missing or has the wrong size, in the error of pebble.Open. Pebble has no
+// other way to name the tables of a database from which one is missing.
+var inconsistentTable = regexp.MustCompile(`(?m)^L\d: (\d{6,}): `)
+
+// inconsistentTables returns the paths of the tables that an error of pebble.Open names.
+func (c *config) inconsistentTables(err error) (paths []string) {
+	for _, match := range inconsistentTable.FindAllStringSubmatch(err.Error(), -1) {
+		paths = append(paths, c.fs.PathJoin(c.path(databaseName), match[1]+".sst"))
+	}
+	return paths
+}
+
+// suspectTables prepares a database with inconsistent tables for opening. Pebble must find a file for each table, so
+// missing ones are created empty. Like any damaged table, they fail all reads.
+func (c *config) suspectTables(paths []string, known verified) error {
+	missing := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		_, err := c.fs.Stat(path)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+	if len(missing) > 0 && len(known.files) == 0 {
+		// The MANIFEST may instead have lost the compaction that replaced the table. Pebble would delete its output.
+		return lost(missing[0], errors.New("it is missing, or the MANIFEST is incomplete"))
+	}
+	for _, path := range missing {
+		if err := writeFile(c.fs, path, ""); err != nil {
+			return unavailable(err)
+		}
+	}
+	for _, path := range paths {
+		c.suspects.add(path, false)
+	}
+	return nil
+}
