@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -24,6 +25,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/internal/flush"
+	"github.com/thunderdb/thunderdb/node/internal/healing"
 	"github.com/thunderdb/thunderdb/node/internal/identity"
 	"github.com/thunderdb/thunderdb/node/internal/keycount"
 	"github.com/thunderdb/thunderdb/node/internal/legacy"
@@ -186,6 +188,7 @@ type Node struct {
 	seeder   seed.Seeder
 	legacy   legacy.Mover
 	recovery recovery.Manager
+	healer   healing.Healer
 	admin    *admin.Admin
 	monitor  monitor.Monitor
 	links    *links.Checker
@@ -209,7 +212,10 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	n.batches = writeGroups{coordinate: n.coordinateAllHere, background: &n.background, room: batchValueBytes, patience: batchPatience}
 	n.stall = replica.NewStallDetector(store, n.ownCopy.distrust, &n.background)
 	meta := n.stall.Metadata(store)
-	var err error
+	err := recovery.QuarantineSetAside(ctx, store, meta, cfg.Name)
+	if err != nil {
+		return nil, err
+	}
 	if n.id, err = identity.Open(ctx, meta, cfg.Name); err != nil {
 		return nil, err
 	}
@@ -316,13 +322,19 @@ func (n *Node) assemble() {
 		Annotate: func(stats *health.Stats) {
 			_, stats.Evicted = n.eviction.Stats()
 			stats.Network = n.links.Report()
+			stats.Damage = n.healer.Report()
 			if stats.Quarantine = n.recovery.State(); cfg.Process != nil {
 				stats.Process = cfg.Process()
 			}
 		},
 	}
 	n.admin = admin.New(self, &n.monitor, &n.recovery)
-	if n.recovery.Replica = n.replica; cfg.Quarantine {
+	n.healer = healing.Healer{
+		Self: self, Control: damage.Of(n.store), Replica: n.replica, Upkeep: n.upkeep, MissedWrites: n.ownCopy.distrust,
+	}
+	n.recovery.Replica = n.replica
+	n.recovery.Healer = &n.healer
+	if cfg.Quarantine {
 		n.recovery.DetectRollback()
 	}
 }
@@ -333,7 +345,7 @@ func (n *Node) loadState(ctx context.Context, meta kv.Metadata) error {
 		return err
 	}
 	n.recovery = recovery.Manager{Self: &n.self, Store: n.store, Partitions: n.cfg.Ring.Partitions, Stall: n.stall, Seeds: &n.seeds, Stats: &n.monitor}
-	if n.cfg.Quarantine {
+	if loss := damage.LossOf(n.store); n.cfg.Quarantine || loss != nil && loss.HasSetAside() {
 		if err := n.recovery.Load(ctx, meta); err != nil {
 			return err
 		}

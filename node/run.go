@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/maintenance"
@@ -46,7 +48,9 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	server.Answer(maintenance.ActivityQuestion, n.upkeep.AnswerActivity)
 	server.Answer(clock.Question, n.clock.Answer)
 	n.ticketExtensions().Register(server)
-	for _, part := range []interface{ Register(*peer.Server) }{n.counter, &n.flusher, &n.recovery, n.retention, &n.seeder, &n.monitor, n.space} {
+	for _, part := range []interface{ Register(*peer.Server) }{
+		n.counter, &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space,
+	} {
 		part.Register(server)
 	}
 	n.links.Register(server, l.Addr())
@@ -57,7 +61,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Serve(ctx, l) })
 	for _, run := range []func(context.Context) error{
-		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run,
+		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run, n.healer.Run,
 		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.monitor.Run, n.space.Run, n.links.Run,
 		func(ctx context.Context) error { return n.clock.Run(ctx, n.keeper, n.peers, n.logger) },
 		func(ctx context.Context) error { return n.replica.Lacks.Watch(ctx, n.logger, n.monitor.Lacking) },
@@ -82,17 +86,22 @@ func (n *Node) Close() {
 	}
 }
 
-// watchStore returns ErrLostStore if the store loses data before ctx is cancelled.
+// watchStore returns ErrLostStore or ErrSetBack if the store loses data before ctx is cancelled.
 func (n *Node) watchStore(ctx context.Context) error {
-	notifier, ok := n.store.(kv.LossNotifier)
-	if !ok {
-		return nil
+	var lost, damaged <-chan struct{}
+	if notifier, ok := n.store.(kv.LossNotifier); ok {
+		lost = notifier.Lost()
+	}
+	if loss := damage.LossOf(n.store); loss != nil {
+		damaged = loss.Lost()
 	}
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-notifier.Lost():
+	case <-lost:
 		return ErrLostStore
+	case <-damaged:
+		return fmt.Errorf("%w: its files are damaged", ErrSetBack)
 	}
 }
 

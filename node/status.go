@@ -114,7 +114,7 @@ func storeDamage(d *health.Damage) StoreDamage {
 }
 
 // StoreDamage returns the damage to this node's store. It does not wait for the disk.
-func (n *Node) StoreDamage() StoreDamage { return storeDamage(n.monitor.Damage()) }
+func (n *Node) StoreDamage() StoreDamage { return storeDamage(n.healer.Report()) }
 
 // Status is the state of the cluster, as the node asked sees it.
 type Status struct {

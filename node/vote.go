@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -130,8 +131,11 @@ func (r *round) remind(op *kv.Op, v *vote) {
 	v.refused = nil
 }
 
-// missed reports whether a replica that failed so is to be told later.
+// missed reports whether a replica that failed so is to be told later. A damaged one copies the whole partition.
 func missed(err error) bool {
+	if errors.Is(err, damage.ErrPartition) {
+		return false
+	}
 	return errors.Is(err, peer.ErrUnavailable) || errors.Is(err, peer.ErrOverloaded) || errors.Is(err, peer.ErrClock) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }

@@ -142,6 +142,9 @@ type Store struct {
 	// NoSync makes the disk store acknowledge writes without fsync. A process or machine crash
 	// then loses the latest writes.
 	NoSync bool
+	// Salvage makes a node start in quarantine, instead of stopping, if its disk store may have lost writes and no
+	// other node has a replica. See docs/recovery.md.
+	Salvage bool
 	// MaxMemory is the capacity of the memory store in bytes. When it is full, writes fail with
 	// client.ErrFull. The default is half of Limits.Memory.
 	MaxMemory int64

@@ -55,8 +55,8 @@ func (i *instance) openStore(ctx context.Context) (err error) {
 	}
 	backoff := sleep.Backoff{First: time.Second, Max: 10 * time.Second}
 	for range backoff.Attempts(ctx) {
-		i.store, err = i.Store.open(ctx, i.Name, &i.memory, i.Logger.Named("store"), i.setting)
-		if i.handoff == nil {
+		i.store, err = i.openOrSetAside(ctx)
+		if i.handoff == nil || errors.Is(err, errOnlyCopy) {
 			return err
 		}
 		if err == nil {

@@ -52,6 +52,7 @@ var flagOf = map[string]string{
 	"Sentinel.Public":         "--sentinel-public",
 	"Store.URL":               "--store",
 	"Store.NoSync":            "--sync=false",
+	"Store.Salvage":           "--salvage",
 	"Store.MaxMemory":         "--max-memory",
 	"Store.DiskCache":         "--disk-cache",
 	"Store.Eviction":          "--eviction",

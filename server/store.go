@@ -65,6 +65,9 @@ func (s *Store) check(setting settingNames) error {
 	if s.NoSync && s.kind() != storeDisk {
 		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.NoSync"), setting("Store.URL"), s.shown())
 	}
+	if s.Salvage && s.kind() != storeDisk {
+		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.Salvage"), setting("Store.URL"), s.shown())
+	}
 	if s.DiskCache != 0 && s.kind() != storeDisk {
 		return fmt.Errorf("%s is for %s disk:DIR, not for %s", setting("Store.DiskCache"), setting("Store.URL"), s.shown())
 	}
@@ -128,7 +131,8 @@ func (s *Store) open(ctx context.Context, name string, memory *memoryPlan, logge
 		store, err = s.openMemory(max(memory.Store, s.MaxMemory))
 	case storeDisk:
 		store, err = pebblekv.Open(s.dir(), pebblekv.Options{
-			NoSync: s.NoSync, CacheBytes: memory.Store, MemTableBytes: memory.MemTable, OpenTables: memory.OpenTables, Logger: logger,
+			NoSync: s.NoSync, CacheBytes: memory.Store, MemTableBytes: memory.MemTable, OpenTables: memory.OpenTables,
+			SetAside: s.Salvage, Logger: logger,
 		})
 	case storeRedis, storeRedisTLS:
 		store, err = rediskv.Open(ctx, s.URL, rediskv.Options{Namespace: name, Waits: wait.note, Logger: logger})

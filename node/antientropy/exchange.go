@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 )
 
 // The policy of an exchange:
@@ -101,10 +103,13 @@ func (x *exchange) compare(ctx context.Context, chunk []int) {
 			x.moved.Done = append(x.moved.Done, p)
 			continue
 		}
-		if err := x.walk(ctx, p, &ofA[i], &ofB[i]); err != nil {
+		switch err := x.walk(ctx, p, &ofA[i], &ofB[i]); {
+		case errors.Is(err, damage.ErrPartition): // The replica has answered, and may read the next partition.
+			x.fail(err, p)
+		case err != nil:
 			x.failing++
 			x.fail(err, p)
-		} else {
+		default:
 			x.failing = 0
 			x.walked = append(x.walked, p)
 		}

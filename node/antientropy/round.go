@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -344,7 +345,7 @@ func (r *Repairer) complain(ctx context.Context, message string, err error, fact
 	if ctx.Err() != nil {
 		return // it is the end that makes it fail
 	}
-	if errors.Is(err, kv.ErrFull) { // for who is full to say, once
+	if errors.Is(err, kv.ErrFull) || errors.Is(err, damage.ErrPartition) { // The affected node reports it.
 		r.logger.Debug(message, append(facts, "error", err)...)
 		return
 	}

@@ -70,14 +70,20 @@ func (v *View) away() []*ring.Member {
 	return out
 }
 
-// Coverage returns how the partitions are served by the members that do their part.
+// Coverage returns how the partitions are served by the members that do their part, and can read them.
 func (v *View) Coverage() Coverage {
-	if len(v.away()) == 0 {
+	if len(v.away()) == 0 && len(v.damagedMembers()) == 0 {
 		return Coverage{copies: v.State.Read.Copies()}
 	}
-	c := Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present })
+	return v.coverage(v.isClosed)
+}
+
+// coverage is Coverage without the replicas for which closed holds.
+func (v *View) coverage(closed func(m *ring.Member, partition int) bool) Coverage {
+	c := coverEach(v.State, func(m *ring.Member, p int) bool { return v.lapseOf(m) == present && !closed(m, p) })
 	if c.Unserved > 0 {
-		c.Unserved = Cover(v.State, func(m *ring.Member) bool { return v.lapseOf(m) == present || v.returned(m) }).Unserved
+		serves := func(m *ring.Member, p int) bool { return (v.lapseOf(m) == present || v.returned(m)) && !closed(m, p) }
+		c.Unserved = coverEach(v.State, serves).Unserved
 	}
 	return c
 }
@@ -96,7 +102,7 @@ func (v *View) absences() []Problem {
 	if len(away) == 0 {
 		return nil
 	}
-	c := v.Coverage()
+	c := v.coverage(func(*ring.Member, int) bool { return false }) // Damage is a problem of its own.
 	if c.Unserved > 0 {
 		return []Problem{v.outage(away, c.Unserved)}
 	}
@@ -157,6 +163,9 @@ func (v *View) how(m *ring.Member) string {
 		}
 		return "is down"
 	case emptied:
+		if in := v.Stats[m.Name].Damage.setAside(); in != nil {
+			return "has set its store aside because " + in.File + " is damaged"
+		}
 		if !v.State.Forgotten(m.Storage) {
 			return "restarted with an empty store"
 		}
@@ -210,6 +219,9 @@ func (v *View) remedy(m *ring.Member) string {
 // revive says what to do about a member that is down.
 func (v *View) revive(m *ring.Member) string {
 	start := "Start it" + deploymentOf(v.Stats).withStartCommand(m.Name)
+	if damaged := v.damagedMembers(); len(damaged) > 0 {
+		return fmt.Sprintf("%s. Do not remove or replace it before %s has repaired its damaged partitions.", start, damaged[0].Name)
+	}
 	if !v.State.Intact(UpIn(v.Pool)) {
 		return start + ". " + v.forceAdvice(m.Name)
 	}

@@ -1,10 +1,22 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/node/internal/healplan"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	// damageStallAfter is how long the repair of partitions may make no progress before it needs attention.
+	damageStallAfter = 30 * time.Second
+	// damageNotice is how long repaired damage is reported. The alert in deploy/prometheus uses the same time.
+	damageNotice = 24 * time.Hour
 )
 
 // Damage is what a node reports about the files of its store.
@@ -34,4 +46,198 @@ func (d *Damage) File() string {
 		}
 	}
 	return ""
+}
+
+// closed returns the partitions on which a member does not vote.
+func (v *View) closed(m *ring.Member) []int {
+	if d := v.Stats[m.Name].Damage; d != nil && UpIn(v.Pool)(m) {
+		return d.Partitions
+	}
+	return nil
+}
+
+func (v *View) isClosed(m *ring.Member, partition int) bool {
+	_, found := slices.BinarySearch(v.closed(m), partition)
+	return found
+}
+
+// damagedMembers returns the members that have closed partitions, each once.
+func (v *View) damagedMembers() (damaged []*ring.Member) {
+	for _, m := range holders(v.State) {
+		known := slices.ContainsFunc(damaged, func(other *ring.Member) bool { return other.Storage == m.Storage })
+		if !known && len(v.closed(&m)) > 0 {
+			damaged = append(damaged, &m)
+		}
+	}
+	return damaged
+}
+
+// conditionOf returns what a member can contribute to the repair of a partition.
+func (v *View) conditionOf(m *ring.Member, partition int) healplan.Condition {
+	switch lapse := v.lapseOf(m); {
+	case lapse == emptied:
+		return healplan.Emptied
+	case lapse != present && !v.returned(m):
+		return healplan.Away
+	case v.isClosed(m, partition):
+		return healplan.Damaged
+	}
+	return healplan.Intact
+}
+
+// prospect is whether the damaged partitions of one member can be repaired.
+type prospect struct {
+	verdict     healplan.Verdict // It is the worst of any partition.
+	partitions  int              // It counts those with that verdict.
+	obstacles   []string         // It names the members that stand in their way.
+	unavailable int              // It counts the partitions without a quorum.
+}
+
+func (v *View) prospectOf(m *ring.Member) prospect {
+	var out prospect
+	for _, p := range v.closed(m) {
+		if !v.State.Holds(m.Storage, p) {
+			continue
+		}
+		votes := func(other *ring.Member) bool { return v.conditionOf(other, p) == healplan.Intact }
+		if _, spare := coverPartition(v.State, p, votes); spare < 0 {
+			out.unavailable++
+		}
+		plan := healplan.Of(v.State, m.Storage, p)
+		verdict, obstacles := plan.Judge(func(other *ring.Member) healplan.Condition { return v.conditionOf(other, p) })
+		if verdict > out.verdict {
+			out.verdict = verdict
+			out.partitions = 0
+			out.obstacles = nil
+		}
+		if verdict == out.verdict {
+			out.partitions++
+			for _, obstacle := range obstacles {
+				out.obstacles = append(out.obstacles, obstacle.Name)
+			}
+		}
+	}
+	slices.Sort(out.obstacles)
+	out.obstacles = slices.Compact(out.obstacles)
+	return out
+}
+
+// damages reports each member with closed partitions.
+func (v *View) damages() (out []Problem) {
+	all := v.State.Ring.Partitions()
+	for _, m := range v.damagedMembers() {
+		d := v.Stats[m.Name].Damage
+		prospect := v.prospectOf(m)
+		p := Problem{
+			State: Degraded, Node: m.Name,
+			What: fmt.Sprintf("%s has a damaged file, %s, and does not serve %s", m.Name, d.File(), exactShare(len(d.Partitions), all)),
+		}
+		if prospect.unavailable > 0 {
+			p.State = Down
+			p.What = fmt.Sprintf("%s are unavailable: %s", exactShare(prospect.unavailable, all), p.What)
+		}
+		switch prospect.verdict {
+		case healplan.Ready:
+			p.What += "; it is copying them from the other replicas"
+			p = v.repairing(p, d)
+		case healplan.Waiting:
+			p.What += "; their repair needs " + list(prospect.obstacles)
+			p.Do = v.adviseWaiting(m.Name, prospect.obstacles)
+		case healplan.Lost:
+			p.What += fmt.Sprintf("; too few other replicas are left to repair %s", exactShare(prospect.partitions, all))
+			p.Do = adviseLost(prospect.obstacles)
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// repairing returns the problem of a member whose sources are all there.
+func (v *View) repairing(p Problem, d *Damage) Problem {
+	p = p.endedBy(task{node: p.Node, reported: true, idle: d.Stalled, limit: damageStallAfter})
+	if !p.Transient && d.Hindrance != "" {
+		p.Do = fmt.Sprintf("Remove what keeps the repair from completing, and keep all stores until it has: %s.", d.Hindrance)
+	}
+	return p
+}
+
+func (v *View) adviseWaiting(damaged string, awaited []string) string {
+	return fmt.Sprintf("Bring back %s%s; the repair then needs no action. Do not empty the store of %s or of any other member. "+
+		"%s, if that is impossible, run `thunderdb recover --force`. That can lose writes to these keys.",
+		list(awaited), deploymentOf(v.Stats).withStartCommand(awaited...), damaged, lastResort)
+}
+
+func adviseLost(obstacles []string) string {
+	const recover = "`thunderdb recover` to continue with what is left of these keys. " +
+		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost."
+	if len(obstacles) == 0 {
+		return "Run " + recover + " Then restore a backup if you have one."
+	}
+	return "Do not empty any store. Run " + recover
+}
+
+// exactShare is shareOfKeys with enough digits for one partition.
+func exactShare(partitions, all int) string {
+	if 100*partitions >= all {
+		return shareOfKeys(partitions, all)
+	}
+	return fmt.Sprintf("%.1g%% of the keys", 100*float64(partitions)/float64(all))
+}
+
+// setAside returns the open incident for which a store has set all its files aside, or nil. d may be nil.
+func (d *Damage) setAside() *damage.Incident {
+	if d == nil {
+		return nil
+	}
+	at := slices.IndexFunc(d.Incidents, func(in damage.Incident) bool { return in.Whole && in.Repaired.IsZero() })
+	if at < 0 {
+		return nil
+	}
+	return &d.Incidents[at]
+}
+
+// damagedDisks warns of the nodes that have had damage recently, because their disks may be failing.
+func (v *View) damagedDisks(nodes []string) (out []Problem) {
+	for _, name := range nodes {
+		d := v.Stats[name].Damage
+		if d == nil {
+			continue
+		}
+		recent := slices.DeleteFunc(slices.Clone(d.Incidents), func(in damage.Incident) bool {
+			return !in.Whole && in.Repaired.IsZero() || !in.Repaired.IsZero() && v.Now.Sub(in.Repaired) > damageNotice
+		})
+		if len(recent) == 0 {
+			continue
+		}
+		last := recent[len(recent)-1]
+		p := Problem{
+			State: OK, Node: name, Warning: "damage",
+			What: fmt.Sprintf("%s found a damaged file %s ago, %s, which affected %s", name, v.since(last.Found), last.File, v.affected(&last)),
+			Do:   "Check its disk, for example with dmesg and smartctl. If damage recurs, replace the disk while the state is OK.",
+		}
+		if len(recent) > 1 {
+			p.What += fmt.Sprintf(", and %s before", english.Plural(len(recent)-1, "other", ""))
+		}
+		if !last.Repaired.IsZero() {
+			p.What += "; it is repaired"
+		}
+		if !last.Repaired.IsZero() && last.Kept != "" {
+			p.Do += fmt.Sprintf(" Delete %s when you no longer need the damaged files.", last.Kept)
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// affected describes the keys of an incident.
+func (v *View) affected(in *damage.Incident) string {
+	switch {
+	case in.Whole:
+		return "all its keys"
+	case in.Partitions == 0:
+		return "no keys"
+	case v.State == nil:
+		return english.Plural(in.Partitions, "partition", "")
+	}
+	return exactShare(in.Partitions, v.State.Ring.Partitions())
 }

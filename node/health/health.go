@@ -77,8 +77,8 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).skewedClocks, (*View).absences, (*View).fullStores, (*View).lacks, (*View).tooFew,
-		(*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
+		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).absences, (*View).fullStores, (*View).lacks,
+		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)
 	}
@@ -165,7 +165,7 @@ func (v *View) lacks() []Problem {
 		}
 		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
-	if len(out) == 1 && len(v.away()) == 0 && len(v.fullStores()) == 0 {
+	if len(out) == 1 && len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0 {
 		out[0].Do += fmt.Sprintf(" Or stop it and start a larger replacement: `thunderdb serve --replace %s ...`", out[0].Node)
 	}
 	return out
@@ -200,7 +200,7 @@ func list(names []string) string {
 // Settled reports whether every member holds all that it is a replica of, and nobody is
 // about to come or go.
 func (v *View) Settled() bool {
-	if v.Change != nil || len(v.away()) > 0 || len(v.newcomers()) > 0 {
+	if v.Change != nil || len(v.away()) > 0 || len(v.newcomers()) > 0 || len(v.damagedMembers()) > 0 {
 		return false
 	}
 	for _, m := range v.State.Ring.Members() {

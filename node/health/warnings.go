@@ -48,6 +48,7 @@ func (v *View) Warnings() []Problem {
 		}
 	}
 	return slices.Concat(
+		v.damagedDisks(nodes),
 		v.nearlyFull(nodes),
 		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
 			"Rotate the CA (docs/security.md), or remove it from --tls-ca if it is no longer used."),

@@ -40,7 +40,7 @@ func (m *Maintenance) catchUp(ctx context.Context, s *topology.State, source *re
 		err = m.Replica.TakeThresholds(ctx, marks)
 	}
 	if pinned.Release(); err == nil && pinned.Version() == s.Version() {
-		_, err = m.takeMarks(ctx, s, source, marks)
+		_, err = m.forRing().takeMarks(ctx, s, source, marks)
 	}
 	if err != nil && ctx.Err() == nil {
 		m.Logger.Debug("cannot catch up with tombstone collection; will retry", "peer", source.Name(), "error", err)
@@ -49,15 +49,15 @@ func (m *Maintenance) catchUp(ctx context.Context, s *topology.State, source *re
 
 // takeMarks runs steps 2 and 3, and returns the partitions for which they succeeded. A mark may be
 // zero. source must report its thresholds.
-func (m *Maintenance) takeMarks(ctx context.Context, s *topology.State, source *replica.Remote, marks map[int]uint64) ([]int, error) {
-	done, err := m.verify(ctx, s, source, slices.Sorted(maps.Keys(marks)))
+func (c copier) takeMarks(ctx context.Context, s *topology.State, source *replica.Remote, marks map[int]uint64) ([]int, error) {
+	done, err := c.verify(ctx, s, source, slices.Sorted(maps.Keys(marks)))
 	verified := map[int]uint64{}
 	for _, p := range done {
 		verified[p] = marks[p]
 	}
-	failed := m.Replica.SaveMarks(ctx, s.Version(), verified)
+	failed := c.Replica.SaveMarks(ctx, s.Version(), verified)
 	if failed == nil {
-		failed = m.Replica.ActivateMarks(s.Version(), verified)
+		failed = c.Replica.ActivateMarks(s.Version(), verified)
 	}
 	if failed != nil {
 		return nil, failed
@@ -66,32 +66,32 @@ func (m *Maintenance) takeMarks(ctx context.Context, s *topology.State, source *
 }
 
 // verify is step 2.
-func (m *Maintenance) verify(ctx context.Context, s *topology.State, source *replica.Remote, partitions []int) ([]int, error) {
-	local := m.Replica.Local(false)
+func (c copier) verify(ctx context.Context, s *topology.State, source *replica.Remote, partitions []int) ([]int, error) {
+	local := c.local(false)
 	var theirs antientropy.Replica = rewriting{
-		Replica: followed{unchanged{source, m}, m}, m: m, threshold: source.Threshold,
+		Replica: followed{unchanged{source, c.Maintenance}, c.Maintenance}, m: c.Maintenance, threshold: source.Threshold,
 		unverifiable: func(context.Context, kv.Entry) error { return nil },
 	}
-	if lostReplicas(s) {
+	if c.lostReplicas(s) {
 		theirs = accepting{source}
 	}
 	threshold := func(p int) uint64 { return max(local.Threshold(p), source.Threshold(p)) }
 	moved, err := antientropy.Exchange(ctx,
-		agreeing{m.syncTarget(s, source), threshold}, agreeing{m.screen(theirs, source, local), threshold}, partitions, m.options)
-	m.spread(ctx, moved.Refused, !s.Settled())
+		agreeing{c.syncTarget(s, source), threshold}, agreeing{c.screen(theirs, source, local), threshold}, partitions, c.options)
+	c.spread(ctx, moved.Refused, !s.Settled())
 	return moved.Done, err
 }
 
 // syncTarget returns the local replica as the target of copies from a source. Once it uses marks,
 // its GC threshold applies to them too: a value that has never reached a majority could do so now,
 // while another replica's mark says that it cannot.
-func (m *Maintenance) syncTarget(s *topology.State, source *replica.Remote) antientropy.Replica {
-	exempt, local := transferTarget{m.Replica.Local(true), m}, m.Replica.Local(false)
-	if !m.Replica.UsesMarks() || lostReplicas(s) {
-		return m.screen(exempt, local, source)
+func (c copier) syncTarget(s *topology.State, source *replica.Remote) antientropy.Replica {
+	exempt, local := transferTarget{c.local(true), c.Maintenance}, c.local(false)
+	if !c.Replica.UsesMarks() || c.lostReplicas(s) {
+		return c.screen(exempt, local, source)
 	}
-	return m.screen(rewriting{
-		Replica: evictionsAccepted{transferTarget{local, m}}, m: m, threshold: local.Threshold,
+	return c.screen(rewriting{
+		Replica: evictionsAccepted{transferTarget{local, c.Maintenance}}, m: c.Maintenance, threshold: local.Threshold,
 		unverifiable: func(ctx context.Context, e kv.Entry) error {
 			held, err := exempt.Apply(ctx, []kv.Entry{e})
 			if err == nil && held[0].Compare(e.Version) < 0 {
@@ -133,51 +133,51 @@ func (t evictionsAccepted) Apply(ctx context.Context, entries []kv.Entry) ([]kv.
 }
 
 // keepMarks records the marks of a source from which partitions were copied, for inheritMarks.
-func (m *Maintenance) keepMarks(partitions []int, source *replica.Remote) {
-	m.transfer.mu.Lock()
-	defer m.transfer.mu.Unlock()
+func (c copier) keepMarks(partitions []int, source *replica.Remote) {
+	c.transfer.mu.Lock()
+	defer c.transfer.mu.Unlock()
 	for _, p := range partitions {
-		if id := source.Storage(); source.UsesMarks() && source.Threshold(p) > 0 && m.Replica.DropsTombstones() {
-			if m.transfer.marks[id] == nil {
-				m.transfer.marks[id] = map[int]uint64{}
+		if id := source.Storage(); source.UsesMarks() && source.Threshold(p) > 0 && c.Replica.DropsTombstones() {
+			if c.transfer.marks[id] == nil {
+				c.transfer.marks[id] = map[int]uint64{}
 			}
-			m.transfer.marks[id][p] = source.ActiveMark(p)
+			c.transfer.marks[id][p] = source.ActiveMark(p)
 		}
 	}
 }
 
 // inheritMarks completes a sync by verifying each partition against each of its sources that uses
 // marks. A source that fails here counts as not compared, unless a full node may skip the partition.
-func (m *Maintenance) inheritMarks(ctx context.Context, s *topology.State, version uint64, tasks []topology.Task) error {
-	if m.Replica.Disabled == gcrule.Inherit {
+func (c copier) inheritMarks(ctx context.Context, s *topology.State, version uint64, tasks []topology.Task) error {
+	if c.Replica.Disabled == gcrule.Inherit {
 		return nil
 	}
 	optional := map[int]bool{}
 	for i := range tasks {
 		optional[tasks[i].Partition] = tasks[i].Optional
 	}
-	m.transfer.mu.Lock()
-	sources := maps.Clone(m.transfer.marks)
-	m.transfer.mu.Unlock()
+	c.transfer.mu.Lock()
+	sources := maps.Clone(c.transfer.marks)
+	c.transfer.mu.Unlock()
 	for id, marks := range sources {
 		var done []int
 		err := errors.New("it is no longer a member")
 		if member := s.Member(id); member != nil {
-			done, err = m.takeMarks(ctx, s, replica.NewSource(m.Peers, s, member, version), marks)
+			done, err = c.takeMarks(ctx, s, replica.NewSource(c.Peers, s, member, version), marks)
 		}
-		m.transfer.mu.Lock()
+		c.transfer.mu.Lock()
 		for _, p := range done {
 			delete(marks, p)
 		}
 		failed := 0
 		for p := range marks {
 			if skippable, needed := optional[p]; needed && (!skippable || !errors.Is(err, kv.ErrFull)) {
-				delete(m.transfer.compared[p], id)
+				delete(c.transfer.compared[p], id)
 				failed++
 			}
 		}
-		delete(m.transfer.marks, id)
-		m.transfer.mu.Unlock()
+		delete(c.transfer.marks, id)
+		c.transfer.mu.Unlock()
 		if failed > 0 {
 			return errors.Join(fmt.Errorf("%d partitions differ from a source below its GC threshold", failed), err)
 		}

@@ -23,7 +23,7 @@ func (m *Maintenance) Clean(ctx context.Context, s *topology.State, partitions [
 		return m.Replica.LeaveOutdated(ctx, partitions)
 	}
 	if s.Merging() {
-		if err := m.merge(ctx, s); err != nil {
+		if err := m.merge(ctx, s, m.Partitions()); err != nil {
 			return err
 		}
 	}

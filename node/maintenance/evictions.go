@@ -145,22 +145,22 @@ func (t transferTarget) restampOrReadmit(ctx context.Context, e kv.Entry) error 
 
 // inheritFloors completes a transfer: one source may have sent an entry whose successor another
 // has evicted. A source that fails here counts as not compared.
-func (m *Maintenance) inheritFloors(ctx context.Context, version uint64) error {
-	s, sources := m.Ring.State(), map[uint64]*source{}
-	m.transfer.mu.Lock()
-	for p, compared := range m.transfer.compared {
+func (c copier) inheritFloors(ctx context.Context, version uint64) error {
+	s, sources := c.Ring.State(), map[uint64]*source{}
+	c.transfer.mu.Lock()
+	for p, compared := range c.transfer.compared {
 		for id := range compared {
-			if member := s.Member(id); member != nil && m.Peers.Evicts(member.Name) {
+			if member := s.Member(id); member != nil && c.Peers.Evicts(member.Name) {
 				add(sources, member, p)
 			}
 		}
 	}
-	m.transfer.mu.Unlock()
+	c.transfer.mu.Unlock()
 	for id, from := range sources {
-		remote := replica.NewSource(m.Peers, s, from.member, version)
+		remote := replica.NewSource(c.Peers, s, from.member, version)
 		for chunk := range slices.Chunk(from.partitions, floorsAtOnce) {
-			if err := m.inheritFrom(ctx, remote, chunk); err != nil {
-				m.forgetSource(id)
+			if err := c.inheritFrom(ctx, remote, chunk); err != nil {
+				c.forgetSource(id)
 				return fmt.Errorf("copy the eviction floors of %s: %w", from.member.Name, err)
 			}
 		}
@@ -168,10 +168,10 @@ func (m *Maintenance) inheritFloors(ctx context.Context, version uint64) error {
 	return nil
 }
 
-func (m *Maintenance) forgetSource(id uint64) {
-	m.transfer.mu.Lock()
-	defer m.transfer.mu.Unlock()
-	for _, compared := range m.transfer.compared {
+func (c copier) forgetSource(id uint64) {
+	c.transfer.mu.Lock()
+	defer c.transfer.mu.Unlock()
+	for _, compared := range c.transfer.compared {
 		delete(compared, id)
 	}
 }
@@ -180,13 +180,13 @@ const floorsAtOnce = 16
 
 // inheritFrom adopts a source's floors, and follows its evictions. The floors are read after the
 // source's entries were pulled, so they cover every write that the pull has not brought.
-func (m *Maintenance) inheritFrom(ctx context.Context, remote *replica.Remote, partitions []int) error {
+func (c copier) inheritFrom(ctx context.Context, remote *replica.Remote, partitions []int) error {
 	report, err := remote.Floors(ctx, partitions)
 	if err != nil {
 		return err
 	}
 	for p, floors := range report.Floors {
-		if cache := evict.CacheOf(m.Store); cache != nil {
+		if cache := evict.CacheOf(c.Store); cache != nil {
 			cache.RaiseFloors(p, &floors)
 		}
 		theirs := map[string]kv.Version{}
@@ -194,7 +194,7 @@ func (m *Maintenance) inheritFrom(ctx context.Context, remote *replica.Remote, p
 			return err
 		}
 		var rejected []rejection
-		err := listAll(ctx, m.Replica.Local(false), p, func(e *kv.Entry) {
+		err := listAll(ctx, c.local(false), p, func(e *kv.Entry) {
 			floor := floors[evict.Slice(e.Key)]
 			if v, held := theirs[string(e.Key)]; e.Version.Time <= floor && (!held || v.Compare(e.Version) > 0) {
 				rejected = append(rejected, rejection{*e, evict.Floor(floor, report.Scope)})
@@ -203,11 +203,11 @@ func (m *Maintenance) inheritFrom(ctx context.Context, remote *replica.Remote, p
 		if err != nil {
 			return err
 		}
-		kept, err := m.evictExpendable(ctx, rejected)
+		kept, err := c.evictExpendable(ctx, rejected)
 		if err != nil {
 			return err
 		}
-		if err := m.restampAll(ctx, kept); err != nil {
+		if err := c.restampAll(ctx, kept); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/hints"
@@ -165,7 +166,8 @@ func (m *Maintenance) giveHinted(ctx context.Context, s *topology.State, to *rin
 		for size, i := 0, 0; i < len(batch) && size < hintedBytes; i++ {
 			e, err := m.Store.Get(ctx, []byte(batch[i].Key), nil)
 			switch {
-			case errors.Is(err, kv.ErrNotFound), !s.Holds(to.Storage, batch[i].Partition):
+			case errors.Is(err, kv.ErrNotFound), !s.Holds(to.Storage, batch[i].Partition),
+				m.Replica.IsDamaged(batch[i].Partition): // Its repair compares all replicas.
 				m.hints.Done(to.Storage, batch[i])
 				continue
 			case err != nil:
@@ -201,7 +203,8 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 			floored, r.Err = append(floored, ops[i].Key), nil // anti-entropy finds what Spread leaves
 		}
 		// What is too large for it is so for ever. It knows now that it lacks that.
-		if r.Err == nil || errors.Is(r.Err, kv.ErrTooLarge) {
+		// If its partition is damaged, it will copy all of that.
+		if r.Err == nil || errors.Is(r.Err, kv.ErrTooLarge) || errors.Is(r.Err, damage.ErrPartition) {
 			m.hints.Done(to.Storage, given[i])
 		} else if !errors.Is(fault, kv.ErrFull) {
 			fault = fmt.Errorf("send %q to %s: %w", ops[i].Key, to.Name, r.Err)

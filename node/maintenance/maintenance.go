@@ -96,7 +96,8 @@ type Maintenance struct {
 	repairer *antientropy.Repairer // nil where the store cannot be scanned
 	woken    chan struct{}         // capacity 1
 	transfer transfer
-	deferred atomic.Bool // a repair found no pairs, because the ring was changing
+	refilled atomic.Int64 // see LastRefill, in Unix nanoseconds
+	deferred atomic.Bool  // a repair found no pairs, because the ring was changing
 
 	hints  *hints.Log
 	stalls hintStalls

@@ -10,11 +10,11 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// merge reconciles this node's partitions with their other replicas after a recovery, in both
-// directions and without the pacing of anti-entropy.
-func (m *Maintenance) merge(ctx context.Context, s *topology.State) error {
+// merge reconciles those of partitions that this node holds with their other replicas after a
+// recovery, in both directions and without the pacing of anti-entropy.
+func (m *Maintenance) merge(ctx context.Context, s *topology.State, partitions []int) error {
 	peers := map[uint64]*source{}
-	for p := range s.Ring.Partitions() {
+	for _, p := range partitions {
 		for _, at := range s.Ring.Replicas(p) {
 			if at != s.Self && s.Ring.Holds(p, s.Self) {
 				add(peers, &s.Ring.Members()[at], p)

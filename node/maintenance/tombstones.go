@@ -98,7 +98,7 @@ func (c *collection) pass(ctx context.Context) error {
 			clear(c.batch)
 			return errors.Join(errs...)
 		}
-		if !c.Replica.Due.Before(p, c.plan.Cutoff) {
+		if !c.Replica.Due.Before(p, c.plan.Cutoff) || c.Replica.IsDamaged(p) {
 			continue
 		}
 		if _, _, leads := c.replicas(p); leads {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/kv"
@@ -31,6 +32,16 @@ type transfer struct {
 	marks      map[uint64]map[int]uint64 // of the sources that use marks, by partition, until inherited
 }
 
+// reset begins a transfer for a ring version. mu is held if others use t.
+func (t *transfer) reset(version uint64) {
+	t.version = version
+	t.coming = map[int]bool{}
+	t.compared = map[int]map[uint64]bool{}
+	t.thresholds = map[int]uint64{}
+	t.marks = map[uint64]map[int]uint64{}
+	t.moved.Store(0)
+}
+
 // expect says whether a partition is yet to come, if it is new here. mu is held.
 func (t *transfer) expect(partition int, yet bool) {
 	if _, isNew := t.coming[partition]; isNew {
@@ -47,22 +58,51 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 		return nil // a cache lists nothing: what moves here is a miss
 	}
 	m.begin(version, tasks)
-	failed, began := map[uint64]error{}, m.Ring.State()
+	return m.forRing().copyAll(ctx, version, tasks)
+}
+
+// copier copies partitions to this node, for a rebalance or to refill them after damage.
+type copier struct {
+	*Maintenance
+	transfer *transfer
+	refill   *refill // It is nil unless the partitions are damaged.
+}
+
+// forRing returns the copier of rebalances.
+func (m *Maintenance) forRing() copier { return copier{Maintenance: m, transfer: &m.transfer} }
+
+// local returns this node's replica; see [replica.Replica.Local].
+func (c copier) local(incoming bool) *replica.Local {
+	if c.refill != nil {
+		return c.Replica.Refilling(incoming, c.refill.prepare)
+	}
+	return c.Replica.Local(incoming)
+}
+
+// lostReplicas reports whether any entry may be the last copy of an acknowledged write.
+func (c copier) lostReplicas(s *topology.State) bool {
+	return lostReplicas(s) || c.refill != nil && c.refill.mode == RefillRemains
+}
+
+// copyAll compares each partition with enough sources, and takes over their floors, thresholds and marks. After an
+// error, another call continues where it has stopped.
+func (c copier) copyAll(ctx context.Context, version uint64, tasks []topology.Task) error {
+	failed, began := map[uint64]error{}, c.Ring.State()
 	for full := false; ; {
-		work, lacking := m.sources(tasks, failed)
+		work, lacking := c.sources(tasks, failed)
 		if len(work) == 0 {
 			if err := lacking.error(failed); err != nil {
 				return err
 			}
-			if err := m.inheritFloors(ctx, version); err != nil {
+			if err := c.inheritFloors(ctx, version); err != nil {
 				return err
 			}
-			if err := m.takeThresholds(ctx); err != nil {
+			if err := c.takeThresholds(ctx); err != nil {
 				return err
 			}
-			return m.inheritMarks(ctx, began, version, tasks)
+			return c.inheritMarks(ctx, began, version, tasks)
 		}
-		if !m.pull(ctx, version, work, failed) {
+		if !c.pull(ctx, version, work, failed) {
 			return errors.Join(ctx.Err(), errors.Join(slices.Collect(maps.Values(failed))...))
 		}
 		// A full node frees space only after the rebalance, so it leaves to repair what it can.
@@ -70,7 +110,7 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 		if !full && errors.Is(errors.Join(slices.Collect(maps.Values(failed))...), kv.ErrFull) {
 			full = true
 			tasks = slices.DeleteFunc(slices.Clone(tasks), func(task topology.Task) bool { return task.Optional })
-			if s := m.Ring.State(); s.Read.IndexOf(m.cfg.Storage) >= 0 && len(s.Ring.Members()) > len(s.Read.Members()) {
+			if s := c.Ring.State(); s.Read.IndexOf(c.cfg.Storage) >= 0 && len(s.Ring.Members()) > len(s.Read.Members()) {
 				ctx = headroom.Allow(ctx)
 			}
 			clear(failed)
@@ -85,10 +125,7 @@ func (m *Maintenance) begin(version uint64, tasks []topology.Task) {
 	if m.transfer.version == version {
 		return
 	}
-	m.transfer.version, m.transfer.compared = version, map[int]map[uint64]bool{}
-	m.transfer.thresholds, m.transfer.coming = map[int]uint64{}, map[int]bool{}
-	m.transfer.marks = map[uint64]map[int]uint64{}
-	m.transfer.moved.Store(0)
+	m.transfer.reset(version)
 	read := m.Ring.State().Read
 	self := read.IndexOf(m.cfg.Storage)
 	for i := range tasks {
@@ -145,19 +182,19 @@ func (l *lack) error(failed map[uint64]error) error {
 
 // sources chooses whom to compare the tasks' partitions with next, without
 // those that have failed.
-func (m *Maintenance) sources(tasks []topology.Task, failed map[uint64]error) (map[uint64]*source, lack) {
-	m.transfer.mu.Lock()
-	defer m.transfer.mu.Unlock()
+func (c copier) sources(tasks []topology.Task, failed map[uint64]error) (map[uint64]*source, lack) {
+	c.transfer.mu.Lock()
+	defer c.transfer.mu.Unlock()
 	work := map[uint64]*source{}
 	var lacking lack
 	for i := range tasks {
 		p := tasks[i].Partition
-		chosen, stuck := choose(&tasks[i], m.transfer.compared[p], failed)
+		chosen, stuck := choose(&tasks[i], c.transfer.compared[p], failed)
 		if len(chosen) > 0 { // one per round: the second source then has little left to send
 			add(work, chosen[0], p)
 		}
 		if stuck != nil {
-			m.transfer.expect(p, true) // one of its sources is not enough
+			c.transfer.expect(p, true) // one of its sources is not enough
 			lacking.stuck++
 			lacking.group = *stuck
 		}
@@ -196,25 +233,25 @@ func choose(task *topology.Task, compared map[uint64]bool, failed map[uint64]err
 
 // pull fetches from all sources at once what this node lacks, and keeps in mind
 // what was compared and who has failed. It reports whether anything was done.
-func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]*source, failed map[uint64]error) bool {
+func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*source, failed map[uint64]error) bool {
 	var mu sync.Mutex // guards failed, progress
 	progress := false
-	options := m.options
-	options.Progress = func(bytes, _ int) { m.transfer.moved.Add(int64(bytes)) }
+	options := c.options
+	options.Progress = c.noteProgress
 	var pulling sync.WaitGroup
-	s := m.Ring.State()
+	s := c.Ring.State()
 	for id, from := range work {
 		pulling.Go(func() {
-			other := replica.NewSource(m.Peers, s, from.member, version)
-			local := receiver{m.syncTarget(s, other), m.transfer.takeEmptied(from.partitions)}
-			moved, err := m.copyPaced(ctx, local, other, from, options)
-			if failed := m.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
+			other := replica.NewSource(c.Peers, s, from.member, version)
+			local := receiver{c.syncTarget(s, other), c.transfer.takeEmptied(from.partitions)}
+			moved, err := c.copyFrom(ctx, local, other, from, options)
+			if failed := c.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
 				moved.Done, err = nil, failed
 			}
-			m.keep(moved.Done, id, other.Thresholds)
-			m.keepMarks(moved.Done, other)
-			m.spread(ctx, moved.Refused, true)
-			m.settleAll(ctx, m.stranded(s, moved.Refused))
+			c.keep(moved.Done, id, other.Thresholds)
+			c.keepMarks(moved.Done, other)
+			c.spread(ctx, moved.Refused, true)
+			c.settleAll(ctx, c.stranded(s, moved.Refused))
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && len(local.emptied) > 0 {
@@ -233,6 +270,21 @@ func (m *Maintenance) pull(ctx context.Context, version uint64, work map[uint64]
 	return progress && ctx.Err() == nil
 }
 
+func (c copier) noteProgress(bytes, _ int) {
+	c.transfer.moved.Add(int64(bytes))
+	if c.refill != nil {
+		c.refilled.Store(time.Now().UnixNano())
+	}
+}
+
+// copyFrom copies partitions from one source. A refill does not yield to clients, because a replica is missing.
+func (c copier) copyFrom(ctx context.Context, to, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
+	if c.refill != nil {
+		return antientropy.Pull(ctx, to, from, with.partitions, opts)
+	}
+	return c.copyPaced(ctx, to, from, with, opts)
+}
+
 // stranded returns the keys whose old replicas have no majority without removed members. Their
 // writers keep failing and renewing their promises, which thus neither end nor become overdue.
 func (m *Maintenance) stranded(s *topology.State, keys [][]byte) [][]byte {
@@ -244,26 +296,26 @@ func (m *Maintenance) stranded(s *topology.State, keys [][]byte) [][]byte {
 
 // keep keeps in mind which partitions were compared with an identity, and what GC thresholds
 // it has.
-func (m *Maintenance) keep(partitions []int, with uint64, thresholds map[int]uint64) {
-	m.transfer.mu.Lock()
-	defer m.transfer.mu.Unlock()
+func (c copier) keep(partitions []int, with uint64, thresholds map[int]uint64) {
+	c.transfer.mu.Lock()
+	defer c.transfer.mu.Unlock()
 	for _, p := range partitions {
-		if m.transfer.compared[p] == nil {
-			m.transfer.compared[p] = map[uint64]bool{}
+		if c.transfer.compared[p] == nil {
+			c.transfer.compared[p] = map[uint64]bool{}
 		}
-		m.transfer.compared[p][with] = true
-		m.transfer.expect(p, false)
-		m.transfer.thresholds[p] = max(m.transfer.thresholds[p], thresholds[p])
+		c.transfer.compared[p][with] = true
+		c.transfer.expect(p, false)
+		c.transfer.thresholds[p] = max(c.transfer.thresholds[p], thresholds[p])
 	}
 }
 
 // takeThresholds makes this node's GC thresholds those of whom it was compared with, now that it
 // holds what is behind them.
-func (m *Maintenance) takeThresholds(ctx context.Context) error {
-	m.transfer.mu.Lock()
-	to := maps.Clone(m.transfer.thresholds)
-	m.transfer.mu.Unlock()
-	return m.Replica.TakeThresholds(ctx, to)
+func (c copier) takeThresholds(ctx context.Context) error {
+	c.transfer.mu.Lock()
+	to := maps.Clone(c.transfer.thresholds)
+	c.transfer.mu.Unlock()
+	return c.Replica.TakeThresholds(ctx, to)
 }
 
 // Empty implements [topology.Data].

@@ -58,8 +58,8 @@ func TestStuckPartitionIsYetToCome(t *testing.T) {
 	m := &Maintenance{transfer: transfer{coming: map[int]bool{7: true}, compared: map[int]map[uint64]bool{}, thresholds: map[int]uint64{}}}
 	tasks := []topology.Task{{Partition: 7, Groups: []topology.Group{{Need: 2, Members: []ring.Member{{Storage: 1}, {Storage: 2}}}}}}
 	for i, want := range []int64{1, 0} {
-		m.keep([]int{7}, uint64(1+i), nil)
-		m.sources(tasks, map[uint64]error{2: errors.New("down")})
+		m.forRing().keep([]int{7}, uint64(1+i), nil)
+		m.forRing().sources(tasks, map[uint64]error{2: errors.New("down")})
 		if _, coming, _ := m.Transfer(); coming != want {
 			t.Errorf("after %d sources, %d partitions are to come", 1+i, coming)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -36,6 +37,7 @@ const (
 	codeExpired      code = 17
 	codeContended    code = 18
 	codeReplaced     code = 19 // codeOK, and kv.Result.Expired follows; see feature.Notifications
+	codeDamaged      code = 20 // Earlier releases take it for codeOther.
 	codeOther        code = 255
 )
 
@@ -58,6 +60,9 @@ func (e *unsent) Is(target error) bool {
 
 var errUnsent error = &unsent{why: ErrUnavailable}
 
+// errDamaged is a replica's damage as it arrives.
+var errDamaged = fmt.Errorf("%w: %w", ErrUnavailable, damage.ErrPartition)
+
 // ErrLate is returned for what was not begun by its deadline, as where the node was stopped
 // meanwhile. Nothing was applied.
 var ErrLate = errors.New("the deadline passed before the write started")
@@ -79,6 +84,8 @@ var codes = [...]struct {
 	{codeNotSent, errUnsent},
 	{codeExpired, attempt.ErrExpired},
 	{codeContended, attempt.ErrContended},
+	{codeDamaged, errDamaged},
+	{codeDamaged, damage.ErrPartition},
 	{codeUnavailable, ErrUnavailable},
 	{codeUnavailable, kv.ErrClosed},      // the peer is shutting down,
 	{codeUnavailable, kv.ErrUnavailable}, // its store is away,

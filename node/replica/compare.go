@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
@@ -29,14 +30,28 @@ type Local struct {
 	side
 	r        *Replica
 	incoming bool
+	refills  bool                           // It may use damaged partitions.
+	prepare  func(context.Context, []kv.Op) // It is nil, or as in [Replica.Refilling].
+}
+
+// access returns the context for the store.
+func (l *Local) access(ctx context.Context) context.Context {
+	if l.refills {
+		return damage.Repairing(ctx)
+	}
+	return ctx
 }
 
 // Local returns r as one side of a comparison. incoming says that partitions come here by it:
 // what is applied then is no late entry.
 func (r *Replica) Local(incoming bool) *Local {
 	l := &Local{r: r, incoming: incoming}
-	l.side = side{scan: r.scan, do: l.do}
+	l.side = side{scan: l.scanStore, do: l.do}
 	return l
+}
+
+func (l *Local) scanStore(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
+	return l.r.scan(l.access(ctx), req)
 }
 
 // Repairs returns r for [antientropy.NewRepairer]; ok says whether its store can be compared.
@@ -48,12 +63,13 @@ func (r *Replica) Repairs() (local antientropy.Local, ok bool) {
 // Name implements [antientropy.Replica].
 func (l *Local) Name() string { return l.r.name }
 
-// Digests implements [antientropy.Replica].
+// Digests implements [antientropy.Replica]. That of a damaged partition is unknown.
 func (l *Local) Digests(ctx context.Context, partitions []int) ([]antientropy.Digest, error) {
 	scanner, ok := l.r.store.(kv.Scanner)
 	if !ok {
 		return nil, kv.ErrNoScan
 	}
+	ctx = l.access(ctx)
 	trees := l.r.trees
 	unknown := slices.DeleteFunc(slices.Clone(partitions), trees.Known)
 	unknown, err := trees.RebuildEmpty(ctx, scanner, unknown)
@@ -64,18 +80,25 @@ func (l *Local) Digests(ctx context.Context, partitions []int) ([]antientropy.Di
 		err := trees.Rebuild(ctx, p, func(visit func(*kv.Entry) bool) error {
 			return scanner.Scan(ctx, p, nil, visit)
 		})
-		if err != nil && !errors.Is(err, antientropy.ErrBusy) {
+		if err != nil && !errors.Is(err, antientropy.ErrBusy) && !errors.Is(err, damage.ErrPartition) {
 			return nil, err
 		}
 	}
 	out := make([]antientropy.Digest, len(partitions))
 	for i, p := range partitions {
 		out[i] = trees.Digest(p)
+		if l.r.gate.Check(ctx, p) != nil {
+			out[i] = antientropy.Unknown()
+		}
 	}
 	return out, nil
 }
 
 func (l *Local) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Result {
+	if l.prepare != nil && len(ops) > 0 && ops[0].Verb == kv.Apply {
+		l.prepare(ctx, ops)
+	}
+	ctx = l.access(ctx)
 	results := make([]kv.Result, len(ops))
 	if lane == peer.ReplicaReads {
 		l.r.Read(ctx, ops, results, pageBytes)
@@ -94,7 +117,7 @@ func (l *Local) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Result
 // Versions returns the replica's entries for the keys of refs, without values, and with marks.
 func (l *Local) Versions(ctx context.Context, refs []kv.Ref) []kv.Result {
 	results := make([]kv.Result, len(refs))
-	l.r.readMarked(ctx, opsFor(refs, readVersion), results, 0)
+	l.r.readMarked(l.access(ctx), opsFor(refs, readVersion), results, 0)
 	return results
 }
 
@@ -219,7 +242,7 @@ func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
 		floorsQuestion: r.answerFloors, markQuestion: r.answerMark, PurgesQuestion: r.purges.answer,
 		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
-		FloorQuestion: func(context.Context, json.RawMessage) (any, error) { return r.floor.time, nil },
+		FloorQuestion: func(context.Context, json.RawMessage) (any, error) { return r.PromiseFloor(), nil },
 	}
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -16,6 +17,8 @@ const CountQuestion = "count"
 type CountRequest struct {
 	Ring uint64 `json:"ring"`
 	Read uint64 `json:"read"`
+	// Partial says that the sender understands CountAnswer.Damaged.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // CountAnswer has a replica's key counts.
@@ -25,6 +28,8 @@ type CountAnswer struct {
 	Flushed FlushTimes `json:"flushed"`
 	// Pending means that the replica is still scanning its store, and has no counts yet.
 	Pending bool `json:"pending,omitempty"`
+	// Damaged lists, in ascending order, the partitions that the replica cannot count.
+	Damaged []int `json:"damaged,omitempty"`
 }
 
 // A countRecord is the partition, the database and the fields of a census.Tally, little-endian.
@@ -47,8 +52,14 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	defer cancel()
 	out := CountAnswer{Flushed: r.FlushTimes()}
 	all, err := r.census.Count(ctx, r.clock.Now())
-	if err != nil && ctx.Err() != nil {
-		out.Pending, err = true, nil
+	var unreadable *census.UnreadableError
+	switch {
+	case err != nil && ctx.Err() != nil:
+		out.Pending = true
+		err = nil
+	case req.Partial && errors.As(err, &unreadable):
+		out.Damaged = unreadable.Partitions
+		err = nil
 	}
 	for p, tallies := range all {
 		for db, t := range tallies {

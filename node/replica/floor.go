@@ -22,29 +22,42 @@ import (
 // ceiling. Otherwise one wrong clock could make restarted replicas refuse all writes.
 const maxCeilingLead = 3 * time.Second
 
-// promiseFloor is the floor of a process.
+// promiseFloor is the floors of a process, as times of versions. A floor of 0 refuses nothing.
 type promiseFloor struct {
-	time    uint64        // 0 if there is none
-	applies []atomic.Bool // by partition
+	highest atomic.Uint64   // It is at least every floor of this process.
+	of      []atomic.Uint64 // by partition
 }
 
 // lift removes the floor from partitions in which this node's earlier votes no longer count.
 func (f *promiseFloor) lift(partitions []int) {
 	for i := 0; f != nil && i < len(partitions); i++ {
-		f.applies[partitions[i]].Store(false)
+		f.of[partitions[i]].Store(0)
+	}
+}
+
+// raise sets the floor of partitions, which must not be below any earlier one. One goroutine at a time may call it.
+func (f *promiseFloor) raise(partitions []int, time uint64) {
+	f.highest.Store(time)
+	for _, p := range partitions {
+		f.of[p].Store(time)
 	}
 }
 
 // loadFloor derives the floor from the ceiling. Ring states are saved before they are used, so it
 // applies to every partition for which the ceiling has covered a promise that still counts.
 func (r *Replica) loadFloor(hlc *kv.Clock) {
-	r.floor = &promiseFloor{time: r.Promises.ceiling.Load(), applies: make([]atomic.Bool, r.partitions)}
 	s := r.keeper.State()
-	for p := range r.floor.applies {
-		r.floor.applies[p].Store(s != nil && s.Established(p))
+	var established []int
+	for p := range r.partitions {
+		if s != nil && s.Established(p) {
+			established = append(established, p)
+		}
 	}
-	if r.floor.time > 0 {
-		hlc.Begin(kv.Version{Time: r.floor.time}.Wall().UnixMilli())
+	ceiling := r.Promises.ceiling.Load()
+	r.floor = &promiseFloor{of: make([]atomic.Uint64, r.partitions)}
+	r.floor.raise(established, ceiling)
+	if ceiling > 0 {
+		hlc.Begin(kv.Version{Time: ceiling}.Wall().UnixMilli())
 	}
 }
 
@@ -55,10 +68,14 @@ func (r *Replica) coveredByCeiling(s *topology.State, op *kv.Op) bool {
 }
 
 // PromiseFloor returns the Version.Time below which this replica may refuse entries of any key, or 0.
-func (r *Replica) PromiseFloor() uint64 { return r.floor.time }
+func (r *Replica) PromiseFloor() uint64 { return r.floor.highest.Load() }
 
 func (r *Replica) belowFloor(op *kv.Op) bool {
-	return op.Version.Time < r.floor.time && r.floor.applies[kv.Partition(op.Key, r.partitions)].Load()
+	return op.Version.Time < r.PromiseFloor() && op.Version.Time < r.floorOf(op.Key)
+}
+
+func (r *Replica) floorOf(key []byte) uint64 {
+	return r.floor.of[kv.Partition(key, r.partitions)].Load()
 }
 
 // checkFloor returns a result with an error if an entry must not be applied. An entry that would
@@ -82,7 +99,7 @@ func (r *Replica) checkFloor(ctx context.Context, op *kv.Op) kv.Result {
 // refusedByFloor returns a refusal with the version to exceed. Unlike a GC threshold, it has a Node.
 func (r *Replica) refusedByFloor(key []byte) kv.Result {
 	return kv.Result{
-		Entry: kv.Entry{Key: key, Version: kv.Version{Time: r.floor.time, Node: 1}},
+		Entry: kv.Entry{Key: key, Version: kv.Version{Time: r.floorOf(key), Node: 1}},
 		Err:   fmt.Errorf("%s may have promised %q to a newer write before it restarted: %w", r.name, key, kv.ErrConflict),
 	}
 }

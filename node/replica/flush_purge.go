@@ -87,7 +87,8 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 			}
 			return failed == nil
 		})
-		if err = cmp.Or(err, failed); err != nil {
+		// A damaged partition is emptied, and its repair stores no flushed entry.
+		if err = cmp.Or(failed, err); err != nil && (failed != nil || !r.IsDamaged(p)) {
 			return fmt.Errorf("purge flushed keys: %w", err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -49,10 +50,19 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 		defer r.trees.End(p)
 		defer r.census.Written(p)
 	}
-	if err := kv.Empty(ctx, r.store, partitions); err != nil || r.thresholds == nil {
+	_, epoch := r.gate.Emptied()
+	if err := kv.Empty(damage.Repairing(ctx), r.store, partitions); err != nil {
 		return err
 	}
-	return r.thresholds.reset(ctx, partitions)
+	if r.thresholds != nil {
+		if err := r.thresholds.reset(ctx, partitions); err != nil {
+			return err
+		}
+	}
+	if r.damage == nil {
+		return nil
+	}
+	return r.damage.Repaired(partitions, epoch) // No vote relies on what they have held.
 }
 
 // forgetOutdated makes sure that nothing old is left of partitions.

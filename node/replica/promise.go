@@ -226,9 +226,12 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 
 // mayPromise returns a result with an error if a promise cannot be given. The key's latch is held.
 func (r *Replica) mayPromise(s *topology.State, ring uint64, op *kv.Op) kv.Result {
+	damaged := r.gate.CheckKey(context.Background(), op.Key)
 	switch made := r.Promises.of(op.Key); {
 	case s.RefusesWrite(ring):
 		return kv.Result{Err: Stale(r.name, s)}
+	case damaged != nil:
+		return kv.Result{Err: damaged}
 	case op.Version.Time <= r.Threshold(op.Key):
 		return r.late(op.Key)
 	case op.Version.Compare(made) < 0:

@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
@@ -35,6 +36,7 @@ import (
 //  2. No entry older than what was promised for its key is applied (see also [promiseFloor]),
 //     and none that may have been deleted and forgotten before it came; see [thresholds].
 //  3. The digests follow what is applied.
+//  4. It casts no vote on a damaged partition; see damage.go.
 //
 // It knows nothing of quorums.
 type Replica struct {
@@ -47,6 +49,8 @@ type Replica struct {
 	cached     cachedGetter   // likewise
 	repeats    bool           // the store asks a server again where an answer was lost
 	cache      evict.Cache    // nil without an eviction policy
+	damage     damage.Control // nil if the store detects no damage
+	gate       *damage.Gate   // likewise
 	keeper     *topology.Keeper
 	clock      *clock.Clock
 	trees      *antientropy.Trees // nil where the store cannot be scanned
@@ -112,6 +116,10 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	durable, _ := cfg.Store.(kv.Durable)
 	r.lasts = durable != nil && durable.Durable()
 	r.cache = evict.CacheOf(cfg.Store)
+	r.damage = damage.Of(cfg.Store)
+	if r.damage != nil {
+		r.gate = r.damage.Gate()
+	}
 	r.batches, _ = cfg.Store.(kv.BatchGetter)
 	r.cached, _ = cfg.Store.(cachedGetter)
 	if _, ok := cfg.Store.(kv.Scanner); ok {
@@ -301,7 +309,7 @@ func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Re
 		if late && (results[i].Err != nil || results[i].Existed) {
 			continue
 		}
-		if op.Version.Time < r.floor.time {
+		if op.Version.Time < r.floor.highest.Load() {
 			if results[i] = r.checkFloor(ctx, op); results[i].Err != nil {
 				continue
 			}
@@ -351,13 +359,12 @@ func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Appli
 	if r.trees == nil {
 		return do()
 	}
-	s := r.keeper.State()
 	for i := range entries {
-		r.trees.Begin(s.Ring.Partition(entries[i].Key))
+		r.trees.Begin(kv.Partition(entries[i].Key, r.partitions))
 	}
 	err := do()
 	for i := range entries {
-		p := s.Ring.Partition(entries[i].Key)
+		p := kv.Partition(entries[i].Key, r.partitions)
 		r.Due.Lower(p, retention.DeadSince(&entries[i]))
 		switch a := &applied[i]; {
 		case r.repeats && a.Was == a.Held && a.Held == entries[i].Version:

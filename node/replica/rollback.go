@@ -55,7 +55,8 @@ func (r *Replica) RolledBack(saved *ring.Ring, self int, other Purges) bool {
 	recovered := kv.Reading(r.Recovered()) // a recovery resets all thresholds
 	missed := false
 	for p := range saved.Partitions() {
-		missed = missed || saved.Holds(p, self) && other.Newest[p] > max(r.thresholds.of(p), recovered)
+		intact := saved.Holds(p, self) && !r.IsDamaged(p) // A repair resets the threshold of a damaged one.
+		missed = missed || intact && other.Newest[p] > max(r.thresholds.of(p), recovered)
 	}
 	// Once saved is retired, cleanup resets the thresholds of partitions that have moved.
 	return missed && r.keeper.State().Oldest() <= saved.Version()

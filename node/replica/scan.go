@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -105,7 +107,14 @@ func (c *collector) collect(ctx context.Context, scanner kv.Scanner, first, unti
 			c.stop(p, nil)
 			return nil
 		}
-		if err := c.partition(ctx, scanner, p, from); err != nil || c.full {
+		err := c.partition(ctx, scanner, p, from)
+		if errors.Is(err, damage.ErrPartition) && p > c.req.Partition {
+			// The next scan begins with this partition and fails, so that other replicas are asked for it.
+			c.page.Entries = slices.DeleteFunc(c.page.Entries, func(e peer.ScanEntry) bool { return e.Partition == p })
+			c.stop(p, nil)
+			return nil
+		}
+		if err != nil || c.full {
 			return err
 		}
 	}

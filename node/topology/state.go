@@ -259,6 +259,13 @@ func (ss *states) replace(next *State) (old *State) {
 	return old
 }
 
+// inUse returns the states that may have users.
+func (ss *states) inUse() []*State {
+	ss.mu.Lock()
+	defer ss.mu.Unlock()
+	return append(slices.Clone(ss.retired), ss.now.Load())
+}
+
 // ackable returns the newest version that this node can acknowledge: every request that is
 // running was admitted under it or a newer one. It is 0 if no ring is known.
 func (ss *states) ackable() uint64 {

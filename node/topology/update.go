@@ -174,6 +174,19 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 	k.Behind() // there may be more to do
 }
 
+// AwaitRequests returns once every request that has acquired a state before the call has released it.
+func (k *Keeper) AwaitRequests(ctx context.Context) error {
+	if err := k.changing.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("wait for the ring state: %w", err)
+	}
+	earlier := k.inUse()
+	if s := k.State(); s != nil {
+		k.publish(s.hardState, s.Live) // Later requests acquire this copy.
+	}
+	k.changing.Release(1)
+	return k.drain(ctx, func(s *State) bool { return slices.Contains(earlier, s) })
+}
+
 // logChange logs what has become of the ring.
 func (k *Keeper) logChange(old, next *State) {
 	if next.Overtaken != "" && (old == nil || old.Overtaken != next.Overtaken) {
@@ -288,6 +301,15 @@ func (k *Keeper) Load(ctx context.Context) error {
 	k.filled = memberOf(saved.record(saved.Read), k.cfg.Storage)
 	k.publish(saved, rings)
 	return nil
+}
+
+// SavedCluster returns the ID of the cluster whose ring is saved in a store under any identity, or "".
+func SavedCluster(ctx context.Context, meta kv.Metadata) string {
+	saved := new(hardState)
+	if _, err := kv.LoadJSON(ctx, meta, savedName, "the ring", saved); err != nil || len(saved.Records) == 0 {
+		return ""
+	}
+	return saved.newest().Cluster
 }
 
 // checkSaved returns an error unless a hard state can have been saved.

@@ -3,9 +3,11 @@ package storescan
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -47,7 +49,7 @@ func (s *Scanner) Step(ctx context.Context, partitions []int, read func(partitio
 }
 
 // All surveys partitions and calls read for the occupied ones, waiting as the pace requires. It returns how long
-// it has worked. It stops at the first error of read, or with the error of ctx if that is done during a wait.
+// it has worked. It skips damaged partitions, and stops at any other error of read, or with the error of ctx if that is done during a wait.
 func (s *Scanner) All(ctx context.Context, store kv.Scanner, partitions []int, read func(partition int) error) (worked time.Duration, err error) {
 	if !s.wait(ctx) {
 		return 0, ctx.Err()
@@ -60,7 +62,7 @@ func (s *Scanner) All(ctx context.Context, store kv.Scanner, partitions []int, r
 			return worked, ctx.Err()
 		}
 		worked += s.charge(func() { err = read(partition) })
-		if err != nil {
+		if err != nil && !errors.Is(err, damage.ErrPartition) {
 			return worked, err
 		}
 	}

@@ -81,6 +81,15 @@ func (l *Log) reserve(n int, now time.Time) *segment {
 	return &l.segments[len(l.segments)-1]
 }
 
+// Forget drops all records, as a restart does. The replica may have lost their entries.
+func (l *Log) Forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.segments = nil
+	l.size = 0
+	l.since = time.Now()
+}
+
 // Trim frees expired records, which Add does too.
 func (l *Log) Trim() {
 	l.mu.Lock()

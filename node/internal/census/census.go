@@ -8,6 +8,7 @@ package census
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -159,6 +161,16 @@ const (
 	remoteScans = 16
 )
 
+// UnreadableError comes with the tallies of all partitions other than the damaged ones that it lists.
+type UnreadableError struct{ Partitions []int }
+
+func (e *UnreadableError) Error() string {
+	return fmt.Sprintf("%d partitions cannot be counted: %v", len(e.Partitions), damage.ErrPartition)
+}
+
+// Unwrap returns damage.ErrPartition.
+func (e *UnreadableError) Unwrap() error { return damage.ErrPartition }
+
 // Count returns the tallies of each partition at now, in Unix milliseconds. Beyond scanBudget, they
 // include expired keys that the store has not removed yet. Scans completed before an error are kept.
 func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
@@ -168,6 +180,7 @@ func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
 	}
 	var remote errgroup.Group // a store that is not observable is across a network
 	remote.SetLimit(remoteScans)
+	var unreadable []int
 	for i := range all {
 		p := &c.partitions[i]
 		p.mu.Lock()
@@ -181,14 +194,20 @@ func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
 			})
 		} else if again {
 			live, examined, err := c.scan(ctx, i, now)
-			if err != nil {
+			if errors.Is(err, damage.ErrPartition) {
+				unreadable = append(unreadable, i)
+			} else if err != nil {
 				return nil, err
 			}
-			all[i], budget = live, budget-examined
+			all[i] = live
+			budget -= examined
 		}
 	}
 	if err := remote.Wait(); err != nil {
 		return nil, err
+	}
+	if len(unreadable) > 0 {
+		return all, &UnreadableError{Partitions: unreadable}
 	}
 	return all, nil
 }
@@ -236,7 +255,7 @@ func (c *Census) Refresh(ctx context.Context) error {
 		done := p.accuracy == exact
 		p.mu.Unlock()
 		if !done {
-			if _, _, err := c.scan(ctx, i, 0); err != nil {
+			if _, _, err := c.scan(ctx, i, 0); err != nil && !errors.Is(err, damage.ErrPartition) {
 				return err
 			}
 		}

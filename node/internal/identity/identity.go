@@ -94,6 +94,16 @@ func Open(ctx context.Context, meta kv.Metadata, name string) (uint64, error) {
 	return known.Storage, nil
 }
 
+// Renew gives a store that has an identity a new storage ID.
+func Renew(ctx context.Context, meta kv.Metadata) (uint64, error) {
+	id, _, err := load(ctx, meta)
+	if err != nil {
+		return 0, err
+	}
+	id.Storage = rand.Uint64()
+	return id.Storage, Save(ctx, meta, id)
+}
+
 // Save replaces the store's identity.
 func Save(ctx context.Context, meta kv.Metadata, id Identity) error {
 	id.Format = identityFormat

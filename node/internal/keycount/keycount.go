@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -39,12 +40,15 @@ func (c *Counter) Count(ctx context.Context) (counts []Size, err error) {
 			return err
 		}
 		pending := false
-		req := replica.CountRequest{Ring: s.Version(), Read: s.Read.Version()}
+		req := replica.CountRequest{Ring: s.Version(), Read: s.Read.Version(), Partial: true}
 		answers, err := c.Broadcast(ctx, c.Self, s, req, func(answers map[uint64]replica.CountAnswer) bool {
 			ready := maps.Clone(answers)
 			maps.DeleteFunc(ready, func(_ uint64, a replica.CountAnswer) bool { return a.Pending })
 			pending = len(ready) < len(answers)
-			return member.EveryQuorum(s, ready, false)
+			return member.EveryQuorumOf(s, false, func(storage uint64, partition int) bool {
+				answer, answered := ready[storage]
+				return answered && counted(&answer, partition)
+			})
 		})
 		if err == nil {
 			counts = sumCounts(s.Read, answers)
@@ -56,6 +60,12 @@ func (c *Counter) Count(ctx context.Context) (counts []Size, err error) {
 	return counts, err
 }
 
+// counted reports whether an answer includes a partition.
+func counted(a *replica.CountAnswer, partition int) bool {
+	_, damaged := slices.BinarySearch(a.Damaged, partition)
+	return !damaged
+}
+
 // sumCounts adds up the partitions. It ignores replicas that have missed a flush.
 func sumCounts(r *ring.Ring, answers map[uint64]replica.CountAnswer) []Size {
 	var flushed replica.FlushTimes
@@ -65,8 +75,10 @@ func sumCounts(r *ring.Ring, answers map[uint64]replica.CountAnswer) []Size {
 	type cell struct{ db, partition, member int }
 	tallies, used := map[cell]census.Tally{}, map[int]bool{}
 	current := make([][namespace.Databases]bool, len(r.Members()))
+	byIndex := make([]replica.CountAnswer, len(r.Members()))
 	for i, m := range r.Members() {
 		a, ok := answers[m.Storage]
+		byIndex[i] = a
 		for db := range flushed {
 			current[i][db] = ok && !a.Pending && a.Flushed[db] == flushed[db]
 		}
@@ -80,7 +92,8 @@ func sumCounts(r *ring.Ring, answers map[uint64]replica.CountAnswer) []Size {
 		for p := 0; p < r.Partitions() && used[db]; p++ {
 			votes = votes[:0]
 			for _, member := range r.Replicas(p) {
-				if current[member][db] {
+				answer := &byIndex[member]
+				if current[member][db] && counted(answer, p) {
 					votes = append(votes, tallies[cell{db, p, member}])
 				}
 			}

@@ -109,11 +109,19 @@ func (c Call[In, Out]) Broadcast(
 // EveryQuorum reports whether the members that answered form a read quorum of every partition, and
 // with write also a write quorum.
 func EveryQuorum[Out any](s *topology.State, answers map[uint64]Out, write bool) bool {
+	return EveryQuorumOf(s, write, func(storage uint64, _ int) bool {
+		_, answered := answers[storage]
+		return answered
+	})
+}
+
+// EveryQuorumOf is EveryQuorum for members that may have answered for only some of their partitions.
+func EveryQuorumOf(s *topology.State, write bool, covers func(storage uint64, partition int) bool) bool {
 	for p := range s.Ring.Partitions() {
 		plan, err := topology.ReplicasOf(s, p, 0, 0)
 		var answered quorum.Mask
 		for at, m := range plan.Members {
-			if _, ok := answers[m.Storage]; ok {
+			if covers(m.Storage, p) {
 				answered = answered.With(at)
 			}
 		}

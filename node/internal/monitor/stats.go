@@ -117,7 +117,6 @@ func (m *Monitor) Own() health.Stats {
 	out.Stopping = m.Self.Stopping.Load()
 	out.Future = m.Clock.Future()
 	out.Stalls = m.stalls()
-	out.Damage = m.Damage()
 	m.Annotate(&out)
 	out.Unchecked = m.Upkeep.Unchecked()
 	m.describeSpace(&out)

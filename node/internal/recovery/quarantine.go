@@ -19,13 +19,16 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/healing"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
 	"github.com/thunderdb/thunderdb/node/internal/seed"
@@ -74,6 +77,7 @@ type Manager struct {
 	Replica    *replica.Replica // not needed for Load
 	Seeds      *seed.Log
 	Stats      *monitor.Monitor
+	Healer     *healing.Healer // not needed for Load
 
 	quarantine *quarantine // nil unless the node started on a quarantined store
 }
@@ -83,8 +87,12 @@ type quarantine struct {
 	quarantineRecord
 	empty bool // no entry survived
 
-	mu       sync.Mutex // guards resuming, and changes of the keeper's policy
+	mu       sync.Mutex // guards resuming and failure, and changes of salvaging and of the keeper's policy
 	resuming bool
+	// salvaging is set from the order to merge until the files that were set aside have been read. failure says why
+	// that has failed, until the next order has reported it.
+	salvaging atomic.Bool
+	failure   string
 }
 
 // Quarantined reports whether the node started on a quarantined store.
@@ -104,7 +112,9 @@ func (r *Manager) Load(ctx context.Context, meta kv.Metadata) error {
 	if q.Storage != r.Self.ID {
 		q.quarantineRecord = quarantineRecord{}
 	}
-	if q.empty, err = isEmpty(ctx, r.Store, r.Partitions); err != nil || q.empty && q.Former == nil {
+	empty, err := isEmpty(ctx, r.Store, r.Partitions)
+	q.empty = empty && !r.hasSetAside()
+	if err != nil || q.empty && q.Former == nil {
 		return err
 	}
 	r.quarantine = q
@@ -135,6 +145,9 @@ func isEmpty(ctx context.Context, store kv.Store, partitions int) (bool, error) 
 			return false
 		})
 	}
+	if errors.Is(err, damage.ErrPartition) {
+		return false, nil
+	}
 	if err != nil {
 		return false, fmt.Errorf("check the store for entries: %w", err)
 	}
@@ -152,6 +165,7 @@ func (r *Manager) Run(ctx context.Context) error {
 		if time.Since(r.Self.Started) < quarantineDelay {
 			continue
 		}
+		r.salvageIfOrdered(ctx)
 		if err := r.setPolicy(r.choosePolicy(ctx)); err != nil {
 			return err
 		}
@@ -161,6 +175,7 @@ func (r *Manager) Run(ctx context.Context) error {
 				"run `thunderdb recover` to continue from them")
 		}
 	}
+	r.releaseSetAside()
 	if q := r.quarantine; q != nil && r.Self.Cluster() == q.Cluster {
 		if err := r.Replica.TakeFlushes(ctx, q.Flushes); err != nil {
 			r.Self.Logger.Warn("cannot restore the flush times from before the quarantine", "error", err)
@@ -193,7 +208,8 @@ func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
 	own := q.Cluster == s.Cluster() || q.Cluster == "" && slices.Contains(member.Names(s), r.Self.Name)
 	if (own || q.empty) && s.Intact(func(m *ring.Member) bool {
 		st, answered := stats[m.Name]
-		return up(m) && answered && st.Trouble == "" && st.Waits == "" && st.Quarantine == ""
+		serves := up(m) && answered && st.Trouble == "" && st.Waits == ""
+		return serves && st.Quarantine == "" && st.Damage.File() == ""
 	}) {
 		return topology.DiscardLeftovers
 	}
@@ -215,7 +231,7 @@ func (r *Manager) State() health.Quarantine {
 		return ""
 	case policy != topology.HoldLeftovers:
 		return health.Rejoining
-	case time.Since(r.Self.Started) < quarantineDelay+2*quarantineCheck:
+	case time.Since(r.Self.Started) < quarantineDelay+2*quarantineCheck, r.quarantine.salvaging.Load():
 		return health.Checking
 	}
 	return health.Held

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -41,6 +42,9 @@ type recoverReport struct {
 	Stalled    bool              `json:"stalled,omitempty"`
 	Former     []string          `json:"former,omitempty"` // members of the ring that it can resume
 	Sees       []uint64          `json:"sees"`             // storage identities that are up, sorted
+	Damage     *health.Damage    `json:"damage,omitempty"`
+	Recovering bool              `json:"recovering,omitempty"` // see healing.Healer.Recovering
+	Failure    string            `json:"failure,omitempty"`    // why the last order has failed
 }
 
 func recovering(step string) error {
@@ -60,12 +64,21 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	if err != nil {
 		return recovering(err.Error())
 	}
+	for _, name := range slices.Sorted(maps.Keys(reports)) {
+		if failure := reports[name].Failure; failure != "" {
+			return validate.Errorf(topology.ErrBlocked, "%s", failure)
+		}
+	}
 	d := assess(s, view, reports)
+	partitions := irreparable(s, reports)
+	repairing := awaitRepairs(s, reports)
 	self, _ := view.Find(r.Self.Name)
 	switch {
 	case d.unstable:
 		return recovering("waiting for the nodes to check their stores")
-	case !d.held && d.stuck == "":
+	case len(partitions) == 0 && repairing != nil:
+		return repairing
+	case len(partitions) == 0 && !d.held && d.stuck == "":
 		if d.rejoining {
 			return recovering("waiting for the nodes to join")
 		}
@@ -74,6 +87,8 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	case len(d.missing) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "unavailable members may have newer data: start %s, "+
 			"or as a last resort run `thunderdb recover --force`, which loses the data that only they hold", strings.Join(d.missing, ", "))
+	case len(partitions) > 0:
+		err = r.acceptAll(ctx, s, partitions)
 	case self.Cluster == "" && len(view.Foreign()) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "%s has lost the addresses of its peers: restart it with --join, "+
 			"or as a last resort run `thunderdb recover --force`, which starts a separate cluster without their data", r.Self.Name)
@@ -95,8 +110,8 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	return recovering("continuing from the remaining data")
 }
 
-// damage is the state of a cluster as far as recovery is concerned.
-type damage struct {
+// situation is the state of a cluster as far as recovery is concerned.
+type situation struct {
 	unstable  bool         // a node is restarting, or the nodes disagree on which are up
 	held      bool         // a node waits for an operator
 	rejoining bool         // a quarantined node is about to be admitted
@@ -106,8 +121,10 @@ type damage struct {
 }
 
 // assess evaluates the reports of the nodes that are up. s may be nil.
-func assess(s *topology.State, view *membership.View, reports map[string]recoverReport) damage {
-	d, expected, sees := damage{order: orderResume}, member.Names(s), upStorages(view)
+func assess(s *topology.State, view *membership.View, reports map[string]recoverReport) situation {
+	d := situation{order: orderResume}
+	expected := member.Names(s)
+	sees := upStorages(view)
 	for _, r := range reports {
 		// A forced removal based on stale gossip would take healthy members with it.
 		d.unstable = d.unstable || r.Restarting || r.Quarantine == health.Checking ||
@@ -157,12 +174,14 @@ func (r *Manager) orderAll(ctx context.Context, order recoverOrder) (map[string]
 func (r *Manager) Register(server *peer.Server) {
 	serve := func(_ context.Context, order recoverOrder) (recoverReport, error) { return r.obey(order), nil }
 	member.Call[recoverOrder, recoverReport]{Question: recoverQuestion, Serve: serve}.Register(server)
+	r.acceptCall().Register(server)
 }
 
 // obey carries out an order, and reports this node's state before it.
 func (r *Manager) obey(order recoverOrder) recoverReport {
 	report := recoverReport{
 		Storage: r.Self.ID, Quarantine: r.State(), Stalled: r.Stall.Stalled() != nil, Sees: upStorages(r.Self.Pool.View()),
+		Damage: r.Healer.Report(), Recovering: r.Healer.Recovering(),
 	}
 	if report.Quarantine == "" {
 		return report
@@ -171,6 +190,8 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	report.Restarting = q.resuming
+	report.Failure = q.failure
+	q.failure = ""
 	if q.resuming || r.Self.Keeper.Leftovers() != topology.HoldLeftovers {
 		return report
 	}
@@ -178,6 +199,9 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 		report.Former = q.Former.Members
 	}
 	switch {
+	case order != orderReport && r.hasSetAside():
+		r.Self.Logger.Warn("recovering: the keys in the damaged files will be merged into the cluster")
+		q.salvaging.Store(true)
 	case order == orderResume && report.Former != nil:
 		q.resuming = true
 	case order == orderResume, order == orderMerge:

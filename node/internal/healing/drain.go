@@ -1,0 +1,98 @@
+package healing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/ask"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/node/internal/healplan"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+const (
+	// drainQuestion returns a drainAnswer once the operations that the node was coordinating have ended.
+	drainQuestion = "drain"
+	// repairedQuestion tells a node that the sender's partitions can be compared again.
+	repairedQuestion = "repaired"
+	// drainTimeout is longer than an operation may take.
+	drainTimeout = 30 * time.Second
+)
+
+type drainAnswer struct {
+	// Closed lists the node's own damaged partitions in ascending order.
+	Closed []int `json:"closed,omitempty"`
+}
+
+func (h *Healer) drainCall() member.Call[struct{}, drainAnswer] {
+	serve := func(ctx context.Context, _ struct{}) (drainAnswer, error) {
+		if err := h.Self.Keeper.AwaitRequests(ctx); err != nil {
+			return drainAnswer{}, fmt.Errorf("%w: %w", peer.ErrUnavailable, err)
+		}
+		return drainAnswer{Closed: h.gate().Closed()}, nil
+	}
+	return member.Call[struct{}, drainAnswer]{Question: drainQuestion, Serve: serve}
+}
+
+// Register makes a server answer the healers of other nodes. Every node does, whatever its store.
+func (h *Healer) Register(server *peer.Server) {
+	h.drainCall().Register(server)
+	wake := func(context.Context, struct{}) (struct{}, error) {
+		h.Upkeep.Wake()
+		return struct{}{}, nil
+	}
+	member.Call[struct{}, struct{}]{Question: repairedQuestion, Serve: wake}.Register(server)
+}
+
+// drain is step 1. It fills a.answers, and returns the errors of the members that are missing there.
+func (a *attempt) drain(ctx context.Context, partitions []int) error {
+	members := []*ring.Member{a.s.Member(a.Self.ID)}
+	for _, p := range partitions {
+		for _, m := range healplan.Of(a.s, a.Self.ID, p).Others {
+			if !slices.ContainsFunc(members, func(known *ring.Member) bool { return known.Storage == m.Storage }) {
+				members = append(members, m)
+			}
+		}
+	}
+	call := a.drainCall()
+	opts := ask.Options[*ring.Member]{Timeout: timelimit.Of(drainTimeout)}
+	replies := ask.All(ctx, members, opts, func(ctx context.Context, m *ring.Member) (drainAnswer, error) {
+		return call.Ask(ctx, a.Self, m, struct{}{})
+	})
+	a.answers = map[uint64]drainAnswer{}
+	var errs []error
+	for _, r := range replies {
+		switch {
+		case r.Err == nil:
+			a.answers[r.Member.Storage] = r.Answer
+		case isRejection(r.Err):
+			errs = append(errs, fmt.Errorf("%s runs a release that cannot take part in a repair: upgrade it", r.Member.Name))
+		default:
+			errs = append(errs, r.Err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// isRejection reports whether a member was reached, but does not know the question.
+func isRejection(err error) bool {
+	unreached := []error{peer.ErrUnavailable, peer.ErrForeign, peer.ErrOverloaded, context.DeadlineExceeded, context.Canceled}
+	return !slices.ContainsFunc(unreached, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// announceRepair makes all nodes repeat the round of anti-entropy that the damage may have failed.
+func (h *Healer) announceRepair(ctx context.Context) {
+	h.Upkeep.Wake()
+	_, _, _ = member.AskAll[struct{}](ctx, h.Self, repairedQuestion, struct{}{}) // Their next round is due within a minute.
+}
+
+func firstLine(err error) string {
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
+}

@@ -1,0 +1,92 @@
+// Package healplan decides whom a replica needs to repair a damaged partition. Package healing has the reasons.
+package healplan
+
+import (
+	"slices"
+
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Plan is the other members that take part in the repair of one partition.
+type Plan struct {
+	// Others is all other replicas under the live ring versions. Each may be coordinating an operation.
+	Others []*ring.Member
+	// Sources is those of the ring that is read. Need of them have every acknowledged write between them.
+	Sources []*ring.Member
+	Need    int
+
+	state *topology.State
+}
+
+// Of returns the plan of the replica with a storage ID.
+func Of(s *topology.State, storage uint64, partition int) Plan {
+	replicas, _ := topology.ReplicasOf(s, partition, 0, storage) // A majority can always be asked for.
+	count := replicas.Read.Of.Count()
+	plan := Plan{Need: count - quorum.Majority(count) + 1, state: s}
+	for at, m := range replicas.Members {
+		if at == replicas.Self {
+			continue
+		}
+		plan.Others = append(plan.Others, m)
+		if replicas.Read.Of.Has(at) {
+			plan.Sources = append(plan.Sources, m)
+		}
+	}
+	return plan
+}
+
+// Condition is what a member can contribute to the repair of a partition.
+type Condition int
+
+const (
+	// Intact means that the member answers, and can read the partition.
+	Intact Condition = iota
+	// Damaged means that it answers, but the partition is damaged there too.
+	Damaged
+	// Away means that it does not answer, but may return with its store.
+	Away
+	// Emptied means that its node is back with another store.
+	Emptied
+)
+
+// Verdict says whether a repair can proceed. A higher one is worse.
+type Verdict int
+
+const (
+	// Ready means that it can.
+	Ready Verdict = iota
+	// Waiting means that it can once some members have returned.
+	Waiting
+	// Lost means that too few replicas are left to prove that no acknowledged write is missing.
+	Lost
+)
+
+// Judge returns the verdict, and the members that stand in the way.
+func (p *Plan) Judge(conditionOf func(*ring.Member) Condition) (Verdict, []*ring.Member) {
+	var intact int
+	var away, lost []*ring.Member
+	for _, m := range p.Sources {
+		switch condition := conditionOf(m); {
+		case condition == Intact:
+			intact++
+		case condition == Away && !p.state.Forgotten(m.Storage):
+			away = append(away, m)
+		default:
+			lost = append(lost, m)
+		}
+	}
+	if intact+len(away) < p.Need {
+		return Lost, lost
+	}
+	// The fence of the sources stops a removed member that is still coordinating somewhere.
+	awaited := slices.DeleteFunc(slices.Clone(p.Others), func(m *ring.Member) bool {
+		condition := conditionOf(m)
+		return condition == Intact || condition == Damaged || p.state.Forgotten(m.Storage)
+	})
+	if len(awaited) > 0 {
+		return Waiting, awaited
+	}
+	return Ready, nil
+}

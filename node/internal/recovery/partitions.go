@@ -1,0 +1,92 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+	"github.com/thunderdb/thunderdb/node/internal/healplan"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// A damaged partition of which too few replicas are left is recovered alone. Its node keeps its identity, and the
+// other partitions are not touched; see healing.Healer.Accept.
+
+// acceptQuestion takes the partitions for Accept.
+const acceptQuestion = "accept-damage"
+
+// repairPatience is how long a recovery waits for a repair that makes no progress.
+const repairPatience = time.Minute
+
+func (r *Manager) acceptCall() member.Call[[]int, struct{}] {
+	serve := func(_ context.Context, partitions []int) (struct{}, error) {
+		r.Self.Logger.Warn("recovering: continuing with what is left of damaged partitions", "partitions", len(partitions))
+		r.Healer.Accept(partitions)
+		return struct{}{}, nil
+	}
+	return member.Call[[]int, struct{}]{Question: acceptQuestion, Serve: serve}
+}
+
+// irreparable returns the damaged partitions that cannot be repaired as things are, by the storage ID of their
+// member. It leaves out members that are recovering already. s may be nil.
+func irreparable(s *topology.State, reports map[string]recoverReport) map[uint64][]int {
+	found := map[uint64][]int{}
+	for _, damaged := range member.Active(s) {
+		report := reports[damaged.Name]
+		if report.Storage != damaged.Storage || report.Damage == nil || report.Recovering {
+			continue
+		}
+		for _, p := range report.Damage.Partitions {
+			plan := healplan.Of(s, damaged.Storage, p)
+			verdict, _ := plan.Judge(func(m *ring.Member) healplan.Condition { return conditionOf(m, reports, p) })
+			if verdict != healplan.Ready && s.Holds(damaged.Storage, p) {
+				found[damaged.Storage] = append(found[damaged.Storage], p)
+			}
+		}
+	}
+	return found
+}
+
+func conditionOf(m *ring.Member, reports map[string]recoverReport, partition int) healplan.Condition {
+	report, answered := reports[m.Name]
+	switch {
+	case !answered || report.Stalled:
+		return healplan.Away
+	case report.Storage != m.Storage:
+		return healplan.Emptied
+	case report.Damage != nil && slices.Contains(report.Damage.Partitions, partition):
+		return healplan.Damaged
+	}
+	return healplan.Intact
+}
+
+// acceptAll orders the recovery of partitions.
+func (r *Manager) acceptAll(ctx context.Context, s *topology.State, partitions map[uint64][]int) error {
+	var errs []error
+	for _, m := range member.Active(s) {
+		if own := partitions[m.Storage]; len(own) > 0 {
+			_, err := r.acceptCall().Ask(ctx, r.Self, &m, own)
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// awaitRepairs returns ErrBusy while members repair or recover partitions, and ErrBlocked if one has stalled.
+func awaitRepairs(s *topology.State, reports map[string]recoverReport) error {
+	for _, m := range member.Active(s) {
+		report := reports[m.Name]
+		damaged := report.Damage != nil && len(report.Damage.Partitions) > 0
+		switch {
+		case damaged && !report.Recovering && report.Damage.Stalled > repairPatience && report.Damage.Hindrance != "":
+			return validate.Errorf(topology.ErrBlocked, "%s cannot repair its damaged partitions: %s", m.Name, report.Damage.Hindrance)
+		case damaged || report.Recovering:
+			return recovering("waiting for " + m.Name + " to repair its damaged partitions")
+		}
+	}
+	return nil
+}
