@@ -27,7 +27,7 @@ func (m *model) symmetries() []renaming {
 }
 
 func (m *model) sameRole(a, b nodeID) bool {
-	roles := []Set{m.MayFail}
+	roles := []Set{m.MayFail, m.Full}
 	for _, r := range m.Rings {
 		roles = append(roles, r.Members, r.Replicas, r.Forgets)
 	}
