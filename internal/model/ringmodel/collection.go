@@ -20,6 +20,9 @@ type Collection struct {
 	Rewrite   bool // one CASPaxos round can give the key a new version
 	Loss      bool // one replica can silently lose a value that all replicas hold
 
+	Damages      uint8 // how often a replica can find its partition damaged, at any time
+	MayBeDamaged Set   // the replicas to which that can happen
+
 	Weaken CollectionWeakness
 }
 
@@ -48,6 +51,12 @@ const (
 	SyncUnchecked                                         // it keeps values that a source's threshold blocks
 	MarkBeatsEqual                                        // a missing key outranks a value under an equal mark
 	ActiveAtOnce                                          // a mark takes effect before all replicas have it
+
+	KeepsMarks            // a damaged replica keeps its marks and its threshold
+	HealsWithoutThreshold // it takes over neither from its sources
+	TombstonesUnchecked   // it keeps a copied tombstone that a source's threshold blocks
+	StoresWhileDamaged    // it stores and confirms writes
+	VotesNotDrained       // passes and writes still count its lost votes after it has healed
 )
 
 // entry is what a replica holds. The zero entry is a missing key.
@@ -76,6 +85,7 @@ type task struct {
 	sources         Set
 	threshold, mark uint8 // the highest of the sources
 	found           uint8 // the tombstone that a pass is to purge
+	end             uint8 // the step before which a pass stops after it has given up; zero if it has not
 }
 
 type collectionState struct {
@@ -84,6 +94,7 @@ type collectionState struct {
 	passes  [2]task
 	catchUp task
 	sync    task
+	damage  damageState
 
 	visible                uint8 // the newest write that was acknowledged or read
 	deletes, purgeable     uint8 // sets of versions: sent, and cleared for purging
@@ -107,6 +118,8 @@ func CheckCollection(c Collection) (states int, err error) {
 			out.passes()
 			out.catchUp()
 			out.rebalance()
+			out.damageSteps()
+			out.heal()
 			return nil
 		},
 	}.Check()
@@ -138,7 +151,8 @@ type collector struct {
 func (c *collector) step(actor nodeID, text string, number uint8, peers Set, change func(*collectionState)) {
 	next := c.from
 	if change(&next); next.synced != c.from.synced && next.synced == c.Next {
-		next.stored = [6]Set{} // writes that need only the new ring start now
+		next.stored = [6]Set{}    // writes that need only the new ring start now
+		next.damage.copy = task{} // the read ring has changed
 	}
 	if next != c.from {
 		c.emit(&next, event{actor, text, number, peers})

@@ -56,6 +56,9 @@ func (c *collector) passes() {
 		if !p.Joint && c.from.ringFenced.has(next.node) || next.text == comparing && !c.agree(leader, next.node, threshold) {
 			continue
 		}
+		if !c.answers(next, leader, threshold) || c.from.passes[i].gaveUp() {
+			continue
+		}
 		c.step(next.node, next.text, threshold, p.Leader, func(s *collectionState) {
 			t, r := &s.passes[i], &s.copies[next.node]
 			if e := s.copies[leader].entry; at == 0 && e.deleted && e.version < threshold {
@@ -78,14 +81,37 @@ func (c *collector) passes() {
 	}
 }
 
+// gaveUp reports whether a pass was drained, and has no message left in flight.
+func (t task) gaveUp() bool { return t.end != 0 && t.step == t.end }
+
+// answers reports whether the replicas carry out a step of a pass. Only damage can prevent that.
+func (c *collector) answers(step passStep, leader nodeID, threshold uint8) bool {
+	if c.abstaining().has(step.node) {
+		return false
+	}
+	switch step.text {
+	case comparing:
+		return !c.abstaining().has(leader)
+	case marking:
+		return c.from.copies[step.node].threshold >= threshold
+	case activating:
+		return c.from.copies[step.node].mark >= threshold
+	}
+	return true
+}
+
 func (r *copyState) adopt(mark uint8) { r.mark, r.active = max(r.mark, mark), max(r.active, mark) }
 
 // catchUp lets a replica take over another's active mark: threshold, comparison, mark.
 func (c *collector) catchUp() {
 	t := c.from.catchUp
-	for source := range c.Replicas.all() {
+	if t.step != 0 && c.abstaining().has(t.node) {
+		return
+	}
+	voters := c.Replicas &^ c.abstaining()
+	for source := range voters.all() {
 		mark := c.from.copies[source].active
-		for n := range c.Replicas.all() {
+		for n := range voters.all() {
 			if c.CatchUp && t.step == 0 && c.from.copies[n].mark < mark {
 				c.step(n, "raises its threshold to mark # of @", mark, source.set(), func(s *collectionState) {
 					s.catchUp = task{step: 1, node: n, sources: source.set(), mark: mark}
@@ -115,6 +141,9 @@ func (c *collector) rebalance() {
 		c.step(0, "starts the rebalance", 0, 0, func(s *collectionState) { s.rebalancing = true })
 	case t.sources == 0:
 		n := slices.Collect((c.Next &^ c.from.synced).all())[0]
+		if c.abstaining().has(n) {
+			return
+		}
 		if c.Full.has(n) {
 			c.step(n, "is full and skips its sync", 0, 0, func(s *collectionState) { s.synced, s.ringFenced = s.synced|n.set(), s.ringFenced|n.set() })
 			return
@@ -128,38 +157,75 @@ func (c *collector) rebalance() {
 				})
 			}
 		}
-	default:
-		c.syncStep(t, slices.Collect(t.sources.all()))
+	case !c.abstaining().has(t.node):
+		c.copyStep(t, syncCopy)
 	}
 }
 
-func (c *collector) syncStep(t task, sources []nodeID) {
+// copyPurpose says why a replica copies the partition.
+type copyPurpose int
+
+const (
+	syncCopy copyPurpose = iota
+	healingCopy
+)
+
+// progress returns the task that tracks a copy.
+func (s *collectionState) progress(purpose copyPurpose) *task {
+	if purpose == healingCopy {
+		return &s.damage.copy
+	}
+	return &s.sync
+}
+
+// copyStep adds the next step of a copy: one per source in each of two rounds, and a final one.
+func (c *collector) copyStep(t task, purpose copyPurpose) {
+	sources := slices.Collect(t.sources.all())
 	source := sources[int(t.step)%len(sources)]
 	own, theirs := c.from.copies[t.node], c.from.copies[source]
+	if purpose == healingCopy && c.Weaken == HealsWithoutThreshold {
+		theirs = copyState{entry: theirs.entry}
+	}
 	copied := theirs.version <= own.version || c.outranks(own, theirs)
 	switch round := int(t.step) / len(sources); {
+	case round == 2:
+		c.step(t.node, "has completed its copy, with mark #", t.mark, 0, func(s *collectionState) { c.finishCopy(s, purpose) })
+	case c.abstaining().has(source):
 	case round == 0 && copied:
 		c.step(t.node, "has copied from @", 0, source.set(), func(s *collectionState) {
-			s.ringFenced |= source.set()
-			s.sync.threshold, s.sync.mark = max(t.threshold, theirs.threshold), max(t.mark, theirs.active)
-			if s.sync.step++; int(s.sync.step) == len(sources) {
-				s.copies[t.node].threshold = max(own.threshold, s.sync.threshold)
+			if purpose == syncCopy {
+				s.ringFenced |= source.set()
+			}
+			next := s.progress(purpose)
+			next.threshold = max(t.threshold, theirs.threshold)
+			next.mark = max(t.mark, theirs.active)
+			next.step++
+			if int(next.step) == len(sources) {
+				s.copies[t.node].threshold = max(own.threshold, next.threshold)
 			}
 		})
 	case round == 1:
-		blocked := own.live() && own.version > theirs.version && own.version < theirs.threshold
+		matters := own.live() || theirs.live() && c.Weaken != TombstonesUnchecked
+		blocked := matters && own.version > theirs.version && own.version < theirs.threshold
 		if c.Weaken == SyncUnchecked && !c.outranks(theirs, own) {
 			blocked = false
 		}
 		if !blocked && (copied || own.version >= t.threshold) {
-			c.step(t.node, "holds nothing that @ blocks", 0, source.set(), func(s *collectionState) { s.sync.step++ })
+			c.step(t.node, "holds nothing that @ blocks", 0, source.set(), func(s *collectionState) { s.progress(purpose).step++ })
 		}
-	case round == 2:
-		c.step(t.node, "has synced, with mark #", t.mark, 0, func(s *collectionState) {
-			if c.Weaken != SyncWithoutMark {
-				s.copies[t.node].adopt(t.mark)
-			}
-			s.sync, s.synced = task{}, s.synced|t.node.set()
-		})
 	}
+}
+
+// finishCopy takes over the sources' mark, and completes the sync or the healing.
+func (c *collector) finishCopy(s *collectionState, purpose copyPurpose) {
+	t := *s.progress(purpose)
+	if c.Weaken != SyncWithoutMark {
+		s.copies[t.node].adopt(t.mark)
+	}
+	if purpose == healingCopy {
+		c.voteAgain(s)
+		return
+	}
+	s.sync = task{}
+	s.synced |= t.node.set()
 }

@@ -54,6 +54,9 @@ func (c *collector) newest(asked Set) (newest entry, agreed bool) {
 func (c *collector) reads() error {
 	read, newest := c.rings()
 	for _, asked := range subsets(read, read.majority()) {
+		if asked&c.abstaining() != 0 {
+			continue
+		}
 		e, agreed := c.newest(asked)
 		if e.origin < c.from.visible {
 			return fmt.Errorf("%w: %v return write %d after write %d", ErrStaleRead, asked, e.origin, c.from.visible)
@@ -65,7 +68,7 @@ func (c *collector) reads() error {
 			continue
 		}
 		for _, more := range subsets(newest, newest.majority()) {
-			if read == newest && more != asked {
+			if read == newest && more != asked || more&c.abstaining() != 0 {
 				continue
 			}
 			e, _ := c.newest(asked | more)
@@ -104,14 +107,18 @@ func (c *collector) deliveries() {
 	for n := range (read | newest).all() {
 		r, drop := c.from.copies[n], func(s *collectionState) { s.copies[n].entry = entry{} }
 		for _, e := range offered {
-			if c.accepts(r, e) && (!c.from.lost || e.version == rewritten) {
+			switch {
+			case !c.accepts(r, e), c.from.lost && e.version != rewritten:
+			case !c.abstaining().has(n), c.Weaken == StoresWhileDamaged:
 				c.step(n, "stores version #", e.version, 0, func(s *collectionState) { c.store(s, n, e) })
+			case c.takesFromSource(e):
+				c.step(n, "copies version #", e.version, 0, func(s *collectionState) { s.copies[n].entry = e })
 			}
 		}
 		if c.from.purgeable>>r.version&1 == 1 {
 			c.step(n, "purges the tombstone", 0, 0, drop)
 		}
-		for other := range (read | newest).all() {
+		for other := range ((read | newest) &^ c.abstaining()).all() {
 			if c.outranks(c.from.copies[other], r) {
 				c.step(n, "drops version #, which @ outranks", r.version, other.set(), drop)
 			}

@@ -17,7 +17,8 @@
 // modeled. At most one write-back is in flight, and a retry or a finished write-back discards
 // its undelivered messages.
 //
-// Start with rebalance.go, which has the protocol, then write.go and read.go.
+// Start with rebalance.go, which has the protocol, then write.go and read.go. damage.go adds
+// replicas that lose their value, and abstain until they have copied it from the others.
 //
 // [CheckCollection] is a second model, of tombstone collection by a majority (collection.go). It has
 // atomic reads and a simplified rebalance. [CheckRewrite] is a third, of ending a promise without

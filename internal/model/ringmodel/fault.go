@@ -20,6 +20,7 @@ func (m *model) faultSteps(s *state, out *successors) {
 // crash discards n's volatile state.
 func (m *model) crash(s *state, n nodeID) {
 	s.nodes[n].sources = 0
+	s.nodes[n].copied = 0
 	if m.weakened(VolatileFence) {
 		s.nodes[n].fence = 0
 	}

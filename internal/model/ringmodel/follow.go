@@ -10,7 +10,7 @@ func (m *model) followReads(s *state, n nodeID, out *successors) {
 	for v := self.done + 1; v <= self.live.newest; v++ {
 		for _, peer := range s.nodes {
 			if peer.done == v {
-				out.add(n, "follows another node's reads to ring #", uint8(v), 0).nodes[n].done = v
+				m.readFrom(out.add(n, "follows another node's reads to ring #", uint8(v), 0), n, v)
 				break
 			}
 		}

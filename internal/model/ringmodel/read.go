@@ -17,8 +17,14 @@ func (s *state) newRead(n nodeID) read {
 	return read{coordinator: n.set(), live: s.nodes[n].live, ring: s.nodes[n].done, atLeast: s.visible}
 }
 
-// responders returns the replicas that would answer r now. It mirrors topology.State.RefusesRead.
-func (m *model) responders(s *state, r read) (nodes Set) {
+// responders returns the replicas that would answer r now.
+func (m *model) responders(s *state, r read) Set {
+	return m.current(s, r) &^ m.abstainers(s, ReadsWhileDamaged)
+}
+
+// current returns the replicas that have yet to answer r, and do not find its rings stale. It
+// mirrors topology.State.RefusesRead.
+func (m *model) current(s *state, r read) (nodes Set) {
 	for n := range (m.ring(r.ring).Replicas &^ s.failed &^ r.replied).all() {
 		replica := s.nodes[n]
 		if replica.fence <= r.live.newest && replica.live.oldest <= r.ring && replica.done <= r.ring {
@@ -49,6 +55,9 @@ func (m *model) readSteps(s *state, out *successors) {
 		return
 	}
 	for n := range m.serving(s).all() {
+		if !m.mayCoordinate(s, n) {
+			continue
+		}
 		started := s.newRead(n)
 		responders := m.responders(s, started)
 		for asked := responders; asked != 0; asked = (asked - 1) & responders { // every subset
@@ -66,6 +75,9 @@ func (m *model) readSteps(s *state, out *successors) {
 func (m *model) slowReadSteps(s *state, out *successors) {
 	if m.SlowRead && !s.readStarted {
 		for n := range m.serving(s).all() {
+			if !m.mayCoordinate(s, n) {
+				continue
+			}
 			next := out.add(n, "starts a slow read", 0, 0)
 			next.read, next.readStarted = s.newRead(n), true
 		}

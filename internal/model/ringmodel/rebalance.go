@@ -13,6 +13,7 @@ func (m *model) rebalanceSteps(s *state, out *successors) {
 		m.moveReads(s, n, out)
 		m.followReads(s, n, out)
 		m.dropRings(s, n, out)
+		m.heal(s, n, out)
 	}
 }
 
@@ -57,6 +58,7 @@ func (m *model) learn(s *state, n nodeID, v version) {
 		self.value = 0 // a partition is emptied before it is regained
 	}
 	self.live.newest = v
+	m.startOver(s, n)
 }
 
 // acknowledge publishes the newest ring that all of n's running requests know.
@@ -87,16 +89,24 @@ func (m *model) moveReads(s *state, n nodeID, out *successors) {
 			ready = m.jointQuorum(s.having(synced, v), span{v, v})
 		}
 		if members&forgotten == 0 && ready {
-			out.add(n, "moves its reads to ring #", uint8(v), 0).nodes[n].done = v
+			m.readFrom(out.add(n, "moves its reads to ring #", uint8(v), 0), n, v)
 		}
 	}
+}
+
+// readFrom makes v the ring that n reads.
+func (m *model) readFrom(s *state, n nodeID, v version) {
+	s.nodes[n].done = v
+	m.startOver(s, n)
 }
 
 // dropRings ends joint quorums with the rings that no member reads any more.
 func (m *model) dropRings(s *state, n nodeID, out *successors) {
 	self := s.nodes[n]
 	for v := self.live.oldest + 1; v <= self.done; v++ {
-		if s.reached(m.awaited(self, v), done, v) || m.ByMajority && m.jointQuorum(s.having(done, v), span{self.live.oldest, v}) {
+		awaited := m.awaited(self, v)
+		allDone := s.reached(awaited, done, v) && awaited&m.formerCoordinators(s, v) == 0
+		if allDone || m.ByMajority && m.jointQuorum(s.having(done, v), span{self.live.oldest, v}) {
 			out.add(n, "drops the rings before #", uint8(v), 0).nodes[n].live.oldest = v
 		}
 	}
@@ -144,8 +154,11 @@ func (s *state) having(counter func(node) version, v version) (nodes Set) {
 }
 
 // complete reports whether the rebalance has gone as far as it must: to the end or, while a
-// member is down, until all the others have synced.
+// member is down, until all the others have synced. Damaged members must also vote again.
 func (m *model) complete(s *state) bool {
+	if s.abstaining()&m.serving(s) != 0 {
+		return false
+	}
 	members := m.ring(s.chosen).Members &^ s.failed
 	if s.failed&^m.forgotten(s.chosen) != 0 && !m.ByMajority {
 		return s.reached(members, synced, s.chosen)

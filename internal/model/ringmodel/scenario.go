@@ -26,6 +26,11 @@ type Scenario struct {
 	MayFail Set  // one of these can fail permanently, at any time
 	Full    Set  // these have no space for copies, and skip every sync that is optional
 
+	Damages      uint8 // how often a replica can find its partition damaged, at any time
+	MayBeDamaged Set   // the replicas to which that can happen
+	// DrainMembers checks an alternative rule: a drain asks all members, not only the replicas.
+	DrainMembers bool
+
 	// ByMajority checks a rule that node/topology does not have: a rebalance waits only for a
 	// majority of each ring's replicas, so that it can complete while a member is down.
 	ByMajority bool
@@ -34,7 +39,7 @@ type Scenario struct {
 }
 
 // Weakness is a set of deliberate protocol bugs. Zero is the real protocol.
-type Weakness uint16
+type Weakness uint32
 
 // The weaknesses can be combined with |.
 const (
@@ -51,6 +56,16 @@ const (
 	DeleteEarly                             // a node deletes data once the newest ring moves it
 	NoBypass                                // copying waits for members that are down
 	NoFollow                                // a node does not move its reads to a ring that another node reads
+
+	ReadsWhileDamaged  // a damaged replica answers reads
+	WritesWhileDamaged // it stores and confirms writes
+	SourceWhileDamaged // it is a source for a rebalance
+	TooFewCopies       // it heals from N-W other replicas
+	CopyFromAbstainer  // it heals from a replica that is damaged too
+	NoDrain            // it heals while requests still count its lost vote
+	NoStartOver        // it keeps counting its sources after its rings change
+	AnyCoordinator     // a member that is no replica coordinates, and is not drained
+	DoneEarly          // a former replica reports done while it still coordinates a request
 )
 
 // version numbers the rings from 1. Zero means none.

@@ -55,7 +55,8 @@ func (m *model) check() (int, error) {
 func (m *model) steps(s *state, out *successors) ([]step, error) {
 	out.from, out.steps = *s, out.steps[:0]
 	m.rebalanceSteps(s, out)
-	if len(out.steps) == 0 && !m.complete(s) && s.reached(m.serving(s), acked, s.chosen) {
+	halted := len(out.steps) == 0 && !m.complete(s)
+	if halted && s.reached(m.serving(s), acked, s.chosen) && !m.healingMayWait(s) {
 		return nil, ErrStuck
 	}
 	for i := range out.steps {
@@ -67,5 +68,6 @@ func (m *model) steps(s *state, out *successors) ([]step, error) {
 	m.readSteps(s, out)
 	m.slowReadSteps(s, out)
 	m.faultSteps(s, out)
+	m.damageSteps(s, out)
 	return out.steps, nil
 }

@@ -20,16 +20,19 @@ type state struct {
 
 	// What has been used of the scenario's allowance.
 	written                value
+	damages                uint8
 	restarted, readStarted bool
 }
 
-// node is a node's state. Everything but sources survives a restart.
+// node is a node's state. Everything but sources and copied survives a restart.
 type node struct {
 	live            span    // zero until the node joins
 	ack, sync, done version // as in topology.Progress; reads use done
 	fence           version
 	value           value
 	sources         Set // the nodes copied from in the current sync, including itself
+	healing         healing
+	copied          Set // the nodes copied from since the drain
 }
 
 // step is a transition to the next state.

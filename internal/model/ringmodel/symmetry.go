@@ -27,7 +27,7 @@ func (m *model) symmetries() []renaming {
 }
 
 func (m *model) sameRole(a, b nodeID) bool {
-	roles := []Set{m.MayFail, m.Full}
+	roles := []Set{m.MayFail, m.Full, m.MayBeDamaged}
 	for _, r := range m.Rings {
 		roles = append(roles, r.Members, r.Replicas, r.Forgets)
 	}
@@ -45,6 +45,7 @@ func (r *renaming) state(s *state) state {
 	t := *s
 	for n, self := range s.nodes {
 		self.sources = r.set(self.sources)
+		self.copied = r.set(self.copied)
 		t.nodes[r[n]] = self
 	}
 	for i := range t.writes {

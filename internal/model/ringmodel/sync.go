@@ -8,7 +8,7 @@ package ringmodel
 func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	self := s.nodes[n]
 	v := max(self.sync, self.done) + 1
-	if v > self.live.newest {
+	if v > self.live.newest || self.healing != voting {
 		return
 	}
 	bypass := !s.reached(m.awaited(self, v), acked, v)
@@ -36,7 +36,7 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	case self.sources == 0:
 		m.copyFrom(out.add(n, "starts to sync ring #", uint8(v), 0), n, n, v)
 	default:
-		for source := range (m.union(older).Replicas &^ self.sources &^ s.failed).all() {
+		for source := range (m.union(older).Replicas &^ self.sources &^ s.failed &^ m.abstainers(s, SourceWhileDamaged)).all() {
 			if m.refusesSync(s, n, source) {
 				continue
 			}
@@ -68,13 +68,18 @@ func (m *model) optional(n nodeID, older span, v version) bool {
 // copyFrom raises the source's fence for ring v and copies its value to n. A node is its own first
 // source, so it is fenced before it counts its own data.
 func (m *model) copyFrom(s *state, n, source nodeID, v version) {
-	m.learn(s, source, v)
-	from, to := &s.nodes[source], &s.nodes[n]
-	if !m.weakened(NoFence) {
-		from.fence = max(from.fence, v)
-	}
-	to.value = max(to.value, from.value)
+	m.raiseFence(s, source, v)
+	to := &s.nodes[n]
+	to.value = max(to.value, s.nodes[source].value)
 	to.sources |= source.set()
+}
+
+// raiseFence makes n refuse the coordinators that do not know ring v.
+func (m *model) raiseFence(s *state, n nodeID, v version) {
+	m.learn(s, n, v)
+	if !m.weakened(NoFence) {
+		s.nodes[n].fence = max(s.nodes[n].fence, v)
+	}
 }
 
 // enoughSources reports whether sources intersect every write quorum of every older ring.

@@ -26,7 +26,7 @@ func (m *model) newWrite(coordinator Set, live span, val value, holders Set) wri
 func (m *model) writeSteps(s *state, out *successors) {
 	if s.written == 0 || s.written == 1 && m.TwoWrites {
 		for n := range m.serving(s).all() {
-			if live := s.nodes[n].live; m.union(live).Replicas.has(n) {
+			if live := s.nodes[n].live; m.union(live).Replicas.has(n) && m.mayCoordinate(s, n) {
 				next := out.add(n, "starts to write value #", uint8(s.written+1), 0)
 				next.written++
 				next.writes[s.written] = m.newWrite(n.set(), live, next.written, 0)
@@ -34,19 +34,21 @@ func (m *model) writeSteps(s *state, out *successors) {
 		}
 	}
 	for i, w := range s.writes {
-		for n := range (w.undelivered &^ s.failed).all() {
+		for n := range (w.undelivered &^ s.failed &^ m.abstainers(s, WritesWhileDamaged)).all() {
 			if !s.nodes[n].refusesWrite(w.live.newest) {
 				m.deliver(s, i, n, out)
 			}
 		}
 		for n := range w.coordinator.all() {
-			// A timeout is observable only if it unblocks an acknowledgement or another write-back.
+			// A timeout is observable only if it unblocks an acknowledgement, another write-back,
+			// a drain, or the report of a former replica.
 			live := s.nodes[n].live
 			outdated := live.newest > w.live.newest
-			if outdated || i == writeBack {
+			blocks := w.holders&m.abstainers(s, NoDrain) != 0 || m.formerCoordinators(s, s.nodes[n].done).has(n)
+			if outdated || i == writeBack || blocks {
 				out.add(n, "abandons the write of value #", uint8(w.value), 0).endWrite(i)
 			}
-			if outdated && m.serving(s).has(n) {
+			if outdated && m.serving(s).has(n) && m.mayCoordinate(s, n) {
 				out.add(n, "retries the write of value #", uint8(w.value), 0).writes[i] = m.newWrite(n.set(), live, w.value, 0)
 			}
 		}
