@@ -44,6 +44,8 @@ type modelRules struct {
 	restampsPromise bool // repair restamps what a write in progress blocks
 	restampsNewer   bool // repair restamps a key that was written since the refusal
 	unheeded        bool // replicas accept the change of 5 whatever they have promised
+
+	damage damageRules // see promise_damage_model_test.go
 }
 
 const modelCeiling = 10 // above ballot 9
@@ -52,6 +54,7 @@ type modelReplica struct {
 	held, ceiling, floor uint8
 	promised, listed     bool  // ballot 9: in memory, and saved singly
 	answered             uint8 // what it reported to the conditional writer; 0 for nothing yet
+	healing              modelHealing
 }
 
 // modelRepair is a repair in progress. Its masks are sets of replicas.
@@ -63,6 +66,7 @@ type model struct {
 	repair    modelRepair
 	proposed  bool // the conditional writer sends 9
 	returned7 bool
+	damages   uint8
 }
 
 type modelStep struct {
@@ -77,7 +81,11 @@ func (r *modelReplica) accepts(v uint8) bool { return v > r.held && (v == 9 || !
 
 func (m model) store(i int, v uint8) *model {
 	r := &m.replicas[i]
-	r.held, r.promised = v, r.promised && v < 9
+	r.held = v
+	if v >= 9 { // The promise ends.
+		r.promised = false
+		r.listed = false
+	}
 	m.stored[v] |= 1 << i
 	return &m
 }
@@ -87,15 +95,20 @@ func (rules modelRules) expand(m *model, emit func(*model, modelStep)) error {
 		step := func(what string, next *model) { emit(next, modelStep{what, i}) }
 		rules.write(*m, i, step)
 		rules.promise(*m, i, step)
-		if rules.repair {
+		if rules.repair && m.replicas[i].votes() {
 			rules.offer(*m, i, step)
 		}
+		rules.damage.strike(*m, i, step)
+		rules.damage.heal(*m, i, step)
 	}
 	return errors.Join(rules.read(*m, emit), rules.endRepair(*m, emit))
 }
 
 func (rules modelRules) write(m model, i int, step func(string, *model)) {
 	r := m.replicas[i]
+	if !rules.damage.writes(r) {
+		return
+	}
 	if r.accepts(7) && r.floor <= 7 {
 		step("7 arrives", m.store(i, 7))
 	}
@@ -113,19 +126,26 @@ func (rules modelRules) promise(m model, i int, step func(string, *model)) {
 		do(&next.replicas[i])
 		step(what, &next)
 	}
-	if r := m.replicas[i]; r.answered == 0 && r.floor <= 9 {
+	if r := m.replicas[i]; r.answered == 0 && r.floor <= 9 && rules.damage.prepares(r) {
 		change("promises", func(r *modelReplica) {
 			r.promised, r.answered, r.listed = true, r.held, (rules.far || rules.incoming) && !rules.unlisted
-			if !rules.far && !rules.lateCeiling {
+			rules.damage.notePromise(r)
+			if !rules.far && !rules.incoming && !rules.lateCeiling {
 				r.ceiling = modelCeiling
 			}
 		})
 	}
+	if rules.damage.noRestarts {
+		return
+	}
 	change("saves a ceiling for another key", func(r *modelReplica) { r.ceiling = max(r.ceiling, 8) })
 	change("restarts", func(r *modelReplica) {
-		if r.promised = r.listed && r.held < 9; !rules.noFloor && !rules.incoming {
+		r.promised = r.listed
+		r.floor = 0
+		if !rules.noFloor && !rules.incoming {
 			r.floor = r.ceiling
 		}
+		rules.damage.restart(r)
 	})
 }
 
@@ -137,11 +157,20 @@ func (rules modelRules) read(m model, emit func(*model, modelStep)) error {
 			next.proposed = true
 			emit(&next, modelStep{"the condition holds without", left})
 		}
+		if !rules.damage.reads(a) || !rules.damage.reads(b) {
+			continue
+		}
 		newest := max(a.held, b.held)
+		if newest < m.acknowledged() {
+			return errLostWrite
+		}
 		for i, r := range m.replicas { // receives the read repair
 			next := new(m)
 			switch {
-			case a.held == b.held, i == left && r.held == newest:
+			case a.held == b.held:
+			case !rules.damage.writes(r):
+				continue
+			case i == left && r.held == newest:
 			case r.accepts(newest) && (r.floor <= newest || rules.repairsPass):
 				next = m.store(i, newest)
 			default:
@@ -199,6 +228,19 @@ func (rules modelRules) endRepair(m model, emit func(*model, modelStep)) error {
 	return nil
 }
 
+// check searches all states, and requires the verdict want.
+func (rules modelRules) check(t *testing.T, want error) {
+	t.Helper()
+	start := model{replicas: [3]modelReplica{{held: 5}, {held: 5}, {held: 3}}}
+	start.stored[5] = 0b011
+	space := search.Space[model, model, modelStep]{Initial: []model{start}, Key: func(m *model) model { return *m }, Expand: rules.expand}
+	states, err := space.Check()
+	t.Logf("%d states: %v", states, err)
+	if !errors.Is(err, want) {
+		t.Errorf("got %v, want %v", err, want)
+	}
+}
+
 func TestRulesOfPromises(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -223,13 +265,7 @@ func TestRulesOfPromises(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			start := model{replicas: [3]modelReplica{{held: 5}, {held: 5}, {held: 3}}}
-			start.stored[5] = 0b011
-			space := search.Space[model, model, modelStep]{Initial: []model{start}, Key: func(m *model) model { return *m }, Expand: c.rules.expand}
-			states, err := space.Check()
-			if t.Logf("%d states: %v", states, err); !errors.Is(err, c.want) {
-				t.Errorf("got %v, want %v", err, c.want)
-			}
+			c.rules.check(t, c.want)
 		})
 	}
 }
