@@ -205,8 +205,9 @@ func (c *collector) copyStep(t task, purpose copyPurpose) {
 			}
 		})
 	case round == 1:
-		matters := own.live() || theirs.live() && c.Weaken != TombstonesUnchecked
-		blocked := matters && own.version > theirs.version && own.version < theirs.threshold
+		// The implementation checks tombstones in every copy. Only healing is known to need that.
+		checked := own.live() || purpose == healingCopy && c.Weaken != TombstonesUnchecked
+		blocked := checked && own.version > theirs.version && own.version < theirs.threshold
 		if c.Weaken == SyncUnchecked && !c.outranks(theirs, own) {
 			blocked = false
 		}
