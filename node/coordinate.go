@@ -88,6 +88,10 @@ func (n *Node) coordinateHere(ctx context.Context, s *topology.State, call *peer
 		return
 	}
 	defer a.release()
+	if !a.s.Coordinates(n.id, a.s.Ring.Partition(call.Ops[0].Key)) { // The ring has changed since this node was chosen.
+		call.Results[0] = kv.Result{Err: replica.Stale(n.cfg.Name, a.s)}
+		return
+	}
 	call.Results[0] = n.coordinate(ctx, a, &call.Ops[0], dst)
 }
 

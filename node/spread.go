@@ -26,6 +26,9 @@ func (c coordinator) Spread(ctx context.Context, key []byte, urgent bool) (settl
 		return false, err
 	}
 	defer a.release()
+	if !a.s.Coordinates(n.id, a.s.Ring.Partition(key)) { // The repair between the replicas finds the key.
+		return false, nil
+	}
 	to, _ := topology.ReplicasOf(a.s, a.s.Ring.Partition(key), 0, n.id) // a majority can always be asked for
 	e, holders := n.newestOfReplicas(ctx, a.s, &to, key)
 	if replica.Missing(&e) {

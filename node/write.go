@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -184,7 +185,11 @@ func (w *batchWrite) free() {
 
 // apply replicates the entries and completes their results. After a ring change it resends the same versions.
 func (w *batchWrite) apply(ctx context.Context, a *admission, results []kv.Result) {
+	admitted := a.s
 	err := w.n.self.Retry(ctx, &a.s, func() error {
+		if a.s != admitted && !w.mayResend(a.s) {
+			return fmt.Errorf("%s is no longer a replica: %w", w.n.cfg.Name, peer.ErrUnavailable)
+		}
 		if allAlone(a.s, w.ops) {
 			w.applyAlone(ctx, a.s, results)
 			return nil
@@ -197,6 +202,11 @@ func (w *batchWrite) apply(ctx context.Context, a *admission, results []kv.Resul
 			results[at].Err = err
 		}
 	}
+}
+
+// mayResend reports whether this node still coordinates all keys under a newer ring.
+func (w *batchWrite) mayResend(s *topology.State) bool {
+	return !slices.ContainsFunc(w.ops, func(op kv.Op) bool { return !s.Coordinates(w.n.id, s.Ring.Partition(op.Key)) })
 }
 
 // reach plans the replicas of each entry, and fails the operations that need more than there are.

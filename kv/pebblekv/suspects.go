@@ -35,12 +35,13 @@ type suspects struct {
 	// hindrance is the error that keeps the last inspection or excision from completing, or nil.
 	hindrance atomic.Pointer[error]
 
-	mu     sync.Mutex
-	byPath map[string]bool // The value says that the damage was seen past the page cache.
+	mu      sync.Mutex      // guards what follows
+	byPath  map[string]bool // The value says that the damage was seen past the page cache.
+	repeats map[string]int  // See failsRepeatedly.
 }
 
 func newSuspects() *suspects {
-	return &suspects{added: make(chan struct{}, 1), byPath: map[string]bool{}}
+	return &suspects{added: make(chan struct{}, 1), byPath: map[string]bool{}, repeats: map[string]int{}}
 }
 
 func (s *suspects) add(path string, uncached bool) {
@@ -63,6 +64,16 @@ func (s *suspects) remove(path string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.byPath, path)
+}
+
+// failsRepeatedly records that a read has met a bad block that was cut out of its table. A read that began before
+// the cut does that once. If reads keep doing it, no part of the file can be used.
+func (s *suspects) failsRepeatedly(path string) bool {
+	const tolerated = 3
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.repeats[path]++
+	return s.repeats[path] > tolerated
 }
 
 // errNewSuspect interrupts work that can wait.
@@ -118,14 +129,10 @@ func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bo
 	if err != nil {
 		return err
 	}
-	var damaged extent
-	for _, t := range tables {
-		if e.tablePath(&t) != path {
-			continue
-		}
-		for _, bad := range findings.Ranges {
-			damaged = damaged.union(e.extentOf(clamp(bad, &t)))
-		}
+	tables = slices.DeleteFunc(tables, func(t pebble.SSTableInfo) bool { return e.tablePath(&t) != path })
+	damaged := e.extentOfRanges(tables, findings.Ranges)
+	if damaged.empty() && !uncached && len(tables) > 0 && s.cfg.suspects.failsRepeatedly(path) {
+		damaged = e.extentOfRanges(tables, []table.Range{{}})
 	}
 	known := slices.ContainsFunc(s.incidents.load().tableIncidents(), func(in *incident) bool {
 		return in.File == path && in.contains(damaged)
@@ -141,6 +148,16 @@ func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bo
 	s.cfg.log.Error("a file of the store is damaged; its partitions are unavailable on this node until they are repaired: see thunderdb status",
 		"path", path, "partitions", len(damaged.Closed), "error", cause)
 	return nil
+}
+
+// extentOfRanges returns the extent of the keys in ranges that some tables use.
+func (c *config) extentOfRanges(tables []pebble.SSTableInfo, ranges []table.Range) (x extent) {
+	for _, t := range tables {
+		for _, r := range ranges {
+			x = x.union(c.extentOf(clamp(r, &t)))
+		}
+	}
+	return x
 }
 
 // clamp returns the part of a range that a table uses. A virtual table uses only a part of its file.

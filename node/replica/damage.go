@@ -19,8 +19,8 @@ func (r *Replica) IsDamaged(partition int) bool { return r.gate.IsClosed(partiti
 // promised about them.
 func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 	// A promise ends when its entry is stored. That entry may be lost here, and still on its way to another replica.
-	floor := max(r.Promises.ceiling.Load(), r.Log.Highest()+1, r.flushes.hlc.Last()+1)
-	if err := r.Promises.save(ctx, floor, false); err != nil {
+	floor, err := r.refills.raise(ctx, partitions, max(r.Promises.ceiling.Load(), r.flushes.hlc.Last()+1))
+	if err != nil {
 		return err
 	}
 	r.flushes.hlc.Observe(floor)

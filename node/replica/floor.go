@@ -35,9 +35,9 @@ func (f *promiseFloor) lift(partitions []int) {
 	}
 }
 
-// raise sets the floor of partitions, which must not be below any earlier one. One goroutine at a time may call it.
+// raise sets the floor of partitions, which must not be below their earlier one. One goroutine at a time may call it.
 func (f *promiseFloor) raise(partitions []int, time uint64) {
-	f.highest.Store(time)
+	f.highest.Store(max(f.highest.Load(), time))
 	for _, p := range partitions {
 		f.of[p].Store(time)
 	}
@@ -45,6 +45,7 @@ func (f *promiseFloor) raise(partitions []int, time uint64) {
 
 // loadFloor derives the floor from the ceiling. Ring states are saved before they are used, so it
 // applies to every partition for which the ceiling has covered a promise that still counts.
+// Partitions that were refilled after damage also keep the floor that they got then.
 func (r *Replica) loadFloor(hlc *kv.Clock) {
 	s := r.keeper.State()
 	var established []int
@@ -56,8 +57,11 @@ func (r *Replica) loadFloor(hlc *kv.Clock) {
 	ceiling := r.Promises.ceiling.Load()
 	r.floor = &promiseFloor{of: make([]atomic.Uint64, r.partitions)}
 	r.floor.raise(established, ceiling)
-	if ceiling > 0 {
-		hlc.Begin(kv.Version{Time: ceiling}.Wall().UnixMilli())
+	if refilled := r.refills.saved; len(refilled.Partitions) > 0 {
+		r.floor.raise(refilled.Partitions, max(ceiling, refilled.Floor))
+	}
+	if highest := r.PromiseFloor(); highest > 0 {
+		hlc.Begin(kv.Version{Time: highest}.Wall().UnixMilli())
 	}
 }
 

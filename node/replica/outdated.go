@@ -62,6 +62,9 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 	if r.damage == nil {
 		return nil
 	}
+	if err := r.refills.lift(ctx, partitions); err != nil {
+		return err
+	}
 	return r.damage.Repaired(partitions, epoch) // No vote relies on what they have held.
 }
 

@@ -209,7 +209,11 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 		return
 	}
 	held := make([]kv.Result, len(gets))
-	if err := r.Promises.save(ctx, covered, single); err != nil {
+	err := r.Promises.save(ctx, covered, single)
+	if err == nil && single {
+		err = r.noteFarBallots(ctx, ops)
+	}
+	if err != nil {
 		kv.FailAll(held, err)
 	} else {
 		if invariant.Enabled {

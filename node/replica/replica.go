@@ -69,6 +69,7 @@ type Replica struct {
 	Lacks      Lacks
 	Promises   *Promises
 	floor      *promiseFloor
+	refills    *refillFloor
 	Log        *attempt.Log   // of recent applies, unless this is the only replica
 	Due        *retention.Due // which partitions have tombstones to collect
 	thresholds *thresholds    // nil: the store cannot drop tombstones, or drops entries by itself
@@ -148,6 +149,9 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	if r.Promises, err = loadPromises(ctx, cfg.Meta, time.Now()); err != nil {
 		return nil, err
 	}
+	if r.refills, err = loadRefillFloor(ctx, cfg.Meta, cfg.Partitions); err != nil {
+		return nil, err
+	}
 	r.loadFloor(cfg.HLC)
 	for _, key := range r.Promises.Overdue(time.Now().Add(time.Hour)) {
 		if e, err := r.store.Get(ctx, key, nil); err == nil {
@@ -159,7 +163,9 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 
 // Reset has a store forget what its node has promised as a replica.
 func Reset(ctx context.Context, meta kv.Metadata) error {
-	return errors.Join(resetMarks(ctx, meta), resetPromises(ctx, meta), meta.SaveMeta(ctx, thresholdsName, []byte("[]")))
+	return errors.Join(
+		resetMarks(ctx, meta), resetPromises(ctx, meta), resetRefillFloor(ctx, meta), meta.SaveMeta(ctx, thresholdsName, []byte("[]")),
+	)
 }
 
 // learnPatience is for how long the requests of other nodes wait at one that

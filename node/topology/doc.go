@@ -25,8 +25,8 @@
 //     began under ring 1 alone is running.
 //   - Synchronize: each replica copies what it lacks from the replicas under ring 1, and says
 //     "sync 2". A node that knows only ring 1 is refused from now on: this is the fence.
-//   - Done: a member reads from ring 2 when all have said "sync 2", and says "done 2". When
-//     all have said that, ring 1 is dropped.
+//   - Done: a member reads from ring 2 when all have said "sync 2", and says "done 2" when
+//     its earlier requests have ended. When all have said that, ring 1 is dropped.
 //   - Clean up: n1, n2 and n3 delete the partitions that they do not hold any more.
 //
 // # Rules

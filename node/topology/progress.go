@@ -118,8 +118,9 @@ func (h *hardState) recovering() bool {
 	return read != nil && read.Cluster != h.newest().Cluster
 }
 
-// advance draws all conclusions from what is known: it moves reads to a newer version,
-// says that this node is done with it, and drops versions that nobody reads any more.
+// advance draws all conclusions from what is known: it moves reads to a newer version, and drops
+// versions that nobody reads any more. A member of an older version says later that it is done,
+// when its requests have ended; see states.finished.
 func (h *hardState) advance() {
 	for v := h.hi(); v > h.Read; v-- {
 		if h.allSynced(v) && h.all(v, acked) {
@@ -133,7 +134,7 @@ func (h *hardState) advance() {
 			h.Read = max(h.Read, p.Done)
 		}
 	}
-	if h.takesPart() {
+	if h.takesPart() && !h.memberBefore(h.Read) {
 		h.raise(Progress{Done: h.Read})
 	}
 	if h.recovering() {
@@ -144,6 +145,16 @@ func (h *hardState) advance() {
 			h.drop(v)
 		}
 	}
+}
+
+// memberBefore reports whether this node is a member of a live version below v.
+func (h *hardState) memberBefore(v uint64) bool {
+	for older := h.lo(); older < v; older++ {
+		if memberOf(h.record(older), h.Storage) {
+			return true
+		}
+	}
+	return false
 }
 
 // raise raises this node's own progress.

@@ -101,14 +101,14 @@ func (d *driver) step(ctx context.Context) error {
 	return nil
 }
 
-// ack acknowledges the newest version that it can, see states.ackable.
+// ack acknowledges the newest version that it can, and reports the one that this node is done with.
 func (d *driver) ack(ctx context.Context) {
-	v := d.ackable()
-	if h := d.hardState(); h.own().Ack >= v || !h.takesPart() {
+	reached := Progress{Ack: d.ackable(), Done: d.finished()}
+	if h := d.hardState(); h.own().merge(reached) == h.own() || !h.takesPart() {
 		return
 	}
 	err := d.update(ctx, func(h *hardState) error {
-		h.raise(Progress{Ack: v})
+		h.raise(reached)
 		return nil
 	})
 	d.complain("cannot acknowledge the ring version", err)

@@ -106,6 +106,14 @@ func (s *State) Reads(storage uint64, partition int) bool {
 	return isReplica(s.Read, storage, partition)
 }
 
+// Coordinates reports whether an identity may count the votes of a partition's replicas: it is one of them under
+// the version that is read, or a newer one.
+func (s *State) Coordinates(storage uint64, partition int) bool {
+	return s.Reads(storage, partition) || slices.ContainsFunc(s.Live, func(live *ring.Ring) bool {
+		return live.Version() > s.Read.Version() && isReplica(live, storage, partition)
+	})
+}
+
 // Established reports whether this node is a replica of a partition under the oldest live version,
 // and so is not in the process of gaining it.
 func (s *State) Established(partition int) bool {
@@ -268,20 +276,30 @@ func (ss *states) inUse() []*State {
 
 // ackable returns the newest version that this node can acknowledge: every request that is
 // running was admitted under it or a newer one. It is 0 if no ring is known.
-func (ss *states) ackable() uint64 {
+func (ss *states) ackable() uint64 { return ss.lowestInUse((*State).Version) }
+
+// finished returns the oldest version from which a running request reads, or 0 if no ring is known. This node
+// reports no later one as done. So a request that it coordinates as a former replica ends while its ring is live,
+// and the repair of a damaged partition knows whom to wait for.
+func (ss *states) finished() uint64 {
+	return ss.lowestInUse(func(s *State) uint64 { return s.Read.Version() })
+}
+
+// lowestInUse returns the lowest number of the current state and of the older ones that have users.
+func (ss *states) lowestInUse(number func(*State) uint64) uint64 {
 	ss.mu.Lock()
 	defer ss.mu.Unlock()
 	now := ss.now.Load()
 	if now == nil {
 		return 0
 	}
-	v := now.Version()
+	lowest := number(now)
 	for _, s := range ss.retired {
 		if s.busy() {
-			v = min(v, s.Version())
+			lowest = min(lowest, number(s))
 		}
 	}
-	return v
+	return lowest
 }
 
 // drain waits until the older states for which which holds have no users any more.

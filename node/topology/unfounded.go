@@ -42,7 +42,7 @@ func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
 		}
 	}
 	if k.Leftovers() == HoldLeftovers {
-		return &Unfounded{"the store has lost data and is quarantined", "Run `thunderdb recover` to continue from the remaining keys"}
+		return &Unfounded{"the store has lost data and is quarantined", "It rejoins once the other members are healthy. If `thunderdb status` says that they cannot rebuild it, run `thunderdb recover`"}
 	}
 	err := k.whyNotFounder(self, view)
 	if err == nil {

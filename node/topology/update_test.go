@@ -32,19 +32,60 @@ func TestPartitionsThatComeAreEmptied(t *testing.T) {
 	})
 }
 
+// requestDuringJoin lets n2 join n1. It returns n1's keeper once that reads ring 2, and a request that reads ring 1.
+func requestDuringJoin(w *world) (*Keeper, *State) {
+	w.replicas = 1
+	w.founded("n1")
+	k := w.places["n1"].keeper
+	w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == "compare" })
+	w.start("n2", false)
+	w.awaitThat("n1 knows two versions", func() bool { return len(k.State().Live) == 2 })
+	request := k.Acquire()
+	w.breaks(nil)
+	w.awaitThat("n1 reads ring 2", func() bool { return k.State().Read.Version() == 2 })
+	return k, request
+}
+
+func TestOldRingStaysLiveWhileARequestReadsIt(t *testing.T) {
+	inWorld(t, func(w *world) {
+		_, request := requestDuringJoin(w)
+		w.pass(5 * time.Second)
+		if s := w.state("n2"); s.Settled() {
+			t.Error("n2 has dropped ring 1, under which n1 still coordinates a request")
+		}
+		request.Release()
+		w.await(2, "n1", "n2")
+	})
+}
+
+func TestAwaitRequestsWaitsOnlyForEarlierOnes(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.founded("n1")
+		k := w.places["n1"].keeper
+		earlier := k.Acquire()
+		drained := make(chan error, 1)
+		go func() { drained <- k.AwaitRequests(w.t.Context()) }()
+		w.pass(time.Second)
+		if len(drained) > 0 {
+			t.Fatal("it has returned while a request runs")
+		}
+		later := k.Acquire()
+		defer later.Release()
+		earlier.Release()
+		if err := <-drained; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // What a node knows of the ring can change while partitions that come to it
 // cannot be emptied yet, for somebody uses them who was admitted while it held
 // them before. Such a request may be waiting for just that.
 func TestUpdatesGoOnWhilePartitionsAreEmptied(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.replicas = 1
-		w.founded("n1")
-		k := w.places["n1"].keeper
-		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == "compare" })
-		w.start("n2", false)
-		w.awaitThat("n1 knows two versions", func() bool { return len(k.State().Live) == 2 })
+		k, early := requestDuringJoin(w)
 		user := k.Acquire()
-		w.breaks(nil)
+		early.Release()
 		w.await(2, "n1", "n2")
 		left := make(chan error, 1)
 		go func() { left <- w.places["n2"].keeper.Leave(w.t.Context()) }()

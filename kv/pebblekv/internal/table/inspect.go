@@ -1,6 +1,7 @@
 package table
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ type Range struct{ First, Last []byte }
 
 // Findings is the damage to one table. It is zero for an intact table.
 type Findings struct {
-	// Ranges has the keys of the bad blocks. It has all keys if a block other than a data block is bad.
+	// Ranges has the keys of each bad block, and the key before it. It has all keys if a block other than a data
+	// block is bad.
 	Ranges []Range
 	// Cause is the first error.
 	Cause error
@@ -55,7 +57,7 @@ func (in Inspector) Inspect(ctx context.Context, path string) (Findings, error) 
 	var previous []byte
 	for _, b := range t.Blocks {
 		if err := in.verify(ctx, t, b.Handle, buffer); IsDamage(err) {
-			found.add(Range{First: previous, Last: b.Separator}, err)
+			found.add(Range{First: t.keyBefore(previous), Last: b.Separator}, err)
 		} else if err != nil {
 			return Findings{}, err
 		}
@@ -67,6 +69,23 @@ func (in Inspector) Inspect(ctx context.Context, path string) (Findings, error) 
 		}
 	}
 	return found, nil
+}
+
+// keyBefore returns a key of the block with a separator. An iterator that finds no key beyond its bound in one block
+// loads the next. So a table that is cut before a bad block must end before such a key.
+func (t *Table) keyBefore(separator []byte) []byte {
+	if separator == nil {
+		return nil
+	}
+	iter, err := t.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
+	if err != nil {
+		return nil
+	}
+	defer iter.Close()
+	if found := iter.SeekLT(separator, 0); found != nil {
+		return bytes.Clone(found.K.UserKey)
+	}
+	return separator // It is the block's only key, or the block is bad too and has a range of its own.
 }
 
 func (f *Findings) add(r Range, cause error) {
