@@ -311,12 +311,7 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 	if added != nil && (w.soonest == nil || bytes.Compare(added, w.soonest) < 0) {
 		w.soonest = added
 	}
-	if old != nil {
-		w.garbage.bytes.Add(int64(old.size + overhead))
-	}
-	if now == nil {
-		w.garbage.bytes.Add(int64(len(old.Key)))
-	}
+	w.garbage.replace(old, now)
 	return nil
 }
 

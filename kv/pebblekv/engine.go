@@ -83,6 +83,7 @@ func openEngine(cfg *config, room *room, readOnly bool) (e *engine, err error) {
 	room.ledger.Store(&e.ledger)
 	e.stripes = newStripes(cfg.stripes)
 	e.startCache()
+	e.startReclaimer()
 	return e, nil
 }
 

@@ -80,11 +80,12 @@ type pace struct {
 	roomCheck             time.Duration // between two looks for room where there is none
 	shortPause            time.Duration // of a compaction that had no room
 	readPatience          time.Duration // of a read for a store that is being opened anew
+	reclaimCheck          time.Duration // between two checks whether an idle store has space to free
 }
 
 var usualPace = pace{
 	firstRetry: 10 * time.Millisecond, lastRetry: 2 * time.Second, roomCheck: 100 * time.Millisecond,
-	shortPause: 100 * time.Millisecond, readPatience: 2 * time.Second,
+	shortPause: 100 * time.Millisecond, readPatience: 2 * time.Second, reclaimCheck: 5 * time.Second,
 }
 
 // config fills in what the options leave out.

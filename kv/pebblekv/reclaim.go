@@ -11,13 +11,20 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Deletes free space only when the SSTables with the old values are compacted. Once writes reach
-// the reserve and there is enough garbage, the store compacts all keys itself. A compaction
-// writes its output before it frees its input, so this is done in steps that fit the reserve.
+// Deletes free space only when the SSTables with the old values are compacted, which Pebble does only
+// under a write load. So one goroutine of each engine, the reclaimer, compacts them:
+//
+//  1. Once writes reach the reserve and there is enough garbage, it compacts all keys without a pause.
+//  2. Once the data has shrunk and the store is idle, it compacts the ranges that have enough
+//     garbage, with pauses; see reclaim_idle.go. Rule 1 interrupts that.
+//  3. A compaction writes its output before it frees its input, so both work in steps that fit the reserve.
+//  4. A failed step does not stop the later ones.
 const (
-	// garbageShare is the fraction of the store that must be garbage, up to half of the reserve.
+	// garbageShare is the fraction of the store that must be garbage. On a full disk, half of the
+	// reserve is enough.
 	garbageShare = 32
 	// reclaimParts is the number of key ranges that no SSTable crosses. On a small disk,
 	// overlapping tables would otherwise pull each other into one compaction.
@@ -29,49 +36,112 @@ const (
 	maxReclaimWait = time.Second
 )
 
-// garbage is how many bytes on the disk are old values.
+// garbage estimates how much space a compaction would free. Its sizes are before compression. It is safe
+// for concurrent use.
 type garbage struct {
-	bytes   atomic.Int64
-	working atomic.Bool // while a goroutine reclaims it
+	// bytes is the size of all replaced entries, including those that Pebble has since compacted.
+	bytes atomic.Int64
+	// shrunk is how far the data is below its peak size since the last idle pass. Overwrites with
+	// values of the same size do not change it.
+	shrunk atomic.Int64
+
+	working atomic.Bool   // The reclaimer is compacting.
+	urgent  chan struct{} // It receives when the disk is nearly full and there is enough garbage.
 }
 
-// guessGarbage estimates the garbage of a database that was just opened.
-func (e *engine) guessGarbage() {
-	e.garbage.bytes.Store(max(0, int64(e.db.Metrics().Table.Local.LiveSize)-e.ledger.load().bytes))
+// replace records that one entry takes the place of another. Either may be nil, but not both.
+func (g *garbage) replace(old *head, now *kv.Entry) {
+	var freed int64
+	if old != nil {
+		g.bytes.Add(int64(old.size + overhead))
+		freed = int64(overhead + len(old.Key) + old.size)
+	}
+	if now == nil {
+		g.bytes.Add(int64(len(old.Key)))
+	} else {
+		freed -= sizeOf(now)
+	}
+	g.shrink(freed)
 }
 
-// reclaim has the garbage of the store's engine removed, if that is worth it
-// and nobody does.
-func (s *Store) reclaim(e *engine) {
-	enough := min(e.ledger.load().bytes/garbageShare, s.room.reserved()/2)
-	if e.garbage.bytes.Load() < max(enough, minMemTable) || e.readOnly || !e.users.enter() {
-		return
-	}
-	if !e.garbage.working.CompareAndSwap(false, true) {
-		e.users.leave()
-		return
-	}
-	s.work.Go(func() {
-		defer e.users.leave()
-		defer e.garbage.working.Store(false)
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		s.work.Go(func() {
-			select {
-			case <-s.stop:
-			case <-e.disk.ended:
-			case <-ctx.Done():
-			}
-			cancel()
-		})
-		had := e.garbage.bytes.Load()
-		if err := e.compact(ctx); err != nil {
-			s.cfg.log.Warn("cannot reclaim disk space", "dir", s.cfg.dir, "error", err)
+// shrink adds to shrunk, which does not fall below zero.
+func (g *garbage) shrink(bytes int64) {
+	for {
+		before := g.shrunk.Load()
+		after := max(0, before+bytes)
+		if after == before || g.shrunk.CompareAndSwap(before, after) {
 			return
 		}
-		e.garbage.bytes.Add(-had)
-		s.cfg.log.Info("reclaimed disk space", "dir", s.cfg.dir, "bytes", had)
+	}
+}
+
+// guessGarbage estimates the garbage of a database that was just opened. Compression can hide it.
+func (e *engine) guessGarbage() {
+	stored := e.ledger.load()
+	excess := e.tableBytes() - stored.bytes
+	e.garbage.bytes.Store(max(0, excess))
+	e.garbage.shrink(excess - stored.entries*overhead)
+}
+
+// tableBytes returns the size of the tables that are in use.
+func (e *engine) tableBytes() int64 { return int64(e.db.Metrics().Table.Local.LiveSize) }
+
+// reclaim tells the engine's reclaimer that writes have reached the reserve. It does not wait.
+func (*Store) reclaim(e *engine) {
+	if e.worthCompactingAll() {
+		sleep.Wake(e.garbage.urgent)
+	}
+}
+
+// worthCompactingAll reports whether there is enough garbage to compact all keys on a full disk.
+func (e *engine) worthCompactingAll() bool {
+	enough := min(e.ledger.load().bytes/garbageShare, e.room.reserved()/2)
+	return e.garbage.bytes.Load() >= max(enough, minMemTable)
+}
+
+// startReclaimer starts the goroutine that frees disk space until close.
+func (e *engine) startReclaimer() {
+	if e.readOnly {
+		return
+	}
+	e.garbage.urgent = make(chan struct{}, 1)
+	idle := newIdleReclaim(e, time.Now)
+	e.background.Go(func() {
+		ticker := time.NewTicker(e.pace.reclaimCheck)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-e.stopping.Done():
+				return
+			case <-e.garbage.urgent:
+				e.reclaimAll(e.stopping)
+			case <-ticker.C:
+				idle.check(e.stopping)
+			}
+		}
 	})
+}
+
+// reclaimAll compacts all keys if there is enough garbage. Every refused write asks for this again, so it
+// pauses after it has met a damaged table.
+func (e *engine) reclaimAll(ctx context.Context) {
+	if !e.worthCompactingAll() {
+		return
+	}
+	had := e.garbage.bytes.Load()
+	err := e.compact(ctx)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		e.log.Warn("cannot reclaim disk space", "dir", e.dir, "error", plain(err))
+		if pebble.IsCorruptionError(err) {
+			sleep.For(ctx, e.pace.reclaimCheck)
+		}
+		return
+	}
+	e.garbage.bytes.Add(-had)
+	e.log.Info("reclaimed disk space", "dir", e.dir, "bytes", had)
 }
 
 // partStart returns the bound before all entries of a part.
@@ -92,20 +162,54 @@ func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ err
 // compact removes the garbage from all tables. It continues after a failed step, because later
 // steps may free the space that it needed, and returns the first error.
 func (e *engine) compact(ctx context.Context) error {
-	if err := e.db.Flush(); err != nil {
-		return err
-	}
-	levels, err := e.db.SSTables()
+	e.garbage.working.Store(true)
+	defer e.garbage.working.Store(false)
+	plan, err := e.planReclaim(ctx)
 	if err != nil {
 		return err
 	}
-	for _, step := range e.reclaimSteps(slices.Concat(levels...), uint64(e.room.reserved()/stepShare)) {
+	for _, step := range plan.steps {
 		err = cmp.Or(err, e.db.Compact(ctx, step.Start, step.End, false))
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 	return err
+}
+
+// reclaimPlan is the tables of a database at one time, divided into steps.
+type reclaimPlan struct {
+	steps []pebble.KeyRange
+	upper []pebble.SSTableInfo // These are the tables above the lowest level.
+}
+
+// planReclaim flushes the memtables, which may hold the deletions, and divides all tables into steps.
+func (e *engine) planReclaim(ctx context.Context) (reclaimPlan, error) {
+	if err := e.flushMemTables(ctx); err != nil {
+		return reclaimPlan{}, err
+	}
+	levels, err := e.db.SSTables()
+	if err != nil {
+		return reclaimPlan{}, err
+	}
+	return reclaimPlan{
+		steps: e.reclaimSteps(slices.Concat(levels...), uint64(e.room.reserved()/stepShare)),
+		upper: slices.Concat(levels[:len(levels)-1]...),
+	}, nil
+}
+
+// flushMemTables writes the memtables into tables and starts a new log.
+func (e *engine) flushMemTables(ctx context.Context) error {
+	flushed, err := e.db.AsyncFlush()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // reclaimSteps divides the tables' keys into ranges that each lie in one part, and in which

@@ -1,0 +1,249 @@
+package pebblekv
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// How an idle store frees space:
+//
+//  1. A pass is due when the data has shrunk by a garbageShare of the tables. Overwrites do not make
+//     it due: Pebble's own compactions keep up with them.
+//  2. A pass reads each step's range to measure its garbage, and compacts it only if there is enough.
+//  3. After each step it pauses for as long as the step took. It stops when the store becomes
+//     busy, and is repeated when the store is idle again.
+//  4. What was deleted before the store was opened is unknown, so it measures a sample of the ranges once.
+//  5. A failed pass is repeated after a growing delay, or when rule 1 makes another one due.
+const (
+	// idleRate is the most bytes per second that an idle store writes to its log.
+	idleRate = 256 << 10
+	// idleWindow is the shortest time over which that rate is measured.
+	idleWindow = time.Second
+	// rangeGarbageShare is the fraction of a range's size on disk that its garbage must reach.
+	rangeGarbageShare = 16
+	// sampleSteps is how many ranges are measured after opening.
+	sampleSteps = 32
+	// The delay after a failed pass grows from firstReclaimRetry to lastReclaimRetry.
+	firstReclaimRetry = time.Minute
+	lastReclaimRetry  = time.Hour
+)
+
+// errInterrupted stops a pass when the store is busy, nearly full or closing.
+var errInterrupted = errors.New("interrupted")
+
+// backlog is the work that is due even if the data does not shrink any further.
+type backlog int
+
+const (
+	noBacklog     backlog = iota
+	sampleBacklog         // The store was opened, and its garbage has not been measured.
+	passBacklog           // A pass was interrupted or has failed.
+)
+
+// idleReclaim frees the space of an idle engine. Only one goroutine may use it.
+type idleReclaim struct {
+	engine *engine
+	now    func() time.Time
+	// pause waits between two steps, and reports whether the pass may continue.
+	pause func(context.Context, time.Duration) bool
+
+	load     writeLoad
+	backlog  backlog
+	failures int       // This counts the passes that have failed in a row.
+	retryAt  time.Time // The backlog waits until then.
+}
+
+func newIdleReclaim(e *engine, now func() time.Time) *idleReclaim {
+	r := &idleReclaim{engine: e, now: now, pause: e.garbage.pause}
+	r.load = writeLoad{since: now(), logged: e.db.Metrics().WAL.BytesIn}
+	if e.tableBytes() >= e.leastGarbage() {
+		r.backlog = sampleBacklog
+	}
+	return r
+}
+
+// leastGarbage returns the smallest amount of garbage that is worth a pass, which is about one table.
+func (e *engine) leastGarbage() int64 { return e.memTableBytes(e.room.total()) / 4 }
+
+// pause reports whether it waited for all of d. It returns early if the disk becomes nearly full.
+func (g *garbage) pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-g.urgent:
+		sleep.Wake(g.urgent) // The reclaimer's loop must receive it too.
+		return false
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// writeLoad is the latest measurement of how fast the log grows.
+type writeLoad struct {
+	since  time.Time
+	logged uint64 // This many bytes had been written to the log by then.
+	idle   bool
+}
+
+// idle reports whether the store wrote little during the latest measurement.
+func (r *idleReclaim) idle() bool {
+	now := r.now()
+	elapsed := now.Sub(r.load.since)
+	if elapsed >= idleWindow {
+		logged := r.engine.db.Metrics().WAL.BytesIn
+		idle := float64(logged-r.load.logged) <= idleRate*elapsed.Seconds()
+		r.load = writeLoad{since: now, logged: logged, idle: idle}
+	}
+	return r.load.idle
+}
+
+// check runs a pass if one is due and the store is idle.
+func (r *idleReclaim) check(ctx context.Context) {
+	e := r.engine
+	if !r.idle() {
+		return
+	}
+	before := e.tableBytes()
+	if e.garbage.shrunk.Load() >= max(before/garbageShare, e.leastGarbage()) {
+		e.garbage.shrunk.Store(0)
+		r.backlog = passBacklog
+	} else if r.backlog == noBacklog || r.now().Before(r.retryAt) {
+		return
+	}
+	err := r.pass(ctx)
+	if ctx.Err() != nil || errors.Is(err, errInterrupted) {
+		return
+	}
+	if err != nil {
+		backoff := sleep.Backoff{First: firstReclaimRetry, Max: lastReclaimRetry}
+		delay := backoff.Delay(r.failures)
+		r.failures++
+		r.retryAt = r.now().Add(delay)
+		e.log.Warn("cannot reclaim disk space", "dir", e.dir, "retry_in", delay.Round(time.Second), "error", plain(err))
+		return
+	}
+	r.backlog = noBacklog
+	r.failures = 0
+	r.retryAt = time.Time{}
+	if freed := before - e.tableBytes(); freed >= e.leastGarbage() {
+		e.log.Info("reclaimed disk space", "dir", e.dir, "bytes", freed)
+	}
+}
+
+// pass compacts the ranges that have enough garbage. It returns errInterrupted, or else the first error.
+func (r *idleReclaim) pass(ctx context.Context) error {
+	plan, err := r.engine.planReclaim(ctx)
+	if err != nil {
+		return err
+	}
+	if r.backlog == sampleBacklog && len(plan.steps) > sampleSteps {
+		found, err := r.sample(ctx, plan)
+		if err != nil || !found {
+			return err
+		}
+	}
+	r.backlog = passBacklog
+	var failure error
+	for _, step := range plan.steps {
+		if !plan.mayHaveGarbage(step) {
+			continue
+		}
+		began := r.now()
+		failure = cmp.Or(failure, r.engine.compactIfWasteful(ctx, step))
+		if !r.rest(ctx, began) {
+			return errInterrupted
+		}
+	}
+	return failure
+}
+
+// sample measures evenly spaced ranges, and reports whether a pass is needed. Keys are hashed to
+// partitions, so deletes are spread over the ranges. Its only error is errInterrupted.
+func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error) {
+	for i := range sampleSteps {
+		step := plan.steps[i*len(plan.steps)/sampleSteps]
+		if !plan.mayHaveGarbage(step) {
+			continue
+		}
+		began := r.now()
+		wasteful, err := r.engine.wasteful(ctx, step)
+		if !r.rest(ctx, began) {
+			return false, errInterrupted
+		}
+		if wasteful || err != nil { // The pass reports the error, and continues behind it.
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// rest pauses for as long as the work since began took, and reports whether the pass may continue.
+func (r *idleReclaim) rest(ctx context.Context, began time.Time) bool {
+	return r.pause(ctx, r.now().Sub(began)) && r.idle()
+}
+
+// mayHaveGarbage reports whether a table above the lowest level overlaps the range. The lowest level
+// alone has only one version of each key.
+func (p reclaimPlan) mayHaveGarbage(keys pebble.KeyRange) bool {
+	return slices.ContainsFunc(p.upper, func(table pebble.SSTableInfo) bool {
+		return bytes.Compare(table.Smallest.UserKey, keys.End) < 0 && bytes.Compare(table.Largest.UserKey, keys.Start) >= 0
+	})
+}
+
+func (e *engine) compactIfWasteful(ctx context.Context, keys pebble.KeyRange) error {
+	wasteful, err := e.wasteful(ctx, keys)
+	if err != nil || !wasteful {
+		return err
+	}
+	e.garbage.working.Store(true)
+	defer e.garbage.working.Store(false)
+	return e.db.Compact(ctx, keys.Start, keys.End, false)
+}
+
+// wasteful reports whether a range has enough garbage to be compacted. Its garbage is the records that an
+// iterator reads but does not return. They count with their size before compression, because their size on
+// disk is unknown and may be as large.
+func (e *engine) wasteful(ctx context.Context, keys pebble.KeyRange) (bool, error) {
+	size, err := e.db.EstimateDiskUsage(keys.Start, keys.End)
+	if err != nil {
+		return false, err
+	}
+	enough := max(1, int64(size)/rangeGarbageShare)
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = it.Close() }() // It returns the same error as it.Error.
+	var live int64
+	hasEnough := func() bool {
+		read := it.Stats().InternalStats
+		return int64(read.KeyBytes+read.ValueBytes)-live >= enough
+	}
+	count := 0
+	for ok := it.First(); ok; ok = it.Next() {
+		value := it.LazyValue()
+		live += int64(len(it.Key()) + value.Len())
+		count++
+		if count%scanCheck != 0 {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+		if hasEnough() {
+			return true, nil
+		}
+	}
+	if err := it.Error(); err != nil {
+		return false, err
+	}
+	return hasEnough(), nil
+}
