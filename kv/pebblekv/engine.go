@@ -111,7 +111,9 @@ func (e *engine) openDB() (err error) {
 		}
 	}()
 	path := e.path(databaseName)
-	e.db, err = pebble.Open(path, e.pebble(e.disk, e.memory, e.room.total(), e.readOnly))
+	opts := e.pebble(e.disk, e.memory, e.room.total(), e.readOnly)
+	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
+	e.db, err = pebble.Open(path, opts)
 	if err != nil {
 		return e.mapOpen(err)
 	}

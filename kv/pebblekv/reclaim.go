@@ -45,8 +45,9 @@ type garbage struct {
 	// values of the same size do not change it.
 	shrunk atomic.Int64
 
-	working atomic.Bool   // The reclaimer is compacting.
-	urgent  chan struct{} // It receives when the disk is nearly full and there is enough garbage.
+	working  atomic.Bool   // The reclaimer is compacting.
+	trimming atomic.Bool   // The reclaimer is replacing the logs.
+	urgent   chan struct{} // It receives when the disk is nearly full and there is enough garbage.
 }
 
 // replace records that one entry takes the place of another. Either may be nil, but not both.

@@ -138,7 +138,8 @@ func (r *idleReclaim) check(ctx context.Context) {
 	}
 }
 
-// pass compacts the ranges that have enough garbage. It returns errInterrupted, or else the first error.
+// pass compacts the ranges that have enough garbage, and then trims the logs. It returns
+// errInterrupted, or else the first error.
 func (r *idleReclaim) pass(ctx context.Context) error {
 	plan, err := r.engine.planReclaim(ctx)
 	if err != nil {
@@ -162,7 +163,7 @@ func (r *idleReclaim) pass(ctx context.Context) error {
 			return errInterrupted
 		}
 	}
-	return failure
+	return cmp.Or(failure, r.engine.trimLogs(ctx))
 }
 
 // sample measures evenly spaced ranges, and reports whether a pass is needed. Keys are hashed to
