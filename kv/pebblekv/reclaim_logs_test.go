@@ -20,6 +20,10 @@ func TestIdlePassShrinksLogs(t *testing.T) {
 	s.fill(entries)
 	s.delete(entries[1:])
 	s.checkAfter(time.Hour)
+	// Pebble preallocates a log at its second write.
+	later := []kv.Entry{wideEntry(10, 100), wideEntry(11, 100)}
+	s.apply(later[:1])
+	s.apply(later[1:])
 
 	dir := s.cfg.path(databaseName)
 	names, err := s.cfg.fs.List(dir)
@@ -38,8 +42,6 @@ func TestIdlePassShrinksLogs(t *testing.T) {
 	}
 
 	m := newModel()
-	later := []kv.Entry{wideEntry(10, 100)}
-	s.apply(later)
 	m.acknowledged(later)
 	m.acknowledged(entries[:1])
 	m.acknowledged(entriesOf(3, func(i int) kv.Entry { return deletionOf(entries[i+1]) }))
