@@ -19,7 +19,7 @@ import (
 //     it due: Pebble's own compactions keep up with them.
 //  2. A pass reads each step's range to measure its garbage, and compacts it only if there is enough.
 //  3. After each step it pauses for as long as the step took. It stops when the store becomes
-//     busy, and is repeated when the store is idle again.
+//     busy, and resumes when the store is idle again.
 //  4. What was deleted before the store was opened is unknown, so it measures a sample of the ranges once.
 //  5. A failed pass is repeated after a growing delay, or when rule 1 makes another one due.
 const (
@@ -48,6 +48,12 @@ const (
 	passBacklog           // A pass was interrupted or has failed.
 )
 
+// passProgress is how far an unfinished pass has come.
+type passProgress struct {
+	next    []byte // The keys before this one are done.
+	failure error  // This is the first error of a step.
+}
+
 // idleReclaim frees the space of an idle engine. Only one goroutine may use it.
 type idleReclaim struct {
 	engine *engine
@@ -57,6 +63,7 @@ type idleReclaim struct {
 
 	load     writeLoad
 	backlog  backlog
+	progress passProgress
 	failures int       // This counts the passes that have failed in a row.
 	retryAt  time.Time // The backlog waits until then.
 }
@@ -115,6 +122,8 @@ func (r *idleReclaim) check(ctx context.Context) {
 	if e.garbage.shrunk.Load() >= max(before/garbageShare, e.leastGarbage()) {
 		e.garbage.shrunk.Store(0)
 		r.backlog = passBacklog
+		r.progress = passProgress{}
+		r.retryAt = time.Time{}
 	} else if r.backlog == noBacklog || r.now().Before(r.retryAt) {
 		return
 	}
@@ -122,6 +131,7 @@ func (r *idleReclaim) check(ctx context.Context) {
 	if ctx.Err() != nil || errors.Is(err, errInterrupted) {
 		return
 	}
+	r.progress = passProgress{}
 	if err != nil {
 		backoff := sleep.Backoff{First: firstReclaimRetry, Max: lastReclaimRetry}
 		delay := backoff.Delay(r.failures)
@@ -132,7 +142,6 @@ func (r *idleReclaim) check(ctx context.Context) {
 	}
 	r.backlog = noBacklog
 	r.failures = 0
-	r.retryAt = time.Time{}
 	if freed := before - e.tableBytes(); freed >= e.leastGarbage() {
 		e.log.Info("reclaimed disk space", "dir", e.dir, "bytes", freed)
 	}
@@ -152,18 +161,21 @@ func (r *idleReclaim) pass(ctx context.Context) error {
 		}
 	}
 	r.backlog = passBacklog
-	var failure error
 	for _, step := range plan.steps {
-		if !plan.mayHaveGarbage(step) {
+		done := bytes.Compare(step.End, r.progress.next) <= 0
+		if done || !plan.mayHaveGarbage(step) {
 			continue
 		}
 		began := r.now()
-		failure = cmp.Or(failure, r.engine.compactIfWasteful(ctx, step))
+		err := r.engine.compactIfWasteful(ctx, step)
+		r.progress.failure = cmp.Or(r.progress.failure, err)
+		r.progress.next = step.End
 		if !r.rest(ctx, began) {
 			return errInterrupted
 		}
 	}
-	return cmp.Or(failure, r.engine.trimLogs(ctx))
+	err = r.engine.trimLogs(ctx)
+	return cmp.Or(r.progress.failure, err)
 }
 
 // sample measures evenly spaced ranges, and reports whether a pass is needed. Keys are hashed to

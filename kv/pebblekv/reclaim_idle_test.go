@@ -289,6 +289,23 @@ func TestPassRunsOnlyUnderLightLoad(t *testing.T) {
 	}
 }
 
+// The ranges of the first half have no garbage, so a pass that started over would read them forever.
+func TestInterruptedPassResumes(t *testing.T) {
+	t.Parallel()
+	s := openIdle(t, idleConfig(vfs.NewMem()))
+	entries := incompressibleEntries()
+	full := s.fill(entries)
+	s.delete(slices.DeleteFunc(entries, func(e kv.Entry) bool {
+		return kv.Partition(e.Key, s.cfg.partitions) < s.cfg.partitions/2
+	}))
+	s.apply(entriesOf(400, func(i int) kv.Entry { return wideEntry(10_000+i, 8) }))
+	s.reclaim.pause = func(context.Context, time.Duration) bool { return false }
+	for range 4 * reclaimParts {
+		s.checkAfter(time.Hour)
+	}
+	s.wantTablesAtMost(full * 65 / 100)
+}
+
 func TestFailedPassContinuesAndBacksOff(t *testing.T) {
 	t.Parallel()
 	var unreadable atomic.Pointer[string]
