@@ -90,6 +90,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	if e.tracker != nil {
 		e.background.Go(e.keepRecordSynced)
 	}
+	e.startReclaimer()
 	return e, nil
 }
 
@@ -160,6 +161,7 @@ func (e *engine) openDB(known verified) (err error) {
 		}
 	}()
 	opts := e.pebble(e.disk, e.memory, e.room.total(), e.readOnly)
+	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
 	opts.FS = checkedFS{FS: opts.FS, disk: e.disk, suspects: e.suspects}
 	if e.db, err = pebble.Open(path, opts); err == nil {
 		return nil
