@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/census"
 )
@@ -52,14 +54,18 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	defer cancel()
 	out := CountAnswer{Flushed: r.FlushTimes()}
 	all, err := r.census.Count(ctx, r.clock.Now())
+	out.Damaged = r.gate.Closed()
 	var unreadable *census.UnreadableError
 	switch {
 	case err != nil && ctx.Err() != nil:
 		out.Pending = true
 		err = nil
-	case req.Partial && errors.As(err, &unreadable):
-		out.Damaged = unreadable.Partitions
+	case errors.As(err, &unreadable):
+		out.Damaged = slices.Compact(slices.Sorted(slices.Values(append(out.Damaged, unreadable.Partitions...))))
 		err = nil
+	}
+	if len(out.Damaged) > 0 && !req.Partial {
+		return CountAnswer{}, damage.Errorf("%s cannot count %d damaged partitions", r.name, len(out.Damaged))
 	}
 	for p, tallies := range all {
 		for db, t := range tallies {

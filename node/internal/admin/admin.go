@@ -26,10 +26,10 @@ type Admin struct {
 	leave    chan struct{}
 }
 
-// New returns an Admin, and makes the keeper check for space before it shrinks the ring.
+// New returns an Admin, and makes the keeper check the other members before it shrinks the ring.
 func New(self *member.Self, stats *monitor.Monitor, recovery *recovery.Manager) *Admin {
 	a := &Admin{self, stats, recovery, make(chan struct{}, 1)}
-	self.Keeper.BeforeShrinking(a.checkSpace)
+	self.Keeper.BeforeShrinking(a.checkRemoval)
 	return a
 }
 
@@ -94,11 +94,18 @@ func (a *Admin) explain(err error) error {
 	return err
 }
 
-// checkSpace returns an error if the removal of a member would stall for lack of space. The member
-// could not rejoin until it completed.
-func (a *Admin) checkSpace(ctx context.Context) error {
-	if short := health.ShortOfSpace(a.self.Keeper.State().Ring, a.self.Pool.View(), a.stats.All(ctx)); len(short) > 0 {
+// checkRemoval returns an error if the removal of a member would stall for lack of space, or for a damaged
+// partition. The member could not rejoin until it completed.
+func (a *Admin) checkRemoval(ctx context.Context) error {
+	stats := a.stats.All(ctx)
+	r := a.self.Keeper.State().Ring
+	if short := health.ShortOfSpace(r, a.self.Pool.View(), stats); len(short) > 0 {
 		return fmt.Errorf("too little space for its replicas on %s", strings.Join(short, ", "))
+	}
+	for _, m := range r.Members() {
+		if file := stats[m.Name].Damage.File(); file != "" {
+			return fmt.Errorf("%s may need it to repair %s", m.Name, file)
+		}
 	}
 	return nil
 }

@@ -65,25 +65,26 @@ const (
 
 // Judge returns the verdict, and the members that stand in the way.
 func (p *Plan) Judge(conditionOf func(*ring.Member) Condition) (Verdict, []*ring.Member) {
-	var intact int
-	var away, lost []*ring.Member
+	var intact, away int
+	var lost []*ring.Member
 	for _, m := range p.Sources {
-		switch condition := conditionOf(m); {
-		case condition == Intact:
+		switch conditionOf(m) {
+		case Intact:
 			intact++
-		case condition == Away && !p.state.Forgotten(m.Storage):
-			away = append(away, m)
+		case Away:
+			away++
 		default:
 			lost = append(lost, m)
 		}
 	}
-	if intact+len(away) < p.Need {
+	if intact+away < p.Need {
 		return Lost, lost
 	}
-	// The fence of the sources stops a removed member that is still coordinating somewhere.
 	awaited := slices.DeleteFunc(slices.Clone(p.Others), func(m *ring.Member) bool {
 		condition := conditionOf(m)
-		return condition == Intact || condition == Damaged || p.state.Forgotten(m.Storage)
+		// A removed member matters only as a source. If it still coordinates, the fence of the sources stops it.
+		dispensable := p.state.Forgotten(m.Storage) && (intact >= p.Need || condition == Emptied)
+		return condition == Intact || condition == Damaged || dispensable
 	})
 	if len(awaited) > 0 {
 		return Waiting, awaited

@@ -32,9 +32,10 @@ func (r *Manager) acceptCall() member.Call[[]int, struct{}] {
 }
 
 // irreparable returns the damaged partitions that cannot be repaired as things are, by the storage ID of their
-// member. It leaves out members that are recovering already. s may be nil.
-func irreparable(s *topology.State, reports map[string]recoverReport) map[uint64][]int {
-	found := map[uint64][]int{}
+// member, and the names of the members that they wait for. It leaves out members that are recovering already. s may
+// be nil.
+func irreparable(s *topology.State, reports map[string]recoverReport) (found map[uint64][]int, awaited []string) {
+	found = map[uint64][]int{}
 	for _, damaged := range member.Active(s) {
 		report := reports[damaged.Name]
 		if report.Storage != damaged.Storage || report.Damage == nil || report.Recovering {
@@ -42,13 +43,19 @@ func irreparable(s *topology.State, reports map[string]recoverReport) map[uint64
 		}
 		for _, p := range report.Damage.Partitions {
 			plan := healplan.Of(s, damaged.Storage, p)
-			verdict, _ := plan.Judge(func(m *ring.Member) healplan.Condition { return conditionOf(m, reports, p) })
-			if verdict != healplan.Ready && s.Holds(damaged.Storage, p) {
-				found[damaged.Storage] = append(found[damaged.Storage], p)
+			verdict, obstacles := plan.Judge(func(m *ring.Member) healplan.Condition { return conditionOf(m, reports, p) })
+			if verdict == healplan.Ready || !s.Holds(damaged.Storage, p) {
+				continue
+			}
+			found[damaged.Storage] = append(found[damaged.Storage], p)
+			for _, m := range obstacles {
+				if conditionOf(m, reports, p) == healplan.Away && !slices.Contains(awaited, m.Name) {
+					awaited = append(awaited, m.Name)
+				}
 			}
 		}
 	}
-	return found
+	return found, awaited
 }
 
 func conditionOf(m *ring.Member, reports map[string]recoverReport, partition int) healplan.Condition {

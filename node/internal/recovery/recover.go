@@ -70,7 +70,8 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 		}
 	}
 	d := assess(s, view, reports)
-	partitions := irreparable(s, reports)
+	partitions, awaited := irreparable(s, reports)
+	d.missing = slices.Compact(slices.Sorted(slices.Values(append(d.missing, awaited...))))
 	repairing := awaitRepairs(s, reports)
 	self, _ := view.Find(r.Self.Name)
 	switch {
