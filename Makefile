@@ -109,7 +109,7 @@ heavy: tools # heavy clients on small nodes, and counters through failures, one 
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
-SOAK_E2E = soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-compose
+SOAK_E2E = soak-damage soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-compose
 SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand cross
 .PHONY: $(SOAK_PARTS)
 
@@ -140,6 +140,7 @@ soak-sizes: servers # large backups, full disks and large requests
 	CHARGES_SCALE=large $(GOTEST) $(SOAK_LIMIT) -run $(HEAP_CHARGES) ./server
 	TEST_SCALE=large $(GOTEST) $(SOAK_LIMIT) ./redisapi ./kv/pebblekv
 
+soak-damage: SOAK_TESTS = DamagedFilesAtLength
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
 soak-upgrades: SOAK_TESTS = RollingUpgrade
@@ -227,8 +228,9 @@ bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, in
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run . scale --docs ../docs
 
-ringmodel: # the full model check of ring changes: about three minutes
+ringmodel: # the full model check of ring changes, promises and damaged replicas: about ten minutes
 	$(GOTEST) -count 1 -tags long -v ./internal/model/ringmodel
+	$(GOTEST) -count 1 -tags long -v -run LargeSearches ./node/replica
 
 txnmodel: # the full model check of transactions, and more traces of real executors
 	NODETEST_ROUNDS=100 $(GOTEST) -count 1 -tags long -v ./internal/model/txnmodel/...

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -74,8 +75,38 @@ func Inflict(dir string, random *rand.Rand, kind Kind) (Damage, error) {
 	if err != nil {
 		return Damage{}, err
 	}
-	d := Damage{Kind: kind, Path: path}
-	at := random.IntN(len(bytes.TrimRight(data, "\x00")))
+	return inflictOn(path, data, random, kind)
+}
+
+// InflictOnOther damages one of the files of a store that are not among the Kinds, such as FORMAT. It removes a file
+// that holds no data, whatever the fault.
+func InflictOnOther(dir string, random *rand.Rand, fault Fault) (Damage, error) {
+	var paths []string
+	for _, pattern := range []string{"FORMAT", "SYNCED", "DAMAGE", databaseName + "/OPTIONS-*", databaseName + "/marker.*"} {
+		matches, err := fs.Glob(os.DirFS(dir), pattern)
+		if err != nil {
+			return Damage{}, err
+		}
+		paths = append(paths, matches...)
+	}
+	if len(paths) == 0 {
+		return Damage{}, fmt.Errorf("%w: %s is no store", ErrNoFile, dir)
+	}
+	path := filepath.Join(dir, paths[random.IntN(len(paths))])
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return Damage{}, err
+	}
+	if len(data) == 0 {
+		fault = Remove
+	}
+	return inflictOn(path, data, random, Kind{Fault: fault, File: Other})
+}
+
+// inflictOn damages a file with this content.
+func inflictOn(path string, data []byte, random *rand.Rand, kind Kind) (d Damage, err error) {
+	d = Damage{Kind: kind, Path: path}
+	at := random.IntN(max(1, len(bytes.TrimRight(data, "\x00"))))
 	switch kind.Fault {
 	case Flip:
 		d.Offset = int64(at)

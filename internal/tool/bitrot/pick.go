@@ -23,6 +23,7 @@ const (
 	Table    FileType = "table"
 	Log      FileType = "log"
 	Manifest FileType = "MANIFEST"
+	Other    FileType = "other file" // See InflictOnOther.
 )
 
 func (t FileType) matches(name string) bool {
