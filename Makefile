@@ -122,6 +122,7 @@ soak: # all of SOAK_PARTS, one after the other, even if one fails
 SOAK_LIMIT = -count 1 -timeout 55m
 soak-search: # new seeds of the search
 	$(SIM) -test TestSearch -seed random -seeds 5000
+	$(SIM) -test TestSearchWithDamage -seed random -seeds 1000
 
 soak-replay: # new seeds of all simulations, each run twice
 	$(SIM) -seed random -seeds 5 -recheck 1

@@ -142,7 +142,7 @@ func (v *View) damages() (out []Problem) {
 			p = v.repairing(p, d)
 		case healplan.Waiting:
 			p.What += "; their repair needs " + list(prospect.obstacles)
-			p.Do = v.adviseWaiting(m.Name, prospect.obstacles)
+			p = v.adviseWaiting(p, prospect.obstacles)
 		case healplan.Lost:
 			p.What += fmt.Sprintf("; too few other replicas are left to repair %s", exactShare(prospect.partitions, all))
 			p.Do = adviseLost(prospect.obstacles)
@@ -161,19 +161,28 @@ func (v *View) repairing(p Problem, d *Damage) Problem {
 	return p
 }
 
-func (v *View) adviseWaiting(damaged string, awaited []string) string {
-	return fmt.Sprintf("Bring back %s%s; the repair then needs no action. Do not empty the store of %s or of any other member. "+
+// adviseWaiting completes the problem of a member whose repair needs others. Those that are up but do not do their
+// part have problems of their own, with the remedy.
+func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
+	stopped := slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return !isDown(v.Pool, name) })
+	if len(stopped) == 0 {
+		p.Do = "Keep all stores until the repair has completed. " + investigate(awaited[0])
+		p.undiagnosed = true
+		return p
+	}
+	p.Do = fmt.Sprintf("Start %s%s; the repair then needs no action. Do not empty the store of %s or of any other member. "+
 		"%s, if that is impossible, run `thunderdb recover --force`. That can lose writes to these keys.",
-		list(awaited), deploymentOf(v.Stats).withStartCommand(awaited...), damaged, lastResort)
+		list(stopped), deploymentOf(v.Stats).withStartCommand(stopped...), p.Node, lastResort)
+	return p
 }
 
 func adviseLost(obstacles []string) string {
-	const recover = "`thunderdb recover` to continue with what is left of these keys. " +
+	const command = "`thunderdb recover` to continue with what is left of these keys. " +
 		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost."
 	if len(obstacles) == 0 {
-		return "Run " + recover + " Then restore a backup if you have one."
+		return "Run " + command + " Then restore a backup if you have one."
 	}
-	return "Do not empty any store. Run " + recover
+	return "Do not empty any store. Run " + command
 }
 
 // exactShare is shareOfKeys with enough digits for one partition.

@@ -62,6 +62,8 @@ type Options struct {
 
 	// disabled is a rule of tombstone collection that all nodes ignore.
 	disabled gcrule.Rule
+	// damages gives the stores disks that can be damaged.
+	damages bool
 	// saveTime is how long a store takes to save metadata.
 	saveTime time.Duration
 	// syncTime bounds how long a store takes to sync a write. A crash meanwhile may lose the write.
@@ -107,6 +109,7 @@ type Cluster struct {
 	mu      sync.Mutex // guards what follows
 	lives   map[string]*life
 	stores  map[string]*memorykv.Store
+	disks   map[*memorykv.Store]*disk
 	clocks  map[string]*Clock
 	fails   map[string]error
 	hangs   map[string]*hang
@@ -127,6 +130,7 @@ func New(t testing.TB, opts Options) *Cluster {
 		t: t, opts: opts, net: NewNetwork(opts.Seed), ledger: newLedger(),
 		lives:   make(map[string]*life),
 		stores:  make(map[string]*memorykv.Store),
+		disks:   make(map[*memorykv.Store]*disk),
 		clocks:  make(map[string]*Clock),
 		fails:   make(map[string]error),
 		hangs:   make(map[string]*hang),

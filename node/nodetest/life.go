@@ -106,7 +106,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		name: name, boot: boot,
 		host: c.net.Host(name),
 		store: &store{
-			name: name, trace: c.net.trace,
+			name: name, trace: c.net.trace, disk: c.diskOf(name),
 			Store: memory, lasts: !c.opts.Forgetful, saves: c.opts.saveTime, syncs: c.opts.syncTime,
 			fail:    func() error { return c.failing(name) },
 			hanging: func() *hang { return c.hanging(name) }, gone: make(chan struct{}),

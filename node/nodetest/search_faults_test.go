@@ -1,7 +1,9 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // nemesis injects the faults of a search. They overlap, except that a node suffers one at a time.
@@ -52,6 +55,7 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"slow links":            (*nemesis).slowLinks,
 	"full store":            (*nemesis).fillStore,
 	"hanging store":         (*nemesis).hangStore,
+	damageFault:             (*nemesis).damagePartitions,
 	"clock skew":            (*nemesis).skewClock,
 	"join":                  (*nemesis).join,
 	"leave":                 (*nemesis).leave,
@@ -59,6 +63,10 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"wipe":                  (*nemesis).wipe,
 	"replacement":           (*nemesis).replace,
 }
+
+const damageFault = "damaged partitions"
+
+func destroysStore(fault string) bool { return fault == "wipe" || fault == "replacement" }
 
 // nemesisTick is how often faults are started and repaired.
 const nemesisTick = 25 * time.Millisecond
@@ -300,6 +308,32 @@ func (n *nemesis) hangStore(victim string) repair {
 	return repair{do: func() { n.Unhang(victim) }}
 }
 
+// damagePartitions removes some partitions from a store, without a chance of salvage. The guarantees cover one damaged
+// replica of a partition at a time, if there is another. The repair can begin at once, or after a while.
+func (n *nemesis) damagePartitions(victim string) repair {
+	node := n.Node(victim)
+	for _, r := range []*ring.Ring{node.Ring(), cmp.Or(node.NextRing(), node.Ring())} {
+		if !n.opts.damages || r == nil || r.Copies() < 2 {
+			return repair{}
+		}
+	}
+	partitions := n.dice.Perm(n.opts.Partitions)[:1+n.dice.IntN(n.opts.Partitions/2)]
+	for number := range n.operator.machines {
+		if other := fmt.Sprint("n", number+1); other != victim {
+			partitions = slices.DeleteFunc(partitions, n.diskOf(other).gate.IsClosed)
+		}
+	}
+	if len(partitions) == 0 {
+		return repair{}
+	}
+	emptied := n.damage(victim, partitions, nil)
+	if n.dice.IntN(3) == 0 {
+		return repair{do: emptied}
+	}
+	emptied()
+	return repair{}
+}
+
 func (n *nemesis) skewClock(victim string) repair {
 	n.Clock(victim).Set(within(n.dice, 2*n.plan.skew) - n.plan.skew)
 	return repair{do: func() { n.Clock(victim).Set(0) }}
@@ -344,13 +378,16 @@ func (n *nemesis) changeReplicas(victim string) repair {
 	if n.mayDestroy() {
 		replicas = max(replicas, safeReplicas)
 	}
+	if n.opts.damages {
+		replicas = max(replicas, 2)
+	}
 	n.command(victim, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
 	return repair{}
 }
 
 // mayDestroy reports whether the plan includes the loss of a store. A cluster that shrinks may have too few replicas for that.
 func (n *nemesis) mayDestroy() bool {
-	planned := slices.Contains(n.plan.faults, "wipe") || slices.Contains(n.plan.faults, "replacement")
+	planned := slices.ContainsFunc(n.plan.faults, destroysStore)
 	return planned && n.opts.Replicas >= safeReplicas && !slices.Contains(n.plan.faults, "leave")
 }
 

@@ -87,6 +87,8 @@ func drawPlan(seed uint64) searchPlan {
 		p.options.MaxMemory = 4 * cacheBytes
 		p.options.Eviction = map[string]string{"": oneOf(dice, "volatile-lru", "volatile-ttl", "allkeys-lru", "allkeys-lfu")}
 	}
+	// Damage needs stores that last and do not evict, and it must be the only loss of data.
+	p.options.damages = slices.Contains(p.faults, damageFault) && !slices.ContainsFunc(p.faults, destroysStore) && !p.runs("eviction")
 	if p.evictsAnyKey() { // the other workloads cannot tell an eviction from a lost write
 		p.workloads = []string{"eviction", "registers"}
 	}

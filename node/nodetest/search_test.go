@@ -31,10 +31,27 @@ type search struct {
 // key, and free all space once the keys are deleted.
 func TestSearch(t *testing.T) {
 	t.Parallel()
+	runSearch(t, drawPlan)
+}
+
+// TestSearchWithDamage is TestSearch with frequent damage, which few of its own plans have.
+func TestSearchWithDamage(t *testing.T) {
+	t.Parallel()
+	runSearch(t, func(seed uint64) searchPlan {
+		plan := drawPlan(seed)
+		plan.faults = slices.DeleteFunc(plan.faults, destroysStore)
+		plan.faults = append(plan.faults, slices.Repeat([]string{damageFault}, 1+len(plan.faults)/2)...)
+		plan.options.Replicas = max(plan.options.Replicas, 2)
+		plan.options.damages = !plan.runs("eviction")
+		return plan
+	})
+}
+
+func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 	needSlowStores(t)
 	var workloads []workload
 	Bubble(t, func(t *testing.T) {
-		s := newSearch(t, drawPlan(NextSeed(t)))
+		s := newSearch(t, draw(NextSeed(t)))
 		for _, name := range s.plan.workloads {
 			w := searchWorkloads[name](s)
 			defer w.stop()

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,6 +87,7 @@ type store struct {
 	name  string // of its node
 	trace *replay.Trace
 	lasts bool
+	disk  *disk        // nil unless Options.damages is set
 	fail  func() error // see Cluster.FailStore
 
 	hanging func() *hang  // see Cluster.Hang
@@ -144,7 +146,11 @@ func (s *store) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 	if err := s.alive(); err != nil {
 		return kv.Entry{}, err
 	}
-	return s.Store.Get(ctx, key, dst)
+	e, err := s.Store.Get(ctx, key, dst)
+	if closed := s.gate().CheckKey(ctx, key); closed != nil { // The gate closes before entries are removed.
+		return kv.Entry{}, closed
+	}
+	return e, err
 }
 
 // GetCached is like the disk store's. Half of all keys count as cached, so that reads take both paths.
@@ -155,7 +161,7 @@ func (s *store) GetCached(key, dst []byte) (kv.Entry, bool) {
 		return kv.Entry{}, false
 	}
 	e, err := s.Store.Get(context.Background(), key, dst)
-	return e, err == nil
+	return e, err == nil && s.gate().CheckKey(context.Background(), key) == nil
 }
 
 // GetCachedVersion is like the disk store's.
@@ -176,7 +182,7 @@ func (s *store) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied
 		if err != nil && !exempt {
 			return err
 		}
-		err = s.Store.Apply(ctx, entries, done)
+		err = s.applyOpen(ctx, entries, done)
 		if s.trace.Printing() {
 			for i := range entries {
 				e := &entries[i]
@@ -204,7 +210,15 @@ func (s *store) Full() error {
 
 // Purge implements kv.Purger.
 func (s *store) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
-	return s.unlessDead(false, func() error { return s.Store.Purge(ctx, refs, purged) })
+	return s.unlessDead(false, func() error {
+		clear(purged)
+		for _, ref := range refs {
+			if err := s.gate().CheckKey(ctx, ref.Key); err != nil {
+				return err
+			}
+		}
+		return s.Store.Purge(ctx, refs, purged)
+	})
 }
 
 // ScanRange implements kv.RangeScanner.
@@ -214,7 +228,7 @@ func (s *store) ScanRange(ctx context.Context, partition int, from, end []byte, 
 
 // Scan implements kv.Scanner.
 func (s *store) Scan(ctx context.Context, partition int, from []byte, visit func(*kv.Entry) bool) error {
-	err := s.alive()
+	err := cmp.Or(s.alive(), s.gate().Check(ctx, partition))
 	if err != nil {
 		return err
 	}
@@ -222,7 +236,7 @@ func (s *store) Scan(ctx context.Context, partition int, from []byte, visit func
 		err = s.alive()
 		return err == nil && visit(e)
 	})
-	return errors.Join(scanned, err)
+	return errors.Join(scanned, err, s.gate().Check(ctx, partition))
 }
 
 // Expire implements kv.Expirer.

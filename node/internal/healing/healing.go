@@ -140,10 +140,10 @@ func (a *attempt) run(ctx context.Context, partitions []int) error {
 		plan := healplan.Of(a.s, a.Self.ID, p)
 		verdict, _ := plan.Judge(func(m *ring.Member) healplan.Condition { return a.conditionOf(m, p) })
 		switch {
+		case a.isAccepted(p): // A source that has just recovered looks intact, but may lack what is readable here.
+			recoveries = append(recoveries, a.task(p, plan.Others, len(plan.Others)))
 		case verdict == healplan.Ready:
 			repairs = append(repairs, a.task(p, plan.Sources, plan.Need))
-		case a.isAccepted(p):
-			recoveries = append(recoveries, a.task(p, plan.Others, len(plan.Others)))
 		default:
 			blocked++
 		}

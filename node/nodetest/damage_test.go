@@ -1,0 +1,210 @@
+package nodetest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/health"
+)
+
+// withDamage makes repairs rare, so that only the healing of a partition can have filled it.
+var withDamage = Options{damages: true, Partitions: 16, RepairEvery: time.Hour}
+
+func partitionOfKey(key string) []int {
+	return []int{kv.Partition([]byte(key), withDamage.Partitions)}
+}
+
+// fillPartitions writes keys to all partitions and replicas, and returns them.
+func fillPartitions(t *testing.T, c *Cluster) map[string]string {
+	t.Helper()
+	c.Pass(2 * time.Second) // for the feature level
+	keys := map[string]string{}
+	for i := range 200 {
+		key := fmt.Sprint("k", i)
+		keys[key] = "v"
+		must(t, c.Put("n1", key, "v", "all"))
+	}
+	return keys
+}
+
+func awaitRepaired(c *Cluster, names ...string) {
+	for _, name := range names {
+		c.Await("the repair of "+name, func() error {
+			if damage := c.Node(name).StoreDamage(); damage.DamagedPartitions > 0 {
+				return fmt.Errorf("it reports %+v", damage)
+			}
+			return nil
+		})
+	}
+}
+
+// wantHeadline waits for the reports to be fresh, and checks the first problem.
+func wantHeadline(t *testing.T, c *Cluster, through string, state health.State, parts ...string) {
+	t.Helper()
+	c.Pass(5 * time.Second)
+	st, err := c.Node(through).Status(t.Context())
+	must(t, err)
+	if st.State != state || len(st.Problems) == 0 {
+		t.Fatalf("the state is %s, want %s: %+v", st.State, state, st.Problems)
+	}
+	for _, part := range parts {
+		if p := st.Problems[0]; !strings.Contains(p.What+". "+p.Do, part) {
+			t.Errorf("the first problem does not say %q: %+v", part, p)
+		}
+	}
+}
+
+func TestDamagedReplicaDoesNotOutvoteAMissingOne(t *testing.T) {
+	t.Parallel()
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		fillPartitions(t, c)
+		c.Kill("n3")
+		must(t, c.Put("n1", "k1", "new", ""))
+		c.Kill("n2")
+		c.Kill("n1") // It forgets its hint.
+		c.damage("n1", partitionOfKey("k1"), nil)()
+		c.Restart("n1")
+		c.Restart("n3")
+		wantHeadline(t, c, "n3", health.Down, "n1 has a damaged file, "+damagedFile, "6% of the keys", "Start n2")
+		for _, name := range []string{"n1", "n3"} {
+			if got, err := c.Get(name, "k1", ""); err == nil || errors.Is(err, kv.ErrNotFound) {
+				t.Errorf("without n2, %s answers %q, %v", name, got, err)
+			}
+		}
+		if err := c.Node("n3").Recover(t.Context(), false); !errors.Is(err, node.ErrBlocked) {
+			t.Errorf("recover returns %v while n2 is down", err)
+		}
+		c.Restart("n2")
+		awaitRepaired(c, "n1")
+		if held, err := c.Store("n1").Get(t.Context(), []byte("k1"), nil); err != nil || string(held.Value) != "new" {
+			t.Errorf("n1 votes again with %q, %v", held.Value, err)
+		}
+		c.AwaitSettled()
+		wantHeadline(t, c, "n3", health.OK, "n1 found a damaged file", "it is repaired")
+	})
+}
+
+func TestListingsAndCountsWorkWithDamageOnEveryNode(t *testing.T) {
+	t.Parallel()
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		want := fillPartitions(t, c)
+		emptied := []func(){
+			c.damage("n1", []int{0, 1, 2, 3}, nil), c.damage("n2", []int{4, 5, 6, 7}, nil), c.damage("n3", []int{9, 15}, nil),
+		}
+		wantHeadline(t, c, "n2", health.Degraded, "n1 has a damaged file", "25% of the keys")
+		for _, name := range three {
+			if got, err := c.List(name); err != nil || !maps.Equal(got, want) {
+				t.Errorf("%s lists %d of %d keys: %v", name, len(got), len(want), err)
+			}
+			if counts, err := c.Node(name).Count(t.Context()); err != nil || counts[0].Keys != int64(len(want)) || !counts[0].Agreed {
+				t.Errorf("%s counts %+v of %d keys: %v", name, counts, len(want), err)
+			}
+		}
+		for _, allow := range emptied {
+			allow()
+		}
+		awaitRepaired(c, three...)
+		must(t, c.CheckSame())
+	})
+}
+
+// n1 has voted for a write, which n2 is slow to store and n3 does not get. If n1 copied the partition before that
+// write ends, only n2 would have it afterwards.
+func TestRepairWaitsForAWriteThatCountsTheLostVote(t *testing.T) {
+	t.Parallel()
+	needSlowStores(t)
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		fillPartitions(t, c)
+		key := "k0"
+		for i := 1; c.Node("n2").Ring().Members()[c.Node("n2").Ring().Owner([]byte(key))].Name != "n2"; i++ {
+			key = fmt.Sprint("k", i)
+		}
+		c.Pass(10 * time.Second) // The owner then trusts its own copy.
+		c.Network().Cut("n2", "n3", Break)
+		c.life("n2").store.applyTime.Store(int64(1500 * time.Millisecond))
+		written := make(chan error)
+		go func() { written <- c.Put("n2", key, "new", "") }()
+		c.Pass(100 * time.Millisecond)
+		c.damage("n1", partitionOfKey(key), nil)()
+		must(t, <-written)
+		awaitRepaired(c, "n1")
+		c.Kill("n2")
+		if got, err := c.Get("n3", key, ""); err != nil || got != "new" {
+			t.Errorf("the acknowledged write reads %q, %v", got, err)
+		}
+	})
+}
+
+func TestRecoverAcceptsWhatIsLeftOfOnePartition(t *testing.T) {
+	t.Parallel()
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		want := fillPartitions(t, c)
+		partition := partitionOfKey("k1")
+		c.Kill("n3")
+		must(t, c.Put("n1", "k1", "only n1 can read this", ""))
+		want["k1"] = "only n1 can read this"
+		c.damage("n1", partition, func(e *kv.Entry) bool { return string(e.Key) == "k1" })()
+		c.damage("n2", partition, nil)()
+		c.Restart("n3")
+		wantHeadline(t, c, "n3", health.Down, "6% of the keys are unavailable", "Do not empty any store", "`thunderdb recover`")
+		ring := c.Node("n3").Ring().Version()
+		c.Await("the recovery", func() error { return c.Node("n3").Recover(t.Context(), false) })
+		for key, value := range want {
+			for _, name := range three {
+				if got, err := c.Get(name, key, ""); err != nil || got != value {
+					t.Fatalf("%s reads %s as %q, %v", name, key, got, err)
+				}
+			}
+		}
+		if now := c.Node("n3").Ring().Version(); now != ring {
+			t.Errorf("the ring has changed from %d to %d", ring, now)
+		}
+	})
+}
+
+// The rebalance for the new disk needs both other replicas of every partition.
+func TestRecoverUnblocksAReplacementBesideDamage(t *testing.T) {
+	t.Parallel()
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		want := fillPartitions(t, c)
+		c.Kill("n1")
+		c.damage("n2", []int{3}, nil)()
+		c.Wipe("n1")
+		wantHeadline(t, c, "n3", health.Down, "n2 has a damaged file", "`thunderdb recover`")
+		c.Await("the recovery", func() error { return c.Node("n3").Recover(t.Context(), false) })
+		c.AwaitSettled()
+		if got, err := c.List("n1"); err != nil || !maps.Equal(got, want) {
+			t.Errorf("%d of %d keys are left: %v", len(got), len(want), err)
+		}
+	})
+}
+
+// A lost entry may have ended a promise. Its replica must go on refusing older entries that only a minority has.
+func TestRepairedPartitionKeepsItsPromisesAcrossARestart(t *testing.T) {
+	t.Parallel()
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		fillPartitions(t, c)
+		c.Pass(time.Second)
+		older := kv.Entry{Key: []byte("k1"), Value: []byte("late"), Version: kv.Version{Time: kv.Reading(time.Now().UnixMilli()), Node: 7}}
+		c.Pass(time.Second)
+		must(t, c.Put("n1", "k2", "has a higher ballot", "all"))
+		c.damage("n1", partitionOfKey("k1"), nil)()
+		awaitRepaired(c, "n1")
+		c.Kill("n1")
+		c.Restart("n1")
+		c.AwaitSettled()
+		c.Pass(5 * time.Second)
+		c.Kill("n2")
+		must(t, c.Store("n3").Apply(t.Context(), []kv.Entry{older}, nil))
+		r := c.Do(t.Context(), "n3", new(readOf("k1")))
+		if r.Err != nil || r.Entry.Version == older.Version {
+			t.Errorf("n1 has accepted version %v without a new ballot: %v", r.Entry.Version, r.Err)
+		}
+	})
+}
