@@ -115,6 +115,25 @@ func TestMemberRestartedWithoutItsSeedsIsCalled(t *testing.T) {
 	})
 }
 
+// Without a majority, the first node is not admitted. It is the only seed of the other empty node.
+func TestCalledNodeLeadsOthersToItsClusterWhileAMemberIsUp(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, lab *lab) {
+		nodes := startRed(t, lab, 3)
+		nodes[0].kill()
+		nodes[1].kill()
+		nodes[0] = restartEmpty(t, nodes[0])
+		throughFirst := edits(defaultTiming, seeds(nodes[0].Addr()))
+		nodes[1] = lab.start(t, "n2", edits(throughFirst, at(nodes[1].Addr())))
+		nodes[1].wantClusterAfter(t, 5*time.Second, Newcomer("red"))
+		seeAll(t, nodes...)
+
+		nodes[2].kill()
+		time.Sleep(time.Minute)
+		lab.start(t, "n4", throughFirst).wantClusterAfter(t, 5*time.Second, "")
+	})
+}
+
 func TestUnrelatedNodeAtTheSameAddressIgnoresCalls(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*Config){

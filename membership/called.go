@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"slices"
+
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 )
@@ -44,4 +46,14 @@ func (p *Pool) rejoin(cluster string, caller knownPeer) {
 		f.Founding = false
 	})
 	sleep.Wake(p.claims.changed)
+}
+
+// vouchesForCluster reports whether this node has followed a call and sees a running member. It then
+// answers as a seed like a member does. Without a majority it is not admitted, and the other empty nodes,
+// whose only seed it may be, could never return.
+func (p *Pool) vouchesForCluster() bool {
+	if p.caller.Load() == nil {
+		return false
+	}
+	return slices.ContainsFunc(p.View().Nodes(), func(n Node) bool { return n.Member && n.Status != Down })
 }

@@ -102,7 +102,7 @@ func New(cfg Config) (*Pool, error) {
 	p.net, err = listen(&cfg, log, gate{
 		own: func() stamp {
 			facts := &p.self.Load().facts
-			return stamp{boot: facts.Boot, cluster: facts.Cluster, member: facts.Member}
+			return stamp{boot: facts.Boot, cluster: facts.Cluster, member: facts.Member || p.vouchesForCluster()}
 		},
 		answered: p.note,
 		asked:    p.answers.ask,

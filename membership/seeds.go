@@ -22,7 +22,7 @@ import (
 //  2. Each stream begins with the cluster that its sender belongs to. So seeds that are
 //     members say which is theirs, and from then on the node goes by that one as a
 //     Newcomer: it is let in there, and nowhere else. What others know of a cluster is
-//     hearsay: there may be none any more.
+//     hearsay: there may be none any more. The exception is Pool.vouchesForCluster.
 //  3. Seeds of two clusters are a mistake that only people can put right: the node
 //     ends.
 //  4. Where no seed knows a cluster, View.Seeds says who was found at them, by which

@@ -31,7 +31,7 @@ type stamp struct {
 	boot    uint64 // see NodeMeta
 	cluster string // whom the sender belongs to, and means; see NodeMeta
 	asks    bool   // the sender knows no cluster, and this is one of its seeds
-	member  bool   // see NodeMeta
+	member  bool   // see NodeMeta and Pool.vouchesForCluster
 }
 
 const (
