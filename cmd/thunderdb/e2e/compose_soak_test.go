@@ -26,10 +26,14 @@ func TestContainersAtLength(t *testing.T) {
 	c.checkMoveToPlainServices()
 }
 
-// checkRestartsUnderWrites restarts each seed by SIGTERM, by SIGKILL and with an empty volume.
+// checkRestartsUnderWrites adds thunder4 as the README says, and restarts each node by SIGTERM, by SIGKILL
+// and with an empty volume. It then removes thunder4 again.
 func (c *compose) checkRestartsUnderWrites() {
 	c.t.Helper()
-	nodes := []*node{c.node(0), c.node(1), c.node(2)}
+	c.setenv("COMPOSE_PROFILES", "thunder4")
+	c.run("up", "-d")
+	nodes := []*node{c.node(0), c.node(1), c.node(2), c.node(3)}
+	awaitMembers(c.t, nodes, len(nodes))
 	load := startTraffic(c.t, seeded(c.t), true, nodes...)
 	for _, n := range nodes {
 		wipe := func() {
@@ -40,12 +44,15 @@ func (c *compose) checkRestartsUnderWrites() {
 			stop()
 			load.more(50)
 			c.run("up", "-d", n.name)
-			c.awaitAlive(3)
+			awaitMembers(c.t, nodes, len(nodes))
 			c.run("exec", "-T", n.name, "/thunderdb", "status", "--wait", "--timeout=2m")
 			load.more(50)
 		}
 	}
 	load.check(nodes...)
+	c.remove("thunder4")
+	c.setenv("COMPOSE_PROFILES", "")
+	c.awaitAlive(3)
 	c.checkKeys()
 }
 
