@@ -33,14 +33,16 @@ func fillPartitions(t *testing.T, c *Cluster) map[string]string {
 	return keys
 }
 
+func repaired(c *Cluster, name string) error {
+	if closed := c.diskOf(name).gate.Closed(); len(closed) > 0 {
+		return fmt.Errorf("%s has not repaired %v", name, closed)
+	}
+	return nil
+}
+
 func awaitRepaired(c *Cluster, names ...string) {
 	for _, name := range names {
-		c.Await("the repair of "+name, func() error {
-			if damage := c.Node(name).StoreDamage(); damage.DamagedPartitions > 0 {
-				return fmt.Errorf("it reports %+v", damage)
-			}
-			return nil
-		})
+		c.Await("the repair", func() error { return repaired(c, name) })
 	}
 }
 
@@ -62,32 +64,41 @@ func wantHeadline(t *testing.T, c *Cluster, through string, state health.State, 
 
 func TestDamagedReplicaDoesNotOutvoteAMissingOne(t *testing.T) {
 	t.Parallel()
-	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
-		fillPartitions(t, c)
-		c.Kill("n3")
-		must(t, c.Put("n1", "k1", "new", ""))
-		c.Kill("n2")
-		c.Kill("n1") // It forgets its hint.
-		c.damage("n1", partitionOfKey("k1"), nil)()
-		c.Restart("n1")
-		c.Restart("n3")
-		wantHeadline(t, c, "n3", health.Down, "n1 has a damaged file, "+damagedFile, "6% of the keys", "Start n2")
-		for _, name := range []string{"n1", "n3"} {
-			if got, err := c.Get(name, "k1", ""); err == nil || errors.Is(err, kv.ErrNotFound) {
-				t.Errorf("without n2, %s answers %q, %v", name, got, err)
-			}
-		}
-		if err := c.Node("n3").Recover(t.Context(), false); !errors.Is(err, node.ErrBlocked) {
-			t.Errorf("recover returns %v while n2 is down", err)
-		}
-		c.Restart("n2")
-		awaitRepaired(c, "n1")
-		if held, err := c.Store("n1").Get(t.Context(), []byte("k1"), nil); err != nil || string(held.Value) != "new" {
-			t.Errorf("n1 votes again with %q, %v", held.Value, err)
-		}
-		c.AwaitSettled()
-		wantHeadline(t, c, "n3", health.OK, "n1 found a damaged file", "it is repaired")
-	})
+	for witness, behind := range map[string]string{"n2": "n3", "n3": "n2"} { // The repair asks either of them first.
+		t.Run(behind+" is behind", func(t *testing.T) {
+			t.Parallel()
+			scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+				fillPartitions(t, c)
+				c.Kill(behind)
+				must(t, c.Put("n1", "k1", "new", ""))
+				c.Kill(witness)
+				c.Kill("n1") // It forgets its hint.
+				emptied := c.damage("n1", partitionOfKey("k1"), nil)
+				c.Restart("n1")
+				c.Restart(behind)
+				wantHeadline(t, c, behind, health.Down, "n1 has a damaged file, "+damagedFile, "6% of the keys", "Start "+witness)
+				for _, name := range []string{"n1", behind} {
+					if got, err := c.Get(name, "k1", ""); err == nil || errors.Is(err, kv.ErrNotFound) {
+						t.Errorf("without %s, %s answers %q, %v", witness, name, got, err)
+					}
+				}
+				if err := c.Node(behind).Recover(t.Context(), false); !errors.Is(err, node.ErrBlocked) {
+					t.Errorf("recover returns %v while %s is down", err, witness)
+				}
+				c.Network().Cut(witness, behind, Break) // So only n1's repair can spread the write.
+				c.Network().Cut(behind, witness, Break)
+				c.Restart(witness)
+				emptied()
+				must(t, c.await(100*time.Microsecond, func() error { return repaired(c, "n1") }))
+				if held, err := c.Store("n1").Get(t.Context(), []byte("k1"), nil); err != nil || string(held.Value) != "new" {
+					t.Errorf("n1 votes again with %q, %v", held.Value, err)
+				}
+				c.Heal()
+				c.AwaitSettled()
+				wantHeadline(t, c, behind, health.OK, "n1 found a damaged file", "it is repaired")
+			})
+		})
+	}
 }
 
 func TestListingsAndCountsWorkWithDamageOnEveryNode(t *testing.T) {
