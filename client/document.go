@@ -175,6 +175,19 @@ type Member struct {
 
 	Eviction string `json:"eviction,omitempty"` // policy, such as noeviction
 	Evicted  int64  `json:"evicted,omitempty"`  // keys since the node started
+
+	// DamagedFile is the path of the last damaged file that the member has found in its disk store. It is ""
+	// once all damage is repaired.
+	DamagedFile string `json:"damaged_file,omitempty"`
+	// DamagedPartitions counts the partitions that the member does not serve until they are repaired. If it is 0
+	// although DamagedFile is set, the member has set its whole store aside.
+	DamagedPartitions int `json:"damaged_partitions,omitempty"`
+	// DamageFound counts the damaged files in the life of the store, including the repaired ones.
+	DamageFound int64 `json:"damage_found,omitempty"`
+	// Scrubs means that the store verifies its files in the background, as disk stores do.
+	Scrubs bool `json:"scrubs,omitempty"`
+	// LastScrub is when the store last finished that. It is zero if it has not since the member started.
+	LastScrub time.Time `json:"last_scrub,omitzero"`
 }
 
 // The states of a cluster.
@@ -193,8 +206,9 @@ type Fault struct {
 	Do    string `json:"do,omitempty"`   // suggested action, if any
 	// Transient means that the problem is known to end without any action. Earlier releases never set it.
 	Transient bool `json:"transient,omitempty"`
-	// Warning is "certificate", "store", "backup" or "version" for a problem that needs action although
-	// its State is ok, and "" otherwise. Warnings come after all other problems.
+	// Warning is the kind of a problem that needs action although its State is ok, and "" otherwise. The kinds are
+	// backup, certificate, clock, cluster, container, damage, executor, memory, network, size, store and version.
+	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -223,5 +223,7 @@ func memberDocument(m *node.MemberState) client.Member {
 		Eviction: m.Eviction, Evicted: m.Evicted,
 		Requests: m.Requests, RequestMicros: m.RequestMicros, Repaired: m.Repaired,
 		StoreBytes: m.StoreBytes, StoreLimit: m.StoreLimit, Tombstones: m.Tombstones,
+		DamagedFile: m.DamagedFile, DamagedPartitions: m.DamagedPartitions, DamageFound: m.DamageFound,
+		Scrubs: m.Scrubs, LastScrub: m.Scrubbed.UTC().Truncate(time.Second),
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -102,6 +103,29 @@ func TestReplicas(t *testing.T) {
 		w := ask(s, method, "/v1/cluster/replicas/"+n, "")
 		if w.Code != test.status || !strings.Contains(w.Body.String(), test.want) {
 			t.Errorf("%s with %v: %d %s", test.request, test.err, w.Code, w.Body)
+		}
+	}
+}
+
+func TestClusterReportsDamageOnlyForStoresThatScrub(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	f.status.Members = []node.MemberState{
+		{Name: "n1", Status: "alive", StoreDamage: node.StoreDamage{
+			DamagedFile: "d1/000004.sst", DamagedPartitions: 12, DamageFound: 2,
+			Scrubs: true, Scrubbed: time.Date(2033, 5, 18, 5, 33, 20, 7, time.FixedZone("", 7200)),
+		}},
+		{Name: "n2", Status: "alive", StoreDamage: node.StoreDamage{Scrubs: true}},
+		{Name: "n3", Status: "alive"},
+	}
+	body := ask(f.serve(t, Config{}), "GET", "/v1/cluster", "").Body.String()
+	for _, want := range []string{
+		`"damaged_file":"d1/000004.sst","damaged_partitions":12,"damage_found":2,"scrubs":true,"last_scrub":"2033-05-18T03:33:20Z"}`,
+		`"store_bytes":0,"scrubs":true}`,
+		`"store_bytes":0}]`,
+	} {
+		if !strings.Contains(body, want) {
+			t.Errorf("%s\nlacks %s", body, want)
 		}
 	}
 }

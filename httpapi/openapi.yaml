@@ -926,7 +926,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, clock, network, cluster, container, backup, size, version, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, size, version, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}
@@ -967,6 +967,11 @@ components:
         evicted: {type: integer, description: Keys evicted since the node started}
         store_limit: {type: integer, description: Current store capacity in bytes}
         tombstones: {type: integer, description: Deleted and expired keys that still take space}
+        damaged_file: {type: string, description: "Path of the last damaged file found in its disk store; absent once all damage is repaired"}
+        damaged_partitions: {type: integer, description: "Partitions that it does not serve until they are repaired; if absent despite damaged_file, the whole store is set aside"}
+        damage_found: {type: integer, description: "Damaged files in the life of the store, including repaired ones"}
+        scrubs: {type: boolean, description: Its store verifies its files in the background}
+        last_scrub: {type: string, format: date-time, description: When the last scrub completed; absent if none has since startup}
     ReplicasPlan:
       type: object
       required: [members, from, to, copies, made, dropped, bytes_to_copy, bytes_to_free, spare, absent]
