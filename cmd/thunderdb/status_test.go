@@ -73,6 +73,19 @@ ignoring nodes of other clusters: c2
 	}
 }
 
+func TestStatusShowsTheLastScrubOfDiskStores(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2033, 5, 18, 3, 33, 20, 0, time.UTC)
+	state := &client.Cluster{Members: []client.Member{
+		{Name: "n1", Scrubs: true, LastScrub: now.Add(-3 * time.Hour)},
+		{Name: "n2"},
+		{Name: "n3", Scrubs: true},
+	}}
+	if got, want := details(state, now), "last scrub: 3 h ago on n1, none since startup on n3\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // Who waits for a cluster to be well looks twice, for the first look may be older than
 // what was just done to a node.
 func TestAwaitWell(t *testing.T) {

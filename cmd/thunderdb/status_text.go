@@ -73,7 +73,8 @@ func writeMembers(w io.Writer, members []client.Member, countsHidden bool) error
 	}
 	lines := strings.Split(text.String(), "\n")
 	for i, m := range members {
-		if m.Status != "alive" || m.Trouble != "" || m.Lacks != "" {
+		needsAttention := m.Status != "alive" || m.Trouble != "" || m.Lacks != "" || m.DamagedFile != ""
+		if needsAttention {
 			lines[i+1] = paint(lines[i+1], color.FgYellow)
 		}
 	}
@@ -148,6 +149,9 @@ func details(s *client.Cluster, now time.Time) string {
 		lines = append(lines, "tombstones: "+strings.Join(tombstones, ", "))
 	}
 	lines = append(lines, evictionLines(s.Members)...)
+	if scrubs := lastScrubs(s.Members, now); len(scrubs) > 0 {
+		lines = append(lines, "last scrub: "+strings.Join(scrubs, ", "))
+	}
 	if s.Change != nil {
 		lines = append(lines, changing(s.Change))
 	}
@@ -172,6 +176,20 @@ func evictionLines(members []client.Member) (lines []string) {
 		lines = append(lines, fmt.Sprintf("keys evicted (%s): %s", policy, strings.Join(counts[policy], ", ")))
 	}
 	return lines
+}
+
+// lastScrubs says when each member with a disk store last finished verifying its files.
+func lastScrubs(members []client.Member, now time.Time) (scrubs []string) {
+	for _, m := range members {
+		switch {
+		case !m.Scrubs:
+		case m.LastScrub.IsZero():
+			scrubs = append(scrubs, "none since startup on "+m.Name)
+		default:
+			scrubs = append(scrubs, ago(m.LastScrub, now)+" on "+m.Name)
+		}
+	}
+	return scrubs
 }
 
 // changing says in words how far a change of the ring is.
