@@ -73,7 +73,7 @@ func scrape(t *testing.T) string {
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2"} {
 		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: new(backup.Schedule).Metrics()}
-		cfg.Store.Discard = true
+		cfg.Store.URL = "disk:" + t.TempDir() // Only a disk store reports damage.
 		cfg.Token, cfg.TLS = token, server.TLS{CA: files.CA, Cert: files.Cert, Key: files.Key, Optional: true}
 		if len(nodes) > 0 {
 			cfg.Cluster.Join = []string{nodes[0].GossipAddr()}

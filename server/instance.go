@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -241,6 +242,9 @@ func (i *instance) open(ctx context.Context) error {
 	}, i.served, i.Logger.Named("redis"))
 	registry := newRegistry(i.node, transactions, watches, i.Metrics)
 	registry.MustRegister(certificateExpiry(i.tls), sizeMetrics(i.local), storeLatency(substrate.WriteLatency))
+	if control := damage.Of(i.store); control != nil {
+		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
+	}
 	if i.redis != nil {
 		registry.MustRegister(i.resp)
 	}

@@ -95,6 +95,37 @@ groups:
           summary: The store of {{ $labels.instance }} does not answer.
           description: Requests bypass this node. Check its disk or storage server.
 
+      # Most repairs take seconds, so this fires only for one that is blocked or very large.
+      - alert: ThunderDBDamageNotRepaired
+        expr: thunderdb_store_damaged_ratio * ignoring (file) group_right () (thunderdb_store_damage_open == 1)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged file, {{ $labels.file }}, and does not serve {{ $value | humanizePercentage }} of the keys."
+          description: "`thunderdb status` says what the repair needs. Do not stop another node or empty any store."
+
+      # `thunderdb status` also warns for 24 hours. The timestamp survives restarts, and unlike an
+      # increase of the counter it covers damage that was found before the first scrape.
+      - alert: ThunderDBDamageFound
+        expr: thunderdb_store_last_damage_ratio and time() - (thunderdb_store_last_damage_timestamp_seconds > 0) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found a damaged file, {{ $labels.file }}, which affected {{ $value | humanizePercentage }} of the keys."
+          description: Check its disk. `thunderdb status` says whether the damage is repaired. If it recurs, replace the disk while the state is OK.
+
+      # A scrub reads 8 MiB/s and then rests nine times as long, so one completes every 10 s per 8 MiB.
+      # This allows twice that for the store's largest size in a week, plus an hour.
+      - alert: ThunderDBScrubOverdue
+        expr: |
+          time() - (thunderdb_store_last_scrub_timestamp_seconds > 0
+              or process_start_time_seconds and thunderdb_store_last_scrub_timestamp_seconds)
+            > 3600 + 2 * 10 * max_over_time(thunderdb_store_bytes[1w]) / (8 * 2^20)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not completed a scrub of its files for {{ $value | humanizeDuration }}."
+          description: Damage may go unnoticed. Look for "cannot verify the files of the store" in its log, and check its disk's latency.
+
       - alert: ThunderDBClockOff
         expr: abs(thunderdb_clock_offset_seconds) > 0.2
         for: 5m

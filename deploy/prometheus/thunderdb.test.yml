@@ -170,6 +170,64 @@ tests:
           - {labels: '{job="size", alertname="ThunderDBSizeRefusals"}', value: 1}
           - {labels: '{job="connections", alertname="ThunderDBConnectionLimit"}', value: 1}
 
+  # Damaged files.
+  - interval: 5m
+    input_series:
+      # This store was never damaged.
+      - {series: 'thunderdb_store_damage_open{job="intact", instance="a"}', values: 0x300}
+      - {series: 'thunderdb_store_damaged_ratio{job="intact", instance="a"}', values: 0x300}
+      - {series: 'thunderdb_store_last_damage_timestamp_seconds{job="intact", instance="a"}', values: 0x300}
+      - {series: 'thunderdb_store_last_damage_ratio{job="intact", instance="a"}', values: 0x300}
+      # This one was repaired before its first scrape.
+      - {series: 'thunderdb_store_last_damage_timestamp_seconds{job="repaired", instance="a", file="d/4.sst"}', values: _ 290x299}
+      - {series: 'thunderdb_store_last_damage_ratio{job="repaired", instance="a", file="d/4.sst"}', values: _ 0.02x299}
+      # One repair has only just begun, and another is blocked.
+      - {series: 'thunderdb_store_damage_open{job="open", instance="a", file="d/5.sst"}', values: _x11 1 stale}
+      - {series: 'thunderdb_store_damaged_ratio{job="open", instance="a"}', values: 0x10 0.5 0.5 0x287}
+      - {series: 'thunderdb_store_damage_open{job="open", instance="b", file="d/6.sst"}', values: 1x300}
+      - {series: 'thunderdb_store_damaged_ratio{job="open", instance="b"}', values: 0.125x300}
+    alert_rule_test:
+      - alertname: ThunderDBDamageNotRepaired
+        eval_time: 58m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: open, instance: b, file: d/6.sst}
+            exp_annotations:
+              summary: b has a damaged file, d/6.sst, and does not serve 12.5% of the keys.
+              description: "`thunderdb status` says what the repair needs. Do not stop another node or empty any store."
+      - alertname: ThunderDBDamageFound
+        eval_time: 23h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: repaired, instance: a, file: d/4.sst}
+            exp_annotations:
+              summary: a found a damaged file, d/4.sst, which affected 2% of the keys.
+              description: Check its disk. `thunderdb status` says whether the damage is repaired. If it recurs, replace the disk while the state is OK.
+      - {alertname: ThunderDBDamageFound, eval_time: 24h10m, exp_alerts: []}
+
+  # Scrubs. A store of 8 GiB completes one every 2.8 hours, and is overdue after 6.7.
+  - interval: 5m
+    input_series:
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="large", instance="a"}', values: 7200x96}
+      - {series: 'thunderdb_store_bytes{job="large", instance="a"}', values: 8589934592x96}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="shrunk", instance="a"}', values: 7200x96}
+      - {series: 'thunderdb_store_bytes{job="shrunk", instance="a"}', values: 8589934592x24 1e6x71}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="restarted", instance="a"}', values: 0x96}
+      - {series: 'process_start_time_seconds{job="restarted", instance="a"}', values: 0x11 3600x11 7200x11 10800x11 14400x11 18000x11 21600x11 25200x12}
+      - {series: 'thunderdb_store_bytes{job="restarted", instance="a"}', values: 1073741824x96}
+      - {series: 'process_start_time_seconds{job="memory", instance="a"}', values: 0x96}
+      - {series: 'thunderdb_store_bytes{job="memory", instance="a"}', values: 1e6x96}
+
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="stopped", instance="a"}', values: 60x96}
+      - {series: 'thunderdb_store_bytes{job="stopped", instance="a"}', values: 8589934592x96}
+      - {series: 'thunderdb_store_last_scrub_timestamp_seconds{job="never", instance="a"}', values: 0x96}
+      - {series: 'process_start_time_seconds{job="never", instance="a"}', values: 0x96}
+      - {series: 'thunderdb_store_bytes{job="never", instance="a"}', values: 1e6x96}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="ThunderDBScrubOverdue", alertstate="firing"})
+        eval_time: 8h
+        exp_samples:
+          - {labels: '{job="stopped"}', value: 1}
+          - {labels: '{job="never"}', value: 1}
+
   # Prometheus has no ThunderDB targets at all.
   - interval: 1m
     input_series:
