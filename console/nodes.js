@@ -1,7 +1,7 @@
 // The nodes, each with what it holds and does, and the last two minutes of that.
 
 import { latest } from "./cluster.js";
-import { byId, bytes, count, el, latency, put, rate, svg } from "./dom.js";
+import { byId, bytes, count, duration, el, latency, put, rate, svg } from "./dom.js";
 import { history } from "./history.js";
 import { line } from "./line.js";
 import { isUp, order } from "./ring.js";
@@ -29,10 +29,11 @@ function showNode(member, asked) {
   const latencies = past.map((look) => look.latency);
   const { name, status, zone, http, trouble, lacks, silent } = member;
   node.parentNode.className = isUp(member) ? "" : "gone";
-  put(node, [name, status, zone, http, trouble, lacks, silent, isExecutor(name)], () => nameOf(member, asked));
+  put(node, [name, status, zone, http, trouble, lacks, silent, isExecutor(name), damageOf(member)], () => nameOf(member, asked));
+  const scrub = scrubOf(member);
   const shown = [
     [[member.keys, member.bytes, latest.cluster.counts_hidden], () => latest.cluster.counts_hidden ? "–" : [count(member.keys), el("small", {}, bytes(member.bytes))]],
-    [[member.store_bytes, member.store_limit], () => storeOf(member)],
+    [[member.store_bytes, member.store_limit, scrub], () => [storeOf(member), scrub && el("small", { class: "scrub" }, scrub)]],
     [rates, () => [rate(rates.at(-1)), line(rates)]],
     [latencies, () => [latency(latencies.at(-1)), line(latencies)]],
     [member.repaired, () => count(member.repaired)],
@@ -43,7 +44,32 @@ function showNode(member, asked) {
 /** @param {string} name */
 const isExecutor = (name) => (latest.cluster.executors ?? []).some((executor) => executor.node === name);
 
-function nameOf({ name, status, zone, http, trouble, lacks, silent }, asked) {
+/**
+ * Describes the damage to a member's store that is not repaired yet, or returns "".
+ * @param {{damaged_file?: string, damaged_partitions?: number}} member
+ * @returns {string}
+ */
+function damageOf({ damaged_file: file, damaged_partitions: partitions = 0 }) {
+  if (!file) return "";
+  if (partitions === 0) return `${file} is damaged: all its keys`; // The whole store is set aside.
+  if (!latest.ring) return `${file} is damaged`;
+  const part = (100 * partitions) / latest.ring.partitions;
+  return `${file} is damaged: ${part < 1 ? Number(part.toPrecision(1)) : Math.floor(part)}% of the keys`; // Status rounds alike.
+}
+
+/**
+ * Says when a member last finished verifying its files, or returns "" if its store has none.
+ * @param {{scrubs?: boolean, last_scrub?: string}} member
+ * @returns {string}
+ */
+function scrubOf({ scrubs, last_scrub: last }) {
+  if (!scrubs) return "";
+  return last ? `scrubbed ${duration(Date.now() - latest.ahead - Date.parse(last))} ago` : "not scrubbed yet";
+}
+
+function nameOf(member, asked) {
+  const { name, status, zone, http, trouble, lacks, silent } = member;
+  const damage = damageOf(member);
   const state = silent && status !== "down" ? "is not responding" : status === "alive" ? "" : status;
   return [
     el("span", { class: "name" }, el("i", { class: `dot ${silent || trouble ? "down" : status}` }), name,
@@ -51,6 +77,7 @@ function nameOf({ name, status, zone, http, trouble, lacks, silent }, asked) {
       isExecutor(name) && el("em", { class: "here", title: "Runs the transactions, blocking commands and large collections of some keys" }, "executor")),
     el("small", {}, http && el("a", { href: `${location.protocol}//${http}/` }, http), zone && ` · ${zone}`),
     (trouble || lacks) && el("small", { class: "wrong" }, trouble || lacks),
+    damage && el("small", { class: "wrong damage" }, damage),
   ];
 }
 
