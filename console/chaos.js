@@ -1,4 +1,4 @@
-// The panel of `thunderdb demo --chaos`: nodes to kill, pause and cut off while clients write, and
+// The panel of `thunderdb demo --chaos`: nodes to kill, pause, cut off and damage while clients write, and
 // what they have lost by it.
 
 import { ask, askJSON } from "./api.js";
@@ -9,6 +9,7 @@ const acts = {
   kill: ["Kill", "Kill the process without a clean shutdown"],
   pause: ["Pause", "Suspend the process"],
   cut: ["Partition", "Isolate the node with a network partition"],
+  damage: ["Damage", "Corrupt a file of its store; all nodes must be up and repaired"],
   heal: ["Heal", "Undo the fault"],
 };
 const states = { up: "up", starting: "restarting", killed: "killed", paused: "paused", cut: "partitioned" };
@@ -46,7 +47,8 @@ function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, no
     sum("Writes per second", count(rates.at(-1) ?? 0), "pace", line(rates)),
   ]);
   const at = document.activeElement?.closest("#victims li")?.id;
-  put(byId("victims"), [nodes, can], () => nodes.map((node) => showNode(node, can)));
+  const intact = nodes.every(({ state, damage }) => state === "up" && !damage);
+  put(byId("victims"), [nodes, can], () => nodes.map((node) => showNode(node, can, intact)));
   if (at && !byId(at).contains(document.activeElement)) byId(at).focus(); // its buttons are others now
   put(byId("notice"), notice, () => notice);
 }
@@ -54,13 +56,20 @@ function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, no
 const sum = (name, value, look, more) =>
   el("div", { class: look }, el("dt", {}, name), el("dd", {}, value), more && el("dd", {}, more));
 
-const showNode = ({ name, state }, can) =>
+/**
+ * @param {{name: string, state: string, damage?: string}} node
+ * @param {string[]} can the faults that this system offers
+ * @param {boolean} intact whether all nodes are up and have no damage
+ */
+const showNode = ({ name, state, damage }, can, intact) =>
   el("li", { id: `victim-${name}`, class: state, tabindex: "-1" },
     el("b", {}, name), el("em", {}, states[state] ?? state),
     ({ up: can, starting: [] }[state] ?? ["heal"]).map((act) => {
       const [word, title] = acts[act] ?? [act];
-      return el("button", { title, "aria-label": `${word} ${name}`, click: () => order(name, act) }, word);
-    }));
+      const disabled = act === "damage" && !intact;
+      return el("button", { title, disabled, "aria-label": `${word} ${name}`, click: () => order(name, act) }, word);
+    }),
+    damage && el("small", { class: "wrong" }, `Damaged: ${damage}`));
 
 const order = (name, act) => ask(`v1/chaos/${encodeURIComponent(name)}/${act}`, { method: "POST" }).then(look, complain);
 

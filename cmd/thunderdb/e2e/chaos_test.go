@@ -53,7 +53,7 @@ func startChaosDemo(t *testing.T) *chaosDemo {
 type chaosSeen struct {
 	Acknowledged, Lost int64
 	Bank               struct{ Transfers, Audits, Wrong int64 }
-	Nodes              []struct{ Name, State string }
+	Nodes              []struct{ Name, State, Damage string }
 }
 
 func (d *chaosDemo) see() (seen chaosSeen, err error) {
@@ -131,6 +131,31 @@ func TestDemoChaos(t *testing.T) {
 	if r := send(http.MethodPost, d.page+"/v1/chaos/n1/kill", "", "Origin", "http://example.org"); r.status != http.StatusForbidden {
 		t.Errorf("another page kills a node: %d %s", r.status, r.body)
 	}
+	d.quit(0, "Lost: 0 of ")
+}
+
+// The node repairs whichever file is hit, and no second store is damaged before that.
+func TestDemoChaosDamagesOneStoreAtATime(t *testing.T) {
+	t.Parallel()
+	d := startChaosDemo(t)
+	d.awaitWrites("up")
+	await(t, time.Minute, func() error { // The cluster may still be rebalancing.
+		if r := send(http.MethodPost, d.page+"/v1/chaos/n2/damage", ""); r.status != http.StatusNoContent {
+			return fmt.Errorf("damage: %d %s", r.status, r.body)
+		}
+		return nil
+	})
+	r := send(http.MethodPost, d.page+"/v1/chaos/n3/damage", "")
+	if r.status != http.StatusConflict || !strings.Contains(r.body, "n2 has yet to find and repair") {
+		t.Errorf("second damage: %d %s", r.status, r.body)
+	}
+	await(t, 3*time.Minute, func() error {
+		seen, err := d.see()
+		if err == nil && seen.Nodes[1].Damage != "" {
+			err = fmt.Errorf("n2 is not repaired: %s", seen.Nodes[1].Damage)
+		}
+		return err
+	})
 	d.quit(0, "Lost: 0 of ")
 }
 

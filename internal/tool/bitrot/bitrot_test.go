@@ -82,6 +82,9 @@ func TestInflictDoesNotFollowLinks(t *testing.T) {
 	if err := os.Symlink("other", filepath.Join(dir, databaseName, "000004.sst")); err != nil {
 		t.Skip(err)
 	}
+	if Has(dir, Table) {
+		t.Error("a link counts as a table")
+	}
 	if d, err := Inflict(dir, rand.New(rand.NewPCG(1, 0)), Kind{Fault: Flip, File: Table}); !errors.Is(err, ErrNoFile) {
 		t.Errorf("got %v, %v; want ErrNoFile", d, err)
 	}

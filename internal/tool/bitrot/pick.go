@@ -37,6 +37,12 @@ func (t FileType) matches(name string) bool {
 	return false
 }
 
+// Has reports whether the store in dir has a file of a type. A young store has no table.
+func Has(dir string, t FileType) bool {
+	names, _ := newestFirst(filepath.Join(dir, databaseName), t) // A store that cannot be listed has none.
+	return len(names) > 0
+}
+
 // pick returns the path and content of a file that has a byte other than zero.
 func pick(dir string, random *rand.Rand, t FileType) (path string, data []byte, err error) {
 	names, err := newestFirst(dir, t)

@@ -88,7 +88,8 @@ Or type here:
   kill n2     kill the node's process
   pause n1    suspend its process
   cut n3      partition it from the other nodes
-  heal        undo all faults, or those of one node: heal n2
+  damage n1   corrupt a file of its store, which it then repairs
+  heal        undo the other faults, or those of one node: heal n2
   quit        verify all keys and report lost writes (also Ctrl-C)
 `
 

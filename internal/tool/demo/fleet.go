@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
@@ -27,6 +28,11 @@ type fleet struct {
 	nodes   []*node
 	say     func(format string, args ...any)
 	running sync.WaitGroup
+	open    context.Context // It ends with close.
+	cancel  context.CancelFunc
+
+	damaging    sync.Mutex // It is held while a store is damaged, and taken before a node's mu.
+	outstanding atomic.Pointer[outstanding]
 }
 
 // The states of a node.
@@ -42,6 +48,7 @@ const (
 type node struct {
 	cfg server.Config
 	log string // file
+	dir string // It holds the store.
 
 	mu     sync.Mutex // guards what follows
 	state  string
@@ -76,15 +83,17 @@ func newFleet(cfg server.Config, count int, dir string, say func(string, ...any)
 	for i := range count {
 		cfg.Name = fmt.Sprintf("n%d", i+1)
 		cfg.Listen.HTTP, cfg.Listen.Gossip, cfg.Listen.Peer = http.of(1+i), inner.of(i), inner.of(count+i)
-		cfg.Store.URL = "disk:" + filepath.Join(dir, cfg.Name)
+		store := filepath.Join(dir, cfg.Name)
+		cfg.Store.URL = "disk:" + store
 		if i > 0 { // the first founds the cluster
 			cfg.Cluster.Join = seeds
 		}
 		if err := cfg.Validate(); err != nil {
 			return nil, err
 		}
-		f.nodes = append(f.nodes, &node{cfg: cfg, log: filepath.Join(dir, cfg.Name+".log"), state: nodeKilled})
+		f.nodes = append(f.nodes, &node{cfg: cfg, log: filepath.Join(dir, cfg.Name+".log"), dir: store, state: nodeKilled})
 	}
+	f.open, f.cancel = context.WithCancel(context.Background())
 	return f, nil
 }
 
@@ -113,6 +122,9 @@ const pollEvery = 50 * time.Millisecond
 
 // close ends all processes at once.
 func (f *fleet) close() {
+	f.cancel()
+	f.damaging.Lock() // A fault in progress may still restart its node.
+	defer f.damaging.Unlock()
 	for _, n := range f.nodes {
 		n.mu.Lock()
 		if n.state != nodeKilled {
@@ -199,12 +211,12 @@ var (
 // acts returns what can be done to nodes on this system, beside heal.
 func (f *fleet) acts() []string {
 	if canPause {
-		return []string{"kill", "pause", "cut"}
+		return []string{"kill", "pause", "cut", "damage"}
 	}
-	return []string{"kill", "cut"}
+	return []string{"kill", "cut", "damage"}
 }
 
-// act does something to a node: one of acts, or heal, which undoes it.
+// act does something to a node: one of acts, or heal, which undoes any but damage.
 func (f *fleet) act(act, name string) error {
 	i := slices.IndexFunc(f.nodes, func(n *node) bool { return n.cfg.Name == name })
 	if i < 0 {
@@ -214,6 +226,9 @@ func (f *fleet) act(act, name string) error {
 		return fmt.Errorf("%w action %q: want %s or heal", errNoSuch, act, strings.Join(f.acts(), ", "))
 	}
 	n := f.nodes[i]
+	if act == "damage" {
+		return f.damage(n)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.pointless(act) {

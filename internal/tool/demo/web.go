@@ -32,6 +32,8 @@ type chaosDoc struct {
 type chaosNode struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
+	// Damage says what was done to the node's store, until that is repaired or known to be harmless.
+	Damage string `json:"damage,omitempty"`
 }
 
 // noSniff has a browser trust Content-Type.
@@ -120,8 +122,13 @@ func (d *chaosDemo) show(w http.ResponseWriter, _ *http.Request) {
 		Acknowledged: c.Acknowledged, Lost: c.Lost, Refused: c.Refused, RefusedSeconds: c.Lately.Seconds(),
 		Notice: d.fleet.notice(), Acts: d.fleet.acts(), Bank: c.Bank,
 	}
+	damage := d.fleet.outstanding.Load()
 	for _, n := range d.fleet.nodes {
-		doc.Nodes = append(doc.Nodes, chaosNode{Name: n.cfg.Name, State: n.status()})
+		shown := chaosNode{Name: n.cfg.Name, State: n.status()}
+		if damage != nil && damage.node == shown.Name {
+			shown.Damage = damage.description
+		}
+		doc.Nodes = append(doc.Nodes, shown)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(doc) // who does not read it has gone
@@ -133,7 +140,7 @@ func (d *chaosDemo) do(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	case errors.Is(err, errNoSuch):
 		refuse(w, http.StatusNotFound, err.Error())
-	case errors.Is(err, errPointless):
+	case errors.Is(err, errPointless), errors.Is(err, errUnsafe):
 		refuse(w, http.StatusConflict, err.Error())
 	default:
 		refuse(w, http.StatusInternalServerError, err.Error())
