@@ -54,8 +54,8 @@ func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 // setTablesAside links the tables with keys of an incident's partitions into its directory.
 func (s *Store) setTablesAside(ctx context.Context, e *engine, in *incident) error {
 	e.lockAll()() // Writes that passed the gate before it closed have ended now.
-	if err := e.flush(ctx); err != nil {
-		return err
+	if err := e.flushMemTables(ctx); err != nil {
+		return e.mapError("flush", err)
 	}
 	dir := e.keptDir(in.Number)
 	if err := e.makeKeptDir(dir); err != nil {
@@ -83,21 +83,6 @@ func (c *config) makeKeptDir(dir string) error {
 		return unavailable(err)
 	}
 	return errors.Join(c.syncDir(c.path(keptName)), c.syncDir(c.dir))
-}
-
-// flush writes the memtables into tables.
-func (e *engine) flush(ctx context.Context) error {
-	flushed, err := e.db.AsyncFlush()
-	if err != nil {
-		return e.mapError("flush", err)
-	}
-	select {
-	case <-flushed:
-	case <-e.disk.ended:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return e.trusted()
 }
 
 // linkTables links the tables that overlap spans into a directory, and returns them. It starts again if a compaction
