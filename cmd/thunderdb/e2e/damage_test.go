@@ -1,13 +1,13 @@
 package e2e
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,10 +43,20 @@ func TestDamagedFiles(t *testing.T) {
 		{bitrot.Kind{File: bitrot.Log, Fault: bitrot.Cut}, afterCrash},
 		{bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Flip}, whileRunning},
 	} {
-		if outcome := c.run(trial); outcome == harmless {
-			t.Errorf("%v: the node has not noticed the damage", trial)
+		c.runUntilNoticed(trial)
+	}
+}
+
+// runUntilNoticed repeats a trial whose damage has hit bytes that the store no longer needs, such as a table that
+// a compaction has replaced.
+func (c *damagedCluster) runUntilNoticed(trial damageTrial) {
+	const attempts = 10
+	for range attempts {
+		if c.run(trial) != harmless {
+			return
 		}
 	}
+	c.t.Errorf("%v: the node has noticed no damage in %d attempts", trial, attempts)
 }
 
 // damagedCluster is three disk nodes that go through one trial after the other.
@@ -203,8 +213,12 @@ func (c *damagedCluster) awaitScrub(n *node, wasRunning bool) {
 		after = time.Now()
 	}
 	awaitEvery(c.t, time.Second, 3*time.Minute, func() error {
-		if scrubbed := lastScrub(n); !scrubbed.After(after) {
-			return fmt.Errorf("%s has last finished a scrub at %v", n.name, scrubbed)
+		st, err := n.status()
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(st.Members, func(m client.Member) bool { return m.Name == n.name && m.LastScrub.After(after) }) {
+			return fmt.Errorf("%s has not finished a scrub: %+v", n.name, st.Members)
 		}
 		return nil
 	})
@@ -224,20 +238,4 @@ func (c *damagedCluster) awaitOK() {
 		}
 		return nil
 	})
-}
-
-func lastScrub(n *node) time.Time {
-	var st struct {
-		Members []struct {
-			Name string
-			Last time.Time `json:"last_scrub"`
-		}
-	}
-	_ = json.Unmarshal([]byte(send(http.MethodGet, n.url("/v1/cluster"), "").body), &st)
-	for _, m := range st.Members {
-		if m.Name == n.name {
-			return m.Last
-		}
-	}
-	return time.Time{}
 }
