@@ -4,7 +4,7 @@ import { latest } from "./cluster.js";
 import { byId, bytes, count, duration, el, latency, put, rate, svg } from "./dom.js";
 import { history } from "./history.js";
 import { line } from "./line.js";
-import { isUp, order } from "./ring.js";
+import { isSetAside, isUp, order } from "./ring.js";
 
 const few = 6; // nodes, which have room for two lines each
 
@@ -49,9 +49,10 @@ const isExecutor = (name) => (latest.cluster.executors ?? []).some((executor) =>
  * @param {{damaged_file?: string, damaged_partitions?: number}} member
  * @returns {string}
  */
-function damageOf({ damaged_file: file, damaged_partitions: partitions = 0 }) {
+function damageOf(member) {
+  const { damaged_file: file, damaged_partitions: partitions } = member;
   if (!file) return "";
-  if (partitions === 0) return `${file} is damaged: all its keys`; // The whole store is set aside.
+  if (isSetAside(member)) return `${file} is damaged: all its keys`;
   if (!latest.ring) return `${file} is damaged`;
   const part = (100 * partitions) / latest.ring.partitions;
   return `${file} is damaged: ${part < 1 ? Number(part.toPrecision(1)) : Math.floor(part)}% of the keys`; // Status rounds alike.

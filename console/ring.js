@@ -14,19 +14,23 @@ export const order = new Intl.Collator("en", { numeric: true }).compare;
 
 export const isUp = (member) => member.status !== "down" && !member.silent && !member.trouble;
 
+/** @param {{damaged_file?: string, damaged_partitions?: number}} member */
+export const isSetAside = (member) => Boolean(member.damaged_file) && !member.damaged_partitions;
+
 // modelOf says of each member's part of the ring how many copies are here, on their way, or missing.
 export function modelOf(cluster, ring) {
   const next = ring.next ?? ring;
   const up = new Set(cluster.members.filter(isUp).map((member) => member.name));
+  const serving = new Set(cluster.members.filter((member) => isUp(member) && !isSetAside(member)).map((member) => member.name));
   const holders = (of, partition) => of.table[partition].map((at) => of.members[at].name);
   const arcs = next.members.map(({ name, zone }) => ({ name, zone, isUp: up.has(name), size: 0, parts: new Map() }));
   const model = { arcs, total: ring.partitions, copies: 0, here: 0, lacking: 0, unserved: 0, coming: 0 };
   for (let partition = 0; partition < ring.partitions; partition++) {
     const now = holders(ring, partition);
     const then = holders(next, partition);
-    const there = now.filter((name) => up.has(name)).length;
+    const there = now.filter((name) => serving.has(name)).length;
     const part = {
-      here: then.filter((name) => now.includes(name) && up.has(name)).length,
+      here: then.filter((name) => now.includes(name) && serving.has(name)).length,
       coming: then.filter((name) => !now.includes(name)).length,
       served: 2 * there > now.length,
       size: 0,
@@ -41,6 +45,10 @@ export function modelOf(cluster, ring) {
     model.lacking += there < now.length;
     model.unserved += !part.served;
     model.coming += part.coming;
+  }
+  if (cluster.members.some((member) => member.damaged_partitions)) { // Only their number is known, so the arcs omit them.
+    model.lacking = Math.max(model.lacking, cluster.under_replicated);
+    model.unserved = Math.max(model.unserved, cluster.unserved);
   }
   arcs.sort((a, b) => order(a.zone, b.zone) || order(a.name, b.name));
   const hosts = new Set(arcs.map(({ name }) => name.split(".")[0]));

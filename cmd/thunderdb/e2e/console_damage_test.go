@@ -39,6 +39,7 @@ func TestConsoleNamesADamagedFile(t *testing.T) {
 	s.see("#members tr:has(.damage) .name", victim.name)
 	s.see("#members .damage", done.Path+" is damaged: all its keys")
 	s.see("#why", done.Path)
+	s.wait(`document.querySelector("#ring").textContent.includes("of keys unavailable")`)
 	s.see("#members .scrub", "scrubbed")
 	s.count("main img", 0)
 	s.fits()
