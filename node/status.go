@@ -108,9 +108,11 @@ func storeDamage(d *health.Damage) StoreDamage {
 	if d == nil {
 		return StoreDamage{}
 	}
-	return StoreDamage{
-		DamagedPartitions: len(d.Partitions), DamagedFile: d.File(), DamageFound: d.Found, Scrubs: true, Scrubbed: d.Scrubbed,
+	out := StoreDamage{DamagedPartitions: len(d.Partitions), DamageFound: d.Found, Scrubs: true, Scrubbed: d.Scrubbed}
+	if d.AffectsKeys() {
+		out.DamagedFile = d.File()
 	}
+	return out
 }
 
 // StoreDamage returns the damage to this node's store. It does not wait for the disk.

@@ -26,8 +26,9 @@ func newRecoverCommand() *cobra.Command {
 		Use:   "recover",
 		Short: "Continue from the remaining keys after stores lost data",
 		Long: `Recover puts the remaining keys back into service after too many stores were
-rolled back or emptied for the cluster to rebuild them automatically. Run it
-once, against any node, when thunderdb status asks for it.
+rolled back, emptied or damaged for the cluster to rebuild them automatically.
+Run it once, against any node, when thunderdb status asks for it. If only some
+partitions are damaged, it touches no others.
 
 The newest surviving version of each key wins. Writes and deletes that no store
 has any more stay lost. Recover deletes nothing, and does nothing on a healthy

@@ -48,6 +48,10 @@ func (d *Damage) File() string {
 	return ""
 }
 
+// AffectsKeys reports whether partitions are closed or the store is set aside. Other damage, as to the expiry index,
+// needs no replica.
+func (d *Damage) AffectsKeys() bool { return len(d.Partitions) > 0 || d.setAside() != nil }
+
 // closed returns the partitions on which a member does not vote.
 func (v *View) closed(m *ring.Member) []int {
 	if d := v.Stats[m.Name].Damage; d != nil && UpIn(v.Pool)(m) {

@@ -101,8 +101,8 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		Do: "Run `thunderdb recover` to continue from them. It deletes nothing, but writes that no store has stay lost.",
 	}
 	if len(down) > 0 {
-		p.Do = fmt.Sprintf("Start %s%s, then run `thunderdb recover` to continue from the remaining keys. "+
-			"Recent writes may be missing. %s, add --force to continue without %[1]s. That loses the data that no other member holds.",
+		p.Do = fmt.Sprintf("Start %s%s. If this problem remains, run `thunderdb recover` to continue from the remaining keys. "+
+			"Recent writes may then be missing. %s, add --force to continue without %[1]s. That loses the data that no other member holds.",
 			list(down), deploymentOf(stats).withStartCommand(down...), lastResort)
 	}
 	if s == nil {

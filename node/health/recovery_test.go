@@ -27,7 +27,7 @@ func TestQuarantineNamesMissingMembers(t *testing.T) {
 	t.Parallel()
 	view := membership.NewView([]membership.Node{{Name: "a", Status: membership.Joining}})
 	got := WithDataLoss(nil, nil, view, map[string]Stats{"a": {Quarantine: Held}}, []string{"a", "b"})
-	if len(got) != 1 || got[0].State != Down || !strings.HasPrefix(got[0].Do, "Start b, then run `thunderdb recover`") {
+	if len(got) != 1 || got[0].State != Down || !strings.HasPrefix(got[0].Do, "Start b. If this problem remains, run `thunderdb recover`") {
 		t.Errorf("problems = %+v", got)
 	}
 }

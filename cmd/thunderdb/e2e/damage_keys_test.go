@@ -189,7 +189,7 @@ func listKeys(ctx context.Context, c *client.Client) (keys []string, err error) 
 	return keys, nil
 }
 
-// awaitOwnCopy waits until a node's own replica has every key.
+// awaitOwnCopy waits until a node's own replica has every key, and the node counts them correctly.
 func (k *acknowledgedKeys) awaitOwnCopy(n *node) {
 	k.t.Helper()
 	c := k.connect(n)
@@ -201,4 +201,21 @@ func (k *acknowledgedKeys) awaitOwnCopy(n *node) {
 		}
 		return err
 	})
+	k.repeat(func() error { return k.compareCount(n) })
+}
+
+// compareCount returns an error unless the status of a node has the right number of keys.
+func (k *acknowledgedKeys) compareCount(n *node) error {
+	const counters = 1
+	want := int64(len(k.values) + counters + k.locks)
+	st, err := n.status()
+	if err != nil {
+		return err
+	}
+	for _, m := range st.Members {
+		if m.Name == n.name && m.Keys != want {
+			return fmt.Errorf("%s counts %d keys, not %d", n.name, m.Keys, want)
+		}
+	}
+	return nil
 }
