@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -294,17 +295,24 @@ func TestRunningStoreWritesItsMetadataAndExpiryIndexAgain(t *testing.T) {
 	}
 }
 
-func TestExpiryDropsTheIndexKeysOfExcisedEntries(t *testing.T) {
+// Earlier releases take such an index key for corruption, and expire nothing after it.
+func TestExcisedEntriesLeaveNoKeysInTheExpiryIndex(t *testing.T) {
 	t.Parallel()
 	d, _, others := settled(t)
 	mustRemove(t, d.cfg.fs, others[0])
 	s := mustOpen(t, d.cfg)
 	defer s.Close()
 	awaitContained(t, s)
-	_, err := s.Expire(t.Context(), farFuture, 1000)
+	due, err := s.now.Load().engine.due(farFuture, math.MaxInt)
 	must(t, err)
-	if due, err := s.now.Load().engine.due(farFuture, 1); err != nil || len(due) > 0 {
-		t.Errorf("the index still has %q: %v", due, err)
+	if len(due) == 0 {
+		t.Error("the index has lost the keys of the other partitions")
+	}
+	for _, indexed := range due {
+		_, partition, key, err := parseExpiryKey(indexed)
+		if err != nil || s.cfg.gate.IsClosed(partition) {
+			t.Fatalf("the index still has %q of partition %d: %v", key, partition, err)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 		}
 	}
 	if err := e.excise(ctx, damaged); err != nil {
+		return err
+	}
+	if err := e.unindex(damaged.Closed); err != nil {
 		return err
 	}
 	return s.incidents.update(func(h *history) {
@@ -146,4 +150,49 @@ func (e *engine) excise(ctx context.Context, x extent) error {
 		failed = errors.Join(failed, e.writeAllMeta(e.meta))
 	}
 	return errors.Join(failed, e.trusted())
+}
+
+// unindex deletes the keys of closed partitions from the expiry index. Earlier releases would take them for corruption
+// after a rollback. It needs no lock, because nobody writes to these partitions yet.
+func (e *engine) unindex(closed []int) error {
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: expirySpan.Start, UpperBound: expirySpan.End})
+	if err != nil {
+		return e.mapError("read the expiry index", err)
+	}
+	defer func() { _ = it.Close() }() // Its error is checked below.
+	var stale [][]byte
+	for ok := it.First(); ok; ok = it.Next() {
+		_, partition, _, err := parseExpiryKey(it.Key())
+		if err != nil {
+			return e.corrupt(err)
+		}
+		if _, found := slices.BinarySearch(closed, partition); found {
+			stale = append(stale, bytes.Clone(it.Key()))
+		}
+		if len(stale) < pieceKeys {
+			continue
+		}
+		if err := e.deleteIndexKeys(stale); err != nil {
+			return err
+		}
+		stale = nil
+	}
+	if err := it.Error(); err != nil {
+		return e.mapError("read the expiry index", err)
+	}
+	return e.deleteIndexKeys(stale)
+}
+
+func (e *engine) deleteIndexKeys(keys [][]byte) error {
+	batch := e.db.NewBatch()
+	defer batch.Close()
+	for _, key := range keys {
+		if err := batch.Delete(key, nil); err != nil {
+			return e.mapError("write the expiry index", err)
+		}
+	}
+	if err := e.db.Apply(batch, pebble.Sync); err != nil {
+		return e.mapError("write the expiry index", err)
+	}
+	return e.trusted()
 }

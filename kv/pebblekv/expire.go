@@ -258,7 +258,7 @@ func (w *work) sweepKey(indexed []byte, now int64) (bool, error) {
 		return false, err
 	}
 	if old == nil || old.Deleted || old.Expires != expires {
-		// A write has removed this key of the index in between, or the entry was excised with a damaged table.
+		// A write has removed this key of the index in between. A recount may have added it again.
 		return false, w.batch.Delete(indexed, nil)
 	}
 	if old.Live(now) {

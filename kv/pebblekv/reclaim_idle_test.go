@@ -3,9 +3,11 @@ package pebblekv
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -312,7 +314,7 @@ func TestFailedPassContinuesAndBacksOff(t *testing.T) {
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		name := unreadable.Load()
 		if name != nil && op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, *name) {
-			return errorfs.ErrInjected
+			return &os.PathError{Op: "read", Path: op.Path, Err: syscall.ENOMEM} // The store would cut out damage.
 		}
 		return nil
 	}))

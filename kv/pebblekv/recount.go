@@ -22,8 +22,11 @@ const (
 // was excised, it also fills that again. Clients go on writing, because the correction is a difference.
 func (s *Store) recount(ctx context.Context, e *engine) error {
 	due := s.incidents.load()
-	if !due.Recount || e.readOnly {
+	if !due.Recount {
 		return nil
+	}
+	if e.readOnly {
+		return e.room.refusal()
 	}
 	unlock := e.lockAll()
 	snapshot := e.db.NewSnapshot()

@@ -83,7 +83,10 @@ var errNewSuspect = errors.New("another table is suspect")
 func (s *Store) containDamage(ctx context.Context) {
 	backoff := sleep.Backoff{First: s.cfg.pace.roomCheck, Max: 30 * s.cfg.pace.lastRetry}
 	for failures := 0; ctx.Err() == nil; {
-		err := s.readOnce(ctx, func(e *engine) error { return s.containOnce(ctx, e) })
+		var err error
+		if s.hasDamageToContain() {
+			err = s.readOnce(ctx, func(e *engine) error { return s.containOnce(ctx, e) })
+		}
 		if err == nil || errors.Is(err, errNewSuspect) {
 			failures = 0
 			s.cfg.suspects.hindrance.Store(nil)
@@ -101,6 +104,11 @@ func (s *Store) containDamage(ctx context.Context) {
 		sleep.For(ctx, backoff.Delay(failures))
 		failures++
 	}
+}
+
+func (s *Store) hasDamageToContain() bool {
+	h := s.incidents.load()
+	return len(s.cfg.suspects.list()) > 0 || len(h.tableIncidents()) > 0 || h.Recount
 }
 
 func (s *Store) containOnce(ctx context.Context, e *engine) error {

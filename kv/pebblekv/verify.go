@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -40,8 +41,18 @@ func (c *config) lostUnlessTransient(file string, err error) error {
 	return lost(file, err)
 }
 
-// verifyDatabase returns a *damage.LossError if the database lacks something that was synced to it.
+// verifyDatabase returns a *damage.LossError if the database lacks something that was synced to it. That verdict is
+// final, so it must repeat: a disk that is coming back from a failure can fail single reads.
 func (c *config) verifyDatabase() (verified, error) {
+	known, err := c.verifyOnce()
+	if !errors.As(err, new(*damage.LossError)) {
+		return known, err
+	}
+	time.Sleep(c.pace.roomCheck)
+	return c.verifyOnce()
+}
+
+func (c *config) verifyOnce() (verified, error) {
 	dir := c.path(databaseName)
 	desc, err := pebble.Peek(dir, c.fs)
 	if err != nil {

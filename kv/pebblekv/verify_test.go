@@ -5,13 +5,16 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
@@ -302,5 +305,23 @@ func TestReopeningReportsALoss(t *testing.T) {
 	<-damage.LossOf(s).Lost()
 	if _, err := s.Get(t.Context(), last.Key, nil); !errors.Is(err, kv.ErrLost) {
 		t.Errorf("Get returns %v", err)
+	}
+}
+
+func TestOneFailedReadOfTheLogIsNoLoss(t *testing.T) {
+	t.Parallel()
+	d := newLoggedFixture(t, true)
+	log := d.newest(t, ".log")
+	var failed atomic.Bool
+	d.cfg.fs = errorfs.Wrap(d.cfg.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileRead && op.Path == log && !failed.Swap(true) {
+			return &os.PathError{Op: "read", Path: op.Path, Err: syscall.EIO}
+		}
+		return nil
+	}))
+	s := mustOpen(t, d.cfg)
+	defer s.Close()
+	if found := s.DamageControl().Report().Found; !failed.Load() || found > 0 {
+		t.Errorf("a read has failed: %t; the store has found %d damaged files", failed.Load(), found)
 	}
 }
