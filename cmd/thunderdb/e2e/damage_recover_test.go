@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -10,11 +12,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
 )
 
-// onlyCopy is a single disk node, all of whose keys are in one table.
+// onlyCopy is a single disk node, all of whose keys are in tables.
 type onlyCopy struct {
 	*node
 	t      *testing.T
@@ -31,7 +34,7 @@ func stoppedOnlyCopy(t *testing.T, program string) *onlyCopy {
 	o.start()
 	awaitMembers(t, []*node{o.node}, 1)
 	o.keys = newAcknowledgedKeys(t, o.random, o.node)
-	o.restartAs(program) // Opening writes the log into a table.
+	o.restartAs(program) // Opening writes the log into tables.
 	awaitMembers(t, []*node{o.node}, 1)
 	if err := o.stop(); err != nil {
 		t.Fatal(err)
@@ -41,9 +44,9 @@ func stoppedOnlyCopy(t *testing.T, program string) *onlyCopy {
 }
 
 // tables returns the paths of all tables under the node's directory, with their sizes.
-func (o *onlyCopy) tables() map[string]int64 {
+func (n *node) tables() map[string]int64 {
 	sizes := map[string]int64{}
-	err := filepath.WalkDir(o.dir, func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(n.dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".sst") {
 			return err
 		}
@@ -54,25 +57,32 @@ func (o *onlyCopy) tables() map[string]int64 {
 		return err
 	})
 	if err != nil {
-		o.t.Fatal(err)
+		n.t.Fatal(err)
 	}
 	return sizes
 }
 
-// damageOneBlock flips a bit in the middle of the largest table.
-func (o *onlyCopy) damageOneBlock() (path string) {
-	sizes := o.tables()
-	for candidate, size := range sizes {
-		if size > sizes[path] {
-			path = candidate
+// damageValue flips a bit of one key's value in each table that has it, because some tables may be obsolete.
+func (n *node) damageValue(keys *acknowledgedKeys) {
+	for _, key := range slices.Sorted(maps.Keys(keys.values)) {
+		damaged := false
+		for path := range n.tables() {
+			data := []byte(read(n.t, path))
+			at := bytes.Index(data, []byte(keys.values[key]))
+			if at < 0 {
+				continue
+			}
+			data[at] ^= 1
+			if err := os.WriteFile(path, data, 0o600); err != nil {
+				n.t.Fatal(err)
+			}
+			damaged = true
+		}
+		if damaged {
+			return
 		}
 	}
-	data := []byte(read(o.t, path))
-	data[len(data)/2] ^= 1
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		o.t.Fatal(err)
-	}
-	return path
+	n.t.Fatalf("no table of %s has an uncompressed value", n.name)
 }
 
 // missingKeys fails the test for a wrong value or an error, and returns how many keys are gone.
@@ -102,7 +112,7 @@ func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 	if err := mentions(o.logText(), filepath.Base(done.Path)+" is damaged", "No file was deleted"); err != nil {
 		t.Error(err)
 	}
-	if after := o.tables(); fmt.Sprint(after) != fmt.Sprint(before) {
+	if after := o.tables(); !maps.Equal(after, before) {
 		t.Fatalf("the tables were %v, and are now %v", before, after)
 	}
 
@@ -123,10 +133,10 @@ func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 	t.Parallel()
 	o := stoppedOnlyCopy(t, binary)
-	path := o.damageOneBlock()
+	o.damageValue(o.keys)
 
 	o.start()
-	o.awaitStatusSays("DOWN", filepath.Base(path), "thunderdb recover")
+	o.awaitStatusSays("DOWN", ".sst", "thunderdb recover")
 	o.keys.checkUnlessUnavailable(o.node)
 
 	// The previous release would serve the emptied partitions.
@@ -136,7 +146,7 @@ func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 
 	o.program = binary
 	o.start()
-	o.awaitStatusSays("DOWN", filepath.Base(path), "thunderdb recover")
+	o.awaitStatusSays("DOWN", ".sst", "thunderdb recover")
 	o.succeed("recover")
 	missing := o.missingKeys()
 	if most := len(o.keys.values) / 5; missing == 0 || missing > most {
@@ -169,4 +179,60 @@ func TestRollbackIsNotTakenForDamage(t *testing.T) {
 	if log := o.logText(); strings.Contains(log, "damaged") {
 		t.Errorf("the node reports damage:\n%s", log)
 	}
+}
+
+// closePartitions makes a node find a damaged table, which it cannot repair while another member is down.
+func (c *damagedCluster) closePartitions(n *node) {
+	c.t.Helper()
+	n.restartAs(binary) // Opening writes the log into tables.
+	c.awaitReady(n)
+	c.halt(n, false)
+	n.damageValue(c.keys)
+	n.start()
+	n.awaitLogged("its partitions are unavailable on this node")
+}
+
+// Only n1 and n2 have the latest writes, and only n1's files, which it has set aside, can still give them.
+func TestRecoverReadsFilesThatWereSetAsideBesideDamagedPartitions(t *testing.T) {
+	t.Parallel()
+	c := newDamagedCluster(t, 2)
+	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
+	c.halt(n3, true)
+	c.keys.change(n1)
+	c.closePartitions(n2)
+	c.halt(n1, false)
+	c.inflict(n1, bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Cut})
+	n1.start()
+	n3.start()
+	n3.awaitStatusSays("DOWN", "the store of n1 lost data", "n2 has a damaged file")
+	// A repair of n2 would let n1 discard its files, so the first step must be theirs.
+	through := c.keys.connect(n3)
+	defer through.Close()
+	await(t, time.Minute, func() error {
+		return mentions(fmt.Sprint(through.Recover(t.Context(), false)), "continuing from the remaining data")
+	})
+	n1.awaitLogged("the keys in the damaged files will be merged")
+	n3.succeed("recover")
+	c.awaitOK()
+	c.keys.check(n3)
+}
+
+func TestRemovedNodeWithDamagedPartitionsRejoins(t *testing.T) {
+	t.Parallel()
+	c := newDamagedCluster(t, 3)
+	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
+	c.keys.awaitOwnCopy(n1)
+	c.keys.awaitOwnCopy(n3)
+	c.halt(n3, true)
+	c.closePartitions(n2)
+	c.halt(n2, true)
+	n3.start()
+	n1.awaitStatusSays("n2 has been down")
+	c.awaitReady(n3)
+	n1.succeed("forget", "n2")
+	awaitMembers(t, []*node{n1, n3}, 2)
+	n2.start()
+	n2.awaitLogged("this node was removed from the cluster")
+	c.awaitOK()
+	c.keys.awaitOwnCopy(n2)
 }

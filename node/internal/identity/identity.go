@@ -8,7 +8,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -116,7 +119,7 @@ func Save(ctx context.Context, meta kv.Metadata, id Identity) error {
 // Reset deletes the store's entries and cluster state, and gives it a new storage ID.
 func Reset(ctx context.Context, store kv.Store, name string, partitions int) error {
 	partitions = cmp.Or(partitions, kv.DefaultPartitions)
-	if err := kv.EmptyAll(ctx, store, partitions); err != nil {
+	if err := empty(ctx, store, partitions); err != nil {
 		return fmt.Errorf("empty the store: %w", err)
 	}
 	meta, ok := store.(kv.Metadata)
@@ -127,4 +130,32 @@ func Reset(ctx context.Context, store kv.Store, name string, partitions int) err
 		return fmt.Errorf("empty the store: %w", err)
 	}
 	return Save(ctx, meta, Identity{Node: name, Storage: rand.Uint64()})
+}
+
+const (
+	// isolationPatience is how long Reset waits for a store to cut out damage that it has just found.
+	isolationPatience = time.Minute
+	isolationPoll     = 250 * time.Millisecond
+)
+
+// empty deletes all entries, and reopens the damaged partitions: a store without entries has none to repair.
+func empty(ctx context.Context, store kv.Store, partitions int) error {
+	control := damage.Of(store)
+	if control == nil {
+		return kv.EmptyAll(ctx, store, partitions)
+	}
+	for began := time.Now(); ; {
+		emptied, epoch := control.Gate().Emptied()
+		err := kv.EmptyAll(damage.Repairing(ctx), store, partitions)
+		if err == nil {
+			err = control.Repaired(emptied, epoch)
+		}
+		if closed := control.Gate().Closed(); err == nil && len(closed) > 0 {
+			err = control.Gate().Check(ctx, closed[0])
+		}
+		mayPass := errors.Is(err, damage.ErrPartition) && time.Since(began) < isolationPatience
+		if !mayPass || !sleep.For(ctx, isolationPoll) {
+			return err
+		}
+	}
 }

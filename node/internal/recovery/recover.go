@@ -88,13 +88,14 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	case len(d.missing) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "unavailable members may have newer data: start %s, "+
 			"or as a last resort run `thunderdb recover --force`, which loses the data that only they hold", strings.Join(d.missing, ", "))
-	case len(partitions) > 0:
-		err = r.acceptAll(ctx, s, partitions)
 	case self.Cluster == "" && len(view.Foreign()) > 0 && !force:
 		return validate.Errorf(topology.ErrBlocked, "%s has lost the addresses of its peers: restart it with --join, "+
 			"or as a last resort run `thunderdb recover --force`, which starts a separate cluster without their data", r.Self.Name)
 	case d.held:
 		_, err = r.orderAll(ctx, d.order)
+	case len(partitions) > 0:
+		// This comes second. A quarantined node would take the recovered members for intact, and discard its keys.
+		err = r.acceptAll(ctx, s, partitions)
 	case len(d.missing) > 0:
 		return validate.Errorf(topology.ErrBlocked, "too few members are left: start %s, "+
 			"or as a last resort run `thunderdb forget %s --force`, which loses the data that only they hold",
