@@ -27,7 +27,15 @@ const lastValue = "the last acknowledged value"
 func newLoggedFixture(t *testing.T, crash bool) *fixture {
 	t.Helper()
 	d := newFixture(t)
-	s := mustOpen(t, d.cfg)
+	var crashed atomic.Bool
+	cfg := d.cfg
+	cfg.fs = errorfs.Wrap(cfg.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if crashed.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			return &os.PathError{Op: "write", Path: op.Path, Err: syscall.EIO}
+		}
+		return nil
+	}))
+	s := mustOpen(t, cfg)
 	must(t, s.DamageControl().(damage.LossControl).SetReplicated(true))
 	must(t, s.SaveMeta(t.Context(), "identity", []byte("n1")))
 	for n := range 12 {
@@ -38,12 +46,10 @@ func newLoggedFixture(t *testing.T, crash bool) *fixture {
 		must(t, put(s, e))
 		d.model.acknowledged([]kv.Entry{e})
 	}
-	if crash {
-		e := s.replace(&condition{err: kv.ErrClosed}).engine
-		e.disk.fail(&fault{op: "crash", err: syscall.EIO}) // Nothing more reaches the disk.
-		e.close()
+	crashed.Store(crash)
+	if err := s.Close(); err != nil && !crash {
+		t.Fatal(err)
 	}
-	must(t, s.Close())
 	return d
 }
 
