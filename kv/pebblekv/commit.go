@@ -87,7 +87,7 @@ func (w *work) commit(sync bool) error {
 // send lets Pebble show the batch, and write it to its log.
 func (w *work) send(sync bool) error {
 	if w.delta != (counts{}) {
-		if err := w.batch.Merge(countsKey, w.delta.append(nil), nil); err != nil {
+		if err := w.batch.Merge(countsKey, w.delta.encode(), nil); err != nil {
 			return w.mapError("write counts", err)
 		}
 	}

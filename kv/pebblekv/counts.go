@@ -35,7 +35,8 @@ func (c counts) minus(d counts) counts {
 	return counts{entries: c.entries - d.entries, keys: c.keys - d.keys, bytes: c.bytes - d.bytes}
 }
 
-func (c counts) append(dst []byte) []byte {
+func (c counts) encode() []byte {
+	dst := make([]byte, 0, countsSize)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.entries))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.keys))
 	return binary.BigEndian.AppendUint64(dst, uint64(c.bytes))
@@ -112,4 +113,4 @@ func (s *countsSum) MergeNewer(value []byte) error {
 
 func (s *countsSum) MergeOlder(value []byte) error { return s.MergeNewer(value) }
 
-func (s *countsSum) Finish(bool) ([]byte, io.Closer, error) { return s.append(nil), nil, nil }
+func (s *countsSum) Finish(bool) ([]byte, io.Closer, error) { return s.encode(), nil, nil }

@@ -15,7 +15,7 @@ func TestLayout(t *testing.T) {
 		"early expiry":  {appendExpiryTime(nil, -1), []byte("\x03\x7f\xff\xff\xff\xff\xff\xff\xff")},
 		"metadata":      {metaKey("id"), []byte("\x02id")},
 		"counts":        {countsKey, []byte("\x01")},
-		"counts' value": {counts{1, 2, -1}.append(nil), []byte("\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x02\xff\xff\xff\xff\xff\xff\xff\xff")},
+		"counts' value": {counts{1, 2, -1}.encode(), []byte("\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x02\xff\xff\xff\xff\xff\xff\xff\xff")},
 		"format":        {[]byte(formatText(1, 4096)), []byte("ThunderDB disk store\nformat 1\npartitions 4096\n")},
 	} {
 		if !bytes.Equal(c.got, c.want) {

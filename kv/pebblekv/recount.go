@@ -50,7 +50,7 @@ func (s *Store) recount(ctx context.Context, e *engine) error {
 			return ctx.Err()
 		}
 	}
-	if err := e.db.Merge(countsKey, r.sum.minus(saved).append(nil), pebble.Sync); err != nil {
+	if err := e.db.Merge(countsKey, r.sum.minus(saved).encode(), pebble.Sync); err != nil {
 		return e.mapError("write counts", err)
 	}
 	e.ledger.add(r.sum.minus(inMemory))
