@@ -163,7 +163,8 @@ func (e *engine) openDB(known verified) (err error) {
 	opts := e.pebble(e.disk, e.memory, e.room.total(), e.readOnly)
 	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
 	opts.FS = checkedFS{FS: opts.FS, disk: e.disk, suspects: e.suspects}
-	if e.db, err = pebble.Open(path, opts); err == nil {
+	e.db, err = pebble.Open(path, opts)
+	if err == nil {
 		return nil
 	}
 	inconsistent := e.inconsistentTables(err)
@@ -174,7 +175,8 @@ func (e *engine) openDB(known verified) (err error) {
 		return err
 	}
 	opts.DisableConsistencyCheck = true
-	if e.db, err = pebble.Open(path, opts); err != nil {
+	e.db, err = pebble.Open(path, opts)
+	if err != nil {
 		return e.mapOpen(err)
 	}
 	return nil
@@ -182,7 +184,8 @@ func (e *engine) openDB(known verified) (err error) {
 
 // load reads what is kept in memory. A node cannot vote without its metadata, so damage to that is a loss.
 func (e *engine) load() (err error) {
-	if e.meta, err = e.readAllMeta(); err == nil {
+	e.meta, err = e.readAllMeta()
+	if err == nil {
 		e.ledger.sum, err = e.readCounts(e.db)
 	}
 	if !errors.Is(err, kv.ErrCorrupt) {

@@ -109,7 +109,8 @@ func (s *Store) openFirst() (*engine, error) {
 	}
 	s.cfg.keepPrivate() // only now is it known to be a store's
 	var intact bool
-	if s.incidents, intact, err = loadIncidents(&s.cfg, state == underRepair); err != nil {
+	s.incidents, intact, err = loadIncidents(&s.cfg, state == underRepair)
+	if err != nil {
 		return nil, err
 	}
 	switch {

@@ -149,7 +149,8 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	if r.Promises, err = loadPromises(ctx, cfg.Meta, time.Now()); err != nil {
 		return nil, err
 	}
-	if r.refills, err = loadRefillFloor(ctx, cfg.Meta, cfg.Partitions); err != nil {
+	r.refills, err = loadRefillFloor(ctx, cfg.Meta, cfg.Partitions)
+	if err != nil {
 		return nil, err
 	}
 	r.loadFloor(cfg.HLC)

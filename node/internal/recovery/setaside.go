@@ -33,7 +33,8 @@ func QuarantineSetAside(ctx context.Context, store kv.Store, meta kv.Metadata, n
 		return fmt.Errorf("quarantine the store: %w", err)
 	}
 	record.Format = quarantineFormat
-	if record.Storage, err = identity.Renew(ctx, meta); err != nil {
+	record.Storage, err = identity.Renew(ctx, meta)
+	if err != nil {
 		return err
 	}
 	if err := kv.SaveJSON(ctx, meta, quarantineName, "the quarantine record", record); err != nil {

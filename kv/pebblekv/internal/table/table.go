@@ -46,7 +46,8 @@ func Open(f vfs.File, path string, opts sstable.ReaderOptions) (*Table, error) {
 }
 
 func (t *Table) readIndex() (err error) {
-	if t.layout, err = t.Layout(); err != nil {
+	t.layout, err = t.Layout()
+	if err != nil {
 		return err
 	}
 	if !t.layout.Format.BlockColumnar() {
