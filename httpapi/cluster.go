@@ -224,6 +224,6 @@ func memberDocument(m *node.MemberState) client.Member {
 		Requests: m.Requests, RequestMicros: m.RequestMicros, Repaired: m.Repaired,
 		StoreBytes: m.StoreBytes, StoreLimit: m.StoreLimit, Tombstones: m.Tombstones,
 		DamagedFile: m.DamagedFile, DamagedPartitions: m.DamagedPartitions, DamageFound: m.DamageFound,
-		Scrubs: m.Scrubs, LastScrub: m.Scrubbed.UTC().Truncate(time.Second),
+		Scrubs: m.Scrubs, LastScrub: m.LastScrub.UTC().Truncate(time.Second),
 	}
 }

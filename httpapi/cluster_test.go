@@ -113,7 +113,7 @@ func TestClusterReportsDamageOnlyForStoresThatScrub(t *testing.T) {
 	f.status.Members = []node.MemberState{
 		{Name: "n1", Status: "alive", StoreDamage: node.StoreDamage{
 			DamagedFile: "d1/000004.sst", DamagedPartitions: 12, DamageFound: 2,
-			Scrubs: true, Scrubbed: time.Date(2033, 5, 18, 5, 33, 20, 7, time.FixedZone("", 7200)),
+			Scrubs: true, LastScrub: time.Date(2033, 5, 18, 5, 33, 20, 7, time.FixedZone("", 7200)),
 		}},
 		{Name: "n2", Status: "alive", StoreDamage: node.StoreDamage{Scrubs: true}},
 		{Name: "n3", Status: "alive"},

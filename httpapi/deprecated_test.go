@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"math/rand"
 	"net/http"
 	"reflect"
 	"testing"
 	"testing/quick"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,16 +52,28 @@ func TestDeprecatedBodyBytes(t *testing.T) {
 // MemberState.Software rules out a struct conversion, which the compiler would check.
 func TestMemberDocumentCopiesEveryField(t *testing.T) {
 	t.Parallel()
-	err := quick.Check(func(m node.MemberState) bool {
+	random := rand.New(rand.NewSource(1))
+	for range 100 {
+		m := randomMemberState(random)
 		for field, value := range reflect.ValueOf(memberDocument(&m)).Fields() {
 			if !value.Equal(reflect.ValueOf(m).FieldByName(field.Name)) {
-				t.Logf("%s is not copied", field.Name)
-				return false
+				t.Fatalf("%s is not copied", field.Name)
 			}
 		}
-		return true
-	}, nil)
-	if err != nil {
-		t.Error(err)
 	}
+}
+
+// randomMemberState sets the fields one by one, because package quick cannot generate a time.
+func randomMemberState(random *rand.Rand) (m node.MemberState) {
+	for _, field := range reflect.VisibleFields(reflect.TypeOf(m)) {
+		if field.Anonymous {
+			continue
+		}
+		value := reflect.ValueOf(time.Unix(int64(random.Uint32()), 0).UTC())
+		if field.Type != value.Type() {
+			value, _ = quick.Value(field.Type, random)
+		}
+		reflect.ValueOf(&m).Elem().FieldByIndex(field.Index).Set(value)
+	}
+	return m
 }

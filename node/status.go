@@ -97,10 +97,10 @@ type StoreDamage struct {
 	DamagedFile string
 	// DamageFound counts the damaged files in the life of the store.
 	DamageFound int64
-	// Scrubs reports whether the store verifies its files in the background. Scrubbed is when it last
+	// Scrubs reports whether the store verifies its files in the background. LastScrub is when it last
 	// finished, or zero.
-	Scrubs   bool
-	Scrubbed time.Time
+	Scrubs    bool
+	LastScrub time.Time
 }
 
 // storeDamage converts a node's report, which is nil if its store detects no damage.
@@ -108,7 +108,7 @@ func storeDamage(d *health.Damage) StoreDamage {
 	if d == nil {
 		return StoreDamage{}
 	}
-	out := StoreDamage{DamagedPartitions: len(d.Partitions), DamageFound: d.Found, Scrubs: true, Scrubbed: d.Scrubbed}
+	out := StoreDamage{DamagedPartitions: len(d.Partitions), DamageFound: d.Found, Scrubs: true, LastScrub: d.Scrubbed}
 	if d.AffectsKeys() {
 		out.DamagedFile = d.File()
 	}

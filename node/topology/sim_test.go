@@ -63,6 +63,7 @@ type simOp struct {
 	live []*ring.Ring
 	gone func(storage uint64) bool
 	got  map[uint64]bool
+	read uint64 // It is the version that its node read when it began.
 }
 
 func newSim(t *testing.T, seed uint64, rings map[string]*ring.Ring) *sim {
@@ -328,12 +329,13 @@ func (n *simNode) ack() {
 	if !n.led.takesPart() {
 		return
 	}
-	v := n.led.hi()
+	reached := Progress{Ack: n.led.hi(), Done: n.led.Read}
 	for _, op := range n.ops {
-		v = min(v, op.live[len(op.live)-1].Version())
+		reached.Ack = min(reached.Ack, op.live[len(op.live)-1].Version())
+		reached.Done = min(reached.Done, op.read)
 	}
 	n.update(func(h *hardState) error {
-		h.raise(Progress{Ack: v})
+		h.raise(reached)
 		return nil
 	})
 }

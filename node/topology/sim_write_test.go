@@ -14,7 +14,7 @@ func (n *simNode) write() {
 	if n.sim.writes == simWrites || !n.led.takesPart() {
 		return
 	}
-	op := &simOp{bit: 1 << n.sim.writes, live: n.sim.ringsOf(n.led), got: map[uint64]bool{}, gone: gone(n.led.newest())}
+	op := &simOp{bit: 1 << n.sim.writes, live: n.sim.ringsOf(n.led), read: n.led.Read, got: map[uint64]bool{}, gone: gone(n.led.newest())}
 	n.sim.writes++
 	n.ops = append(n.ops, op)
 	know := n.knowledge()
