@@ -264,7 +264,7 @@ func TestUnsyncedIsNotShown(t *testing.T) {
 	var armed atomic.Bool
 	syncing, release := make(chan struct{}), make(chan struct{})
 	cfg := crashConfig(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if isSync(op) && armed.CompareAndSwap(true, false) {
+		if isSync(op) && strings.HasSuffix(op.Path, ".log") && armed.CompareAndSwap(true, false) {
 			close(syncing)
 			<-release
 		}
