@@ -219,3 +219,31 @@ func TestRepairedPartitionKeepsItsPromisesAcrossARestart(t *testing.T) {
 		}
 	})
 }
+
+// With two replicas, no round can resolve a promise of the damaged one before its repair has completed.
+func TestRepairIsNotBlockedByItsOwnPromise(t *testing.T) {
+	t.Parallel()
+	twoReplicas := withDamage
+	twoReplicas.Replicas = 2
+	scenario(t, twoReplicas, func(t *testing.T, c *Cluster) {
+		fillPartitions(t, c)
+		r := c.Node("n1").Ring()
+		replicas := r.Replicas(partitionOfKey("k1")[0])
+		owner := r.Members()[replicas[0]].Name
+		other := r.Members()[replicas[1]].Name
+		c.Pass(2 * time.Second) // The update then needs a prepare round.
+		c.FailStore(owner, kv.ErrFull)
+		c.FailStore(other, kv.ErrFull)
+		update := kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: []byte("k1"), Value: []byte("new")}, If: &kv.Condition{MatchAny: true}}
+		if reply := c.Do(t.Context(), owner, &update); reply.Err == nil {
+			t.Fatal("a conditional write has succeeded on full stores")
+		}
+		c.damage(owner, partitionOfKey("k1"), nil)()
+		c.FailStore(owner, nil)
+		c.FailStore(other, nil)
+		awaitRepaired(c, owner)
+		if got, err := c.Get(other, "k1", ""); err != nil || got != "v" {
+			t.Errorf("the key reads %q, %v", got, err)
+		}
+	})
+}

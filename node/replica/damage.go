@@ -25,6 +25,9 @@ func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 	}
 	r.flushes.hlc.Observe(floor)
 	r.floor.raise(partitions, floor)
+	// Unlike the floor, a promise also refuses the entry that the sources agree on. With two replicas, no round could
+	// end it before the repair.
+	r.Promises.dropBelow(floor, func(key []byte) bool { return slices.Contains(partitions, kv.Partition(key, r.partitions)) })
 	r.Log.Forget()
 	for _, p := range partitions {
 		r.trees.Forget(p)

@@ -106,6 +106,17 @@ func (p *Promises) met(key []byte, held kv.Version) {
 	}
 }
 
+// dropBelow ends the promises that a floor has replaced for some keys.
+func (p *Promises) dropBelow(floor uint64, hasFloor func(key []byte) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for key, made := range p.byKey {
+		if made.version.Time < floor && hasFloor([]byte(key)) {
+			delete(p.byKey, key)
+		}
+	}
+}
+
 // Drop ends what was promised for a key that this node is no replica of.
 func (p *Promises) Drop(key []byte) {
 	p.mu.Lock()

@@ -101,6 +101,7 @@ func (d damageRules) heal(m model, i int, step func(string, *model)) {
 	case phaseDamaged:
 		r.healing.floor = d.floorOf(*r)
 		r.floor = max(r.floor, r.healing.floor)
+		r.promised = false // The floor takes its place.
 		r.healing.phase = phaseDraining
 		step("raises its floor", &m)
 	case phaseDraining:
