@@ -87,21 +87,6 @@ func (c *Cluster) reach(ctx context.Context, name string, do func(context.Contex
 	return err
 }
 
-// awaitRunning waits until a host is not paused. Its error is ctx's.
-func (n *Network) awaitRunning(ctx context.Context, name string) error {
-	for {
-		n.mu.Lock()
-		paused, wake := n.paused[name], n.wake.wait()
-		n.mu.Unlock()
-		if !paused {
-			return nil
-		}
-		if err := sleepUntil(ctx, never, wake); err != nil {
-			return err
-		}
-	}
-}
-
 // Put puts a value through a node. need is "", "one" or "all".
 func (c *Cluster) Put(name, key, value, need string) error {
 	return c.doAt(name, need, kv.Put, key, []byte(value)).Err

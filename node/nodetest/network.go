@@ -1,304 +1,119 @@
 package nodetest
 
 import (
-	"math/rand/v2"
-	"slices"
-	"sync"
-	"time"
+	"context"
+	"net"
 
 	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/base/simnet"
 )
 
-// Cut is how a direction of the network fails.
-type Cut int
+// This file is the public part of package simnet. Network and Host are wrappers and not aliases, so that
+// the rest of simnet does not become public API.
+
+// Cut is how one direction between two hosts fails.
+type Cut = simnet.Cut
 
 // The kinds of cut.
 const (
-	// Open is no cut.
-	Open Cut = iota
-	// Stall loses every packet: nobody is told, bytes wait to be sent again, and
-	// arrive when the cut heals, where the connection is still there by then.
-	Stall
+	// Open means that the direction works.
+	Open = simnet.Open
+	// Stall silently drops every packet. The bytes of a connection that is still open arrive after Heal.
+	Stall = simnet.Stall
 	// Break resets connections, and refuses new ones.
-	Break
+	Break = simnet.Break
 )
 
-var cutNames = map[Cut]string{Open: "no cut", Stall: "packets are dropped", Break: "connections are reset"}
+// Transit is the latency and loss of one direction. A packet takes Delay, and up to Jitter more (both are
+// of type time.Duration). Loss is the share of packets that are lost, from 0 to 1. A connection
+// retransmits them with exponential backoff, and breaks after six losses in a row.
+type Transit = simnet.Transit
 
-// Transit is what a direction does to what it delivers.
-type Transit struct {
-	// Delay is how long bytes are under way, and up to Jitter longer. Bytes of
-	// one connection never overtake one another.
-	Delay, Jitter time.Duration
-	// Loss is the share of packets that are lost, 0 to 1. A connection sends
-	// again: each loss makes its bytes late, at first by resend, then by twice as
-	// much each time, and after resends losses in a row the connection breaks.
-	Loss float64
-}
+// errCrashed is returned to the goroutines that remain of a killed process.
+var errCrashed = simnet.ErrCrashed
 
-// How a connection sends again what was lost.
-const (
-	resend  = 200 * time.Millisecond
-	resends = 6
-)
-
-// Network is a network in memory between hosts that have names. All faults
-// are of a direction, from one host to another, or of a host; they hold for
-// connections that are open and for those to come, until they are taken back.
-// Its methods are safe for concurrent use.
+// Network is an in-memory network between named hosts. A fault applies to a host or to one direction
+// between two hosts, and affects both open and future connections until it is removed. Its methods are
+// safe for concurrent use.
 type Network struct {
+	sim   *simnet.Network
 	trace *replay.Trace
-
-	mu      sync.Mutex // guards what follows, and all hosts, connections and links
-	dice    *rand.Rand
-	base    Transit // of links that have none of their own
-	hosts   map[string]*Host
-	links   map[direction]*link
-	paused  map[string]bool
-	uplinks map[string]*uplink
-	conns   map[*pipe]struct{} // until both ends are closed
-	wake    signal             // rung when faults change
-}
-
-// direction is the way from one host to another.
-type direction struct{ from, to string }
-
-// link is the faults of a direction.
-type link struct {
-	cut     Cut
-	refused bool // see RefuseDials
-	dropped bool // see StallDials
-	mtu     int  // see LimitPackets
-	own     bool // transit is this link's own
-	transit Transit
 }
 
 // NewNetwork returns a network without faults.
 func NewNetwork(seed uint64) *Network {
-	return &Network{
-		trace:   replay.NewTrace(),
-		dice:    rand.New(rand.NewPCG(seed, 1)),
-		hosts:   make(map[string]*Host),
-		links:   make(map[direction]*link),
-		paused:  make(map[string]bool),
-		uplinks: make(map[string]*uplink),
-		conns:   make(map[*pipe]struct{}),
-	}
+	sim := simnet.New(seed)
+	return &Network{sim: sim, trace: sim.Trace()}
 }
 
-// Cut makes a direction fail.
-func (n *Network) Cut(from, to string, kind Cut) {
-	n.trace.Event("fault: %s from %s to %s", cutNames[kind], from, to)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.cut(from, to, kind)
-	n.ring()
-}
-
-func (n *Network) cut(from, to string, kind Cut) {
-	n.link(from, to).cut = kind
-	if kind != Break {
-		return
-	}
-	for p := range n.conns {
-		if p.joins(from, to) {
-			n.reset(p)
-		}
-	}
-}
+// Cut makes one direction fail.
+func (n *Network) Cut(from, to string, kind Cut) { n.sim.Cut(from, to, kind) }
 
 // RefuseDials resets the connections that one host has opened to another, and refuses new ones
 // until Heal, as a firewall rule would. Gossip and connections opened the other way keep working.
-func (n *Network) RefuseDials(from, to string) {
-	n.trace.Event("fault: connections from %s to %s are refused", from, to)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.link(from, to).refused = true
-	for p := range n.conns {
-		if dialer := &p.ends[0]; dialer.host.name == from && dialer.peer == to {
-			n.reset(p)
-		}
-	}
-	n.ring()
-}
+func (n *Network) RefuseDials(from, to string) { n.sim.RefuseDials(from, to) }
 
-// StallDials is RefuseDials for a firewall that drops the packets, so that nobody is told.
-func (n *Network) StallDials(from, to string) {
-	n.trace.Event("fault: connections from %s to %s are dropped", from, to)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.link(from, to).dropped = true
-	n.ring()
-}
+// StallDials silently drops the packets of the connections that one host opens to another, until Heal.
+func (n *Network) StallDials(from, to string) { n.sim.StallDials(from, to) }
 
-// LimitPackets makes a direction lose every write of more than so many bytes, as a path with a smaller
+// LimitPackets makes one direction lose every write of more than so many bytes, as a path with a smaller
 // MTU does. The connection stalls there until the limit is lifted with 0.
-func (n *Network) LimitPackets(from, to string, bytes int) {
-	n.trace.Event("fault: packets from %s to %s are limited to %d bytes", from, to, bytes)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.link(from, to).mtu = bytes
-	n.ring()
-}
+func (n *Network) LimitPackets(from, to string, bytes int) { n.sim.LimitPackets(from, to, bytes) }
 
-// Partition cuts both directions between hosts of different groups. What is
-// cut already stays so.
-func (n *Network) Partition(kind Cut, groups ...[]string) {
-	n.trace.Event("fault: %s between %v", cutNames[kind], groups)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for i, group := range groups {
-		for _, from := range group {
-			for _, to := range slices.Concat(groups[i+1:]...) {
-				n.cut(from, to, kind)
-				n.cut(to, from, kind)
-			}
-		}
-	}
-	n.ring()
-}
+// LimitUplink limits what a host sends on all its connections together, in bytes per second.
+// 0 removes the limit. Gossip is not affected.
+func (n *Network) LimitUplink(name string, rate int) { n.sim.LimitUplink(name, rate) }
 
-// Heal takes back all cuts.
-func (n *Network) Heal() {
-	n.trace.Event("fault: all cuts are healed")
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, l := range n.links {
-		l.cut, l.refused, l.dropped = Open, false, false
-		l.mtu = 0
-	}
-	n.ring()
-}
+// Partition cuts both directions between hosts of different groups. Earlier cuts remain.
+func (n *Network) Partition(kind Cut, groups ...[]string) { n.sim.Partition(kind, groups...) }
 
-// Transit sets what a direction does to what it delivers from now on.
-func (n *Network) Transit(from, to string, t Transit) {
-	n.trace.Event("fault: the link from %s to %s has %+v", from, to, t)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	l := n.link(from, to)
-	l.own, l.transit = true, t
-}
+// Heal removes all cuts, firewall rules and packet limits.
+func (n *Network) Heal() { n.sim.Heal() }
 
-// TransitAll does so for all directions, also between hosts to come.
-func (n *Network) TransitAll(t Transit) {
-	n.trace.Event("fault: all links have %+v", t)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.base = t
-	for _, l := range n.links {
-		l.own = false
-	}
-}
+// Transit sets the latency and loss of one direction.
+func (n *Network) Transit(from, to string, t Transit) { n.sim.Transit(from, to, t) }
 
-// Pause stops a host as SIGSTOP stops a process: it reads and writes nothing.
-// Its connections stay open, and whoever dials it is connected.
-func (n *Network) Pause(name string) {
-	n.trace.Event("fault: %s is paused", name)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.paused[name] = true
-	n.ring()
-}
+// TransitAll sets the latency and loss of all directions, including those of future hosts.
+func (n *Network) TransitAll(t Transit) { n.sim.TransitAll(t) }
 
-// Resume lets a host that was paused go on.
-func (n *Network) Resume(name string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.paused[name] {
-		n.trace.Event("fault: %s resumes", name)
-	}
-	delete(n.paused, name)
-	n.ring()
-}
+// Pause stops a host as SIGSTOP stops a process: it reads and writes nothing. Its connections stay
+// open, and new ones are established.
+func (n *Network) Pause(name string) { n.sim.Pause(name) }
+
+// Resume ends a pause.
+func (n *Network) Resume(name string) { n.sim.Resume(name) }
 
 // Paused reports whether a host is paused.
-func (n *Network) Paused(name string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.paused[name]
+func (n *Network) Paused(name string) bool { return n.sim.Paused(name) }
+
+// Reaches reports whether packets travel both ways between two hosts, neither of which is paused.
+func (n *Network) Reaches(a, b string) bool { return n.sim.Reaches(a, b) }
+
+// Sent returns how many bytes all hosts have written to their connections.
+func (n *Network) Sent() (bytes int) { return n.sim.Sent() }
+
+// awaitRunning waits until a host is not paused, or returns the error of ctx.
+func (n *Network) awaitRunning(ctx context.Context, name string) error {
+	return n.sim.AwaitRunning(ctx, name)
 }
 
-// Reaches reports whether packets go both ways between two hosts, neither of
-// which is paused.
-func (n *Network) Reaches(a, b string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return !n.paused[a] && !n.paused[b] && n.link(a, b).cut == Open && n.link(b, a).cut == Open
+// Host is one process on the network. A later process of the same name is another Host, with the same faults.
+type Host struct {
+	sim *simnet.Host
 }
 
-// link returns the faults of a direction. The caller holds mu, as for all that
-// follow.
-func (n *Network) link(from, to string) *link {
-	at := direction{from, to}
-	l := n.links[at]
-	if l == nil {
-		l = &link{}
-		n.links[at] = l
-	}
-	return l
-}
+// Host returns a new host. The previous one of that name must have crashed or closed its listener.
+func (n *Network) Host(name string) *Host { return &Host{sim: n.sim.Host(name)} }
 
-// underway decides how long the next packet of a direction takes, and whether
-// it never arrives.
-func (n *Network) underway(l *link) (time.Duration, bool) {
-	t := n.base
-	if l.own {
-		t = l.transit
-	}
-	d := t.Delay
-	if t.Jitter > 0 {
-		d += time.Duration(n.dice.Int64N(int64(t.Jitter)))
-	}
-	late := resend
-	for range resends {
-		if t.Loss == 0 || n.dice.Float64() >= t.Loss {
-			return d, false
-		}
-		d += late
-		late *= 2
-	}
-	return d, true
-}
+// Addr returns the host:port of the listener of the host with that name.
+func Addr(name string) string { return simnet.Addr(name) }
 
-// ring makes everybody who waits look at the faults again.
-func (n *Network) ring() {
-	n.wake.ring()
-	for _, h := range n.hosts {
-		h.wake.ring()
-	}
-	for p := range n.conns {
-		p.ring()
-	}
-}
+// Crash kills the host. Its connections are reset, its listener is closed, and its dials fail.
+func (h *Host) Crash() { h.sim.Crash() }
 
-// reset breaks a connection. An end that a cut keeps from hearing of it does
-// when that is healed.
-func (n *Network) reset(p *pipe) {
-	for i := range p.halves {
-		h := &p.halves[i]
-		h.broken = true
-		h.queue, h.size = nil, 0
-		h.wake.ring()
-	}
-}
+// Listen opens the host's listener.
+func (h *Host) Listen() net.Listener { return h.sim.Listen() }
 
-// signal wakes whoever waits for something to change. The network's mu guards
-// it.
-type signal struct {
-	ch chan struct{} // nil while nobody waits
-}
-
-// wait returns a channel that is closed by the next ring.
-func (s *signal) wait() <-chan struct{} {
-	if s.ch == nil {
-		s.ch = make(chan struct{})
-	}
-	return s.ch
-}
-
-func (s *signal) ring() {
-	if s.ch != nil {
-		close(s.ch)
-		s.ch = nil
-	}
-}
+// Dial connects to an address that [Addr] has returned. It fails at once if the connection is refused,
+// and waits for a silent host until ctx is done.
+func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) { return h.sim.Dial(ctx, addr) }

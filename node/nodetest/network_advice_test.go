@@ -80,14 +80,7 @@ func (o *operator) observe(node string, network netdiag.Gossip) {
 func (o *operator) allowConnections(a advice) bool {
 	names := a.nodes()
 	target := names[len(names)-1]
-	o.c.net.mu.Lock()
-	defer o.c.net.mu.Unlock()
-	for _, from := range names[:len(names)-1] {
-		l := o.c.net.link(from, target)
-		l.refused = false
-		l.dropped = false
-	}
-	o.c.net.ring()
+	o.c.net.sim.AllowDials(names[:len(names)-1], target)
 	return true
 }
 

@@ -1,4 +1,4 @@
-package nodetest
+package simnet
 
 import (
 	"context"
@@ -14,8 +14,8 @@ const port = "1"
 // backlog is how many connections wait to be accepted.
 const backlog = 128
 
-// errCrashed is returned to what goes on of a host that is no more.
-var errCrashed = errors.New("nodetest: this process was killed")
+// ErrCrashed is returned to what goes on of a host that is no more.
+var ErrCrashed = errors.New("simnet: this process was killed")
 
 // Host is one process on the network, from its start to its end. A later
 // process of the same name is another Host, under the same faults.
@@ -82,7 +82,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to := n.hosts[name]
 	switch {
 	case h.gone:
-		return nil, errCrashed
+		return nil, ErrCrashed
 	case to == nil, !to.listening, len(to.queue) >= backlog, n.link(h.name, name).refused:
 		return nil, dialError(addr, syscall.ECONNREFUSED)
 	}
@@ -108,7 +108,7 @@ func (h *Host) handshake(ctx context.Context, to string) error {
 		switch {
 		case h.gone:
 			n.mu.Unlock()
-			return errCrashed
+			return ErrCrashed
 		case there.cut == Break, back.cut == Break:
 			n.mu.Unlock()
 			return syscall.EHOSTUNREACH
@@ -198,7 +198,7 @@ func (l listener) Addr() net.Addr { return address(Addr(l.host.name)) }
 type address string
 
 // Network implements net.Addr.
-func (address) Network() string { return "nodetest" }
+func (address) Network() string { return "simnet" }
 
 // String implements net.Addr.
 func (a address) String() string { return string(a) }

@@ -1,4 +1,4 @@
-package nodetest
+package simnet
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ import (
 // two returns a network with hosts a and b, and a connection from a to b.
 func two(t *testing.T) (n *Network, a, b *Host, there, here net.Conn) {
 	t.Helper()
-	n = NewNetwork(1)
+	n = New(1)
 	a, b = n.Host("a"), n.Host("b")
 	l := b.Listen()
 	there, err := a.Dial(t.Context(), Addr("b"))
@@ -132,7 +132,7 @@ func TestCrashIsHeardOfAsFarAsTheNetworkGoes(t *testing.T) {
 		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("dial: %v", err)
 		}
-		if _, err := b.Dial(t.Context(), Addr("a")); !errors.Is(err, errCrashed) {
+		if _, err := b.Dial(t.Context(), Addr("a")); !errors.Is(err, ErrCrashed) {
 			t.Errorf("dial by the dead: %v", err)
 		}
 	})
