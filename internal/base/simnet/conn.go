@@ -5,96 +5,39 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 )
 
-// window is how many bytes of one direction may be under way or wait to be
-// read, in one connection: what the buffers of two kernels may hold.
-const window = 4 << 20
-
-// pipe is a connection: two ends, and a half for each direction. The
-// network's mu guards all of it.
-type pipe struct {
-	ends   [2]conn
-	halves [2]half
-}
-
 // conn is one end of a pipe.
 type conn struct {
-	pipe            *pipe
-	net             *Network
-	host            *Host
-	peer            string // name of the other host
-	in, out         *half
-	closed          bool
-	readBy, writeBy time.Time // deadlines; zero: none
+	pipe          *pipe
+	net           *Network
+	host          *Host
+	peer          string // is the name of the other host
+	in, out       *stream
+	closed        bool
+	readDeadline  time.Time
+	writeDeadline time.Time
 }
 
-// half is one direction of a pipe.
-type half struct {
-	link   *link
-	dialed *link // the direction in which the connection was opened
-	uplink *uplink
-	from   string
-	queue  []packet
-	size   int       // bytes in queue
-	last   time.Time // when the last of queue arrives
-	broken bool      // the connection is reset
-	unread bool      // nobody will read it any more
-	wake   signal    // rung when anything of this changes
-}
-
-func (h *half) stalled() bool { return h.link.cut == Stall || h.dialed.dropped }
-
-// packet is bytes that were written together.
-type packet struct {
-	data    []byte
-	departs time.Time // when it has left the uplink
-	arrives time.Time
-	end     bool // nothing follows
-	lost    bool // the connection breaks when it is due
-	held    bool // it was written while its host was paused, and leaves when that goes on
-}
-
-// newPipe returns a connection from one host to another. The caller holds mu.
-func newPipe(n *Network, from, to *Host) *pipe {
-	p := &pipe{}
-	p.halves = [2]half{
-		{link: n.link(from.name, to.name), dialed: n.link(from.name, to.name), uplink: n.uplink(from.name), from: from.name},
-		{link: n.link(to.name, from.name), dialed: n.link(from.name, to.name), uplink: n.uplink(to.name), from: to.name},
-	}
-	p.ends = [2]conn{
-		{pipe: p, net: n, host: from, peer: to.name, in: &p.halves[1], out: &p.halves[0]},
-		{pipe: p, net: n, host: to, peer: from.name, in: &p.halves[0], out: &p.halves[1]},
-	}
-	return p
-}
-
-// joins reports whether the connection is one between two hosts.
-func (p *pipe) joins(a, b string) bool {
-	one, other := p.ends[0].host.name, p.ends[1].host.name
-	return one == a && other == b || one == b && other == a
-}
-
-func (p *pipe) ring() {
-	for i := range p.halves {
-		p.halves[i].wake.ring()
-	}
-}
+// An attempt tries to read or write without waiting. If it transfers nothing and does not fail, it is
+// repeated at retryAt, or earlier if its stream changes.
+type attempt func(now time.Time) (n int, retryAt time.Time, err error)
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	return c.io(c.in, func(now time.Time) (int, time.Time, error) { return c.read(b, now) })
+	return c.repeat(c.in, func(now time.Time) (int, time.Time, error) { return c.tryRead(b, now) })
 }
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
 	for written := 0; written < len(b); {
-		n, err := c.io(c.out, func(now time.Time) (int, time.Time, error) { return c.write(b[written:], now) })
+		n, err := c.repeat(c.out, func(now time.Time) (int, time.Time, error) { return c.tryWrite(b[written:], now) })
 		written += n
 		if err != nil {
 			return written, err
@@ -103,110 +46,92 @@ func (c *conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// io does a step again and again until it is done: until it has done something
-// or has failed. at is when it may have become possible by itself.
-func (c *conn) io(h *half, step func(now time.Time) (n int, at time.Time, err error)) (int, error) {
+// repeat waits until an attempt has transferred some bytes or failed.
+func (c *conn) repeat(s *stream, try attempt) (int, error) {
 	for {
 		c.net.mu.Lock()
-		n, at, err := step(time.Now())
+		n, retryAt, err := try(time.Now())
 		if n > 0 || err != nil {
 			c.net.mu.Unlock()
 			return n, err
 		}
-		wake := h.wake.wait()
+		changed := s.changed.next()
 		c.net.mu.Unlock()
-		_ = sleepUntil(context.Background(), at, wake) // nil, for nobody ends that context
+		_ = sleepUntil(context.Background(), retryAt, changed) // It fails only if its context is done.
 	}
 }
 
-// never is when something does not become possible by itself.
-var never time.Time
-
-// read is one step of Read.
-func (c *conn) read(b []byte, now time.Time) (int, time.Time, error) {
-	h := c.in
+// tryRead is an attempt to read.
+func (c *conn) tryRead(b []byte, now time.Time) (int, time.Time, error) {
+	s := c.in
 	switch {
 	case c.closed:
 		return 0, never, net.ErrClosed
-	case c.net.paused[c.host.name] && !c.host.gone:
+	case c.net.paused[c.host.name] && !c.host.crashed:
 		return 0, never, nil
-	case over(c.readBy, now):
+	case expired(c.readDeadline, now):
 		return 0, never, os.ErrDeadlineExceeded
-	case c.host.gone, h.broken && !h.stalled():
+	case c.host.crashed, s.wasReset && !s.stalled():
 		return 0, never, syscall.ECONNRESET
-	case h.stalled(), len(h.queue) == 0:
-		return 0, c.readBy, nil
+	case s.stalled(), len(s.queue) == 0:
+		return 0, c.readDeadline, nil
 	}
-	p := &h.queue[0]
+	p := &s.queue[0]
 	switch {
-	case p.held && c.net.paused[h.from], h.link.mtu > 0 && len(p.data) > h.link.mtu:
-		return 0, c.readBy, nil
+	case p.held && c.net.paused[s.from], s.link.exceedsMTU(p.data):
+		return 0, c.readDeadline, nil
 	case now.Before(p.arrives):
-		return 0, first(p.arrives, c.readBy), nil
+		return 0, earlier(p.arrives, c.readDeadline), nil
 	case p.lost:
-		c.net.reset(c.pipe)
+		c.pipe.reset()
 		return 0, never, syscall.ETIMEDOUT
-	case p.end:
+	case p.eof:
 		return 0, never, io.EOF
 	}
 	n := copy(b, p.data)
-	p.data, h.size = p.data[n:], h.size-n
+	p.data = p.data[n:]
+	s.queuedBytes -= n
 	if len(p.data) == 0 {
-		h.queue = h.queue[1:]
+		s.queue = s.queue[1:]
 	}
-	h.wake.ring()
+	s.changed.notify()
 	return n, never, nil
 }
 
-// write is one step of Write. That of a paused host does not wait: whoever
-// writes may hold a lock, and what is written leaves later.
-func (c *conn) write(b []byte, now time.Time) (int, time.Time, error) {
-	h := c.out
+// tryWrite is an attempt to write. It does not wait for a pause to end, because the writer may hold a
+// mutex. The packet is held instead.
+func (c *conn) tryWrite(b []byte, now time.Time) (int, time.Time, error) {
+	s := c.out
 	switch {
 	case c.closed:
 		return 0, never, net.ErrClosed
-	case over(c.writeBy, now):
+	case expired(c.writeDeadline, now):
 		return 0, never, os.ErrDeadlineExceeded
-	case c.host.gone, h.broken && !c.in.stalled(), h.unread && c.hears():
+	case c.host.crashed, s.wasReset && !c.in.stalled(), s.readerGone && c.peerResponds():
 		return 0, never, syscall.ECONNRESET
-	case h.broken: // and nothing has told us
-		return 0, c.writeBy, nil
-	case h.size >= window:
-		return 0, c.writeBy, nil
+	case s.wasReset: // A cut hides the reset from this end.
+		return 0, c.writeDeadline, nil
+	case s.queuedBytes >= window:
+		return 0, c.writeDeadline, nil
 	}
-	n := min(len(b), window-h.size)
-	if h.uplink.rate > 0 && n > smallWrite {
-		if at := h.nextSegmentAt(); now.Before(at) {
-			return 0, first(at, c.writeBy), nil
+	n := min(len(b), window-s.queuedBytes)
+	if s.uplink.rate > 0 && n > smallWrite {
+		if at := s.nextSegmentAt(); now.Before(at) {
+			return 0, earlier(at, c.writeDeadline), nil
 		}
 		n = min(n, segmentBytes)
 	}
-	h.send(c.net, now, packet{data: append([]byte(nil), b[:n]...)})
+	s.send(c.net, now, packet{data: slices.Clone(b[:n])})
 	return n, never, nil
 }
 
-// hears reports whether the other host can say that it does not want what
-// comes.
-func (c *conn) hears() bool {
-	return c.out.link.cut == Open && c.in.link.cut == Open && !c.in.stalled() && !c.net.paused[c.peer]
+// peerResponds reports whether the other host would answer a packet with a reset.
+func (c *conn) peerResponds() bool {
+	bothOpen := c.out.link.cut == Open && c.in.link.cut == Open
+	return bothOpen && !c.in.stalled() && !c.net.paused[c.peer]
 }
 
-// send puts a packet on its way.
-func (h *half) send(n *Network, now time.Time, p packet) {
-	n.trace.Packet(h.from, p.data)
-	d, lost := n.underway(h.link)
-	p.departs = h.uplink.send(now, len(p.data))
-	p.arrives, p.lost, p.held = p.departs.Add(d), lost, n.paused[h.from]
-	if p.arrives.Before(h.last) {
-		p.arrives = h.last
-	}
-	h.last = p.arrives
-	h.queue = append(h.queue, p)
-	h.size += len(p.data)
-	h.wake.ring()
-}
-
-// Close implements net.Conn. What was written is still delivered.
+// Close implements net.Conn. Bytes that were written before are still delivered.
 func (c *conn) Close() error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
@@ -214,13 +139,13 @@ func (c *conn) Close() error {
 		return net.ErrClosed
 	}
 	c.closed = true
-	if !c.out.broken {
-		c.out.send(c.net, time.Now(), packet{end: true})
+	if !c.out.wasReset {
+		c.out.send(c.net, time.Now(), packet{eof: true})
 	}
-	c.in.unread = true
-	c.in.queue, c.in.size = nil, 0
-	c.pipe.ring()
-	if c.pipe.ends[0].closed && c.pipe.ends[1].closed {
+	c.in.readerGone = true
+	c.in.discard()
+	c.pipe.notify()
+	if c.pipe.client.closed && c.pipe.server.closed {
 		delete(c.net.conns, c.pipe)
 	}
 	return nil
@@ -228,27 +153,26 @@ func (c *conn) Close() error {
 
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
-	return c.setDeadlines(func() { c.readBy, c.writeBy = t, t })
+	return c.setDeadlines(t, &c.readDeadline, &c.writeDeadline)
 }
 
 // SetReadDeadline implements net.Conn.
-func (c *conn) SetReadDeadline(t time.Time) error {
-	return c.setDeadlines(func() { c.readBy = t })
-}
+func (c *conn) SetReadDeadline(t time.Time) error { return c.setDeadlines(t, &c.readDeadline) }
 
 // SetWriteDeadline implements net.Conn.
-func (c *conn) SetWriteDeadline(t time.Time) error {
-	return c.setDeadlines(func() { c.writeBy = t })
-}
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeDeadline) }
 
-func (c *conn) setDeadlines(set func()) error {
+// setDeadlines takes the network's mu itself.
+func (c *conn) setDeadlines(t time.Time, deadlines ...*time.Time) error {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	if c.closed {
 		return net.ErrClosed
 	}
-	set()
-	c.pipe.ring()
+	for _, deadline := range deadlines {
+		*deadline = t
+	}
+	c.pipe.notify()
 	return nil
 }
 
@@ -257,14 +181,3 @@ func (c *conn) LocalAddr() net.Addr { return address(Addr(c.host.name)) }
 
 // RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return address(Addr(c.peer)) }
-
-// over reports whether a deadline, where there is one, has passed.
-func over(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
-
-// first returns the earlier of two times, of which the second may be none.
-func first(a, b time.Time) time.Time {
-	if !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}

@@ -12,7 +12,7 @@ const (
 	smallWrite = 1 << 10
 )
 
-// uplink is the queue that all connections of a host share for sending. The network's mu guards it.
+// uplink is the queue that all connections of a host share for sending.
 type uplink struct {
 	rate int       // bytes per second; 0 means no limit
 	free time.Time // when everything in the queue has left
@@ -33,7 +33,7 @@ func (u *uplink) send(now time.Time, bytes int) time.Time {
 }
 
 // LimitUplink limits what a host sends on all its connections together, in bytes per second.
-// 0 removes the limit. Gossip is not affected.
+// 0 removes the limit.
 func (n *Network) LimitUplink(name string, rate int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -50,7 +50,7 @@ func (n *Network) Sent() (bytes int) {
 	return bytes
 }
 
-// uplink returns a host's uplink. The caller holds mu.
+// uplink returns a host's uplink.
 func (n *Network) uplink(name string) *uplink {
 	if n.uplinks[name] == nil {
 		n.uplinks[name] = &uplink{}
@@ -58,10 +58,10 @@ func (n *Network) uplink(name string) *uplink {
 	return n.uplinks[name]
 }
 
-// nextSegmentAt returns when the connection may queue another segment for its uplink.
-func (h *half) nextSegmentAt() time.Time {
-	if len(h.queue) < backlogSegments {
-		return time.Time{}
+// nextSegmentAt returns when the stream may queue another segment for its uplink.
+func (s *stream) nextSegmentAt() time.Time {
+	if len(s.queue) < backlogSegments {
+		return never
 	}
-	return h.queue[len(h.queue)-backlogSegments].departs
+	return s.queue[len(s.queue)-backlogSegments].departs
 }

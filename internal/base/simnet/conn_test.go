@@ -18,32 +18,38 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/replay"
 )
 
-// two returns a network with hosts a and b, and a connection from a to b.
-func two(t *testing.T) (n *Network, a, b *Host, there, here net.Conn) {
+// connect returns a network with hosts a and b, and a connection from a to b.
+func connect(t *testing.T) (n *Network, a, b *Host, client, server net.Conn) {
 	t.Helper()
 	n = New(1)
-	a, b = n.Host("a"), n.Host("b")
+	a = n.Host("a")
+	b = n.Host("b")
 	l := b.Listen()
-	there, err := a.Dial(t.Context(), Addr("b"))
+	client, err := a.Dial(t.Context(), Addr("b"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if here, err = l.Accept(); err != nil {
+	server, err = l.Accept()
+	if err != nil {
 		t.Fatal(err)
 	}
-	return n, a, b, there, here
+	return n, a, b, client, server
 }
 
-func TestConnIsOne(t *testing.T) {
+func TestConnImplementsNetConn(t *testing.T) {
 	t.Parallel()
 	replay.SkipWhileListing(t) // nettest uses the real clock
 	nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
-		_, a, b, c1, c2 := two(t)
-		return c1, c2, func() { a.Crash(); b.Crash() }, nil
+		_, a, b, c1, c2 := connect(t)
+		stop := func() {
+			a.Crash()
+			b.Crash()
+		}
+		return c1, c2, stop, nil
 	})
 }
 
-// read returns what of 16 bytes comes within a second.
+// read returns up to 16 bytes that arrive within a second.
 func read(c net.Conn) (string, error) {
 	_ = c.SetReadDeadline(time.Now().Add(time.Second))
 	b := make([]byte, 16)
@@ -65,36 +71,36 @@ func wantRead(t *testing.T, c net.Conn, want string, wantErr error) {
 	}
 }
 
-func TestStalledBytesArriveWhenItHeals(t *testing.T) {
+func TestStalledBytesArriveAfterHeal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, a, _, there, here := two(t)
+		n, a, _, client, server := connect(t)
 		n.Cut("a", "b", Stall)
-		write(t, there, "one")
-		wantRead(t, here, "", os.ErrDeadlineExceeded)
-		write(t, here, "back") // the other direction is as it was
-		wantRead(t, there, "back", nil)
+		write(t, client, "one")
+		wantRead(t, server, "", os.ErrDeadlineExceeded)
+		write(t, server, "back") // The other direction still works.
+		wantRead(t, client, "back", nil)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := a.Dial(ctx, Addr("b")); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("dial over a cut: %v", err)
 		}
 		n.Heal()
-		wantRead(t, here, "one", nil)
+		wantRead(t, server, "one", nil)
 	})
 }
 
 func TestStalledWriterFillsTheWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, _, _, there, here := two(t)
+		n, _, _, client, server := connect(t)
 		n.Cut("a", "b", Stall)
-		_ = there.SetWriteDeadline(time.Now().Add(time.Second))
-		if wrote, err := there.Write(make([]byte, 2*window)); wrote != window || !errors.Is(err, os.ErrDeadlineExceeded) {
+		_ = client.SetWriteDeadline(time.Now().Add(time.Second))
+		if wrote, err := client.Write(make([]byte, 2*window)); wrote != window || !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("wrote %d, %v", wrote, err)
 		}
 		n.Heal()
-		if got, err := io.ReadFull(here, make([]byte, window)); err != nil {
+		if got, err := io.ReadFull(server, make([]byte, window)); err != nil {
 			t.Errorf("read %d, %v", got, err)
 		}
 	})
@@ -103,10 +109,10 @@ func TestStalledWriterFillsTheWindow(t *testing.T) {
 func TestBreakResetsAndRefuses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, a, _, there, here := two(t)
+		n, a, _, client, server := connect(t)
 		n.Cut("b", "a", Break)
-		wantRead(t, here, "", syscall.ECONNRESET)
-		if _, err := there.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
+		wantRead(t, server, "", syscall.ECONNRESET)
+		if _, err := client.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("write: %v", err)
 		}
 		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.EHOSTUNREACH) {
@@ -119,21 +125,20 @@ func TestBreakResetsAndRefuses(t *testing.T) {
 	})
 }
 
-// Nobody can be told of a crash over a cut network.
-func TestCrashIsHeardOfAsFarAsTheNetworkGoes(t *testing.T) {
+func TestCutHidesACrashUntilHeal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, a, b, there, _ := two(t)
+		n, a, b, client, _ := connect(t)
 		n.Cut("b", "a", Stall)
 		b.Crash()
-		wantRead(t, there, "", os.ErrDeadlineExceeded)
+		wantRead(t, client, "", os.ErrDeadlineExceeded)
 		n.Heal()
-		wantRead(t, there, "", syscall.ECONNRESET)
+		wantRead(t, client, "", syscall.ECONNRESET)
 		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("dial: %v", err)
 		}
 		if _, err := b.Dial(t.Context(), Addr("a")); !errors.Is(err, ErrCrashed) {
-			t.Errorf("dial by the dead: %v", err)
+			t.Errorf("dial from a crashed host: %v", err)
 		}
 	})
 }
@@ -141,55 +146,54 @@ func TestCrashIsHeardOfAsFarAsTheNetworkGoes(t *testing.T) {
 func TestPausedHostIsSilent(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, a, _, there, here := two(t)
+		n, a, _, client, server := connect(t)
 		n.Pause("b")
-		write(t, there, "one")
+		write(t, client, "one")
 		begun := time.Now()
 		time.AfterFunc(time.Minute, func() { n.Resume("b") })
 		if _, err := a.Dial(t.Context(), Addr("b")); err != nil {
-			t.Errorf("dial a paused host: %v", err) // its kernel answers
+			t.Errorf("dial a paused host: %v", err) // Its kernel answers.
 		}
-		if got, err := read(here); err == nil || time.Since(begun) < time.Minute {
+		if got, err := read(server); err == nil || time.Since(begun) < time.Minute {
 			t.Errorf("a paused host read %q, %v after %v", got, err, time.Since(begun))
 		}
-		wantRead(t, here, "one", nil)
-		write(t, here, "before")
+		wantRead(t, server, "one", nil)
+		write(t, server, "before")
 		n.Pause("b")
-		write(t, here, "after")
-		_ = here.Close() // by one of its timers
-		wantRead(t, there, "before", nil)
-		wantRead(t, there, "", os.ErrDeadlineExceeded)
+		write(t, server, "after")
+		_ = server.Close() // A timer of the paused process may do this.
+		wantRead(t, client, "before", nil)
+		wantRead(t, client, "", os.ErrDeadlineExceeded)
 		n.Resume("b")
-		wantRead(t, there, "after", nil)
-		wantRead(t, there, "", io.EOF)
+		wantRead(t, client, "after", nil)
+		wantRead(t, client, "", io.EOF)
 	})
 }
 
-// Whatever the network does, bytes arrive in order, each once, and late.
-func TestBytesArriveInOrder(t *testing.T) {
+func TestBytesArriveInOrderDespiteJitterAndLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
-			n, _, _, there, here := two(t)
-			dice := rand.New(rand.NewPCG(seed, 0))
+			n, _, _, client, server := connect(t)
+			random := rand.New(rand.NewPCG(seed, 0))
 			n.Transit("a", "b", Transit{Delay: time.Second, Jitter: time.Second, Loss: 0.05})
 			sent := make([]byte, 1<<20)
 			for i := range sent {
-				sent[i] = byte(dice.Uint32())
+				sent[i] = byte(random.Uint32())
 			}
 			begun := time.Now()
 			go func() {
 				for at := 0; at < len(sent); {
-					next := min(len(sent), at+1+dice.IntN(64<<10))
-					if _, err := there.Write(sent[at:next]); err != nil {
+					next := min(len(sent), at+1+random.IntN(64<<10))
+					if _, err := client.Write(sent[at:next]); err != nil {
 						t.Errorf("seed %d: %v", seed, err)
 						break
 					}
 					at = next
 				}
-				_ = there.Close()
+				_ = client.Close()
 			}()
-			got, err := io.ReadAll(here)
+			got, err := io.ReadAll(server)
 			if err != nil || !bytes.Equal(got, sent) || time.Since(begun) < time.Second {
 				t.Errorf("seed %d: %d bytes of %d, %v, in %v", seed, len(got), len(sent), err, time.Since(begun))
 			}
@@ -197,14 +201,14 @@ func TestBytesArriveInOrder(t *testing.T) {
 	}
 }
 
-func TestLossBreaksInTheEnd(t *testing.T) {
+func TestTotalLossBreaksTheConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, a, _, there, here := two(t)
+		n, a, _, client, server := connect(t)
 		n.TransitAll(Transit{Loss: 1})
-		write(t, there, "x")
-		_ = here.SetReadDeadline(time.Now().Add(time.Minute))
-		if _, err := here.Read(make([]byte, 1)); !errors.Is(err, syscall.ETIMEDOUT) {
+		write(t, client, "x")
+		_ = server.SetReadDeadline(time.Now().Add(time.Minute))
+		if _, err := server.Read(make([]byte, 1)); !errors.Is(err, syscall.ETIMEDOUT) {
 			t.Errorf("read: %v", err)
 		}
 		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.ETIMEDOUT) {
