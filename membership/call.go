@@ -114,7 +114,7 @@ func (t *transport) connect(addr string, timeout time.Duration) (net.Conn, error
 	if t.loses(addr, false) {
 		return nil, errLost
 	}
-	return t.sockets.dial(t.ctx, addr, timeout)
+	return t.dial(addr, timeout)
 }
 
 // exchange sends a message on a new connection, and returns the reply with its stamp. Both are zero if

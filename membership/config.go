@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
 )
 
 // DefaultPort is the gossip port of a seed that is given without one.
@@ -68,12 +70,13 @@ type Config struct {
 
 	// lose, in tests, says which packets and connections to addr are lost.
 	lose func(addr string, packet bool) bool
-	// sockets replaces the operating system's sockets in tests.
-	sockets sockets
-	// lookup finds the addresses of a seed's host; the system does where it is
-	// nil, which it is but in tests.
+	// networkSetting lets simulations replace the operating system's network.
+	networkSetting
+	// lookup, in tests, replaces the network's resolver for seeds.
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
+
+type networkSetting = gossipnet.Setting
 
 // Timing is how fast things happen. The zero values are for a local network: a
 // killed node is seen to be down 2 to 4 s later in a pool of up to four, and at

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
+	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
@@ -66,12 +66,7 @@ func New(cfg Config) (*Pool, error) {
 		return nil, err
 	}
 	if cfg.lookup == nil {
-		cfg.lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
-			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-		}
-	}
-	if cfg.sockets == nil {
-		cfg.sockets = systemSockets{}
+		cfg.lookup = gossipnet.Of(&cfg).Lookup
 	}
 	if cfg.Keys == nil {
 		cfg.Keys = new(Keyring)

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
+
+	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
+	"github.com/thunderdb/thunderdb/internal/base/simnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -35,9 +39,10 @@ var fast = Timing{
 // lab is a network that a test can cut. A node is on the island of its
 // address, 0 at first, and reaches nobody on another one.
 type lab struct {
-	sockets sockets
+	sim *simnet.Network // is nil on loopback
 
-	mu      sync.Mutex // guards islands, dials
+	mu      sync.Mutex // guards hosts, islands, dials
+	hosts   map[string]*simnet.Host
 	islands map[string]int
 	dials   map[string]int // connections lost, by the address they were for
 }
@@ -45,7 +50,7 @@ type lab struct {
 // newLab returns a lab on loopback and the real clock. Any of its time limits may expire on a slow
 // machine, so a test that depends on one uses simulate.
 func newLab() *lab {
-	return &lab{sockets: systemSockets{}, islands: make(map[string]int), dials: make(map[string]int)}
+	return &lab{hosts: make(map[string]*simnet.Host), islands: make(map[string]int), dials: make(map[string]int)}
 }
 
 // simulate runs a test with a lab in memory, on a fake clock.
@@ -54,9 +59,22 @@ func simulate(t *testing.T, test func(*testing.T, *lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(patience) }) // memberlist's Shutdown leaves goroutines that wait for timers
 		l := newLab()
-		l.sockets = newFakeSockets()
+		l.sim = simnet.New(1)
 		test(t, l)
 	})
+}
+
+// network returns the network of the machine that has an IP address.
+func (l *lab) network(ip string) gossipnet.Network {
+	if l.sim == nil {
+		return gossipnet.System{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.hosts[ip] == nil {
+		l.hosts[ip] = l.sim.Host(ip)
+	}
+	return l.hosts[ip]
 }
 
 // move puts a node on an island.
@@ -98,11 +116,10 @@ func (l *lab) start(t *testing.T, name string, edit func(*Config)) *testNode {
 	t.Helper()
 	var own atomic.Pointer[Pool]
 	cfg := Config{
-		Name:    name,
-		Listen:  "127.0.0.1:0",
-		Timing:  fast,
-		sockets: l.sockets,
-		Facts:   NodeMeta{HTTP: name + ":8080", Peer: name + ":7947", Weight: 1},
+		Name:   name,
+		Listen: "127.0.0.1:0",
+		Timing: fast,
+		Facts:  NodeMeta{HTTP: name + ":8080", Peer: name + ":7947", Weight: 1},
 		lose: func(addr string, packet bool) bool {
 			p := own.Load()
 			return p != nil && l.lose(p.Addr(), addr, packet)
@@ -111,6 +128,11 @@ func (l *lab) start(t *testing.T, name string, edit func(*Config)) *testNode {
 	if edit != nil {
 		edit(&cfg)
 	}
+	ip, _, err := net.SplitHostPort(cfg.Listen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gossipnet.Set(&cfg, l.network(ip))
 	p, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +198,7 @@ func (n *testNode) sees(t *testing.T, name string, want Status) {
 // freeAddr returns an address of ip that nobody listens on.
 func (l *lab) freeAddr(t *testing.T, ip string) string {
 	t.Helper()
-	tcp, udp, err := l.sockets.bind(netip.AddrPortFrom(netip.MustParseAddr(ip), 0))
+	tcp, udp, err := l.network(ip).Bind(netip.AddrPortFrom(netip.MustParseAddr(ip), 0))
 	if err != nil {
 		t.Fatal(err)
 	}

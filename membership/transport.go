@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/thunderdb/thunderdb/internal/base/connlimit"
+	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -28,9 +29,9 @@ import (
 // binds every interface when it is given a name.
 type transport struct {
 	log       hclog.Logger
-	sockets   sockets
+	network   gossipnet.Network
 	tcp       net.Listener
-	udp       packetConn
+	udp       gossipnet.PacketConn
 	advertise netip.AddrPort
 	gate      gate
 	keys      *Keyring
@@ -98,15 +99,16 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bad port %q", service)
 	}
+	network := gossipnet.Of(cfg)
 	bound := netip.IPv4Unspecified()
 	if host != "" {
-		if bound, err = resolveOne(host); err != nil {
+		if bound, err = resolveOne(network, host); err != nil {
 			return nil, err
 		}
 	}
 	t := &transport{
 		log:     log,
-		sockets: cfg.sockets,
+		network: network,
 		gate:    gate,
 		keys:    cfg.Keys,
 		cut:     cfg.Cut,
@@ -119,11 +121,11 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 		inspector: newInspector(),
 	}
 	t.ctx, t.hangUp = context.WithCancel(context.Background())
-	if t.tcp, t.udp, err = t.sockets.bind(netip.AddrPortFrom(bound, uint16(port))); err != nil {
+	if t.tcp, t.udp, err = network.Bind(netip.AddrPortFrom(bound, uint16(port))); err != nil {
 		return nil, err
 	}
 	actual := t.tcp.Addr().(*net.TCPAddr).AddrPort().Port()
-	ip, err := advertised(cfg.Advertise, bound)
+	ip, err := advertised(network, cfg.Advertise, bound)
 	if err != nil {
 		return nil, errors.Join(err, t.tcp.Close(), t.udp.Close())
 	}
@@ -132,9 +134,9 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 }
 
 // advertised returns the address that others are told.
-func advertised(host string, bound netip.Addr) (netip.Addr, error) {
+func advertised(network gossipnet.Network, host string, bound netip.Addr) (netip.Addr, error) {
 	if host != "" {
-		return resolveOne(host)
+		return resolveOne(network, host)
 	}
 	if !bound.IsUnspecified() {
 		return bound, nil
@@ -154,10 +156,10 @@ func advertised(host string, bound netip.Addr) (netip.Addr, error) {
 }
 
 // resolveOne returns the IP that host is or stands for, IPv4 before IPv6.
-func resolveOne(host string) (netip.Addr, error) {
+func resolveOne(network gossipnet.Network, host string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	ips, err := network.Lookup(ctx, host)
 	if err != nil {
 		return netip.Addr{}, err
 	}
@@ -352,6 +354,13 @@ func (t *transport) loses(addr string, packet bool) bool {
 	return t.isCut() || t.lose != nil && t.lose(addr, packet)
 }
 
+// dial opens a connection, unless the timeout passes or the transport hangs up first.
+func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	return t.network.Dial(ctx, addr)
+}
+
 // errLost is what a dial that is lost ends with.
 var errLost = errors.New("connection lost")
 
@@ -361,7 +370,7 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 		t.contacts.set(to.Addr, contact{outcome: netdiag.Unreachable})
 		return nil, errLost
 	}
-	conn, err := t.sockets.dial(t.ctx, to.Addr, timeout)
+	conn, err := t.dial(to.Addr, timeout)
 	if err != nil {
 		t.contacts.set(to.Addr, contact{outcome: netdiag.OfDial(err)})
 		return nil, err

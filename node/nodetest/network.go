@@ -3,6 +3,8 @@ package nodetest
 import (
 	"context"
 	"net"
+	"strconv"
+	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/base/simnet"
@@ -97,22 +99,35 @@ func (n *Network) awaitRunning(ctx context.Context, name string) error {
 	return n.sim.AwaitRunning(ctx, name)
 }
 
+// port is the port of the listener that [Host.Listen] opens.
+const port = 1
+
 // Host is one process on the network. A later process of the same name is another Host, with the same faults.
 type Host struct {
 	sim *simnet.Host
+
+	mu       sync.Mutex // guards listener
+	listener net.Listener
 }
 
 // Host returns a new host. The previous one of that name must have crashed or closed its listener.
 func (n *Network) Host(name string) *Host { return &Host{sim: n.sim.Host(name)} }
 
 // Addr returns the host:port of the listener of the host with that name.
-func Addr(name string) string { return simnet.Addr(name) }
+func Addr(name string) string { return net.JoinHostPort(name, strconv.Itoa(port)) }
 
 // Crash kills the host. Its connections are reset, its listener is closed, and its dials fail.
 func (h *Host) Crash() { h.sim.Crash() }
 
-// Listen opens the host's listener.
-func (h *Host) Listen() net.Listener { return h.sim.Listen() }
+// Listen opens the host's listener, or returns it if it is open.
+func (h *Host) Listen() net.Listener {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if opened, err := h.sim.Listen(port); err == nil { // It fails only if the listener is open.
+		h.listener = opened
+	}
+	return h.listener
+}
 
 // Dial connects to an address that [Addr] has returned. It fails at once if the connection is refused,
 // and waits for a silent host until ctx is done.

@@ -15,7 +15,8 @@ type conn struct {
 	pipe          *pipe
 	net           *Network
 	host          *Host
-	peer          string // is the name of the other host
+	port          uint16
+	peer          *conn
 	in, out       *stream
 	closed        bool
 	readDeadline  time.Time
@@ -111,10 +112,10 @@ func (c *conn) tryWrite(b []byte, now time.Time) (int, time.Time, error) {
 		return 0, never, syscall.ECONNRESET
 	case s.wasReset: // A cut hides the reset from this end.
 		return 0, c.writeDeadline, nil
-	case s.queuedBytes >= window:
+	case s.queuedBytes >= c.net.window:
 		return 0, c.writeDeadline, nil
 	}
-	n := min(len(b), window-s.queuedBytes)
+	n := min(len(b), c.net.window-s.queuedBytes)
 	if s.uplink.rate > 0 && n > smallWrite {
 		if at := s.nextSegmentAt(); now.Before(at) {
 			return 0, earlier(at, c.writeDeadline), nil
@@ -128,7 +129,7 @@ func (c *conn) tryWrite(b []byte, now time.Time) (int, time.Time, error) {
 // peerResponds reports whether the other host would answer a packet with a reset.
 func (c *conn) peerResponds() bool {
 	bothOpen := c.out.link.cut == Open && c.in.link.cut == Open
-	return bothOpen && !c.in.stalled() && !c.net.paused[c.peer]
+	return bothOpen && !c.in.stalled() && !c.net.paused[c.peer.host.name]
 }
 
 // Close implements net.Conn. Bytes that were written before are still delivered.
@@ -177,7 +178,7 @@ func (c *conn) setDeadlines(t time.Time, deadlines ...*time.Time) error {
 }
 
 // LocalAddr implements net.Conn.
-func (c *conn) LocalAddr() net.Addr { return address(Addr(c.host.name)) }
+func (c *conn) LocalAddr() net.Addr { return c.host.addr(c.port) }
 
 // RemoteAddr implements net.Conn.
-func (c *conn) RemoteAddr() net.Addr { return address(Addr(c.peer)) }
+func (c *conn) RemoteAddr() net.Addr { return c.peer.LocalAddr() }

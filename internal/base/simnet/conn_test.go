@@ -24,8 +24,8 @@ func connect(t *testing.T) (n *Network, a, b *Host, client, server net.Conn) {
 	n = New(1)
 	a = n.Host("a")
 	b = n.Host("b")
-	l := b.Listen()
-	client, err := a.Dial(t.Context(), Addr("b"))
+	l := listen(t, b, 1)
+	client, err := a.Dial(t.Context(), "b:1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestStalledBytesArriveAfterHeal(t *testing.T) {
 		wantRead(t, client, "back", nil)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := a.Dial(ctx, Addr("b")); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := a.Dial(ctx, "b:1"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("dial over a cut: %v", err)
 		}
 		n.Heal()
@@ -96,11 +96,11 @@ func TestStalledWriterFillsTheWindow(t *testing.T) {
 		n, _, _, client, server := connect(t)
 		n.Cut("a", "b", Stall)
 		_ = client.SetWriteDeadline(time.Now().Add(time.Second))
-		if wrote, err := client.Write(make([]byte, 2*window)); wrote != window || !errors.Is(err, os.ErrDeadlineExceeded) {
+		if wrote, err := client.Write(make([]byte, 2*defaultWindow)); wrote != defaultWindow || !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("wrote %d, %v", wrote, err)
 		}
 		n.Heal()
-		if got, err := io.ReadFull(server, make([]byte, window)); err != nil {
+		if got, err := io.ReadFull(server, make([]byte, defaultWindow)); err != nil {
 			t.Errorf("read %d, %v", got, err)
 		}
 	})
@@ -115,11 +115,11 @@ func TestBreakResetsAndRefuses(t *testing.T) {
 		if _, err := client.Write([]byte("x")); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("write: %v", err)
 		}
-		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.EHOSTUNREACH) {
+		if _, err := a.Dial(t.Context(), "b:1"); !errors.Is(err, syscall.EHOSTUNREACH) {
 			t.Errorf("dial: %v", err)
 		}
 		n.Heal()
-		if _, err := a.Dial(t.Context(), Addr("b")); err != nil {
+		if _, err := a.Dial(t.Context(), "b:1"); err != nil {
 			t.Errorf("dial after healing: %v", err)
 		}
 	})
@@ -134,10 +134,10 @@ func TestCutHidesACrashUntilHeal(t *testing.T) {
 		wantRead(t, client, "", os.ErrDeadlineExceeded)
 		n.Heal()
 		wantRead(t, client, "", syscall.ECONNRESET)
-		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.ECONNREFUSED) {
+		if _, err := a.Dial(t.Context(), "b:1"); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("dial: %v", err)
 		}
-		if _, err := b.Dial(t.Context(), Addr("a")); !errors.Is(err, ErrCrashed) {
+		if _, err := b.Dial(t.Context(), "a:1"); !errors.Is(err, ErrCrashed) {
 			t.Errorf("dial from a crashed host: %v", err)
 		}
 	})
@@ -151,7 +151,7 @@ func TestPausedHostIsSilent(t *testing.T) {
 		write(t, client, "one")
 		begun := time.Now()
 		time.AfterFunc(time.Minute, func() { n.Resume("b") })
-		if _, err := a.Dial(t.Context(), Addr("b")); err != nil {
+		if _, err := a.Dial(t.Context(), "b:1"); err != nil {
 			t.Errorf("dial a paused host: %v", err) // Its kernel answers.
 		}
 		if got, err := read(server); err == nil || time.Since(begun) < time.Minute {
@@ -211,7 +211,7 @@ func TestTotalLossBreaksTheConnection(t *testing.T) {
 		if _, err := server.Read(make([]byte, 1)); !errors.Is(err, syscall.ETIMEDOUT) {
 			t.Errorf("read: %v", err)
 		}
-		if _, err := a.Dial(t.Context(), Addr("b")); !errors.Is(err, syscall.ETIMEDOUT) {
+		if _, err := a.Dial(t.Context(), "b:1"); !errors.Is(err, syscall.ETIMEDOUT) {
 			t.Errorf("dial: %v", err)
 		}
 	})

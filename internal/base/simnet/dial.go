@@ -3,16 +3,21 @@ package simnet
 import (
 	"context"
 	"net"
+	"strconv"
 	"syscall"
 	"time"
 )
 
-// Dial connects to a host:port. It fails at once if the connection is refused, and waits for a silent
-// host until ctx is done.
+// Dial connects to a port of the host with the given name, which it does not look up in DNS. It fails at
+// once if the connection is refused, and waits for a silent host until ctx is done.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	name, _, err := net.SplitHostPort(addr)
+	name, service, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
+	}
+	port, err := strconv.ParseUint(service, 10, 16)
+	if err != nil {
+		return nil, dialError(addr, err)
 	}
 	if err := h.handshake(ctx, name); err != nil {
 		return nil, dialError(addr, err)
@@ -20,17 +25,20 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	to := n.hosts[name]
-	switch {
-	case h.crashed:
+	if h.crashed {
 		return nil, ErrCrashed
-	case to == nil, !to.listening, len(to.queue) >= backlog, n.link(h.name, name).refusesDials:
+	}
+	var l *listener
+	if to := n.hosts[name]; to != nil {
+		l = to.listenerAt(uint16(port))
+	}
+	if l == nil || len(l.queue) >= backlog || n.link(h.name, name).refusesDials {
 		return nil, dialError(addr, syscall.ECONNREFUSED)
 	}
-	p := newPipe(n, h, to)
+	p := newPipe(h, l)
 	n.conns[p] = struct{}{}
-	to.queue = append(to.queue, &p.server)
-	to.changed.notify()
+	l.queue = append(l.queue, &p.server)
+	l.changed.notify()
 	return &p.client, nil
 }
 

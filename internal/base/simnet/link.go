@@ -8,7 +8,7 @@ type Transit struct {
 	// connection always arrive in order.
 	Delay, Jitter time.Duration
 	// Loss is the share of packets that are lost, from 0 to 1. A connection retransmits them with
-	// exponential backoff, and breaks after six losses in a row.
+	// exponential backoff, and breaks after six losses in a row. A datagram is not retransmitted.
 	Loss float64
 }
 
@@ -27,7 +27,8 @@ type link struct {
 	cut          Cut
 	refusesDials bool
 	stallsDials  bool
-	mtu          int      // is 0 if packets of any size pass
+	mtu          int // is 0 if packets of any size pass
+	datagramLoss float64
 	transit      *Transit // is nil if the network's applies
 }
 

@@ -2,6 +2,7 @@ package simnet
 
 import (
 	"math/rand/v2"
+	"net/netip"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/replay"
@@ -13,15 +14,18 @@ type Network struct {
 
 	// mu guards the fields below, and everything that they point to. Unexported methods in this package
 	// expect the caller to hold it, unless they wait.
-	mu      sync.Mutex
-	random  *rand.Rand
-	transit Transit // applies to the links that have none of their own
-	hosts   map[string]*Host
-	links   map[direction]*link
-	paused  map[string]bool
-	uplinks map[string]*uplink
-	conns   map[*pipe]struct{} // holds a connection until both ends are closed
-	changed signal             // is notified when a fault changes
+	mu         sync.Mutex
+	random     *rand.Rand
+	transit    Transit // applies to the links that have none of their own
+	hosts      map[string]*Host
+	links      map[direction]*link
+	paused     map[string]bool
+	uplinks    map[string]*uplink
+	conns      map[*pipe]struct{} // holds a connection until both ends are closed
+	dns        dns
+	window     int    // see SetWindow
+	portsTaken int    // counts the ephemeral ports of all hosts
+	changed    signal // is notified when a fault changes
 }
 
 // New returns a network without faults.
@@ -34,6 +38,8 @@ func New(seed uint64) *Network {
 		paused:  make(map[string]bool),
 		uplinks: make(map[string]*uplink),
 		conns:   make(map[*pipe]struct{}),
+		dns:     dns{records: make(map[string][]netip.Addr), resolvers: make(map[string]*resolver)},
+		window:  defaultWindow,
 	}
 }
 
@@ -44,7 +50,7 @@ func (n *Network) Trace() *replay.Trace { return n.trace }
 func (n *Network) notifyAll() {
 	n.changed.notify()
 	for _, h := range n.hosts {
-		h.changed.notify()
+		h.notify()
 	}
 	for p := range n.conns {
 		p.notify()

@@ -2,8 +2,16 @@ package simnet
 
 import "time"
 
-// window is how many bytes of a stream may be in flight or unread. It stands for the buffers of two kernels.
-const window = 4 << 20
+// defaultWindow stands for the socket buffers of two kernels.
+const defaultWindow = 4 << 20
+
+// SetWindow sets how many bytes may be in flight or unread in one direction of a connection before a write waits.
+func (n *Network) SetWindow(bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.window = bytes
+	n.notifyAll()
+}
 
 // pipe is a connection: two ends, and a stream for each direction.
 type pipe struct {
@@ -35,16 +43,18 @@ type packet struct {
 	held    bool // Its host was paused when it was written, so it leaves when the host resumes.
 }
 
-// newPipe returns a connection from one host to another.
-func newPipe(n *Network, from, to *Host) *pipe {
+// newPipe returns a connection from a host to a listener.
+func newPipe(from *Host, l *listener) *pipe {
+	n := from.net
+	to := l.host
 	there := n.link(from.name, to.name)
 	back := n.link(to.name, from.name)
 	p := &pipe{
 		toServer: stream{link: there, dialLink: there, uplink: n.uplink(from.name), from: from.name},
 		toClient: stream{link: back, dialLink: there, uplink: n.uplink(to.name), from: to.name},
 	}
-	p.client = conn{pipe: p, net: n, host: from, peer: to.name, in: &p.toClient, out: &p.toServer}
-	p.server = conn{pipe: p, net: n, host: to, peer: from.name, in: &p.toServer, out: &p.toClient}
+	p.client = conn{pipe: p, net: n, host: from, port: from.ephemeralPort(), peer: &p.server, in: &p.toClient, out: &p.toServer}
+	p.server = conn{pipe: p, net: n, host: to, port: l.port, peer: &p.client, in: &p.toServer, out: &p.toClient}
 	return p
 }
 
