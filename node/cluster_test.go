@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
+	"github.com/thunderdb/thunderdb/internal/base/simnet"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/kv"
@@ -34,8 +35,8 @@ const testPartitions = 64
 type cluster struct {
 	t        testing.TB
 	replicas int
-	pipes    *pipeNetwork // replaces loopback if it is set
-	mu       sync.Mutex   // guards what follows
+	network  *simnet.Network // replaces loopback if it is set
+	mu       sync.Mutex      // guards what follows
 	spots    map[string]*spot
 	boots    uint64
 	memory   int64         // of each node for others; 0: no bound
@@ -144,8 +145,10 @@ func (c *cluster) startOver(name string, store kv.Store) *Node {
 
 // listen returns a node's listener and its Config.Dial.
 func (c *cluster) listen(name string) (net.Listener, func(context.Context, string) (net.Conn, error), error) {
-	if c.pipes != nil {
-		return c.pipes.listen(name), c.pipes.dial, nil
+	if c.network != nil {
+		host := c.network.Host(name)
+		l, err := host.Listen(1)
+		return l, host.Dial, err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	return l, nil, err

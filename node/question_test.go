@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/simnet"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
@@ -26,7 +27,7 @@ var double = Question[int, int]{Name: "double", Serve: func(_ context.Context, i
 func newAskingCluster(t *testing.T, prepare func(*Node)) *cluster {
 	t.Helper()
 	c := newCluster(t, 0)
-	c.pipes = new(pipeNetwork)
+	c.network = simnet.New(1)
 	c.prepare = prepare
 	c.start("n1")
 	c.start("n2")
@@ -36,7 +37,10 @@ func newAskingCluster(t *testing.T, prepare func(*Node)) *cluster {
 
 // addSilent adds a node at feature level 0 that gossip reports as up, but that accepts no connection.
 func (c *cluster) addSilent(name string) {
-	l := c.pipes.listen(name)
+	l, _, err := c.listen(name)
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	s := &spot{c: c, up: true}
 	c.mu.Lock()
 	s.facts.Cluster = c.spots["n1"].facts.Cluster

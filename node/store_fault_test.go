@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/simnet"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 )
@@ -29,7 +30,7 @@ func TestStatusWhileTheOwnStoreHangs(t *testing.T) {
 
 func testStatusWhileTheOwnStoreHangs(t *testing.T) {
 	c := newCluster(t, 0)
-	c.pipes = new(pipeNetwork)
+	c.network = simnet.New(1)
 	c.start("n1")
 	c.awaitRing(1)
 	store := &stuck{newLasting(t).Store, make(chan struct{})}

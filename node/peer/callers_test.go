@@ -102,6 +102,7 @@ func TestSilentCallers(t *testing.T) {
 					_, _ = conn.Read(make([]byte, 1<<10)) // the answer
 				}
 				silent = append(silent, conn)
+				synctest.Wait() // The server accepts it, so the backlog does not overflow.
 			}
 			for i, conn := range silent[:extra] {
 				if _, err := io.Copy(io.Discard, conn); err != nil || time.Since(begin) > 0 {

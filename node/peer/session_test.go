@@ -80,7 +80,7 @@ func TestServerGivesUpASlowReader(t *testing.T) {
 		p := newPipes()
 		node := &fakeNode{data: map[string][]byte{"k": make([]byte, 1<<20)}}
 		t.Cleanup(serveOn(t, p, ServerConfig{}, node, nil))
-		conn := rawStream(t, p, Reads).conn
+		conn := rawStream(t, p, Writes).conn // The lane for reads would withhold the large value.
 		if _, err := conn.Write(requestFrame(time.Minute, "k")); err != nil {
 			t.Fatal(err)
 		}

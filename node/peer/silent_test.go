@@ -75,7 +75,8 @@ func TestSilent(t *testing.T) {
 func TestSilentWhileConnecting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPipes() // never accepts
+		p := newPipes()
+		p.network.StallDials("client", "server")
 		defer p.close()
 		c := dialled(t, ClientConfig{Dial: p.dial}, "server:1")
 		done := make(chan error, 1)

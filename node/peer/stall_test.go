@@ -102,6 +102,11 @@ func TestPeerThatNeverAnswersCostsTheStallTime(t *testing.T) {
 func TestCallEndsByItsDeadlineWhateverThePeerDoes(t *testing.T) {
 	t.Parallel()
 	for name, p := range map[string]func(t *testing.T) *pipes{
+		"is unreachable": func(*testing.T) *pipes {
+			p := newPipes()
+			p.network.StallDials("client", "server")
+			return p
+		},
 		"never accepts": func(*testing.T) *pipes { return newPipes() },
 		"never reads a request": func(t *testing.T) *pipes {
 			return fakePeer(t, func(_ net.Conn, r *bufio.Reader) { <-t.Context().Done() })
