@@ -6,32 +6,21 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
-	"time"
 )
 
-func TestWaitBeforeBootstrap(t *testing.T) {
+func TestOnlyAFixedGossipPortCanBeCalled(t *testing.T) {
 	t.Parallel()
-	const own, other = "10.0.0.1:7946", "10.0.0.2:7946"
-	for name, test := range map[string]struct {
-		gossip   string
-		cluster  Cluster
-		seedless bool
-		wait     time.Duration
-	}{
-		"a fixed port":       {own, Cluster{}, true, callWait},
-		"a random port":      {"10.0.0.1:0", Cluster{}, false, 0},
-		"a new cluster":      {own, Cluster{New: true}, false, 0},
-		"its own only seed":  {own, Cluster{Join: []string{own}}, true, foundingWait},
-		"another seed":       {own, Cluster{Join: []string{own, other}}, false, foundingWait},
-		"an unresolved seed": {own, Cluster{Join: []string{"db"}}, false, foundingWait},
+	for name, test := range map[string]struct{ bound, announced, want string }{
+		"a fixed port":              {"0.0.0.0:7946", "10.0.0.1:0", "10.0.0.1:7946"},
+		"an advertised port":        {"0.0.0.0:7946", "10.0.0.1:17946", "10.0.0.1:17946"},
+		"a random port":             {"0.0.0.0:0", "10.0.0.1:0", "10.0.0.1:0"},
+		"an advertised random port": {"0.0.0.0:0", "10.0.0.1:17946", "10.0.0.1:0"},
 	} {
-		i := &instance{seeds: parseAddrs(test.cluster.Join)}
-		i.Cluster = test.cluster
-		i.bound.gossip = netip.MustParseAddrPort(test.gossip)
-		i.announced.gossip = netip.AddrPortFrom(i.bound.gossip.Addr(), 0)
-		i.seedless = i.dependsOnCalls()
-		if i.seedless != test.seedless || i.foundingWait() != test.wait {
-			t.Errorf("%s: seedless is %t and the wait %v, want %t and %v", name, i.seedless, i.foundingWait(), test.seedless, test.wait)
+		var i instance
+		i.bound.gossip = netip.MustParseAddrPort(test.bound)
+		i.announced.gossip = netip.MustParseAddrPort(test.announced)
+		if got := i.fixedGossipAddr().String(); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
 		}
 	}
 }
@@ -42,7 +31,7 @@ func TestRequestsWaitWhileTheNodeListensForACall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.first.seedless = true // as on a fixed port
+	s.first.join.Seedless = true // as on a fixed port
 	runUntil(t, s)
 	eventually(t, func() error {
 		if err := s.Ready(); errors.Is(err, errNotRunning) {

@@ -146,7 +146,7 @@ func TestOperationsOfABatchAreCharged(t *testing.T) {
 	size := chargesScale()
 	size.elements = 1000
 	s := run(t, Config{Limits: Limits{Memory: size.memory}, Listen: Listen{Redis: "127.0.0.1:0"}})
-	pool := s.first.local.Transactions.Memory()
+	pool := s.first.process.Service.Transactions.Memory()
 	for _, name := range []string{"POST /v1/batch", "POST /batch"} {
 		send := newLoad(t, s, size, largeRequests[name]).prepare(1)
 		pool.TakePeak()
@@ -197,7 +197,7 @@ func (f footprint) String() string {
 // a peak of the heap between two collections, but never one of the charges.
 func measure(i *instance, step int, load func()) footprint {
 	takeCharged := func() int64 {
-		return int64(i.local.Transactions.Memory().TakePeak()) + i.httpMemory.TakePeak() + i.redisMemory.TakePeak()
+		return int64(i.process.Service.Transactions.Memory().TakePeak()) + i.httpMemory.TakePeak() + i.redisMemory.TakePeak()
 	}
 	store := i.store.(*memorykv.Store)
 	runtime.GC()

@@ -6,24 +6,18 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"math"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
-	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
-	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -41,14 +35,6 @@ type Client struct {
 
 // maxTimeout limits a call to the node, whatever its context allows.
 const maxTimeout = skew.Timeout
-
-// newLocalService returns the service of the node's own process, whose memory is the application's concern.
-func newLocalService(n served, maxValue int, logger hclog.Logger) *service.Service {
-	return service.New(service.Config{
-		Limits: service.Limits{Key: validate.MaxKey, Value: maxValue, Keys: 10_000, Reply: 512 << 20},
-		Memory: clientmem.New(budget.New(math.MaxInt), maxTimeout), Timeout: timelimit.Of(maxTimeout), Now: n.Now, Logger: logger,
-	}, n)
-}
 
 // serve directs calls to a node until ctx ends, and returns when all have.
 func (c *Client) serve(ctx context.Context, n *node.Node, s *service.Service) error {

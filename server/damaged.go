@@ -22,7 +22,7 @@ func (i *instance) openOrSetAside(ctx context.Context) (nodeStore, error) {
 	}
 	// An earlier release has not recorded whether there are replicas. A wrong guess costs nothing: the quarantine
 	// keeps the files until a healthy majority has admitted the node.
-	probablyReplicated := loss.Replication == damage.UnknownReplication && len(i.Cluster.Join) > 0
+	probablyReplicated := loss.Replication == damage.UnknownReplication && len(i.join.Seeds) > 0
 	if loss.Replication != damage.Replicated && !probablyReplicated {
 		return nil, i.Store.fault(fmt.Errorf("%w: %w. No file was deleted. "+
 			"Start the node with %s, and run `thunderdb recover` if `thunderdb status` asks for it, to continue with what is readable. "+

@@ -27,7 +27,7 @@ func TestCacheTakesTenTimesItsCapacity(t *testing.T) {
 	if info := c.Info(ctx).Val(); !regexp.MustCompile(`(?s)maxmemory_policy:allkeys-lfu.*evicted_keys:[56]\d\d\r`).MatchString(info) {
 		t.Errorf("INFO = %s", info)
 	}
-	status, err := s.first.node.Status(ctx)
+	status, err := s.first.process.Node.Status(ctx)
 	if err != nil || status.Members[0].Eviction != "allkeys-lfu" {
 		t.Fatalf("status = %+v, %v", status, err)
 	}

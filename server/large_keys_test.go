@@ -75,7 +75,7 @@ func TestTopCountsOnlyTheEntriesOfAStream(t *testing.T) {
 	// A hash needs the cluster only until its expired fields are removed, which is too short to observe through top.
 	mustCommand(t, s, "HSET", "hash", "a", "1", "b", "2")
 	hash := client.LargeKey{KeyName: client.KeyName{Key: "hash"}, Type: "hash"}
-	if got := s.current.Load().local.Top.Length(t.Context(), hash); got != 2 {
+	if got := s.current.Load().process.Service.Top.Length(t.Context(), hash); got != 2 {
 		t.Errorf("the hash has %d fields, want 2", got)
 	}
 }

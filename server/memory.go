@@ -139,10 +139,9 @@ func (p *memoryPlan) check(value int64, setting settingNames) error {
 	return nil
 }
 
-// limits returns those of requests, where a value may have so many bytes. Connections that
-// wait may be twice as many as the requests that are served.
-func (p *memoryPlan) limits(value int) httpapi.Limits {
-	l := httpapi.Limits{Value: value, Connections: p.Connections}
+// limits returns the limits of the HTTP API. Half of the connections may have a request in progress.
+func (p *memoryPlan) limits() httpapi.Limits {
+	l := httpapi.Limits{Connections: p.Connections}
 	if p.Connections > 0 {
 		l.InFlight = min(maxInFlight, p.Connections/2)
 	}
@@ -194,7 +193,7 @@ func (i *instance) storeMemoryUsage() func() (used, limit int64) {
 		return nil
 	}
 	return func() (int64, int64) {
-		_, limit := i.node.Room()
-		return i.node.Stats().Resident, limit
+		_, limit := i.process.Node.Room()
+		return i.process.Node.Stats().Resident, limit
 	}
 }

@@ -10,24 +10,29 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// newRegistry returns the metrics of a node and of its process, and further ones unless they are
-// nil. What the HTTP server counts is added by it.
-func newRegistry(n *node.Node, layer *txn.Layer, watches *watch.Hub, further prometheus.Collector) *prometheus.Registry {
-	registry := prometheus.NewRegistry()
+// registerMetrics adds the metrics of the node and of its process. The HTTP API registers its own.
+func (i *instance) registerMetrics(registry *prometheus.Registry) {
+	n := i.process.Node
+	local := i.process.Service
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), transactionMetrics(layer.Stats), workMetrics(layer.Memory().Stats),
-		watchMetrics(watches.Stats), networkMetrics(n),
+		holdings(n), evictions(n), readiness(n), upkeep(n.Upkeep), condition(n.Status), networkMetrics(n),
+		transactionMetrics(local.Transactions.Stats), workMetrics(local.Transactions.Memory().Stats), watchMetrics(local.Watches.Stats),
+		certificateExpiry(i.tls), sizeMetrics(local), storeLatency(i.process.Substrate.WriteLatency),
 	)
-	if further != nil {
-		registry.MustRegister(further)
+	if control := damage.Of(i.store); control != nil {
+		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
 	}
-	return registry
+	if i.redis != nil {
+		registry.MustRegister(i.process.Redis)
+	}
 }
 
 // metrics are told by one call, so that they fit together and cost no more than one.

@@ -30,13 +30,9 @@ var errOpening = fmt.Errorf("%w: the store is being opened", node.ErrNotReady)
 func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 	b := opening{name: i.Name, store: i.Store.shown(), since: time.Now()}
 	const drain = 200 * time.Millisecond
-	api, err := httpapi.New(
-		httpapi.Config{
-			Software: Version(), Accepts: i.secret.check(), Clients: i.clients,
-			Timeouts: httpapi.Timeouts{Drain: drain},
-		},
-		b,
-		i.Logger.Named("http"), prometheus.NewRegistry())
+	httpCfg := i.httpAccess()
+	httpCfg.Timeouts.Drain = drain
+	api, err := httpapi.New(httpCfg, b, i.Logger.Named("http"), prometheus.NewRegistry())
 	if err != nil {
 		return err
 	}
@@ -44,10 +40,9 @@ func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 	defer stop()
 	giveBack := []func() error{i.lend(serving, i.http, api.Serve)}
 	if i.redis != nil {
-		resp := redisapi.New(redisapi.Config{
-			Software: Version(), Accepts: i.secret.check(), Clients: i.clients, Drain: drain, PublicSentinel: i.Sentinel.Public,
-			Cluster: i.RedisCluster,
-		}, b, i.Logger.Named("redis"))
+		redisCfg := i.redisAccess()
+		redisCfg.Drain = drain
+		resp := redisapi.New(redisCfg, b, i.Logger.Named("redis"))
 		giveBack = append(giveBack, i.lend(serving, i.redis, resp.Serve))
 	}
 	if i.sentinel != nil {

@@ -60,7 +60,7 @@ func firstInstance(from start, fields []string) (*instance, error) {
 		return newInstance(from.withPortSet(0, fields))
 	}
 	former, used := from.Store.formerPortSet()
-	mayBeOwnSeed := from.founds() || used && former == 0
+	mayBeOwnSeed := from.join.MayBootstrap() || used && former == 0
 	reserved := from.reservedAddrs(mayBeOwnSeed)
 	var lastErr error
 	for tried := range maxPortSets {

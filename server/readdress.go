@@ -2,11 +2,11 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/membership"
@@ -23,13 +23,19 @@ const (
 	addressPatience = 4
 )
 
-// errReannounce ends an instance that has to announce another name or address.
-var errReannounce = errors.New("the node's name or address has changed")
+// reannouncement is the error that stops an instance whose node has to announce another name or address.
+type reannouncement struct {
+	name   string
+	others []netip.AddrPort // the gossip addresses of the nodes that the instance knew
+}
+
+func (*reannouncement) Error() string { return assembly.ErrReannounce.Error() }
+func (*reannouncement) Unwrap() error { return assembly.ErrReannounce }
 
 // adoptStore takes over what the store knows better than the configuration: the node's name, unless
-// one was given, and which nodes it has to be reached by. It returns errReannounce if that changes anything.
+// one was given, and which nodes it has to be reached by. It returns a reannouncement if that changes anything.
 func (i *instance) adoptStore(ctx context.Context) error {
-	if i.restarted {
+	if i.previous != nil {
 		return nil
 	}
 	name := i.Name
@@ -52,27 +58,10 @@ func (i *instance) adoptStore(ctx context.Context) error {
 	if name == i.Name && (err != nil || better == i.announced) {
 		return nil
 	}
-	i.successor = &successor{name: name, others: n.others}
-	return errReannounce
+	return &reannouncement{name: name, others: n.others}
 }
 
-// successor is how the next instance differs after errReannounce.
-type successor struct {
-	name   string
-	others []netip.AddrPort // see network
-}
-
-// reannounce returns the settings of the instance that follows errReannounce. It takes the store.
-func (i *instance) reannounce() *start {
-	next := i.again()
-	next.Name = i.successor.name
-	next.others = i.successor.others
-	next.inherited = i.store
-	i.store = nil
-	return &next
-}
-
-// watchAddress returns errReannounce if the announced address has left the machine, or has never
+// watchAddress returns a reannouncement if the announced address has left the machine, or has never
 // been reached, and the configuration allows a better one. If the address is gone and a setting pins
 // it, it returns an error that names the setting. Otherwise it runs until ctx ends.
 func (i *instance) watchAddress(ctx context.Context) error {
@@ -91,7 +80,7 @@ func (i *instance) watchAddress(ctx context.Context) error {
 		if !gone {
 			lastLocal = time.Now()
 		}
-		reached, answered := i.node.Contact()
+		reached, answered := i.process.Node.Contact()
 		if !gone && (reached || len(n.others) == 0) {
 			agreeing = 0
 			continue
@@ -104,15 +93,14 @@ func (i *instance) watchAddress(ctx context.Context) error {
 		}
 		if agreeing >= addressPatience {
 			i.Logger.Warn("other nodes cannot reach this node's address; announcing another one", "old", ip, "new", better)
-			i.successor = &successor{name: i.Name, others: n.others}
-			return errReannounce
+			return &reannouncement{name: i.Name, others: n.others}
 		}
 		// An answer shows that the machine has another address now, and is not merely disconnected.
 		if found || answered.Sub(lastLocal) < addressPatience*addressPoll {
 			continue
 		}
 		err := i.addressLost(n)
-		if i.Store.outlives() || i.node.Needed() == nil {
+		if i.Store.outlives() || i.process.Node.Needed() == nil {
 			return err
 		}
 		if complaints.Allow("") {

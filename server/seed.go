@@ -103,7 +103,7 @@ func (s *seeder) load(ctx context.Context, id string, seed *Seed) (SeedResult, e
 
 func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedResult, error) {
 	report := func(f node.Failure) {
-		i.local.Sizes.Note("data", f.Err)
+		i.process.Service.Sizes.Note("data", f.Err)
 		if seed.Report != nil && ctx.Err() == nil {
 			seed.Report(f.Line, f.Err)
 		}
@@ -126,12 +126,12 @@ func (i *instance) loadSeed(ctx context.Context, id string, seed *Seed) (SeedRes
 			return err
 		}
 		valid, passes = 0, passes+1
-		err = records.Read(i.local, in, records.Options{Format: in.Format, Layout: in.Layout, Warn: warn}, func(rec node.Record) error {
+		err = records.Read(i.process.Service, in, records.Options{Format: in.Format, Layout: in.Layout, Warn: warn}, func(rec node.Record) error {
 			valid++
 			return add(rec)
 		}, reject)
 		return errors.Join(err, in.Close())
 	}
-	done, err := i.node.LoadOnce(ctx, node.Seed{ID: id, Modified: seed.Modified, Read: read, Report: report})
+	done, err := i.process.Node.LoadOnce(ctx, node.Seed{ID: id, Modified: seed.Modified, Read: read, Report: report})
 	return SeedResult{Skipped: done.Skipped, Read: valid + invalid, Stored: done.Stored, Failed: done.Failed + invalid}, err
 }

@@ -2,15 +2,12 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/node/health"
 )
 
 // Sentinel configures how a node answers Redis Sentinel clients. See docs/sentinel.md.
@@ -87,35 +84,4 @@ func (c *Sentinel) portAddr(bound uint16, announced string) string {
 		return ""
 	}
 	return joinHostPort(host, cmp.Or(port, bound))
-}
-
-// serveRedis serves the Redis port, and the Sentinel port if there is one.
-func (i *instance) serveRedis(ctx context.Context) error {
-	if i.sentinel == nil {
-		return i.resp.Serve(ctx, i.tls.Clients(i.redis))
-	}
-	return i.resp.ServeWithSentinel(ctx, i.tls.Clients(i.redis), i.tls.Clients(i.sentinel))
-}
-
-func (i *instance) newSentinel() *sentinel.Sentinel {
-	s := sentinel.New(sentinel.Config{
-		Name: i.Name, Boot: i.boot, Addr: i.sentinelAddr(), Names: i.Sentinel.Names, Members: i.sentinelMembers,
-		SentinelAddr: i.Sentinel.portAddr(i.bound.sentinel.Port(), i.announced.sentinel),
-		Available:    func() bool { return i.node.Serves() == nil && !i.node.Isolated() },
-	})
-	s.Attach(i.node)
-	return s
-}
-
-func (i *instance) sentinelMembers() (members []sentinel.Member) {
-	r, view := i.node.Ring(), i.pool.View()
-	if r == nil {
-		return nil
-	}
-	isUp := health.UpIn(view)
-	for _, m := range r.Members() {
-		seen, _ := view.Find(m.Name)
-		members = append(members, sentinel.Member{Name: m.Name, Up: isUp(&m), Legacy: seen.Levels.Supported < feature.Sentinel})
-	}
-	return members
 }

@@ -54,8 +54,8 @@ func runThree(t *testing.T, cfg Config, edits ...func(*sentinelNode, *Config)) [
 	}
 	eventually(t, func() error {
 		for _, n := range nodes {
-			if members := n.first.sentinelMembers(); len(members) < 3 || n.first.node.NextRing() != nil {
-				return fmt.Errorf("the ring still changes: %+v", members)
+			if r := n.first.process.Node.Ring(); r == nil || len(r.Members()) < 3 || n.first.process.Node.NextRing() != nil {
+				return fmt.Errorf("the ring of %s still changes", n.Name())
 			}
 		}
 		return nil
@@ -74,7 +74,7 @@ func awaitMaster(t *testing.T, nodes []*sentinelNode) []*sentinelNode {
 	eventually(t, func() error {
 		named = nil
 		for _, n := range nodes {
-			v := n.first.local.Sentinel.Lookup(t.Context(), "app")
+			v := n.first.process.Service.Sentinel.Lookup(t.Context(), "app")
 			if len(v.Masters) == 0 || len(v.Nodes) < 3 || v.Quorum < 2 {
 				return fmt.Errorf("%+v", v)
 			}
@@ -173,7 +173,7 @@ func TestSentinelOnAnIsolatedNode(t *testing.T) {
 	defer old.cut.Store(false)
 	write := dialLines(t, old.RedisAddr(), "ECHO a;SET k 2;ECHO b")
 	dialLines(t, old.RedisAddr(), "PING")("PONG") // the write's connection was accepted before this one
-	old.first.local.Sentinel.SetTimeout(time.Second)
+	old.first.process.Service.Sentinel.SetTimeout(time.Second)
 	if got := write(""); got != "$1\r\na\r\n" {
 		t.Errorf("a write got %q, want the connection to be closed", got)
 	}

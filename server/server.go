@@ -48,7 +48,8 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := firstInstance(start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, defaultName: defaultName}, standardFields)
+	from := start{Config: cfg, memory: memory, secret: secret, clients: &clients.clients, join: cfg.Cluster.firstJoin(), defaultName: defaultName}
+	first, err := firstInstance(from, standardFields)
 	if err != nil {
 		return nil, err
 	}
@@ -166,17 +167,14 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// runInstance runs an instance, and closes it. It returns what to go on with, nil where
-// that is not wanted.
+// runInstance runs an instance, and closes it. It returns the start of the next instance, or nil if the node stops.
 func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	defer i.close()
-	switch err := i.open(ctx); {
-	case err != nil && ctx.Err() != nil: // it was stopped before it began
-		return nil, nil
-	case errors.Is(err, errReannounce):
-		return i.reannounce(), nil
-	case err != nil:
-		return nil, err
+	if err := i.open(ctx); err != nil {
+		if ctx.Err() != nil { // It was stopped before it began.
+			return nil, nil
+		}
+		return i.restart(ctx, err)
 	}
 	i.Logger.Info("serving", "name", i.Name, "http", i.http.Addr().String(), "peer", i.peer.Addr().String(), "version", Version())
 	meanwhile, stop := context.WithCancel(ctx)
@@ -196,19 +194,13 @@ func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	case errors.Is(err, membership.ErrTwoClusters):
 		err = fmt.Errorf("%w: list the nodes of only one cluster in %s", err, i.setting("Cluster.Join"))
 	}
-	if errors.Is(err, errReannounce) && ctx.Err() != nil {
-		return nil, nil
-	}
-	if err == nil || ctx.Err() != nil {
-		return nil, err
-	}
-	return i.next(ctx, err)
+	return i.restart(ctx, err)
 }
 
 // warnReplicas says where a node was told another number of replicas than its cluster has:
 // it is the founder's word alone.
 func (i *instance) warnReplicas() {
-	asked, r := i.Cluster.Replicas, i.node.Ring()
+	asked, r := i.Cluster.Replicas, i.process.Node.Ring()
 	if asked == 0 || r == nil || r.Record().Replicas == asked {
 		return
 	}

@@ -32,7 +32,7 @@ func TestCollectionMovesIntoPagesOnceItIsChangedInSmallSteps(t *testing.T) {
 				return reply
 			}
 			paged := func() bool {
-				reply := s.first.node.Do(t.Context(), &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte("h")}}, nil)
+				reply := s.first.process.Node.Do(t.Context(), &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: []byte("h")}}, nil)
 				return collection.TreeOf(&reply.Entry) != 0
 			}
 			hset := []string{"HSET", "h"}

@@ -27,7 +27,7 @@ func remoteOf(t *testing.T, s *Server) *client.Client {
 // cursorOf returns a current cursor of a cluster that has enabled all features.
 func cursorOf(t *testing.T, s *Server) string {
 	t.Helper()
-	eventually(t, func() error { return s.first.node.CheckFeature(feature.Supported, "the test") })
+	eventually(t, func() error { return s.first.process.Node.CheckFeature(feature.Supported, "the test") })
 	return expectEvents(t, s.Client(), client.WatchOptions{Prefix: "w/"})("synced").Cursor
 }
 

@@ -16,7 +16,7 @@ var layers = []struct {
 	directories []string
 }{
 	{"programs", []string{"cmd", "backup", "deploy", "internal/tool"}},
-	{"assembly", []string{"server"}},
+	{"assembly", []string{"server", "internal/assembly"}},
 	{"protocols", []string{"httpapi", "redisapi"}},
 	{"service", []string{"internal/service"}},
 	{"engines", []string{"internal/engine"}},

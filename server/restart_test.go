@@ -42,17 +42,18 @@ func TestStartOver(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
-	i.Cluster.Bootstrap, i.Cluster.Join = true, []string{"seed:7946"}
-	if !i.founds() {
+	i.join.Bootstrap = true
+	i.join.Seeds = []string{"seed:7946"}
+	if !i.join.MayBootstrap() {
 		t.Fatal("it would not have founded a cluster")
 	}
-	next, err := i.next(t.Context(), node.ErrRemoved)
+	next, err := i.restart(t.Context(), node.ErrRemoved)
 	i.close()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if next.founds() || !slices.Equal(next.Cluster.Join, []string{"seed:7946"}) {
-		t.Errorf("founds: %v, joins %v", next.founds(), next.Cluster.Join)
+	if next.join.MayBootstrap() || !slices.Equal(next.join.Seeds, []string{"seed:7946"}) {
+		t.Errorf("founds: %v, joins %v", next.join.MayBootstrap(), next.join.Seeds)
 	}
 	if l := next.Listen; l.HTTP != i.http.Addr().String() || l.Redis != i.redis.Addr().String() || l.Peer != i.peer.Addr().String() || l.Gossip != i.pool.Addr() {
 		t.Errorf("listens at %+v", l)
@@ -67,7 +68,7 @@ func TestStartOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer again.close()
-	if self, _ := again.pool.View().Find("n1"); self.Cluster != membership.Newcomer(i.node.Ring().Cluster()) {
+	if self, _ := again.pool.View().Find("n1"); self.Cluster != membership.Newcomer(i.process.Node.Ring().Cluster()) {
 		t.Errorf("it is to join %q", self.Cluster)
 	}
 	// An address that was asked for is not replaced by where it led.

@@ -1,0 +1,35 @@
+package assembly
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// backend is a node as the client protocols need it.
+type backend struct {
+	*node.Node
+	engines       service.Engines
+	refuseFeature func(feature.Level) error // See Hooks.RefuseFeature.
+}
+
+// Engines implements service.Assembled.
+func (b *backend) Engines() service.Engines { return b.engines }
+
+// Load implements httpapi.Node.
+func (b *backend) Load(ctx context.Context, report func(node.Failure)) httpapi.Load {
+	return b.Node.Load(ctx, report)
+}
+
+// CheckFeature implements the optional method of service.Node.
+func (b *backend) CheckFeature(level feature.Level, what string) error {
+	if b.refuseFeature != nil {
+		if err := b.refuseFeature(level); err != nil {
+			return err
+		}
+	}
+	return b.Node.CheckFeature(level, what)
+}
