@@ -229,6 +229,9 @@ func (t *transport) receive() {
 			return
 		default:
 		}
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
 		if err != nil {
 			t.log.Debug("receive", "error", err)
 			continue
