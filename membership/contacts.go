@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -126,7 +125,7 @@ func serviceOf(answer *bufio.Reader) netdiag.Outcome {
 func (t *transport) probe(addr string, request []byte, read func(answer io.Reader)) {
 	ctx, cancel := context.WithTimeout(t.ctx, probeTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	conn, err := t.network.Dial(ctx, addr)
 	if err != nil {
 		return
 	}

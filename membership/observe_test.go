@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -129,4 +130,23 @@ func TestAdvertisePortIsAnnounced(t *testing.T) {
 	if p.Addr() != "192.0.2.1:17946" || p.ListenAddr() == p.Addr() {
 		t.Errorf("it announces %s, and listens at %s", p.Addr(), p.ListenAddr())
 	}
+}
+
+func TestWrongPortIsIdentifiedOnThePoolsOwnNetwork(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, lab *lab) {
+		listener, socket, err := lab.network("127.0.0.2").Bind(netip.MustParseAddrPort("127.0.0.2:0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer socket.Close()
+		server := &http.Server{Handler: http.NotFoundHandler(), ReadHeaderTimeout: fast.Stream / 2}
+		defer server.Close()
+		go server.Serve(listener)
+		a := lab.start(t, "a", func(c *Config) { c.Seeds = []string{listener.Addr().String()} })
+		a.wait(t, "the diagnosis", func(v *View) bool {
+			seeds := v.Network().Seeds
+			return len(seeds) == 1 && seeds[0].Outcome == netdiag.HTTPPort
+		})
+	})
 }
