@@ -32,7 +32,8 @@ type Pool struct {
 	logged  logthrottle.Throttle
 	met     logthrottle.Throttle // what was said of strangers
 
-	sightings sightings
+	sightings  sightings
+	candidates candidates
 
 	// These are the state of calls; see call.go.
 	first   firstNodes
@@ -99,6 +100,8 @@ func New(cfg Config) (*Pool, error) {
 			facts := &p.self.Load().facts
 			return stamp{boot: facts.Boot, cluster: facts.Cluster, member: facts.Member || p.vouchesForCluster()}
 		},
+		offersItself: func() bool { return !p.candidates.awaitsAny() },
+
 		answered: p.note,
 		asked:    p.answers.ask,
 		barred:   p.bar,
@@ -189,6 +192,7 @@ func (p *Pool) publishLocked() {
 		keep:    p.cfg.Timing.Dead,
 	})
 	p.first.update(nodes, p.table.resolvedSeeds())
+	p.candidates.update(&facts, nodes, time.Now())
 	self := Node{Name: p.cfg.Name, Gossip: p.Addr(), NodeMeta: facts, Status: Joining}
 	if p.joined.Load() {
 		self.Status = facts.status()

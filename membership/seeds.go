@@ -41,9 +41,10 @@ type Seed struct {
 
 // answers is what a node hears that knows no cluster.
 type answers struct {
-	mu     sync.Mutex       // guards what follows
-	by     map[string]stamp // what those have said of themselves that it has dialed, by address
-	askers map[uint64]bool  // who has it for a seed, by boot
+	mu     sync.Mutex           // guards what follows
+	by     map[string]stamp     // what those have said of themselves that it has dialed, by address
+	at     map[string]time.Time // when they have last answered, by address
+	askers map[uint64]bool      // who has it for a seed, by boot
 }
 
 // maxAskers is how many are remembered: they ask again.
@@ -79,8 +80,17 @@ func (p *Pool) note(addr string, said stamp) {
 	defer p.answers.mu.Unlock()
 	if p.answers.by == nil {
 		p.answers.by = make(map[string]stamp)
+		p.answers.at = make(map[string]time.Time)
 	}
 	p.answers.by[addr] = said
+	p.answers.at[addr] = time.Now()
+}
+
+// lastAt returns when the node at an address has last answered, or zero.
+func (a *answers) lastAt(addr string) time.Time {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.at[addr]
 }
 
 func (a *answers) from(addr string) stamp {

@@ -48,7 +48,8 @@ func (s *stream) Write(body []byte) (int, error) {
 	own, key := s.t.gate.own(), &s.t.keys.all()[0]
 	own.key = key.mark
 	// Nodes that are known already are dialed by name.
-	own.asks = s.stop != nil && s.name == "" && own.cluster == ""
+	dialsSeed := s.stop != nil && s.name == ""
+	own.asks = dialsSeed && own.cluster == "" && s.t.gate.offersItself()
 	sealed := key.seal(nil, body, &own)
 	buf := make([]byte, 0, stampHead+MaxCluster+4+len(sealed))
 	if !s.began {

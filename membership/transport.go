@@ -62,6 +62,8 @@ type gate struct {
 	heard    func(name string)                         // a sign of life of a node that was dialed by name
 	received func(boot uint64, now time.Time)          // a UDP packet from a node of this cluster
 
+	offersItself func() bool // see rule 3 in candidates.go
+
 	incompatible func(addr string, dialed bool, protocol int) // contact with another gossip protocol
 
 	called    func(cluster string, message callMessage) (reply callMessage) // a call from any cluster

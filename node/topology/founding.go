@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
@@ -12,7 +13,8 @@ import (
 // the setting that lets it found one. So its seeds decide. For Config.FoundingWait, a majority
 // of them and of itself has to be up, in no cluster, and to have this node for a seed. A
 // living cluster has a majority that knows it, and a node that does not answer may know one.
-// If several nodes are about to found a cluster, the first by name does.
+// If several nodes are about to found a cluster, the first by name does. If one of them falls
+// silent, it may have done so, and the others wait for it; see membership/candidates.go.
 //
 // A majority of the seeds means little if they come from a DNS name that does not list all nodes
 // yet: each node would be a majority of what it sees. So the founder also waits until it sees
@@ -52,6 +54,9 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 		return
 	}
 	self, _ := view.Find(d.cfg.Name)
+	if !majorityConfirms(&self, view) {
+		return
+	}
 	for _, n := range view.Nodes() {
 		if n.Founding && n.Name < d.cfg.Name && up(n) {
 			return
@@ -77,6 +82,18 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 	if err != nil {
 		d.logger.Error("cannot bootstrap a cluster", "error", err)
 	}
+}
+
+// majorityConfirms reports whether a majority of the seeds knows that this node is about to found a cluster.
+func majorityConfirms(self *membership.Node, view *membership.View) bool {
+	seeds := slices.Clone(view.Seeds())
+	for i := range seeds {
+		if slices.Contains(view.Network().Unconfirmed, seeds[i].Addr) {
+			seeds[i].Boot = 0 // The census counts it as silent.
+		}
+	}
+	confirmed, others := census(self, view.WithSeeds(seeds))
+	return confirmed > len(others)
 }
 
 // forsaken returns ErrForsaken if this node holds nothing, and has met no member for long. It

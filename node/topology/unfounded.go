@@ -65,11 +65,17 @@ func (k *Keeper) whyNotFounder(self *membership.Node, view *membership.View) err
 	lacksNodes := !recovers && freshNodes(view) < k.cfg.Expect
 	// A node without seeds takes the members of a cluster that has called it as its seeds.
 	wasCalled := self.Seedless && !slices.ContainsFunc(view.Network().Seeds, func(s netdiag.Seed) bool { return s.Listed })
+	candidates := view.Network().SilentCandidates
 	switch {
 	case !k.cfg.Founder && !recovers:
 		return whyNotJoined(view, silent)
 	case view.Network().AwaitsCall:
 		return &Unfounded{"a cluster expects a member at this address, which may be this node", "Wait a few seconds"}
+	case len(candidates) > 0 && !recovers:
+		return &Unfounded{
+			"a node that was about to bootstrap a cluster is unreachable, and may have done so; missing: " + strings.Join(candidates, ", "),
+			"Start it, or check the network. If it is permanently gone, restart the other nodes to create a new cluster",
+		}
 	case onlyOwnSeed && len(view.Foreign()) > 0:
 		return &Unfounded{
 			fmt.Sprintf("--join lists only this node, but cluster %s expects a member at its address", view.Foreign()[0]),

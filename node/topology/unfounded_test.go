@@ -110,3 +110,24 @@ func TestAFailedSeedIsNamedWithoutAdviceToBootstrap(t *testing.T) {
 		}
 	}
 }
+
+func TestBootstrapWaitsForASilentCandidate(t *testing.T) {
+	t.Parallel()
+	self, view := freshPool(3, 3)
+	network := view.Network()
+	network.SilentCandidates = []string{"n0"}
+	k := &Keeper{cfg: Config{Name: "n1", Founder: true, Expect: 3}}
+	wantUnfounded(t, k.unfounded(self, view.WithNetwork(network)), "may have done so; missing: n0")
+}
+
+func TestBootstrapNeedsAMajorityOfConfirmedSeeds(t *testing.T) {
+	t.Parallel()
+	self, view := freshPool(3, 3)
+	for unconfirmed, want := range []bool{true, true, false} {
+		network := view.Network()
+		network.Unconfirmed = []string{"10.0.0.2:7946", "10.0.0.3:7946"}[:unconfirmed]
+		if got := majorityConfirms(self, view.WithNetwork(network)); got != want {
+			t.Errorf("with %d of 3 seeds unconfirmed: %t, want %t", unconfirmed, got, want)
+		}
+	}
+}

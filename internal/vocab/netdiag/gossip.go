@@ -18,6 +18,10 @@ type Gossip struct {
 	AwaitsCall bool
 	// Caller is the gossip address of the member whose call this node has followed, or "".
 	Caller string
+	// SilentCandidates names the nodes that fell silent while they were about to create a cluster.
+	SilentCandidates []string
+	// Unconfirmed holds the addresses of the seeds that may not know yet that this node is about to create a cluster.
+	Unconfirmed []string
 }
 
 // FailedDial is a connection to a node's gossip address that has failed.
@@ -30,5 +34,6 @@ type FailedDial struct {
 func (g *Gossip) Equal(o *Gossip) bool {
 	return slices.Equal(g.Seeds, o.Seeds) && slices.Equal(g.NoUDP, o.NoUDP) &&
 		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) &&
-		slices.Equal(g.Splits, o.Splits) && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller
+		slices.Equal(g.Splits, o.Splits) && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller &&
+		slices.Equal(g.SilentCandidates, o.SilentCandidates) && slices.Equal(g.Unconfirmed, o.Unconfirmed)
 }
