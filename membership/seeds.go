@@ -28,6 +28,10 @@ import (
 //  4. Where no seed knows a cluster, View.Seeds says who was found at them, by which
 //     a founder decides. That is only who has this node for a seed, too: another one
 //     may be on its way to another cluster.
+//  5. A member that has restarted announces itself as one only once a majority has answered. If the
+//     others have lost their stores, that never happens. So a node that has found no member, and has
+//     not created a cluster, joins the one that a seed has named for Timing.Dead. A node that is not
+//     a member forgets its cluster sooner than that.
 
 // ErrTwoClusters is returned by Run where a newcomer's seeds belong to different
 // clusters.
@@ -41,11 +45,14 @@ type Seed struct {
 
 // answers is what a node hears that knows no cluster.
 type answers struct {
-	mu     sync.Mutex           // guards what follows
-	by     map[string]stamp     // what those have said of themselves that it has dialed, by address
-	at     map[string]time.Time // when they have last answered, by address
-	askers map[uint64]bool      // who has it for a seed, by boot
+	mu     sync.Mutex             // guards what follows
+	by     map[string]stamp       // what those have said of themselves that it has dialed, by address
+	times  map[string]answerTimes // by address
+	askers map[uint64]bool        // who has it for a seed, by boot
 }
+
+// answerTimes says when a node has first and last answered with its current boot and cluster.
+type answerTimes struct{ first, last time.Time }
 
 // maxAskers is how many are remembered: they ask again.
 const maxAskers = 1024
@@ -80,17 +87,36 @@ func (p *Pool) note(addr string, said stamp) {
 	defer p.answers.mu.Unlock()
 	if p.answers.by == nil {
 		p.answers.by = make(map[string]stamp)
-		p.answers.at = make(map[string]time.Time)
+		p.answers.times = make(map[string]answerTimes)
+	}
+	times := p.answers.times[addr]
+	times.last = time.Now()
+	if before := p.answers.by[addr]; before.boot != said.boot || before.cluster != said.cluster {
+		times.first = times.last
 	}
 	p.answers.by[addr] = said
-	p.answers.at[addr] = time.Now()
+	p.answers.times[addr] = times
 }
 
 // lastAt returns when the node at an address has last answered, or zero.
 func (a *answers) lastAt(addr string) time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.at[addr]
+	return a.times[addr].last
+}
+
+// lastingCluster returns the first of the addresses at which a node has named one cluster for a period, and
+// that cluster. Both are empty if there is none.
+func (a *answers) lastingCluster(addrs []string, period time.Duration) (cluster, at string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, addr := range addrs {
+		times := a.times[addr]
+		if isAdmitted(a.by[addr].cluster) && times.last.Sub(times.first) >= period {
+			return a.by[addr].cluster, addr
+		}
+	}
+	return "", ""
 }
 
 func (a *answers) from(addr string) stamp {
@@ -117,6 +143,9 @@ func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 		case family(cluster) != family(said.cluster):
 			return false, fmt.Errorf("%w: %s to %s, and %s to %s", ErrTwoClusters, at, family(cluster), addr, family(said.cluster))
 		}
+	}
+	if cluster == "" {
+		cluster, at = p.answers.lastingCluster(slices.Concat(seeds...), p.cfg.Timing.Dead)
 	}
 	if cluster == "" || !p.seeks() {
 		p.table.tried(p.counted(seeds))
