@@ -12,8 +12,8 @@ import (
 // backend is a node as the client protocols need it.
 type backend struct {
 	*node.Node
-	engines       service.Engines
-	refuseFeature func(feature.Level) error // See Hooks.RefuseFeature.
+	engines service.Engines
+	process *Process
 }
 
 // Engines implements service.Assembled.
@@ -26,10 +26,15 @@ func (b *backend) Load(ctx context.Context, report func(node.Failure)) httpapi.L
 
 // CheckFeature implements the optional method of service.Node.
 func (b *backend) CheckFeature(level feature.Level, what string) error {
-	if b.refuseFeature != nil {
-		if err := b.refuseFeature(level); err != nil {
+	return b.process.checkFeature(level, what)
+}
+
+// checkFeature returns an error unless the engines and clients may use a feature level.
+func (p *Process) checkFeature(level feature.Level, what string) error {
+	if refuse := p.cfg.Hooks.RefuseFeature; refuse != nil {
+		if err := refuse(level); err != nil {
 			return err
 		}
 	}
-	return b.Node.CheckFeature(level, what)
+	return p.Node.CheckFeature(level, what)
 }

@@ -45,7 +45,7 @@ type Config struct {
 type Hooks struct {
 	// Substrate wraps the transaction layer's view of the node.
 	Substrate func(node.Substrate) txn.Substrate
-	// RefuseFeature can deny clients a feature level that the cluster has enabled, by returning an error.
+	// RefuseFeature can deny the engines and clients a feature level that the cluster has enabled, by returning an error.
 	RefuseFeature func(feature.Level) error
 }
 

@@ -130,7 +130,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 // newFrontEnds creates the three ways in which clients reach the node: function calls, the Redis protocol and HTTP.
 func (p *Process) newFrontEnds(engines service.Engines) (err error) {
 	logger := p.cfg.Logger
-	backend := &backend{Node: p.Node, engines: engines, refuseFeature: p.cfg.Hooks.RefuseFeature}
+	backend := &backend{Node: p.Node, engines: engines, process: p}
 
 	// The memory of callers in the same program is the application's concern.
 	p.Service = service.New(service.Config{

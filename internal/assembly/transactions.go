@@ -34,9 +34,7 @@ func (p *Process) newTransactions(watches *watch.Hub, bus *notify.Bus, valueLimi
 	cfg.Lossy = evictsAnyEntry(p.store)
 	cfg.Committed = watches.Committed
 	cfg.Logger = p.cfg.Logger.Named("txn")
-	if cfg.Upgraded == nil {
-		cfg.Upgraded = func() bool { return p.Node.CheckFeature(feature.LargeAnswers, "a large reply") == nil }
-	}
+	cfg.Upgraded = func() bool { return p.checkFeature(feature.LargeAnswers, "a large reply") == nil }
 	commands := command.AddNotifying(&cfg, bus)
 	return txn.New(cfg), commands
 }

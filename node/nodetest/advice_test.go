@@ -247,7 +247,7 @@ func TestRemovedMemberEndsTheOutage(t *testing.T) {
 		o := newOperator(t, 5, Options{TransferRate: 2 << 10})
 		o.write("before", 64)
 		o.kill("n4", false)
-		moving(t, o.c)
+		moving(t, o.c.Cluster)
 		o.kill("n5", true)
 		o.pass(2 * forgetAfter)
 		if advice := o.status("n1").Problems[0].Do; !strings.HasPrefix(advice, "Start n4 and n5.") {

@@ -118,7 +118,7 @@ func TestWatchOfMissingKeyAcrossPurges(t *testing.T) {
 			commits := func(meanwhile func()) bool {
 				here, there := net.Pipe()
 				defer here.Close()
-				ports["n3"].clients <- there
+				ports["n3"].port.clients <- there
 				fmt.Fprint(here, "WATCH k\r\n")
 				_, err := bufio.NewReader(here).ReadString('\n')
 				must(t, err)

@@ -68,13 +68,16 @@ type Options struct {
 	saveTime time.Duration
 	// syncTime bounds how long a store takes to sync a write. A crash meanwhile may lose the write.
 	syncTime time.Duration
-	// extend adds a layer to each process. It may change the node's configuration.
+	// nonBlocking makes the stores say that they never wait, as the memory store does. They must not hang or be slow then.
+	nonBlocking bool
+	// forgetAfter is how long a member may be down before it is removed. 0 means forever.
+	forgetAfter time.Duration
+	// extend adds a layer to each bareNode. It may change the node's configuration.
 	extend func(*life, *node.Config) layer
-	// redisConnections limits those of each process that extend gives a Redis port.
+	// assemble, unless it is nil, replaces the bareNode of each process. It sets the life's node.
+	assemble func(context.Context, *life, node.Config) (program, error)
+	// redisConnections limits those of each process that assemble creates.
 	redisConnections int
-	roster           bool // lets each Redis server reach the clients of the others
-	// sweeps makes each such process remove expired hash fields.
-	sweeps bool
 	// retain is txn.Config.Retain for each such process.
 	retain time.Duration
 }

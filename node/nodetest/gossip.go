@@ -130,6 +130,9 @@ func (g *gossip) crash(p *pool) {
 func (g *gossip) goodbye(p *pool, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if p.gone { // Its name may belong to a later process now.
+		return
+	}
 	for _, group := range g.groups() {
 		if !slices.Contains(group, p.name) {
 			continue

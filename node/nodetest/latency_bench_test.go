@@ -36,9 +36,7 @@ const latencyKeys = 1000
 // BenchmarkNetworkLatency measures Redis requests on three nodes with a delay between them, in real time.
 // Clients have no delay, and take turns at the nodes. docs/scale.md has the results.
 func BenchmarkNetworkLatency(b *testing.B) {
-	c := &txnCluster{}
-	c.memory.Store(512 << 20)
-	c.Cluster = New(b, Options{Partitions: 256, Timeout: skew.Timeout, Transit: &Transit{}, extend: c.newProcess})
+	c := newTxnCluster(b, Options{Partitions: 256, Timeout: skew.Timeout, Transit: &Transit{}})
 	for _, name := range three {
 		c.Start(name)
 	}

@@ -8,19 +8,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/node"
 )
-
-// layer is what a process runs on top of its node.
-type layer interface {
-	// start is called before the node runs.
-	start()
-	// stop returns when the layer no longer uses the node. It may be called more than once.
-	stop()
-}
 
 // life is one process of a node.
 type life struct {
@@ -30,10 +23,11 @@ type life struct {
 	pool    *pool
 	store   *store
 	node    *node.Node
-	layer   layer           // may be nil
+	program program
 	clients context.Context // ends when clients can reach it no more
 	hangUp  context.CancelFunc
 	stop    context.CancelFunc // ends Run
+	killed  atomic.Bool        // set by bury
 	done    chan struct{}      // closed when Run has returned
 	err     error              // of Run; read once done is closed
 
@@ -61,15 +55,11 @@ func (l *life) accepts() bool {
 	return !l.closed && l.clients.Err() == nil
 }
 
-// close makes clients find nobody, and waits for those who were there.
-func (l *life) close() {
+// refuseClients makes enter fail from now on.
+func (l *life) refuseClients() {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.closed = true
-	l.mu.Unlock()
-	if l.layer != nil {
-		l.layer.stop()
-	}
-	l.asking.Wait()
 }
 
 // life returns the last process of a node.
@@ -107,26 +97,24 @@ func (c *Cluster) start(name string) (*life, error) {
 		host: c.net.Host(name),
 		store: &store{
 			name: name, trace: c.net.trace, disk: c.diskOf(name),
-			Store: memory, lasts: !c.opts.Forgetful, saves: c.opts.saveTime, syncs: c.opts.syncTime,
+			Store: memory, lasts: !c.opts.Forgetful, syncs: c.opts.syncTime, nonBlocking: c.opts.nonBlocking,
 			fail:    func() error { return c.failing(name) },
 			hanging: func() *hang { return c.hanging(name) }, gone: make(chan struct{}),
 		},
 		done: make(chan struct{}),
 	}
+	l.store.saveTime.Store(int64(c.opts.saveTime))
 	l.pool = c.gossip.join(name, c.facts(l), time.Now())
 	l.clients, l.hangUp = context.WithCancel(context.Background())
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	if l.node, err = c.newNode(ctx, l, c.logger(name)); err != nil {
+	l.program, err = c.newProgram(ctx, l)
+	if err != nil {
 		c.gossip.crash(l.pool)
 		l.host.Crash()
 		l.hangUp()
 		stop()
 		return nil, err
-	}
-	c.gossip.open(l.pool)
-	if l.layer != nil {
-		l.layer.start()
 	}
 	listener := l.host.Listen()
 	c.mu.Lock()
@@ -135,15 +123,9 @@ func (c *Cluster) start(name string) (*life, error) {
 	c.mu.Unlock()
 	c.running.Go(func() {
 		defer close(l.done)
-		l.err = l.node.Run(ctx, listener)
-		stopped := ctx.Err() != nil || l.clients.Err() != nil
-		// Close requires that all calls have returned. They get a second, as its own work does.
-		late := time.AfterFunc(time.Second, l.hangUp)
-		l.close()
-		late.Stop()
-		l.node.Close()
-		if stopped || ctx.Err() != nil {
-			return // it was made to
+		l.err = l.program.run(ctx, listener)
+		if ctx.Err() != nil || l.killed.Load() {
+			return
 		}
 		if c.isMember(name) && !errors.Is(l.err, node.ErrRemoved) { // see Reset
 			c.t.Errorf("%s has ended by itself: %v", name, l.err)
@@ -187,7 +169,8 @@ func (c *Cluster) Kill(name string) {
 
 // bury makes the end of a process be the end of all that it did.
 func (c *Cluster) bury(l *life) {
-	l.hangUp() // first, for that is how its goroutines know
+	l.killed.Store(true) // This comes first, so that the errors of its goroutines are expected.
+	l.hangUp()
 	l.store.kill()
 	l.host.Crash()
 	c.gossip.crash(l.pool)
@@ -200,9 +183,7 @@ func (c *Cluster) Stop(name string) {
 	c.t.Helper()
 	c.event("fault: %s is asked to shut down", name)
 	l := c.life(name)
-	l.node.Stopping()
-	l.close()
-	l.stop()
+	l.program.shutDown()
 	c.Await(name+" to end", l.ended)
 	c.gossip.goodbye(l.pool, time.Now())
 	c.Kill(name)

@@ -20,7 +20,7 @@ func TestMemberThatMissedWritesRecoversWhenItLosesItsPartitions(t *testing.T) {
 		last := ring.Members()[ring.Replicas(0)[2]].Name
 		c.FailStore(last, kv.ErrFull)
 		for i := range 5 {
-			must(t, putWithTTL(c, last, fmt.Sprint("key", i), []byte("value"), time.Hour))
+			must(t, putWithTTL(c.Cluster, last, fmt.Sprint("key", i), []byte("value"), time.Hour))
 		}
 		o.pass(3 * time.Second)
 		must(t, c.Node("n1").SetReplicas(t.Context(), 2))

@@ -9,19 +9,10 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
-
-// CheckFeature implements the optional method of service.Node.
-func (p *process) CheckFeature(level feature.Level, what string) error {
-	if level > 1 && p.c.atLevel1.Load() {
-		return feature.ErrDisabled
-	}
-	return p.Node.CheckFeature(level, what)
-}
 
 // eventFeed collects what a subscriber receives.
 type eventFeed struct {
@@ -274,7 +265,7 @@ func TestSilentSubscriberNodeDoesNotStallWrites(t *testing.T) {
 	txnRounds(t, "", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
 		c.subscribe("n5", "E$", allEvents)
 		f, key := c.subscribe("n1", "E$", allEvents), "k"
-		for slices.Contains(c.process("n1").substrate.Replicas([]byte(key)), "n5") {
+		for slices.Contains(c.process("n1").Substrate.Replicas([]byte(key)), "n5") {
 			key += "k"
 		}
 		c.Pause("n5")
@@ -296,7 +287,7 @@ func TestMembersFollowTheInterestInEvents(t *testing.T) {
 		wanted := func(want notify.Flags, names ...string) {
 			t.Helper()
 			for _, name := range names {
-				if got := c.process(name).bus.Wanted(); got != want {
+				if got := c.process(name).Service.Notifications.Wanted(); got != want {
 					t.Fatalf("%s wants %q, not %q", name, got, want)
 				}
 			}
@@ -402,7 +393,7 @@ func TestEventsSurviveTheFailureOfACoordinator(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
 		f, key := c.subscribe("n1", "EA", allEvents), "k"
-		for c.process("n1").substrate.Replicas([]byte(key))[0] != "n2" {
+		for c.process("n1").Substrate.Replicas([]byte(key))[0] != "n2" {
 			key += "k"
 		}
 		for delay := time.Duration(0); delay < 5*time.Millisecond; delay += 250 * time.Microsecond {

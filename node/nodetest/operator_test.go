@@ -14,25 +14,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
 // operator knows which machines can be started again, and otherwise only what the first two lines
-// of `thunderdb status` say. It also stands in for the server, which restarts a removed node.
+// of `thunderdb status` say. It also starts the next process of a node that has decided to restart.
 type operator struct {
 	t    *testing.T
-	c    *Cluster
+	c    *txnCluster
 	dice *rand.Rand
 
-	machines int                 // how many names have been used
-	running  map[string]bool     // the processes that were started and not killed
-	stopped  map[string]bool     // the nodes that are down and can be started with their stores
-	replaces map[string][]string // --replace, by node
-	forced   bool                // whether a command was run that may lose writes
-	removed  bool                // whether a node has exited because it was removed while it was unreachable
-	acted    time.Time           // when advice was last followed
+	machines int             // how many names have been used
+	running  map[string]bool // the processes that were started and not killed
+	stopped  map[string]bool // the nodes that are down and can be started with their stores
+	forced   bool            // whether a command was run that may lose writes
+	removed  bool            // whether a node has exited because it was removed while it was unreachable
+	acted    time.Time       // when advice was last followed
 }
 
 // The defaults of --forget-after and --replace-after, shortened.
@@ -52,17 +52,11 @@ func newOperator(t *testing.T, size int, opts Options) *operator {
 // prepareOperator returns the operator of a cluster that has no nodes yet.
 func prepareOperator(t *testing.T, opts Options) *operator {
 	t.Helper()
-	o := &operator{t: t, running: map[string]bool{}, stopped: map[string]bool{}, replaces: map[string][]string{}}
-	opts.Detect, opts.FoundingWait, opts.ReplaceAfter = time.Second, 2*time.Second, replaceAfter
-	extend := opts.extend
-	opts.extend = func(l *life, cfg *node.Config) layer {
-		cfg.Quarantine, cfg.Ring.ForgetAfter, cfg.Ring.Replace = true, forgetAfter, o.replaces[l.name]
-		if extend == nil {
-			return nil
-		}
-		return extend(l, cfg)
-	}
-	o.c = New(t, opts)
+	opts.Detect = time.Second
+	opts.FoundingWait = 2 * time.Second
+	opts.ReplaceAfter = replaceAfter
+	opts.forgetAfter = forgetAfter
+	o := &operator{t: t, c: newCheckedCluster(t, opts), running: map[string]bool{}, stopped: map[string]bool{}}
 	o.dice = rand.New(rand.NewPCG(o.c.Seed(), 33))
 	return o
 }
@@ -89,10 +83,10 @@ func (o *operator) start(name string) {
 	if o.c.hanging(name) != nil { // the node would hang while it opens its store
 		o.c.Unhang(name)
 	}
-	_, err := o.c.start(name)
+	_, err := o.c.Cluster.start(name)
 	if errors.Is(err, kv.ErrFull) { // the node has exited with that message
 		o.c.FailStore(name, nil)
-		_, err = o.c.start(name)
+		_, err = o.c.Cluster.start(name)
 	}
 	must(o.t, err)
 	o.c.setMember(name, false) // so that pass, and not the cluster, handles its exit
@@ -113,40 +107,48 @@ func (o *operator) wipe(name string) {
 	o.c.setMember(name, false)
 }
 
-// pass lets time pass, and treats nodes that exit as the server does.
+// pass lets time pass, and handles the nodes that exit meanwhile.
 func (o *operator) pass(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); o.c.Pass(min(time.Until(end), 500*time.Millisecond)) {
 		o.handleExits()
 	}
 }
 
-// handleExits stops the nodes that have left, and restarts those that have exited for another reason.
+// handleExits restarts the nodes whose processes have exited, unless they have left the cluster.
 func (o *operator) handleExits() {
 	for _, name := range slices.Sorted(maps.Keys(o.running)) {
-		l := o.c.life(name)
-		select {
-		case <-l.node.Left():
+		p := o.c.process(name)
+		switch {
+		case p.life.ended() != nil: // It is still running.
+		case p.restart != nil:
+			o.restart(p)
+		case p.life.err == nil:
 			o.kill(name, true)
-		case <-l.done:
-			o.rejoin(l)
 		default:
+			o.t.Fatalf("%s exited: %v", name, p.life.err)
 		}
 	}
 }
 
-func (o *operator) rejoin(l *life) {
-	o.t.Logf("%s restarts: %v", l.name, l.err)
-	switch store := o.c.Store(l.name); {
-	case errors.Is(l.err, node.ErrRemoved):
+// restart starts the successor of a process.
+func (o *operator) restart(p *process) {
+	name := p.life.name
+	o.t.Logf("%s restarts: %v", name, p.life.err)
+	if p.restart.Store == assembly.EmptyStore {
 		o.removed = true
-		must(o.t, node.Reset(o.t.Context(), store, l.name, o.c.opts.Partitions))
-	case errors.Is(l.err, node.ErrForsaken), errors.Is(l.err, node.ErrSetBack), errors.Is(l.err, node.ErrResume):
-		must(o.t, l.node.Handoff(l.err)(o.t.Context(), store))
-	default:
-		o.t.Fatalf("%s exited: %v", l.name, l.err)
 	}
-	delete(o.replaces, l.name)
-	o.start(l.name)
+	if p.handoff != nil {
+		must(o.t, p.handoff(o.t.Context(), o.c.Store(name)))
+	}
+	switch {
+	case p.storeErr == nil:
+		o.c.restarts[name] = p.restart
+	case errors.Is(p.storeErr, kv.ErrFull): // A server exits with that message, and is started with its first settings.
+		o.c.FailStore(name, nil)
+	default:
+		o.t.Fatalf("%s exited: %v", name, p.storeErr)
+	}
+	o.start(name)
 }
 
 func (o *operator) status(name string) node.Status {
@@ -365,7 +367,7 @@ func (o *operator) run(against string, args []string) error {
 		return o.c.Node(against).Forget(ctx, args[1], force)
 	case "serve":
 		name := o.newName()
-		o.replaces[name] = []string{args[slices.Index(args, "--replace")+1]}
+		o.c.replaces[name] = []string{args[slices.Index(args, "--replace")+1]}
 		o.start(name)
 		return nil
 	case "recover":

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -62,9 +63,20 @@ func (g *gossip) open(p *pool) {
 	p.opening = false
 }
 
+// Run implements assembly.Pool.
+func (p *pool) Run(ctx context.Context) error {
+	p.g.open(p)
+	<-ctx.Done()
+	p.g.goodbye(p, time.Now())
+	return nil
+}
+
+// gossipAddr returns the gossip address of a node.
+func gossipAddr(name string) string { return name + ":2" }
+
 // self is what the node says of itself.
 func (p *pool) self() membership.Node {
-	n := membership.Node{Name: p.name, Gossip: p.name + ":2", NodeMeta: p.facts, Status: membership.Joining}
+	n := membership.Node{Name: p.name, Gossip: gossipAddr(p.name), NodeMeta: p.facts, Status: membership.Joining}
 	switch {
 	case !p.joined(time.Now()):
 	case p.facts.Leaving:
@@ -86,7 +98,7 @@ func (p *pool) joined(now time.Time) bool {
 func (p *pool) seeds() []membership.Seed {
 	var out []membership.Seed
 	for _, name := range slices.Sorted(maps.Keys(p.g.pools)) {
-		seed := membership.Seed{Addr: name + ":2"}
+		seed := membership.Seed{Addr: gossipAddr(name)}
 		switch {
 		case name == p.name:
 			seed.Boot = p.facts.Boot

@@ -29,9 +29,7 @@ type redisPort struct {
 	redisapi.Node // nil: nothing else is asked for
 	c             *Cluster
 	name          string
-	clients       chan net.Conn
-	closed        context.Context
-	close         context.CancelFunc
+	port          *clientPort
 }
 
 func (d *redisPort) Do(ctx context.Context, op *kv.Op, _ []byte) node.Reply {
@@ -59,37 +57,22 @@ func asHeard(reply node.Reply) node.Reply {
 	return reply
 }
 
-// Accept, Close and Addr are those of a net.Listener.
-
-func (d *redisPort) Accept() (net.Conn, error) {
-	select {
-	case c := <-d.clients:
-		return c, nil
-	case <-d.closed.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (d *redisPort) Close() error   { d.close(); return nil }
-func (d *redisPort) Addr() net.Addr { return nil }
-
 // serveRedis serves all three nodes until stop is called.
 func serveRedis(c *Cluster) (ports map[string]*redisPort, stop func()) {
 	ports = map[string]*redisPort{}
 	var serving sync.WaitGroup
 	for _, name := range three {
-		d := &redisPort{c: c, name: name, clients: make(chan net.Conn)}
-		d.closed, d.close = context.WithCancel(context.Background())
+		d := &redisPort{c: c, name: name, port: newClientPort(context.Background())}
 		ports[name] = d
 		serving.Go(func() {
-			if err := redisapi.New(redisapi.Config{}, d, hclog.NewNullLogger()).Serve(d.closed, d); err != nil {
+			if err := redisapi.New(redisapi.Config{}, d, hclog.NewNullLogger()).Serve(d.port.closed, d.port); err != nil {
 				c.t.Error(err)
 			}
 		})
 	}
 	return ports, func() {
 		for _, d := range ports {
-			d.close()
+			d.port.close()
 		}
 		serving.Wait()
 	}
@@ -144,7 +127,7 @@ func (r *redisRecorder) session(dice *rand.Rand, id int) {
 	r.mu.Unlock()
 	here, there := net.Pipe()
 	defer here.Close()
-	r.ports[name].clients <- there
+	r.ports[name].port.clients <- there
 	entries := redisWorkloads[r.workload]
 	for pipeline := range strings.SplitSeq(entries[dice.IntN(len(entries))], ",") {
 		if !r.pipeline(here, id, pair, strings.Split(pipeline, ";")) {

@@ -183,14 +183,9 @@ func (n *nemesis) shutDown(victim string) repair {
 	l := n.life(victim)
 	delete(n.operator.running, victim)
 	n.running.Go(func() {
-		l.node.Stopping()
-		l.close()
-		l.stop()
+		l.program.shutDown()
 		<-l.done
-		if killed := l.clients.Err() != nil; !killed {
-			n.gossip.goodbye(l.pool, time.Now())
-			n.bury(l)
-		}
+		n.bury(l)
 	})
 	return repair{do: func() { n.crash(victim).do() }}
 }

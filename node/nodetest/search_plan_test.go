@@ -72,7 +72,6 @@ func drawPlan(seed uint64) searchPlan {
 		Transit:     &Transit{Delay: oneOf(dice, 200*time.Microsecond, ms, 8*ms), Jitter: oneOf(dice, ms/2, 4*ms)},
 		syncTime:    oneOf(dice, 0, 0, ms, 10*ms),
 		retain:      oneOf(dice, 0, brief),
-		sweeps:      true,
 	}
 	for _, name := range someOf(dice, 4, searchFaults) {
 		p.faults = append(p.faults, slices.Repeat([]string{name}, 1+dice.IntN(3))...)

@@ -106,13 +106,10 @@ func needSlowStores(t *testing.T) {
 func newSearch(t *testing.T, plan searchPlan) *search {
 	t.Helper()
 	t.Log(&plan)
-	c := &txnCluster{mayFill: slices.Contains(plan.faults, "full store") || plan.runs("eviction")}
+	o := prepareOperator(t, plan.options)
+	c := o.c
+	c.mayFill = slices.Contains(plan.faults, "full store") || plan.runs("eviction")
 	c.memory.Store(plan.workMemory)
-	opts := plan.options
-	opts.extend = c.newProcess
-	t.Cleanup(func() { c.checkMemoryReturned(t) }) // runs after the cluster has stopped all processes
-	o := prepareOperator(t, opts)
-	c.Cluster = o.c
 	c.event("%v", &plan)
 	probe := c.probeReadiness()
 	defer probe.stop()
@@ -130,8 +127,8 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 func (c *txnCluster) probeReadiness() *clients {
 	cs := c.newClients(nil, 4*time.Millisecond)
 	cs.repeat(0, func(_ *rand.Rand, name string) {
-		if p := c.process(name); p.Ready() == nil {
-			if err := p.substrate.Enabled(false); err != nil {
+		if p := c.process(name); p.Node.Ready() == nil {
+			if err := p.Substrate.Enabled(false); err != nil {
 				c.t.Errorf("%s is ready, but: %v", name, err)
 			}
 		}

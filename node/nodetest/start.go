@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/replay"
@@ -28,22 +25,26 @@ import (
 // This file is all that depends on how a node is made and what a store is
 // asked.
 
-// newNode makes the node of a life.
-func (c *Cluster) newNode(ctx context.Context, l *life, logger hclog.Logger) (*node.Node, error) {
+// newProgram sets l.node, and returns the program that runs it.
+func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 	cfg := node.Config{
-		Name: l.name, Boot: l.boot,
-		Ring: topology.Config{
-			Founder: l.name == c.founder, FoundingWait: c.opts.FoundingWait,
-			Partitions: c.opts.Partitions, Replicas: c.opts.Replicas, ReplaceAfter: c.opts.ReplaceAfter,
-		},
-		TransferRate: c.opts.TransferRate, RepairEvery: c.opts.RepairEvery, TombstoneGrace: c.opts.Grace, Timeout: c.opts.Timeout,
-		OutageGrace: c.opts.OutageGrace, Wall: c.Clock(l.name).Now, Functions: c.opts.Functions,
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return l.host.Dial(ctx, addr) },
+		Name:           l.name,
+		Boot:           l.boot,
+		Ring:           topology.Config{Partitions: c.opts.Partitions, ReplaceAfter: c.opts.ReplaceAfter, ForgetAfter: c.opts.forgetAfter},
+		TransferRate:   c.opts.TransferRate,
+		RepairEvery:    c.opts.RepairEvery,
+		TombstoneGrace: c.opts.Grace,
+		OutageGrace:    c.opts.OutageGrace,
+		Timeout:        c.opts.Timeout,
+		Wall:           c.Clock(l.name).Now,
+		Functions:      c.opts.Functions,
+		Dial:           l.host.Dial,
 	}
-	if c.opts.extend != nil {
-		l.layer = c.opts.extend(l, &cfg)
+	ctx = gcrule.Disable(ctx, c.opts.disabled)
+	if c.opts.assemble != nil {
+		return c.opts.assemble(ctx, l, cfg)
 	}
-	return node.New(gcrule.Disable(ctx, c.opts.disabled), cfg, l.store, l.pool, logger)
+	return c.newBareNode(ctx, l, cfg)
 }
 
 // facts is what a node says of itself when it starts.
@@ -92,8 +93,11 @@ type store struct {
 
 	hanging func() *hang  // see Cluster.Hang
 	gone    chan struct{} // closed by kill
-	saves   time.Duration // see Options.saveTime
 	syncs   time.Duration // see Options.syncTime
+	// nonBlocking is Options.nonBlocking.
+	nonBlocking bool
+	// saveTime is how many nanoseconds each save of metadata takes.
+	saveTime atomic.Int64
 	// applyTime is how many nanoseconds each write takes before it is stored.
 	applyTime atomic.Int64
 	// beforeCall, unless it is nil, runs once, before the next read or write.
@@ -103,8 +107,8 @@ type store struct {
 	dead bool
 }
 
-// NonBlocking implements [kv.NonBlocker]: it may hang.
-func (s *store) NonBlocking() bool { return false }
+// NonBlocking implements [kv.NonBlocker].
+func (s *store) NonBlocking() bool { return s.nonBlocking }
 
 // kill makes every call from now on fail. What is being written is written
 // before it returns.
@@ -258,7 +262,7 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 
 // SaveMeta implements kv.Metadata.
 func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
-	time.Sleep(s.saves)
+	time.Sleep(time.Duration(s.saveTime.Load()))
 	s.awaitSync()
 	defer s.awaitSync()
 	return s.unlessDead(false, func() error {

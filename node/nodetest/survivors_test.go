@@ -41,7 +41,7 @@ func TestPromisesDoNotBlockARemoval(t *testing.T) {
 						must(t, o.run("n1", []string{"forget", name}))
 					}
 				}
-				moving(t, o.c)
+				moving(t, o.c.Cluster)
 				// The attempts continue, so the promises never become overdue.
 				for end := time.Now().Add(time.Minute); len(o.unwell()) > 0; o.pass(200 * time.Millisecond) {
 					if time.Now().After(end) {
@@ -51,7 +51,7 @@ func TestPromisesDoNotBlockARemoval(t *testing.T) {
 				}
 				for i := range 8 {
 					key := fmt.Sprint("deleted", i)
-					gone(t, o.c, key)
+					gone(t, o.c.Cluster, key)
 					o.c.Ledger().note(key, "", Unknown)
 				}
 				must(t, o.c.CheckSet())

@@ -233,8 +233,8 @@ func TestTrackingBroadcastsExpiriesInAnyDatabase(t *testing.T) {
 func TestTrackingInvalidatesAnExpiredFieldThatIsRemovedLate(t *testing.T) {
 	t.Parallel()
 	for _, options := range []string{"", "BCAST"} {
-		txnRounds(t, options, Options{sweeps: true}, func(t *testing.T, c *txnCluster) {
-			replicas := c.process("n1").substrate.Replicas([]byte("h"))
+		txnRounds(t, options, Options{}, func(t *testing.T, c *txnCluster) {
+			replicas := c.process("n1").Substrate.Replicas([]byte("h"))
 			cc := c.cachingClient(replicas[1], options)
 			c.doLine(replicas[1], "HSET h brief 1 lasting 2")
 			c.doLine(replicas[1], "HPEXPIRE h 1000 FIELDS 1 brief")
@@ -284,7 +284,7 @@ func TestTrackingRedirectsToAnotherNode(t *testing.T) {
 
 func TestRedirectAcrossAPartitionFlushesAndDisconnects(t *testing.T) {
 	t.Parallel()
-	txnRounds(t, "", Options{roster: true}, func(t *testing.T, c *txnCluster) {
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		target := c.cachingClient("n3", "")
 		id := target.do("CLIENT ID")
 		cc := c.cachingClient("n1", "REDIRECT "+id)
@@ -302,7 +302,7 @@ func TestRedirectAcrossAPartitionFlushesAndDisconnects(t *testing.T) {
 }
 
 func testRedirect(t *testing.T, targetNode string) {
-	txnRounds(t, "", Options{roster: true}, func(t *testing.T, c *txnCluster) {
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		target := c.dial(targetNode)
 		id := target.pipeline([]string{"CLIENT", "ID"}, []string{"SUBSCRIBE", "__redis__:invalidate"})[0]
 		if got := c.do("n2", "CLIENT", "TRACKING", "ON", "REDIRECT", "1"); !strings.Contains(got, "does not exist") {

@@ -66,13 +66,12 @@ type redisConn struct {
 
 func (c *txnCluster) dial(name string) *redisConn {
 	p := c.process(name)
-	here, there := net.Pipe()
-	select {
-	case p.port.clients <- there:
-		return &redisConn{p, here, bufio.NewReader(here), context.AfterFunc(p.life.clients, func() { here.Close() }), false}
-	case <-p.port.closed.Done():
+	conn := p.redis.connect()
+	if conn == nil {
 		return &redisConn{p: p}
 	}
+	detach := context.AfterFunc(p.life.clients, func() { conn.Close() })
+	return &redisConn{p: p, conn: conn, in: bufio.NewReader(conn), detach: detach}
 }
 
 func (r *redisConn) close() {

@@ -55,7 +55,7 @@ func TestTransactionCarriesNothingAcrossAFlushInProgress(t *testing.T) {
 		flusher, early := others[0], others[1]
 		keyWith := func(wanted func(replicas []string) bool) string {
 			for n := range 10_000 {
-				if key := fmt.Sprint("k", n); wanted(c.process(executor).substrate.Replicas([]byte(key))) {
+				if key := fmt.Sprint("k", n); wanted(c.process(executor).Substrate.Replicas([]byte(key))) {
 					return key
 				}
 			}
@@ -94,7 +94,7 @@ func TestTransactionsSeeAllOrNothingOfASmallFlush(t *testing.T) {
 		began := time.Now().UnixMilli()
 		var checks [][]string
 		for i := range 60 {
-			if key := fmt.Sprint("k", i); !slices.Contains(c.process(executor).substrate.Replicas([]byte(key)), others[0]) { // quick to read
+			if key := fmt.Sprint("k", i); !slices.Contains(c.process(executor).Substrate.Replicas([]byte(key)), others[0]) { // quick to read
 				c.expect("OK", executor, "SET", key, "v")
 				checks = append(checks, []string{"STRLEN", key})
 			}

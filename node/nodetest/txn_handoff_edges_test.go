@@ -42,7 +42,7 @@ func TestExecutorThatLagsInAnUpgradeKeepsWritesToAPulledTree(t *testing.T) {
 		list := c.tags(1)[0]
 		executor, others := c.someExecutor()
 		c.Pass(time.Second)
-		c.process(executor).lagging.Store(true)
+		c.process(executor).atLevel1.Store(true)
 		c.expect("40", others[0], pushes(list, 0, 40)...)
 		conn := c.dial(others[0])
 		defer conn.close()
@@ -140,7 +140,7 @@ func TestScanFreesAHeaderThatWasMissingBefore(t *testing.T) {
 		must(t, err)
 		// Its seq is 1, and it has no pages and no key.
 		header := kv.Entry{Key: namespace.Internal.Key([]byte("txn/tree/" + tree)), Value: []byte(tree + "\x00\x00\x00"), ContentType: claim.Internal}
-		must(t, p.substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: header}})[0].Err)
+		must(t, p.Substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: header}})[0].Err)
 		_, err = p.layer.Do(t.Context(), txn.Request{Program: "scan"})
 		must(t, err)
 		c.awaitNoPages()

@@ -242,7 +242,7 @@ func TestScanFreesARestoredTreeOfAnotherJournal(t *testing.T) {
 		executor, others := c.someExecutor()
 		c.expect("40", "n1", pushes(list, 0, 40)...)
 		c.Pass(2 * time.Second)
-		substrate := c.process(others[0]).substrate
+		substrate := c.process(others[0]).Substrate
 		page, err := substrate.List(t.Context(), node.ListRequest{DB: int(namespace.Internal), Prefix: []byte("txn/tree/"), Values: true, Limit: 10})
 		if must(t, err); len(page.Entries) != 1 {
 			t.Fatalf("%d headers are stored", len(page.Entries))
@@ -270,7 +270,7 @@ func TestStrayPageOfALiveTreeOfAnotherJournalIsFreed(t *testing.T) {
 		must(t, err)
 		own, stray := pages[0], pages[0][:len(pages[0])-1]+"\xff"
 		late := kv.Entry{Key: namespace.Internal.Key([]byte(stray)), Value: make([]byte, 9), ContentType: claim.Internal}
-		must(t, p.substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
+		must(t, p.Substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
 		_, err = p.layer.Do(t.Context(), txn.Request{Program: "stray pages", Args: [][]byte{late.Key, namespace.Internal.Key([]byte(own))}})
 		must(t, err)
 		c.awaitNone("stray pages", int(namespace.Internal), func(e *kv.Entry) bool { return string(e.Key) == stray })
@@ -284,7 +284,7 @@ func TestScanForLeftoversIsRepeatedSoonAfterAnOutage(t *testing.T) {
 	txnRounds(t, "", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
 		executor, _ := c.someExecutor()
 		c.Pass(time.Second)
-		head := c.process(executor).substrate.Replicas(namespace.Internal.Key([]byte(claim.HeadName)))
+		head := c.process(executor).Substrate.Replicas(namespace.Internal.Key([]byte(claim.HeadName)))
 		away := slices.DeleteFunc(slices.Clone(five), func(name string) bool { return slices.Contains(head, name) })
 		for _, name := range away {
 			c.Kill(name)
@@ -298,7 +298,7 @@ func TestScanForLeftoversIsRepeatedSoonAfterAnOutage(t *testing.T) {
 		c.AwaitSettled()
 		c.Pass(10 * time.Second)
 		late := kv.Entry{Key: namespace.Internal.Key([]byte("txn/page/12345678\x00\x00\x00\x01")), Value: make([]byte, 9), ContentType: claim.Internal}
-		must(t, c.process(executor).substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
+		must(t, c.process(executor).Substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
 		c.awaitNoPages()
 	})
 }
@@ -315,7 +315,7 @@ func TestScanForLeftoversContinuesAfterAHandover(t *testing.T) {
 		c.Restart(preferred)
 		c.AwaitSettled()
 		late := kv.Entry{Key: namespace.Internal.Key([]byte("txn/page/12345678\x00\x00\x00\x01")), Value: make([]byte, 9), ContentType: claim.Internal}
-		must(t, c.process(preferred).substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
+		must(t, c.process(preferred).Substrate.DoAll(t.Context(), []kv.Op{{Verb: kv.Put, Entry: late}})[0].Err)
 		c.awaitNoPages()
 	})
 }

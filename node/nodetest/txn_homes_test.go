@@ -56,7 +56,7 @@ func (c *txnCluster) expectHandoffs() {
 
 // holder returns the journal that has claimed a key.
 func (c *txnCluster) holder(key string) (j claim.Journal, claimed bool) {
-	r := c.process(c.Live()[0]).substrate.DoAll(c.t.Context(), []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}}})[0]
+	r := c.process(c.Live()[0]).Substrate.DoAll(c.t.Context(), []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: []byte(key)}}})[0]
 	found, claimed := claim.Parse(&r.Entry)
 	return claim.Marked(found.ID.Number), claimed
 }
@@ -117,11 +117,11 @@ func TestOnlyJournalZeroRunsUntilTheClusterIsUpgraded(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		tag := c.tags(1)[0]
-		c.upgrading.Store(true)
+		c.atLevel1.Store(true)
 		c.expect("20", "n1", pushes(tag+"list", 0, 20)...)
 		waiter := c.block("n2", "BLPOP", tag+"idle", "0")
 		c.expectHolder(tag+"idle", 0)
-		c.upgrading.Store(false)
+		c.atLevel1.Store(false)
 		for i := range 8 { // its pages are only in journal 0
 			c.Pass(150 * time.Millisecond)
 			c.expect(strconv.Itoa(i), "n3", "LMOVE", tag+"list", tag+"taken", "LEFT", "RIGHT")
@@ -210,7 +210,7 @@ func TestFailedExecutorPausesOnlyItsOwnJournals(t *testing.T) {
 		healthy := map[string][]string{} // keys that have no replica on the victim either
 		for _, tag := range tags[1:] {
 			for i := 0; len(healthy[tag]) < 2; i++ {
-				if key := fmt.Sprint(tag, i); !slices.Contains(c.process(through).substrate.Replicas([]byte(key)), victim) {
+				if key := fmt.Sprint(tag, i); !slices.Contains(c.process(through).Substrate.Replicas([]byte(key)), victim) {
 					healthy[tag] = append(healthy[tag], key)
 				}
 			}

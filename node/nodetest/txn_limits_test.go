@@ -74,9 +74,9 @@ func TestTransactionLimitsFollowMemory(t *testing.T) {
 			c.expectRefusal(others[0], large, large.refusal+", the limit for the member with the least memory")
 			small.memory.Store(0)
 
-			c.upgrading.Store(true)
+			c.atLevel1.Store(true)
 			c.expectRefusal(others[0], large, large.refusal+", the limit until all members are upgraded")
-			c.upgrading.Store(false)
+			c.atLevel1.Store(false)
 
 			if got := c.runLarge(others[0], large); failed(got) {
 				t.Errorf("with enough memory: %.300q", got)

@@ -52,9 +52,7 @@ func TestExecutorIsReportedDownUntilItIsReplaced(t *testing.T) {
 	t.Parallel()
 	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
-		for _, name := range others {
-			c.process(name).stop() // its transaction layer, so that it cannot take over
-		}
+		c.noTakeovers.Store(true)
 		c.Kill(executor)
 		c.Await("the executor to be reported down", func() error {
 			if first, _ := c.process(others[0]).layer.Locate(t.Context()); first.Node != executor || first.State != api.ExecutorDown {
@@ -89,11 +87,7 @@ func TestEachJournalIsReportedWithItsExecutor(t *testing.T) {
 		}
 
 		victim := want[0].Node
-		for _, name := range five {
-			if name != victim {
-				c.process(name).stop() // its transaction layer, so that it cannot take over
-			}
-		}
+		c.noTakeovers.Store(true)
 		c.Kill(victim)
 		want[0].State = api.ExecutorDown
 		c.Await("the executor to be reported down", func() error {

@@ -56,7 +56,7 @@ func (c *txnCluster) exportIn(ctx context.Context, through string, scope exportS
 		return err
 	}
 	for page := (node.Page{}); !page.Complete && err == nil; scope.between() {
-		if page, err = p.List(ctx, req); err == nil {
+		if page, err = p.Node.List(ctx, req); err == nil {
 			req.Cursor, err = page.Cursor, snapshot.Visit(ctx, &page, visit)
 		}
 	}
@@ -225,7 +225,7 @@ func TestSmallFlushDoesNotOutlastItsPause(t *testing.T) {
 		p := c.process(executor)
 		var renamed <-chan string
 		cleared, _ := p.layer.Clear(ctx, func() node.Page {
-			page, err := p.List(ctx, node.ListRequest{Limit: 10})
+			page, err := p.Node.List(ctx, node.ListRequest{Limit: 10})
 			must(t, err)
 			c.stallExecutor(executor, 70*time.Second)
 			renamed = c.start(func() string {

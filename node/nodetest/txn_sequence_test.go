@@ -179,7 +179,7 @@ func TestMixedPipelineDoesNotWaitForAnUnavailableExecutor(t *testing.T) {
 		executor, others := c.someExecutor()
 		var commands [][]string
 		for i := 0; len(commands) < 100; i++ {
-			if key := fmt.Sprint("k", i); !slices.Contains(c.process(executor).substrate.Replicas([]byte(key)), executor) {
+			if key := fmt.Sprint("k", i); !slices.Contains(c.process(executor).Substrate.Replicas([]byte(key)), executor) {
 				commands = append(commands, []string{"INCR", key}, []string{"EXISTS", key})
 			}
 		}

@@ -72,6 +72,9 @@ func (p *process) step(step txn.Step) {
 	if p.life.clients.Err() == nil {
 		p.c.trap.pass(step, p.life.name)
 	}
+	if step == txn.StepFence && p.c.noTakeovers.Load() {
+		<-p.life.clients.Done()
+	}
 	if step == txn.StepClaim {
 		p.c.claimSteps.Add(1)
 	}

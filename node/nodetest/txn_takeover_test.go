@@ -64,7 +64,7 @@ func TestWaitersKeepTheirOrderAcrossATakeover(t *testing.T) {
 	} {
 		txnRounds(t, name, Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
 			old, others := c.someExecutor()
-			head := c.process(old).substrate.Replicas(namespace.Internal.Key([]byte(claim.HeadName)))
+			head := c.process(old).Substrate.Replicas(namespace.Internal.Key([]byte(claim.HeadName)))
 			rest := slices.DeleteFunc(others, func(name string) bool { return slices.Contains(head, name) })
 			nodes := takeover{c, old, head[1], head[2], rest[0], rest[1]}
 
@@ -89,7 +89,7 @@ func TestResentWaiterOutlastsAnOutageOfItsKey(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "two of five", Options{Nodes: five}, func(t *testing.T, c *txnCluster) {
 		old, others := c.someExecutor()
-		replicas := c.process(old).substrate.Replicas
+		replicas := c.process(old).Substrate.Replicas
 		head := replicas(namespace.Internal.Key([]byte(claim.HeadName)))
 		rest := slices.DeleteFunc(others, func(name string) bool { return slices.Contains(head, name) })
 		key := "queue"

@@ -27,7 +27,7 @@ func TestVersionDoesNotGoBackWhenAClaimIsRepeated(t *testing.T) {
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
 		coordinator, key := others[0], "key"
-		for i := 0; c.process(executor).substrate.Replicas([]byte(key))[0] != coordinator; i++ {
+		for i := 0; c.process(executor).Substrate.Replicas([]byte(key))[0] != coordinator; i++ {
 			key = fmt.Sprint("key", i)
 		}
 		c.expect("OK", executor, "SET", key, "1")

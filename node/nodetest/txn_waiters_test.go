@@ -106,7 +106,7 @@ func TestShutdownClosesABlockedConnectionWithoutAReply(t *testing.T) {
 		executor, others := c.someExecutor()
 		for _, name := range []string{others[0], executor} {
 			reply := c.block(name, "BLPOP", "queue", "0")
-			c.process(name).port.close()
+			c.Stop(name)
 			if got := reply(); got != replyLost {
 				t.Errorf("BLPOP through %s got %s", name, got)
 			}

@@ -54,7 +54,7 @@ func (c *txnCluster) startMirror(cursor watch.Cursor, nodes ...string) *mirror {
 	running.Go(func() {
 		opts := watch.Options{Scope: watch.Scope{Key: "w/", Prefix: true}, Resume: true, Cursor: cursor}
 		for i := 0; ctx.Err() == nil; i++ {
-			if w, err := c.process(m.node(i)).watches.Watch(ctx, opts); err == nil {
+			if w, err := c.process(m.node(i)).Service.Watches.Watch(ctx, opts); err == nil {
 				for err == nil {
 					var events []watch.Event
 					events, err = w.Next(ctx, nil)
