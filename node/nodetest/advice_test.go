@@ -283,6 +283,49 @@ func TestNoAutomaticRemovalWithoutSpace(t *testing.T) {
 	})
 }
 
+// A node with a full store waits for a rebalance, and joins after it. The operator may then need to act again, but only
+// for that store.
+func TestRecoveryExcusesOnlyAFullStoreThatHasJoined(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		meanwhile func(*operator)
+		excused   bool
+	}{
+		"no other fault": {func(*operator) {}, true},
+		"two members are down": {func(o *operator) {
+			o.c.Kill("n2")
+			o.c.Kill("n3")
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			Bubble(t, func(t *testing.T) {
+				o := newOperator(t, 3, Options{Partitions: 16, TransferRate: 2 << 10})
+				o.write("before", 64)
+				o.start("n4")
+				moving(t, o.c.Cluster)
+				o.c.FailStore("n5", kv.ErrFull)
+				o.start("n5")
+				if waiting := o.fullNonMembers(); !slices.Equal(waiting, []string{"n5"}) {
+					t.Fatalf("the full nodes that wait are %v, want n5", waiting)
+				}
+				// The operator does not handle these exits.
+				delete(o.running, "n2")
+				delete(o.running, "n3")
+				time.AfterFunc(2*time.Minute, func() { test.meanwhile(o) })
+
+				err := o.awaitRecovery()
+				if len(o.unwell()) == 0 || len(o.fullNonMembers()) > 0 {
+					t.Fatalf("n5 has not blocked a rebalance: %+v", o.status("n1"))
+				}
+				if excused := err == nil; excused != test.excused {
+					t.Errorf("got %v, want excused=%t", err, test.excused)
+				}
+			})
+		})
+	}
+}
+
 // mustServe fails the test unless all keys become available, and n1 says so.
 func (o *operator) mustServe() {
 	o.t.Helper()

@@ -176,19 +176,40 @@ func (o *operator) recovers(d time.Duration) bool {
 	return true
 }
 
-// mustRecover fails the test unless all nodes come to report OK without any action. It also accepts that a node
-// with a full store joins meanwhile, because no status can name that fault before the node receives data.
+// mustRecover fails the test unless all nodes come to report OK without any action; see awaitRecovery.
 func (o *operator) mustRecover() {
+	must(o.t, o.awaitRecovery())
+}
+
+// awaitRecovery returns an error unless all nodes come to report OK without any action. There is one exception: a node
+// with a full store may join meanwhile, and no status can name that fault before the node receives data. Every node that
+// is not OK must then advise to give that store more space.
+func (o *operator) awaitRecovery() error {
 	fullBefore := o.fullNonMembers()
 	if o.recovers(3 * time.Minute) {
-		return
+		return nil
 	}
-	if len(o.fullNonMembers()) < len(fullBefore) {
-		return
+	stillWaiting := o.fullNonMembers()
+	joined := slices.DeleteFunc(fullBefore, func(name string) bool { return slices.Contains(stillWaiting, name) })
+	for _, name := range o.unwell() {
+		st := o.status(name)
+		if len(st.Problems) == 0 || !advisesSpaceFor(st.Problems[0], joined) {
+			return fmt.Errorf("there was nothing to do, but %s still reports %+v, %+v", name, st.Problems, st.Change)
+		}
 	}
-	stuck := o.unwell()[0]
-	st := o.status(stuck)
-	o.t.Fatalf("there was nothing to do, but %s still reports %+v, %+v", stuck, st.Problems, st.Change)
+	return nil
+}
+
+var spaceAdvice = regexp.MustCompile(`Give the stores? of (` + nodeList + `)(?: and \d+ others)? more space`)
+
+// advisesSpaceFor reports whether a problem's advice is to give one of some nodes more space.
+func advisesSpaceFor(problem health.Problem, nodes []string) bool {
+	match := spaceAdvice.FindStringSubmatch(problem.Do)
+	if match == nil {
+		return false
+	}
+	named := nodeName.FindAllString(match[1], -1)
+	return slices.ContainsFunc(named, func(name string) bool { return slices.Contains(nodes, name) })
 }
 
 // fullNonMembers returns the running nodes that have a full store and are not in the newest ring.

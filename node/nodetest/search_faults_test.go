@@ -55,6 +55,7 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"slow links":            (*nemesis).slowLinks,
 	"full store":            (*nemesis).fillStore,
 	"hanging store":         (*nemesis).hangStore,
+	"slow metadata":         (*nemesis).slowMetadata,
 	damageFault:             (*nemesis).damagePartitions,
 	"clock skew":            (*nemesis).skewClock,
 	"join":                  (*nemesis).join,
@@ -301,6 +302,15 @@ func (n *nemesis) fillStore(victim string) repair {
 func (n *nemesis) hangStore(victim string) repair {
 	n.Hang(victim, n.dice.IntN(2) == 0)
 	return repair{do: func() { n.Unhang(victim) }}
+}
+
+// slowMetadata slows down the saves of the victim's ring state, votes and clock. Writes of entries stay fast.
+func (n *nemesis) slowMetadata(victim string) repair {
+	saveTime := oneOf(n.dice, 400*time.Millisecond, time.Second, 2500*time.Millisecond)
+	n.event("fault: the store of %s takes %v to save metadata", victim, saveTime)
+	store := n.life(victim).store
+	store.saveTime.Store(int64(saveTime))
+	return repair{do: func() { store.saveTime.Store(int64(n.opts.saveTime)) }}
 }
 
 // damagePartitions removes some partitions from a store, without a chance of salvage. The guarantees cover one damaged

@@ -71,6 +71,7 @@ func drawPlan(seed uint64) searchPlan {
 		Patience:    rescanTime,
 		Transit:     &Transit{Delay: oneOf(dice, 200*time.Microsecond, ms, 8*ms), Jitter: oneOf(dice, ms/2, 4*ms)},
 		syncTime:    oneOf(dice, 0, 0, ms, 10*ms),
+		saveTime:    oneOf(dice, 0, 0, 0, 0, 0, 0, 50*ms, 400*ms),
 		retain:      oneOf(dice, 0, brief),
 	}
 	for _, name := range someOf(dice, 4, searchFaults) {
@@ -78,6 +79,9 @@ func drawPlan(seed uint64) searchPlan {
 	}
 	if slices.Contains(p.faults, "clock skew") {
 		p.skew = oneOf(dice, toleratedSkew, toleratedSkew, 3*time.Second)
+	}
+	if !p.storesMayWait() {
+		p.options.nonBlocking = dice.IntN(4) > 0
 	}
 	if p.runs("cached lists") && !p.runs("eviction") {
 		p.workloads = append(p.workloads, "eviction")
@@ -96,9 +100,15 @@ func drawPlan(seed uint64) searchPlan {
 
 func (p *searchPlan) runs(workload string) bool { return slices.Contains(p.workloads, workload) }
 
+// storesMayWait reports whether any call of a store can take time.
+func (p *searchPlan) storesMayWait() bool {
+	slow := p.options.syncTime > 0 || p.options.saveTime > 0
+	return slow || slices.Contains(p.faults, "hanging store") || slices.Contains(p.faults, "slow metadata")
+}
+
 // usesExecutors reports whether any workload runs transactions.
 func (p *searchPlan) usesExecutors() bool {
-	plain := []string{"registers", "unique keys", "eviction"}
+	plain := []string{"registers", "HTTP", "unique keys", "eviction"}
 	return slices.ContainsFunc(p.workloads, func(workload string) bool { return !slices.Contains(plain, workload) })
 }
 
@@ -106,8 +116,8 @@ func (p *searchPlan) evictsAnyKey() bool { return strings.HasPrefix(p.options.Ev
 
 func (p *searchPlan) String() string {
 	o := &p.options
-	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %d MiB of work memory, eviction %q, timeout %v, sync %v, links %+v, "+
-		"one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v",
-		p.nodes, o.Replicas, o.Partitions, p.workMemory>>20, o.Eviction[""], o.Timeout, o.syncTime, *o.Transit,
-		p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage)
+	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
+		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v",
+		p.nodes, o.Replicas, o.Partitions, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
+		o.syncTime, o.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage)
 }

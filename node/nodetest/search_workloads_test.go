@@ -26,6 +26,7 @@ type workload struct {
 // searchWorkloads start the workloads. Each has its own keys.
 var searchWorkloads = map[string]func(*search) workload{
 	"registers":           (*search).startRegisters,
+	"HTTP":                (*search).startHTTP,
 	"unique keys":         (*search).startUniqueKeys,
 	"transactions":        func(s *search) workload { return s.startTransactions(nil) },
 	"tagged transactions": func(s *search) workload { return s.startTransactions(s.hashTags) },
