@@ -317,6 +317,24 @@ func TestSmallTransactionOnSlowLinksMayBeRetried(t *testing.T) {
 	})
 }
 
+// On a healthy network, this transaction takes milliseconds.
+func TestWideTransactionOnSlowLinksMayBeRetried(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		const script = `for i = 1, 1100 do redis.call('GET', 'k' .. i) end
+			local key = 'link0' while key do key = redis.call('GET', key) end return redis.call('INCR', 'walks')`
+		executor, _ := c.someExecutor()
+		for i := range 40 { // each read needs the result of the one before
+			c.expect("OK", executor, "SET", fmt.Sprint("link", i), fmt.Sprint("link", i+1))
+		}
+		c.longEvery.Store(1)
+		c.Network().TransitAll(Transit{Delay: 200 * time.Millisecond})
+		if got := c.do(executor, "EVAL", script, "0"); !notExecuted(got) {
+			t.Errorf("got %q, want an error that allows a retry", got)
+		}
+	})
+}
+
 func TestScriptThatGetsNoCPUReportsTheOverload(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{Nodes: []string{"n1"}}, func(t *testing.T, c *txnCluster) {

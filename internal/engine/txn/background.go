@@ -29,6 +29,8 @@ const (
 
 	// fairRun is how much time a transaction must have used itself before it is blamed for missing its deadline.
 	fairRun = format.RequestTimeout / 2
+	// argBytesPerKey is how many bytes of arguments explain as much waiting as one key.
+	argBytesPerKey = 1 << 10
 	// loggedRun is the duration from which a run appears in the log.
 	loggedRun = time.Second
 	// firstGuess is how many keys a background run fetches one by one before it starts to guess.
@@ -165,13 +167,12 @@ func (g *background) explain(err error, ran time.Duration) error {
 	return errTooSlow
 }
 
-// ownTime returns how much of a run's time was due to the transaction. A large one also accounts for its waits,
-// except for the longest wait for the executor, which may have lasted through an outage.
+// ownTime returns how much of a run's time was due to the transaction. That includes its waits as far as its size
+// explains them, but never the longest wait for the executor, which may have lasted through an outage.
 func (g *background) ownTime(ran time.Duration) time.Duration {
-	if g.announced > minKeys || format.ListBytes(g.template.Args) > work.Free {
-		return ran - g.longestStep
-	}
-	return g.running
+	waited := max(0, ran-g.running-g.longestStep)
+	size := g.announced + format.ListBytes(g.template.Args)/argBytesPerKey
+	return g.running + min(waited, time.Duration(size)*format.TimePerKey)
 }
 
 // extensible reports whether the request's caller would send it again with more time.
