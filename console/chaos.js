@@ -4,6 +4,7 @@
 import { ask, askJSON } from "./api.js";
 import { byId, count, el, put } from "./dom.js";
 import { kept, line } from "./line.js";
+import { updateUnprompted } from "./steady.js";
 
 const acts = {
   kill: ["Kill", "Kill the process without a clean shutdown"],
@@ -46,31 +47,62 @@ function show({ acknowledged, lost, refused_seconds: wait, notice, acts: can, no
     sum("Longest wait", `${wait.toFixed(wait < 0.1 ? 2 : 1)} s`),
     sum("Writes per second", count(rates.at(-1) ?? 0), "pace", line(rates)),
   ]);
-  const at = document.activeElement?.closest("#victims li")?.id;
   const intact = nodes.every(({ state, damage }) => state === "up" && !damage);
-  put(byId("victims"), [nodes, can], () => nodes.map((node) => showNode(node, can, intact)));
-  if (at && !byId(at).contains(document.activeElement)) byId(at).focus(); // its buttons are others now
-  put(byId("notice"), notice, () => notice);
+  const names = nodes.map(({ name }) => name);
+  put(byId("victims"), [names, can], () => names.map((name) => card(name, can)));
+  for (const node of nodes) showNode(node, intact);
+  const damaged = nodes.filter(({ damage }) => damage).map(({ name, damage }) => `Damaged on ${name}: ${damage}`);
+  showNote("damaged", damaged.join(" "));
+  showNote("notice", notice);
+}
+
+/**
+ * @param {"damaged" | "notice"} id
+ * @param {string | undefined} text
+ */
+function showNote(id, text) {
+  updateUnprompted(byId("chaos-notes"), { render: () => put(byId(id), text ?? "", () => text) });
 }
 
 const sum = (name, value, look, more) =>
   el("div", { class: look }, el("dt", {}, name), el("dd", {}, value), more && el("dd", {}, more));
 
 /**
- * @param {{name: string, state: string, damage?: string}} node
+ * Returns a node's card. It has all buttons in every state, so that none takes the place of another.
+ * @param {string} name
  * @param {string[]} can the faults that this system offers
+ * @returns {HTMLElement}
+ */
+const card = (name, can) =>
+  el("li", { id: `victim-${name}`, tabindex: "-1" },
+    el("p", {}, el("b", {}, name), " ", el("em")),
+    [...can, "heal"].map((act) => {
+      const [word, title] = acts[act] ?? [act];
+      return el("button", { name: act, title, "aria-label": `${word} ${name}`, click: () => order(name, act) }, word);
+    }));
+
+/**
+ * @param {{name: string, state: string, damage?: string}} node
  * @param {boolean} intact whether all nodes are up and have no damage
  */
-const showNode = ({ name, state, damage }, can, intact) =>
-  el("li", { id: `victim-${name}`, class: state, tabindex: "-1" },
-    el("b", {}, name), el("em", {}, states[state] ?? state),
-    ({ up: can, starting: [] }[state] ?? ["heal"]).map((act) => {
-      const [word, title] = acts[act] ?? [act];
-      const disabled = act === "damage" && !intact;
-      return el("button", { title, disabled, "aria-label": `${word} ${name}`, click: () => order(name, act) }, word);
-    }),
-    damage && el("small", { class: "wrong" }, `Damaged: ${damage}`));
+function showNode({ name, state, damage }, intact) {
+  const item = byId(`victim-${name}`);
+  item.className = state;
+  item.querySelector("em").textContent = (states[state] ?? state) + (damage ? ", damaged" : "");
+  for (const button of item.querySelectorAll("button")) {
+    const available = isAvailable(button.name, state, intact);
+    if (!available && button === document.activeElement) item.focus({ preventScroll: true });
+    button.disabled = !available;
+  }
+}
+
+/** @type {(act: string, state: string, intact: boolean) => boolean} */
+function isAvailable(act, state, intact) {
+  if (act === "heal") return state !== "up" && state !== "starting";
+  if (act === "damage") return intact;
+  return state === "up";
+}
 
 const order = (name, act) => ask(`v1/chaos/${encodeURIComponent(name)}/${act}`, { method: "POST" }).then(look, complain);
 
-const complain = ({ message }) => put(byId("notice"), message, () => message);
+const complain = ({ message }) => showNote("notice", message);

@@ -46,9 +46,10 @@ export async function follow() {
   byId("facts").replaceChildren(...list(describe()));
   updateCountdowns(panel());
   const newest = await where(key, byId("where"));
-  newer.hidden = !etag || !newest || newest.version <= etag.replaceAll('"', "") || (await isCurrent(key, etag));
-  if (!newer.hidden) put(newer, newest.state, () => [
-    newest.state === "live" ? "A newer version exists. " : `This key is now ${newest.state}. `,
+  const hasHigherVersion = Boolean(etag && newest) && newest.version > etag.replaceAll('"', "");
+  const isOutdated = hasHigherVersion && !(await isCurrent(key, etag));
+  put(newer, isOutdated && newest.state, () => isOutdated && [
+    el("span", {}, newest.state === "live" ? "A newer version exists." : `This key is now ${newest.state}.`),
     el("button", { click: async () => (await mayLeave()) && open(key) }, "Reload"),
   ]);
 }
@@ -148,8 +149,9 @@ function showEntry(said) {
     isNew && el("div", { class: "fields" },
       labelled("Key", el("input", { name: "key", value: prefix(), ...asTyped })),
       labelled("Type", typeChoice())),
-    !isNew && el("p", { id: "facts" }, describe()),
-    el("p", { id: "newer", role: "status", hidden: true }),
+    !isNew && el("div", { id: "version", class: !entry.collection && "reserved" },
+      el("p", { id: "facts" }, describe()),
+      el("p", { id: "newer", role: "status" })),
     el("div", { id: "value" }, showValue(readonly)),
     el("div", { class: "fields" },
       !entry.collection && labelled("Content type", el("input", { name: "type", value: entry.type, readonly: readonly || !entry.bytes })),

@@ -7,6 +7,7 @@ import { follow } from "./live.js";
 import { deleteSelection, onSelect, selection } from "./range.js";
 import { order } from "./ring.js";
 import { limits, may, prefix } from "./session.js";
+import { updatePrompted, updateUnprompted } from "./steady.js";
 
 const pageSize = 30;
 const mostWays = 8;
@@ -38,32 +39,37 @@ export function begin() {
   search();
 }
 
-// search lists the keys that begin with what is asked for.
-export function search(at = 0) {
+/**
+ * Lists the keys that the filter selects.
+ * @param {number} at the page
+ * @param {boolean} prompted false for a live update
+ */
+export function search(at = 0, prompted = true) {
   byId("database").value = database();
   byId("new").hash = link("new");
   if (!may("read")) return;
   const [begin, pattern] = [byId("prefix").value, byId("pattern").value !== ""];
   follow(database() === 0 ? begin : null, update); // only database 0 can be watched
-  return turn(at, { begin, pattern, db: database(), query: selection(), keys: [], cursor: "", complete: false, requests: 0 });
+  return turn(at, { begin, pattern, db: database(), query: selection(), keys: [], cursor: "", complete: false, requests: 0 }, prompted);
 }
 
 // update follows a change. It neither interrupts nor repeats a long search for a pattern.
 async function update() {
   while (loading) await loading;
-  if (!found?.pattern || found.requests === 1) await refresh();
+  if (!found?.pattern || found.requests === 1) await search(page, false);
 }
 
 // refresh lists the same page again.
 export const refresh = () => search(page);
 
 // turn shows a page, and asks for as many keys as that takes.
-function turn(to, of = found) {
+function turn(to, of = found, prompted = true) {
   const number = ++asked;
-  return (loading = load(to, of, number).finally(() => number === asked && (loading = null)));
+  return (loading = load(to, of, number, prompted).finally(() => number === asked && (loading = null)));
 }
 
-async function load(to, of, number) {
+async function load(to, of, number, prompted) {
+  const updateResults = prompted ? updatePrompted : updateUnprompted;
   const lacks = () => !of.complete && of.keys.length < (to + 1) * pageSize;
   const path = `v1/keys?${of.query}&db=${of.db}`;
   try {
@@ -74,17 +80,35 @@ async function load(to, of, number) {
       of = { ...of, ...answer, keys: [...of.keys, ...keys], requests: of.requests + 1 };
       // A pattern may have to examine every key, which is much faster unsorted. Short results are sorted here.
       if (of.pattern && of.complete && (of.requests === 1 || of.keys.length <= pageSize)) of.keys.sort((a, b) => (a.text < b.text ? -1 : 1));
-      showPage(to, of, lacks());
+      if (prompted) updateResults(byId("results"), pageUpdate(to, of, lacks()));
     }
     if (!of.complete && !of.sample && !of.pattern) {
       of = { ...of, sample: (await askJSON(`${path}&sort=false`)).keys };
       if (number !== asked) return;
     }
-    showPage(to, of, false);
+    updateResults(byId("results"), pageUpdate(to, of, false));
   } catch (problem) {
-    if (number === asked) byId("page").textContent = problem.message;
+    if (number !== asked) return;
+    updateResults(byId("results"), { render: () => byId("page").replaceChildren(problem.message), arrangement: problem.message });
   }
 }
+
+/**
+ * @param {number} to the page; the last one is shown if there are fewer
+ * @param {Record<string, any>} of the listing
+ * @param {boolean} looking whether more keys are being loaded
+ * @returns {import("./steady.js").Update}
+ */
+function pageUpdate(to, of, looking) {
+  const pages = Math.ceil(of.keys.length / pageSize);
+  const at = Math.min(to, Math.max(0, pages - 1));
+  const names = keysOfPage(of, at).map(({ text }) => text);
+  const prefixes = ways(of).map((button) => button.textContent);
+  return { render: () => showPage(at, of, looking), arrangement: [names, prefixes, at, pages, of.complete, looking] };
+}
+
+/** @type {(of: Record<string, any>, at: number) => Record<string, any>[]} */
+const keysOfPage = (of, at) => of.keys.slice(at * pageSize, (at + 1) * pageSize);
 
 /**
  * Reports whether two lists of elements have the same identities.
@@ -104,22 +128,23 @@ function showRows(rows) {
   rows.forEach((row, i) => shown[i].lastChild.replaceWith(row.lastChild));
 }
 
-function showPage(to, of, looking) {
+function showPage(at, of, looking) {
   const begin = found?.begin;
   found = of;
-  page = Math.min(to, Math.max(0, Math.ceil(of.keys.length / pageSize) - 1));
-  const shown = of.keys.slice(page * pageSize, (page + 1) * pageSize);
+  page = at;
+  const shown = keysOfPage(of, page);
   const focused = byId("list").querySelector("a:focus")?.hash;
   showRows(shown.map(showKey));
-  [...byId("list").querySelectorAll("a")].find((a) => a.hash === focused)?.focus();
+  [...byId("list").querySelectorAll("a")].find((a) => a.hash === focused)?.focus({ preventScroll: true });
   clearTimeout(expiry); // the watch does not scan for existing TTLs
   const left = Math.min(...shown.map(({ expires }) => (expires ? Date.parse(expires) - Date.now() : Infinity)));
   if (left < 2 ** 31) expiry = setTimeout(update, Math.max(left, 1000));
   byId("page").replaceChildren(...list(looking ? "Loading …" : describe()));
   byId("more").hidden = looking || (of.complete && (page + 1) * pageSize >= of.keys.length);
-  byId("delete-range").hidden = !may("write") || !of.query || of.keys.length === 0;
+  byId("delete-range").hidden = !may("write") || !of.query;
+  byId("delete-range").classList.toggle("vacant", of.keys.length === 0);
   byId("back").hidden = page === 0;
-  const buttons = ways();
+  const buttons = ways(of);
   if (!alike(byId("ways").children, buttons, (button) => button.textContent) || begin !== of.begin) byId("ways").replaceChildren(...buttons);
   mark();
 }
@@ -144,8 +169,7 @@ function describe() {
 
 // ways returns buttons that lead to what many of the keys begin with, up to the next slash or
 // colon, and back. An unsorted page serves as a sample of a long listing.
-function ways() {
-  const { keys, sample = keys, begin } = found;
+function ways({ keys, sample = keys, begin }) {
   const steps = sample.map(({ key }) => key?.slice(begin.length).match(/^[^\p{C}]*?[/:]/u)?.[0]).filter(Boolean);
   const groups = [...Map.groupBy(steps, (step) => step)].filter(([, same]) => same.length > 1);
   const most = groups.sort(([, a], [, b]) => b.length - a.length).slice(0, mostWays).map(([step]) => step);

@@ -13,6 +13,7 @@ import { showNodes } from "./nodes.js";
 import { caption, drawRing } from "./ring.js";
 import { begin as beginSession, may } from "./session.js";
 import { showSilence, showState } from "./state.js";
+import { begin as beginSteady, updateUnprompted } from "./steady.js";
 import { begin as beginTop } from "./top.js";
 
 let every = 2000; // milliseconds from look to look
@@ -24,24 +25,30 @@ async function follow() {
       show();
     } catch (problem) {
       if (problem.status === 401) await start(); // the token is known no more
-      else showSilence(problem, latest.cluster, latest.asked);
+      else reportSilence(problem);
     }
   }
   setTimeout(follow, every);
+}
+
+/** @param {Error} problem */
+function reportSilence(problem) {
+  updateUnprompted(byId("state"), { render: () => showSilence(problem, latest.cluster, latest.asked) });
 }
 
 function show() {
   const { cluster, asked } = latest;
   const ring = model();
   remember(cluster.members, performance.now());
-  showState(cluster);
+  updateUnprompted(byId("state"), { render: () => showState(cluster) });
   showFigures(cluster, ring?.here || 1);
   showNodes(cluster.members, asked);
   const { name, ring_version: version, change } = cluster;
   put(byId("asked"), [asked, name, version], () =>
     [`connected to ${asked}`, name && el("span", {}, ` · cluster ${name} · ring ${version}`)]);
-  put(byId("ring"), [ring, change?.bytes_moved], () =>
+  const renderRing = () => put(byId("ring"), [ring, change?.bytes_moved], () =>
     ring && [drawRing(ring, change), el("figcaption", {}, caption(ring))]);
+  updateUnprompted(byId("ring"), { render: renderRing });
   entry.follow();
 }
 
@@ -72,12 +79,13 @@ async function start() {
       byId("commands").hidden = !may("read") && !may("write");
       return keys.begin();
     } catch (problem) {
-      showSilence(problem, latest.cluster, latest.asked);
+      reportSilence(problem);
       await new Promise((over) => setTimeout(over, every));
     }
   }
 }
 
+beginSteady();
 beginCommands();
 beginTop();
 await start();

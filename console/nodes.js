@@ -5,6 +5,7 @@ import { byId, bytes, count, duration, el, latency, put, rate, svg } from "./dom
 import { history } from "./history.js";
 import { line } from "./line.js";
 import { isSetAside, isUp, order } from "./ring.js";
+import { updateUnprompted } from "./steady.js";
 
 const few = 6; // nodes, which have room for two lines each
 
@@ -13,6 +14,21 @@ const columns = ["Node", "Keys", "Store", "Requests", "Latency", "Repaired"];
 
 export function showNodes(all, asked) {
   const members = all.toSorted((a, b) => isUp(a) - isUp(b) || order(a.name, b.name)); // who is not comes first
+  updateUnprompted(byId("nodes"), { render: () => showTable(members, asked), arrangement: members.map(rowShape) });
+}
+
+/**
+ * Returns what decides the position and the height of a member's row.
+ * @param {Record<string, any>} member
+ * @returns {unknown[]}
+ */
+const rowShape = (member) => [member.name, member.http, member.silent, member.trouble, member.lacks, damageOf(member)];
+
+/**
+ * @param {Record<string, any>[]} members in the order of their rows
+ * @param {string} asked the node that serves this page
+ */
+function showTable(members, asked) {
   const table = byId("members");
   byId("nodes").className = members.length > few ? "many" : "";
   put(table, members.map(({ name }) => name), () => members.map(({ name }) => {

@@ -3,6 +3,7 @@
 import { askJSON } from "./api.js";
 import { byId, bytes, count, duration, el, latency, percent, put, rate, table } from "./dom.js";
 import { fromListed, link, show } from "./key.js";
+import { updatePrompted, updateUnprompted } from "./steady.js";
 
 /** @param {{db: number, key?: string, key_b64?: string}} name */
 function keyLink(name) {
@@ -66,20 +67,33 @@ const showSlowLog = ({ entries, missing }) => [
 function follow(id, render) {
   const [section, view] = [byId(id), byId(id).lastElementChild];
   let busy = false;
+  let justOpened = false;
+  /** @type {(facts: unknown, make: () => unknown) => void} */
+  const display = (facts, make) => {
+    const replace = () => {
+      const focused = view.querySelector("a:focus")?.hash;
+      put(view, facts, make);
+      [...view.querySelectorAll("a")].find(({ hash }) => hash === focused)?.focus({ preventScroll: true });
+    };
+    const updateView = justOpened ? updatePrompted : updateUnprompted;
+    justOpened = false;
+    updateView(view, { render: replace, arrangement: facts });
+  };
   const update = async () => {
     if (busy || !section.open || document.hidden) return;
     busy = true;
     try {
       const doc = await askJSON(`v1/${id}`);
-      const focused = view.querySelector("a:focus")?.hash;
-      put(view, doc, () => render(doc));
-      [...view.querySelectorAll("a")].find(({ hash }) => hash === focused)?.focus({ preventScroll: true });
+      display(doc, () => render(doc));
     } catch ({ message }) {
-      put(view, message, () => el("p", { class: "note" }, message));
+      display(message, () => el("p", { class: "note" }, message));
     }
     busy = false;
   };
-  section.ontoggle = update;
+  section.ontoggle = () => {
+    justOpened = section.open;
+    update();
+  };
   setInterval(update, 2000);
 }
 

@@ -5,6 +5,7 @@ import { model } from "./cluster.js";
 import { count, el, put } from "./dom.js";
 import { locate } from "./key.js";
 import { drawRing } from "./ring.js";
+import { updateUnprompted } from "./steady.js";
 
 // where returns what the replica that has the newest version holds, undefined where none is known.
 export async function where(key, into) {
@@ -12,17 +13,19 @@ export async function where(key, into) {
   try {
     told = await askJSON(`v1/explain/${locate(key)}`);
   } catch ({ message }) {
-    return put(into, message, () => el("p", { class: "note" }, message));
+    updateUnprompted(into, { render: () => put(into, message, () => el("p", { class: "note" }, message)) });
+    return undefined;
   }
   const ring = model();
   const newest = told.replicas.filter(({ version }) => version).sort((a, b) => (a.version < b.version ? -1 : 1)).at(-1);
-  put(into, [told, ring], () => [
+  const render = () => put(into, [told, ring], () => [
     el("h4", {}, "Replicas"),
     ring && drawRing(ring, null, told),
     el("ol", {}, told.replicas.map((replica) =>
       el("li", {}, el("b", {}, replica.name), " ", holds(replica, newest?.version)))),
     el("p", {}, howRead(told)),
   ]);
+  updateUnprompted(into, { render });
   return newest;
 }
 

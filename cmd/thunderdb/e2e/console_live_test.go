@@ -17,6 +17,7 @@ func followChanges(s *screen, n *node, token string) {
 		}
 	}
 	key := "log/1" + markup // in the range that the list shows
+	s.pointAway()
 	request(http.MethodPut, n.key("log/2"), "")
 	s.see("#list", "log/2")
 	request(http.MethodPost, n.url("/v1/txn"), fmt.Sprintf(`{"then":[{"op":"put","key":%q,"value":%q}]}`, key, markup))
@@ -25,12 +26,13 @@ func followChanges(s *screen, n *node, token string) {
 	s.click("#list li:first-child a")
 	s.see("#value textarea", markup)
 	s.see("#where", "has the newest version")
-	if shown, err := chromedp.Run(s.tab, chromedp.Evaluate[bool](`!document.querySelector("#newer").hidden`)); shown || err != nil {
+	if shown, err := chromedp.Run(s.tab, chromedp.Evaluate[bool](`document.querySelector("#newer").hasChildNodes()`)); shown || err != nil {
 		s.t.Errorf("a key that a transaction has written is shown as outdated: %v", err)
 	}
 	request(http.MethodPut, n.key(key)+"?ttl=1h", markup+markup)
 	s.see("#list li:first-child small", " left")
-	s.see("#newer:not([hidden])", "A newer version exists")
+	s.see("#newer", "A newer version exists")
+	s.pointAway()
 	request(http.MethodDelete, n.key(key), "")
 	request(http.MethodDelete, n.key("log/2"), "")
 	s.see("#page", "No keys are in this range")

@@ -32,20 +32,52 @@ func (s *screen) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// click waits until an element is visible and not covered, and clicks it. The page finds and clicks
-// it in one step, because a notice can appear at any time and move it away from the pointer.
+// point is a position in the viewport, in CSS pixels.
+type point struct {
+	X float64 `json:"x"`
+	Y float64 `json:"y"`
+}
+
+// pointAt scrolls an element into view and moves the mouse to its center, which it returns. It waits
+// until the element is enabled and under the mouse.
+func (s *screen) pointAt(selector string) point {
+	s.t.Helper()
+	locate := fmt.Sprintf(`(target => {
+		target.scrollIntoView({ block: "nearest", behavior: "instant" });
+		const { x, y, width, height } = target.getBoundingClientRect();
+		return { x: x + width / 2, y: y + height / 2 };
+	})(document.querySelector(%q))`, selector)
+	var center point
+	s.await(func() error {
+		var err error
+		center, err = chromedp.Run(s.tab, chromedp.Evaluate[point](locate))
+		if err != nil {
+			return fmt.Errorf("locate %s: %w", selector, err)
+		}
+		s.do(chromedp.MouseEvent(chromedp.MouseMoved, center.X, center.Y))
+		reached, err := chromedp.Run(s.tab, chromedp.Evaluate[bool](fmt.Sprintf(
+			`(target => !target.disabled && target.contains(document.elementFromPoint(%f, %f)))(document.querySelector(%q))`,
+			center.X, center.Y, selector)))
+		if err == nil && !reached {
+			err = fmt.Errorf("%s is disabled, hidden or covered at %v", selector, center)
+		}
+		return err
+	})
+	return center
+}
+
+// pointAway moves the mouse to the margin of the page. A list does not update while the mouse is on one of its links.
+func (s *screen) pointAway() {
+	s.t.Helper()
+	s.do(chromedp.MouseEvent(chromedp.MouseMoved, 1, 1))
+}
+
+// click points at an element, and then presses and releases the mouse button once. Like a user, it
+// misses if the element moves in between.
 func (s *screen) click(selector string) {
 	s.t.Helper()
-	s.wait(fmt.Sprintf(`(target => {
-		if (!target) return false;
-		target.scrollIntoView({ block: "nearest", behavior: "instant" });
-		const box = target.getBoundingClientRect();
-		const underPointer = document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2);
-		if (!target.contains(underPointer) || target.disabled) return false;
-		target.focus();
-		target.click();
-		return true;
-	})(document.querySelector(%q))`, selector))
+	center := s.pointAt(selector)
+	s.do(chromedp.MouseClickXY(center.X, center.Y))
 }
 
 // fill replaces what a field holds, as pasting does. A final "\r" presses Enter.
@@ -257,6 +289,7 @@ func TestConsole(t *testing.T) {
 		editHash, editFieldTTLs, editList, editSets, pageThroughLargeCollections, handleLargeValues, readValuesOnAPhone,
 		uploadValues, uploadElement, createCollections, inspectStream, searchDatabases, useCommandLine, diagnose, useLimitedTokens,
 	} {
+		s.pointAway()
 		part(w)
 		s.fits()
 		s.count("main img", 0)
