@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,6 +109,8 @@ type Cluster struct {
 	gossip  *gossip
 	running sync.WaitGroup // gossip, and the lives of all nodes
 	ledger  *Ledger
+	// saveTime is how many nanoseconds each store takes to save metadata. It starts as Options.saveTime.
+	saveTime atomic.Int64
 
 	mu      sync.Mutex // guards what follows
 	lives   map[string]*life
@@ -139,6 +142,7 @@ func New(t testing.TB, opts Options) *Cluster {
 		hangs:   make(map[string]*hang),
 		members: make(map[string]bool),
 	}
+	c.saveTime.Store(int64(opts.saveTime))
 	c.net.TransitAll(*opts.Transit)
 	c.gossip = newGossip(c.net, opts.Detect, opts.Seed)
 	ctx, cancel := context.WithCancel(context.Background())

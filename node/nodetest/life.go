@@ -97,13 +97,12 @@ func (c *Cluster) start(name string) (*life, error) {
 		host: c.net.Host(name),
 		store: &store{
 			name: name, trace: c.net.trace, disk: c.diskOf(name),
-			Store: memory, lasts: !c.opts.Forgetful, syncs: c.opts.syncTime, nonBlocking: c.opts.nonBlocking,
+			Store: memory, lasts: !c.opts.Forgetful, saveTime: &c.saveTime, syncs: c.opts.syncTime, nonBlocking: c.opts.nonBlocking,
 			fail:    func() error { return c.failing(name) },
 			hanging: func() *hang { return c.hanging(name) }, gone: make(chan struct{}),
 		},
 		done: make(chan struct{}),
 	}
-	l.store.saveTime.Store(int64(c.opts.saveTime))
 	l.pool = c.gossip.join(name, c.facts(l), time.Now())
 	l.clients, l.hangUp = context.WithCancel(context.Background())
 	ctx, stop := context.WithCancel(context.Background())

@@ -306,11 +306,11 @@ func (n *nemesis) hangStore(victim string) repair {
 
 // slowMetadata slows down the saves of the victim's ring state, votes and clock. Writes of entries stay fast.
 func (n *nemesis) slowMetadata(victim string) repair {
-	saveTime := oneOf(n.dice, 400*time.Millisecond, time.Second, 2500*time.Millisecond)
-	n.event("fault: the store of %s takes %v to save metadata", victim, saveTime)
+	delay := oneOf(n.dice, 400*time.Millisecond, time.Second, 2500*time.Millisecond)
+	n.event("fault: the store of %s takes %v longer to save metadata", victim, delay)
 	store := n.life(victim).store
-	store.saveTime.Store(int64(saveTime))
-	return repair{do: func() { store.saveTime.Store(int64(n.opts.saveTime)) }}
+	store.saveDelay.Store(int64(delay))
+	return repair{do: func() { store.saveDelay.Store(0) }}
 }
 
 // damagePartitions removes some partitions from a store, without a chance of salvage. The guarantees cover one damaged

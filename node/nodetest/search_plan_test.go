@@ -32,6 +32,8 @@ type searchPlan struct {
 	outage time.Duration
 	// skew bounds the error of a clock.
 	skew time.Duration
+	// saveTime is how long all stores take to save metadata, from the first fault until the cluster is OK again.
+	saveTime time.Duration
 }
 
 // toleratedSkew keeps any two clocks within the difference that the guarantees allow.
@@ -71,7 +73,6 @@ func drawPlan(seed uint64) searchPlan {
 		Patience:    rescanTime,
 		Transit:     &Transit{Delay: oneOf(dice, 200*time.Microsecond, ms, 8*ms), Jitter: oneOf(dice, ms/2, 4*ms)},
 		syncTime:    oneOf(dice, 0, 0, ms, 10*ms),
-		saveTime:    oneOf(dice, 0, 0, 0, 0, 0, 0, 50*ms, 400*ms),
 		retain:      oneOf(dice, 0, brief),
 	}
 	for _, name := range someOf(dice, 4, searchFaults) {
@@ -80,6 +81,7 @@ func drawPlan(seed uint64) searchPlan {
 	if slices.Contains(p.faults, "clock skew") {
 		p.skew = oneOf(dice, toleratedSkew, toleratedSkew, 3*time.Second)
 	}
+	p.saveTime = oneOf(dice, 0, 0, 0, 0, 0, 0, 50*ms, 400*ms)
 	if !p.storesMayWait() {
 		p.options.nonBlocking = dice.IntN(4) > 0
 	}
@@ -102,7 +104,7 @@ func (p *searchPlan) runs(workload string) bool { return slices.Contains(p.workl
 
 // storesMayWait reports whether any call of a store can take time.
 func (p *searchPlan) storesMayWait() bool {
-	slow := p.options.syncTime > 0 || p.options.saveTime > 0
+	slow := p.options.syncTime > 0 || p.saveTime > 0
 	return slow || slices.Contains(p.faults, "hanging store") || slices.Contains(p.faults, "slow metadata")
 }
 
@@ -119,5 +121,5 @@ func (p *searchPlan) String() string {
 	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
 		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v",
 		p.nodes, o.Replicas, o.Partitions, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
-		o.syncTime, o.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage)
+		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage)
 }

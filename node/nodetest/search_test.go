@@ -57,6 +57,7 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 			defer w.stop()
 			workloads = append(workloads, w)
 		}
+		s.saveTime.Store(int64(s.plan.saveTime))
 		faults := newNemesis(s)
 		faults.run(s.plan.duration)
 
@@ -69,6 +70,7 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 		s.event("the faults are over")
 		s.operator.acted = time.Now()
 		s.operator.repair()
+		s.speedUpSaves()
 		for _, w := range workloads {
 			w.stop()
 		}
@@ -91,6 +93,15 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 		if w.check != nil {
 			w.check(t)
 		}
+	}
+}
+
+// speedUpSaves ends the plan's slow saves. They have lasted through the repair, so ring changes had to succeed despite them.
+func (s *search) speedUpSaves() {
+	if s.plan.saveTime > 0 {
+		s.event("metadata saves are fast again")
+		s.saveTime.Store(0)
+		s.operator.acted = time.Now()
 	}
 }
 

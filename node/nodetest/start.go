@@ -96,8 +96,9 @@ type store struct {
 	syncs   time.Duration // see Options.syncTime
 	// nonBlocking is Options.nonBlocking.
 	nonBlocking bool
-	// saveTime is how many nanoseconds each save of metadata takes.
-	saveTime atomic.Int64
+	// saveTime is Cluster.saveTime, and saveDelay is how many nanoseconds this store adds to it.
+	saveTime  *atomic.Int64
+	saveDelay atomic.Int64
 	// applyTime is how many nanoseconds each write takes before it is stored.
 	applyTime atomic.Int64
 	// beforeCall, unless it is nil, runs once, before the next read or write.
@@ -262,7 +263,7 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 
 // SaveMeta implements kv.Metadata.
 func (s *store) SaveMeta(ctx context.Context, name string, data []byte) error {
-	time.Sleep(time.Duration(s.saveTime.Load()))
+	time.Sleep(time.Duration(s.saveTime.Load() + s.saveDelay.Load()))
 	s.awaitSync()
 	defer s.awaitSync()
 	return s.unlessDead(false, func() error {
