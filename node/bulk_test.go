@@ -263,34 +263,6 @@ func TestLoadKeepsVersions(t *testing.T) {
 	}
 }
 
-// A load that leaves values alone does so also where their owner has missed them. And what it puts in
-// the place of a deletion is older than what clients write after that.
-func TestCreatingLoadReplacesNothing(t *testing.T) {
-	t.Parallel()
-	c := newReplicated(t, 3, 3)
-	n, missed, deleted := c.node("n1"), []byte("missed"), []byte("deleted")
-	held := kv.Entry{Key: missed, Version: kv.Version{Time: kv.Reading(time.Now().Add(-time.Minute).UnixMilli()), Node: 7}}
-	for _, each := range c.nodes() {
-		each.ownCopy.until.Store(nil)
-		if each.cfg.Name == owner(n.keeper.State(), missed) {
-			continue
-		}
-		if err := each.store.Apply(t.Context(), []kv.Entry{held}, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	deletion := c.mustDo(n, &kv.Op{Verb: kv.Delete, Entry: kv.Entry{Key: deleted}, Need: kv.All}).Entry.Version
-	load := n.Load(t.Context(), func(f Failure) { t.Error(f.Err) })
-	err := errors.Join(load.Add(Record{Key: missed, Create: true}), load.Add(Record{Key: deleted, Create: true}), load.Close())
-	if err != nil || load.Existing() != 1 {
-		t.Errorf("%d were left alone, %v", load.Existing(), err)
-	}
-	created := c.mustDo(n, &kv.Op{Verb: kv.Get, Entry: kv.Entry{Key: deleted}}).Entry.Version.Wall()
-	if created.Sub(deletion.Wall()) > time.Millisecond && time.Since(created) < kv.MaxAhead {
-		t.Errorf("deleted at %v, and created at %v", deletion.Wall(), created)
-	}
-}
-
 // A load that has ended says so at the next record, not when a window is full.
 func TestEndedLoadTakesNothing(t *testing.T) {
 	t.Parallel()

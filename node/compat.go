@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -27,7 +28,7 @@ func (n *Node) checkLevel(op *kv.Op) error {
 	if !n.levels.Enabled(feature.Namespaces) && namespace.Of(op.Key) != 0 {
 		return n.CheckFeature(feature.Namespaces, "a database other than 0")
 	}
-	if seesTombstones(op) {
+	if opkind.SeesTombstones(op) {
 		return n.CheckFeature(feature.TombstoneConditions, "a condition on a deleted key")
 	}
 	return nil

@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -93,26 +96,31 @@ func (d *dispatch) sendAll(ctx context.Context, parts [][]int) {
 	others.Wait()
 }
 
+// send runs the operations at the given indexes on their coordinator, and stores their results.
 func (d *dispatch) send(ctx context.Context, m *ring.Member, part []int) {
-	c := replicaCalls.Get().(*replicaCall)
-	defer c.free()
+	pooled := coordinator.NewMemberCall()
+	defer pooled.Free()
+	call := &pooled.Call
 	for _, at := range part {
-		c.call.Ops, c.call.Results = append(c.call.Ops, d.ops[at]), append(c.call.Results, kv.Result{})
+		call.Ops = append(call.Ops, d.ops[at])
+		call.Results = append(call.Results, kv.Result{})
 	}
-	c.call.Ring, c.call.Read, c.call.Room = d.s.Version(), d.s.Read.Version(), d.room
+	call.Ring = d.s.Version()
+	call.Read = d.s.Read.Version()
+	call.Room = d.room
 	if m.Storage == d.n.id {
-		d.n.coordinateCall(ctx, d.s, &c.call)
+		d.n.coordinator.All(ctx, d.s, call, coordinator.Local)
 	} else {
-		d.n.transport.forward(ctx, d.s, m, &c.call)
+		d.n.transport.Forward(ctx, d.s, m, call)
 	}
 	for i, at := range part {
-		d.results[at] = c.call.Results[i]
+		d.results[at] = call.Results[i]
 	}
 }
 
 // review resolves the unknown outcomes of the last try, and returns the operations to try again.
 func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
-	failed := func(i int) bool { return !final(d.results[i].Err) }
+	failed := func(i int) bool { return !coordinator.Final(d.results[i].Err) }
 	if !slices.ContainsFunc(parts, func(part []int) bool { return slices.ContainsFunc(part, failed) }) {
 		return nil
 	}
@@ -145,7 +153,7 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		_ = d.n.self.LearnFrom(ctx, refusal) // if that node has gone, the next try goes around it
 		d.refusals, d.failed = d.refusals+1, nil
 	}
-	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !backOff(ctx, d.retries) {
+	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !coordinator.BackOff(ctx, d.retries) {
 		return nil
 	}
 	return d.keepOrder(sent, again)
@@ -182,11 +190,6 @@ func (d *dispatch) keepOrder(sent, again []int) (todo []int) {
 		}
 	}
 	return todo
-}
-
-// final reports whether an error is one of the usual answers, which need no review.
-func final(err error) bool {
-	return err == nil || errors.Is(err, kv.ErrNotFound) || errors.Is(err, kv.ErrPrecondition)
 }
 
 // elsewhere reports whether a failed operation may be tried at another coordinator: nothing of it
@@ -228,4 +231,20 @@ func waves(ops []kv.Op, todo []int) [][]int {
 		slices.SortStableFunc(wave, func(a, b int) int { return cmp.Compare(class(a), class(b)) })
 	}
 	return all
+}
+
+// noCoordinator returns the error of an operation that all its replicas have failed to coordinate.
+// last is the error of the last attempt. A node whose disk is completely full declines to coordinate.
+func (n *Node) noCoordinator(s *topology.State, op *kv.Op, last error) error {
+	to, _ := topology.ReplicasOf(s, s.Ring.Partition(op.Key), 0, n.id) // a majority can always be asked for
+	var full quorum.Mask
+	for bit, m := range to.Members {
+		if n.space.IsFull(m.Storage) {
+			full = full.With(bit)
+		}
+	}
+	if op.Verb.IsWrite() && errors.Is(last, peer.ErrNotSent) && to.Write.Lost(full) {
+		return fmt.Errorf("%w: the replicas of %q have no space", kv.ErrFull, op.Key)
+	}
+	return fmt.Errorf("no replica of %q can be reached: %w", op.Key, last)
 }

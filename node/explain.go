@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -61,9 +62,11 @@ func (n *Node) Explain(ctx context.Context, key []byte) (Explanation, error) {
 	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(time.Second)) // a slower replica is unknown
 	defer cancel()
 	key = slices.Clone(key)
-	inParallel(len(to.Members), func(i int) func() {
-		return func() { out.Replicas[i] = n.replicaState(ctx, s, to.Members[i], key) }
-	})
+	var asking sync.WaitGroup
+	for i, m := range to.Members {
+		asking.Go(func() { out.Replicas[i] = n.replicaState(ctx, s, m, key) })
+	}
+	asking.Wait()
 	return out, nil
 }
 
@@ -73,7 +76,7 @@ func (n *Node) replicaState(ctx context.Context, s *topology.State, m *ring.Memb
 		Name: m.Name, HTTP: seen.HTTP, State: stateUnknown,
 		Alive: known && seen.Status != membership.Down,
 	}
-	held := n.transport.ask(ctx, s, m, opkind.NewRead(key, false))
+	held := n.transport.Ask(ctx, s, m, opkind.NewRead(key, false))
 	switch {
 	case errors.Is(held.Err, kv.ErrNotFound):
 		r.State = stateAbsent

@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -34,8 +35,9 @@ func TestChangesFollow(t *testing.T) {
 	} {
 		op.Need = kv.All // also the owner, which else may notice too late to begin again
 		other := c.node("n2")
-		call := newCallOfOne(other.keeper.State(), op)
-		if other.coordinateAllHere(t.Context(), &call.Call); call.Results[0].Err != nil {
+		call := coordinator.NewCallOfOne(other.keeper.State(), op)
+		other.coordinator.All(t.Context(), other.keeper.State(), &call.Call, coordinator.Forwarded)
+		if call.Results[0].Err != nil {
 			t.Fatal(call.Results[0].Err)
 		}
 		want := []string{"101", "152"}[i]

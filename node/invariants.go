@@ -10,7 +10,7 @@ func (n *Node) checkMemoryReturned() {
 	}{
 		{"replica calls", n.memory.Replica.Used()},
 		{"coordinated calls and listings", n.memory.Coordinator.Used()},
-		{"writes of large values", n.largeValues.Used()},
+		{"writes of large values", n.coordinator.LargeValues.Used()},
 		{"bulk loads", n.loader.MemoryUsed()},
 	} {
 		if b.used != 0 {

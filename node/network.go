@@ -34,3 +34,7 @@ func (n *Node) NetworkFaults() (links, foreignSeeds int) {
 	}
 	return len(report.Faults), foreignSeeds
 }
+
+// LastTransfer returns when a large value last made progress between this node and another, or the zero
+// time. That shows that the other node is running, even if the transfer delays all other traffic.
+func (n *Node) LastTransfer(name string) time.Time { return n.transport.LastTransfer(name) }

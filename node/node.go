@@ -22,7 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/admin"
 	"github.com/thunderdb/thunderdb/node/internal/bulk"
-	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/internal/flush"
 	"github.com/thunderdb/thunderdb/node/internal/healing"
@@ -166,14 +166,9 @@ type Node struct {
 	observers storeObserver
 
 	// The request path.
-	locks       *keyLocks
-	largeValues *sizegate.Gate // see admit_values.go
-	groups      writeGroups    // of unconditional writes
-	batches     writeGroups    // of dependent writes
-	proposer    *caspaxos.Proposer
-	transport   transport
-	evaluator   evaluator
-	ownCopy     ownCopy
+	coordinator *coordinator.Coordinator
+	transport   *coordinator.Transport
+	ownCopy     coordinator.OwnCopy
 	layer       TransactionLayer           // nil without Attach
 	watches     WatchLayer                 // nil without AttachWatches
 	answers     map[string]peer.AnswerFunc // It holds each registered Question by name.
@@ -205,12 +200,10 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	cfg.applyDefaults()
 	n := &Node{
 		cfg: cfg, store: store, pool: pool, logger: logger,
-		hlc: kv.NewClock(cfg.Wall), locks: newKeyLocks(), hangUp: func() {},
-		memory: peer.NewMemory(cfg.Memory), largeValues: sizegate.New(cfg.Memory.Size() / largeValueShare),
+		hlc: kv.NewClock(cfg.Wall), hangUp: func() {},
+		memory: peer.NewMemory(cfg.Memory),
 	}
-	n.groups = writeGroups{coordinate: n.coordinateAllHere, background: &n.background}
-	n.batches = writeGroups{coordinate: n.coordinateAllHere, background: &n.background, room: batchValueBytes, patience: batchPatience}
-	n.stall = replica.NewStallDetector(store, n.ownCopy.distrust, &n.background)
+	n.stall = replica.NewStallDetector(store, n.ownCopy.Distrust, &n.background)
 	meta := n.stall.Metadata(store)
 	err := recovery.QuarantineSetAside(ctx, store, meta, cfg.Name)
 	if err != nil {
@@ -222,14 +215,12 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if n.clock, err = clock.New(ctx, cfg.Name, n.hlc, meta); err != nil {
 		return nil, err
 	}
-	n.proposer = newProposer(n)
-	n.ownCopy.id = n.id
-	n.ownCopy.distrust()
+	n.ownCopy.Distrust()
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
 		FrameBytes: n.memory.FrameBytes(), QueueBytes: n.memory.QueueBytes(), Removed: n.self.Removed,
 	}, pool, func() {
-		if n.ownCopy.notePeers(&n.self) {
+		if n.ownCopy.NotePeers(&n.self) {
 			n.upkeep.Wake()
 		}
 	})
@@ -283,7 +274,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		Storage: n.id, Partitions: cfg.Ring.Partitions, TransferRate: cfg.TransferRate,
 		RepairEvery: cfg.RepairEvery, TombstoneGrace: cfg.TombstoneGrace, OutageGrace: cfg.OutageGrace, OldHints: cfg.HintDir,
 	}, maintenance.Parts{
-		Coordinator: coordinator{n}, Spreader: coordinator{n}, Ring: n.keeper, Replica: n.replica, Store: n.store, Meta: meta,
+		Coordinator: maintenanceCalls{n}, Spreader: maintenanceCalls{n}, Ring: n.keeper, Replica: n.replica, Store: n.store, Meta: meta,
 		Clock: n.clock, Peers: n.peers, Logger: n.logger, Retention: policy, Activity: &n.monitor.Requests,
 	}); err != nil {
 		return err
@@ -295,9 +286,8 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 // assemble creates the components that need the replica.
 func (n *Node) assemble() {
 	self, cfg, path := &n.self, &n.cfg, requests{n}
-	n.transport = transport{id: n.id, peers: n.peers, replica: n.replica, stall: n.stall}
-	n.evaluator = evaluator{id: n.id, functions: cfg.Functions, maxValue: cfg.valueLimit(), replica: n.replica, retention: n.retention, levels: n.levels, logger: n.logger}
-	n.eviction = eviction.Controller{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.call}
+	n.transport = coordinator.NewTransport(n.id, n.peers, n.replica, n.stall)
+	n.eviction = eviction.Controller{Self: self, Cache: evict.CacheOf(n.store), Replica: n.replica, Send: n.transport.Call}
 	n.lister = listing.Lister{
 		Self: self, Reader: path, Replica: n.replica, Store: n.store, Retention: n.retention,
 		Memory: n.memory.Coordinator, Now: n.clock.Now, MaxGrace: cfg.TombstoneGrace, AwaitUpgrade: n.legacy.Await,
@@ -328,9 +318,14 @@ func (n *Node) assemble() {
 			}
 		},
 	}
+	n.coordinator = coordinator.New(coordinator.Config{Functions: cfg.Functions, MaxValue: cfg.valueLimit()}, coordinator.Parts{
+		Self: self, HLC: n.hlc, Clock: n.clock, Store: n.store, Stall: n.stall, Replica: n.replica, OwnCopy: &n.ownCopy,
+		Transport: n.transport, Upkeep: n.upkeep, Retention: n.retention, Eviction: &n.eviction, Space: n.space,
+		LargeValues: sizegate.New(cfg.Memory.Size() / largeValueShare), ReadRepairs: &n.monitor.ReadRepairs,
+	})
 	n.admin = admin.New(self, &n.monitor, &n.recovery)
 	n.healer = healing.Healer{
-		Self: self, Control: damage.Of(n.store), Replica: n.replica, Upkeep: n.upkeep, MissedWrites: n.ownCopy.distrust,
+		Self: self, Control: damage.Of(n.store), Replica: n.replica, Upkeep: n.upkeep, MissedWrites: n.ownCopy.Distrust,
 	}
 	n.recovery.Replica = n.replica
 	n.recovery.Healer = &n.healer
@@ -392,3 +387,14 @@ func (n *Node) HTTPAddr(name string) string {
 	found, _ := n.pool.View().Find(name)
 	return found.HTTP
 }
+
+func (cfg *Config) valueLimit() func() int {
+	if cfg.ValueLimit != nil {
+		return cfg.ValueLimit
+	}
+	return func() int { return cfg.MaxValue }
+}
+
+// largeValueShare divides Config.Memory to give the bytes of large values that writes may process at once.
+// Each value is in memory about that many times.
+const largeValueShare = 4

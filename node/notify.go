@@ -27,14 +27,10 @@ type NotificationSubstrate struct{ WatchSubstrate }
 
 // AttachNotifications adds the notification layer. It must be called before Run and before any operation.
 func (n *Node) AttachNotifications(layer NotificationLayer) NotificationSubstrate {
-	n.notifier, n.replica.Notifier = layer, layer
+	n.notifier = layer
+	n.replica.Notifier = layer
+	n.coordinator.AnnounceExpiries(layer)
 	return NotificationSubstrate{WatchSubstrate{n}}
-}
-
-// announcesExpiry reports whether replacing an entry would send an event that it has expired. The local copy
-// does not suffice for that, because another coordinator may have replaced it already.
-func (n *Node) announcesExpiry(e *kv.Entry) bool {
-	return n.notifier != nil && n.notifier.Reports(e.Expires) && e.Expired(n.clock.Now())
 }
 
 // PublishTo is [Node.Publish] for one member, which may be this node.

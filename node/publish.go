@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -22,7 +23,7 @@ const publishTimeout = 2 * time.Second
 // A message is sent once. Whoever subscribes at a node that is not reached, or does not take it in
 // time, does not get it, and is not counted.
 func (n *Node) Publish(ctx context.Context, messages []kv.Op) []int {
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(publishTimeout)+transfer.Time(bytesOf(messages)))
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(publishTimeout)+transfer.Time(coordinator.BytesOf(messages)))
 	defer cancel()
 	others := n.peers.Clients()
 	calls := make([]peer.Call, 1+len(others))
@@ -59,9 +60,9 @@ func (n *Node) deliver(ctx context.Context, call *peer.Call) {
 		case op.Verb == kv.Publish:
 			r.Receipt.Answered = n.cfg.Deliver(op)
 		case op.Verb != kv.Message:
-			*r = n.unknown(fmt.Sprintf("message %d", op.Verb))
+			*r = kv.Result{Err: n.self.Unsupported(fmt.Sprintf("message %d", op.Verb))}
 		case n.layer == nil:
-			*r = n.unknown("transactions")
+			*r = kv.Result{Err: n.self.Unsupported("transactions")}
 		default:
 			answer, err := n.layer.Receive(ctx, op.Value)
 			*r = kv.Result{Entry: kv.Entry{Value: answer}, Err: err}

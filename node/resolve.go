@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -43,7 +44,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	for _, i := range sent {
 		result := &d.results[i]
 		ticket, ok := attempt.TicketOf(&d.ops[i])
-		if !ok || !unknownOutcome(result.Err) {
+		if !ok || !coordinator.UnknownOutcome(result.Err) {
 			continue
 		}
 		if !errors.Is(result.Err, peer.ErrUnavailable) { // only attempt.ErrContended has travelled
@@ -60,7 +61,7 @@ func (d *dispatch) resolve(ctx context.Context, sent []int) {
 	if len(r.open) == 0 {
 		return
 	}
-	ctx, cancel := transfer.WithTimeout(ctx, resolveTimeout, d.n.lastTransferOfAny) // a barrier rewrites the value
+	ctx, cancel := transfer.WithTimeout(ctx, resolveTimeout, d.n.transport.LastTransferOfAny) // a barrier rewrites the value
 	defer cancel()
 	if unanswered { // if a majority has the write, the key needs no new version
 		r.inquire(ctx, glanceTimeout)

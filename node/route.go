@@ -10,6 +10,7 @@ import (
 	requestwork "github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -45,8 +46,8 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 	if err != nil {
 		return Reply{Result: kv.Result{Err: err}}
 	}
-	c := newCallOfOne(s, op)
-	defer c.free()
+	c := coordinator.NewCallOfOne(s, op)
+	defer c.Free()
 	if n.layer != nil && n.layer.Expects(op) {
 		c.Results[0].Err = claim.ErrClaimed
 	} else {
@@ -61,18 +62,18 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 var onlyFirst = []int{0}
 
 // doOne is a dispatch whose first try allocates nothing. It returns the ring state that it used last.
-func (n *Node) doOne(ctx context.Context, s *topology.State, c *callOfOne, dst []byte) *topology.State {
+func (n *Node) doOne(ctx context.Context, s *topology.State, c *coordinator.CallOfOne, dst []byte) *topology.State {
 	op := &c.Ops[0]
 	var t tickets
 	t.issue(n, s, c.Ops, onlyFirst)
 	members := s.Read.Members()
 	at := n.coordinatorOf(s, s.Ring.Partition(op.Key), op.Verb == kv.Get, func(at int) rank { return n.rankOf(&members[at]) })
 	if members[at].Storage == n.id {
-		n.coordinateHere(ctx, s, &c.Call, dst)
+		n.coordinator.One(ctx, s, &c.Call, dst)
 	} else {
-		n.transport.forward(ctx, s, &members[at], &c.Call)
+		n.transport.Forward(ctx, s, &members[at], &c.Call)
 	}
-	if !final(c.Results[0].Err) {
+	if !coordinator.Final(c.Results[0].Err) {
 		d, parts := dispatch{n: n, s: s, ops: c.Ops, results: c.Results, tickets: t}, make([][]int, len(members))
 		parts[at] = []int{0}
 		d.run(ctx, d.review(ctx, parts))
@@ -136,28 +137,6 @@ func (n *Node) rankOf(m *ring.Member) rank {
 
 // barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.
 func (n *Node) barred() error { return cmp.Or(n.stall.Stalled(), n.clock.Full()) }
-
-// callOfOne is a call of one operation, kept for reuse.
-type callOfOne struct {
-	peer.Call
-	ops     [1]kv.Op
-	results [1]kv.Result
-}
-
-var callsOfOne = sync.Pool{New: func() any { return new(callOfOne) }}
-
-// newCallOfOne returns a pooled call, which the caller must free.
-func newCallOfOne(s *topology.State, op *kv.Op) *callOfOne {
-	c := callsOfOne.Get().(*callOfOne)
-	c.ops[0] = *op
-	c.Call = peer.Call{Ring: s.Version(), Read: s.Read.Version(), Ops: c.ops[:], Results: c.results[:]}
-	return c
-}
-
-func (c *callOfOne) free() {
-	*c = callOfOne{}
-	callsOfOne.Put(c)
-}
 
 // batchBuffer is the temporary memory of DoAll. In the pool it is empty, and zero up to its capacity.
 type batchBuffer struct {

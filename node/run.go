@@ -30,7 +30,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"),
 		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
 		Hangs:  func() bool { return n.stall.Stalled() != nil },
-		CutOff: n.peers.CutOff, Receiving: n.noteReceiving,
+		CutOff: n.peers.CutOff, Receiving: n.transport.NoteReceiving,
 		Conns: func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) },
 	}, n)
 	for question, answer := range n.keeper.Answers() {

@@ -7,25 +7,9 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// This file keeps clock skew out of the write path, and names it in the errors that remain.
-
-// checkClock returns peer.ErrNotSent if clock skew keeps this node from coordinating any of the writes,
-// so that they go to another replica.
-func (n *Node) checkClock(s *topology.State, ops []kv.Op) error {
-	if n.clock.Skew() == nil {
-		return nil
-	}
-	for i := range ops {
-		to, _ := topology.ReplicasOf(s, s.Ring.Partition(ops[i].Key), 0, n.id) // a majority can always be asked for
-		if err := n.clock.CheckCoordinator(&to, n.self.Up); err != nil {
-			return peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err))
-		}
-	}
-	return nil
-}
+// This file names clock skew in the errors that it causes.
 
 // blameClock adds a known clock skew to the errors that it can cause. These look like concurrent writes
 // or unavailable replicas otherwise.

@@ -261,5 +261,8 @@ func (n *Node) Upkeep() Upkeep {
 	return up
 }
 
+// Expired returns how many expired entries the node has removed from its store since it started.
+func (n *Node) Expired() int64 { return n.upkeep.Expired() }
+
 // Eviction returns the name of this node's eviction policy, and how many keys it has evicted.
 func (n *Node) Eviction() (policy string, evicted int64) { return n.eviction.Stats() }

@@ -2,9 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"math/bits"
 	"math/rand/v2"
 	"time"
 
@@ -13,8 +10,6 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/member"
-	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -24,7 +19,6 @@ import (
 const (
 	ticketWindow      = 400 * time.Millisecond
 	ticketWindowPerOp = 200 * time.Microsecond
-	maxTicketWindow   = 3 * time.Second
 	maxTickets        = 4
 	// ticketReadings is the window while the hybrid clock is ahead of the wall clock, as after a
 	// restart. Then it advances only by one for each write.
@@ -67,39 +61,19 @@ func (t *tickets) issue(n *Node, s *topology.State, ops []kv.Op, which []int) {
 
 // ticketLimit returns the limit for a number of tickets whose window starts at a Unix millisecond.
 func (n *Node) ticketLimit(start int64, count, expiries int) uint64 {
-	window := min((ticketWindow+time.Duration(count)*ticketWindowPerOp)<<expiries, maxTicketWindow)
+	window := min((ticketWindow+time.Duration(count)*ticketWindowPerOp)<<expiries, attempt.MaxWindow)
 	return max(kv.Reading(start+window.Milliseconds()), n.hlc.Last()+ticketReadings<<expiries)
 }
 
-// unknownOutcome reports whether a write that failed with err may still take effect.
-func unknownOutcome(err error) bool {
-	return (errors.Is(err, peer.ErrUnavailable) || errors.Is(err, attempt.ErrContended)) && !errors.Is(err, peer.ErrNotSent)
-}
-
-// contended marks an unknown outcome as caused by a concurrent write.
-func contended(err error) error { return fmt.Errorf("%w: %w", attempt.ErrContended, err) }
-
-// redactFailure removes from a coordinator's result what only the holder of a ticket understands:
-// the version that a failed write was sent with, and attempt.ErrContended.
-func redactFailure(op *kv.Op, r *kv.Result) {
-	if final(r.Err) || op.Tag != nil && unknownOutcome(r.Err) {
-		return
+// ticketExtensions returns the control call that grants a new window. That starts by the coordinator's
+// clock if it is ahead.
+func (n *Node) ticketExtensions() member.Call[attempt.ExtensionRequest, attempt.Extension] {
+	return member.Call[attempt.ExtensionRequest, attempt.Extension]{
+		Question: attempt.ExtendQuestion,
+		Serve: func(_ context.Context, request attempt.ExtensionRequest) (attempt.Extension, error) {
+			now := n.clock.Now()
+			ahead := min(max(0, request.Now-now), kv.MaxAhead.Milliseconds())
+			return n.transport.Outstanding.Extend(request.IDs, n.ticketLimit(now+ahead, len(request.IDs), 0)), nil
+		},
 	}
-	if r.Entry = (kv.Entry{}); errors.Is(r.Err, attempt.ErrContended) {
-		r.Err = member.Unclear(r.Err)
-	}
-}
-
-// traceOf returns the trace for a read repair of a new entry that only one other replica is known to
-// hold. That may be its coordinator, and if it dies, the repaired copy is all the evidence left.
-func (a acceptors) traceOf(ctx context.Context, to *topology.ReplicaPlan, e *kv.Entry, holders quorum.Mask) ([]byte, error) {
-	at := bits.TrailingZeros64(uint64(holders))
-	if holders.Count() > 1 || at == to.Self || time.UnixMilli(a.n.clock.Now()).Sub(e.Version.Wall()) > maxTicketWindow || !a.n.exactlyOnce() {
-		return nil, nil
-	}
-	r := a.n.transport.ask(ctx, a.s, to.Members[at], kv.Op{Verb: kv.Trace, Entry: kv.Entry{Key: e.Key, Version: e.Version}})
-	if errors.Is(r.Err, peer.ErrUnavailable) {
-		return nil, overtaken(r.Err) // another majority may do without that replica
-	}
-	return r.Entry.Value, r.Err
 }

@@ -401,3 +401,16 @@ func forgetDigest(n *Node, partition int) {
 	local, _ := n.replica.Repairs()
 	local.Trees.Forget(partition)
 }
+
+// awaitNoPromises waits until no node has promised anything that it has not kept.
+func (c *cluster) awaitNoPromises() {
+	c.t.Helper()
+	c.await(func() bool {
+		for _, n := range c.nodes() {
+			if len(n.replica.Promises.Overdue(time.Now().Add(time.Hour))) > 0 {
+				return false
+			}
+		}
+		return true
+	})
+}

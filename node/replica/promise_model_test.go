@@ -17,7 +17,7 @@ import (
 //   - The node that wrote 5 changes it again without a prepare (node/internal/caspaxos/follow.go).
 //   - Replicas restart any number of times, and lose the promises that are only in memory.
 //   - Reads ask any two replicas, and return the newer version once two hold it.
-//   - Repair offers any replica's entry to all, one message at a time (node/spread.go).
+//   - Repair offers any replica's entry to all, one message at a time (node/internal/coordinator/spread.go).
 //
 // Once 7 was returned, 9 must not be, because its condition was false. Nor may the change of 5 be,
 // if its version is above 7. Once that change is acknowledged, 9 must not be returned. And repair

@@ -78,6 +78,9 @@ func WantsValue(op *kv.Op) bool { return !op.Blind }
 // wants no value. Replicas pause such reads during a flush.
 func Validates(op *kv.Op) bool { return op.Verb == kv.Get && op.Blind && op.If != nil }
 
+// SeesTombstones reports whether an operation's condition distinguishes a deleted key from a missing one.
+func SeesTombstones(op *kv.Op) bool { return op.If != nil && op.If.Tombstones }
+
 // NewRepair returns an Apply of an entry that other replicas already hold.
 func NewRepair(e kv.Entry) kv.Op { return kv.Op{Verb: kv.Apply, Entry: e, Blind: true} }
 

@@ -16,9 +16,13 @@ package attempt
 import (
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 )
+
+// MaxWindow is the longest time that a ticket gives a coordinator to choose a version.
+const MaxWindow = 3 * time.Second
 
 // Errors that a coordinator returns only for operations with a ticket.
 var (

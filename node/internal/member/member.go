@@ -68,6 +68,11 @@ func (me *Self) CheckLevel(level feature.Level, what string) error {
 	return err
 }
 
+// Unsupported returns the error for a request that needs a newer release, which another replica may run.
+func (me *Self) Unsupported(what string) error {
+	return peer.NotSent(fmt.Errorf("%s does not support %s: upgrade it: %w", me.Name, what, peer.ErrUnavailable))
+}
+
 // Removed reports whether this node has a ring, and a store is no member of it.
 func (me *Self) Removed(storage uint64) bool {
 	s := me.Keeper.State()

@@ -1,0 +1,91 @@
+package coordinator
+
+import (
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/internal/eviction"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
+	"github.com/thunderdb/thunderdb/node/internal/space"
+	"github.com/thunderdb/thunderdb/node/maintenance"
+	"github.com/thunderdb/thunderdb/node/replica"
+)
+
+// Config holds a coordinator's settings.
+type Config struct {
+	// Functions holds the functions of Updates by name.
+	Functions map[string]kv.Func
+	// MaxValue returns the limit in bytes of a value that a function returns, or 0 for no limit.
+	MaxValue func() int
+}
+
+// Parts holds the components of the node that a coordinator uses. Only LargeValues may be nil.
+type Parts struct {
+	Self      *member.Self
+	HLC       *kv.Clock
+	Clock     *clock.Clock
+	Transport *Transport
+
+	// These belong to the local replica.
+	Store   kv.Store
+	Stall   *replica.StallDetector
+	Replica *replica.Replica
+	OwnCopy *OwnCopy
+
+	Upkeep      *maintenance.Maintenance // It takes the hints.
+	Retention   *retention.Policy
+	Eviction    *eviction.Controller
+	Space       *space.Tracker
+	LargeValues *sizegate.Gate // See admit_values.go.
+	ReadRepairs *atomic.Int64  // It counts the replicas that reads have repaired.
+}
+
+// Coordinator runs operations on the keys of which its node is a replica. It is safe for concurrent use.
+type Coordinator struct {
+	Parts
+
+	locks     *keyLocks
+	groups    writeGroups // These hold unconditional writes.
+	batches   writeGroups // These hold dependent writes.
+	proposer  *caspaxos.Proposer
+	evaluator evaluator
+	expiries  ExpiryReporter // It is nil without AnnounceExpiries.
+}
+
+// New returns a coordinator. It needs no goroutine of its own: Self.Background counts the work that
+// outlives a request.
+func New(cfg Config, parts Parts) *Coordinator {
+	c := &Coordinator{Parts: parts, locks: newKeyLocks()}
+	background := parts.Self.Background
+	c.groups = writeGroups{coordinate: c.coordinateAllHere, background: background}
+	c.batches = writeGroups{coordinate: c.coordinateAllHere, background: background, room: batchValueBytes, patience: batchPatience}
+	c.evaluator = evaluator{
+		id:        parts.Self.ID,
+		functions: cfg.Functions,
+		maxValue:  cfg.MaxValue,
+		replica:   parts.Replica,
+		retention: parts.Retention,
+		levels:    parts.Self.Levels,
+		logger:    parts.Self.Logger,
+	}
+	c.proposer = newProposer(c)
+	return c
+}
+
+// ExpiryReporter is the layer that sends keyspace notifications.
+type ExpiryReporter interface {
+	// Reports returns whether the expiry of a key at a Unix millisecond is to be announced.
+	Reports(expires int64) bool
+}
+
+// AnnounceExpiries makes a write read a quorum before it replaces an entry whose expiry is to be announced.
+// It must be called before any operation.
+func (c *Coordinator) AnnounceExpiries(reporter ExpiryReporter) { c.expiries = reporter }
+
+// exactlyOnce reports whether all members can decode traces. Otherwise writes carry none.
+func (c *Coordinator) exactlyOnce() bool { return c.Self.Levels.Enabled(feature.ExactlyOnce) }

@@ -1,0 +1,2 @@
+// Package coordinator runs reads and writes on the replicas of their keys.
+package coordinator

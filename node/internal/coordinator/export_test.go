@@ -1,0 +1,58 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+)
+
+// This file exports internals to the tests that need a cluster. These import package node, so they
+// cannot be in this package.
+
+const GroupBytes = groupBytes
+
+var StripeOf = stripeOf
+
+// CountGrouped makes c increment count for each group of unconditional writes.
+func (c *Coordinator) CountGrouped(count *int) {
+	coordinate := c.groups.coordinate
+	c.groups.coordinate = func(ctx context.Context, call *peer.Call) {
+		*count++
+		coordinate(ctx, call)
+	}
+}
+
+// Restamp gives a key a new version.
+func (c *Coordinator) Restamp(ctx context.Context, key []byte) error {
+	return acceptors{n: c, s: c.Self.Keeper.State()}.restamp(ctx, key)
+}
+
+// Rewrite restamps an entry through a quorum that includes one of its holders.
+func (c *Coordinator) Rewrite(ctx context.Context, e *kv.Entry, holders quorum.Mask) error {
+	return acceptors{n: c, s: c.Self.Keeper.State(), holders: holders}.rewrite(ctx, e)
+}
+
+// WriteWithoutRead runs a dependent write as if the local copy were missing, and takes no lock.
+func (c *Coordinator) WriteWithoutRead(ctx context.Context, op *kv.Op) kv.Result {
+	a, err := c.admit(ctx, 0, 0)
+	if err != nil {
+		return kv.Result{Err: err}
+	}
+	defer a.release()
+	// A barrier that any version satisfies forces the prepare round.
+	ops := []kv.Op{*op, {Verb: kv.Barrier, Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: 1}}}}
+	var results [2]kv.Result
+	c.proposer.Run(ctx, acceptors{n: c, s: a.s}, ops, results[:], func([]byte) kv.Entry { return kv.Entry{} })
+	return results[0]
+}
+
+var Trusted = (*OwnCopy).trusted
+
+// DistrustEnd returns when the distrust ends. Each call of Distrust changes the pointer.
+func (o *OwnCopy) DistrustEnd() *time.Time { return o.until.Load() }
+
+// EndDistrust ends the distrust at once.
+func (o *OwnCopy) EndDistrust() { o.until.Store(nil) }

@@ -1,0 +1,54 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
+)
+
+// This file is both ends of the extension of tickets; see package attempt.
+
+const (
+	// extendMargin is how much of its window a write needs to get its version, which may take a quorum read.
+	extendMargin = 150 * time.Millisecond
+	// extendBytes is the size from which asking for an extension costs less than receiving the writes again.
+	extendBytes = 4 << 10
+	// maxExtensions allows for extensions that expire on their way.
+	maxExtensions = 3
+)
+
+// extendTickets asks the node that has forwarded some writes to extend the tickets that are about to expire.
+// If it refuses, as older releases do, the writes fail with attempt.ErrExpired and it sends them again.
+func (n *Coordinator) extendTickets(ctx context.Context, from string, ops []kv.Op) {
+	if from == "" || BytesOf(ops) < extendBytes {
+		return
+	}
+	for range maxExtensions {
+		request := n.expiringTickets(ops)
+		if len(request.IDs) == 0 {
+			return
+		}
+		var granted attempt.Extension
+		client, err := n.Self.Peers.Client(from)
+		if err == nil {
+			err = client.AskWhileResponsive(ctx, attempt.ExtendQuestion, request, &granted)
+		}
+		if err != nil || len(granted.IDs) == 0 {
+			return
+		}
+		granted.Apply(ops)
+	}
+}
+
+func (n *Coordinator) expiringTickets(ops []kv.Op) attempt.ExtensionRequest {
+	request := attempt.ExtensionRequest{Now: n.Clock.Now()}
+	needed := max(kv.Reading(request.Now+extendMargin.Milliseconds()), n.HLC.Last()+uint64(len(ops)))
+	for i := range ops {
+		if ticket, ok := attempt.TicketOf(&ops[i]); ok && ticket.Limit <= needed {
+			request.IDs = append(request.IDs, ticket.ID)
+		}
+	}
+	return request
+}
