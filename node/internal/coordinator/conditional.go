@@ -9,7 +9,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
-	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -158,18 +157,18 @@ func (a acceptors) run(ctx context.Context, ops []kv.Op) *round {
 			to[i].Write = slices.Insert(to[i].Write, 0, quorum.Group{Of: a.holders, Need: 1})
 		}
 	}
-	r := a.n.newRound(a.s, ops, to, nil)
+	r := a.n.newRound(a.s, ops, to, 0)
 	if len(ops) > 0 && ops[0].Verb == kv.Apply { // each proposal has a new version
-		r.runNewWrites(ctx)
+		r.run(ctx, newWrites)
 	} else {
-		r.run(ctx)
+		r.run(ctx, notNew)
 	}
 	return r
 }
 
 // Prepare implements [caspaxos.Replicas].
 func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
-	return &promises{round: a.run(ctx, ops), found: make([]promised, len(ops))}
+	return &promises{round: a.run(ctx, ops), found: make([]preparedEntry, len(ops))}
 }
 
 // Accept implements [caspaxos.Replicas].
@@ -188,17 +187,8 @@ func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
 	}
 	r.awaitStragglers(ctx)
 	for i := range results {
-		err, said := results[i].Err, r.said(i)
-		stale, untaken := errors.Is(err, peer.ErrStale), said.never.Count() == len(r.to[i].Members)
-		switch {
-		case err == nil, stale && untaken:
-		case untaken:
-			results[i].Err = kv.ErrConflict
-		case stale:
-			results[i].Err = member.Unclear(err)
-		case said.contended():
-			results[i].Err = contended(err)
-		}
+		votes := r.snapshot(i)
+		results[i].Err = votes.proposalError(results[i].Err)
 	}
 	return results
 }
@@ -206,12 +196,12 @@ func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
 // promises is a finished prepare round.
 type promises struct {
 	*round
-	found  []promised // filled by Result
-	waited bool       // for the replicas beyond a majority
+	found  []preparedEntry // filled by Result
+	waited bool            // for the replicas beyond a majority
 }
 
-// promised is the newest entry that a prepare round has found, and its holders.
-type promised struct {
+// preparedEntry is the newest entry that a prepare round has found, and its holders.
+type preparedEntry struct {
 	entry   kv.Entry
 	holders quorum.Mask
 	floor   kv.Version // if not zero, the key counts as evicted, but a replica may still hold it
@@ -220,28 +210,28 @@ type promised struct {
 // Result implements [caspaxos.Promises].
 func (p *promises) Result(ctx context.Context, i int) kv.Result {
 	_, err := p.outcome(ctx, i)
-	switch said := p.said(i); {
+	switch said := p.snapshot(i); {
 	case err == nil:
 		if p.found[i], err = p.newestUnevicted(ctx, i, said.answers); err != nil {
 			break
 		}
 		p.found[i].entry.Key = p.ops[i].Key
-		return kv.Result{Entry: p.found[i].entry, Receipt: kv.Receipt{N: p.to[i].N, Need: p.to[i].Read.Need, Ring: p.s.Version()}}
-	case said.barred && !errors.Is(err, peer.ErrStale):
-		return kv.Result{Entry: kv.Entry{Version: said.met}, Err: fmt.Errorf("%q: %w", p.ops[i].Key, kv.ErrConflict)}
-	case said.onlyFull() && !p.to[i].Write.Lost(said.no&^said.full): // no space to save a promise
-		return kv.Result{Err: said.fullError()}
+		return kv.Result{Entry: p.found[i].entry, Receipt: kv.Receipt{N: p.plans[i].N, Need: p.plans[i].Read.Need, Ring: p.s.Version()}}
+	case said.inAny(anyPromise) != 0 && !errors.Is(err, peer.ErrStale):
+		return kv.Result{Entry: kv.Entry{Version: said.ballot}, Err: fmt.Errorf("%q: %w", p.ops[i].Key, kv.ErrConflict)}
+	case said.lacksSpace(): // no space to save a promise
+		return kv.Result{Err: said.errorOf(full)}
 	}
 	return kv.Result{Err: unbegun(err)}
 }
 
 // newestPromised returns the newest of the answers. It may be restamped, which cannot be undone,
 // so it keeps its value until it has expired by the clocks of a majority.
-func newestPromised(answers []quorum.Answer, n *Coordinator) promised {
+func newestPromised(answers []quorum.Answer, n *Coordinator) preparedEntry {
 	if at, holders := quorum.Newest(answers, n.Clock.Passed()); at >= 0 {
-		return promised{entry: answers[at].Entry, holders: holders}
+		return preparedEntry{entry: answers[at].Entry, holders: holders}
 	}
-	return promised{}
+	return preparedEntry{}
 }
 
 // Floor implements [caspaxos.Promises].
@@ -249,12 +239,12 @@ func (p *promises) Floor(i int) kv.Version { return p.found[i].floor }
 
 // Stable implements [caspaxos.Promises].
 func (p *promises) Stable(ctx context.Context, i int) bool {
-	found, to := &p.found[i], &p.to[i]
+	found, to := &p.found[i], &p.plans[i]
 	if !found.floor.IsZero() {
 		return false
 	}
 	return found.entry.Version.IsZero() || to.Write.Reached(found.holders) ||
-		to.Write.Reached(p.node.holders(ctx, p.s, to, &found.entry, found.holders))
+		to.Write.Reached(p.c.holders(ctx, p.s, to, &found.entry, found.holders))
 }
 
 // Withdraw implements [caspaxos.Promises]. It waits for the last promise, which a withdrawal must
@@ -265,11 +255,11 @@ func (p *promises) Withdraw(ctx context.Context, which []int) {
 		ops[i] = kv.Op{Verb: kv.Withdraw, Entry: p.ops[at].Entry}
 	}
 	ctx = context.WithoutCancel(ctx)
-	p.node.Self.Background.Go(func() {
+	p.c.Self.Background.Go(func() {
 		<-p.ended
-		ctx, cancel := context.WithTimeout(ctx, p.node.Self.Timeout)
+		ctx, cancel := context.WithTimeout(ctx, p.c.Self.Timeout)
 		defer cancel()
-		acceptors{n: p.node, s: p.s}.run(ctx, ops)
+		acceptors{n: p.c, s: p.s}.run(ctx, ops)
 	})
 }
 

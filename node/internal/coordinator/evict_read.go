@@ -69,13 +69,13 @@ func (n *Coordinator) dropEvicted(
 
 // newestUnevicted returns the entry that a successful prepare round has found for an operation.
 // Only replicas that have promised can vouch for it, so it may wait for the rest of the round.
-func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.Answer) (promised, error) {
-	n, key, to := p.node, p.ops[i].Key, &p.to[i]
+func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.Answer) (preparedEntry, error) {
+	n, key, to := p.c, p.ops[i].Key, &p.plans[i]
 	verdict := n.Eviction.Verdict(key, to, answers)
 	if !p.waited && (verdict == evict.Unknown || verdict == evict.Expendable && !slices.ContainsFunc(to.Members, n.Transport.lags)) {
 		p.waited = true
 		p.awaitStragglers(ctx)
-		answers = p.said(i).answers
+		answers = p.snapshot(i).answers
 		verdict = n.Eviction.Verdict(key, to, answers)
 	}
 	if verdict == evict.Unknown && survivorsHaveAnswered(p.s, to, answers) {
@@ -87,9 +87,9 @@ func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.
 	case evict.Current:
 		return newestPromised(eviction.WithoutFloors(answers), n), nil
 	case evict.Unknown:
-		return promised{}, errUnverified
+		return preparedEntry{}, errUnverified
 	default:
-		return promised{floor: n.Eviction.AdoptFloor(key, answers)}, nil
+		return preparedEntry{floor: n.Eviction.AdoptFloor(key, answers)}, nil
 	}
 }
 

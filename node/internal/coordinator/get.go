@@ -185,7 +185,7 @@ func (n *Coordinator) fetch(ctx context.Context, s *topology.State, to *topology
 			return r.Entry, quorum.Mask(0).With(at), nil
 		}
 	}
-	return kv.Entry{}, 0, &tooFew{key: bytes.Clone(e.Key), faults: faults, receipt: kv.Receipt{N: to.N, Need: to.Read.Need}}
+	return kv.Entry{}, 0, &quorumError{key: bytes.Clone(e.Key), faults: faults, receipt: kv.Receipt{N: to.N, Need: to.Read.Need}}
 }
 
 // confirm repairs an entry onto a write quorum. It returns the entry and the number of repaired replicas.
@@ -209,10 +209,10 @@ func (n *Coordinator) confirm(
 	r := n.repairRound(ctx, s, to, held, trace, holders)
 	receipt, err := r.outcome(ctx, 0)
 	repaired += receipt.Answered - (holders & to.Write[len(to.Write)-1].Of).Count()
-	switch said := r.said(0); {
+	switch said := r.snapshot(0); {
 	case err == nil:
-		if said.floored != 0 {
-			n.passFloors(ctx, s, held, said.yes)
+		if said.in(belowFloor) != 0 {
+			n.passFloors(ctx, s, held, said.in(stored))
 		}
 		n.ReadRepairs.Add(int64(repaired))
 		return e, repaired, nil
@@ -220,18 +220,18 @@ func (n *Coordinator) confirm(
 		return kv.Entry{}, 0, err
 	case said.evicted:
 		return kv.Entry{}, 0, errEvicted
-	case said.newer:
+	case said.inAny(anyNewer) != 0:
 		return kv.Entry{}, 0, overtaken(err)
 	case said.onlyFloors():
-		if failed := (acceptors{n: n, s: s, holders: said.yes}).rewrite(ctx, &held); failed != nil {
+		if failed := (acceptors{n: n, s: s, holders: said.in(stored)}).rewrite(ctx, &held); failed != nil {
 			err = failed
 		}
 		return kv.Entry{}, 0, overtaken(err)
-	case said.barred:
+	case said.inAny(anyPromise) != 0:
 		return e, 0, errPromised
 	case to.Write.Reached(n.holders(ctx, s, to, &held, holders)):
 		return e, 0, nil
-	case said.full != 0:
+	case said.inAny(anyNoSpace) != 0:
 		return kv.Entry{}, 0, fmt.Errorf("%w: %w", errUnrepairable, err)
 	}
 	return kv.Entry{}, 0, fmt.Errorf("read repair: %w", err)

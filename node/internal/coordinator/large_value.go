@@ -5,14 +5,12 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // This file keeps reads from sending a large value to replicas that are receiving it anyway:
@@ -23,68 +21,6 @@ import (
 //     only if that still shows no quorum.
 //  3. While its node is receiving a slow transfer or applies rule 1, a read that lacks a recent value waits
 //     for it instead of fetching it.
-
-// holdBack is the state of a round that delays this node's own call by rule 1. The round's mu guards it.
-type holdBack struct {
-	op       int           // the index of the large entry
-	released chan struct{} // capacity 1
-	// hints wait for the own call, because hinted handoff sends what this node's store holds.
-	hints []delayedHint
-}
-
-type delayedHint struct {
-	member *ring.Member
-	entry  *kv.Entry
-}
-
-// newHoldBack returns nil unless a round has an entry to which rule 1 applies.
-func newHoldBack(ops []kv.Op, to []topology.ReplicaPlan) *holdBack {
-	for i := range ops {
-		if len(ops[i].Value) < transfer.VeryLarge || opkind.IsRepair(&ops[i]) || to[i].Self < 0 {
-			continue
-		}
-		if !to[i].Write.Reached(quorum.Mask(0).With(to[i].Self)) {
-			return &holdBack{op: i, released: make(chan struct{}, 1)}
-		}
-	}
-	return nil
-}
-
-// isOver reports whether the votes so far leave no reason to delay the own call.
-func (h *holdBack) isOver(r *round) bool {
-	v := &r.votes[h.op]
-	othersFailed := v.no.Count() >= len(r.to[h.op].Members)-1
-	return v.yes != 0 || v.over || v.newer || v.barred || othersFailed
-}
-
-// hereAfterAnother is here under rule 1.
-func (r *round) hereAfterAnother(ctx context.Context, own *MemberCall, deadline time.Time) {
-	r.node.Transport.heldBack.Add(1)
-	defer r.node.Transport.heldBack.Add(-1)
-	select {
-	case <-r.held.released:
-	case <-ctx.Done(): // the others may still store it, and a coordinator must hold what it has sent
-		ctx = context.WithoutCancel(ctx)
-		deadline = time.Now().Add(r.node.Self.Timeout)
-	}
-	r.here(ctx, own, deadline)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	hints := r.held.hints
-	r.held = nil
-	for _, h := range hints {
-		r.hint(h.member, h.entry)
-	}
-}
-
-// hint records that a replica has missed an entry. mu is held.
-func (r *round) hint(m *ring.Member, e *kv.Entry) {
-	if r.held != nil {
-		r.held.hints = append(r.held.hints, delayedHint{m, e})
-		return
-	}
-	r.node.Upkeep.Hint(m, r.s.Ring.Partition(e.Key), e)
-}
 
 // repairWithoutTransfer applies rule 2 to an entry. It returns the replicas that are then known to hold it,
 // and how many of them it has repaired.
@@ -139,5 +75,5 @@ func (n *Coordinator) awaitArrival(ctx context.Context, s *topology.State, to *t
 // expectsValue reports whether this node's replica is about to store some large value.
 func (t *Transport) expectsValue() bool {
 	last := t.receiving.Load()
-	return t.heldBack.Load() > 0 || last != nil && time.Since(*last) < arrivalGap
+	return t.delayedWrites.Load() > 0 || last != nil && time.Since(*last) < arrivalGap
 }

@@ -34,8 +34,8 @@ func (n *Coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Re
 		ops[i] = kv.Op{Verb: kv.Purge, Entry: kv.Entry{Key: ref.Key, Version: ref.Version}}
 		to[i], _ = topology.ReplicasOf(s, s.Ring.Partition(ref.Key), kv.All, n.Self.ID) // all always can be asked for
 	}
-	r := n.newRound(s, ops, to, nil)
-	r.run(ctx)
+	r := n.newRound(s, ops, to, 0)
+	r.run(ctx, notNew)
 	for i := range ops {
 		if _, err := r.outcome(ctx, i); err == nil {
 			purged++

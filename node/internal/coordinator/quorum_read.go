@@ -36,7 +36,7 @@ func (n *Coordinator) collect(ctx context.Context, s *topology.State, to *topolo
 		case ctx.Err() != nil:
 			return p.answers, fmt.Errorf("%d of %d replicas answered for %q, %d are needed: %w", len(p.answers), to.N, op.Key, need, ctx.Err())
 		case p.awaited == 0:
-			return p.answers, &tooFew{key: p.key, faults: p.faults, receipt: kv.Receipt{N: to.N, Need: need, Answered: len(p.answers)}}
+			return p.answers, &quorumError{key: p.key, faults: p.faults, receipt: kv.Receipt{N: to.N, Need: need, Answered: len(p.answers)}}
 		default:
 			p.wait(ctx)
 		}

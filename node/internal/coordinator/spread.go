@@ -35,14 +35,14 @@ func (n *Coordinator) Spread(ctx context.Context, key []byte, urgent bool) (sett
 	}
 	r := n.passFloors(ctx, a.s, e, holders)
 	r.awaitStragglers(ctx)
-	said := r.said(0)
-	switch absent := (said.yes | said.floored).Count() < len(to.Members); {
-	case said.floored != 0 && to.Write.Reached(said.yes): // replicas without a floor have completed the majority
-		n.passFloors(ctx, a.s, e, said.yes).awaitStragglers(ctx)
+	said := r.snapshot(0)
+	switch absent := (said.in(stored) | said.in(belowFloor)).Count() < len(to.Members); {
+	case said.in(belowFloor) != 0 && to.Write.Reached(said.in(stored)): // replicas without a floor have completed the majority
+		n.passFloors(ctx, a.s, e, said.in(stored)).awaitStragglers(ctx)
 	case said.onlyFloors() && (urgent || !absent):
-		return false, acceptors{n: n, s: a.s, holders: said.yes}.rewrite(ctx, &e)
+		return false, acceptors{n: n, s: a.s, holders: said.in(stored)}.rewrite(ctx, &e)
 	}
-	return said.evicted || !said.met.IsZero(), nil
+	return said.evicted || !said.ballot.IsZero(), nil
 }
 
 // newestOfReplicas asks all replicas of a key, and returns the newest entry and its holders.
@@ -67,8 +67,8 @@ func (n *Coordinator) newestOfReplicas(ctx context.Context, s *topology.State, t
 func (n *Coordinator) repairRound(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, e kv.Entry, tag []byte, holders quorum.Mask) *round {
 	repair := opkind.NewRepair(e)
 	repair.Tag = tag
-	r := n.newRound(s, []kv.Op{repair}, []topology.ReplicaPlan{*to}, []quorum.Mask{holders})
-	r.run(ctx)
+	r := n.newRound(s, []kv.Op{repair}, []topology.ReplicaPlan{*to}, holders)
+	r.run(ctx, notNew)
 	return r
 }
 

@@ -24,9 +24,9 @@ type Transport struct {
 	replica *replica.Replica
 	stall   *replica.StallDetector
 
-	Outstanding attempt.Outstanding
-	receiving   atomic.Pointer[time.Time] // when a slow request last made progress; nil if none has
-	heldBack    atomic.Int32              // the rounds that delay their own call; see holdBack
+	Outstanding   attempt.Outstanding
+	receiving     atomic.Pointer[time.Time] // when a slow request last made progress; nil if none has
+	delayedWrites atomic.Int32              // the rounds that delay their own call; see ownReplicaLast
 }
 
 // Call runs a call on a member; see [peer.Client.Do]. A peer's ErrStale becomes a [member.Refused].

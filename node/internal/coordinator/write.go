@@ -262,11 +262,11 @@ func (w *batchWrite) own() {
 func (w *batchWrite) replicate(ctx context.Context, s *topology.State, to []topology.ReplicaPlan, results []kv.Result) (stale error) {
 	resent := w.shared
 	w.own()
-	r := w.n.newRound(s, w.ops, to, nil)
+	r := w.n.newRound(s, w.ops, to, 0)
 	if resent {
-		r.run(ctx)
+		r.run(ctx, notNew)
 	} else {
-		r.runNewWrites(ctx)
+		r.run(ctx, newWrites)
 	}
 	var left []int
 	for i, at := range w.at {
@@ -282,7 +282,7 @@ func (w *batchWrite) replicate(ctx context.Context, s *topology.State, to []topo
 			results[at].Err = member.Unclear(err)
 		}
 		results[at].Entry, results[at].Existed = kv.Entry{Version: w.ops[i].Version}, false
-		if said := r.said(i); said.contended() {
+		if said := r.snapshot(i); said.lostToContention() {
 			results[at].Err = contended(err)
 		}
 	}

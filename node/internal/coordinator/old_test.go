@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
+	"sync"
+	"sync/atomic"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -16,8 +18,80 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
+
+// oldRound has operations of one kind, Apply, Promise, Withdraw or Purge, performed by all
+// replicas of their keys at once, and counts who did.
+//
+// It is over for its caller as soon as every operation is decided: a replica
+// that is slow holds up nothing that does not need it. What such a one answers
+// later is still listened to, for the hints.
+type oldRound struct {
+	node *Coordinator
+	s    *topology.State
+	ops  []kv.Op                // whose bytes nobody changes
+	to   []topology.ReplicaPlan // by operation
+
+	running atomic.Int32 // calls that have not ended, plus one while they are started
+
+	mu        sync.Mutex // guards what follows
+	votes     []vote     // by operation
+	open      int        // operations that are not decided
+	decided   chan struct{}
+	ended     chan struct{} // closed when nothing of it is on its way any more
+	contested chan struct{} // signalled when a concurrent write has cost a vote
+	answered  chan struct{} // signalled by each answer if entries are withheld, and nil otherwise
+	stale     string        // a node that knows a newer ring than s; "" for none
+	held      *holdBack     // nil unless this node's own call is delayed
+}
+
+// newOldRound prepares a oldRound. Replicas that are known to hold an operation's
+// entry already are counted in by have, unless it is nil.
+func (n *Coordinator) newOldRound(s *topology.State, ops []kv.Op, to []topology.ReplicaPlan, have []quorum.Mask) *oldRound {
+	r := &oldRound{node: n, s: s, ops: ops, to: to, votes: make([]vote, len(ops)), decided: make(chan struct{}), ended: make(chan struct{})}
+	r.open, r.contested = len(ops), make(chan struct{}, 1)
+	for i := range r.votes {
+		if have != nil {
+			r.votes[i].yes = have[i]
+		}
+		r.settle(i)
+	}
+	if len(ops) == 0 {
+		close(r.decided)
+	}
+	return r
+}
+
+// took counts what came of a call, and frees it; err is why it got no results.
+func (r *oldRound) took(c *MemberCall, err error) {
+	defer c.Free()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, at := range c.at {
+		result := &c.Call.Results[i]
+		if err != nil {
+			*result = kv.Result{Err: err}
+		}
+		r.count(at, c.bit[i], c.member, result)
+	}
+	if r.answered != nil {
+		sleep.Wake(r.answered)
+	}
+	if r.held != nil && r.held.isOver(r) {
+		sleep.Wake(r.held.released)
+	}
+}
+
+// addCalls adds an operation to the calls of some of its replicas.
+func (r *oldRound) addCalls(calls *[]*MemberCall, at int, replicas quorum.Mask) {
+	for bit, m := range r.to[at].Members {
+		if replicas.Has(bit) {
+			callOf(calls, m).add(at, bit, &r.ops[at])
+		}
+	}
+}
 
 // vote is what the replicas said to one operation.
 type vote struct {
@@ -63,7 +137,7 @@ type refusal struct {
 }
 
 // count counts what one replica said to one operation. mu is held.
-func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
+func (r *oldRound) count(at, bit int, m *ring.Member, result *kv.Result) {
 	op, v := &r.ops[at], &r.votes[at]
 	switch {
 	case result.Err == nil && op.Verb != kv.Apply:
@@ -119,7 +193,7 @@ func (r *round) count(at, bit int, m *ring.Member, result *kv.Result) {
 }
 
 // remind keeps in mind that replicas have refused what others have taken. mu is held.
-func (r *round) remind(op *kv.Op, v *vote) {
+func (r *oldRound) remind(op *kv.Op, v *vote) {
 	for _, f := range v.refused {
 		if f.member.Storage == r.node.Self.ID {
 			r.node.Replica.Lacks.Note(f.err)
@@ -143,7 +217,7 @@ func missed(err error) bool {
 // settle decides an operation as soon as more votes cannot change what becomes
 // of it. Where all have been full so far, the others are waited for: that nobody
 // has taken it is for all to say. mu is held.
-func (r *round) settle(at int) {
+func (r *oldRound) settle(at int) {
 	v, to := &r.votes[at], &r.to[at]
 	full := v.yes == 0 && v.no.Count() < len(to.Members) && v.onlyFull()
 	if v.over || !to.Write.Reached(v.yes) && (full || !to.Write.Lost(v.no)) {
@@ -153,7 +227,7 @@ func (r *round) settle(at int) {
 }
 
 // decide ends the wait for an operation. mu is held.
-func (r *round) decide(v *vote) {
+func (r *oldRound) decide(v *vote) {
 	v.over = true
 	if r.open--; r.open == 0 {
 		close(r.decided)
@@ -164,7 +238,7 @@ func (r *round) decide(v *vote) {
 // Otherwise some may have done it, and the error is peer.ErrStale where it may
 // be tried again under a newer ring, kv.ErrFull where a quorum is up and nobody had room,
 // or peer.ErrUnavailable; with it ctx's error where that is why.
-func (r *round) outcome(ctx context.Context, at int) (kv.Receipt, error) {
+func (r *oldRound) outcome(ctx context.Context, at int) (kv.Receipt, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v, to := &r.votes[at], &r.to[at]
@@ -186,49 +260,66 @@ func (r *round) outcome(ctx context.Context, at int) (kv.Receipt, error) {
 		return receipt, fmt.Errorf("%d of %d replicas hold %q, %d are needed: %w",
 			receipt.Answered, to.N, r.ops[at].Key, newest.Need, ctx.Err())
 	}
-	return receipt, &tooFew{receipt: receipt, key: bytes.Clone(r.ops[at].Key), faults: v.faults}
+	return receipt, &quorumError{receipt: receipt, key: bytes.Clone(r.ops[at].Key), faults: v.faults}
 }
 
-// tooFew is a failed quorum. It wraps only peer.ErrUnavailable, so that no replica's error is mistaken
-// for the result.
-type tooFew struct {
-	receipt kv.Receipt
-	key     []byte
-	faults  []error
-}
-
-// Error states each cause once.
-func (e *tooFew) Error() string {
-	return fmt.Sprintf("%d of %d replicas answered for %q, %d are needed: %s",
-		e.receipt.Answered, e.receipt.N, e.key, e.receipt.Need, summarize(e.faults))
-}
-
-// Unwrap returns peer.ErrUnavailable.
-func (e *tooFew) Unwrap() error { return peer.ErrUnavailable }
-
-// summarize joins the replicas' errors. Of those with the same cause it gives the first, and the count.
-func summarize(faults []error) string {
-	var parts []string
-	for rest := slices.Clone(faults); len(rest) > 0; {
-		first, before := rest[0], len(rest)
-		rest = slices.DeleteFunc(rest, func(err error) bool {
-			return err.Error() == first.Error() || all([]error{err, first}, kv.ErrFull) || all([]error{err, first}, kv.ErrTooLarge)
-		})
-		text := first.Error()
-		if count := before - len(rest); count > 1 {
-			text += fmt.Sprintf(" (on %d replicas)", count)
+// release returns the calls for the withheld entries that may now succeed, and fails those that every
+// replica of the first stage has refused. It reports whether any entry remains withheld.
+func (r *oldRound) release() (calls []*MemberCall, waiting bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.votes {
+		v, members := &r.votes[i], r.to[i].Members
+		if v.withheld == 0 {
+			continue
 		}
-		parts = append(parts, text)
+		unstored := v.yes == 0 && !slices.ContainsFunc(v.faults, otherThanFull)
+		if unstored && (v.no|v.withheld).Count() < len(members) {
+			waiting = true
+			continue
+		}
+		if unstored && v.full != 0 {
+			v.no |= v.withheld
+			v.full |= v.withheld
+			r.settle(i)
+		} else {
+			r.addCalls(&calls, i, v.withheld)
+		}
+		v.withheld = 0
 	}
-	return strings.Join(parts, "; ")
+	return calls, waiting
 }
 
-// all reports whether faults is not empty, and each of them matches is.
-func all(faults []error, is error) bool {
-	for _, err := range faults {
-		if !errors.Is(err, is) {
-			return false
-		}
+// otherThanFull reports whether a replica has failed neither for lack of space nor before it got the call.
+func otherThanFull(err error) bool {
+	return !errors.Is(err, kv.ErrFull) && !errors.Is(err, peer.ErrNotSent)
+}
+
+// holdBack is the state of a oldRound that delays this node's own call by rule 1. The oldRound's mu guards it.
+type holdBack struct {
+	op       int           // the index of the large entry
+	released chan struct{} // capacity 1
+	// hints wait for the own call, because hinted handoff sends what this node's store holds.
+	hints []delayedHint
+}
+
+type delayedHint struct {
+	member *ring.Member
+	entry  *kv.Entry
+}
+
+// isOver reports whether the votes so far leave no reason to delay the own call.
+func (h *holdBack) isOver(r *oldRound) bool {
+	v := &r.votes[h.op]
+	othersFailed := v.no.Count() >= len(r.to[h.op].Members)-1
+	return v.yes != 0 || v.over || v.newer || v.barred || othersFailed
+}
+
+// hint records that a replica has missed an entry. mu is held.
+func (r *oldRound) hint(m *ring.Member, e *kv.Entry) {
+	if r.held != nil {
+		r.held.hints = append(r.held.hints, delayedHint{m, e})
+		return
 	}
-	return len(faults) > 0
+	r.node.Upkeep.Hint(m, r.s.Ring.Partition(e.Key), e)
 }
