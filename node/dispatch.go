@@ -236,14 +236,14 @@ func waves(ops []kv.Op, todo []int) [][]int {
 // noCoordinator returns the error of an operation that all its replicas have failed to coordinate.
 // last is the error of the last attempt. A node whose disk is completely full declines to coordinate.
 func (n *Node) noCoordinator(s *topology.State, op *kv.Op, last error) error {
-	to, _ := topology.ReplicasOf(s, s.Ring.Partition(op.Key), 0, n.id) // a majority can always be asked for
+	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(op.Key), 0, n.id) // Every ring can provide a majority.
 	var full quorum.Mask
-	for bit, m := range to.Members {
+	for at, m := range plan.Members {
 		if n.space.IsFull(m.Storage) {
-			full = full.With(bit)
+			full = full.With(at)
 		}
 	}
-	if op.Verb.IsWrite() && errors.Is(last, peer.ErrNotSent) && to.Write.Lost(full) {
+	if op.Verb.IsWrite() && errors.Is(last, peer.ErrNotSent) && plan.Write.Lost(full) {
 		return fmt.Errorf("%w: the replicas of %q have no space", kv.ErrFull, op.Key)
 	}
 	return fmt.Errorf("no replica of %q can be reached: %w", op.Key, last)

@@ -13,21 +13,21 @@ var _ peer.Handler = (*Node)(nil)
 
 // Serve runs another node's call, as a replica or as the coordinator. It never forwards.
 func (n *Node) Serve(ctx context.Context, call *peer.Call) {
-	if call.Lane == peer.Messages || call.Lane == peer.Transactions {
+	switch call.Lane {
+	case peer.Messages, peer.Transactions:
 		n.deliver(ctx, call)
 		return
-	}
-	if call.Lane == peer.ReplicaReads || call.Lane == peer.ReplicaWrites {
+	case peer.ReplicaReads, peer.ReplicaWrites:
 		n.replica.Serve(ctx, call)
 		return
 	}
-	if err := n.barred(); err != nil && call.Lane == peer.Writes { // another may coordinate
+	if err := n.barred(); err != nil && call.Lane == peer.Writes { // The sender will try another replica.
 		kv.FailAll(call.Results, peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)))
 		return
 	}
 	n.coordinator.All(ctx, n.keeper.State(), call, coordinator.Forwarded)
-	// The sender learns the ring from this node, and would be refused again otherwise.
-	_ = n.self.LearnFrom(ctx, coordinator.FirstRefusal(call.Results))
+	// If a replica knows a newer ring, this node must fetch it before the sender asks it for that ring.
+	_ = n.self.LearnFrom(ctx, coordinator.FirstStale(call.Results))
 }
 
 // Scan returns the local entries of a range of partitions, including tombstones and expired ones. Its errors

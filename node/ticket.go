@@ -65,8 +65,8 @@ func (n *Node) ticketLimit(start int64, count, expiries int) uint64 {
 	return max(kv.Reading(start+window.Milliseconds()), n.hlc.Last()+ticketReadings<<expiries)
 }
 
-// ticketExtensions returns the control call that grants a new window. That starts by the coordinator's
-// clock if it is ahead.
+// ticketExtensions returns the control call that grants a new window. The window starts at the
+// coordinator's time if its clock is ahead of this node's.
 func (n *Node) ticketExtensions() member.Call[attempt.ExtensionRequest, attempt.Extension] {
 	return member.Call[attempt.ExtensionRequest, attempt.Extension]{
 		Question: attempt.ExtendQuestion,

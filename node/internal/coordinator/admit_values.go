@@ -13,8 +13,8 @@ import (
 // A write such as APPEND is small, but its coordinator holds the key's old and new values, and the
 // copies for the replicas. So writes of large values pass through Parts.LargeValues:
 //
-//  1. A write waits there for the sizes that its keys had last, before it locks them.
-//  2. If it then reads much more than that, it unlocks the keys, and starts again with what it has found.
+//  1. A write waits there for the last known sizes of its values, before it locks them.
+//  2. If it then reads much more than that, it unlocks the keys, and starts again with the sizes it has found.
 //  3. Replicas and reads do not use the gate, so a write that has passed it never waits for it.
 
 // underestimateError is the size of the large values that a write has found, under rule 2.
@@ -25,8 +25,8 @@ func (e underestimateError) Error() string {
 }
 
 // checkEstimate applies rule 2. It allows for values that have grown a little.
-func (n *Coordinator) checkEstimate(expected, found int) error {
-	if n.LargeValues != nil && found > expected+expected/4 {
+func (c *Coordinator) checkEstimate(expected, found int) error {
+	if c.LargeValues != nil && found > expected+expected/4 {
 		return underestimateError(found)
 	}
 	return nil
@@ -34,15 +34,15 @@ func (n *Coordinator) checkEstimate(expected, found int) error {
 
 // admitValues calls write under rules 1 and 2, with the expected size of the large values that it will
 // read. write must change nothing if it returns an error.
-func (n *Coordinator) admitValues(ctx context.Context, ops []kv.Op, write func(expected int) error) error {
-	expected, arguments := n.estimate(ops)
+func (c *Coordinator) admitValues(ctx context.Context, ops []kv.Op, write func(expected int) error) error {
+	expected, arguments := c.estimateLargeBytes(ops)
 	for {
 		bytes := expected + arguments
-		if err := n.LargeValues.Enter(ctx, bytes); err != nil {
-			return unbegun(fmt.Errorf("wait for other writes of large values: %w", err))
+		if err := c.LargeValues.Enter(ctx, bytes); err != nil {
+			return notSent(fmt.Errorf("wait for other writes of large values: %w", err))
 		}
 		err := write(expected)
-		n.LargeValues.Leave(bytes)
+		c.LargeValues.Leave(bytes)
 		found, again := errors.AsType[underestimateError](err)
 		if !again {
 			return err
@@ -51,14 +51,14 @@ func (n *Coordinator) admitValues(ctx context.Context, ops []kv.Op, write func(e
 	}
 }
 
-// estimate returns the bytes of the large values that the first batch of ops replaces, and of its large
-// arguments. It leaves out those of unconditional writes, which the client's request memory covers.
-func (n *Coordinator) estimate(ops []kv.Op) (stored, arguments int) {
-	for i := 0; i < len(ops) && stored < batchValueBytes; i++ {
-		stored += n.LargeValues.Expected(ops[i].Key)
+// estimateLargeBytes returns the size of the large values that the first batch of ops replaces, and of its
+// large arguments. It leaves out the arguments of unconditional writes, which the client's request memory covers.
+func (c *Coordinator) estimateLargeBytes(ops []kv.Op) (values, arguments int) {
+	for i := 0; i < len(ops) && values < batchValueBytes; i++ {
+		values += c.LargeValues.Expected(ops[i].Key)
 		if opkind.Of(&ops[i]) == opkind.Dependent {
 			arguments += sizegate.Weight(sizeOf(&ops[i]))
 		}
 	}
-	return stored, arguments
+	return values, arguments
 }

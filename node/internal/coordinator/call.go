@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -9,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// CallOfOne is a call of one operation, kept for reuse.
+// CallOfOne is a pooled call of one operation.
 type CallOfOne struct {
 	peer.Call
 	ops     [1]kv.Op
@@ -18,7 +19,7 @@ type CallOfOne struct {
 
 var callsOfOne = sync.Pool{New: func() any { return new(CallOfOne) }}
 
-// NewCallOfOne returns a pooled call, which the caller must free.
+// NewCallOfOne returns a call with a copy of op. The caller must free it.
 func NewCallOfOne(s *topology.State, op *kv.Op) *CallOfOne {
 	c := callsOfOne.Get().(*CallOfOne)
 	c.ops[0] = *op
@@ -26,46 +27,104 @@ func NewCallOfOne(s *topology.State, op *kv.Op) *CallOfOne {
 	return c
 }
 
+// Free returns the call to its pool.
 func (c *CallOfOne) Free() {
 	*c = CallOfOne{}
 	callsOfOne.Put(c)
 }
 
-// MemberCall is the part of a round, or of a read of many keys, that one replica performs.
+// MemberCall is a pooled call with those operations of a batch that go to one member.
 type MemberCall struct {
-	member *ring.Member
-	at     []int // operations
-	bit    []int // of each, the replica's place in its plan
-	Call   peer.Call
+	Call peer.Call
+
+	member   *ring.Member
+	indexes  []int // For each operation, this is its index in the batch.
+	replicas []int // For each operation, this is the member's index in its plan.
 }
 
 var memberCalls = sync.Pool{New: func() any { return new(MemberCall) }}
 
-// NewMemberCall returns an empty pooled call, which the caller must free.
+// NewMemberCall returns a call without operations. The caller must free it.
 func NewMemberCall() *MemberCall { return memberCalls.Get().(*MemberCall) }
 
-// callOf returns the call of a member, which it adds to calls if there is none.
+// callOf returns a member's call, and first adds one to calls if there is none.
 func callOf(calls *[]*MemberCall, m *ring.Member) *MemberCall {
-	for _, c := range *calls {
-		if c.member.Storage == m.Storage {
-			return c
+	for _, mc := range *calls {
+		if mc.member.Storage == m.Storage {
+			return mc
 		}
 	}
-	c := NewMemberCall()
-	c.member, *calls = m, append(*calls, c)
-	return c
+	mc := NewMemberCall()
+	mc.member = m
+	*calls = append(*calls, mc)
+	return mc
 }
 
-// add adds an operation, and room for its result.
-func (c *MemberCall) add(at, bit int, op *kv.Op) {
-	c.at, c.bit = append(c.at, at), append(c.bit, bit)
-	c.Call.Ops, c.Call.Results = append(c.Call.Ops, *op), append(c.Call.Results, kv.Result{})
+// add appends a copy of an operation, and an empty result.
+func (mc *MemberCall) add(index, replica int, op *kv.Op) {
+	mc.indexes = append(mc.indexes, index)
+	mc.replicas = append(mc.replicas, replica)
+	mc.Call.Ops = append(mc.Call.Ops, *op)
+	mc.Call.Results = append(mc.Call.Results, kv.Result{})
 }
 
-// Free keeps a call for reuse. One that was left behind with a store must not be freed.
-func (c *MemberCall) Free() {
-	clear(c.Call.Ops)
-	clear(c.Call.Results)
-	*c = MemberCall{at: c.at[:0], bit: c.bit[:0], Call: peer.Call{Ops: c.Call.Ops[:0], Results: c.Call.Results[:0]}}
-	memberCalls.Put(c)
+// Free returns the call to its pool. A call that a stalled store may still use must not be freed.
+func (mc *MemberCall) Free() {
+	clear(mc.Call.Ops)
+	clear(mc.Call.Results)
+	*mc = MemberCall{
+		Call:     peer.Call{Ops: mc.Call.Ops[:0], Results: mc.Call.Results[:0]},
+		indexes:  mc.indexes[:0],
+		replicas: mc.replicas[:0],
+	}
+	memberCalls.Put(mc)
+}
+
+// BytesOf returns the total size of the operations' keys, values, tags and arguments.
+func BytesOf(ops []kv.Op) (size int) {
+	for i := range ops {
+		size += sizeOf(&ops[i])
+	}
+	return size
+}
+
+// sizeOf returns the size of an operation's key, value, tag and arguments.
+func sizeOf(op *kv.Op) int {
+	size := len(op.Key) + len(op.Value) + len(op.Tag)
+	if op.Change != nil {
+		for _, arg := range op.Change.Args {
+			size += len(arg)
+		}
+	}
+	return size
+}
+
+// cloneOp returns a copy that shares no memory with op.
+func cloneOp(op *kv.Op) kv.Op {
+	buf := make([]byte, 0, sizeOf(op))
+	cloneBytes := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		start := len(buf)
+		buf = append(buf, b...)
+		return buf[start:len(buf):len(buf)]
+	}
+	clone := *op
+	clone.Key = cloneBytes(op.Key)
+	clone.Value = cloneBytes(op.Value)
+	clone.Tag = cloneBytes(op.Tag)
+	if op.If != nil {
+		condition := *op.If
+		condition.Match = slices.Clone(condition.Match)
+		condition.NoneMatch = slices.Clone(condition.NoneMatch)
+		clone.If = &condition
+	}
+	if op.Change != nil {
+		clone.Change = &kv.Change{Func: op.Change.Func, Args: make([][]byte, len(op.Change.Args))}
+		for i, arg := range op.Change.Args {
+			clone.Change.Args[i] = cloneBytes(arg)
+		}
+	}
+	return clone
 }

@@ -7,32 +7,13 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
-
-// coordinateAllHere coordinates the operations of a call, see runAll.
-func (n *Coordinator) coordinateAllHere(ctx context.Context, call *peer.Call) {
-	a, err := n.admit(ctx, call.Ring, call.Read)
-	if errors.Is(err, member.ErrNotReady) { // the peer protocol lacks it; another replica may coordinate
-		err = fmt.Errorf("%s: %w: %w", n.Self.Name, peer.ErrUnavailable, err)
-	}
-	if err != nil {
-		kv.FailAll(call.Results, unbegun(err))
-		return
-	}
-	defer a.release()
-	a.room = call.Room
-	a.from = call.From
-	n.runAll(ctx, a, call.Ops, call.Results)
-}
 
 // Origin says where a call comes from.
 type Origin uint8
@@ -44,204 +25,171 @@ const (
 	Forwarded
 )
 
-// All is coordinateAllHere, in a group with other calls if possible.
-func (n *Coordinator) All(ctx context.Context, s *topology.State, call *peer.Call, origin Origin) {
-	switch {
-	case origin == Forwarded && (s == nil || len(call.Ops) == 0 || opkind.Of(&call.Ops[0]) != opkind.Dependent), !groupable(s, call.Ops...):
-		n.coordinateAllHere(ctx, call)
-	case opkind.Of(&call.Ops[0]) == opkind.Dependent:
-		n.batches.do(ctx, call)
-	default:
-		n.groups.do(ctx, call)
-	}
-}
-
-// One coordinates a call of one operation for a client of this node.
-func (n *Coordinator) One(ctx context.Context, s *topology.State, call *peer.Call, dst []byte) {
-	if groupable(s, call.Ops...) && s.Confirmed {
-		n.All(ctx, s, call, Local)
+// One runs a call of one operation for a client of this node, and fills its result. s is the ring state by
+// which this node was chosen. A value that is read from the local store is appended to dst[:0].
+func (c *Coordinator) One(ctx context.Context, s *topology.State, call *peer.Call, dst []byte) {
+	if groupable(s, call.Ops) && s.Confirmed {
+		c.runInGroup(ctx, call, Local)
 		return
 	}
-	a, err := n.admit(ctx, call.Ring, call.Read)
+	a, err := c.admit(ctx, call.Ring, call.Read)
 	if err != nil {
-		call.Results[0] = kv.Result{Err: unbegun(err)}
+		call.Results[0] = kv.Result{Err: notSent(err)}
 		return
 	}
 	defer a.release()
-	if !a.s.Coordinates(n.Self.ID, a.s.Ring.Partition(call.Ops[0].Key)) { // The ring has changed since this node was chosen.
-		call.Results[0] = kv.Result{Err: replica.Stale(n.Self.Name, a.s)}
+	p := choosePath(c.factsOf(a.s, &call.Ops[0], throughOne))
+	c.runOnPath(ctx, a, p, call.Ops, call.Results, dst)
+}
+
+// All runs the operations of a call, in order for each key, and fills their results. s is this node's ring
+// state, which may be nil.
+//
+// If this node is not a replica of a key, that operation and all later ones fail with peer.ErrStale. Those
+// whose values exceed the call's Room fail with peer.ErrLater.
+func (c *Coordinator) All(ctx context.Context, s *topology.State, call *peer.Call, origin Origin) {
+	if s != nil && groupable(s, call.Ops) {
+		c.runInGroup(ctx, call, origin)
 		return
 	}
-	call.Results[0] = n.coordinate(ctx, a, &call.Ops[0], dst)
+	c.runCall(ctx, call)
 }
 
-// admission holds the ring state of coordinated operations. No newer ring is acknowledged until it is released.
-type admission struct {
-	s    *topology.State
-	room int    // for the values of reads, see peer.Call
-	from string // the node that has forwarded the operations, or ""
-}
-
-// admit waits for the sender's ring versions, and returns an admission that the caller must release.
-// The error is ErrNotReady or peer.ErrUnavailable.
-func (n *Coordinator) admit(ctx context.Context, ring, read uint64) (*admission, error) {
-	if err := n.Replica.AwaitRing(ctx, ring, read); err != nil {
-		_, notReady := n.Self.State()
-		return nil, cmp.Or(notReady, err)
-	}
-	return &admission{s: n.Self.Keeper.Acquire()}, nil
-}
-
-func (a *admission) release() { a.s.Release() }
-
-// coordinate runs one operation on a key of which this node is a replica.
-func (n *Coordinator) coordinate(ctx context.Context, a *admission, op *kv.Op, dst []byte) kv.Result {
-	switch kind := opkind.Of(op); {
-	case kind == opkind.Read:
-		return n.get(ctx, a.s, op, dst)
-	case kind == opkind.Other:
-		return kv.Result{Err: n.Self.Unsupported(fmt.Sprintf("operation %d", op.Verb))}
-	case n.evaluator.lacksFunction(op):
-		return kv.Result{Err: n.Self.Unsupported(fmt.Sprintf("the function %q", op.Change.Func))}
-	case kind != opkind.Barrier && op.Need <= 1 && alone(a.s, a.s.Ring.Partition(op.Key)):
-		return n.writeAlone(ctx, a.s, op)
-	case kind.Plain():
-		var results [1]kv.Result
-		n.writeAll(ctx, a, []kv.Op{*op}, results[:])
-		return results[0]
-	}
-	var results [1]kv.Result
-	acceptors{n: n, s: a.s}.propose(ctx, a.from, []kv.Op{*op}, results[:])
-	return results[0]
-}
-
-// Adjacent operations of one kind form a run, which waits for the store or the replicas only once.
-const (
-	// atOnce limits the keys of a run that are read individually at a time.
-	atOnce = 64
-	// maxWriting limits the keys that a run locks, so that slow replicas delay few other writes.
-	maxWriting = 256
-	// maxSingle limits a run of kind single, whose operations each hold a value in memory.
-	maxSingle = 16
-)
-
-// The kinds of runs that depend on this node rather than on the operation.
-const (
-	single  = opkind.Other    // each operation runs separately
-	foreign = ^opkind.Kind(0) // this node is not a replica of the keys
-)
-
-// kindOf returns the kind of run that an operation can join.
-func (n *Coordinator) kindOf(s *topology.State, op *kv.Op) opkind.Kind {
-	kind, p := opkind.Of(op), s.Ring.Partition(op.Key)
+// runInGroup runs a groupable call together with concurrent ones of its kind.
+func (c *Coordinator) runInGroup(ctx context.Context, call *peer.Call, origin Origin) {
 	switch {
-	case !s.Reads(n.Self.ID, p):
-		return foreign
-	case kind == opkind.Barrier:
-		return opkind.Dependent
-	case kind == opkind.Dependent && (alone(s, p) || n.evaluator.lacksFunction(op)):
-		return single
+	case opkind.Of(&call.Ops[0]) == opkind.Dependent:
+		c.dependentGroups.do(ctx, call)
+	case origin == Forwarded: // The sender's lane has already gathered these writes.
+		c.runCall(ctx, call)
+	default:
+		c.plainGroups.do(ctx, call)
 	}
-	return kind
 }
 
-// runAll coordinates operations, in order for each key. If this node is not a replica of a key, that
-// operation and all later ones fail with peer.ErrStale.
-func (n *Coordinator) runAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
-	answers := 0 // bytes that writes have returned
-	for len(ops) > 0 {
-		k, end := n.nextRun(a.s, ops)
-		now, out := ops[:end], results[:end]
-		switch {
-		case k == foreign:
-			kv.FailAll(out, replica.Stale(n.Self.Name, a.s))
-		case end == 1 && k != opkind.Create:
-			out[0] = n.coordinate(ctx, a, &now[0], nil)
-		case k == opkind.Dependent:
-			end = acceptors{n: n, s: a.s}.propose(ctx, a.from, now, out)
-			out = out[:end]
-		case k == single:
-			inParallel(end, func(i int) func() {
-				return func() { out[i] = n.coordinate(ctx, a, &now[i], nil) }
-			})
-		case k == opkind.Read:
-			n.getAll(ctx, a, now, out)
-		default:
-			n.writeAll(ctx, a, now, out)
+// runCall admits a call or a group, and runs its operations, one run after the other.
+func (c *Coordinator) runCall(ctx context.Context, call *peer.Call) {
+	a, err := c.admit(ctx, call.Ring, call.Read)
+	if errors.Is(err, member.ErrNotReady) { // The peer protocol lacks this error, and another replica may be ready.
+		err = fmt.Errorf("%s: %w: %w", c.Self.Name, peer.ErrUnavailable, err)
+	}
+	if err != nil {
+		kv.FailAll(call.Results, notSent(err))
+		return
+	}
+	defer a.release()
+	a.maxValueBytes = call.Room
+	a.from = call.From
+
+	returned := 0 // It counts the bytes that writes have returned. Reads limit their own.
+	for next := 0; next < len(call.Ops); {
+		p, length := c.nextRun(a.s, call.Ops[next:])
+		results := call.Results[next : next+length]
+		length = c.runOnPath(ctx, a, p, call.Ops[next:next+length], results, nil)
+		results = results[:length]
+		next += length
+
+		if p != pathRead && p != pathReadMany {
+			for i := range results {
+				returned += len(results[i].Entry.Value)
+			}
 		}
-		ops, results = ops[end:], results[end:]
-		stop := FirstRefusal(out)
-		for i := 0; i < len(out) && k != opkind.Read; i++ {
-			answers += len(out[i].Entry.Value)
-		}
-		if stop == nil && a.room > 0 && answers >= a.room {
+		stop := FirstStale(results)
+		if stop == nil && a.maxValueBytes > 0 && returned >= a.maxValueBytes {
 			stop = peer.ErrLater
 		}
 		if stop != nil {
-			kv.FailAll(results, stop)
+			kv.FailAll(call.Results[next:], stop)
 			return
 		}
 	}
 }
 
-// nextRun returns how many of the first operations can run together, and their kind.
-func (n *Coordinator) nextRun(s *topology.State, ops []kv.Op) (k opkind.Kind, end int) {
-	k, end = n.kindOf(s, &ops[0]), 1
-	switch k {
-	case opkind.Write, opkind.Create:
-		ops = ops[:min(len(ops), maxWriting)]
-	case opkind.Dependent:
-		ops = ops[:min(len(ops), caspaxos.MaxBatch)]
-	case single:
-		ops = ops[:min(len(ops), maxSingle)]
-	}
-	for end < len(ops) && n.kindOf(s, &ops[end]) == k && (k != opkind.Dependent || ops[end].Need == ops[0].Need) {
-		end++
-	}
-	if k == opkind.Write || k == opkind.Create || k == single {
-		end = distinct(ops[:end])
-	}
-	return k, end
-}
-
-// FirstRefusal returns the first peer.ErrStale among results, or nil.
-func FirstRefusal(results []kv.Result) error {
-	for i := range results {
-		if errors.Is(results[i].Err, peer.ErrStale) {
-			return results[i].Err
-		}
-	}
-	return nil
-}
-
-// distinct returns how many of the first ops are on different keys.
-func distinct(ops []kv.Op) int {
-	seen := make(map[uint64]struct{}, len(ops))
-	for i := range ops {
-		// Two keys of one hash only end the run early.
-		hash := xxhash.Sum64(ops[i].Key)
-		if _, again := seen[hash]; again {
-			return i
-		}
-		seen[hash] = struct{}{}
+// runOnPath runs the operations for which a path was chosen. It returns how many of them it has run, which
+// is all of them unless their values exceed a Paxos batch. dst is as in One.
+func (c *Coordinator) runOnPath(ctx context.Context, a *admission, p path, ops []kv.Op, results []kv.Result, dst []byte) int {
+	switch p {
+	case pathRefuse:
+		kv.FailAll(results, replica.Stale(c.Self.Name, a.s))
+	case pathUnsupported:
+		results[0] = kv.Result{Err: c.unsupported(&ops[0])}
+	case pathRead:
+		results[0] = c.get(ctx, a.s, &ops[0], dst)
+	case pathReadMany:
+		c.getAll(ctx, a.s, ops, results, a.maxValueBytes)
+	case pathAlone:
+		results[0] = c.writeAlone(ctx, a.s, &ops[0])
+	case pathQuorum:
+		c.writeAll(ctx, a, ops, results)
+	case pathPaxos:
+		return c.propose(ctx, a, ops, results)
+	case pathSeparate:
+		c.runSeparately(ctx, a, ops, results)
 	}
 	return len(ops)
 }
 
-// inParallel runs the functions that work returns for 0 to n-1, atOnce at a time. It skips nil.
-func inParallel(n int, work func(i int) func()) {
-	var working sync.WaitGroup
-	free := make(chan struct{}, atOnce)
+// runSeparately runs operations on distinct keys concurrently.
+func (c *Coordinator) runSeparately(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
+	inParallel(len(ops), func(i int) func() {
+		return func() {
+			p := choosePath(c.factsOf(a.s, &ops[i], byItself))
+			c.runOnPath(ctx, a, p, ops[i:i+1], results[i:i+1], nil)
+		}
+	})
+}
+
+// unsupported returns the error of an operation on pathUnsupported.
+func (c *Coordinator) unsupported(op *kv.Op) error {
+	if op.Verb == kv.Update {
+		return c.Self.Unsupported(fmt.Sprintf("the function %q", op.Change.Func))
+	}
+	return c.Self.Unsupported(fmt.Sprintf("operation %d", op.Verb))
+}
+
+// admission holds the ring state of a call. The node acknowledges no newer ring until it is released.
+type admission struct {
+	s             *topology.State
+	maxValueBytes int    // It is the call's Room, which limits the values in its results. 0 means no limit.
+	from          string // It names the node that has forwarded the call, or is "".
+}
+
+// admit waits until this node knows the sender's ring versions, and returns an admission that the caller
+// must release. The error is member.ErrNotReady or peer.ErrUnavailable.
+func (c *Coordinator) admit(ctx context.Context, newestRing, readRing uint64) (*admission, error) {
+	if err := c.Replica.AwaitRing(ctx, newestRing, readRing); err != nil {
+		_, notReady := c.Self.State()
+		return nil, cmp.Or(notReady, err)
+	}
+	return &admission{s: c.Self.Keeper.Acquire()}, nil
+}
+
+func (a *admission) release() { a.s.Release() }
+
+// majorityPlan returns the replicas of a key at the default consistency, which every ring can provide.
+func (c *Coordinator) majorityPlan(s *topology.State, key []byte) topology.ReplicaPlan {
+	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, c.Self.ID)
+	return plan
+}
+
+// maxParallel limits the goroutines of one inParallel.
+const maxParallel = 64
+
+// inParallel calls task for 0 to n-1 in order, runs the functions that it returns concurrently, and waits
+// for them. task returns nil if there is nothing to run.
+func inParallel(n int, task func(i int) func()) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, maxParallel)
 	for i := range n {
-		do := work(i)
-		if do == nil {
+		run := task(i)
+		if run == nil {
 			continue
 		}
-		free <- struct{}{}
-		working.Go(func() {
-			defer func() { <-free }()
-			do()
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			run()
 		})
 	}
-	working.Wait()
+	running.Wait()
 }

@@ -49,12 +49,12 @@ type Parts struct {
 type Coordinator struct {
 	Parts
 
-	locks     *keyLocks
-	groups    writeGroups // These hold unconditional writes.
-	batches   writeGroups // These hold dependent writes.
-	proposer  *caspaxos.Proposer
-	evaluator evaluator
-	expiries  ExpiryReporter // It is nil without AnnounceExpiries.
+	locks           *keyLocks
+	plainGroups     writeGroups
+	dependentGroups writeGroups
+	proposer        *caspaxos.Proposer
+	evaluator       evaluator
+	expiries        ExpiryReporter // It is nil without AnnounceExpiries.
 }
 
 // New returns a coordinator. It needs no goroutine of its own: Self.Background counts the work that
@@ -62,8 +62,8 @@ type Coordinator struct {
 func New(cfg Config, parts Parts) *Coordinator {
 	c := &Coordinator{Parts: parts, locks: newKeyLocks()}
 	background := parts.Self.Background
-	c.groups = writeGroups{coordinate: c.coordinateAllHere, background: background}
-	c.batches = writeGroups{coordinate: c.coordinateAllHere, background: background, room: batchValueBytes, patience: batchPatience}
+	c.plainGroups = writeGroups{run: c.runCall, background: background, patience: plainPatience}
+	c.dependentGroups = writeGroups{run: c.runCall, background: background, patience: dependentPatience, maxValueBytes: batchValueBytes}
 	c.evaluator = evaluator{
 		id:        parts.Self.ID,
 		functions: cfg.Functions,
@@ -73,7 +73,7 @@ func New(cfg Config, parts Parts) *Coordinator {
 		levels:    parts.Self.Levels,
 		logger:    parts.Self.Logger,
 	}
-	c.proposer = newProposer(c)
+	c.proposer = c.newProposer()
 	return c
 }
 

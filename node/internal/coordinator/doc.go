@@ -1,2 +1,35 @@
-// Package coordinator runs reads and writes on the replicas of their keys.
+// Package coordinator runs reads and writes on the replicas of their keys. A node coordinates only keys of
+// which it is a replica; package node routes each operation to such a node, and retries it if that is safe.
+//
+// An acknowledged write is on a quorum of every live ring, and a read returns nothing older than that. A
+// write that a replica may hold is never reported as certainly failed. docs/design/replication.md explains
+// the protocol.
+//
+// # The path of a PUT
+//
+//  1. [Coordinator.One] or [Coordinator.All] takes the call (coordinate.go). Concurrent small writes are
+//     gathered into one call first (group.go).
+//  2. choosePath selects a read, a write to the only replica, a quorum write or Paxos (path.go).
+//  3. A quorum write locks its key (lock.go), and gets a version above the key's current one (write.go).
+//     evaluate.go computes the new entry and the client's result, and replicate.go plans the replicas.
+//  4. A round sends the entry to all replicas (round.go), in one of three orders (order.go). It calls
+//     [replica.Replica.Serve] for this node. For the others, package peer calls it on their node.
+//  5. Package replica applies the entry to its store.
+//  6. A tally counts the answers. It decides the outcome, and which replicas get a hint (tally.go).
+//
+// # The other paths
+//
+//   - A write to the only replica needs no round, and calls [replica.Replica.Apply] (write_alone.go).
+//   - A conditional write or an update runs in package caspaxos. conditional.go gives that its rounds, and
+//     promises.go evaluates the first of them.
+//   - A read (get.go) asks a quorum (quorum_read.go), rules out an eviction (evict_read.go), and repairs the
+//     newest entry if too few replicas hold it (read_repair.go). getall.go reads many keys at once.
+//   - Package maintenance restamps and purges keys (maintenance.go), and spreads refused entries (spread.go).
+//
+// # The other files
+//
+//   - transport.go sends calls to members, and call.go pools them. Package node shares both.
+//   - trust.go decides whether a write may rely on the local copy instead of a quorum read.
+//   - admit_values.go limits the memory of writes to large values, and large_value.go avoids sending one twice.
+//   - ticket_extend.go gives a forwarded write more time, and errors.go classifies failures.
 package coordinator

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
@@ -20,7 +19,7 @@ import (
 // evaluator computes the entry and the result of a write from its key's current entry. It does no I/O, and
 // all write paths share it. It is safe for concurrent use.
 type evaluator struct {
-	id        uint64 // this node's storage ID
+	id        uint64 // It is this node's storage ID.
 	functions map[string]kv.Func
 	maxValue  func() int
 	replica   *replica.Replica
@@ -35,34 +34,38 @@ func (ev *evaluator) lacksFunction(op *kv.Op) bool {
 	return op.Verb == kv.Update && ev.functions[op.Change.Func] == nil
 }
 
-// decide gives a write a version from the clock reading next, and evaluates it. old and err are the result
-// of reading its key. It returns the entry to apply, unless do is false.
-func (ev *evaluator) decide(op *kv.Op, old *kv.Entry, err error, next uint64, now int64) (e kv.Entry, result kv.Result, do bool) {
-	if err != nil && !errors.Is(err, kv.ErrNotFound) {
-		return kv.Entry{}, kv.Result{Err: unbegun(err)}, false
+// decide gives a write a version from a clock reading, and evaluates it. old and readErr are the result of
+// reading its key. If changed is set, e is the entry to apply.
+func (ev *evaluator) decide(op *kv.Op, old *kv.Entry, readErr error, reading uint64, now int64) (e kv.Entry, result kv.Result, changed bool) {
+	if !answered(readErr) {
+		return kv.Entry{}, kv.Result{Err: notSent(readErr)}, false
 	}
-	switch lowest := max(old.Version.Time, ev.replica.PromiseFloor()); {
-	case ev.restores(op, old, next):
-		ev.retention.HoldForRestore()
-		return ev.evaluate(op, old, op.Version, now)
-	case opkind.Of(op) == opkind.Create && lowest >= next: // just above a recent deletion or restart, and below any later write
-		next = lowest + 1 + rand.Uint64N(1<<10)
+	if opkind.Of(op) == opkind.Create {
+		if ev.keepsVersion(op, old, reading) {
+			ev.retention.HoldForRestore()
+			return ev.evaluate(op, old, op.Version, now)
+		}
+		// The backdated version must be just above a recent deletion or restart, and below any later write.
+		if lowest := max(old.Version.Time, ev.replica.PromiseFloor()); lowest >= reading {
+			reading = lowest + 1 + rand.Uint64N(1<<10)
+		}
 	}
-	v := ev.versionAbove(next, old.Version)
-	if !attempt.Allows(op, v) {
+	version := ev.versionAbove(reading, old.Version)
+	if !attempt.Allows(op, version) {
 		return kv.Entry{}, kv.Result{Err: attempt.ErrExpired}, false
 	}
-	return ev.evaluate(op, old, v, now)
+	return ev.evaluate(op, old, version, now)
 }
 
-// restores reports whether a record from a backup may keep its version. Replicas see it as a delayed write,
-// so the key must have no entry, not even a purged one. It must also be below next, so that new writes win.
-func (ev *evaluator) restores(op *kv.Op, old *kv.Entry, next uint64) bool {
-	return opkind.Of(op) == opkind.Create && old.Version.IsZero() && ev.replica.PurgedBelow(op.Key) < op.Version.Time && op.Version.Time < next
+// keepsVersion reports whether a Create from a backup may keep its version. Replicas see it as a delayed
+// write, so the key must have no entry, not even a purged one. The version must also be below the clock
+// reading, so that new writes win.
+func (ev *evaluator) keepsVersion(op *kv.Op, old *kv.Entry, reading uint64) bool {
+	return old.Version.IsZero() && ev.replica.PurgedBelow(op.Key) < op.Version.Time && op.Version.Time < reading
 }
 
-// evaluate is decide for a write that has its version.
-func (ev *evaluator) evaluate(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (e kv.Entry, result kv.Result, do bool) {
+// evaluate checks a write's condition, and computes its result. If changed is set, e is the entry to apply.
+func (ev *evaluator) evaluate(op *kv.Op, old *kv.Entry, version kv.Version, now int64) (e kv.Entry, result kv.Result, changed bool) {
 	old, err := ev.gate.Admit(op, old, now)
 	if err != nil {
 		return kv.Entry{}, kv.Result{Err: err}, false
@@ -74,35 +77,37 @@ func (ev *evaluator) evaluate(op *kv.Op, old *kv.Entry, v kv.Version, now int64)
 	if at := opkind.Unreported(old, now); at != 0 && ev.levels.Enabled(feature.Notifications) {
 		result.Expired = at
 	}
-	switch e = (kv.Entry{Key: op.Key, Deleted: true}); {
+	switch {
 	case op.Verb == kv.Update:
-		return ev.update(op, old, v, result, now)
+		return ev.update(op, old, version, result, now)
 	case op.Verb != kv.Delete:
 		e = op.Entry
-	case opkind.IsReap(op) && result.Expired == 0:
+	case !opkind.IsReap(op):
+		e = kv.Entry{Key: op.Key, Deleted: true}
+	case result.Expired == 0: // There is no expiry to report.
 		result.Entry = reported(*old, now)
 		return kv.Entry{}, result, false
-	case opkind.IsReap(op):
-		e.Expires = opkind.Reaped
+	default:
+		e = kv.Entry{Key: op.Key, Deleted: true, Expires: opkind.Reaped}
 	}
-	e.Version = v
+	e.Version = version
 	result.Entry = e
 	result.Entry.Value = nil
 	return e, result, true
 }
 
-// versionAbove returns the version for the clock reading next, or a higher one if old is not below that.
-// Callers let the clock observe old first, so that only a wrong clock's versions need the jump.
-func (ev *evaluator) versionAbove(next uint64, old kv.Version) kv.Version {
-	if old.Time >= next {
-		// The random offset keeps two writes on top of the same entry from getting the same version.
-		next = old.Time + 1 + rand.Uint64N(maxJump)
-	}
-	return kv.Version{Time: next, Node: ev.id}
-}
-
-// maxJump bounds that jump, in clock readings: a quarter of a second.
+// maxJump bounds the random offset in versionAbove, in clock readings: a quarter of a second.
 const maxJump = 1 << 24
+
+// versionAbove returns the version for a clock reading, or a higher one if old is not below that. Callers
+// let the clock observe old first, so that only the versions of a wrong clock need the jump.
+func (ev *evaluator) versionAbove(reading uint64, old kv.Version) kv.Version {
+	if old.Time >= reading {
+		// The random offset keeps two writes on top of the same entry from getting the same version.
+		reading = old.Time + 1 + rand.Uint64N(maxJump)
+	}
+	return kv.Version{Time: reading, Node: ev.id}
+}
 
 // reported returns an unchanged entry as a result shows it: without its value, and as absent once expired.
 func reported(e kv.Entry, now int64) kv.Entry {
@@ -114,30 +119,34 @@ func reported(e kv.Entry, now int64) kv.Entry {
 }
 
 // update runs op's function on old and returns the entry to write. The caller sets result.Existed.
-// do is false if the function failed or changed nothing.
-func (ev *evaluator) update(op *kv.Op, old *kv.Entry, v kv.Version, result kv.Result, now int64) (e kv.Entry, _ kv.Result, do bool) {
-	var held *kv.Entry
+// changed is false if the function failed or changed nothing.
+func (ev *evaluator) update(
+	op *kv.Op, old *kv.Entry, version kv.Version, result kv.Result, now int64,
+) (e kv.Entry, _ kv.Result, changed bool) {
+	var live *kv.Entry
 	if result.Existed {
-		held = old
+		live = old
 	}
-	next, answer, err := callFunc(ev.functions[op.Change.Func], op.Change, held, now, ev.logger)
-	// A value from the time of a higher limit may stay as large as it is.
-	if err == nil && next != nil && (held == nil || len(next.Value) > len(held.Value)) {
-		if limit := ev.maxValue(); limit > 0 && len(next.Value) > limit && !claim.Essential(next) {
-			err = fmt.Errorf("%w: the value would have %d bytes, the limit is %d", kv.ErrTooLarge, len(next.Value), limit)
-		}
+	next, answer, err := ev.callFunction(op.Change, live, now)
+	if err == nil && next != nil {
+		err = ev.checkGrowth(live, next)
 	}
 	if err != nil {
 		return kv.Entry{}, kv.Result{Err: err}, false
 	}
-	if next == held {
-		result.Entry, result.Expired = reported(*old, now), 0
+	if next == live {
+		result.Entry = reported(*old, now)
 		result.Entry.Value = answer
+		result.Expired = 0
 		return kv.Entry{}, result, false
 	}
-	e = kv.Entry{Key: op.Key, Version: v, Deleted: next == nil || next.Deleted && claim.Is(old)}
+
+	e = kv.Entry{Key: op.Key, Version: version, Deleted: true}
 	if next != nil {
-		e.Value, e.ContentType, e.Expires = next.Value, next.ContentType, next.Expires
+		e.Deleted = next.Deleted && claim.Is(old)
+		e.Value = next.Value
+		e.ContentType = next.ContentType
+		e.Expires = next.Expires
 		if op.Expires != 0 && !claim.Is(next) {
 			e.Expires = op.Expires
 		}
@@ -147,21 +156,35 @@ func (ev *evaluator) update(op *kv.Op, old *kv.Entry, v kv.Version, result kv.Re
 	return e, result, true
 }
 
-// callFunc turns a function's panic into the failure of its operation.
-func callFunc(f kv.Func, c *kv.Change, old *kv.Entry, now int64, logger hclog.Logger) (next *kv.Entry, answer []byte, err error) {
+// callFunction runs an Update's function, and turns a panic into an error.
+func (ev *evaluator) callFunction(change *kv.Change, old *kv.Entry, now int64) (next *kv.Entry, answer []byte, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			logger.Error("update function panicked", "function", c.Func, "panic", cause, "stack", string(debug.Stack()))
-			err = fmt.Errorf("internal error in function %q; the key is unchanged", c.Func)
+			ev.logger.Error("update function panicked", "function", change.Func, "panic", cause, "stack", string(debug.Stack()))
+			err = fmt.Errorf("internal error in function %q; the key is unchanged", change.Func)
 		}
 	}()
-	return f(old, c.Args, now)
+	return ev.functions[change.Func](old, change.Args, now)
+}
+
+// checkGrowth returns kv.ErrTooLarge if a function has grown a value beyond the limit. A value that was
+// written under a higher limit may keep its size. old may be nil.
+func (ev *evaluator) checkGrowth(old, next *kv.Entry) error {
+	if old != nil && len(next.Value) <= len(old.Value) {
+		return nil
+	}
+	limit := ev.maxValue()
+	if limit > 0 && len(next.Value) > limit && !claim.Essential(next) {
+		return fmt.Errorf("%w: the value would have %d bytes, the limit is %d", kv.ErrTooLarge, len(next.Value), limit)
+	}
+	return nil
 }
 
 // mayBePurged reports whether e is missing, and a write since op's kv.Condition.Since may have been
 // purged or evicted. Call it after reading e.
 func (ev *evaluator) mayBePurged(op *kv.Op, e *kv.Entry) bool {
-	return !e.Version.Written() && opkind.SeesTombstones(op) && op.If.Since != 0 && ev.purgedBelow(op.Key) > kv.Reading(op.If.Since)
+	asksSince := opkind.SeesTombstones(op) && op.If.Since != 0
+	return asksSince && !e.Version.Written() && ev.purgedBelow(op.Key) > kv.Reading(op.If.Since)
 }
 
 // purgedBelow returns the Version.Time below which a key's writes may have left no entry.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
-	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -30,33 +29,36 @@ var (
 
 // dropEvicted returns the answers that a read may use: none if the key was evicted. It asks the
 // remaining replicas if necessary.
-func (n *Coordinator) dropEvicted(
-	ctx context.Context, s *topology.State, to *topology.ReplicaPlan, key []byte, answers []quorum.Answer,
+func (c *Coordinator) dropEvicted(
+	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, key []byte, answers []quorum.Answer,
 ) ([]quorum.Answer, error) {
-	verdict := n.Eviction.Verdict(key, to, answers)
-	for at := 0; at < len(to.Members) && !verdict.Final(); at++ {
-		if !to.Read.Of.Has(at) || eviction.HasAnswered(answers, at) || verdict == evict.Expendable && n.Transport.lags(to.Members[at]) {
+	verdict := c.Eviction.Verdict(key, plan, answers)
+	for at := 0; at < len(plan.Members) && !verdict.Final(); at++ {
+		if !plan.Read.Of.Has(at) || eviction.HasAnswered(answers, at) {
 			continue
 		}
 		patience := fetchPatience
-		if verdict == evict.Expendable {
+		if verdict == evict.Expendable { // The key may be treated as evicted, so a slow replica is not worth waiting for.
+			if c.Transport.lags(plan.Members[at]) {
+				continue
+			}
 			patience = promisePatience
 		}
-		short, cancel := context.WithTimeout(ctx, patience)
-		r := n.Transport.Ask(short, s, to.Members[at], opkind.NewRead(bytes.Clone(key), false))
+		limited, cancel := context.WithTimeout(ctx, patience)
+		r := c.Transport.Ask(limited, s, plan.Members[at], opkind.NewRead(bytes.Clone(key), false))
 		cancel()
 		if errors.Is(r.Err, peer.ErrStale) {
 			return nil, r.Err
 		}
-		if r.Err == nil || errors.Is(r.Err, kv.ErrNotFound) {
+		if answered(r.Err) {
 			answers = append(answers, replica.AnswerOf(at, &r, false))
-			n.outrank(key, answers)
-			verdict = n.Eviction.Verdict(key, to, answers)
+			c.discardObsolete(key, answers)
+			verdict = c.Eviction.Verdict(key, plan, answers)
 		}
 	}
 	switch verdict {
 	case evict.Current:
-		n.Eviction.ShareAccess(key, to, answers)
+		c.Eviction.ShareAccess(key, plan, answers)
 		return eviction.WithoutFloors(answers), nil
 	case evict.Gone:
 		return nil, nil
@@ -70,33 +72,36 @@ func (n *Coordinator) dropEvicted(
 // newestUnevicted returns the entry that a successful prepare round has found for an operation.
 // Only replicas that have promised can vouch for it, so it may wait for the rest of the round.
 func (p *promises) newestUnevicted(ctx context.Context, i int, answers []quorum.Answer) (preparedEntry, error) {
-	n, key, to := p.c, p.ops[i].Key, &p.plans[i]
-	verdict := n.Eviction.Verdict(key, to, answers)
-	if !p.waited && (verdict == evict.Unknown || verdict == evict.Expendable && !slices.ContainsFunc(to.Members, n.Transport.lags)) {
+	c := p.c
+	key := p.ops[i].Key
+	plan := &p.plans[i]
+	verdict := c.Eviction.Verdict(key, plan, answers)
+	worthWaiting := verdict == evict.Unknown || verdict == evict.Expendable && !slices.ContainsFunc(plan.Members, c.Transport.lags)
+	if worthWaiting && !p.waited {
 		p.waited = true
 		p.awaitStragglers(ctx)
 		answers = p.snapshot(i).answers
-		verdict = n.Eviction.Verdict(key, to, answers)
+		verdict = c.Eviction.Verdict(key, plan, answers)
 	}
-	if verdict == evict.Unknown && survivorsHaveAnswered(p.s, to, answers) {
+	if verdict == evict.Unknown && survivorsHaveAnswered(p.s, plan, answers) {
 		// No later round can learn more, and the entry may be the only copy of an acknowledged write.
 		// A round that failed here would also leave promises that keep the rebalance from copying it.
 		verdict = evict.Current
 	}
 	switch verdict {
 	case evict.Current:
-		return newestPromised(eviction.WithoutFloors(answers), n), nil
+		return c.newestToRestamp(eviction.WithoutFloors(answers)), nil
 	case evict.Unknown:
 		return preparedEntry{}, errUnverified
 	default:
-		return preparedEntry{floor: n.Eviction.AdoptFloor(key, answers)}, nil
+		return preparedEntry{floor: c.Eviction.AdoptFloor(key, answers)}, nil
 	}
 }
 
 // survivorsHaveAnswered reports whether each replica that a read could ask has either answered or been forgotten.
-func survivorsHaveAnswered(s *topology.State, to *topology.ReplicaPlan, answers []quorum.Answer) bool {
-	for at, m := range to.Members {
-		isSilent := to.Read.Of.Has(at) && !eviction.HasAnswered(answers, at)
+func survivorsHaveAnswered(s *topology.State, plan *topology.ReplicaPlan, answers []quorum.Answer) bool {
+	for at, m := range plan.Members {
+		isSilent := plan.Read.Of.Has(at) && !eviction.HasAnswered(answers, at)
 		if isSilent && !s.Forgotten(m.Storage) {
 			return false
 		}

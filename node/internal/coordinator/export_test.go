@@ -18,21 +18,21 @@ var StripeOf = stripeOf
 
 // CountGrouped makes c increment count for each group of unconditional writes.
 func (c *Coordinator) CountGrouped(count *int) {
-	coordinate := c.groups.coordinate
-	c.groups.coordinate = func(ctx context.Context, call *peer.Call) {
+	run := c.plainGroups.run
+	c.plainGroups.run = func(ctx context.Context, call *peer.Call) {
 		*count++
-		coordinate(ctx, call)
+		run(ctx, call)
 	}
 }
 
 // Restamp gives a key a new version.
 func (c *Coordinator) Restamp(ctx context.Context, key []byte) error {
-	return acceptors{n: c, s: c.Self.Keeper.State()}.restamp(ctx, key)
+	return acceptors{c: c, s: c.Self.Keeper.State()}.restamp(ctx, key)
 }
 
 // Rewrite restamps an entry through a quorum that includes one of its holders.
 func (c *Coordinator) Rewrite(ctx context.Context, e *kv.Entry, holders quorum.Mask) error {
-	return acceptors{n: c, s: c.Self.Keeper.State(), holders: holders}.rewrite(ctx, e)
+	return c.rewrite(ctx, c.Self.Keeper.State(), e, holders)
 }
 
 // WriteWithoutRead runs a dependent write as if the local copy were missing, and takes no lock.
@@ -45,7 +45,7 @@ func (c *Coordinator) WriteWithoutRead(ctx context.Context, op *kv.Op) kv.Result
 	// A barrier that any version satisfies forces the prepare round.
 	ops := []kv.Op{*op, {Verb: kv.Barrier, Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: 1}}}}
 	var results [2]kv.Result
-	c.proposer.Run(ctx, acceptors{n: c, s: a.s}, ops, results[:], func([]byte) kv.Entry { return kv.Entry{} })
+	c.proposer.Run(ctx, acceptors{c: c, s: a.s}, ops, results[:], noLocalCopy)
 	return results[0]
 }
 

@@ -18,163 +18,193 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// fewValues limits the individual reads of a call with limited memory, because their sizes are unknown.
-const fewValues = 16
+const (
+	// maxIndividualReads limits the keys that are read individually for a call with limited memory, because
+	// the sizes of their values are unknown.
+	maxIndividualReads = 16
+	// batchReadPatience is how long the calls of a batchRead may take. The keys that lack answers are then
+	// read individually, which avoids slow replicas.
+	batchReadPatience = time.Second
+)
 
-// getAll is get for many keys, within a.room. It sends one call to each replica, and reads a key
-// individually if its answers differ or are too few.
-func (n *Coordinator) getAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
-	if allAlone(a.s, ops) {
-		n.Replica.Read(ctx, ops, results, a.room)
+// getAll reads many keys with one call to each replica. It reads a key individually if its answers differ or
+// are too few. The reads whose values exceed maxValueBytes fail with peer.ErrLater, unless that is 0.
+func (c *Coordinator) getAll(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, maxValueBytes int) {
+	if allAlone(s, ops) {
+		c.Replica.Read(ctx, ops, results, maxValueBytes)
 		for i := range results {
-			n.Eviction.Touch(ops[i].Key)
-			e, receipt, err := foundAlone(a.s, results[i].Entry, results[i].Err)
-			results[i] = n.shown(&ops[i], e, receipt, err)
+			c.Eviction.Touch(ops[i].Key)
+			e, receipt, err := foundAlone(s, results[i].Entry, results[i].Err)
+			results[i] = c.readResult(&ops[i], e, receipt, err)
 		}
 		return
 	}
-	m := n.newMany(a.s, ops)
-	m.ask(ctx, a.room)
-	singly, now := 0, n.Clock.Now()
+	b := c.newBatchRead(s, ops)
+	b.askReplicas(ctx, maxValueBytes)
+	now := c.Clock.Now()
+	individual := 0
 	inParallel(len(ops), func(i int) func() {
-		e, receipt, ok := m.agreed(i, now)
+		e, receipt, agreed := b.agreedEntry(i, now)
 		switch {
-		case m.later[i]:
-		case ok:
-			results[i] = n.shown(&ops[i], e, receipt, nil)
+		case b.postponed[i]:
+		case agreed:
+			results[i] = c.readResult(&ops[i], e, receipt, nil)
 			return nil
-		case a.room == 0 || singly < fewValues:
-			singly++
-			return func() { results[i] = n.get(ctx, a.s, &ops[i], nil) }
+		case maxValueBytes == 0 || individual < maxIndividualReads:
+			individual++
+			return func() { results[i] = c.get(ctx, s, &ops[i], nil) }
 		}
 		results[i] = kv.Result{Err: peer.ErrLater}
 		return nil
 	})
 }
 
-// newestOfAll is newest of each key. Each replica is asked once, as a rule.
-func (n *Coordinator) newestOfAll(ctx context.Context, s *topology.State, ops []kv.Op) []kv.Result {
-	m, results := n.newMany(s, ops), make([]kv.Result, len(ops))
-	m.ask(ctx, 0)
-	inParallel(len(ops), func(i int) func() {
-		if m.answered(i) {
-			results[i] = n.newestOf(m.answers[i])
+// readNewestOfAll returns each key's newest entry on a read quorum, without its value and without read
+// repair. It usually calls each replica once.
+func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, reads []kv.Op) []kv.Result {
+	b := c.newBatchRead(s, reads)
+	b.askReplicas(ctx, 0)
+	results := make([]kv.Result, len(reads))
+	inParallel(len(reads), func(i int) func() {
+		if b.hasQuorum(i) {
+			results[i] = c.newestOf(b.answers[i])
 			return nil
 		}
-		return func() { results[i] = n.newest(ctx, s, s.Ring.Partition(ops[i].Key), &ops[i]) }
+		return func() { results[i] = c.readNewest(ctx, s, &reads[i]) }
 	})
 	return results
 }
 
-// many is a read of many keys.
-type many struct {
-	n       *Coordinator
-	s       *topology.State
-	ops     []kv.Op
-	to      []topology.ReplicaPlan // by operation; without members where it is read by itself
-	answers [][]quorum.Answer
-	later   map[int]bool // operations that there was no room for
+// batchRead is a read of many keys. Its slices and its map are indexed by operation.
+type batchRead struct {
+	c         *Coordinator
+	s         *topology.State
+	ops       []kv.Op
+	plans     []topology.ReplicaPlan // A plan has no members if its key must be read individually.
+	answers   [][]quorum.Answer
+	postponed map[int]bool // These operations' values did not fit into a replica's reply.
 }
 
-func (n *Coordinator) newMany(s *topology.State, ops []kv.Op) *many {
-	return &many{n: n, s: s, ops: ops, to: make([]topology.ReplicaPlan, len(ops)), answers: make([][]quorum.Answer, len(ops)), later: map[int]bool{}}
+func (c *Coordinator) newBatchRead(s *topology.State, ops []kv.Op) *batchRead {
+	return &batchRead{
+		c:         c,
+		s:         s,
+		ops:       ops,
+		plans:     make([]topology.ReplicaPlan, len(ops)),
+		answers:   make([][]quorum.Answer, len(ops)),
+		postponed: map[int]bool{},
+	}
 }
 
-// answered reports whether enough replicas have answered for a key.
-func (m *many) answered(i int) bool {
-	return m.to[i].Members != nil && len(m.answers[i]) >= m.to[i].Read.Need
+// hasQuorum reports whether enough replicas have answered an operation.
+func (b *batchRead) hasQuorum(i int) bool {
+	return b.plans[i].Members != nil && len(b.answers[i]) >= b.plans[i].Read.Need
 }
 
-// manyPatience is how long those calls may take. Then the keys are read individually, around slow replicas.
-const manyPatience = time.Second
-
-// ask asks all replicas at once, and keeps what they have answered.
-func (m *many) ask(ctx context.Context, room int) {
-	ctx, cancel := context.WithTimeout(ctx, manyPatience)
+// askReplicas calls the replicas concurrently, and records their answers.
+func (b *batchRead) askReplicas(ctx context.Context, maxValueBytes int) {
+	ctx, cancel := context.WithTimeout(ctx, batchReadPatience)
 	defer cancel()
-	calls := m.callsByReplica()
-	var asked sync.WaitGroup
-	ask := func(c *MemberCall) {
-		c.Call.Lane, c.Call.Ring, c.Call.Read = peer.ReplicaReads, m.s.Version(), m.s.Read.Version()
-		c.Call.Room = room
-		if m.n.Transport.callBy(ctx, m.n.Transport.sender(m.s, c.member), c.member, &c.Call) != nil {
-			c.at = nil // nothing was answered
+	calls := b.callsByReplica()
+	var asking sync.WaitGroup
+	ask := func(mc *MemberCall) {
+		mc.Call.Lane = peer.ReplicaReads
+		mc.Call.Ring = b.s.Version()
+		mc.Call.Read = b.s.Read.Version()
+		mc.Call.Room = maxValueBytes
+		transport := b.c.Transport
+		if err := transport.callWith(ctx, transport.sender(b.s, mc.member), mc.member, &mc.Call); err != nil {
+			mc.indexes = nil // This marks the call as failed.
 		}
 	}
 	var own *MemberCall
-	for _, c := range calls {
-		if c.member.Storage == m.n.Self.ID {
-			own = c
+	for _, mc := range calls {
+		if mc.member.Storage == b.c.Self.ID {
+			own = mc
 		} else {
-			asked.Go(func() { ask(c) })
+			asking.Go(func() { ask(mc) })
 		}
 	}
 	if own != nil {
 		ask(own)
 	}
-	asked.Wait()
-	for _, c := range calls {
-		for i, at := range c.at {
-			switch r := &c.Call.Results[i]; {
-			case errors.Is(r.Err, peer.ErrLater):
-				m.later[at] = true
-			case r.Err == nil, errors.Is(r.Err, kv.ErrNotFound):
-				m.answers[at] = append(m.answers[at], replica.AnswerOf(c.bit[i], r, opkind.WantsValue(&c.Call.Ops[i])))
-			}
-		}
-		if c.at != nil {
-			c.Free()
+	asking.Wait()
+
+	for _, mc := range calls {
+		if mc.indexes != nil { // A failed call is not freed, because a stalled store may still use it.
+			b.record(mc)
+			mc.Free()
 		}
 	}
-	for i := range m.ops {
-		m.n.outrank(m.ops[i].Key, m.answers[i])
+	for i := range b.ops {
+		b.c.discardObsolete(b.ops[i].Key, b.answers[i])
+	}
+}
+
+// record adds the results of one replica's call to the answers.
+func (b *batchRead) record(mc *MemberCall) {
+	for i, index := range mc.indexes {
+		r := &mc.Call.Results[i]
+		switch {
+		case errors.Is(r.Err, peer.ErrLater):
+			b.postponed[index] = true
+		case answered(r.Err):
+			answer := replica.AnswerOf(mc.replicas[i], r, opkind.WantsValue(&mc.Call.Ops[i]))
+			b.answers[index] = append(b.answers[index], answer)
+		}
 	}
 }
 
 // callsByReplica assigns each key to a read quorum, of which the first replica is asked for the value.
-func (m *many) callsByReplica() (calls []*MemberCall) {
+func (b *batchRead) callsByReplica() (calls []*MemberCall) {
 	now := time.Now()
-	for i, op := range m.ops {
-		to, err := topology.ReplicasOf(m.s, m.s.Ring.Partition(op.Key), op.Need, m.n.Self.ID)
-		order, _ := m.n.Transport.inOrder(&to, now)
-		if err != nil || len(order) < to.Read.Need {
+	for i := range b.ops {
+		op := &b.ops[i]
+		plan, err := topology.ReplicasOf(b.s, b.s.Ring.Partition(op.Key), op.Need, b.c.Self.ID)
+		order, _ := b.c.Transport.readOrder(&plan, now)
+		if err != nil || len(order) < plan.Read.Need {
 			continue
 		}
-		m.to[i], m.answers[i] = to, make([]quorum.Answer, 0, to.Read.Need)
-		key := bytes.Clone(op.Key) // a late call may outlive the caller's bytes
-		for rank, at := range order[:to.Read.Need] {
-			read := opkind.NewRead(key, opkind.WantsValue(&op) && rank == 0)
-			read.Version, read.If = m.n.Replica.Floor(key), validation(&op)
-			callOf(&calls, to.Members[at]).add(i, at, &read)
+		b.plans[i] = plan
+		b.answers[i] = make([]quorum.Answer, 0, plan.Read.Need)
+		key := bytes.Clone(op.Key) // A late call may outlive the caller's bytes.
+		for rank, at := range order[:plan.Read.Need] {
+			read := opkind.NewRead(key, opkind.WantsValue(op) && rank == 0)
+			read.Version = b.c.Replica.Floor(key)
+			read.If = replicaCondition(op)
+			callOf(&calls, plan.Members[at]).add(i, at, &read)
 		}
 	}
 	return calls
 }
 
-// agreed returns a key's entry if the answers determine it and no repair is needed.
-func (m *many) agreed(i int, now int64) (kv.Entry, kv.Receipt, bool) {
-	to := &m.to[i]
-	if !m.answered(i) {
+// agreedEntry returns an operation's entry if the answers determine it and no repair is needed.
+func (b *batchRead) agreedEntry(i int, now int64) (_ kv.Entry, _ kv.Receipt, agreed bool) {
+	if !b.hasQuorum(i) {
 		return kv.Entry{}, kv.Receipt{}, false
 	}
-	receipt := kv.Receipt{N: to.N, Need: to.Read.Need, Answered: len(m.answers[i]), Ring: m.s.Version()}
-	if slices.ContainsFunc(m.answers[i], eviction.IsFloor) {
-		return kv.Entry{}, receipt, m.n.Eviction.Verdict(m.ops[i].Key, to, m.answers[i]) == evict.Gone
+	op := &b.ops[i]
+	plan := &b.plans[i]
+	answers := b.answers[i]
+	receipt := kv.Receipt{N: plan.N, Need: plan.Read.Need, Answered: len(answers), Ring: b.s.Version()}
+	if slices.ContainsFunc(answers, eviction.IsFloor) {
+		isGone := b.c.Eviction.Verdict(op.Key, plan, answers) == evict.Gone
+		return kv.Entry{}, receipt, isGone
 	}
-	m.n.Eviction.ShareAccess(m.ops[i].Key, to, m.answers[i])
-	at, holders := quorum.Newest(m.answers[i], now)
-	if at < 0 {
+	b.c.Eviction.ShareAccess(op.Key, plan, answers)
+	newest, holders := quorum.Newest(answers, now)
+	if newest < 0 {
 		return kv.Entry{}, receipt, true
 	}
-	if to.Certain() && !to.Write.Reached(holders) {
+	if needsRepair(plan, holders) {
 		return kv.Entry{}, receipt, false
 	}
-	e := m.answers[i][at].Entry
-	e.Key = m.ops[i].Key
-	if e.Deleted || !opkind.WantsValue(&m.ops[i]) {
+	e := answers[newest].Entry
+	e.Key = op.Key
+	if e.Deleted || !opkind.WantsValue(op) {
 		return e, receipt, true
 	}
-	for _, answer := range m.answers[i] {
+	for _, answer := range answers {
 		if answer.Full && answer.Entry.Version == e.Version && !answer.Entry.Deleted {
 			e.Value = answer.Entry.Value
 			return e, receipt, true

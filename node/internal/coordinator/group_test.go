@@ -14,13 +14,13 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// heldGroups are groups whose rounds last until the test ends them. Their time is synctest's.
+// heldGroups are groups whose rounds last until the test ends them. They run on a fake clock.
 type heldGroups struct {
 	writeGroups
 	t        *testing.T
-	next     chan struct{} // ends a round
-	begun    chan string   // the keys of each round
-	deadline sync.Map      // of each round, by its keys
+	next     chan struct{} // A send ends a round.
+	begun    chan string   // It receives the keys of each round.
+	deadline sync.Map      // It has each round's deadline, by its keys.
 }
 
 func withGroups(t *testing.T, test func(*heldGroups)) {
@@ -28,10 +28,12 @@ func withGroups(t *testing.T, test func(*heldGroups)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &heldGroups{t: t, next: make(chan struct{}), begun: make(chan string, 10)}
 		h.background = new(sync.WaitGroup)
-		h.coordinate = func(ctx context.Context, call *peer.Call) {
+		h.patience = plainPatience
+		h.run = func(ctx context.Context, call *peer.Call) {
 			var keys []byte
 			for i, op := range call.Ops {
-				keys, call.Results[i] = append(keys, op.Key...), kv.Result{Entry: op.Entry, Err: ctx.Err()}
+				keys = append(keys, op.Key...)
+				call.Results[i] = kv.Result{Entry: op.Entry, Err: ctx.Err()}
 			}
 			at, _ := ctx.Deadline()
 			h.deadline.Store(string(keys), at)
@@ -44,7 +46,7 @@ func withGroups(t *testing.T, test func(*heldGroups)) {
 	})
 }
 
-// put begins a write under a ring version. It has to get its own result, unless it is cancelled.
+// put begins a write under a ring version. The write must get its own result, unless it is cancelled.
 func (h *heldGroups) put(key string, ring uint64, timeout time.Duration) (cancel func()) {
 	ctx, cancel := context.WithTimeout(h.t.Context(), timeout)
 	h.background.Go(func() {
@@ -53,7 +55,7 @@ func (h *heldGroups) put(key string, ring uint64, timeout time.Duration) (cancel
 		if r := call.Results[0]; !errors.Is(r.Err, ctx.Err()) || r.Err == nil && string(r.Entry.Key) != key {
 			h.t.Errorf("the write of %s has got %+v", key, r)
 		}
-		clear(call.Ops[0].Key) // the caller's again
+		clear(call.Ops[0].Key) // The group must have made a copy.
 	})
 	synctest.Wait()
 	return cancel
@@ -72,7 +74,7 @@ func (h *heldGroups) want(rounds ...string) {
 	}
 }
 
-func TestWritesGatherBehindOneUnderWay(t *testing.T) {
+func TestWritesGatherBehindOneInProgress(t *testing.T) {
 	t.Parallel()
 	withGroups(t, func(h *heldGroups) {
 		const earliest = time.Minute - time.Millisecond
@@ -96,14 +98,14 @@ func TestWritesGatherBehindOneUnderWay(t *testing.T) {
 	})
 }
 
-func TestAWriteThatHangsHoldsUpNoGroup(t *testing.T) {
+func TestStuckWriteDelaysNoGroup(t *testing.T) {
 	t.Parallel()
 	withGroups(t, func(h *heldGroups) {
 		h.put("a", 1, time.Minute)
-		h.put("in a hurry", 1, groupHurry/2)
+		h.put("in a hurry", 1, minTimeToGroup/2)
 		h.put("b", 1, time.Minute)
 		h.want("a", "in a hurry")
-		<-time.After(groupPatience)
+		<-time.After(plainPatience)
 		h.want("b")
 		h.put("c", 1, time.Minute)
 		h.want("c")
@@ -120,10 +122,10 @@ func TestAWriteThatHangsHoldsUpNoGroup(t *testing.T) {
 func TestGroupsAreBounded(t *testing.T) {
 	t.Parallel()
 	withGroups(t, func(h *heldGroups) {
-		for range 2 * maxWriting {
+		for range 2 * maxLockedKeys {
 			h.put("k", 1, time.Minute)
 		}
 		h.next <- struct{}{}
-		h.want("k", strings.Repeat("k", maxWriting-groupedOps+1))
+		h.want("k", strings.Repeat("k", maxLockedKeys-maxGroupableOps+1))
 	})
 }

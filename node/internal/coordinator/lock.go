@@ -11,35 +11,31 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// stripes is how many locks the keys of a node share. Two keys under one lock
-// only wait for each other.
+// stripes is the number of locks that a node's keys share.
 const stripes = 4096
 
-// keyLocks makes the writes of a key that this node coordinates follow one
-// another: what a write decides on what it read holds until it is applied.
-// Replicas are waited for meanwhile, so whoever waits for a lock does so no
-// longer than its context lasts.
+// keyLocks serializes the writes of a key on this coordinator, so that what a write has read stays valid
+// until it is applied. A holder may wait for replicas, so a wait for a lock ends with its context.
 type keyLocks struct {
-	stripe [stripes]chan struct{} // each has room for one: who holds it
-	gate   [stripes]sync.Mutex    // see one
+	locks [stripes]chan struct{} // Each has a capacity of one, and is full while it is held.
+	gates [stripes]sync.Mutex    // See lockOne.
 }
 
 func newKeyLocks() *keyLocks {
 	l := new(keyLocks)
-	for i := range l.stripe {
-		l.stripe[i] = make(chan struct{}, 1)
+	for i := range l.locks {
+		l.locks[i] = make(chan struct{}, 1)
 	}
 	return l
 }
 
-// stripeOf uses the upper bits of the hash, for the lower ones choose the
-// partition.
+// stripeOf uses the upper bits of a key's hash, because the lower ones choose its partition.
 func stripeOf(key []byte) uint64 { return xxhash.Sum64(key) >> 32 % stripes }
 
-// heldKey is what one has locked.
+// heldKey is a lock that lockOne has taken.
 type heldKey struct {
 	lock chan struct{}
-	gate *sync.Mutex // may be nil
+	gate *sync.Mutex // It is nil unless the gate is held too.
 }
 
 func (h heldKey) unlock() {
@@ -49,50 +45,52 @@ func (h heldKey) unlock() {
 	}
 }
 
-// one locks a key. The error is ctx's, and then nothing is locked.
+// lockOne locks a key. After an error, which is ctx's, nothing is locked. brief says that the write will
+// wait for no disk or replica.
 //
-// A lock is handed over in order, so once a queue has formed, every write of a hot key parks. Brief
-// writes, which wait for no disk or replica, therefore contend for a mutex first: that lets a running
-// goroutine go ahead.
-func (l *keyLocks) one(ctx context.Context, key []byte, brief bool) (heldKey, error) {
+// A channel hands its lock over in order, so once a queue has formed, every write of a hot key parks. Brief
+// writes therefore contend for a mutex first, which lets a running goroutine overtake the others.
+func (l *keyLocks) lockOne(ctx context.Context, key []byte, brief bool) (heldKey, error) {
 	if ctx.Err() != nil {
-		return heldKey{}, notLocked(ctx)
+		return heldKey{}, lockError(ctx)
 	}
-	s := stripeOf(key)
+	stripe := stripeOf(key)
+	lock := l.locks[stripe]
 	if brief {
-		l.gate[s].Lock()
+		gate := &l.gates[stripe]
+		gate.Lock()
 		select {
-		case l.stripe[s] <- struct{}{}:
-			return heldKey{l.stripe[s], &l.gate[s]}, nil
+		case lock <- struct{}{}:
+			return heldKey{lock: lock, gate: gate}, nil
 		default:
-			l.gate[s].Unlock() // the wait may be long, and must end with ctx
+			gate.Unlock() // The wait may be long, and must end with ctx.
 		}
 	}
-	return heldKey{lock: l.stripe[s]}, take(ctx, l.stripe[s])
+	return heldKey{lock: lock}, acquire(ctx, lock)
 }
 
-// all locks the keys of all ops, in an order that cannot deadlock, and returns
-// what unlocks them. Its error is ctx's, and then nothing is locked.
-func (l *keyLocks) all(ctx context.Context, ops []kv.Op) (unlock func(), err error) {
+// lockAll locks the keys of all operations, in an order that cannot deadlock. After an error, which is
+// ctx's, nothing is locked.
+func (l *keyLocks) lockAll(ctx context.Context, ops []kv.Op) (unlock func(), err error) {
 	if ctx.Err() != nil {
-		return nil, notLocked(ctx)
+		return nil, lockError(ctx)
 	}
-	var wanted, held [stripes / 64]uint64
+	var wanted, held [stripes / 64]uint64 // Each has one bit for each stripe.
 	for i := range ops {
-		s := stripeOf(ops[i].Key)
-		wanted[s/64] |= 1 << (s % 64)
+		stripe := stripeOf(ops[i].Key)
+		wanted[stripe/64] |= 1 << (stripe % 64)
 	}
 	unlock = func() {
 		for i, word := range held {
 			for ; word != 0; word &= word - 1 {
-				<-l.stripe[i*64+bits.TrailingZeros64(word)]
+				<-l.locks[i*64+bits.TrailingZeros64(word)]
 			}
 		}
 	}
 	for i, word := range wanted {
 		for ; word != 0; word &= word - 1 {
 			bit := bits.TrailingZeros64(word)
-			if err := take(ctx, l.stripe[i*64+bit]); err != nil {
+			if err := acquire(ctx, l.locks[i*64+bit]); err != nil {
 				unlock()
 				return nil, err
 			}
@@ -102,8 +100,8 @@ func (l *keyLocks) all(ctx context.Context, ops []kv.Op) (unlock func(), err err
 	return unlock, nil
 }
 
-// take takes a lock, or returns ctx's error. It asks ctx only where it has to wait.
-func take(ctx context.Context, lock chan struct{}) error {
+// acquire takes a lock, or returns ctx's error. It calls ctx.Done only if it has to wait.
+func acquire(ctx context.Context, lock chan struct{}) error {
 	select {
 	case lock <- struct{}{}:
 		return nil
@@ -113,10 +111,10 @@ func take(ctx context.Context, lock chan struct{}) error {
 	case lock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return notLocked(ctx)
+		return lockError(ctx)
 	}
 }
 
-func notLocked(ctx context.Context) error {
+func lockError(ctx context.Context) error {
 	return fmt.Errorf("wait for other writes of the key: %w", ctx.Err())
 }

@@ -13,16 +13,18 @@ import (
 
 func TestAllKindsOfKeyLockExcludeEachOther(t *testing.T) {
 	t.Parallel()
-	locks, key, count := newKeyLocks(), []byte("hot"), 0
+	locks := newKeyLocks()
+	key := []byte("hot")
+	count := 0
 	var writers sync.WaitGroup
 	for i := range 9 {
 		writers.Go(func() {
 			for range 2000 {
 				var unlock func()
 				if i%3 == 0 {
-					unlock, _ = locks.all(t.Context(), []kv.Op{{Entry: kv.Entry{Key: key}}})
+					unlock, _ = locks.lockAll(t.Context(), []kv.Op{{Entry: kv.Entry{Key: key}}})
 				} else {
-					held, _ := locks.one(t.Context(), key, i%3 == 1)
+					held, _ := locks.lockOne(t.Context(), key, i%3 == 1)
 					unlock = held.unlock
 				}
 				count++
@@ -30,7 +32,8 @@ func TestAllKindsOfKeyLockExcludeEachOther(t *testing.T) {
 			}
 		})
 	}
-	if writers.Wait(); count != 9*2000 {
+	writers.Wait()
+	if count != 9*2000 {
 		t.Errorf("counted %d", count)
 	}
 }
@@ -38,15 +41,16 @@ func TestAllKindsOfKeyLockExcludeEachOther(t *testing.T) {
 func TestBriefWriteKeepsItsDeadlineBehindASlowOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		locks, key := newKeyLocks(), []byte("hot")
-		slow, _ := locks.one(t.Context(), key, false)
+		locks := newKeyLocks()
+		key := []byte("hot")
+		slow, _ := locks.lockOne(t.Context(), key, false)
 		var writers sync.WaitGroup
 		for _, timeout := range []time.Duration{time.Minute, time.Second} {
 			writers.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
 				began := time.Now()
-				if _, err := locks.one(ctx, key, true); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != timeout {
+				if _, err := locks.lockOne(ctx, key, true); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != timeout {
 					t.Errorf("with a timeout of %v: %v after %v", timeout, err, time.Since(began))
 				}
 			})

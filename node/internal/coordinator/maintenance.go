@@ -7,34 +7,42 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// Settle implements [maintenance.Coordinator].
-func (n *Coordinator) Settle(ctx context.Context, key []byte) error {
-	a, err := n.admit(ctx, 0, 0)
+// This file has the operations that package maintenance runs on all replicas of a key.
+
+// Settle restamps a key, which ends the promises to writers that have failed; see [maintenance.Coordinator].
+func (c *Coordinator) Settle(ctx context.Context, key []byte) error {
+	a, err := c.admit(ctx, 0, 0)
 	if err != nil {
 		return err
 	}
 	defer a.release()
-	partition := a.s.Ring.Partition(key)
-	if !a.s.Holds(n.Self.ID, partition) {
-		n.Replica.Promises.Drop(key) // its vote counts no more, and what it holds is deleted
+	if !a.s.Holds(c.Self.ID, a.s.Ring.Partition(key)) {
+		c.Replica.Promises.Drop(key) // This node's vote no longer counts, and its copy will be deleted.
 		return nil
 	}
-	err = acceptors{n: n, s: a.s}.restamp(ctx, key)
 	// A majority is tried first, because a removed replica may be up.
-	if to, _ := topology.ReplicasOf(a.s, partition, 0, n.Self.ID); err != nil && ctx.Err() == nil && to.UseSurvivors(a.s) {
-		return acceptors{n: n, s: a.s, survivors: true}.restamp(ctx, key)
+	err = acceptors{c: c, s: a.s}.restamp(ctx, key)
+	if err == nil || ctx.Err() != nil {
+		return err
 	}
-	return err
+	plan := c.majorityPlan(a.s, key)
+	hasLostHalf := plan.UseSurvivors(a.s)
+	if !hasLostHalf {
+		return err
+	}
+	return acceptors{c: c, s: a.s, survivors: true}.restamp(ctx, key)
 }
 
-// Purge implements [maintenance.Coordinator].
-func (n *Coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (purged int) {
-	ops, to := make([]kv.Op, len(refs)), make([]topology.ReplicaPlan, len(refs))
+// Purge removes entries from all their replicas, and returns how many all have removed; see
+// [maintenance.Coordinator].
+func (c *Coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (purged int) {
+	ops := make([]kv.Op, len(refs))
+	plans := make([]topology.ReplicaPlan, len(refs))
 	for i, ref := range refs {
 		ops[i] = kv.Op{Verb: kv.Purge, Entry: kv.Entry{Key: ref.Key, Version: ref.Version}}
-		to[i], _ = topology.ReplicasOf(s, s.Ring.Partition(ref.Key), kv.All, n.Self.ID) // all always can be asked for
+		plans[i], _ = topology.ReplicasOf(s, s.Ring.Partition(ref.Key), kv.All, c.Self.ID) // Every ring can provide kv.All.
 	}
-	r := n.newRound(s, ops, to, 0)
+	r := c.newRound(s, ops, plans, 0)
 	r.run(ctx, notNew)
 	for i := range ops {
 		if _, err := r.outcome(ctx, i); err == nil {

@@ -14,188 +14,220 @@ import (
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // hedgeAfter is how long a read waits before it asks one more replica.
 const hedgeAfter = 30 * time.Millisecond
 
-// collect reads a key from a quorum: op itself from one replica, and the version from the others. It asks
+// readQuorum reads a key from a quorum: op itself from one replica, and the version from the others. It asks
 // one more replica after each failure or delay. A local value is appended to dst[:0]. The error is
-// peer.ErrStale, or peer.ErrUnavailable or ctx's together with the answers so far.
-func (n *Coordinator) collect(ctx context.Context, s *topology.State, to *topology.ReplicaPlan, op *kv.Op, dst []byte) ([]quorum.Answer, error) {
-	need := to.Read.Need
-	p := poll{n: n, s: s, to: to, key: bytes.Clone(op.Key), withValue: opkind.WantsValue(op), marker: validation(op), wanted: need, answers: make([]quorum.Answer, 0, need)}
-	p.since = time.Now()
-	p.order, p.faults = n.Transport.inOrder(to, p.since)
-	for p.refusal == nil && len(p.answers) < need {
+// peer.ErrStale, or else peer.ErrUnavailable or ctx's together with the answers so far.
+func (c *Coordinator) readQuorum(
+	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, op *kv.Op, dst []byte,
+) ([]quorum.Answer, error) {
+	need := plan.Read.Need
+	q := quorumRead{
+		c:         c,
+		s:         s,
+		plan:      plan,
+		key:       bytes.Clone(op.Key),
+		withValue: opkind.WantsValue(op),
+		condition: replicaCondition(op),
+		wanted:    need,
+		lastHedge: time.Now(),
+		answers:   make([]quorum.Answer, 0, need),
+	}
+	q.order, q.faults = c.Transport.readOrder(plan, q.lastHedge)
+	for q.staleErr == nil && len(q.answers) < need {
 		switch {
-		case p.asked < min(p.wanted, len(p.order)):
-			p.askNext(ctx, dst)
-		case len(p.replies) > 0: // which needs no timer
-			p.receive(<-p.replies)
+		case q.asked < min(q.wanted, len(q.order)):
+			q.askNext(ctx, dst)
+		case len(q.replies) > 0: // This avoids the timer of wait.
+			q.receive(<-q.replies)
 		case ctx.Err() != nil:
-			return p.answers, fmt.Errorf("%d of %d replicas answered for %q, %d are needed: %w", len(p.answers), to.N, op.Key, need, ctx.Err())
-		case p.awaited == 0:
-			return p.answers, &quorumError{key: p.key, faults: p.faults, receipt: kv.Receipt{N: to.N, Need: need, Answered: len(p.answers)}}
+			return q.answers, fmt.Errorf("%d of %d replicas answered for %q, %d are needed: %w", len(q.answers), plan.N, op.Key, need, ctx.Err())
+		case q.inFlight == 0:
+			receipt := kv.Receipt{N: plan.N, Need: need, Answered: len(q.answers)}
+			return q.answers, &quorumError{receipt: receipt, key: q.key, faults: q.faults}
 		default:
-			p.wait(ctx)
+			q.wait(ctx)
 		}
 	}
-	if p.refusal != nil {
-		return nil, p.refusal
+	if q.staleErr != nil {
+		return nil, q.staleErr
 	}
-	n.outrank(p.key, p.answers)
-	return p.answers, nil
+	c.discardObsolete(q.key, q.answers)
+	return q.answers, nil
 }
 
 // validating marks the reads that a replica must pause during a flush. Replicas do not evaluate it.
 var validating = &kv.Condition{}
 
-// validation returns the condition for the replicas' part of a read.
-func validation(op *kv.Op) *kv.Condition {
+// replicaCondition returns the condition for the replicas' part of a read.
+func replicaCondition(op *kv.Op) *kv.Condition {
 	if opkind.Validates(op) && op.If.Tombstones {
 		return validating
 	}
 	return nil
 }
 
-// poll is the state of a collect.
-type poll struct {
-	n         *Coordinator
-	s         *topology.State
-	to        *topology.ReplicaPlan
-	key       []byte // a copy, for those whose answer nobody may wait for
-	withValue bool   // the first replica is asked for the value
+// quorumRead is the state of one readQuorum. Only the reader's goroutine uses it.
+type quorumRead struct {
+	c    *Coordinator
+	s    *topology.State
+	plan *topology.ReplicaPlan
 
-	marker *kv.Condition // see validation
+	key       []byte        // It is a copy, because a slow call outlives the read.
+	withValue bool          // The first replica is asked for the value.
+	condition *kv.Condition // See replicaCondition.
 
-	order         []int // see inOrder
-	asked, wanted int   // how many of order were asked, and are to be
-	awaited       int   // of replies
-	replies       chan question
-	since         time.Time // of the beginning, or of the last hedge
+	order     []int // See Transport.readOrder.
+	asked     int   // It counts the replicas of order that have been asked.
+	wanted    int   // It counts those that are to be asked. Each failure or hedge adds one.
+	inFlight  int   // It counts the calls whose reply is yet to be received.
+	replies   chan replicaRead
+	lastHedge time.Time // It is the start of the read until the first hedge.
 
-	answers []quorum.Answer
-	faults  []error
-	refusal error // peer.ErrStale
+	answers  []quorum.Answer
+	faults   []error
+	staleErr error // It is peer.ErrStale if a replica knows a newer ring.
 }
 
-// question is what one replica is asked, and then what it has answered.
-type question struct {
+// replicaRead is the call to one replica.
+type replicaRead struct {
 	*CallOfOne
-	at int // the replica's place in the plan's Members
+	replica int // It is an index into the plan's Members.
 }
 
-// askNext asks one more replica. It usually starts no goroutine: a memory store answers at once, and it
-// waits for the last required replica itself, until it is time to hedge.
-func (p *poll) askNext(ctx context.Context, dst []byte) {
-	n := p.n
-	op := opkind.NewRead(p.key, p.withValue && p.asked == 0)
-	op.Version, op.If = n.Replica.Floor(p.key), p.marker
-	q := question{NewCallOfOne(p.s, &op), p.order[p.asked]}
-	q.Lane = peer.ReplicaReads
-	p.asked++
-	switch m := p.to.Members[q.at]; {
-	case q.at == p.to.Self:
-		p.askSelf(ctx, q, dst)
-	case p.asked != p.to.Read.Need || p.asked != p.wanted:
-		p.inBackground(q, func() { q.fail(n.Transport.Call(ctx, m, &q.Call)) })
+// failIf makes err the replica's answer, unless it is nil.
+func (r replicaRead) failIf(err error) {
+	if err != nil {
+		kv.FailAll(r.Results, err)
+	}
+}
+
+// askNext asks one more replica. That usually needs no goroutine: a memory store answers at once, and the
+// reader itself waits for the last replica of the quorum.
+func (q *quorumRead) askNext(ctx context.Context, dst []byte) {
+	c := q.c
+	op := opkind.NewRead(q.key, q.withValue && q.asked == 0)
+	op.Version = c.Replica.Floor(q.key)
+	op.If = q.condition
+	read := replicaRead{NewCallOfOne(q.s, &op), q.order[q.asked]}
+	read.Lane = peer.ReplicaReads
+	q.asked++
+
+	m := q.plan.Members[read.replica]
+	completesQuorum := q.asked == q.plan.Read.Need && q.asked == q.wanted
+	switch {
+	case read.replica == q.plan.Self:
+		q.askSelf(ctx, read, dst)
+	case completesQuorum:
+		q.askAndWait(ctx, read, m)
 	default:
-		var rest func() error
-		client, err := n.Self.Peers.To(m)
-		if err == nil {
-			rest, err = client.DoWithin(ctx, &q.Call, hedgeAfter)
-		}
-		if rest != nil {
-			p.hedge()
-			p.inBackground(q, func() { q.fail(rest()) })
-			return
-		}
-		q.fail(err)
-		p.count(q)
+		q.inBackground(read, func() { read.failIf(c.Transport.Call(ctx, m, &read.Call)) })
 	}
 }
 
 // askSelf reads this node's replica, on another goroutine if that could wait for the store.
-func (p *poll) askSelf(ctx context.Context, q question, dst []byte) {
-	n := p.n
-	q.Results[0].Entry.Value = dst
-	if !n.Stall.MayStall {
-		n.Replica.Serve(ctx, &q.Call)
-	} else if !n.Replica.ServeCached(&q.Call) {
-		q.Results[0] = kv.Result{} // dst may be reused before the store answers
-		p.inBackground(q, func() { n.Replica.Serve(ctx, &q.Call) })
+func (q *quorumRead) askSelf(ctx context.Context, read replicaRead, dst []byte) {
+	c := q.c
+	read.Results[0].Entry.Value = dst
+	if !c.Stall.MayStall {
+		c.Replica.Serve(ctx, &read.Call)
+		q.count(read)
 		return
 	}
-	p.count(q)
+	wasCached := c.Replica.ServeCached(&read.Call)
+	if wasCached {
+		q.count(read)
+		return
+	}
+	read.Results[0] = kv.Result{} // The caller may reuse dst before the store answers.
+	q.inBackground(read, func() { c.Replica.Serve(ctx, &read.Call) })
 }
 
-// fail makes an error the answer, unless it is nil.
-func (q question) fail(err error) {
-	if err != nil {
-		kv.FailAll(q.Results, err)
+// askAndWait calls another node on the reader's goroutine. When it is time to hedge, it moves the call to
+// the background.
+func (q *quorumRead) askAndWait(ctx context.Context, read replicaRead, m *ring.Member) {
+	var finish func() error
+	client, err := q.c.Self.Peers.To(m)
+	if err == nil {
+		finish, err = client.DoWithin(ctx, &read.Call, hedgeAfter)
 	}
+	if finish != nil {
+		q.hedge()
+		q.inBackground(read, func() { read.failIf(finish()) })
+		return
+	}
+	read.failIf(err)
+	q.count(read)
 }
 
-// inBackground has a question answered on a goroutine of its own.
-func (p *poll) inBackground(q question, answer func()) {
-	if p.replies == nil {
-		p.replies = make(chan question, len(p.order))
+// inBackground runs a replica's call on a new goroutine, which then sends it to replies.
+func (q *quorumRead) inBackground(read replicaRead, run func()) {
+	if q.replies == nil {
+		q.replies = make(chan replicaRead, len(q.order))
 	}
-	p.awaited++
-	replies := p.replies
-	p.n.Self.Background.Go(func() {
-		answer()
-		replies <- q
+	q.inFlight++
+	replies := q.replies
+	q.c.Self.Background.Go(func() {
+		run()
+		replies <- read
 	})
 }
 
-// wait waits for a reply, for the time to hedge, or for the end of ctx.
-func (p *poll) wait(ctx context.Context) {
+// wait waits for a reply, for the time to hedge, or until ctx is done.
+func (q *quorumRead) wait(ctx context.Context) {
 	select {
-	case q := <-p.replies:
-		p.receive(q)
-	case <-time.After(hedgeAfter - time.Since(p.since)):
-		p.hedge()
+	case read := <-q.replies:
+		q.receive(read)
+	case <-time.After(hedgeAfter - time.Since(q.lastHedge)):
+		q.hedge()
 	case <-ctx.Done():
 	}
 }
 
-// hedge has one more replica asked.
-func (p *poll) hedge() { p.wanted, p.since = p.wanted+1, time.Now() }
-
-// receive takes in a reply from the background.
-func (p *poll) receive(q question) {
-	p.awaited--
-	p.count(q)
+// hedge makes the read ask one more replica.
+func (q *quorumRead) hedge() {
+	q.wanted++
+	q.lastHedge = time.Now()
 }
 
-// count takes in an answer.
-func (p *poll) count(q question) {
-	defer q.Free()
-	switch r := &q.Results[0]; {
-	case r.Err == nil, errors.Is(r.Err, kv.ErrNotFound):
-		p.answers = append(p.answers, replica.AnswerOf(q.at, r, opkind.WantsValue(&q.Ops[0])))
+// receive counts a reply from the background.
+func (q *quorumRead) receive(read replicaRead) {
+	q.inFlight--
+	q.count(read)
+}
+
+// count records a replica's answer, and frees its call.
+func (q *quorumRead) count(read replicaRead) {
+	defer read.Free()
+	r := &read.Results[0]
+	switch {
+	case answered(r.Err):
+		q.answers = append(q.answers, replica.AnswerOf(read.replica, r, opkind.WantsValue(&read.Ops[0])))
 	case errors.Is(r.Err, peer.ErrStale):
-		p.refusal = &member.Refused{By: p.to.Members[q.at].Name, Err: r.Err}
+		q.staleErr = &member.Refused{By: q.plan.Members[read.replica].Name, Err: r.Err}
 	default:
-		p.faults = append(p.faults, r.Err)
-		p.wanted++
+		q.faults = append(q.faults, r.Err)
+		q.wanted++
 	}
 }
 
-// outrank makes the answers that a mark proves obsolete say that the key is missing. That needs no
-// write-back: no majority can hold an older value.
-func (n *Coordinator) outrank(key []byte, answers []quorum.Answer) {
+// discardObsolete changes the answers that another replica's mark proves obsolete to say that the key is
+// missing; see [replica.Obsolete]. That needs no repair, because no majority can hold an older value.
+func (c *Coordinator) discardObsolete(key []byte, answers []quorum.Answer) {
 	for i := range answers {
-		by := &answers[i]
-		if by.Mark == 0 || !replica.Missing(&by.Entry) {
+		proof := &answers[i]
+		if proof.Mark == 0 || !replica.Missing(&proof.Entry) {
 			continue
 		}
-		n.Replica.NoteMark(key, by.Mark)
+		c.Replica.NoteMark(key, proof.Mark)
 		for j := range answers {
-			if replica.Obsolete(&answers[j], by, n.Clock.Passed()) {
-				answers[j].Entry = by.Entry
+			if replica.Obsolete(&answers[j], proof, c.Clock.Passed()) {
+				answers[j].Entry = proof.Entry
 				answers[j].Mark = 0
 			}
 		}

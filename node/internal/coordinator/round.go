@@ -134,13 +134,13 @@ func (r *round) send(ctx context.Context, calls []*MemberCall, deadline time.Tim
 func (r *round) sendToPeers(calls []*MemberCall, deadline time.Time) (own *MemberCall) {
 	var out peer.Fanout
 	r.running.Add(int32(len(calls)))
-	for _, rc := range calls {
-		rc.Call.Lane = peer.ReplicaWrites
-		rc.Call.Ring = r.s.Version()
-		if rc.member.Storage == r.c.Self.ID {
-			own = rc
+	for _, mc := range calls {
+		mc.Call.Lane = peer.ReplicaWrites
+		mc.Call.Ring = r.s.Version()
+		if mc.member.Storage == r.c.Self.ID {
+			own = mc
 		} else {
-			r.enqueue(&out, rc, deadline)
+			r.enqueue(&out, mc, deadline)
 		}
 	}
 	out.Send()
@@ -148,14 +148,14 @@ func (r *round) sendToPeers(calls []*MemberCall, deadline time.Time) (own *Membe
 }
 
 // enqueue adds a peer's call to out. If that peer's queue is full, it retries until the round is decided.
-func (r *round) enqueue(out *peer.Fanout, rc *MemberCall, deadline time.Time) {
+func (r *round) enqueue(out *peer.Fanout, mc *MemberCall, deadline time.Time) {
 	done := func(err error) {
-		r.receive(rc, err)
+		r.receive(mc, err)
 		r.endCall()
 	}
-	client, err := r.c.Self.Peers.To(rc.member)
+	client, err := r.c.Self.Peers.To(mc.member)
 	if err == nil {
-		err = out.Add(client, &rc.Call, deadline, done)
+		err = out.Add(client, &mc.Call, deadline, done)
 	}
 	switch {
 	case err == nil:
@@ -164,7 +164,7 @@ func (r *round) enqueue(out *peer.Fanout, rc *MemberCall, deadline time.Time) {
 			select {
 			case <-time.After(queueRetryPause):
 				var again peer.Fanout
-				r.enqueue(&again, rc, deadline)
+				r.enqueue(&again, mc, deadline)
 				again.Send()
 			case <-r.decided:
 				done(err)
@@ -201,8 +201,8 @@ func (r *round) runOwn(ctx context.Context, own *MemberCall, deadline time.Time)
 	}
 	c.OwnCopy.Distrust()
 	// The store is still using the call, so a copy takes the error.
-	failed := MemberCall{member: own.member, at: slices.Clone(own.at), bit: slices.Clone(own.bit)}
-	failed.Call.Results = make([]kv.Result, len(own.at))
+	failed := MemberCall{member: own.member, indexes: slices.Clone(own.indexes), replicas: slices.Clone(own.replicas)}
+	failed.Call.Results = make([]kv.Result, len(own.indexes))
 	r.receive(&failed, fmt.Errorf("%s: %w", c.Self.Name, err))
 }
 
@@ -215,15 +215,15 @@ func (r *round) endCall() {
 }
 
 // receive counts the results of a call, and frees it. err, unless it is nil, replaces all results.
-func (r *round) receive(rc *MemberCall, err error) {
-	defer rc.Free()
+func (r *round) receive(mc *MemberCall, err error) {
+	defer mc.Free()
 	if err != nil {
-		kv.FailAll(rc.Call.Results, err)
+		kv.FailAll(mc.Call.Results, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for i, op := range rc.at {
-		r.count(&r.tallies[op], rc.bit[i], &rc.Call.Results[i])
+	for i, op := range mc.indexes {
+		r.count(&r.tallies[op], mc.replicas[i], &mc.Call.Results[i])
 	}
 	if r.nextStageMayBeDue() {
 		sleep.Wake(r.progress)
@@ -351,7 +351,7 @@ func (r *round) snapshot(op int) tally {
 	defer r.mu.Unlock()
 	t := r.tallies[op]
 	t.answers = slices.Clone(t.answers)
-	r.c.outrank(t.op.Key, t.answers)
+	r.c.discardObsolete(t.op.Key, t.answers)
 	return t
 }
 

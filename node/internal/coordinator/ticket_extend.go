@@ -8,7 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
 
-// This file is both ends of the extension of tickets; see package attempt.
+// This file asks for more time for forwarded writes; see package attempt. node/ticket.go grants it.
 
 const (
 	// extendMargin is how much of its window a write needs to get its version, which may take a quorum read.
@@ -21,17 +21,17 @@ const (
 
 // extendTickets asks the node that has forwarded some writes to extend the tickets that are about to expire.
 // If it refuses, as older releases do, the writes fail with attempt.ErrExpired and it sends them again.
-func (n *Coordinator) extendTickets(ctx context.Context, from string, ops []kv.Op) {
+func (c *Coordinator) extendTickets(ctx context.Context, from string, ops []kv.Op) {
 	if from == "" || BytesOf(ops) < extendBytes {
 		return
 	}
 	for range maxExtensions {
-		request := n.expiringTickets(ops)
+		request := c.expiringTickets(ops)
 		if len(request.IDs) == 0 {
 			return
 		}
 		var granted attempt.Extension
-		client, err := n.Self.Peers.Client(from)
+		client, err := c.Self.Peers.Client(from)
 		if err == nil {
 			err = client.AskWhileResponsive(ctx, attempt.ExtendQuestion, request, &granted)
 		}
@@ -42,9 +42,10 @@ func (n *Coordinator) extendTickets(ctx context.Context, from string, ops []kv.O
 	}
 }
 
-func (n *Coordinator) expiringTickets(ops []kv.Op) attempt.ExtensionRequest {
-	request := attempt.ExtensionRequest{Now: n.Clock.Now()}
-	needed := max(kv.Reading(request.Now+extendMargin.Milliseconds()), n.HLC.Last()+uint64(len(ops)))
+// expiringTickets returns the request for the tickets that leave too little time to choose a version.
+func (c *Coordinator) expiringTickets(ops []kv.Op) attempt.ExtensionRequest {
+	request := attempt.ExtensionRequest{Now: c.Clock.Now()}
+	needed := max(kv.Reading(request.Now+extendMargin.Milliseconds()), c.HLC.Last()+uint64(len(ops)))
 	for i := range ops {
 		if ticket, ok := attempt.TicketOf(&ops[i]); ok && ticket.Limit <= needed {
 			request.IDs = append(request.IDs, ticket.ID)

@@ -12,123 +12,139 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// scratch is what a write needs for a moment, kept for reuse.
+// This file runs a write on its key's only replica. The key's lock makes that atomic, so it needs neither a
+// round nor Paxos.
+
+// scratch is the pooled temporary memory of such a write.
 type scratch struct {
-	value   []byte // receives the value that is replaced, which nobody wants
+	value   []byte // It receives the value that the write replaces.
 	ops     [1]kv.Op
 	results [1]kv.Result
 }
 
-// maxScratch is the largest value buffer that is kept for reuse, in bytes.
+// maxScratch is the capacity in bytes of the largest value buffer that is kept for reuse.
 const maxScratch = 64 << 10
 
 var scratches = sync.Pool{New: func() any { return &scratch{value: make([]byte, 0, 4<<10)} }}
 
 func (sc *scratch) free() {
-	sc.ops[0], sc.results[0] = kv.Op{}, kv.Result{}
+	sc.ops[0] = kv.Op{}
+	sc.results[0] = kv.Result{}
 	if cap(sc.value) > maxScratch {
 		sc.value = nil
 	}
 	scratches.Put(sc)
 }
 
-// writeAlone runs one operation that changes a key which nobody else holds.
-func (n *Coordinator) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) (result kv.Result) {
-	err := n.admitValues(ctx, []kv.Op{*op}, func(expected int) error {
-		result = n.writeUnlessStalled(ctx, s, op, expected)
+// writeAlone runs one write of any kind on a key of which this node is the only replica.
+func (c *Coordinator) writeAlone(ctx context.Context, s *topology.State, op *kv.Op) (result kv.Result) {
+	err := c.admitValues(ctx, []kv.Op{*op}, func(expected int) error {
+		result = c.writeUnlessStalled(ctx, s, op, expected)
 		return result.Err
 	})
 	result.Err = err
 	return result
 }
 
-// writeUnlessStalled is writeHere, but does not wait for a store that has stalled.
-func (n *Coordinator) writeUnlessStalled(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
-	if !n.Stall.MayStall {
-		return n.writeHere(ctx, s, op, expected)
+// writeUnlessStalled calls writeToStore, and stops waiting for it if the store stalls.
+func (c *Coordinator) writeUnlessStalled(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
+	if !c.Stall.MayStall {
+		return c.writeToStore(ctx, s, op, expected)
 	}
-	if err := n.Stall.Stalled(); err != nil {
-		return kv.Result{Err: peer.NotSent(fmt.Errorf("%s: %w", n.Self.Name, err))}
+	if err := c.Stall.Stalled(); err != nil {
+		return kv.Result{Err: peer.NotSent(fmt.Errorf("%s: %w", c.Self.Name, err))}
 	}
-	mine, result := cloneOp(op), new(kv.Result)
-	if err := n.Stall.Await(ctx, nil, func() { *result = n.writeHere(ctx, s, &mine, expected) }); err != nil {
-		return kv.Result{Err: fmt.Errorf("%s: %w", n.Self.Name, err)}
+	clone := cloneOp(op) // The write may outlive this call.
+	result := new(kv.Result)
+	err := c.Stall.Await(ctx, nil, func() { *result = c.writeToStore(ctx, s, &clone, expected) })
+	if err != nil {
+		return kv.Result{Err: fmt.Errorf("%s: %w", c.Self.Name, err)}
 	}
 	return *result
 }
 
-// writeHere is writeAlone, for as long as the store takes. expected is as in admitValues.
-func (n *Coordinator) writeHere(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
+// writeToStore locks the key, reads it, evaluates the write and applies it. expected is as in admitValues.
+func (c *Coordinator) writeToStore(ctx context.Context, s *topology.State, op *kv.Op, expected int) kv.Result {
 	sc := scratches.Get().(*scratch)
 	defer sc.free()
-	held, err := n.locks.one(ctx, op.Key, !n.Stall.MayStall)
+	held, err := c.locks.lockOne(ctx, op.Key, !c.Stall.MayStall)
 	if err != nil {
 		return kv.Result{Err: err}
 	}
 	defer held.unlock()
-	value := sc.value
-	if op.Verb == kv.Update {
-		value = nil // what the function answers may refer to it
+
+	usesScratch := op.Verb != kv.Update // A function's answer may refer to the old value.
+	var buf []byte
+	if usesScratch {
+		buf = sc.value
 	}
-	old, err := n.Store.Get(ctx, op.Key, value)
-	n.LargeValues.Record(op.Key, len(old.Value))
-	if err := n.checkEstimate(expected, sizegate.Weight(len(old.Value))); err != nil {
+	old, readErr := c.Store.Get(ctx, op.Key, buf)
+	c.LargeValues.Record(op.Key, len(old.Value))
+	if err := c.checkEstimate(expected, sizegate.Weight(len(old.Value))); err != nil {
 		return kv.Result{Err: err}
 	}
 	if opkind.Of(op).Conditional() {
-		n.Eviction.Touch(op.Key)
+		c.Eviction.Touch(op.Key)
 	}
-	if op.Verb != kv.Update && cap(old.Value) > cap(sc.value) {
-		sc.value = old.Value[:0] // the store made it larger
+	if usesScratch && cap(old.Value) > cap(sc.value) {
+		sc.value = old.Value[:0] // The store has allocated a larger buffer.
 	}
 	if err := ctx.Err(); err != nil {
-		return kv.Result{Err: err} // nobody waits, and others may have written since
+		return kv.Result{Err: err} // The client has given up, and may already have sent a later write.
 	}
-	next, late := n.readingAbove(ctx, op.Key, &old, &err)
-	if late != nil {
-		return kv.Result{Err: late}
+
+	reading, err := c.readingAbove(ctx, op.Key, &old, &readErr)
+	if err != nil {
+		return kv.Result{Err: err}
 	}
-	e, result, do := n.evaluator.decide(op, &old, err, next, n.Clock.Now())
-	result.Receipt = kv.Receipt{N: 1, Need: 1, Ring: s.Version()}
-	if !do {
+	e, result, changed := c.evaluator.decide(op, &old, readErr, reading, c.Clock.Now())
+	result.Receipt = receiptAlone(s)
+	if !changed {
 		return result
 	}
-	n.LargeValues.Record(op.Key, len(e.Value))
+	c.LargeValues.Record(op.Key, len(e.Value))
 	sc.ops[0] = kv.Op{Verb: kv.Apply, Entry: e}
-	n.Replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
-	return concluded(result, &sc.results[0], e.Version, true)
+	c.Replica.Apply(ctx, s.Version(), sc.ops[:], sc.results[:])
+	return completeAlone(result, &sc.results[0], e.Version, true)
 }
 
 // readingAbove applies flushes to the result of a store's Get, and returns a clock reading above its
 // version, unless that is too far ahead for the clock to follow.
-func (n *Coordinator) readingAbove(ctx context.Context, key []byte, old *kv.Entry, getErr *error) (uint64, error) {
+func (c *Coordinator) readingAbove(ctx context.Context, key []byte, old *kv.Entry, readErr *error) (uint64, error) {
 	for {
-		next, err := n.Clock.Stamp(ctx, 1)
+		reading, err := c.Clock.Stamp(ctx, 1)
 		if err != nil {
 			return 0, err
 		}
-		n.Replica.AwaitFlush()
-		n.Replica.MaskFlushed(key, old, getErr)
-		if old.Version.Time < next {
-			return next, nil
+		c.Replica.AwaitFlush()
+		c.Replica.MaskFlushed(key, old, readErr)
+		if old.Version.Time < reading {
+			return reading, nil
 		}
-		if n.HLC.Observe(old.Version.Time); n.HLC.Last() < old.Version.Time {
-			return next, nil
+		c.HLC.Observe(old.Version.Time)
+		if c.HLC.Last() < old.Version.Time {
+			return reading, nil
 		}
 	}
 }
 
-// concluded completes the result of a write that was applied here alone. If this was also the only
-// replica when the write got its version, a newer flush was concurrent: the write counts as applied
-// just before it.
-func concluded(result kv.Result, held *kv.Result, wanted kv.Version, stampedAlone bool) kv.Result {
-	err := held.Err
-	if err == nil && held.Entry.Version != wanted && (held.Entry.Version.Written() || !stampedAlone) {
+// receiptAlone returns the receipt of an operation whose only replica has not answered.
+func receiptAlone(s *topology.State) kv.Receipt { return kv.Receipt{N: 1, Need: 1, Ring: s.Version()} }
+
+// completeAlone completes a write's result with the answer of its only replica. stampedAlone says that this
+// was also the only replica when the write got its version. A newer flush was then concurrent, so the write
+// counts as applied just before it.
+func completeAlone(result kv.Result, applied *kv.Result, version kv.Version, stampedAlone bool) kv.Result {
+	err := applied.Err
+	held := applied.Entry.Version
+	flushedConcurrently := stampedAlone && !held.Written()
+	if err == nil && held != version && !flushedConcurrently {
 		err = fmt.Errorf("%q: %w", result.Entry.Key, kv.ErrConflict)
 	}
 	if err != nil {
 		return kv.Result{Receipt: result.Receipt, Err: err}
 	}
-	result.Receipt.Answered, result.Receipt.Durable = 1, held.Receipt.Durable
+	result.Receipt.Answered = 1
+	result.Receipt.Durable = applied.Receipt.Durable
 	return result
 }

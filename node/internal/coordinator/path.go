@@ -1,0 +1,179 @@
+package coordinator
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// This file decides how an operation is run. It has no side effects.
+
+// path is a way to run one operation, or a run of several.
+type path uint8
+
+const (
+	// pathRefuse fails operations with peer.ErrStale, because this node is not a replica of their keys.
+	pathRefuse path = iota
+	// pathUnsupported fails an operation that needs a newer release, or a function that this node lacks.
+	pathUnsupported
+	// pathRead reads one key (get.go).
+	pathRead
+	// pathReadMany reads several keys with one call to each replica (getall.go).
+	pathReadMany
+	// pathAlone runs one write of any kind on the key's only replica (write_alone.go).
+	pathAlone
+	// pathQuorum runs writes that need a single round (write.go).
+	pathQuorum
+	// pathPaxos runs writes that depend on their keys' entries (conditional.go).
+	pathPaxos
+	// pathSeparate runs operations that cannot share any work concurrently, each on its own path.
+	pathSeparate
+)
+
+// arrival is how an operation has reached the coordinator. A run is a sequence of adjacent operations
+// of one call that share a path, and so wait for the store or the replicas only once.
+type arrival uint8
+
+const (
+	// throughOne means that it came through [Coordinator.One].
+	throughOne arrival = iota
+	// byItself means that it came through [Coordinator.All], and shares no work with other operations.
+	byItself
+	// inRun means that it came through [Coordinator.All], and is part of a run.
+	inRun
+)
+
+// pathFacts is everything on which an operation's path depends.
+type pathFacts struct {
+	kind          opkind.Kind
+	arrival       arrival
+	isReplica     bool // This node may coordinate the key.
+	isOnlyReplica bool // No other node holds the key under any live ring.
+	needsSeveral  bool // The operation asks for more than one replica.
+	lacksFunction bool // It is an Update whose function this node does not have.
+}
+
+// choosePath returns the path of an operation.
+func choosePath(f pathFacts) path {
+	isUnsupported := f.kind == opkind.Other || f.lacksFunction
+	isLocalUpdate := f.kind == opkind.Dependent && f.isOnlyReplica
+	switch {
+	case !f.isReplica:
+		return pathRefuse
+	case f.kind == opkind.Read && f.arrival == inRun:
+		return pathReadMany
+	case f.kind == opkind.Read:
+		return pathRead
+	case f.arrival == inRun && (isUnsupported || isLocalUpdate):
+		return pathSeparate
+	case isUnsupported:
+		return pathUnsupported
+	case f.kind == opkind.Barrier:
+		return pathPaxos
+	case f.kind == opkind.Create && f.arrival != throughOne: // A bulk load avoids Paxos; see opkind.Create.
+		return pathQuorum
+	case f.kind.Plain() && f.arrival == inRun: // Even a single replica then gets all entries in one call.
+		return pathQuorum
+	case f.isOnlyReplica && !f.needsSeveral:
+		return pathAlone
+	case f.kind.Plain():
+		return pathQuorum
+	}
+	return pathPaxos
+}
+
+// factsOf returns the facts about an operation under a ring state.
+func (c *Coordinator) factsOf(s *topology.State, op *kv.Op, arrival arrival) pathFacts {
+	partition := s.Ring.Partition(op.Key)
+	f := pathFacts{
+		kind:          opkind.Of(op),
+		arrival:       arrival,
+		isOnlyReplica: alone(s, partition),
+		needsSeveral:  op.Need > 1,
+		lacksFunction: c.evaluator.lacksFunction(op),
+	}
+	if arrival == throughOne {
+		f.isReplica = s.Coordinates(c.Self.ID, partition)
+	} else {
+		f.isReplica = s.Reads(c.Self.ID, partition)
+	}
+	return f
+}
+
+// alone reports whether this node is the only replica of a partition under all live rings.
+func alone(s *topology.State, partition int) bool {
+	replicas := s.Ring.Replicas(partition)
+	return len(s.Live) == 1 && len(replicas) == 1 && replicas[0] == s.Self
+}
+
+// allAlone reports whether this node is the only replica of all keys, and no operation asks for more.
+func allAlone(s *topology.State, ops []kv.Op) bool {
+	if len(s.Live) > 1 || s.Ring.Copies() > 1 {
+		return false
+	}
+	for i := range ops {
+		if ops[i].Need > 1 || !alone(s, s.Ring.Partition(ops[i].Key)) {
+			return false
+		}
+	}
+	return true
+}
+
+const (
+	// maxLockedKeys limits a run of writes that read their keys, so that slow replicas delay few other writes.
+	maxLockedKeys = 256
+	// maxSeparate limits a run on pathSeparate, whose operations each hold a value in memory.
+	maxSeparate = 16
+)
+
+// nextRun returns how many of the first operations run together, and their path.
+func (c *Coordinator) nextRun(s *topology.State, ops []kv.Op) (p path, length int) {
+	first := c.factsOf(s, &ops[0], inRun)
+	p = choosePath(first)
+	limit := len(ops)
+	needsDistinctKeys := false
+	switch {
+	case p == pathQuorum && first.kind != opkind.Blind:
+		limit = min(limit, maxLockedKeys)
+		needsDistinctKeys = true
+	case p == pathSeparate:
+		limit = min(limit, maxSeparate)
+		needsDistinctKeys = true
+	case p == pathPaxos:
+		limit = min(limit, caspaxos.MaxBatch)
+	}
+
+	for length = 1; length < limit; length++ {
+		next := c.factsOf(s, &ops[length], inRun)
+		differsInKind := p == pathQuorum && next.kind != first.kind
+		differsInNeed := p == pathPaxos && ops[length].Need != ops[0].Need
+		if choosePath(next) != p || differsInKind || differsInNeed {
+			break
+		}
+	}
+	if needsDistinctKeys {
+		length = distinctPrefix(ops[:length])
+	}
+	if length == 1 {
+		first.arrival = byItself
+		p = choosePath(first)
+	}
+	return p, length
+}
+
+// distinctPrefix returns how many of the first operations have different keys. A collision of two hashes
+// only makes it return fewer.
+func distinctPrefix(ops []kv.Op) int {
+	seen := make(map[uint64]struct{}, len(ops))
+	for i := range ops {
+		hash := xxhash.Sum64(ops[i].Key)
+		if _, again := seen[hash]; again {
+			return i
+		}
+		seen[hash] = struct{}{}
+	}
+	return len(ops)
+}
