@@ -58,7 +58,7 @@ SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
 sim: # all simulations and 100 more seeds of the search, on a deterministic runtime
 	@$(SIM) -search 100 -test $(call quoted,$(call given,TEST)) $(call SIM_SEEDS,1) $(if $(call given,TIMELINE),-timeline)
 
-sim-cover: # lists the statements of transactions, replicas and topology that the search never reaches
+sim-cover: # lists the statements of transactions, the coordinator, replicas and topology that the search never reaches
 	@mkdir -p bin
 	$(SIM) -test TestSearch $(call SIM_SEEDS,1000) -cover bin/unreached.txt
 

@@ -4,6 +4,9 @@
 // It promises that an error never looks like a success: a write that may or may
 // not have been stored says so, and a stream that breaks ends without its
 // last line. It decides nothing about data; package service does.
+//
+// A PUT of a key passes through routes.go (its path and permissions) and key.go, which parses it and calls
+// [service.Session.Do]. The comment of package internal/service has the next steps.
 package httpapi
 
 import (

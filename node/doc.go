@@ -1,5 +1,5 @@
-// Package node is one node of the cluster. It coordinates the operations on keys that it is a
-// replica of, and forwards all others to a node that is.
+// Package node is one node of the cluster. It routes each operation to a replica of its key, which then
+// coordinates it, and retries the operation if that is safe.
 //
 // It guarantees that
 //
@@ -7,18 +7,27 @@
 //   - a read returns the newest write that was acknowledged before it began, or a later one;
 //   - an unknown outcome is an error, never a missing key or a success.
 //
-// A request takes this path:
+// # The path of a PUT
 //
-//	Do ── ring: who holds the key ─┬─ this node: coordinate
-//	                               └─ another: peer.Client ⇒ Serve ── coordinate
+//  1. Package internal/service calls [Node.Do], or [Node.DoAll] for a batch (route.go).
+//  2. route.go chooses the coordinator: the key's first replica that is healthy. The write gets a ticket,
+//     by which its outcome can be found out later (ticket.go).
+//  3. If that replica is another node, package peer sends the write to its [Node.Serve] (serve.go).
+//  4. Package node/internal/coordinator gives the write a version, and sends it to all replicas. Its comment
+//     lists those steps.
+//  5. On each replica, package node/replica applies the entry to the [kv.Store]. The other nodes receive it
+//     through [Node.Serve] too.
+//  6. If the write has failed, dispatch.go retries it at another replica or under a newer ring. If its
+//     outcome is unknown, resolve.go first finds that out.
 //
-//	coordinate ── quorum: how many ─┬─ this node: replica ── kv.Store
-//	                                └─ others: peer.Client ⇒ Serve ── replica ── kv.Store
+// A read takes the same path, but this node coordinates it if it is any of the key's replicas.
 //
-// A write goes through route.go, coordinate.go, write.go, evaluate.go and replicate.go, and a read through
-// get.go and quorum_read.go after coordinate.go. Dependent writes go through conditional.go to internal/caspaxos.
-// Concurrent writes share a round (group.go). dispatch.go retries failed operations, once resolve.go has
-// shown that this is safe. compat.go has the fallbacks for older feature levels.
+// # The other files
+//
+//   - node.go assembles a node, and run.go runs it. Package topology describes how it joins and leaves the
+//     ring, and package maintenance how its replica is repaired.
+//   - transactions.go, watch.go, notify.go, observers.go, publish.go and question.go serve the layers above.
+//   - compat.go has the fallbacks for older feature levels.
 //
 // Everything else is in packages under internal: listing, keycount and flush (exported by keyspace.go),
 // bulk and seed (load.go), admin and recovery (admin.go), monitor (status.go), eviction and retention.

@@ -3,6 +3,9 @@
 //
 // A request passes through conn.go (dispatch), pipeline.go and sequence.go (ordering), the connection's
 // service.Session and retry.go (which errors clients may retry). table.go lists the server's own commands.
+//
+// For a SET, package command builds a write, and pipeline.go passes it to [service.Session.Start] together
+// with the operations of adjacent commands. The comment of package internal/service has the next steps.
 package redisapi
 
 import (

@@ -8,6 +8,9 @@
 //   - perform.go and results.go call the node, and memory.go accounts for what it returns.
 //   - observe.go reports requests to package top.
 //   - compat.go has the fallbacks for older feature levels, and for nodes that lack optional methods.
+//
+// A PUT enters through [Session.Do] (keys.go), and a SET through [Session.Start] (results.go). Both reach
+// perform.go, which calls [node.Node.Do] or [node.Node.DoAll]. The comment of package node has the next steps.
 package service
 
 import (

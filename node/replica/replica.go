@@ -1,5 +1,9 @@
-// Package replica is what a node does as a replica of a key: it reads and changes its own store
-// for whoever coordinates an operation, this node or another. [Replica] has the rules.
+// Package replica reads and changes a node's own store for the coordinator of an operation, which is this
+// node or another. [Replica] has the rules.
+//
+// A write arrives from package node/internal/coordinator at [Replica.Serve], which passes it to [Replica.Apply]
+// (replica.go). That rejects an entry from an outdated ring, below a promise (promise.go, floor.go) or below
+// the GC threshold (gc.go), and passes the others to [kv.Store.Apply]. The stores are the packages under kv.
 package replica
 
 import (
