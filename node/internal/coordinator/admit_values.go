@@ -13,7 +13,7 @@ import (
 // A write such as APPEND is small, but its coordinator holds the key's old and new values, and the
 // copies for the replicas. So writes of large values pass through Parts.LargeValues:
 //
-//  1. A write waits there for the last known sizes of its values, before it locks them.
+//  1. A write waits there for the last known sizes of its values, before it locks its keys.
 //  2. If it then reads much more than that, it unlocks the keys, and starts again with the sizes it has found.
 //  3. Replicas and reads do not use the gate, so a write that has passed it never waits for it.
 

@@ -56,3 +56,20 @@ func (o *OwnCopy) DistrustEnd() *time.Time { return o.until.Load() }
 
 // EndDistrust ends the distrust at once.
 func (o *OwnCopy) EndDistrust() { o.until.Store(nil) }
+
+// Resend replicates an Apply as if an earlier round had sent it under an older ring.
+func (c *Coordinator) Resend(ctx context.Context, op kv.Op) error {
+	a, err := c.admit(ctx, 0, 0)
+	if err != nil {
+		return err
+	}
+	defer a.release()
+	w := c.newBatchWrite(1)
+	defer w.free()
+	w.ops = append(w.ops, op)
+	w.indexes = append(w.indexes, 0)
+	w.markSent()
+	var results [1]kv.Result
+	w.apply(ctx, a, results[:])
+	return results[0].Err
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -112,7 +113,11 @@ func (w *batchWrite) planReplicas(s *topology.State, results []kv.Result) []topo
 			plan, err = topology.ReplicasOf(s, partition, need, w.c.Self.ID)
 		}
 		if err != nil {
-			results[w.indexes[i]] = kv.Result{Err: err}
+			result := kv.Result{Err: err}
+			if w.sent { // A replica may have stored it under the older ring.
+				result.Err = member.Unclear(err)
+			}
+			results[w.indexes[i]] = result
 			continue
 		}
 		plans = append(plans, plan)
@@ -183,7 +188,7 @@ func (w *batchWrite) replicate(ctx context.Context, s *topology.State, plans []t
 		}
 		result.Entry = kv.Entry{Version: w.ops[i].Version}
 		result.Existed = false
-		if novelty == notNew && errors.Is(err, kv.ErrFull) { // A replica may have stored it under the older ring.
+		if novelty == notNew && replica.Refuses(err) { // A replica may have stored it under the older ring.
 			result.Err = member.Unclear(err)
 		}
 		if votes := r.snapshot(i); votes.lostToContention() {

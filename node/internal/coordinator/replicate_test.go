@@ -1,0 +1,50 @@
+package coordinator_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/memorykv"
+	"github.com/thunderdb/thunderdb/node/internal/coordinator"
+)
+
+// rejectingStore rejects the keys "full" and "too large".
+type rejectingStore struct{ *memorykv.Store }
+
+func (s rejectingStore) Apply(ctx context.Context, entries []kv.Entry, applied []kv.Applied) error {
+	for i := range entries {
+		switch string(entries[i].Key) {
+		case "full":
+			return kv.ErrFull
+		case "too large":
+			return kv.ErrTooLarge
+		}
+	}
+	return s.Store.Apply(ctx, entries, applied)
+}
+
+// A replica of the older ring may have stored the first round's entry, whatever the newer ring says.
+func TestResentWriteIsNeverReportedAsCertainlyFailed(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	n := c.start("n1", rejectingStore{c.newStore()})
+	c.start("n2", rejectingStore{c.newStore()})
+	c.awaitRing(2)
+	for _, tt := range []struct {
+		key   string
+		need  int
+		cause error
+	}{
+		{"full", 0, kv.ErrFull},
+		{"too large", 1, kv.ErrTooLarge}, // With a need of 1, the round waits for both answers.
+		{"needs three replicas", 3, kv.ErrBadNeed},
+	} {
+		err := n.Resend(t.Context(), kv.Op{Verb: kv.Apply, Entry: entryAt(tt.key, 0), Need: tt.need})
+		if !coordinator.UnknownOutcome(err) || errors.Is(err, tt.cause) || !strings.Contains(err.Error(), tt.cause.Error()) {
+			t.Errorf("%s: got %v, want an unknown outcome that mentions %q", tt.key, err, tt.cause)
+		}
+	}
+}
