@@ -1,0 +1,75 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+)
+
+// This file exports internals to the tests that need a cluster. These import package node, so they
+// cannot be in this package.
+
+const GroupBytes = groupBytes
+
+var StripeOf = stripeOf
+
+// CountGrouped makes c increment count for each group of unconditional writes.
+func (c *Coordinator) CountGrouped(count *int) {
+	run := c.plainGroups.run
+	c.plainGroups.run = func(ctx context.Context, call *peer.Call) {
+		*count++
+		run(ctx, call)
+	}
+}
+
+// Restamp gives a key a new version.
+func (c *Coordinator) Restamp(ctx context.Context, key []byte) error {
+	return acceptors{c: c, s: c.Self.Keeper.State()}.restamp(ctx, key)
+}
+
+// Rewrite restamps an entry through a quorum that includes one of its holders.
+func (c *Coordinator) Rewrite(ctx context.Context, e *kv.Entry, holders quorum.Mask) error {
+	return c.rewrite(ctx, c.Self.Keeper.State(), e, holders)
+}
+
+// WriteWithoutRead runs a dependent write as if the local copy were missing, and takes no lock.
+func (c *Coordinator) WriteWithoutRead(ctx context.Context, op *kv.Op) kv.Result {
+	a, err := c.admit(ctx, 0, 0)
+	if err != nil {
+		return kv.Result{Err: err}
+	}
+	defer a.release()
+	// A barrier that any version satisfies forces the prepare round.
+	ops := []kv.Op{*op, {Verb: kv.Barrier, Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: 1}}}}
+	var results [2]kv.Result
+	c.proposer.Run(ctx, acceptors{c: c, s: a.s}, ops, results[:], noLocalCopy)
+	return results[0]
+}
+
+var Trusted = (*OwnCopy).trusted
+
+// DistrustEnd returns when the distrust ends. Each call of Distrust changes the pointer.
+func (o *OwnCopy) DistrustEnd() *time.Time { return o.until.Load() }
+
+// EndDistrust ends the distrust at once.
+func (o *OwnCopy) EndDistrust() { o.until.Store(nil) }
+
+// Resend replicates an Apply as if an earlier round had sent it under an older ring.
+func (c *Coordinator) Resend(ctx context.Context, op kv.Op) error {
+	a, err := c.admit(ctx, 0, 0)
+	if err != nil {
+		return err
+	}
+	defer a.release()
+	w := c.newBatchWrite(1)
+	defer w.free()
+	w.ops = append(w.ops, op)
+	w.indexes = append(w.indexes, 0)
+	w.markSent()
+	var results [1]kv.Result
+	w.apply(ctx, a, results[:])
+	return results[0].Err
+}

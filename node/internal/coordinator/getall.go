@@ -1,0 +1,214 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/eviction"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+const (
+	// maxIndividualReads limits the keys that are read individually for a call with limited memory, because
+	// the sizes of their values are unknown.
+	maxIndividualReads = 16
+	// batchReadPatience is how long the calls of a batchRead may take. The keys that lack answers are then
+	// read individually, which avoids slow replicas.
+	batchReadPatience = time.Second
+)
+
+// getAll reads many keys with one call to each replica. It reads a key individually if its answers differ or
+// are too few. The reads whose values exceed maxValueBytes fail with peer.ErrLater, unless that is 0.
+func (c *Coordinator) getAll(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result, maxValueBytes int) {
+	if allAlone(s, ops) {
+		c.Replica.Read(ctx, ops, results, maxValueBytes)
+		for i := range results {
+			c.Eviction.Touch(ops[i].Key)
+			e, receipt, err := foundAlone(s, results[i].Entry, results[i].Err)
+			results[i] = c.readResult(&ops[i], e, receipt, err)
+		}
+		return
+	}
+	b := c.newBatchRead(s, ops)
+	b.askReplicas(ctx, maxValueBytes)
+	now := c.Clock.Now()
+	individual := 0
+	inParallel(len(ops), func(i int) func() {
+		e, receipt, agreed := b.agreedEntry(i, now)
+		switch {
+		case b.postponed[i]:
+		case agreed:
+			results[i] = c.readResult(&ops[i], e, receipt, nil)
+			return nil
+		case maxValueBytes == 0 || individual < maxIndividualReads:
+			individual++
+			return func() { results[i] = c.get(ctx, s, &ops[i], nil) }
+		}
+		results[i] = kv.Result{Err: peer.ErrLater}
+		return nil
+	})
+}
+
+// readNewestOfAll returns each key's newest entry on a read quorum, without its value and without read
+// repair. It usually calls each replica once.
+func (c *Coordinator) readNewestOfAll(ctx context.Context, s *topology.State, reads []kv.Op) []kv.Result {
+	b := c.newBatchRead(s, reads)
+	b.askReplicas(ctx, 0)
+	results := make([]kv.Result, len(reads))
+	inParallel(len(reads), func(i int) func() {
+		if b.hasQuorum(i) {
+			results[i] = c.newestOf(b.answers[i])
+			return nil
+		}
+		return func() { results[i] = c.readNewest(ctx, s, &reads[i]) }
+	})
+	return results
+}
+
+// batchRead is a read of many keys. Its slices and its map are indexed by operation.
+type batchRead struct {
+	c         *Coordinator
+	s         *topology.State
+	ops       []kv.Op
+	plans     []topology.ReplicaPlan // A plan has no members if its key must be read individually.
+	answers   [][]quorum.Answer
+	postponed map[int]bool // These operations' values did not fit into a replica's reply.
+}
+
+func (c *Coordinator) newBatchRead(s *topology.State, ops []kv.Op) *batchRead {
+	return &batchRead{
+		c:         c,
+		s:         s,
+		ops:       ops,
+		plans:     make([]topology.ReplicaPlan, len(ops)),
+		answers:   make([][]quorum.Answer, len(ops)),
+		postponed: map[int]bool{},
+	}
+}
+
+// hasQuorum reports whether enough replicas have answered an operation.
+func (b *batchRead) hasQuorum(i int) bool {
+	return b.plans[i].Members != nil && len(b.answers[i]) >= b.plans[i].Read.Need
+}
+
+// askReplicas calls the replicas concurrently, and records their answers.
+func (b *batchRead) askReplicas(ctx context.Context, maxValueBytes int) {
+	ctx, cancel := context.WithTimeout(ctx, batchReadPatience)
+	defer cancel()
+	calls := b.callsByReplica()
+	var asking sync.WaitGroup
+	ask := func(mc *MemberCall) {
+		mc.Call.Lane = peer.ReplicaReads
+		mc.Call.Ring = b.s.Version()
+		mc.Call.Read = b.s.Read.Version()
+		mc.Call.Room = maxValueBytes
+		transport := b.c.Transport
+		if err := transport.callWith(ctx, transport.sender(b.s, mc.member), mc.member, &mc.Call); err != nil {
+			mc.indexes = nil // This marks the call as failed.
+		}
+	}
+	var own *MemberCall
+	for _, mc := range calls {
+		if mc.member.Storage == b.c.Self.ID {
+			own = mc
+		} else {
+			asking.Go(func() { ask(mc) })
+		}
+	}
+	if own != nil {
+		ask(own)
+	}
+	asking.Wait()
+
+	for _, mc := range calls {
+		if mc.indexes != nil { // A failed call is not freed, because a stalled store may still use it.
+			b.record(mc)
+			mc.Free()
+		}
+	}
+	for i := range b.ops {
+		b.c.discardObsolete(b.ops[i].Key, b.answers[i])
+	}
+}
+
+// record adds the results of one replica's call to the answers.
+func (b *batchRead) record(mc *MemberCall) {
+	for i, index := range mc.indexes {
+		r := &mc.Call.Results[i]
+		switch {
+		case errors.Is(r.Err, peer.ErrLater):
+			b.postponed[index] = true
+		case answered(r.Err):
+			answer := replica.AnswerOf(mc.replicas[i], r, opkind.WantsValue(&mc.Call.Ops[i]))
+			b.answers[index] = append(b.answers[index], answer)
+		}
+	}
+}
+
+// callsByReplica assigns each key to a read quorum, of which the first replica is asked for the value.
+func (b *batchRead) callsByReplica() (calls []*MemberCall) {
+	now := time.Now()
+	for i := range b.ops {
+		op := &b.ops[i]
+		plan, err := topology.ReplicasOf(b.s, b.s.Ring.Partition(op.Key), op.Need, b.c.Self.ID)
+		order, _ := b.c.Transport.readOrder(&plan, now)
+		if err != nil || len(order) < plan.Read.Need {
+			continue
+		}
+		b.plans[i] = plan
+		b.answers[i] = make([]quorum.Answer, 0, plan.Read.Need)
+		key := bytes.Clone(op.Key) // A late call may outlive the caller's bytes.
+		for rank, at := range order[:plan.Read.Need] {
+			read := opkind.NewRead(key, opkind.WantsValue(op) && rank == 0)
+			read.Version = b.c.Replica.Floor(key)
+			read.If = replicaCondition(op)
+			callOf(&calls, plan.Members[at]).add(i, at, &read)
+		}
+	}
+	return calls
+}
+
+// agreedEntry returns an operation's entry if the answers determine it and no repair is needed.
+func (b *batchRead) agreedEntry(i int, now int64) (_ kv.Entry, _ kv.Receipt, agreed bool) {
+	if !b.hasQuorum(i) {
+		return kv.Entry{}, kv.Receipt{}, false
+	}
+	op := &b.ops[i]
+	plan := &b.plans[i]
+	answers := b.answers[i]
+	receipt := kv.Receipt{N: plan.N, Need: plan.Read.Need, Answered: len(answers), Ring: b.s.Version()}
+	if slices.ContainsFunc(answers, eviction.IsFloor) {
+		isGone := b.c.Eviction.Verdict(op.Key, plan, answers) == evict.Gone
+		return kv.Entry{}, receipt, isGone
+	}
+	b.c.Eviction.ShareAccess(op.Key, plan, answers)
+	newest, holders := quorum.Newest(answers, now)
+	if newest < 0 {
+		return kv.Entry{}, receipt, true
+	}
+	if needsRepair(plan, holders) {
+		return kv.Entry{}, receipt, false
+	}
+	e := answers[newest].Entry
+	e.Key = op.Key
+	if e.Deleted || !opkind.WantsValue(op) {
+		return e, receipt, true
+	}
+	for _, answer := range answers {
+		if answer.Full && answer.Entry.Version == e.Version && !answer.Entry.Deleted {
+			e.Value = answer.Entry.Value
+			return e, receipt, true
+		}
+	}
+	return kv.Entry{}, receipt, false
+}
