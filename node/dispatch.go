@@ -153,7 +153,7 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 		_ = d.n.self.LearnFrom(ctx, refusal) // if that node has gone, the next try goes around it
 		d.refusals, d.failed = d.refusals+1, nil
 	}
-	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !coordinator.BackOff(ctx, d.retries) {
+	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !coordinator.BackOff(ctx, d.retries, 0) {
 		return nil
 	}
 	return d.keepOrder(sent, again)

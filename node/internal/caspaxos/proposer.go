@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -55,8 +56,8 @@ type Config struct {
 	// Evaluate returns the entry of version v that op makes of old, if it changes the key. It
 	// must be pure: it may run several times for one operation.
 	Evaluate func(op *kv.Op, old *kv.Entry, v kv.Version, now int64) (next kv.Entry, result kv.Result, changed bool)
-	// BackOff waits before a retry, and reports whether to make it.
-	BackOff func(ctx context.Context, retries int) bool
+	// BackOff waits before a retry, and reports whether to make it. round is the mean duration of the attempts so far.
+	BackOff func(ctx context.Context, retries int, round time.Duration) bool
 }
 
 // Proposer is safe for concurrent use, but concurrent batches with a key in common force each
@@ -83,10 +84,16 @@ func (p *Proposer) Run(ctx context.Context, replicas Replicas, ops []kv.Op, resu
 		b.plan(r)
 	}
 	b.read(ctx)
+	var busy time.Duration
 	for retries := 0; ; retries++ {
+		began := time.Now()
 		b.prepare(ctx)
 		b.accept(ctx)
-		if len(b.at(toPrepare)) == 0 || !p.cfg.BackOff(ctx, retries) {
+		if len(b.at(toPrepare)) == 0 {
+			return
+		}
+		busy += time.Since(began)
+		if !p.cfg.BackOff(ctx, retries, busy/time.Duration(retries+1)) {
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -59,7 +60,7 @@ func setUp(t *testing.T) (*acceptor, func(rounds string, ops ...kv.Op) []kv.Resu
 	a, clock := &acceptor{held: map[string]kv.Entry{}}, uint64(100)
 	p := New(Config{
 		Now:     func() int64 { return 0 },
-		BackOff: func(context.Context, int) bool { return true },
+		BackOff: func(context.Context, int, time.Duration) bool { return true },
 		Stamp: func(_ context.Context, above kv.Version) (kv.Version, error) {
 			clock = max(clock, above.Time) + 1
 			return kv.Version{Time: clock, Node: 1 << 32}, nil

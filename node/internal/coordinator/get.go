@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
@@ -58,28 +57,10 @@ func (c *Coordinator) get(ctx context.Context, s *topology.State, op *kv.Op, dst
 				err = cmp.Or(failed, err)
 			}
 		}
-		if !errors.Is(err, errOvertaken) || !BackOff(ctx, retries) {
+		if !errors.Is(err, errOvertaken) || !BackOff(ctx, retries, 0) {
 			return c.readResult(op, e, receipt, err)
 		}
 	}
-}
-
-const (
-	// maxRetries limits the retries of an operation that concurrent writes overtake.
-	maxRetries = 100
-	// backOffStep is how much the longest pause grows with each retry. The pauses add up to a quarter of a second.
-	backOffStep = 100 * time.Microsecond
-)
-
-// BackOff waits before the retry of an operation that a concurrent write has overtaken, and reports whether
-// to make it. The pause is random, or coordinators would keep overtaking each other like the duelling
-// proposers of Paxos.
-func BackOff(ctx context.Context, retries int) bool {
-	if retries >= maxRetries {
-		return false
-	}
-	time.Sleep(rand.N(1 + time.Duration(retries)*backOffStep))
-	return ctx.Err() == nil
 }
 
 // readResult returns the client's result for a read that has found e, or has failed with err.
