@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -68,13 +69,16 @@ type Options struct {
 	saveTime time.Duration
 	// syncTime bounds how long a store takes to sync a write. A crash meanwhile may lose the write.
 	syncTime time.Duration
-	// extend adds a layer to each process. It may change the node's configuration.
+	// nonBlocking makes the stores say that they never wait, as the memory store does. They must not hang or be slow then.
+	nonBlocking bool
+	// forgetAfter is how long a member may be down before it is removed. 0 means forever.
+	forgetAfter time.Duration
+	// extend adds a layer to each bareNode. It may change the node's configuration.
 	extend func(*life, *node.Config) layer
-	// redisConnections limits those of each process that extend gives a Redis port.
+	// assemble, unless it is nil, replaces the bareNode of each process. It sets the life's node.
+	assemble func(context.Context, *life, node.Config) (program, error)
+	// redisConnections limits those of each process that assemble creates.
 	redisConnections int
-	roster           bool // lets each Redis server reach the clients of the others
-	// sweeps makes each such process remove expired hash fields.
-	sweeps bool
 	// retain is txn.Config.Retain for each such process.
 	retain time.Duration
 }
@@ -105,6 +109,8 @@ type Cluster struct {
 	gossip  *gossip
 	running sync.WaitGroup // gossip, and the lives of all nodes
 	ledger  *Ledger
+	// saveTime is how many nanoseconds each store takes to save metadata. It starts as Options.saveTime.
+	saveTime atomic.Int64
 
 	mu      sync.Mutex // guards what follows
 	lives   map[string]*life
@@ -136,6 +142,7 @@ func New(t testing.TB, opts Options) *Cluster {
 		hangs:   make(map[string]*hang),
 		members: make(map[string]bool),
 	}
+	c.saveTime.Store(int64(opts.saveTime))
 	c.net.TransitAll(*opts.Transit)
 	c.gossip = newGossip(c.net, opts.Detect, opts.Seed)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -55,6 +55,7 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"slow links":            (*nemesis).slowLinks,
 	"full store":            (*nemesis).fillStore,
 	"hanging store":         (*nemesis).hangStore,
+	"slow metadata":         (*nemesis).slowMetadata,
 	damageFault:             (*nemesis).damagePartitions,
 	"clock skew":            (*nemesis).skewClock,
 	"join":                  (*nemesis).join,
@@ -183,14 +184,9 @@ func (n *nemesis) shutDown(victim string) repair {
 	l := n.life(victim)
 	delete(n.operator.running, victim)
 	n.running.Go(func() {
-		l.node.Stopping()
-		l.close()
-		l.stop()
+		l.program.shutDown()
 		<-l.done
-		if killed := l.clients.Err() != nil; !killed {
-			n.gossip.goodbye(l.pool, time.Now())
-			n.bury(l)
-		}
+		n.bury(l)
 	})
 	return repair{do: func() { n.crash(victim).do() }}
 }
@@ -306,6 +302,15 @@ func (n *nemesis) fillStore(victim string) repair {
 func (n *nemesis) hangStore(victim string) repair {
 	n.Hang(victim, n.dice.IntN(2) == 0)
 	return repair{do: func() { n.Unhang(victim) }}
+}
+
+// slowMetadata slows down the saves of the victim's ring state, votes and clock. Writes of entries stay fast.
+func (n *nemesis) slowMetadata(victim string) repair {
+	delay := oneOf(n.dice, 400*time.Millisecond, time.Second, 2500*time.Millisecond)
+	n.event("fault: the store of %s takes %v longer to save metadata", victim, delay)
+	store := n.life(victim).store
+	store.saveDelay.Store(int64(delay))
+	return repair{do: func() { store.saveDelay.Store(0) }}
 }
 
 // damagePartitions removes some partitions from a store, without a chance of salvage. The guarantees cover one damaged

@@ -57,6 +57,7 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 			defer w.stop()
 			workloads = append(workloads, w)
 		}
+		s.saveTime.Store(int64(s.plan.saveTime))
 		faults := newNemesis(s)
 		faults.run(s.plan.duration)
 
@@ -69,6 +70,7 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 		s.event("the faults are over")
 		s.operator.acted = time.Now()
 		s.operator.repair()
+		s.speedUpSaves()
 		for _, w := range workloads {
 			w.stop()
 		}
@@ -94,6 +96,15 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 	}
 }
 
+// speedUpSaves ends the plan's slow saves. They have lasted through the repair, so ring changes had to succeed despite them.
+func (s *search) speedUpSaves() {
+	if s.plan.saveTime > 0 {
+		s.event("metadata saves are fast again")
+		s.saveTime.Store(0)
+		s.operator.acted = time.Now()
+	}
+}
+
 // needSlowStores skips a test on the standard runtime. Replicas hold a mutex while their store syncs, and there
 // the fake clock stops when another goroutine waits for it.
 func needSlowStores(t *testing.T) {
@@ -106,13 +117,10 @@ func needSlowStores(t *testing.T) {
 func newSearch(t *testing.T, plan searchPlan) *search {
 	t.Helper()
 	t.Log(&plan)
-	c := &txnCluster{mayFill: slices.Contains(plan.faults, "full store") || plan.runs("eviction")}
+	o := prepareOperator(t, plan.options)
+	c := o.c
+	c.mayFill = slices.Contains(plan.faults, "full store") || plan.runs("eviction")
 	c.memory.Store(plan.workMemory)
-	opts := plan.options
-	opts.extend = c.newProcess
-	t.Cleanup(func() { c.checkMemoryReturned(t) }) // runs after the cluster has stopped all processes
-	o := prepareOperator(t, opts)
-	c.Cluster = o.c
 	c.event("%v", &plan)
 	probe := c.probeReadiness()
 	defer probe.stop()
@@ -130,8 +138,8 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 func (c *txnCluster) probeReadiness() *clients {
 	cs := c.newClients(nil, 4*time.Millisecond)
 	cs.repeat(0, func(_ *rand.Rand, name string) {
-		if p := c.process(name); p.Ready() == nil {
-			if err := p.substrate.Enabled(false); err != nil {
+		if p := c.process(name); p.Node.Ready() == nil {
+			if err := p.Substrate.Enabled(false); err != nil {
 				c.t.Errorf("%s is ready, but: %v", name, err)
 			}
 		}

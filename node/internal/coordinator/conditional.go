@@ -1,0 +1,218 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// This file connects package caspaxos to the node's clock, locks and replicas.
+
+func (c *Coordinator) newProposer() *caspaxos.Proposer {
+	return caspaxos.New(caspaxos.Config{
+		Now:      c.Clock.Now,
+		Evaluate: c.evaluator.evaluate,
+		BackOff:  BackOff,
+		Stamp:    c.newBallot,
+	})
+}
+
+// newBallot returns a version that is higher than above, and was never returned before.
+func (c *Coordinator) newBallot(ctx context.Context, above kv.Version) (kv.Version, error) {
+	c.HLC.Observe(above.Time)
+	reading, err := c.Clock.Stamp(ctx, 1)
+	return c.evaluator.versionAbove(reading, above), notSent(err)
+}
+
+const (
+	// batchValueBytes bounds the values that one batch evaluates, estimated by the local copies.
+	// Each replica's copy is in memory meanwhile, and each operation may return one.
+	batchValueBytes = 4 << 20
+	// unknownValueBytes is the estimate for a key whose local copy cannot be read.
+	unknownValueBytes = batchValueBytes / 16
+)
+
+// propose runs a prefix of ops as one Paxos batch, and returns its length, which is at least 1. All
+// operations have the same Need.
+func (c *Coordinator) propose(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) (count int) {
+	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, c.Self.ID)
+	if err == nil {
+		err = c.checkClock(a.s, ops)
+	}
+	if err == nil {
+		err = c.admitValues(ctx, ops, func(expected int) (err error) {
+			count, err = c.lockAndPropose(ctx, a, ops, results, expected)
+			return err
+		})
+	}
+	if err != nil {
+		kv.FailAll(results, notSent(err))
+		return len(ops)
+	}
+	return count
+}
+
+// lockAndPropose locks the keys, runs as many operations as fit into a batch, and returns their number.
+// After an error, none has run. expected is as in admitValues.
+func (c *Coordinator) lockAndPropose(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result, expected int) (int, error) {
+	unlock, err := c.locks.lockAll(ctx, ops)
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+	localCopy, count, largeBytes := c.localCopies(ctx, ops)
+	if err := c.checkEstimate(expected, largeBytes); err != nil {
+		return 0, err
+	}
+	c.extendTickets(ctx, a.from, ops[:count])
+	c.proposer.Run(ctx, acceptors{c: c, s: a.s}, ops[:count], results[:count], localCopy)
+	for i := range count {
+		redactFailure(&ops[i], &results[i])
+	}
+	return count, nil
+}
+
+// localCopies reads this node's copies of the keys. It also returns how many of ops fit into a batch, and
+// the size of the large values among those.
+func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy func(key []byte) kv.Entry, count, largeBytes int) {
+	index := make(map[string]int, len(ops))
+	reads := make([]kv.Op, 0, len(ops))
+	for i := range ops {
+		key := ops[i].Key
+		if _, seen := index[string(key)]; !seen {
+			index[string(key)] = len(reads)
+			reads = append(reads, opkind.NewRead(key, true))
+		}
+	}
+	found := make([]kv.Result, len(reads))
+	c.Replica.RecallWithin(ctx, reads, found, batchValueBytes)
+	for total := 0; count < len(ops) && total < batchValueBytes; count++ {
+		key := ops[count].Key
+		r := &found[index[string(key)]]
+		size := len(r.Entry.Value)
+		c.LargeValues.Record(key, size)
+		largeBytes += sizegate.Weight(size)
+		total += size
+		if !answered(r.Err) {
+			total += unknownValueBytes
+		}
+	}
+	localCopy = func(key []byte) kv.Entry { return found[index[string(key)]].Entry }
+	return localCopy, count, largeBytes
+}
+
+// acceptors is the replicas of all keys under one ring state.
+type acceptors struct {
+	c *Coordinator
+	s *topology.State
+	// survivors selects the quorums of [topology.ReplicaPlan.UseSurvivors]. It is only for restamp.
+	survivors bool
+	// holders, unless it is empty, is replicas of which every quorum must include one. It is only for
+	// rewrite, which would otherwise lose a write that fewer than a majority have acknowledged.
+	holders quorum.Mask
+}
+
+var _ caspaxos.Replicas = acceptors{}
+
+// restamp gives a key's entry a new version, which ends the promises to writers that have failed.
+// It does not lock the key, because a batch that holds the lock may be the reader that needs it.
+func (a acceptors) restamp(ctx context.Context, key []byte) error {
+	return a.barrier(ctx, key, kv.Version{})
+}
+
+// barrier gives a key's entry a new version, unless version is set and a majority holds at least that.
+func (a acceptors) barrier(ctx context.Context, key []byte, version kv.Version) error {
+	ops := []kv.Op{{Verb: kv.Barrier, Entry: kv.Entry{Key: key, Version: version}}}
+	var results [1]kv.Result
+	a.c.proposer.Run(ctx, a, ops, results[:], noLocalCopy)
+	err := results[0].Err
+	if errors.Is(err, kv.ErrConflict) {
+		return overtaken(err)
+	}
+	return err
+}
+
+func noLocalCopy([]byte) kv.Entry { return kv.Entry{} }
+
+// Read implements [caspaxos.Replicas].
+func (a acceptors) Read(ctx context.Context, ops []kv.Op) []kv.Result {
+	results := make([]kv.Result, len(ops))
+	if len(ops) == 1 {
+		results[0] = a.c.get(ctx, a.s, &ops[0], nil)
+	} else {
+		a.c.getAll(ctx, a.s, ops, results, 0)
+	}
+	for i := range results {
+		results[i].Err = notSent(results[i].Err)
+	}
+	return results
+}
+
+// Prepare implements [caspaxos.Replicas].
+func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
+	r := a.runRound(ctx, ops, notNew)
+	return &promises{round: r, found: make([]preparedEntry, len(ops))}
+}
+
+// Accept implements [caspaxos.Replicas].
+func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
+	if !a.c.exactlyOnce() {
+		for i := range ops {
+			ops[i].Tag = nil // Older replicas cannot decode a trace.
+		}
+	}
+	r := a.runRound(ctx, ops, newWrites) // Each proposal has a new version.
+	results := make([]kv.Result, len(ops))
+	anyFailed := false
+	for i := range results {
+		results[i].Receipt, results[i].Err = r.outcome(ctx, i)
+		if results[i].Err != nil {
+			anyFailed = true
+		}
+	}
+	if !anyFailed {
+		return results
+	}
+	r.awaitStragglers(ctx) // Their answers may prove that no replica has stored a proposal.
+	for i := range results {
+		votes := r.snapshot(i)
+		results[i].Err = votes.proposalError(results[i].Err)
+	}
+	return results
+}
+
+// runRound runs a round on the acceptors, and returns it once it is decided or ctx is done.
+func (a acceptors) runRound(ctx context.Context, ops []kv.Op, novelty novelty) *round {
+	plans := make([]topology.ReplicaPlan, len(ops))
+	for i := range ops {
+		plans[i] = a.planOf(&ops[i])
+	}
+	r := a.c.newRound(a.s, ops, plans, 0)
+	r.run(ctx, novelty)
+	return r
+}
+
+// planOf returns an operation's replicas. It needs a majority of them, or as many as it asks for if that is more.
+func (a acceptors) planOf(op *kv.Op) topology.ReplicaPlan {
+	plan := a.c.majorityPlan(a.s, op.Key)
+	if op.Need != 0 {
+		asked, _ := topology.ReplicasOf(a.s, a.s.Ring.Partition(op.Key), op.Need, a.c.Self.ID) // propose has checked Need.
+		for i := range asked.Write {
+			plan.Write[i].Need = max(plan.Write[i].Need, asked.Write[i].Need)
+		}
+	}
+	if a.survivors {
+		plan.UseSurvivors(a.s)
+	}
+	if a.holders != 0 {
+		plan.Write = slices.Insert(plan.Write, 0, quorum.Group{Of: a.holders, Need: 1})
+	}
+	return plan
+}

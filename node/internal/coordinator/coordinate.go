@@ -1,0 +1,195 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+)
+
+// Origin says where a call comes from.
+type Origin uint8
+
+const (
+	// Local is a call from a client of this node.
+	Local Origin = iota
+	// Forwarded is a call from another node.
+	Forwarded
+)
+
+// One runs a call of one operation for a client of this node, and fills its result. s is the ring state by
+// which this node was chosen. A value that is read from the local store is appended to dst[:0].
+func (c *Coordinator) One(ctx context.Context, s *topology.State, call *peer.Call, dst []byte) {
+	if groupable(s, call.Ops) && s.Confirmed {
+		c.runInGroup(ctx, call, Local)
+		return
+	}
+	a, err := c.admit(ctx, call.Ring, call.Read)
+	if err != nil {
+		call.Results[0] = kv.Result{Err: notSent(err)}
+		return
+	}
+	defer a.release()
+	p := choosePath(c.factsOf(a.s, &call.Ops[0], throughOne))
+	c.runOnPath(ctx, a, p, call.Ops, call.Results, dst)
+}
+
+// All runs the operations of a call, in order for each key, and fills their results. s is this node's ring
+// state, which may be nil.
+//
+// If this node is not a replica of a key, that operation and all later ones fail with peer.ErrStale. Those
+// whose values exceed the call's Room fail with peer.ErrLater.
+func (c *Coordinator) All(ctx context.Context, s *topology.State, call *peer.Call, origin Origin) {
+	if s != nil && groupable(s, call.Ops) {
+		c.runInGroup(ctx, call, origin)
+		return
+	}
+	c.runCall(ctx, call)
+}
+
+// runInGroup runs a groupable call together with concurrent ones of its kind.
+func (c *Coordinator) runInGroup(ctx context.Context, call *peer.Call, origin Origin) {
+	switch {
+	case opkind.Of(&call.Ops[0]) == opkind.Dependent:
+		c.dependentGroups.do(ctx, call)
+	case origin == Forwarded: // The sender's lane has already gathered these writes.
+		c.runCall(ctx, call)
+	default:
+		c.plainGroups.do(ctx, call)
+	}
+}
+
+// runCall admits a call or a group, and runs its operations, one run after the other.
+func (c *Coordinator) runCall(ctx context.Context, call *peer.Call) {
+	a, err := c.admit(ctx, call.Ring, call.Read)
+	if errors.Is(err, member.ErrNotReady) { // The peer protocol lacks this error, and another replica may be ready.
+		err = fmt.Errorf("%s: %w: %w", c.Self.Name, peer.ErrUnavailable, err)
+	}
+	if err != nil {
+		kv.FailAll(call.Results, notSent(err))
+		return
+	}
+	defer a.release()
+	a.maxValueBytes = call.Room
+	a.from = call.From
+
+	returned := 0 // It counts the bytes that writes have returned. Reads limit their own.
+	for next := 0; next < len(call.Ops); {
+		p, length := c.nextRun(a.s, call.Ops[next:])
+		results := call.Results[next : next+length]
+		length = c.runOnPath(ctx, a, p, call.Ops[next:next+length], results, nil)
+		results = results[:length]
+		next += length
+
+		if p != pathRead && p != pathReadMany {
+			for i := range results {
+				returned += len(results[i].Entry.Value)
+			}
+		}
+		stop := FirstStale(results)
+		if stop == nil && a.maxValueBytes > 0 && returned >= a.maxValueBytes {
+			stop = peer.ErrLater
+		}
+		if stop != nil {
+			kv.FailAll(call.Results[next:], stop)
+			return
+		}
+	}
+}
+
+// runOnPath runs the operations for which a path was chosen. It returns how many of them it has run, which
+// is all of them unless their values exceed a Paxos batch. dst is as in One.
+func (c *Coordinator) runOnPath(ctx context.Context, a *admission, p path, ops []kv.Op, results []kv.Result, dst []byte) int {
+	switch p {
+	case pathRefuse:
+		kv.FailAll(results, replica.Stale(c.Self.Name, a.s))
+	case pathUnsupported:
+		results[0] = kv.Result{Err: c.unsupported(&ops[0])}
+	case pathRead:
+		results[0] = c.get(ctx, a.s, &ops[0], dst)
+	case pathReadMany:
+		c.getAll(ctx, a.s, ops, results, a.maxValueBytes)
+	case pathAlone:
+		results[0] = c.writeAlone(ctx, a.s, &ops[0])
+	case pathQuorum:
+		c.writeAll(ctx, a, ops, results)
+	case pathPaxos:
+		return c.propose(ctx, a, ops, results)
+	case pathSeparate:
+		c.runSeparately(ctx, a, ops, results)
+	}
+	return len(ops)
+}
+
+// runSeparately runs operations on distinct keys concurrently.
+func (c *Coordinator) runSeparately(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
+	inParallel(len(ops), func(i int) func() {
+		return func() {
+			p := choosePath(c.factsOf(a.s, &ops[i], byItself))
+			c.runOnPath(ctx, a, p, ops[i:i+1], results[i:i+1], nil)
+		}
+	})
+}
+
+// unsupported returns the error of an operation on pathUnsupported.
+func (c *Coordinator) unsupported(op *kv.Op) error {
+	if op.Verb == kv.Update {
+		return c.Self.Unsupported(fmt.Sprintf("the function %q", op.Change.Func))
+	}
+	return c.Self.Unsupported(fmt.Sprintf("operation %d", op.Verb))
+}
+
+// admission holds the ring state of a call. The node acknowledges no newer ring until it is released.
+type admission struct {
+	s             *topology.State
+	maxValueBytes int    // It is the call's Room, which limits the values in its results. 0 means no limit.
+	from          string // It names the node that has forwarded the call, or is "".
+}
+
+// admit waits until this node knows the sender's ring versions, and returns an admission that the caller
+// must release. The error is member.ErrNotReady or peer.ErrUnavailable.
+func (c *Coordinator) admit(ctx context.Context, newestRing, readRing uint64) (*admission, error) {
+	if err := c.Replica.AwaitRing(ctx, newestRing, readRing); err != nil {
+		_, notReady := c.Self.State()
+		return nil, cmp.Or(notReady, err)
+	}
+	return &admission{s: c.Self.Keeper.Acquire()}, nil
+}
+
+func (a *admission) release() { a.s.Release() }
+
+// majorityPlan returns the replicas of a key at the default consistency, which every ring can provide.
+func (c *Coordinator) majorityPlan(s *topology.State, key []byte) topology.ReplicaPlan {
+	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(key), 0, c.Self.ID)
+	return plan
+}
+
+// maxParallel limits the goroutines of one inParallel.
+const maxParallel = 64
+
+// inParallel calls task for 0 to n-1 in order, runs the functions that it returns concurrently, and waits
+// for them. task returns nil if there is nothing to run.
+func inParallel(n int, task func(i int) func()) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, maxParallel)
+	for i := range n {
+		run := task(i)
+		if run == nil {
+			continue
+		}
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			run()
+		})
+	}
+	running.Wait()
+}
