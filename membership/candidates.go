@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 )
 
 // A candidate is a node that announces NodeMeta.Founding. It creates a cluster on its own, and may crash or be cut
@@ -14,7 +16,7 @@ import (
 //     exchange carries its metadata, so those seeds know that it is one.
 //  2. A node that knows no cluster waits for a candidate that has fallen silent, until that is back or a seed
 //     names a cluster. A candidate without a durable store may never return under its name, so the wait for it
-//     ends after twice Timing.Dead.
+//     ends after twice Timing.Dead. A node that has given up joining a cluster waits for its members likewise.
 //  3. A node that waits does not offer itself as a seed, so it is not part of the majority of a node that has
 //     started since.
 //
@@ -35,6 +37,16 @@ type candidate struct {
 	since   time.Time
 }
 
+// await starts to wait for nodes that the previous pool has known. It is called before update.
+func (c *candidates) await(nodes []awaited.Node, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.silent = make(map[string]candidate)
+	for _, n := range nodes {
+		c.silent[n.Name] = candidate{durable: n.Durable, since: now}
+	}
+}
+
 // update records this node's metadata and the state of the other nodes.
 func (c *candidates) update(own *NodeMeta, others []Node, now time.Time) {
 	c.mu.Lock()
@@ -46,7 +58,7 @@ func (c *candidates) update(own *NodeMeta, others []Node, now time.Time) {
 		c.ownSince = now
 	}
 	if own.Cluster != "" {
-		c.silent = nil
+		clear(c.silent)
 		return
 	}
 	for i := range others {
@@ -56,16 +68,13 @@ func (c *candidates) update(own *NodeMeta, others []Node, now time.Time) {
 		case !isSilent || !n.Founding:
 			delete(c.silent, n.Name)
 		case c.silent[n.Name].boot != n.Boot:
-			if c.silent == nil {
-				c.silent = make(map[string]candidate)
-			}
 			c.silent[n.Name] = candidate{boot: n.Boot, durable: n.Lasts, since: now}
 		}
 	}
 }
 
-// awaited returns the sorted names of the candidates that this node waits for by rule 2.
-func (c *candidates) awaited(timing *Timing, now time.Time) []string {
+// missing returns the sorted names of the candidates that this node waits for by rule 2.
+func (c *candidates) missing(timing *Timing, now time.Time) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.silent, func(_ string, n candidate) bool { return !n.durable && now.Sub(n.since) > 2*timing.Dead })

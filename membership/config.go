@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
+	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 )
 
 // DefaultPort is the gossip port of a seed that is given without one.
@@ -68,6 +69,8 @@ type Config struct {
 	Logger hclog.Logger
 	Timing Timing
 
+	// awaitedSetting passes on what the node's previous pool was waiting for.
+	awaitedSetting
 	// lose, in tests, says which packets and connections to addr are lost.
 	lose func(addr string, packet bool) bool
 	// networkSetting lets simulations replace the operating system's network.
@@ -76,7 +79,10 @@ type Config struct {
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
-type networkSetting = gossipnet.Setting
+type (
+	networkSetting = gossipnet.Setting
+	awaitedSetting = awaited.Setting
+)
 
 // Timing is how fast things happen. The zero values are for a local network: a
 // killed node is seen to be down 2 to 4 s later in a pool of up to four, and at

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 )
 
 // Pool is this node's place in the gossip pool, and its view of it. Its
@@ -93,6 +94,7 @@ func New(cfg Config) (*Pool, error) {
 		changed:   make(chan struct{}, 1),
 		announced: make(chan struct{}, 1),
 	}
+	p.candidates.await(awaited.Of(&cfg), time.Now())
 	p.claims.changed = make(chan struct{}, 1)
 	p.self.Store(&words{facts: cfg.Facts, encoded: encoded})
 	p.net, err = listen(&cfg, log, gate{

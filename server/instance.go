@@ -91,11 +91,13 @@ func (i *instance) listen() (err error) {
 	if err := i.chooseAddresses(); err != nil {
 		return err
 	}
-	i.pool, err = membership.New(membership.Config{
-		Name: i.Name, Listen: i.bound.gossip.String(), Seeds: i.join.Seeds,
+	poolCfg := membership.Config{
+		Name: i.Name, Listen: i.bound.gossip.String(),
 		Advertise: i.announced.gossip.Addr().String(), AdvertisePort: i.announced.gossip.Port(),
 		Known: &i.known, Facts: i.facts(), Keys: &i.secret.gossip, Identify: i.identify, Cut: i.Cut, Logger: i.Logger.Named("membership"),
-	})
+	}
+	i.join.ConfigurePool(&poolCfg)
+	i.pool, err = membership.New(poolCfg)
 	if cannot := (*net.OpError)(nil); errors.As(err, &cannot) {
 		return i.listenFault("Gossip", i.Listen.Gossip, cannot)
 	}
@@ -137,12 +139,10 @@ func (i *instance) fixedGossipAddr() netip.AddrPort {
 
 // facts returns what this node says of itself by gossip.
 func (i *instance) facts() membership.NodeMeta {
-	facts := membership.NodeMeta{
+	return membership.NodeMeta{
 		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer,
 		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
 	}
-	i.join.Announce(&facts)
-	return facts
 }
 
 // identify asks the node behind a peer address who it is.

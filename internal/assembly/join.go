@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -42,6 +43,9 @@ type Join struct {
 	// Cluster is the ID of the cluster that an earlier process belonged to, or empty. The node joins no other
 	// cluster, and creates none.
 	Cluster string
+	// Awaited holds the members of a cluster that an earlier process could not join. The node creates no cluster
+	// while it waits for them; see membership/candidates.go.
+	Awaited []awaited.Node
 }
 
 // MayBootstrap reports whether the node may create a cluster.
@@ -59,6 +63,13 @@ func (j *Join) DependsOnCalls(own netip.AddrPort, resolved []netip.AddrPort) boo
 	allResolved := len(resolved) >= len(j.Seeds)
 	hasOtherSeed := slices.ContainsFunc(resolved, func(seed netip.AddrPort) bool { return seed != own })
 	return allResolved && !hasOtherSeed
+}
+
+// ConfigurePool sets the fields of a gossip pool's configuration that follow from j.
+func (j *Join) ConfigurePool(cfg *membership.Config) {
+	cfg.Seeds = j.Seeds
+	j.Announce(&cfg.Facts)
+	awaited.Set(cfg, j.Awaited)
 }
 
 // Announce adds what the other nodes must know before they admit this one to its gossip metadata.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -28,6 +29,8 @@ type Exit struct {
 	Unused bool
 	// Known holds the gossip addresses of the other nodes that the node knows.
 	Known []string
+	// MembersDown holds those of them that are members and down.
+	MembersDown []awaited.Node
 	// Caller is the gossip address of the member that has called this node, or empty; see membership/call.go.
 	Caller string
 }
@@ -97,12 +100,15 @@ func sameCluster(join Join, exit Exit) Join {
 
 // anyCluster returns the Join of a node that has lost contact with the cluster that it was joining. If that cluster
 // has called the node, its members may be behind a network partition. So they become the node's seeds, and it creates
-// a cluster only if a majority of them has restarted empty too.
+// a cluster only if a majority of them has restarted empty too. Otherwise it waits for them, because they may
+// have only just created the cluster, and so be a minority of its seeds.
 func anyCluster(join Join, exit Exit) Join {
 	join.Cluster = ""
 	if exit.Caller == "" {
+		join.Awaited = exit.MembersDown
 		return join
 	}
+	join.Awaited = nil
 	join.Bootstrap = join.MayBootstrap()
 	join.Seeds = addSeeds(join.Seeds, exit.Known...)
 	join.Seeds = addSeeds(join.Seeds, exit.Caller)
@@ -132,6 +138,9 @@ func (p *Process) Exit(err error) Exit {
 	for _, n := range view.Nodes() {
 		if n.Name != p.Node.Name() && n.Gossip != "" {
 			exit.Known = append(exit.Known, n.Gossip)
+		}
+		if n.Member && n.Status == membership.Down {
+			exit.MembersDown = append(exit.MembersDown, awaited.Node{Name: n.Name, Durable: n.Lasts})
 		}
 	}
 	return exit

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -39,6 +40,11 @@ func TestDecideRestarts(t *testing.T) {
 			Join{Seeds: []string{"a"}, Cluster: "c1"},
 			member(node.ErrForsaken),
 			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}}},
+		},
+		"the members may return": {
+			Join{Seeds: []string{"a"}, Bootstrap: true},
+			Exit{Err: node.ErrForsaken, MembersDown: []awaited.Node{{Name: "n1"}}},
+			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}, Bootstrap: true, Awaited: []awaited.Node{{Name: "n1"}}}},
 		},
 		"the cluster that has called is unreachable": {
 			Join{Seedless: true},

@@ -73,7 +73,7 @@ func (k *Keeper) whyNotFounder(self *membership.Node, view *membership.View) err
 		return &Unfounded{"a cluster expects a member at this address, which may be this node", "Wait a few seconds"}
 	case len(candidates) > 0 && !recovers:
 		return &Unfounded{
-			"a node that was about to bootstrap a cluster is unreachable, and may have done so; missing: " + strings.Join(candidates, ", "),
+			"a node that may have bootstrapped a cluster is unreachable; missing: " + strings.Join(candidates, ", "),
 			"Start it, or check the network. If it is permanently gone, restart the other nodes to create a new cluster",
 		}
 	case onlyOwnSeed && len(view.Foreign()) > 0:

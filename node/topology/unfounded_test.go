@@ -117,7 +117,7 @@ func TestBootstrapWaitsForASilentCandidate(t *testing.T) {
 	network := view.Network()
 	network.SilentCandidates = []string{"n0"}
 	k := &Keeper{cfg: Config{Name: "n1", Founder: true, Expect: 3}}
-	wantUnfounded(t, k.unfounded(self, view.WithNetwork(network)), "may have done so; missing: n0")
+	wantUnfounded(t, k.unfounded(self, view.WithNetwork(network)), "is unreachable; missing: n0")
 }
 
 func TestBootstrapNeedsAMajorityOfConfirmedSeeds(t *testing.T) {

@@ -18,7 +18,7 @@ type Gossip struct {
 	AwaitsCall bool
 	// Caller is the gossip address of the member whose call this node has followed, or "".
 	Caller string
-	// SilentCandidates names the nodes that fell silent while they were about to create a cluster.
+	// SilentCandidates names the unreachable nodes that may have created a cluster, or belong to one.
 	SilentCandidates []string
 	// Unconfirmed holds the addresses of the seeds that may not know yet that this node is about to create a cluster.
 	Unconfirmed []string
