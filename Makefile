@@ -55,7 +55,7 @@ given = $(if $(filter command line,$(origin $(1))),$($(1)))
 quoted = '$(subst ','\'',$(1))'
 SIM = $(GO) run ./internal/tool/sim
 SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
-sim: # all simulations and 100 more seeds of the search, on a deterministic runtime
+sim: # all simulations and 100 more seeds of each search, on a deterministic runtime
 	@$(SIM) -search 100 -test $(call quoted,$(call given,TEST)) $(call SIM_SEEDS,1) $(if $(call given,TIMELINE),-timeline)
 
 sim-cover: # lists the statements of transactions, the coordinator, replicas and topology that the search never reaches
@@ -120,9 +120,10 @@ soak: # all of SOAK_PARTS, one after the other, even if one fails
 	$(MAKE) --no-print-directory -j1 -k $(SOAK_PARTS)
 
 SOAK_LIMIT = -count 1 -timeout 55m
-soak-search: # new seeds of the search
+soak-search: # new seeds of the searches
 	$(SIM) -test TestSearch -seed random -seeds 5000
 	$(SIM) -test TestSearchWithDamage -seed random -seeds 1000
+	$(SIM) -test TestFormationSearch -seed random -seeds 2000
 
 soak-replay: # new seeds of all simulations, each run twice
 	$(SIM) -seed random -seeds 5 -recheck 1

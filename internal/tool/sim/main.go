@@ -16,10 +16,13 @@ import (
 )
 
 // packages are those that contain simulations.
-var packages = []string{"./node/nodetest", "./node/topology", "./internal/model/txnmodel"}
+var packages = []string{"./node/nodetest", "./node/topology", "./internal/model/txnmodel", "./internal/assembly/formation"}
 
-// searchTest is the simulation that draws its cluster, load and faults from the seed.
-const searchTest = "TestSearch"
+// The searches are the simulations that draw their cluster and faults from the seed.
+const (
+	searchTest          = "TestSearch"
+	formationSearchTest = "TestFormationSearch"
+)
 
 // options are the command's flags.
 type options struct {
@@ -39,7 +42,7 @@ func main() {
 	flag.StringVar(&o.test, "test", "", "run only the simulation with this `name`, and those below it")
 	flag.StringVar(&o.seed, "seed", "", "the first seed: a `number` or random (default: each simulation's fixed seed)")
 	flag.IntVar(&o.seeds, "seeds", 1, "how many consecutive seeds each simulation runs")
-	flag.IntVar(&o.search, "search", 0, "without -test, how many more seeds "+searchTest+" runs")
+	flag.IntVar(&o.search, "search", 0, "without -test, how many more seeds "+searchTest+" and "+formationSearchTest+" run")
 	flag.IntVar(&o.recheck, "recheck", 20, "repeat every `n`th run, and fail unless it sends the same packets")
 	flag.IntVar(&o.parallel, "parallel", runtime.NumCPU(), "how many simulations run at once")
 	flag.IntVar(&o.failures, "failures", 10, "stop after this many failures")
@@ -115,7 +118,8 @@ func plan(found []run, o options) []run {
 			r.seed, _ = strconv.ParseUint(o.seed, 10, 64) // validate has checked it
 		}
 		count := o.seeds
-		if o.test == "" && r.test == searchTest {
+		isSearch := r.test == searchTest || r.test == formationSearchTest
+		if o.test == "" && isSearch {
 			count += o.search
 		}
 		for range count {

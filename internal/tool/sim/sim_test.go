@@ -55,6 +55,13 @@ func TestPlanAddsSeedsOfTheSearchAndRepeatsSomeRuns(t *testing.T) {
 	}
 }
 
+func TestPlanAddsSeedsOfTheFormationSearch(t *testing.T) {
+	t.Parallel()
+	if got := plan([]run{{test: formationSearchTest}}, options{seeds: 1, search: 2, recheck: 9}); len(got) != 3 {
+		t.Errorf("got %+v, want three runs", got)
+	}
+}
+
 func TestARunThatDiffersDoesNotReplay(t *testing.T) {
 	t.Parallel()
 	first := outcome{packets: "2, hash 01"}
