@@ -19,7 +19,7 @@ import (
 //  5. It may also create one if the earlier cluster still consists of its creator, and another node has restarted
 //     since, and so forgotten to wait for that (docs/networks.md).
 //
-// A run is skipped after a split by rules 3 to 5, because only an operator can repair that.
+// A run ends early after a split by rules 3 to 5, because only an operator can repair that.
 
 // listenTime is how long a node without seeds listens for its cluster.
 const listenTime = 2 * time.Second

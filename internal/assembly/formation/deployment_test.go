@@ -41,6 +41,9 @@ func nodeIP(node, changes int) netip.Addr {
 	return netip.AddrFrom4([4]byte{192, 0, 2, byte(10*changes + node)})
 }
 
+// hasFirstNode reports whether n1 has no seeds.
+func (d deployment) hasFirstNode() bool { return d == firstNode || d == firstNodeChain }
+
 // join returns the flags of a node in a cluster of the given size.
 func (d deployment) join(node, size int) assembly.Join {
 	var seedNames, seedIPs []string
@@ -50,7 +53,7 @@ func (d deployment) join(node, size int) assembly.Join {
 	}
 	isSeed := node <= len(seedNames)
 	switch {
-	case node == 1 && (d == firstNode || d == firstNodeChain):
+	case node == 1 && d.hasFirstNode():
 		return assembly.Join{}
 	case d == firstNode:
 		return assembly.Join{Seeds: seedIPs[:1]}

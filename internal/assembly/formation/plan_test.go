@@ -62,6 +62,10 @@ func drawPlan(seed uint64) plan {
 	for range oneOf(random, 1, 1, 2) {
 		p.rounds = append(p.rounds, drawFaults(random, oneOf(random, 1, 1, 1, 2, 3), len(p.nodes), oneOf(random, 100*ms, 5*time.Second)))
 	}
+	if p.deployment.hasFirstNode() { // Only such a node depends on calls to find its cluster again.
+		restart := fault{kind: oneOf(random, diskLoss, terminate), node: 1, at: upTo(random, 3*time.Second), lasts: upTo(random, time.Second, 15*time.Second)}
+		p.rounds = append(p.rounds, []fault{restart})
+	}
 	return p
 }
 
