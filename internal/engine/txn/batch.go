@@ -32,8 +32,6 @@ type batch struct {
 	running time.Duration
 	// contended has the keys that changed under the batch. They are claimed even for reading.
 	contended map[string]bool
-	// newestEpoch is the highest among the claims that the batch has read.
-	newestEpoch uint64
 	// readBytes is the size of the values that it has fetched, and absent has the pages that it has found missing.
 	readBytes int
 	absent    []*cache.Page
@@ -129,7 +127,7 @@ func (b *batch) try(ctx context.Context) (succeeded bool, err error) {
 	if ctx.Err() != nil {
 		return false, format.ErrStopped
 	}
-	if b.newestEpoch > e.journal.Epoch {
+	if b.usesSuccessorsKey() {
 		return false, journal.ErrDeposed
 	}
 
@@ -263,6 +261,12 @@ func (b *batch) serve(ctx context.Context, t turn, mayMiss bool, missed []turn) 
 	}
 	b.serveWaiters(ctx, b.appendWoken(nil, tx, r))
 	return missed
+}
+
+// usesSuccessorsKey reports whether a newer executor has claimed one of the attempt's keys, whether a batch or a
+// background run has read it. That executor would take a new claim for a blind write, and discard its commits of the key.
+func (b *batch) usesSuccessorsKey() bool {
+	return slices.ContainsFunc(b.keys, func(k *cache.Key) bool { return k.FoundEpoch > b.e.journal.Epoch })
 }
 
 // overdue reports whether the attempt has taken too long to be valid.

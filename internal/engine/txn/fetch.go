@@ -73,7 +73,6 @@ func (b *batch) fetchedKey(name []byte, r *kv.Result) {
 	}
 	k.Fetched = b.cache.Batch
 	b.cache.AddKey(k)
-	b.newestEpoch = max(b.newestEpoch, found.ID.Epoch)
 }
 
 func (b *batch) fetchedPage(name []byte, r *kv.Result) {

@@ -115,7 +115,7 @@ func (m *model) fetch(s *state, i int, op Op) (missing bool) {
 func (m *model) fetchKey(s state, i, k int) {
 	switch x := &s.executors[i]; {
 	case x.keys[k].flushing != 0 && m.Weakness != ReadDuringRelease: // the stored claim may still wrap the old value
-	case s.keys[k].claim.epoch > x.epoch:
+	case s.keys[k].claim.epoch > x.epoch && m.Weakness != ReplaceNewerClaims:
 		*x = executor{}
 		m.emit(&s, step{"executor %d finds a newer claim on key %d and steps down", i, k})
 	default:

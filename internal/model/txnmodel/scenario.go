@@ -32,6 +32,7 @@ const (
 	TrustNewClaims        Weakness = "skip validation of new claims"
 	TrustOldClaims        Weakness = "skip validation of old claims"
 	InheritClaims         Weakness = "adopt claims of older epochs"
+	ReplaceNewerClaims    Weakness = "replace claims of newer epochs"
 	ClaimByLogicalVersion Weakness = "claim by CAS on the logical version"
 	IgnoreTombstones      Weakness = "validate absent keys by value"
 	NoCommitEpoch         Weakness = "commit without checking the epoch"

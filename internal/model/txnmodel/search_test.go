@@ -65,7 +65,7 @@ var cases = []testCase{
 	}},
 	{"rival executors", Scenario{Initial: twoStrings, Takeovers: 1, WriteBacks: 1,
 		Clients: [][]Op{{txn(A|B, A)}, {txn(A|B, A|B)}, {set(B, 50)}},
-	}, map[Weakness]Violation{ClaimByLogicalVersion: LostWrite}},
+	}, map[Weakness]Violation{ClaimByLogicalVersion: LostWrite, ReplaceNewerClaims: LostWrite}},
 	{"late release", Scenario{Initial: twoStrings, Takeovers: 1, WriteBacks: 2,
 		Clients: [][]Op{{txn(A, A), txn(B, B), txn(A, A)}},
 	}, map[Weakness]Violation{InheritClaims: LostWrite}},

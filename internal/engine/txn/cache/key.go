@@ -13,6 +13,8 @@ type Key struct {
 	Slot
 	// Stored is the version by which the key is validated and claimed while it has no claim.
 	Stored kv.Version
+	// FoundEpoch is the epoch of the claim that the key had when it was read, or 0.
+	FoundEpoch uint64
 	// Fetched is the batch that read the key.
 	Fetched uint64
 	// Uses counts the commits that have written the key since the last write-back.
@@ -54,6 +56,7 @@ func ReadKey(name []byte, r *kv.Result) (*Key, claim.Claim) {
 	case claimed:
 		// A claim of the executor's own journal has no pending commits, because a takeover writes those back.
 		k.Entry = found.Entry
+		k.FoundEpoch = found.ID.Epoch
 		k.WantClaim = true
 		if k.Entry.Version.IsZero() { // the claim may hide a tombstone
 			k.Entry.Version = k.Stored
@@ -70,7 +73,7 @@ func ReadKey(name []byte, r *kv.Result) (*Key, claim.Claim) {
 
 // Copy returns a key with the same committed state and claim, for another cache.
 func (k *Key) Copy() *Key {
-	other := &Key{Slot: Slot{Entry: k.Entry}, Stored: k.Stored, WantClaim: k.WantClaim && !k.Claimed()}
+	other := &Key{Slot: Slot{Entry: k.Entry}, Stored: k.Stored, FoundEpoch: k.FoundEpoch, WantClaim: k.WantClaim && !k.Claimed()}
 	if k.Claimed() {
 		other.Hold(k.claim, 0)
 	}
