@@ -3,15 +3,17 @@
 //
 // It guarantees that
 //
-//   - an acknowledged write is stored on a quorum under every live ring version;
+//   - an acknowledged write is stored on a quorum under every live version of the ring, of which a
+//     rebalance has several;
 //   - a read returns the newest write that was acknowledged before it began, or a later one;
 //   - an unknown outcome is an error, never a missing key or a success.
 //
 // # The path of a PUT
 //
-//  1. Package internal/service calls [Node.Do], or [Node.DoAll] for a batch (route.go).
-//  2. route.go chooses the coordinator: the key's first replica that is healthy. The write gets a ticket,
-//     by which its outcome can be found out later (ticket.go).
+//  1. Package internal/service calls [Node.Do], or [Node.DoAll] for a batch (route.go). If a transaction is
+//     using the key, package internal/engine/txn performs the write instead.
+//  2. route.go chooses the coordinator: the key's first replica that is healthy. A replicated write at the
+//     default consistency gets a ticket, by which its outcome can be found out later (ticket.go).
 //  3. If that replica is another node, package peer sends the write to its [Node.Serve] (serve.go).
 //  4. Package node/internal/coordinator gives the write a version, and sends it to all replicas. Its comment
 //     lists those steps.
@@ -27,8 +29,8 @@
 //   - node.go assembles a node, and run.go runs it. Package topology describes how it joins and leaves the
 //     ring, and package maintenance how its replica is repaired.
 //   - transactions.go, watch.go, notify.go, observers.go, publish.go and question.go serve the layers above.
-//   - compat.go has the fallbacks for older feature levels.
+//   - compat.go has the fallbacks for clusters that still have nodes of an older release.
 //
-// Everything else is in packages under internal: listing, keycount and flush (exported by keyspace.go),
-// bulk and seed (load.go), admin and recovery (admin.go), monitor (status.go), eviction and retention.
+// Other features are in packages under internal, such as listing, keycount and flush (exported by keyspace.go),
+// bulk and seed (load.go), admin, recovery and healing (admin.go), and monitor (status.go).
 package node

@@ -32,4 +32,9 @@
 // package client. A write that fails with client.ErrUnclear may or may not have been applied.
 //
 // The node also serves the HTTP API, health checks and Prometheus metrics at [Server.HTTPAddr].
+//
+// # Internals
+//
+// This package validates the settings, opens the listeners and the store, and then runs package internal/assembly. That
+// package's comment lists the steps by which a node joins its cluster.
 package server

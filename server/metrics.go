@@ -27,6 +27,9 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 		transactionMetrics(local.Transactions.Stats), workMetrics(local.Transactions.Memory().Stats), watchMetrics(local.Watches.Stats),
 		certificateExpiry(i.tls), sizeMetrics(local), storeLatency(i.process.Substrate.WriteLatency),
 	)
+	if i.Metrics != nil {
+		registry.MustRegister(i.Metrics)
+	}
 	if control := damage.Of(i.store); control != nil {
 		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
 	}

@@ -44,11 +44,6 @@ func (i *instance) processConfig() assembly.Config {
 	redisCfg.StrictOrder = i.RedisStrictOrder
 	redisCfg.NotifyKeyspaceEvents = i.NotifyKeyspaceEvents
 
-	// The application's metrics come first, so that a clash with those of the HTTP API is an error of Run.
-	registry := prometheus.NewRegistry()
-	if i.Metrics != nil {
-		registry.MustRegister(i.Metrics)
-	}
 	return assembly.Config{
 		Join:         i.join,
 		Node:         i.nodeConfig(),
@@ -63,7 +58,7 @@ func (i *instance) processConfig() assembly.Config {
 		Value:           assembly.ValueLimit{Max: i.ownValue(), Automatic: i.Limits.Value == 0},
 		ExpiryBytes:     int(i.memory.Requests / 32),
 		DrainOnShutdown: !i.Store.outlives() && !i.Store.Discard,
-		Metrics:         registry,
+		Metrics:         prometheus.NewRegistry(),
 		Logger:          i.Logger,
 	}
 }

@@ -26,7 +26,7 @@ type predecessor struct {
 	others []netip.AddrPort
 }
 
-// restart returns the start of the next instance, given the result of open or run. If the node stops instead, it
+// restart returns the settings of the next instance, given the result of open or run. If the node stops instead, it
 // returns nil and the node's error.
 func (i *instance) restart(ctx context.Context, cause error) (*start, error) {
 	decision, err := i.decide(ctx, cause)

@@ -167,7 +167,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 }
 
-// runInstance runs an instance, and closes it. It returns the start of the next instance, or nil if the node stops.
+// runInstance runs an instance, and closes it. It returns the settings of the next instance, or nil if the node stops.
 func (s *Server) runInstance(ctx context.Context, i *instance) (*start, error) {
 	defer i.close()
 	if err := i.open(ctx); err != nil {

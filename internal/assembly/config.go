@@ -32,7 +32,7 @@ type Config struct {
 	Value ValueLimit
 	// ExpiryBytes limits the memory of each schedule of expiring hash fields.
 	ExpiryBytes int
-	// DrainOnShutdown makes the node leave the cluster before it stops. It is for stores that end with the process.
+	// DrainOnShutdown makes the node leave the cluster before it stops. It is for the memory store.
 	DrainOnShutdown bool
 
 	// Metrics receives the metrics of the HTTP API.

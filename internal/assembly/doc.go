@@ -1,7 +1,10 @@
 // Package assembly builds a running node from its parts, and decides what happens when the node exits. Package server
-// and the simulations in node/nodetest both use it, so they differ only in the network, the clock and the store.
+// and the simulations both use it. A simulation replaces only the network, the clock, the store and sometimes gossip.
 //
-// [New] connects the node, the engines and the client protocols (process.go). [Process.Run] starts and stops them in
+// A [Process] is one run of a node, from its start until it stops or restarts; one program can run several in turn. It
+// has the node, the client protocols, and the engines under internal/engine, such as transactions and watches.
+//
+// [New] connects those parts (process.go). [Process.Run] starts and stops them in
 // order (run.go). [Join] says whether the node may create a cluster (join.go). When Run returns an error, [Decide] says
 // whether the node restarts, and what happens to its store (restart.go).
 //
@@ -19,7 +22,8 @@
 //  5. Vote. A majority of the current members accepts that ring by Paxos (node/topology/propose.go). From then on,
 //     writes need a quorum in both rings.
 //  6. Copy. The node compares each of its partitions with the earlier replicas (node/topology/sync.go), and fetches
-//     the entries that it lacks (node/maintenance/transfer.go). It writes them to its store through package replica.
+//     the entries that it lacks (node/maintenance/transfer.go, package node/antientropy). They reach its store through
+//     node/replica/compare.go.
 //  7. Ready. When all members have copied their data, they switch reads to the new ring (node/topology/progress.go).
 //     The node reports that it is ready once it holds all its replicas (node/internal/monitor/ready.go).
 //

@@ -21,7 +21,7 @@ import (
 //     have enough. It logs which members it waits for.
 //   - While the cluster is split, a node that has keys keeps serving. It could restart on the other side, and a rolling
 //     restart would then discard all of this side's keys.
-//   - A second signal ends the process at once.
+//   - The operator can end the wait with a second signal, on which the thunderdb command exits.
 //   - The node logs how much data it could not move.
 
 const (

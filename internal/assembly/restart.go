@@ -24,7 +24,7 @@ type Exit struct {
 
 	// Cluster is the ID of the cluster whose ring the node knows, or empty.
 	Cluster string
-	// Unused says that the store is known to hold neither keys nor a ring.
+	// Unused says that the node has found neither keys nor a ring in its store.
 	Unused bool
 	// Known holds the gossip addresses of the other nodes that the node knows.
 	Known []string
@@ -90,7 +90,7 @@ func sameCluster(join Join, exit Exit) Join {
 	if exit.Cluster != "" {
 		join.Cluster = exit.Cluster
 	}
-	join.Replace = nil                               // The node has taken those places already.
+	join.Replace = nil                               // The node has replaced those members already.
 	join.Seeds = addSeeds(join.Seeds, exit.Known...) // The store may have lost these addresses.
 	return join
 }
@@ -99,13 +99,12 @@ func sameCluster(join Join, exit Exit) Join {
 // has called the node, its members may be behind a network partition. So they become the node's seeds, and it creates
 // a cluster only if a majority of them has restarted empty too.
 func anyCluster(join Join, exit Exit) Join {
-	join.Cluster = ""
-	if exit.Caller == "" {
-		return join
+	if exit.Caller != "" {
+		join.Bootstrap = join.MayBootstrap()
+		join.Seeds = addSeeds(join.Seeds, exit.Known...)
+		join.Seeds = addSeeds(join.Seeds, exit.Caller)
 	}
-	join.Bootstrap = join.MayBootstrap()
-	join.Seeds = addSeeds(join.Seeds, exit.Known...)
-	join.Seeds = addSeeds(join.Seeds, exit.Caller)
+	join.Cluster = ""
 	return join
 }
 

@@ -45,6 +45,11 @@ func TestDecideRestarts(t *testing.T) {
 			Exit{Err: node.ErrForsaken, Known: []string{"b"}, Caller: "c"},
 			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"b", "c"}, Bootstrap: true, Seedless: true}},
 		},
+		"a call does not allow a former member to bootstrap": {
+			Join{Seeds: []string{"a"}, Bootstrap: true, Cluster: "c1"},
+			Exit{Err: node.ErrForsaken, Caller: "a"},
+			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}}},
+		},
 		"a call does not allow a joining node to bootstrap": {
 			Join{Seeds: []string{"a"}},
 			Exit{Err: node.ErrForsaken, Caller: "a"},

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"strconv"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -22,6 +22,8 @@ import (
 type httpLoad struct {
 	*search
 	history History
+	// transport keeps connections open between requests, also those to nodes that are about to fail.
+	transport *http.Transport
 
 	mu         sync.Mutex     // guards what follows
 	operations int            // on the registers so far
@@ -37,7 +39,7 @@ const (
 )
 
 func (s *search) startHTTP() workload {
-	l := &httpLoad{search: s, sums: map[int64]bool{}}
+	l := &httpLoad{search: s, sums: map[int64]bool{}, transport: &http.Transport{DialContext: s.dialHTTP}}
 	cs := s.newClients(nil, s.plan.pace/2)
 	for id := range 4 {
 		user := &httpUser{load: l, id: id, seen: map[string]*api.Item{}}
@@ -47,10 +49,9 @@ func (s *search) startHTTP() workload {
 	return workload{clients: cs, verify: l.verify, check: check}
 }
 
-// httpClient returns a client of some nodes, which tries them in order. The caller closes it.
-func (c *txnCluster) httpClient(nodes ...string) *api.Client {
-	transport := &http.Transport{DialContext: c.dialHTTP}
-	client, err := api.Options{HTTP: &http.Client{Transport: transport}, Timeout: 2 * c.opts.Timeout}.New(nodes...)
+// client returns a client of some nodes, which tries them in order.
+func (l *httpLoad) client(nodes ...string) *api.Client {
+	client, err := api.Options{HTTP: &http.Client{Transport: l.transport}, Timeout: 2 * l.opts.Timeout}.New(nodes...)
 	if err != nil {
 		panic(err) // The names of nodes are valid addresses.
 	}
@@ -107,6 +108,20 @@ func (c *httpConn) Close() error {
 	return nil
 }
 
+// expectOutcome fails the test if a node has answered with an error that no fault explains.
+func (l *httpLoad) expectOutcome(request string, err error) {
+	if _, answered := errors.AsType[*api.Problem](err); !answered {
+		return
+	}
+	expected := []error{api.ErrNotFound, api.ErrPrecondition, api.ErrConflict, api.ErrOverloaded, api.ErrUnavailable, api.ErrTimeout}
+	if l.mayFill {
+		expected = append(expected, api.ErrFull)
+	}
+	if !slices.ContainsFunc(expected, func(cause error) bool { return errors.Is(err, cause) }) {
+		l.t.Errorf("%s: %v", request, err)
+	}
+}
+
 // nextKey returns one of the registers that are in use.
 func (l *httpLoad) nextKey(dice *rand.Rand) string {
 	l.mu.Lock()
@@ -126,8 +141,7 @@ type httpUser struct {
 func (u *httpUser) step(dice *rand.Rand, through string) {
 	l := u.load
 	// The second node is for retries.
-	client := l.httpClient(through, oneOf(dice, append(l.Live(), through)...))
-	defer client.Close()
+	client := l.client(through, oneOf(dice, append(l.Live(), through)...))
 	ctx := l.t.Context()
 	key := l.nextKey(dice)
 	u.writes++
@@ -170,6 +184,7 @@ func (u *httpUser) read(client *api.Client, key string) error {
 		out.held = register{exists: true, value: string(item.Value)}
 	}
 	l.event("HTTP client %d, after %v: read %s: %s, %v", u.id, time.Since(start), key, out.held, err)
+	l.expectOutcome("a read", err)
 	if err != nil && !errors.Is(err, api.ErrNotFound) {
 		return err
 	}
@@ -186,6 +201,7 @@ func (u *httpUser) write(in input, send func() error) {
 	err := send()
 	out := output{swapped: err == nil, unknown: errors.Is(err, api.ErrUnclear)}
 	l.event("HTTP client %d, after %v: %s: %s, %v", u.id, time.Since(start), in.key, text(in, out), err)
+	l.expectOutcome("a write", err)
 	if err == nil || out.unknown || errors.Is(err, api.ErrPrecondition) {
 		l.history.end(u.id, in, began, out)
 	}
@@ -195,6 +211,7 @@ func (u *httpUser) write(in input, send func() error) {
 func (l *httpLoad) add(client *api.Client) {
 	sum, err := client.Add(l.t.Context(), httpCounter, 1)
 	l.event("HTTP client: add to %s: %d, %v", httpCounter, sum, err)
+	l.expectOutcome("an addition", err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -208,25 +225,26 @@ func (l *httpLoad) add(client *api.Client) {
 	}
 }
 
-// verify reads every register, and checks the counter.
+// verify reads every register, writes once more, and checks the counter.
 func (l *httpLoad) verify() {
-	client := l.httpClient(oneOf(l.operator.dice, l.Live()...))
-	defer client.Close()
+	client := l.client(oneOf(l.operator.dice, l.Live()...))
 	reader := &httpUser{load: l, seen: map[string]*api.Item{}}
 	for _, ops := range byKey(l.history.ops) {
 		must(l.t, reader.read(client, ops[0].Input.(input).key))
 	}
 
-	var count int64
-	item, err := client.Get(l.t.Context(), httpCounter)
-	if err == nil {
-		count, err = strconv.ParseInt(string(item.Value), 10, 64)
-	}
-	if !errors.Is(err, api.ErrNotFound) {
-		must(l.t, err)
-	}
-	acknowledged := int64(len(l.sums))
+	_, err := client.Put(l.t.Context(), "http/last", []byte("value"))
+	must(l.t, err)
+
+	count, err := client.Add(l.t.Context(), httpCounter, 1)
+	must(l.t, err)
+	acknowledged := int64(len(l.sums)) + 1
 	if count < acknowledged || count > acknowledged+l.unclear {
 		l.t.Errorf("%s is %d after %d acknowledged additions and %d with an unknown outcome", httpCounter, count, acknowledged, l.unclear)
+	}
+	for sum := range l.sums {
+		if sum >= count {
+			l.t.Errorf("the last addition to %s has returned %d, but an earlier one %d", httpCounter, count, sum)
+		}
 	}
 }

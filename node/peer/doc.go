@@ -1,8 +1,8 @@
-// Package peer is both ends of the traffic between nodes.
+// Package peer is the client and the server of the protocol between nodes.
 //
-// Requests that wait for the same peer are gathered into one frame: whatever
-// came while the last frame was in flight is the next. It promises that every
-// call ends by its deadline, that a peer which stalls costs its callers
-// nothing but errors, and that what was not answered is never reported as
-// done.
+// A [Client] batches the calls to one peer: those that arrive while a frame is in flight form the next frame (lane.go).
+// That peer's [Server] passes them to its [Handler] (answer.go), which is the Serve method of package node.
+//
+// Every call ends by its deadline. A peer that stalls causes only errors for its callers, and a call that was not
+// answered is never reported as done.
 package peer

@@ -2,7 +2,7 @@
 // node or another. [Replica] has the rules.
 //
 // A write arrives from package node/internal/coordinator at [Replica.Serve], which passes it to [Replica.Apply]
-// (replica.go). That rejects an entry from an outdated ring, below a promise (promise.go, floor.go) or below
+// (replica.go). That rejects an entry from an outdated ring, below a Paxos promise (promise.go, floor.go) or below
 // the GC threshold (gc.go), and passes the others to [kv.Store.Apply]. The stores are the packages under kv.
 package replica
 

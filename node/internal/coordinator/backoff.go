@@ -15,6 +15,8 @@ const (
 	backOffStep = 100 * time.Microsecond
 	// maxPausedRounds limits a pause to that many rounds. That is enough for one of several competitors to finish.
 	maxPausedRounds = 16
+	// maxPause limits a pause however slow the rounds are, because the caller holds its keys' locks and its ring.
+	maxPause = 4 * time.Second
 )
 
 // BackOff waits before the retry of an operation that a concurrent write has overtaken, and reports whether
@@ -27,7 +29,7 @@ func BackOff(ctx context.Context, retries int, round time.Duration) bool {
 	if retries >= maxRetries {
 		return false
 	}
-	forRounds := time.Duration(min(retries, maxPausedRounds)) * round
+	forRounds := min(time.Duration(min(retries, maxPausedRounds))*round, maxPause)
 	if deadline, ok := ctx.Deadline(); ok { // The retry needs time too.
 		forRounds = min(forRounds, max(0, time.Until(deadline)/2))
 	}

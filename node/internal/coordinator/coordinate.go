@@ -133,7 +133,7 @@ func (c *Coordinator) runOnPath(ctx context.Context, a *admission, p path, ops [
 func (c *Coordinator) runSeparately(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
 	inParallel(len(ops), func(i int) func() {
 		return func() {
-			p := choosePath(c.factsOf(a.s, &ops[i], byItself))
+			p := choosePath(c.factsOf(a.s, &ops[i], outsideRun))
 			c.runOnPath(ctx, a, p, ops[i:i+1], results[i:i+1], nil)
 		}
 	})

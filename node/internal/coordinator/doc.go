@@ -15,16 +15,19 @@
 //  4. A round sends the entry to all replicas (round.go), in one of three orders (order.go). It calls
 //     [replica.Replica.Serve] for this node. For the others, package peer calls it on their node.
 //  5. Package replica applies the entry to its store.
-//  6. A tally counts the answers. It decides the outcome, and which replicas get a hint (tally.go).
+//  6. A tally counts the answers. It decides the outcome, and which replicas have missed the entry and get
+//     it later by hinted handoff (tally.go).
 //
 // # The other paths
 //
-//   - A write to the only replica needs no round, and calls [replica.Replica.Apply] (write_alone.go).
-//   - A conditional write or an update runs in package caspaxos. conditional.go gives that its rounds, and
-//     promises.go evaluates the first of them.
-//   - A read (get.go) asks a quorum (quorum_read.go), rules out an eviction (evict_read.go), and repairs the
-//     newest entry if too few replicas hold it (read_repair.go). getall.go reads many keys at once.
-//   - Package maintenance restamps and purges keys (maintenance.go), and spreads refused entries (spread.go).
+//   - A write to the only replica needs no round, and calls [replica.Replica.Apply] (write_alone.go, or
+//     replicate.go for a batch).
+//   - A conditional write or an update runs in package caspaxos. conditional.go sends its prepare and
+//     accept rounds, and promises.go evaluates the answers to a prepare round.
+//   - A read (get.go) asks a quorum (quorum_read.go), checks that no cache has evicted the key (evict_read.go), and
+//     repairs the newest entry if too few replicas hold it (read_repair.go). getall.go reads many keys at once.
+//   - maintenance.go and spread.go serve package node/maintenance. They give a key a new version, purge
+//     tombstones, and replicate an entry that a repair could not deliver.
 //
 // # The other files
 //

@@ -40,8 +40,8 @@ type arrival uint8
 const (
 	// throughOne means that it came through [Coordinator.One].
 	throughOne arrival = iota
-	// byItself means that it came through [Coordinator.All], and shares no work with other operations.
-	byItself
+	// outsideRun means that it came through [Coordinator.All], and shares no work with other operations.
+	outsideRun
 	// inRun means that it came through [Coordinator.All], and is part of a run.
 	inRun
 )
@@ -158,7 +158,7 @@ func (c *Coordinator) nextRun(s *topology.State, ops []kv.Op) (p path, length in
 		length = distinctPrefix(ops[:length])
 	}
 	if length == 1 {
-		first.arrival = byItself
+		first.arrival = outsideRun
 		p = choosePath(first)
 	}
 	return p, length

@@ -8,7 +8,7 @@ import (
 
 func TestChoosePath(t *testing.T) {
 	t.Parallel()
-	type byArrival = [3]path // The indexes are throughOne, byItself and inRun.
+	type byArrival = [3]path // The indexes are throughOne, outsideRun and inRun.
 	replicated := pathFacts{isReplica: true}
 	single := pathFacts{isReplica: true, isOnlyReplica: true}
 	tooFew := pathFacts{isReplica: true, isOnlyReplica: true, needsSeveral: true}
