@@ -25,7 +25,7 @@ type Exit struct {
 
 	// Cluster is the ID of the cluster whose ring the node knows, or empty.
 	Cluster string
-	// Unused says that the store is known to hold neither keys nor a ring.
+	// Unused says that the node has found neither keys nor a ring in its store.
 	Unused bool
 	// Known holds the gossip addresses of the other nodes that the node knows.
 	Known []string
@@ -93,7 +93,7 @@ func sameCluster(join Join, exit Exit) Join {
 	if exit.Cluster != "" {
 		join.Cluster = exit.Cluster
 	}
-	join.Replace = nil                               // The node has taken those places already.
+	join.Replace = nil                               // The node has replaced those members already.
 	join.Seeds = addSeeds(join.Seeds, exit.Known...) // The store may have lost these addresses.
 	return join
 }
@@ -103,15 +103,14 @@ func sameCluster(join Join, exit Exit) Join {
 // a cluster only if a majority of them has restarted empty too. Otherwise it waits for them, because they may
 // have only just created the cluster, and so be a minority of its seeds.
 func anyCluster(join Join, exit Exit) Join {
-	join.Cluster = ""
-	if exit.Caller == "" {
-		join.Awaited = exit.MembersDown
-		return join
+	join.Awaited = exit.MembersDown
+	if exit.Caller != "" {
+		join.Awaited = nil
+		join.Bootstrap = join.MayBootstrap()
+		join.Seeds = addSeeds(join.Seeds, exit.Known...)
+		join.Seeds = addSeeds(join.Seeds, exit.Caller)
 	}
-	join.Awaited = nil
-	join.Bootstrap = join.MayBootstrap()
-	join.Seeds = addSeeds(join.Seeds, exit.Known...)
-	join.Seeds = addSeeds(join.Seeds, exit.Caller)
+	join.Cluster = ""
 	return join
 }
 
