@@ -70,15 +70,18 @@ type Config struct {
 	Timing Timing
 
 	// awaitedSetting passes on what the node's previous pool was waiting for.
-	awaitedSetting
+	awaitedSetting //nolint:unused // Package awaited reaches it through a promoted method.
 	// lose, in tests, says which packets and connections to addr are lost.
 	lose func(addr string, packet bool) bool
 	// networkSetting lets simulations replace the operating system's network.
-	networkSetting
+	networkSetting //nolint:unused // Package gossipnet reaches it through a promoted method.
 	// lookup, in tests, replaces the network's resolver for seeds.
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
+// These aliases keep the embedded fields of Config unexported.
+//
+//nolint:unused // See those fields.
 type (
 	networkSetting = gossipnet.Setting
 	awaitedSetting = awaited.Setting

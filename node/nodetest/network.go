@@ -5,31 +5,37 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/base/simnet"
 )
 
-// This file is the public part of package simnet. Network and Host are wrappers and not aliases, so that
+// This file is the public part of package simnet. Its types are not aliases, so that
 // the rest of simnet does not become public API.
 
 // Cut is how one direction between two hosts fails.
-type Cut = simnet.Cut
+type Cut int
 
 // The kinds of cut.
 const (
 	// Open means that the direction works.
-	Open = simnet.Open
+	Open = Cut(simnet.Open)
 	// Stall silently drops every packet. The bytes of a connection that is still open arrive after Heal.
-	Stall = simnet.Stall
+	Stall = Cut(simnet.Stall)
 	// Break resets connections, and refuses new ones.
-	Break = simnet.Break
+	Break = Cut(simnet.Break)
 )
 
-// Transit is the latency and loss of one direction. A packet takes Delay, and up to Jitter more (both are
-// of type time.Duration). Loss is the share of packets that are lost, from 0 to 1. A connection
-// retransmits them with exponential backoff, and breaks after six losses in a row.
-type Transit = simnet.Transit
+// Transit is the latency and loss of one direction.
+type Transit struct {
+	// Delay is how long a packet travels, and Jitter is how much longer it may take. The bytes of a
+	// connection always arrive in order.
+	Delay, Jitter time.Duration
+	// Loss is the share of packets that are lost, from 0 to 1. A connection retransmits them with
+	// exponential backoff, and breaks after six losses in a row.
+	Loss float64
+}
 
 // errCrashed is returned to the goroutines that remain of a killed process.
 var errCrashed = simnet.ErrCrashed
@@ -49,7 +55,7 @@ func NewNetwork(seed uint64) *Network {
 }
 
 // Cut makes one direction fail.
-func (n *Network) Cut(from, to string, kind Cut) { n.sim.Cut(from, to, kind) }
+func (n *Network) Cut(from, to string, kind Cut) { n.sim.Cut(from, to, simnet.Cut(kind)) }
 
 // RefuseDials resets the connections that one host has opened to another, and refuses new ones
 // until Heal, as a firewall rule would. Gossip and connections opened the other way keep working.
@@ -67,16 +73,18 @@ func (n *Network) LimitPackets(from, to string, bytes int) { n.sim.LimitPackets(
 func (n *Network) LimitUplink(name string, rate int) { n.sim.LimitUplink(name, rate) }
 
 // Partition cuts both directions between hosts of different groups. Earlier cuts remain.
-func (n *Network) Partition(kind Cut, groups ...[]string) { n.sim.Partition(kind, groups...) }
+func (n *Network) Partition(kind Cut, groups ...[]string) {
+	n.sim.Partition(simnet.Cut(kind), groups...)
+}
 
 // Heal removes all cuts, firewall rules and packet limits.
 func (n *Network) Heal() { n.sim.Heal() }
 
 // Transit sets the latency and loss of one direction.
-func (n *Network) Transit(from, to string, t Transit) { n.sim.Transit(from, to, t) }
+func (n *Network) Transit(from, to string, t Transit) { n.sim.Transit(from, to, simnet.Transit(t)) }
 
 // TransitAll sets the latency and loss of all directions, including those of future hosts.
-func (n *Network) TransitAll(t Transit) { n.sim.TransitAll(t) }
+func (n *Network) TransitAll(t Transit) { n.sim.TransitAll(simnet.Transit(t)) }
 
 // Pause stops a host as SIGSTOP stops a process: it reads and writes nothing. Its connections stay
 // open, and new ones are established.
