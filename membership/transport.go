@@ -123,7 +123,8 @@ func listen(cfg *Config, log hclog.Logger, gate gate) (*transport, error) {
 		inspector: newInspector(),
 	}
 	t.ctx, t.hangUp = context.WithCancel(context.Background())
-	if t.tcp, t.udp, err = network.Bind(netip.AddrPortFrom(bound, uint16(port))); err != nil {
+	t.tcp, t.udp, err = network.Bind(netip.AddrPortFrom(bound, uint16(port)))
+	if err != nil {
 		return nil, err
 	}
 	actual := t.tcp.Addr().(*net.TCPAddr).AddrPort().Port()
