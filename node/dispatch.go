@@ -109,7 +109,7 @@ func (d *dispatch) send(ctx context.Context, m *ring.Member, part []int) {
 	call.Read = d.s.Read.Version()
 	call.Room = d.room
 	if m.Storage == d.n.id {
-		d.n.coordinator.All(ctx, d.s, call, coordinator.Local)
+		d.n.coordinator.All(ctx, d.s, call)
 	} else {
 		d.n.transport.Forward(ctx, d.s, m, call)
 	}

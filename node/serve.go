@@ -25,7 +25,7 @@ func (n *Node) Serve(ctx context.Context, call *peer.Call) {
 		kv.FailAll(call.Results, peer.NotSent(fmt.Errorf("%s: %w: %w", n.cfg.Name, peer.ErrUnavailable, err)))
 		return
 	}
-	n.coordinator.All(ctx, n.keeper.State(), call, coordinator.Forwarded)
+	n.coordinator.All(ctx, n.keeper.State(), call)
 	// If a replica knows a newer ring, this node must fetch it before the sender asks it for that ring.
 	_ = n.self.LearnFrom(ctx, coordinator.FirstStale(call.Results))
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/timeout"
 )
 
 // How many operations are served before their results are sent: the values in these are held in
 // memory meanwhile. The handler leaves those for later that exceed Call.Room.
 const (
 	readsAtOnce   = 128
-	changesAtOnce = 64
+	changesAtOnce = 256
 )
 
 // answer serves the calls of a frame, and sends the results.
@@ -42,24 +43,28 @@ func (t *session) answer(ctx context.Context, sent time.Time) error {
 
 // next takes from the front of calls what is served at once, and returns the rest.
 func (t *session) next(calls []wireCall) (c wireCall, rest []wireCall) {
-	ops, limit := t.req.ops, maxFrameOps
-	first := kindOf(&ops[calls[0].lo])
-	switch first {
-	case reading:
-		limit = readsAtOnce
-	case changing:
-		limit = changesAtOnce
-	}
-	c, rest = merge(calls, limit)
-	for i := c.lo + 1; i < c.hi; i++ {
-		if kindOf(&ops[i]) != first {
-			n := i - c.lo
-			rest = backTo(c, n, calls, rest)
-			c.hi = i
-			break
-		}
+	ops := t.req.ops
+	c, rest = merge(calls, kindOf(&ops[calls[0].lo]).atOnce())
+	if n := servedTogether(ops[c.lo:c.hi]); n < c.hi-c.lo {
+		rest = backTo(c, n, calls, rest)
+		c.hi = c.lo + n
 	}
 	return c, rest
+}
+
+// servedTogether returns how many of the first operations may be served at once. Writes of both kinds go
+// together, so that they can share their rounds.
+func servedTogether(ops []kv.Op) int {
+	isRead := kindOf(&ops[0]) == reading
+	limit := maxFrameOps
+	for i := range ops {
+		k := kindOf(&ops[i])
+		limit = min(limit, k.atOnce())
+		if i >= limit || (k == reading) != isRead {
+			return i
+		}
+	}
+	return len(ops)
 }
 
 // backTo returns what is left of calls when of c, which was taken from their front and
@@ -75,7 +80,7 @@ func backTo(c wireCall, n int, calls, rest []wireCall) []wireCall {
 	return calls[at:]
 }
 
-// kind is how operations are served. Only those of one kind are served together: reads may be
+// kind is how operations are served. Reads are served apart from writes, because they may be
 // served in pieces, and what was left for later is asked for again with all that is behind it.
 type kind int
 
@@ -84,6 +89,17 @@ const (
 	changing             // must be done once; it depends on what the key holds
 	writing              // must be done once; the result has none
 )
+
+// atOnce returns how many operations may be served together if one of them is of this kind.
+func (k kind) atOnce() int {
+	switch k {
+	case reading:
+		return readsAtOnce
+	case changing:
+		return changesAtOnce
+	}
+	return maxFrameOps
+}
 
 func kindOf(op *kv.Op) kind {
 	switch op.Verb {
@@ -109,10 +125,6 @@ func served(results []kv.Result) int {
 	return len(results)
 }
 
-// mergedWithin is how far apart the deadlines may be of calls that are served at
-// once.
-const mergedWithin = 100 * time.Millisecond
-
 // merge takes from the front of calls what is served at once, at most limit
 // operations: a part of a call, or neighbours of the same ring versions, under
 // the earliest of their deadlines, which are about the same. It returns the rest.
@@ -123,14 +135,19 @@ func merge(calls []wireCall, limit int) (wireCall, []wireCall) {
 		calls[0].lo = c.hi
 		return c, calls
 	}
+	longest := c.left
 	n := 1
 	for ; n < len(calls); n++ {
 		next := &calls[n]
-		if next.ring != c.ring || next.read != c.read || next.room|c.room != 0 || (next.left > 0) != (c.left > 0) || next.hi-c.lo > limit ||
-			(next.left-calls[0].left).Abs() > mergedWithin {
+		shortest := min(c.left, next.left)
+		longest = max(longest, next.left)
+		sameRings := next.ring == c.ring && next.read == c.read
+		limitsValues := next.room != 0 || c.room != 0
+		if !sameRings || limitsValues || next.hi-c.lo > limit || !timeout.MayShare(shortest, longest) {
 			break
 		}
-		c.hi, c.left = next.hi, min(c.left, next.left)
+		c.hi = next.hi
+		c.left = shortest
 	}
 	return c, calls[n:]
 }

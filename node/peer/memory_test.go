@@ -80,14 +80,14 @@ func TestLargeAnswersInPieces(t *testing.T) {
 	}
 }
 
-// Reads, changes and other writes of one call are served in its order, and never together: what
-// is read in pieces is asked for again, which a write must not be.
+// The operations of one call are served in its order. Reads are never served together with writes,
+// because a read that is served in pieces is repeated, which a write must not be.
 func TestMixedCallInOrder(t *testing.T) {
 	t.Parallel()
 	node := &fakeNode{}
 	c := dialled(t, ClientConfig{}, serve(t, ServerConfig{}, &fakeNode{serve: func(ctx context.Context, call *Call) {
 		for i := range call.Ops {
-			if call.Ops[i].Verb != call.Ops[0].Verb {
+			if call.Ops[i].Verb.IsWrite() != call.Ops[0].Verb.IsWrite() {
 				t.Errorf("%s together with %s", call.Ops[i].Verb, call.Ops[0].Verb)
 			}
 		}

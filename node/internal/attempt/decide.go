@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
 )
@@ -130,7 +131,7 @@ func (e *Evidence) anyMajority(replicas quorum.Mask) bool {
 func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 	ticket, _ := TicketOf(op)
 	own := e.byTicket[ticket.ID]
-	if own != nil && (own.certain || own.possible && e.overwritten(own)) {
+	if own != nil && (own.certain || own.possible && e.overwritten(own, op)) {
 		if result, ok := own.result(op, ticket.ID); ok {
 			return Applied, result
 		}
@@ -151,13 +152,16 @@ func (e *Evidence) Decide(op *kv.Op) (Verdict, kv.Result) {
 
 // overwritten reports whether a plain write can count as applied whether or not a majority stored
 // it, because another plain write or a flush replaced it. That must not have completed before this
-// write began, which is certain if a majority held nothing newer at some time since.
-func (e *Evidence) overwritten(own *version) bool {
+// write began, which is certain if a majority held nothing newer at some time since. The prepare round
+// has shown that for a plain write that shares its entry with dependent ones.
+func (e *Evidence) overwritten(own *version, op *kv.Op) bool {
 	heldNothingNewer := own.stored
 	if at := slices.IndexFunc(e.witnesses, func(w Witness) bool { return w.Storage == own.Version.Node }); at >= 0 {
 		heldNothingNewer = heldNothingNewer.With(at)
 	}
-	return own.Kind == PlainLatest && e.quorums.Reached(heldNothingNewer) && slices.ContainsFunc(e.versions, func(v *version) bool {
+	wasPrepared := own.Kind == Derived && opkind.Of(op).Plain()
+	wasLatest := wasPrepared || own.Kind == PlainLatest && e.quorums.Reached(heldNothingNewer)
+	return wasLatest && slices.ContainsFunc(e.versions, func(v *version) bool {
 		return v.certain && (v.Kind == Plain || v.Kind == PlainLatest || !v.Version.Written()) && v.Version.Compare(own.Version) > 0
 	})
 }

@@ -3,6 +3,7 @@ package attempt
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,13 +25,28 @@ func other(kind Kind, version, base uint64) Record {
 	return Record{Version: at(version), Stored: true, Kind: kind, Base: at(base)}
 }
 
+// own returns the record of the attempt. A Derived one holds the outcome of an update, or of a plain write
+// that has shared its entry with one.
 func own(kind Kind, version, base uint64) Record {
-	r, trace := Record{Version: at(version), Stored: true}, AppendPlain(nil, kind, &ticketed, &kv.Result{})
+	trace := AppendPlain(nil, kind, &ticketed, &kv.Result{})
 	if kind == Derived {
 		trace = AppendOutcome(NewTrace(kind, at(base)), &ticketed, &kv.Result{})
 	}
+	r := Record{Version: at(version), Stored: true}
 	r.parseTrace(trace, map[uint64]bool{7: true})
 	return r
+}
+
+// attemptIn returns the operation whose record is in the logs: an update if that is Derived, or else a put.
+func attemptIn(logs ...[]Record) *kv.Op {
+	op := ticketed
+	for _, r := range slices.Concat(logs...) {
+		if r.Kind == Derived && len(r.Outcomes) > 0 {
+			op.Verb = kv.Update
+			op.Change = &kv.Change{Func: "append"}
+		}
+	}
+	return &op
 }
 
 func TestDecide(t *testing.T) {
@@ -71,10 +87,10 @@ func TestDecide(t *testing.T) {
 		if c.restarted {
 			witnesses[0].Span = time.Millisecond
 		}
-		if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(&ticketed); got != c.want {
+		if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(attemptIn(c.logs...)); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
 		}
-		if got, _ := NewEvidence(witnesses, twoOfThree, kv.Version{}).Decide(&ticketed); got == NotApplied {
+		if got, _ := NewEvidence(witnesses, twoOfThree, kv.Version{}).Decide(attemptIn(c.logs...)); got == NotApplied {
 			t.Errorf("%s: not applied, although no barrier stops the coordinator", name)
 		}
 	}
@@ -88,7 +104,7 @@ func TestPurgedHistoryIsNotTakenForSkipped(t *testing.T) {
 		{Storage: 2, Span: time.Hour, Records: []Record{deleted, barrier}},
 		{Storage: 3}, // may have stored the update too
 	}
-	if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(&ticketed); got != Unknown {
+	if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(attemptIn(witnesses[0].Records)); got != Unknown {
 		t.Errorf("verdict %d, want Unknown", got)
 	}
 }
@@ -118,7 +134,7 @@ func TestDecideAfterAFlushOrEviction(t *testing.T) {
 			witnesses[i].Records = append(records, Record{Version: at(50), Stored: true, Kind: Restamp, Base: c.base})
 			witnesses[i].Span = time.Hour
 		}
-		if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(&ticketed); got != c.want {
+		if got, _ := NewEvidence(witnesses, twoOfThree, at(50)).Decide(attemptIn(c.logs[:]...)); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
 		}
 	}
@@ -183,5 +199,21 @@ func TestOutcomeKeepsTheReplacedExpiry(t *testing.T) {
 		if got, ok := r.result(&ticketed, ticket.ID); !ok || got.Expired != want.Expired {
 			t.Errorf("kind %d: got %+v, %t", r.Kind, got, ok)
 		}
+	}
+}
+
+func TestReplacedWriteKeepsItsOwnResult(t *testing.T) {
+	t.Parallel()
+	later := ticketed
+	later.Tag = Ticket{ID: 8, Floor: 10, Limit: 50}.Append(nil)
+	want := kv.Result{Existed: true, Expired: 1_800_000_000_000, Entry: kv.Entry{Version: at(19)}}
+	stored := AppendPlain(nil, Plain, &later, &kv.Result{})
+	trace := AppendReplaced(slices.Clone(stored), &ticketed, &want)
+	if added := len(trace) - len(stored); added > MaxReplacedOutcome {
+		t.Errorf("the outcome takes %d bytes, want at most %d", added, MaxReplacedOutcome)
+	}
+	verdict, got := logged(trace)
+	if verdict != Applied || got.Entry.Version != want.Entry.Version || !got.Existed || got.Expired != want.Expired {
+		t.Errorf("verdict %d, %+v, want %+v", verdict, got, want)
 	}
 }

@@ -15,6 +15,7 @@ import (
 //
 // An outcome is a byte of flags, and kv.Result.Expired (8 bytes) if they say so. Unless the write is
 // plain, the result's version (16 bytes), expiry (uvarint), content type (after its length) and value follow.
+// A plain write that a later one has replaced within the same entry has only its own version there.
 
 // Kind says how an entry came about. The numbers are part of the peer protocol.
 type Kind uint8
@@ -53,6 +54,9 @@ const (
 	outcomeRefused // the value is the refusal's text
 	outcomeOmitted // the result did not fit
 	outcomeExpired // see feature.Notifications
+	// outcomeReplaced comes with outcomeOmitted, so that a release which does not know it reports an unknown
+	// outcome instead of another write's version.
+	outcomeReplaced
 )
 
 // maxTrace is the size in bytes above which a trace omits results.
@@ -69,6 +73,22 @@ func AppendPlain(dst []byte, kind Kind, op *kv.Op, r *kv.Result) []byte {
 		dst = appendFlags(dst, flag(r.Existed, outcomeExisted), r)
 	}
 	return dst
+}
+
+// MaxReplacedOutcome is the most bytes that AppendReplaced appends.
+const MaxReplacedOutcome = 34
+
+// AppendReplaced adds to a trace from AppendPlain the result of an earlier plain write of the key. That
+// write has no entry of its own, and takes effect with this one.
+func AppendReplaced(trace []byte, op *kv.Op, r *kv.Result) []byte {
+	t, ok := TicketOf(op)
+	if !ok {
+		return trace
+	}
+	trace = binary.BigEndian.AppendUint64(trace, t.ID)
+	trace = append(trace, 1+flag(r.Expired != 0, 8)+16)
+	trace = appendFlags(trace, flag(r.Existed, outcomeExisted)|outcomeReplaced|outcomeOmitted, r)
+	return appendVersion(trace, r.Entry.Version)
 }
 
 func appendFlags(dst []byte, flags byte, r *kv.Result) []byte {
@@ -137,6 +157,10 @@ func (r *Record) result(op *kv.Op, id uint64) (kv.Result, bool) {
 	result := kv.Result{Existed: flags&outcomeExisted != 0, Entry: kv.Entry{Key: op.Key, Version: r.Version}}
 	if flags&outcomeExpired != 0 {
 		result.Expired = int64(in.Uint64())
+	}
+	if flags&outcomeReplaced != 0 {
+		result.Entry.Version = readVersion(&in)
+		flags &^= outcomeOmitted
 	}
 	switch e := &result.Entry; {
 	case r.Kind.hasBase():

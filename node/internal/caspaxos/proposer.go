@@ -78,45 +78,62 @@ const MaxBatch = 256
 //
 // If a write fails after it was sent to replicas, its result holds the version that was sent.
 func (p *Proposer) Run(ctx context.Context, replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry) {
-	b := batch{Proposer: p, replicas: replicas, need: ops[0].Need, registers: registersOf(ops, results)}
+	b := p.Begin(ctx, replicas, ops, results, local)
+	b.Finish(ctx, b.accept(ctx))
+}
+
+// Batch is a [Proposer.Run] in progress.
+type Batch struct {
+	*Proposer
+	replicas  Replicas
+	need      int
+	registers []*register
+	began     time.Time // It is when the current attempt began.
+}
+
+// Begin is [Proposer.Run] up to its first accept round, for a caller that adds other writes to that round.
+// The caller sends [Batch.Proposals] as [Replicas.Accept] would, and passes the results to [Batch.Finish].
+func (p *Proposer) Begin(ctx context.Context, replicas Replicas, ops []kv.Op, results []kv.Result, local func(key []byte) kv.Entry) *Batch {
+	b := &Batch{Proposer: p, replicas: replicas, need: ops[0].Need, registers: registersOf(ops, results)}
 	for _, r := range b.registers {
 		r.setBase(local(r.key))
 		b.plan(r)
 	}
 	b.read(ctx)
+	b.began = time.Now()
+	b.prepare(ctx)
+	return b
+}
+
+// Finish takes the results of the first accept round, and retries the keys that have lost to other writers.
+func (b *Batch) Finish(ctx context.Context, accepted []kv.Result) {
 	var busy time.Duration
 	for retries := 0; ; retries++ {
-		began := time.Now()
-		b.prepare(ctx)
-		b.accept(ctx)
+		b.record(accepted)
 		if len(b.at(toPrepare)) == 0 {
 			return
 		}
-		busy += time.Since(began)
-		if !p.cfg.BackOff(ctx, retries, busy/time.Duration(retries+1)) {
+		busy += time.Since(b.began)
+		if !b.cfg.BackOff(ctx, retries, busy/time.Duration(retries+1)) {
 			return
 		}
+		b.began = time.Now()
+		b.prepare(ctx)
+		accepted = b.accept(ctx)
 	}
 }
 
-// batch is the state of one Run.
-type batch struct {
-	*Proposer
-	replicas  Replicas
-	need      int
-	registers []*register
-}
-
 // at returns the registers that wait for a step.
-func (b *batch) at(s step) []*register {
+func (b *Batch) at(s step) []*register {
 	return slices.DeleteFunc(slices.Clone(b.registers), func(r *register) bool { return r.step != s })
 }
 
 // plan chooses a register's first step by the local copy.
-func (b *batch) plan(r *register) {
+func (b *Batch) plan(r *register) {
 	r.above, r.step = r.base.Version, toPrepare
 	switch {
 	case r.hasBarrier():
+	case r.hasPlainWrite(): // It must win over every earlier write whose outcome is unknown, so it needs a current time.
 	case b.recent.follow(r, b.replicas, b.cfg.Now()):
 		if r.step = toAccept; !r.evaluate(&b.cfg) {
 			r.step = toRead // only an accept round would prove the local copy current
@@ -127,7 +144,7 @@ func (b *batch) plan(r *register) {
 }
 
 // read completes the registers whose operations change nothing.
-func (b *batch) read(ctx context.Context) {
+func (b *Batch) read(ctx context.Context) {
 	registers := b.at(toRead)
 	if len(registers) == 0 {
 		return
@@ -152,7 +169,7 @@ func (b *batch) read(ctx context.Context) {
 }
 
 // prepare obtains promises, and evaluates the registers that get them.
-func (b *batch) prepare(ctx context.Context) {
+func (b *Batch) prepare(ctx context.Context) {
 	var registers []*register
 	var ops []kv.Op
 	for _, r := range b.at(toPrepare) {
@@ -200,17 +217,29 @@ func (b *batch) prepare(ctx context.Context) {
 	}
 }
 
-// accept has the evaluated entries stored.
-func (b *batch) accept(ctx context.Context) {
+// Proposals returns the operations of the next accept round. There may be none.
+func (b *Batch) Proposals() []kv.Op {
 	registers := b.at(toAccept)
-	if len(registers) == 0 {
-		return
-	}
 	ops := make([]kv.Op, len(registers))
 	for i, r := range registers {
 		ops[i] = r.proposal(b.need)
 	}
-	for i, stored := range b.replicas.Accept(ctx, ops) {
+	return ops
+}
+
+// accept sends the proposals, and returns their results.
+func (b *Batch) accept(ctx context.Context) []kv.Result {
+	ops := b.Proposals()
+	if len(ops) == 0 {
+		return nil
+	}
+	return b.replicas.Accept(ctx, ops)
+}
+
+// record completes the registers whose proposals were accepted or have failed for good.
+func (b *Batch) record(accepted []kv.Result) {
+	registers := b.at(toAccept)
+	for i, stored := range accepted {
 		switch r := registers[i]; {
 		case stored.Err == nil:
 			r.succeed(stored.Receipt)

@@ -140,3 +140,14 @@ func TestTraceOfAnEvictedKeyStartsFromTheFloor(t *testing.T) {
 		t.Errorf("trace %x, want %x", a.trace, want)
 	}
 }
+
+// The model in package attempt shows that a put could be lost without the prepare round.
+func TestPlainWriteNeverSkipsThePrepareRound(t *testing.T) {
+	t.Parallel()
+	_, run := setUp(t)
+	put := appending("k", "p")
+	put.Verb = kv.Put
+	run("prepare accept", appending("k", "a"))
+	run("accept", appending("k", "b"))
+	run("prepare accept", appending("k", "c"), put)
+}

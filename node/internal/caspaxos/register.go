@@ -66,6 +66,10 @@ func (r *register) hasBarrier() bool {
 	return slices.ContainsFunc(r.requests, func(q request) bool { return q.Verb == kv.Barrier })
 }
 
+func (r *register) hasPlainWrite() bool {
+	return slices.ContainsFunc(r.requests, func(q request) bool { return opkind.Of(q.Op).Plain() })
+}
+
 // belowBarrier reports whether a barrier needs a new version of the key. A flush's tombstone cannot
 // serve as one, because it is in no replica's log.
 func (r *register) belowBarrier() bool {

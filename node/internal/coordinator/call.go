@@ -101,19 +101,29 @@ func sizeOf(op *kv.Op) int {
 
 // cloneOp returns a copy that shares no memory with op.
 func cloneOp(op *kv.Op) kv.Op {
-	buf := make([]byte, 0, sizeOf(op))
-	cloneBytes := func(b []byte) []byte {
-		if b == nil {
-			return nil
-		}
-		start := len(buf)
-		buf = append(buf, b...)
-		return buf[start:len(buf):len(buf)]
+	buf := make(byteArena, 0, sizeOf(op))
+	return buf.cloneOp(op)
+}
+
+// byteArena holds the copies of many byte slices in one allocation.
+type byteArena []byte
+
+// clone returns a copy of b, which is nil only if b is.
+func (a *byteArena) clone(b []byte) []byte {
+	if b == nil {
+		return nil
 	}
+	start := len(*a)
+	*a = append(*a, b...)
+	return slices.Clip((*a)[start:])
+}
+
+// cloneOp returns a copy that shares no memory with op.
+func (a *byteArena) cloneOp(op *kv.Op) kv.Op {
 	clone := *op
-	clone.Key = cloneBytes(op.Key)
-	clone.Value = cloneBytes(op.Value)
-	clone.Tag = cloneBytes(op.Tag)
+	clone.Key = a.clone(op.Key)
+	clone.Value = a.clone(op.Value)
+	clone.Tag = a.clone(op.Tag)
 	if op.If != nil {
 		condition := *op.If
 		condition.Match = slices.Clone(condition.Match)
@@ -123,7 +133,7 @@ func cloneOp(op *kv.Op) kv.Op {
 	if op.Change != nil {
 		clone.Change = &kv.Change{Func: op.Change.Func, Args: make([][]byte, len(op.Change.Args))}
 		for i, arg := range op.Change.Args {
-			clone.Change.Args[i] = cloneBytes(arg)
+			clone.Change.Args[i] = a.clone(arg)
 		}
 	}
 	return clone

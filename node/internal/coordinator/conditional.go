@@ -71,22 +71,29 @@ func (c *Coordinator) lockAndPropose(ctx context.Context, a *admission, ops []kv
 	if err := c.checkEstimate(expected, largeBytes); err != nil {
 		return 0, err
 	}
-	c.extendTickets(ctx, a.from, ops[:count])
-	c.proposer.Run(ctx, acceptors{c: c, s: a.s}, ops[:count], results[:count], localCopy)
+	c.extendTickets(ctx, a.forwarded)
+	ops = ops[:count]
+	results = results[:count]
+	if parts, isMixed := splitMixed(ops); isMixed {
+		c.proposeMixed(ctx, a, parts, localCopy)
+		parts.mergeResults(results)
+	} else {
+		c.proposer.Run(ctx, acceptors{c: c, s: a.s}, ops, results, localCopy)
+	}
 	for i := range count {
 		redactFailure(&ops[i], &results[i])
 	}
 	return count, nil
 }
 
-// localCopies reads this node's copies of the keys. It also returns how many of ops fit into a batch, and
-// the size of the large values among those.
+// localCopies reads this node's copies of the keys that need Paxos. It also returns how many of ops fit into
+// a batch, and the size of the large values among those.
 func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy func(key []byte) kv.Entry, count, largeBytes int) {
 	index := make(map[string]int, len(ops))
 	reads := make([]kv.Op, 0, len(ops))
 	for i := range ops {
 		key := ops[i].Key
-		if _, seen := index[string(key)]; !seen {
+		if _, seen := index[string(key)]; !seen && needsPaxos(&ops[i]) {
 			index[string(key)] = len(reads)
 			reads = append(reads, opkind.NewRead(key, true))
 		}
@@ -94,6 +101,9 @@ func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy f
 	found := make([]kv.Result, len(reads))
 	c.Replica.RecallWithin(ctx, reads, found, batchValueBytes)
 	for total := 0; count < len(ops) && total < batchValueBytes; count++ {
+		if !needsPaxos(&ops[count]) {
+			continue
+		}
 		key := ops[count].Key
 		r := &found[index[string(key)]]
 		size := len(r.Entry.Value)
@@ -163,13 +173,24 @@ func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
 
 // Accept implements [caspaxos.Replicas].
 func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
-	if !a.c.exactlyOnce() {
-		for i := range ops {
-			ops[i].Tag = nil // Older replicas cannot decode a trace.
-		}
-	}
+	a.dropUnreadableTraces(ops)
 	r := a.runRound(ctx, ops, newWrites) // Each proposal has a new version.
-	results := make([]kv.Result, len(ops))
+	return acceptResults(ctx, r, len(ops))
+}
+
+// dropUnreadableTraces removes the traces of proposals if some members cannot decode them.
+func (a acceptors) dropUnreadableTraces(proposals []kv.Op) {
+	if a.c.exactlyOnce() {
+		return
+	}
+	for i := range proposals {
+		proposals[i].Tag = nil
+	}
+}
+
+// acceptResults returns the results of a round's first operations, which are proposals.
+func acceptResults(ctx context.Context, r *round, proposals int) []kv.Result {
+	results := make([]kv.Result, proposals)
 	anyFailed := false
 	for i := range results {
 		results[i].Receipt, results[i].Err = r.outcome(ctx, i)
@@ -190,13 +211,17 @@ func (a acceptors) Accept(ctx context.Context, ops []kv.Op) []kv.Result {
 
 // runRound runs a round on the acceptors, and returns it once it is decided or ctx is done.
 func (a acceptors) runRound(ctx context.Context, ops []kv.Op, novelty novelty) *round {
+	r := a.c.newRound(a.s, ops, a.plansOf(ops), 0)
+	r.run(ctx, novelty)
+	return r
+}
+
+func (a acceptors) plansOf(ops []kv.Op) []topology.ReplicaPlan {
 	plans := make([]topology.ReplicaPlan, len(ops))
 	for i := range ops {
 		plans[i] = a.planOf(&ops[i])
 	}
-	r := a.c.newRound(a.s, ops, plans, 0)
-	r.run(ctx, novelty)
-	return r
+	return plans
 }
 
 // planOf returns an operation's replicas. It needs a majority of them, or as many as it asks for if that is more.

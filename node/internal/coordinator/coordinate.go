@@ -15,21 +15,11 @@ import (
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// Origin says where a call comes from.
-type Origin uint8
-
-const (
-	// Local is a call from a client of this node.
-	Local Origin = iota
-	// Forwarded is a call from another node.
-	Forwarded
-)
-
 // One runs a call of one operation for a client of this node, and fills its result. s is the ring state by
 // which this node was chosen. A value that is read from the local store is appended to dst[:0].
 func (c *Coordinator) One(ctx context.Context, s *topology.State, call *peer.Call, dst []byte) {
-	if groupable(s, call.Ops) && s.Confirmed {
-		c.runInGroup(ctx, call, Local)
+	if q := c.queueFor(s, call.Ops); q != nil && s.Confirmed {
+		q.do(ctx, call)
 		return
 	}
 	a, err := c.admit(ctx, call.Ring, call.Read)
@@ -47,28 +37,41 @@ func (c *Coordinator) One(ctx context.Context, s *topology.State, call *peer.Cal
 //
 // If this node is not a replica of a key, that operation and all later ones fail with peer.ErrStale. Those
 // whose values exceed the call's Room fail with peer.ErrLater.
-func (c *Coordinator) All(ctx context.Context, s *topology.State, call *peer.Call, origin Origin) {
-	if s != nil && groupable(s, call.Ops) {
-		c.runInGroup(ctx, call, origin)
+func (c *Coordinator) All(ctx context.Context, s *topology.State, call *peer.Call) {
+	if q := c.queueFor(s, call.Ops); q != nil {
+		q.do(ctx, call)
 		return
 	}
-	c.runCall(ctx, call)
+	c.runCall(ctx, call, nil)
 }
 
-// runInGroup runs a groupable call together with concurrent ones of its kind.
-func (c *Coordinator) runInGroup(ctx context.Context, call *peer.Call, origin Origin) {
-	switch {
-	case opkind.Of(&call.Ops[0]) == opkind.Dependent:
-		c.dependentGroups.do(ctx, call)
-	case origin == Forwarded: // The sender's lane has already gathered these writes.
-		c.runCall(ctx, call)
-	default:
-		c.plainGroups.do(ctx, call)
+// queueFor returns the queue in which a call waits for its group, or nil if it runs by itself. s may be nil.
+func (c *Coordinator) queueFor(s *topology.State, ops []kv.Op) *groupQueue {
+	if s == nil {
+		return nil
 	}
+	hasOneReplica := s.Ring.Copies() <= 1
+	waitsForNothing := hasOneReplica && !c.Stall.MayStall
+	if waitsForNothing || !groupable(ops) {
+		return nil
+	}
+	if hasOneReplica {
+		if anyNeedsPaxos(ops) { // Without Paxos, such writes of one key cannot share an entry.
+			return nil
+		}
+		return &c.aloneGroups
+	}
+	for i := range ops {
+		if opkind.Of(&ops[i]) == opkind.Dependent && c.LargeValues.Expected(ops[i].Key) > 0 {
+			return &c.largeGroups
+		}
+	}
+	return &c.groups
 }
 
-// runCall admits a call or a group, and runs its operations, one run after the other.
-func (c *Coordinator) runCall(ctx context.Context, call *peer.Call) {
+// runCall admits a call or a group, and runs its operations, one run after the other. forwarded is the parts
+// of a group that have come from other nodes.
+func (c *Coordinator) runCall(ctx context.Context, call *peer.Call, forwarded []forwardedOps) {
 	a, err := c.admit(ctx, call.Ring, call.Read)
 	if errors.Is(err, member.ErrNotReady) { // The peer protocol lacks this error, and another replica may be ready.
 		err = fmt.Errorf("%s: %w: %w", c.Self.Name, peer.ErrUnavailable, err)
@@ -79,13 +82,17 @@ func (c *Coordinator) runCall(ctx context.Context, call *peer.Call) {
 	}
 	defer a.release()
 	a.maxValueBytes = call.Room
-	a.from = call.From
+	a.forwarded = forwarded
 
 	returned := 0 // It counts the bytes that writes have returned. Reads limit their own.
 	for next := 0; next < len(call.Ops); {
 		p, length := c.nextRun(a.s, call.Ops[next:])
+		ops := call.Ops[next : next+length]
 		results := call.Results[next : next+length]
-		length = c.runOnPath(ctx, a, p, call.Ops[next:next+length], results, nil)
+		if call.From != "" {
+			a.forwarded = []forwardedOps{{from: call.From, ops: ops}}
+		}
+		length = c.runOnPath(ctx, a, p, ops, results, nil)
 		results = results[:length]
 		next += length
 
@@ -150,8 +157,8 @@ func (c *Coordinator) unsupported(op *kv.Op) error {
 // admission holds the ring state of a call. The node acknowledges no newer ring until it is released.
 type admission struct {
 	s             *topology.State
-	maxValueBytes int    // It is the call's Room, which limits the values in its results. 0 means no limit.
-	from          string // It names the node that has forwarded the call, or is "".
+	maxValueBytes int            // It is the call's Room, which limits the values in its results. 0 means no limit.
+	forwarded     []forwardedOps // These are the operations whose tickets other nodes may extend.
 }
 
 // admit waits until this node knows the sender's ring versions, and returns an admission that the caller

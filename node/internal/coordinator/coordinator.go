@@ -49,12 +49,15 @@ type Parts struct {
 type Coordinator struct {
 	Parts
 
-	locks           *keyLocks
-	plainGroups     writeGroups
-	dependentGroups writeGroups
-	proposer        *caspaxos.Proposer
-	evaluator       evaluator
-	expiries        ExpiryReporter // It is nil without AnnounceExpiries.
+	locks  *keyLocks
+	groups groupQueue
+	// largeGroups is for dependent writes of keys that hold large values, which would delay a group of small ones.
+	largeGroups groupQueue
+	// aloneGroups is for plain writes in a cluster with one replica.
+	aloneGroups groupQueue
+	proposer    *caspaxos.Proposer
+	evaluator   evaluator
+	expiries    ExpiryReporter // It is nil without AnnounceExpiries.
 }
 
 // New returns a coordinator. It needs no goroutine of its own: Self.Background counts the work that
@@ -62,8 +65,9 @@ type Coordinator struct {
 func New(cfg Config, parts Parts) *Coordinator {
 	c := &Coordinator{Parts: parts, locks: newKeyLocks()}
 	background := parts.Self.Background
-	c.plainGroups = writeGroups{run: c.runCall, background: background, patience: plainPatience}
-	c.dependentGroups = writeGroups{run: c.runCall, background: background, patience: dependentPatience, maxValueBytes: batchValueBytes}
+	c.groups = groupQueue{run: c.runCall, background: background}
+	c.largeGroups = groupQueue{run: c.runCall, background: background}
+	c.aloneGroups = groupQueue{run: c.runCall, background: background, eager: true}
 	c.evaluator = evaluator{
 		id:        parts.Self.ID,
 		functions: cfg.Functions,

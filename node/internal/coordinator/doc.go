@@ -7,11 +7,13 @@
 //
 // # The path of a PUT
 //
-//  1. [Coordinator.One] or [Coordinator.All] takes the call (coordinate.go). Concurrent small writes are
-//     gathered into one call first (group.go).
-//  2. choosePath selects a read, a write to the only replica, a quorum write or Paxos (path.go).
+//  1. [Coordinator.One] or [Coordinator.All] takes the call (coordinate.go). Concurrent small writes of all
+//     kinds are gathered into one call first (group.go).
+//  2. The call is divided into runs, whose operations share their rounds (run.go). Each run is a read, a write
+//     to the only replica, a quorum write or Paxos (path.go).
 //  3. A quorum write locks its key (lock.go), and gets a version above the key's current one (write.go).
-//     evaluate.go computes the new entry and the client's result, and replicate.go plans the replicas.
+//     evaluate.go computes the new entry and the client's result, and replicate.go plans the replicas. Several
+//     writes of one key become one entry (keys.go finds them).
 //  4. A round sends the entry to all replicas (round.go), in one of three orders (order.go). It calls
 //     [replica.Replica.Serve] for this node. For the others, package peer calls it on their node.
 //  5. Package replica applies the entry to its store.
@@ -23,7 +25,8 @@
 //   - A write to the only replica needs no round, and calls [replica.Replica.Apply] (write_alone.go, or
 //     replicate.go for a batch).
 //   - A conditional write or an update runs in package caspaxos. conditional.go sends its prepare and
-//     accept rounds, and promises.go evaluates the answers to a prepare round.
+//     accept rounds, and promises.go evaluates the answers to a prepare round. mixed.go adds the plain
+//     writes of the same run to the first accept round.
 //   - A read (get.go) asks a quorum (quorum_read.go), checks that no cache has evicted the key (evict_read.go), and
 //     repairs the newest entry if too few replicas hold it (read_repair.go). getall.go reads many keys at once.
 //   - maintenance.go and spread.go serve package node/maintenance. They give a key a new version, purge

@@ -12,16 +12,14 @@ import (
 // This file exports internals to the tests that need a cluster. These import package node, so they
 // cannot be in this package.
 
-const GroupBytes = groupBytes
-
 var StripeOf = stripeOf
 
-// CountGrouped makes c increment count for each group of unconditional writes.
+// CountGrouped makes c increment count for each call that passes through the queue of small writes.
 func (c *Coordinator) CountGrouped(count *int) {
-	run := c.plainGroups.run
-	c.plainGroups.run = func(ctx context.Context, call *peer.Call) {
+	run := c.groups.run
+	c.groups.run = func(ctx context.Context, call *peer.Call, forwarded []forwardedOps) {
 		*count++
-		run(ctx, call)
+		run(ctx, call, forwarded)
 	}
 }
 

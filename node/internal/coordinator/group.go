@@ -9,132 +9,136 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/timeout"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/topology"
 )
 
-// This file implements group commit: concurrent small writes share their rounds with the replicas.
-// Unconditional writes are gathered only from this node's clients, because forwarded ones have already
-// gathered in their sender's lane. Dependent writes contend for keys, so forwarded ones are gathered too.
+// This file implements group commit: concurrent small writes share their rounds with the replicas, whatever
+// their kind, and whether they come from this node's clients or from other nodes.
 //
-//  1. If no write is in progress, a write runs at once, on its caller's goroutine.
-//  2. The writes that arrive meanwhile form a group. It starts when the previous one has ended or is
-//     overdue, and never waits for more writes.
-//  3. A group has copies of its writes, and the earliest of their deadlines. So a caller may leave, and no
+//  1. If no group is running, a call runs at once, on its caller's goroutine. It never waits for more calls.
+//  2. The calls that arrive meanwhile wait in a queue. They start together when the newest group has ended,
+//     or has run for groupPatience. An eager queue omits this rule.
+//  3. A call also waits until no running group has one of its keys, and no earlier call waits for one. So the
+//     writes of a busy key gather however long a round takes, and a stuck key does not delay the others.
+//  4. A group has copies of its writes, and the earliest of their deadlines. So a caller may leave, and no
 //     write gets its version after its deadline.
-//  4. The writes of a group wait for each other's keys and replicas. So no group forms while one is
-//     overdue, and a stuck key delays only the writes that arrived with it.
-//  5. A write runs by itself if its deadline is near, or if it does not fit the open group.
+//  5. A call whose deadline is near runs by itself.
+//
+// The queue only decides what runs together. The keys' locks (lock.go) keep writes apart.
 const (
-	// maxGroupableOps limits the operations of a call that may join a group.
-	maxGroupableOps = maxLockedKeys / 4
-	// groupBytes is the size of keys and values at which a group accepts no more.
-	groupBytes = 256 << 10
-	// plainPatience is how long a group of unconditional writes waits for the previous one.
-	plainPatience = 50 * time.Millisecond
-	// dependentPatience is longer, because dependent writes take two rounds and cost far more one by one.
-	dependentPatience = 5 * plainPatience
-	// minTimeToGroup is how far away a write's deadline must be for it to join a group.
-	minTimeToGroup = 20 * plainPatience
+	// maxGroupOps limits the operations of a group, so that they are one run.
+	maxGroupOps = maxLockedKeys
+	// maxGroupBytes limits the keys and values of a group.
+	maxGroupBytes = 256 << 10
+	// groupPatience is how long calls wait for a group that has none of their keys.
+	groupPatience = 50 * time.Millisecond
+	// minTimeToGroup is how far away a call's deadline must be for it to wait in the queue.
+	minTimeToGroup = 4 * groupPatience
 )
 
-// writeGroups gathers writes into groups. It is safe for concurrent use.
-type writeGroups struct {
-	run           func(context.Context, *peer.Call)
-	background    *sync.WaitGroup // It counts the groups' goroutines.
-	patience      time.Duration   // It is how long a group waits for the previous one.
-	maxValueBytes int             // It is the Room of a group's call.
+// groupQueue gathers calls into groups. It is safe for concurrent use.
+type groupQueue struct {
+	// run runs a call. For a group, it also gets the parts that other nodes have forwarded.
+	run        func(context.Context, *peer.Call, []forwardedOps)
+	background *sync.WaitGroup // It counts the groups' goroutines.
+	// eager makes calls wait only for their own keys. It is for a single replica, whose store shares its fsyncs anyway.
+	eager  bool
+	unused sync.Pool // It has values of *queuedCall.
 
-	mu      sync.Mutex  // It guards the fields below, each group's state, and an open group's other fields.
-	last    *writeGroup // It is the newest group, or nil if that has ended.
-	overdue int         // It counts the groups in the state groupOverdue.
+	mu      sync.Mutex    // It guards the fields below, and the group of each queued call.
+	waiting []*queuedCall // These are in the order of their arrival.
+	busy    stripeSet     // It has the locks of the running groups.
+	newest  *group        // It is the group that started last, or nil once that has ended.
+	timer   *time.Timer   // It looks at the queue again. It is nil until a call has waited.
+	ticking bool          // It says that timer is set.
 }
 
-// groupState is the state of a writeGroup.
-type groupState uint8
+// queuedCall is a call whose caller waits in groupQueue.do.
+type queuedCall struct {
+	ctx      context.Context
+	call     *peer.Call
+	deadline time.Time
+	bytes    int
+	stripes  []uint16 // These are the locks of its keys.
 
-const (
-	// groupOpen means that writes may join the group.
-	groupOpen groupState = iota
-	// groupClosed means that the group is full or running.
-	groupClosed
-	// groupOverdue means that the group is still running, and the next one has stopped waiting for it.
-	groupOverdue
-	// groupEnded means that the group's call has its results.
-	groupEnded
-)
-
-// writeGroup is writes that run as one call.
-type writeGroup struct {
-	state groupState
-	call  peer.Call
-	bytes int
-	done  chan struct{} // It is closed when the group has ended.
-
-	firstDeadline    time.Time
-	earliestDeadline time.Time
-	tolerance        time.Duration // It is how far the other deadlines may be from the first.
+	// released receives once: when group has ended, or with a nil group when the call must run by itself.
+	released chan struct{}
+	group    *group
+	first    int // It is the index of the call's first operation in the group.
 }
 
-// groupable reports whether ops are a few small writes of one kind, each to a majority of several replicas.
-func groupable(s *topology.State, ops []kv.Op) bool {
-	if s.Ring.Copies() <= 1 || len(ops) == 0 || len(ops) > maxGroupableOps {
-		return false
+// newCall returns a pooled call that is not queued yet.
+func (q *groupQueue) newCall(ctx context.Context, call *peer.Call, deadline time.Time) *queuedCall {
+	qc, ok := q.unused.Get().(*queuedCall)
+	if !ok {
+		qc = &queuedCall{released: make(chan struct{}, 1)}
 	}
-	kind := opkind.Of(&ops[0])
-	if !kind.Plain() && kind != opkind.Dependent {
-		return false
+	qc.ctx = ctx
+	qc.call = call
+	qc.deadline = deadline
+	qc.bytes = BytesOf(call.Ops)
+	for i := range call.Ops {
+		qc.stripes = append(qc.stripes, stripeOf(call.Ops[i].Key))
 	}
-	for i := range ops {
-		if opkind.Of(&ops[i]) != kind || ops[i].Need != 0 {
-			return false
-		}
-	}
-	return BytesOf(ops) <= groupBytes/16
+	return qc
 }
 
-// do runs a groupable call, and fills its results. If ctx is cancelled, the writes may still take effect
-// until its deadline.
-func (gs *writeGroups) do(ctx context.Context, call *peer.Call) {
+// free returns a call to the pool. No group or queue may still refer to it.
+func (q *groupQueue) free(qc *queuedCall) {
+	*qc = queuedCall{released: qc.released, stripes: qc.stripes[:0]}
+	q.unused.Put(qc)
+}
+
+// do runs a call that fits into a group, and fills its results. If ctx is cancelled, the writes may still
+// take effect until its deadline.
+func (q *groupQueue) do(ctx context.Context, call *peer.Call) {
 	deadline, hasDeadline := ctx.Deadline()
-	if !hasDeadline || time.Until(deadline) < minTimeToGroup || ctx.Err() != nil {
-		gs.run(ctx, call)
+	now := time.Now()
+	if !hasDeadline || deadline.Sub(now) < minTimeToGroup || ctx.Err() != nil {
+		q.run(ctx, call, nil)
 		return
 	}
-	gs.mu.Lock()
-	g := gs.last
-	switch {
-	case g == nil: // Rule 1 applies. The next writes wait for an empty group that stands for this call.
-		g = &writeGroup{state: groupClosed, done: make(chan struct{})}
-		gs.last = g
-		gs.mu.Unlock()
-		defer gs.end(g)
-		gs.run(ctx, call)
+	qc := q.newCall(ctx, call, deadline)
+	q.mu.Lock()
+	if q.mayStart(now) && len(q.waiting) == 0 && !q.busy.hasAny(qc.stripes) {
+		g := &group{started: now} // It only stands for the call, and has no copy of it.
+		g.stripes.addAll(qc.stripes)
+		q.start(g)
+		q.mu.Unlock()
+		q.free(qc)
+		defer func() { q.launch(q.end(g)) }()
+		q.run(ctx, call, nil)
 		return
-	case gs.overdue > 0, g.state == groupOpen && !g.accepts(call, deadline):
-		gs.mu.Unlock()
-		gs.run(ctx, call)
-		return
-	case g.state != groupOpen:
-		g = gs.open(ctx, call, deadline)
 	}
-	first := g.add(call.Ops, deadline)
-	gs.mu.Unlock()
-	gs.awaitResults(ctx, g, first, call)
+	q.waiting = append(q.waiting, qc)
+	due := q.startDue(now)
+	q.mu.Unlock()
+	q.launch(due)
+	q.await(qc)
 }
 
-// awaitResults fills the results of a call whose operations start at the index first of a group.
-func (gs *writeGroups) awaitResults(ctx context.Context, g *writeGroup, first int, call *peer.Call) {
+// await waits until a queued call has run or is cancelled, and fills its results.
+func (q *groupQueue) await(qc *queuedCall) {
+	ctx := qc.ctx
+	call := qc.call
 	select {
-	case <-g.done:
+	case <-qc.released:
 	case <-httpconn.Cancelled(ctx):
 		if errors.Is(ctx.Err(), context.Canceled) {
+			q.leave(qc)
 			kv.FailAll(call.Results, fmt.Errorf("wait for the replicas: %w", ctx.Err()))
 			return
 		}
-		<-g.done // The group's deadline has passed too, and its results say which replicas have answered.
+		<-qc.released // The group's deadline has passed too, and its results say which replicas have answered.
+	}
+	g := qc.group
+	first := qc.first
+	q.free(qc)
+	if g == nil {
+		q.run(ctx, call, nil)
+		return
 	}
 	copy(call.Results, g.call.Results[first:])
 
@@ -144,87 +148,196 @@ func (gs *writeGroups) awaitResults(ctx context.Context, g *writeGroup, first in
 		rest := *call
 		rest.Ops = call.Ops[later:]
 		rest.Results = call.Results[later:]
-		gs.run(ctx, &rest)
+		q.run(ctx, &rest, nil)
 	}
 }
 
-// open starts a group behind the last one, for calls with the ring versions of first. The caller holds mu.
-func (gs *writeGroups) open(ctx context.Context, first *peer.Call, deadline time.Time) *writeGroup {
-	previous := gs.last
-	g := &writeGroup{
-		state: groupOpen,
-		call: peer.Call{
-			Ring: first.Ring,
-			Read: first.Read,
-			Room: gs.maxValueBytes,
-			Ops:  make([]kv.Op, 0, len(previous.call.Ops)),
-		},
-		done:             make(chan struct{}),
-		firstDeadline:    deadline,
-		earliestDeadline: deadline,
-		tolerance:        time.Until(deadline) / 100,
+// leave takes a call out of the queue, unless it has started. Its buffers are not used afterwards.
+func (q *groupQueue) leave(qc *queuedCall) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if at := slices.Index(q.waiting, qc); at >= 0 {
+		q.waiting = slices.Delete(q.waiting, at, at+1)
 	}
-	gs.last = g
-	gs.background.Go(func() { gs.runAfter(ctx, previous, g) })
+}
+
+// mayStart applies rule 2. The caller holds mu.
+func (q *groupQueue) mayStart(now time.Time) bool {
+	return q.eager || q.newest == nil || now.Sub(q.newest.started) >= groupPatience
+}
+
+// start records that a group is running. The caller holds mu.
+func (q *groupQueue) start(g *group) {
+	q.busy.addSet(&g.stripes)
+	q.newest = g
+}
+
+// startDue starts the groups that need wait no longer, and returns them. The caller holds mu, and must run them.
+func (q *groupQueue) startDue(now time.Time) (due []*group) {
+	if len(q.waiting) > 0 && q.mayStart(now) {
+		for g := q.gather(now); g != nil; g = q.gather(now) {
+			q.start(g)
+			due = append(due, g)
+		}
+	}
+	if len(q.waiting) > 0 && !q.ticking {
+		q.setTimer(now)
+	}
+	return due
+}
+
+// gather takes from the queue the calls that can run as one group under rule 3. It returns nil if there are none.
+func (q *groupQueue) gather(now time.Time) *group {
+	var g *group
+	blocked := q.busy
+	q.waiting = slices.DeleteFunc(q.waiting, func(qc *queuedCall) bool {
+		if blocked.hasAny(qc.stripes) || g != nil && !g.accepts(qc) {
+			blocked.addAll(qc.stripes)
+			return false
+		}
+		if g == nil {
+			g = newGroup(qc, now)
+		}
+		g.add(qc)
+		return true
+	})
+	if g != nil {
+		g.copyCalls()
+	}
 	return g
 }
 
-// runAfter runs a group once the previous one has ended or is overdue.
-func (gs *writeGroups) runAfter(ctx context.Context, previous, g *writeGroup) {
-	defer gs.end(g)
-	select {
-	case <-previous.done:
-	case <-time.After(gs.patience):
+// setTimer makes tick run when the newest group becomes overdue, or else after groupPatience. The caller holds mu.
+func (q *groupQueue) setTimer(now time.Time) {
+	wait := groupPatience
+	if !q.mayStart(now) {
+		wait -= now.Sub(q.newest.started)
 	}
-	gs.mu.Lock()
-	if g.state == groupOpen { // A full group is closed already, and may even be overdue.
-		g.state = groupClosed
+	q.ticking = true
+	if q.timer == nil {
+		q.timer = time.AfterFunc(wait, q.tick)
+		return
 	}
-	if previous.state != groupEnded {
-		previous.state = groupOverdue
-		gs.overdue++
-	}
-	gs.mu.Unlock()
-
-	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), g.earliestDeadline)
-	defer cancel()
-	g.call.Results = make([]kv.Result, len(g.call.Ops))
-	gs.run(ctx, &g.call)
+	q.timer.Reset(wait)
 }
 
-// end wakes a group's callers, and the next group.
-func (gs *writeGroups) end(g *writeGroup) {
-	gs.mu.Lock()
-	if gs.last == g {
-		gs.last = nil
-	}
-	if g.state == groupOverdue {
-		gs.overdue--
-	}
-	g.state = groupEnded
-	gs.mu.Unlock()
-	close(g.done)
+// tick applies the rules that depend on time.
+func (q *groupQueue) tick() {
+	now := time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock() // The waiting callers keep the node from closing until their groups are counted.
+	q.ticking = false
+	q.waiting = slices.DeleteFunc(q.waiting, func(qc *queuedCall) bool {
+		isUrgent := qc.deadline.Sub(now) < minTimeToGroup
+		if isUrgent {
+			qc.released <- struct{}{}
+		}
+		return isUrgent
+	})
+	q.launch(q.startDue(now))
 }
 
-// accepts reports whether a call may join an open group.
-func (g *writeGroup) accepts(call *peer.Call, deadline time.Time) bool {
-	sameRings := call.Ring == g.call.Ring && call.Read == g.call.Read
-	sameKind := opkind.Of(&call.Ops[0]) == opkind.Of(&g.call.Ops[0])
-	return sameRings && sameKind && deadline.Sub(g.firstDeadline).Abs() <= g.tolerance
+// launch runs groups in the background.
+func (q *groupQueue) launch(groups []*group) {
+	for _, g := range groups {
+		q.background.Go(func() { q.runFrom(g) })
+	}
 }
 
-// add copies writes into an open group, and returns the index of the first.
-func (g *writeGroup) add(ops []kv.Op, deadline time.Time) (first int) {
-	first = len(g.call.Ops)
-	for i := range ops {
-		g.call.Ops = append(g.call.Ops, cloneOp(&ops[i]))
+// runFrom runs a group, and then one that has waited for it, and so on. That keeps the goroutine's grown stack.
+func (q *groupQueue) runFrom(g *group) {
+	for {
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(g.ctx), g.earliestDeadline)
+		g.call.Results = make([]kv.Result, len(g.call.Ops))
+		q.run(ctx, &g.call, g.forwarded)
+		cancel()
+		due := q.end(g)
+		for _, qc := range g.members {
+			qc.released <- struct{}{}
+		}
+		if len(due) == 0 {
+			return
+		}
+		q.launch(due[1:])
+		g = due[0]
 	}
-	if deadline.Before(g.earliestDeadline) {
-		g.earliestDeadline = deadline
+}
+
+// end records that a group has ended. It returns the groups that start now, which the caller must run.
+func (q *groupQueue) end(g *group) []*group {
+	now := time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.busy.removeSet(&g.stripes)
+	if q.newest == g {
+		q.newest = nil
 	}
-	g.bytes += BytesOf(ops)
-	if g.bytes >= groupBytes || len(g.call.Ops)+maxGroupableOps > maxLockedKeys {
-		g.state = groupClosed
+	return q.startDue(now)
+}
+
+// group is calls that run as one.
+type group struct {
+	ctx     context.Context // It is that of the first call. Only its values are used.
+	started time.Time
+	members []*queuedCall
+	stripes stripeSet
+	ops     int
+	bytes   int
+
+	earliestDeadline time.Time
+	latestDeadline   time.Time
+
+	call      peer.Call
+	forwarded []forwardedOps
+}
+
+// newGroup returns an empty group for calls with the ring versions of first.
+func newGroup(first *queuedCall, now time.Time) *group {
+	return &group{
+		ctx:              first.ctx,
+		started:          now,
+		earliestDeadline: first.deadline,
+		latestDeadline:   first.deadline,
+		call:             peer.Call{Ring: first.call.Ring, Read: first.call.Read, Room: batchValueBytes},
 	}
-	return first
+}
+
+// accepts reports whether a call may join the group.
+func (g *group) accepts(qc *queuedCall) bool {
+	sameRings := qc.call.Ring == g.call.Ring && qc.call.Read == g.call.Read
+	fits := g.ops+len(qc.call.Ops) <= maxGroupOps && g.bytes+qc.bytes <= maxGroupBytes
+	left := qc.deadline.Sub(g.started)
+	shortest := min(left, g.earliestDeadline.Sub(g.started))
+	longest := max(left, g.latestDeadline.Sub(g.started))
+	return sameRings && fits && timeout.MayShare(shortest, longest)
+}
+
+// add makes a call a member of the group.
+func (g *group) add(qc *queuedCall) {
+	qc.group = g
+	qc.first = g.ops
+	g.members = append(g.members, qc)
+	g.stripes.addAll(qc.stripes)
+	g.ops += len(qc.call.Ops)
+	g.bytes += qc.bytes
+	if qc.deadline.Before(g.earliestDeadline) {
+		g.earliestDeadline = qc.deadline
+	}
+	if qc.deadline.After(g.latestDeadline) {
+		g.latestDeadline = qc.deadline
+	}
+}
+
+// copyCalls fills the group's call with copies of its members' operations.
+func (g *group) copyCalls() {
+	g.call.Ops = make([]kv.Op, 0, g.ops)
+	buf := make(byteArena, 0, g.bytes)
+	for _, qc := range g.members {
+		for i := range qc.call.Ops {
+			g.call.Ops = append(g.call.Ops, buf.cloneOp(&qc.call.Ops[i]))
+		}
+		if from := qc.call.From; from != "" {
+			g.forwarded = append(g.forwarded, forwardedOps{from: from, ops: g.call.Ops[qc.first:]})
+		}
+	}
 }

@@ -30,7 +30,39 @@ func newKeyLocks() *keyLocks {
 }
 
 // stripeOf uses the upper bits of a key's hash, because the lower ones choose its partition.
-func stripeOf(key []byte) uint64 { return xxhash.Sum64(key) >> 32 % stripes }
+func stripeOf(key []byte) uint16 { return uint16(xxhash.Sum64(key) >> 32 % stripes) }
+
+// stripeSet has one bit for each stripe.
+type stripeSet [stripes / 64]uint64
+
+func (s *stripeSet) add(stripe uint16) { s[stripe/64] |= 1 << (stripe % 64) }
+
+func (s *stripeSet) addAll(list []uint16) {
+	for _, stripe := range list {
+		s.add(stripe)
+	}
+}
+
+func (s *stripeSet) hasAny(list []uint16) bool {
+	for _, stripe := range list {
+		if s[stripe/64]&(1<<(stripe%64)) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *stripeSet) addSet(other *stripeSet) {
+	for i := range s {
+		s[i] |= other[i]
+	}
+}
+
+func (s *stripeSet) removeSet(other *stripeSet) {
+	for i := range s {
+		s[i] &^= other[i]
+	}
+}
 
 // heldKey is a lock that lockOne has taken.
 type heldKey struct {
@@ -75,10 +107,9 @@ func (l *keyLocks) lockAll(ctx context.Context, ops []kv.Op) (unlock func(), err
 	if ctx.Err() != nil {
 		return nil, lockError(ctx)
 	}
-	var wanted, held [stripes / 64]uint64 // Each has one bit for each stripe.
+	var wanted, held stripeSet
 	for i := range ops {
-		stripe := stripeOf(ops[i].Key)
-		wanted[stripe/64] |= 1 << (stripe % 64)
+		wanted.add(stripeOf(ops[i].Key))
 	}
 	unlock = func() {
 		for i, word := range held {

@@ -1,11 +1,8 @@
 package coordinator
 
 import (
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -27,14 +24,14 @@ const (
 	pathAlone
 	// pathQuorum runs writes that need a single round (write.go).
 	pathQuorum
-	// pathPaxos runs writes that depend on their keys' entries (conditional.go).
+	// pathPaxos runs writes that depend on their keys' entries (conditional.go), and the plain writes among
+	// them (mixed.go).
 	pathPaxos
 	// pathSeparate runs operations that cannot share any work concurrently, each on its own path.
 	pathSeparate
 )
 
-// arrival is how an operation has reached the coordinator. A run is a sequence of adjacent operations
-// of one call that share a path, and so wait for the store or the replicas only once.
+// arrival is how an operation has reached the coordinator.
 type arrival uint8
 
 const (
@@ -42,7 +39,7 @@ const (
 	throughOne arrival = iota
 	// outsideRun means that it came through [Coordinator.All], and shares no work with other operations.
 	outsideRun
-	// inRun means that it came through [Coordinator.All], and is part of a run.
+	// inRun means that it came through [Coordinator.All], and is part of a run (run.go).
 	inRun
 )
 
@@ -120,60 +117,4 @@ func allAlone(s *topology.State, ops []kv.Op) bool {
 		}
 	}
 	return true
-}
-
-const (
-	// maxLockedKeys limits a run of writes that read their keys, so that slow replicas delay few other writes.
-	maxLockedKeys = 256
-	// maxSeparate limits a run on pathSeparate, whose operations each hold a value in memory.
-	maxSeparate = 16
-)
-
-// nextRun returns how many of the first operations run together, and their path.
-func (c *Coordinator) nextRun(s *topology.State, ops []kv.Op) (p path, length int) {
-	first := c.factsOf(s, &ops[0], inRun)
-	p = choosePath(first)
-	limit := len(ops)
-	needsDistinctKeys := false
-	switch {
-	case p == pathQuorum && first.kind != opkind.Blind:
-		limit = min(limit, maxLockedKeys)
-		needsDistinctKeys = true
-	case p == pathSeparate:
-		limit = min(limit, maxSeparate)
-		needsDistinctKeys = true
-	case p == pathPaxos:
-		limit = min(limit, caspaxos.MaxBatch)
-	}
-
-	for length = 1; length < limit; length++ {
-		next := c.factsOf(s, &ops[length], inRun)
-		differsInKind := p == pathQuorum && next.kind != first.kind
-		differsInNeed := p == pathPaxos && ops[length].Need != ops[0].Need
-		if choosePath(next) != p || differsInKind || differsInNeed {
-			break
-		}
-	}
-	if needsDistinctKeys {
-		length = distinctPrefix(ops[:length])
-	}
-	if length == 1 {
-		first.arrival = outsideRun
-		p = choosePath(first)
-	}
-	return p, length
-}
-
-// distinctPrefix returns how many of the first operations have different keys. A collision of two hashes
-// only makes it return fewer.
-func distinctPrefix(ops []kv.Op) int {
-	seen := make(map[uint64]struct{}, len(ops))
-	for i := range ops {
-		hash := xxhash.Sum64(ops[i].Key)
-		if _, again := seen[hash]; again {
-			return i
-		}
-		seen[hash] = struct{}{}
-	}
-	return len(ops)
 }

@@ -21,8 +21,17 @@ type batchWrite struct {
 	ops     []kv.Op     // Each is an Apply.
 	indexes []int       // For each of ops, this is the index of the client's operation and its result.
 	applied []kv.Result // It is a buffer for applyAlone.
+	// replaced has the writes that send no entry of their own, in the order of the entries that replace them.
+	replaced []replacedWrite
 	// sent says that ops have their own bytes, which calls that outlive the write may still be reading.
 	sent bool
+}
+
+// replacedWrite is a write that a later one of its key has replaced within a run. Both fields are indexes of
+// the clients' operations.
+type replacedWrite struct {
+	index int
+	by    int // It is the key's last write, whose entry is sent.
 }
 
 var batchWrites = sync.Pool{New: func() any { return new(batchWrite) }}
@@ -44,14 +53,21 @@ func (w *batchWrite) free() {
 	}
 	clear(w.ops)
 	clear(w.applied)
-	*w = batchWrite{ops: w.ops[:0], indexes: w.indexes[:0], applied: w.applied[:0]}
+	*w = batchWrite{ops: w.ops[:0], indexes: w.indexes[:0], applied: w.applied[:0], replaced: w.replaced[:0]}
 	batchWrites.Put(w)
+}
+
+// add adds the entry of the client's operation with an index.
+func (w *batchWrite) add(index int, e *kv.Entry, need int) {
+	w.indexes = append(w.indexes, index)
+	w.ops = append(w.ops, kv.Op{Verb: kv.Apply, Entry: *e, Need: need})
 }
 
 // addTraces gives the entries the traces of the client's operations; see package attempt. highestHeld is
 // the highest Version.Time that this node held before the writes got their versions.
 func (w *batchWrite) addTraces(ops []kv.Op, results []kv.Result, highestHeld uint64) {
-	traces := make([]byte, 0, len(w.ops)*attempt.MaxPlainTrace)
+	traces := make([]byte, 0, len(w.ops)*attempt.MaxPlainTrace+len(w.replaced)*attempt.MaxReplacedOutcome)
+	replaced := w.replaced
 	for i, index := range w.indexes {
 		kind := attempt.Plain
 		if w.ops[i].Version.Time > highestHeld {
@@ -59,29 +75,71 @@ func (w *batchWrite) addTraces(ops []kv.Op, results []kv.Result, highestHeld uin
 		}
 		start := len(traces)
 		traces = attempt.AppendPlain(traces, kind, &ops[index], &results[index])
+		for ; len(replaced) > 0 && replaced[0].by == index; replaced = replaced[1:] {
+			earlier := replaced[0].index
+			traces = attempt.AppendReplaced(traces, &ops[earlier], &results[earlier])
+		}
 		w.ops[i].Tag = traces[start:]
 	}
 }
 
-// apply replicates the entries and completes their results. If a replica knows a newer ring, it sends the
-// same versions again under that ring.
+// apply replicates the entries and completes their results.
 func (w *batchWrite) apply(ctx context.Context, a *admission, results []kv.Result) {
-	admitted := a.s
+	w.resendIfStale(ctx, a, results, w.try(ctx, a.s, results))
+}
+
+// try sends the entries under a ring state. Its error is that of record.
+func (w *batchWrite) try(ctx context.Context, s *topology.State, results []kv.Result) error {
+	if len(w.ops) == 0 {
+		return nil
+	}
+	if allAlone(s, w.ops) {
+		w.applyAlone(ctx, s, results)
+		return nil
+	}
+	plans := w.planReplicas(s, results)
+	novelty := w.markSent()
+	r := w.c.newRound(s, w.ops, plans, 0)
+	r.run(ctx, novelty)
+	return w.record(ctx, r, 0, novelty, results)
+}
+
+// resendIfStale sends the same versions again under a newer ring if the first try has ended with
+// peer.ErrStale. It replaces the admission's ring state then.
+func (w *batchWrite) resendIfStale(ctx context.Context, a *admission, results []kv.Result, firstErr error) {
+	if firstErr == nil {
+		return
+	}
+	isFirst := true
 	err := w.c.Self.Retry(ctx, &a.s, func() error {
-		if a.s != admitted && !w.coordinatesAll(a.s) {
+		if isFirst {
+			isFirst = false
+			return firstErr
+		}
+		if !w.coordinatesAll(a.s) {
 			return fmt.Errorf("%s is no longer a replica: %w", w.c.Self.Name, peer.ErrUnavailable)
 		}
-		if allAlone(a.s, w.ops) {
-			w.applyAlone(ctx, a.s, results)
-			return nil
-		}
-		plans := w.planReplicas(a.s, results)
-		return w.replicate(ctx, a.s, plans, results)
+		return w.try(ctx, a.s, results)
 	})
 	if err != nil {
 		for _, index := range w.indexes {
 			results[index].Err = err
 		}
+	}
+}
+
+// complete gives the replaced writes the outcomes of their keys' entries, and makes all results fit for the clients.
+func (w *batchWrite) complete(ops []kv.Op, results []kv.Result) {
+	for _, r := range w.replaced {
+		sent := &results[r.by]
+		if sent.Err != nil {
+			results[r.index] = *sent
+		} else {
+			results[r.index].Receipt = sent.Receipt
+		}
+	}
+	for i := range ops {
+		redactFailure(&ops[i], &results[i])
 	}
 }
 
@@ -142,40 +200,28 @@ func (w *batchWrite) keepOnly(kept []int) {
 }
 
 // markSent copies the entries' bytes before they are first sent, because calls to slow replicas outlive
-// the client's operation.
-func (w *batchWrite) markSent() {
+// the client's operation. It returns whether they had been sent before.
+func (w *batchWrite) markSent() novelty {
 	if w.sent {
-		return
+		return notNew
 	}
 	w.sent = true
-	buf := make([]byte, 0, BytesOf(w.ops))
-	cloneBytes := func(b []byte) []byte {
-		start := len(buf)
-		buf = append(buf, b...)
-		return buf[start:len(buf):len(buf)]
-	}
+	buf := make(byteArena, 0, BytesOf(w.ops))
 	for i := range w.ops {
-		w.ops[i].Key = cloneBytes(w.ops[i].Key)
-		w.ops[i].Value = cloneBytes(w.ops[i].Value)
+		w.ops[i].Key = buf.clone(w.ops[i].Key)
+		w.ops[i].Value = buf.clone(w.ops[i].Value)
 	}
+	return newWrites
 }
 
-// replicate runs one round. If entries fail because a replica knows a newer ring, it keeps only those, and
-// returns peer.ErrStale.
-func (w *batchWrite) replicate(ctx context.Context, s *topology.State, plans []topology.ReplicaPlan, results []kv.Result) error {
-	novelty := newWrites
-	if w.sent {
-		novelty = notNew
-	}
-	w.markSent()
-	r := w.c.newRound(s, w.ops, plans, 0)
-	r.run(ctx, novelty)
-
+// record completes the results from a round whose operations are the entries from the index first on. If
+// entries have failed because a replica knows a newer ring, it keeps only those, and returns peer.ErrStale.
+func (w *batchWrite) record(ctx context.Context, r *round, first int, novelty novelty, results []kv.Result) error {
 	var resend []int
 	var staleErr error
 	for i, index := range w.indexes {
 		result := &results[index]
-		receipt, err := r.outcome(ctx, i)
+		receipt, err := r.outcome(ctx, first+i)
 		result.Receipt = receipt
 		result.Err = err
 		if err == nil {
@@ -191,7 +237,7 @@ func (w *batchWrite) replicate(ctx context.Context, s *topology.State, plans []t
 		if novelty == notNew && replica.Refuses(err) { // A replica may have stored it under the older ring.
 			result.Err = member.Unclear(err)
 		}
-		if votes := r.snapshot(i); votes.lostToContention() {
+		if votes := r.snapshot(first + i); votes.lostToContention() {
 			result.Err = contended(err)
 		}
 	}

@@ -38,7 +38,7 @@ func TestWriteWaitsForSpaceInAReplicasQueue(t *testing.T) {
 	memory := peer.NewMemory(nil)
 	writes := memory.QueueBytes()/len(value) + 1
 	done := make(chan error, writes)
-	keys := map[uint64][]byte{} // Each key has its own lock, so that no write waits for another.
+	keys := map[uint16][]byte{} // Each key has its own lock, so that no write waits for another.
 	for key := range c.keysOf("n1") {
 		keys[coordinator.StripeOf(key)] = key
 		if len(keys) == writes {
@@ -49,7 +49,7 @@ func TestWriteWaitsForSpaceInAReplicasQueue(t *testing.T) {
 		op := &kv.Op{Verb: kv.Put, Entry: kv.Entry{Key: key, Value: value}}
 		go func() { // Node.Do would retry a failed write.
 			call := coordinator.NewCallOfOne(n.state(), op)
-			n.All(t.Context(), n.state(), &call.Call, coordinator.Forwarded)
+			n.All(t.Context(), n.state(), &call.Call)
 			done <- call.Results[0].Err
 		}()
 	}

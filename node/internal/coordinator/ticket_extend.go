@@ -19,10 +19,23 @@ const (
 	maxExtensions = 3
 )
 
-// extendTickets asks the node that has forwarded some writes to extend the tickets that are about to expire.
-// If it refuses, as older releases do, the writes fail with attempt.ErrExpired and it sends them again.
-func (c *Coordinator) extendTickets(ctx context.Context, from string, ops []kv.Op) {
-	if from == "" || BytesOf(ops) < extendBytes {
+// forwardedOps is operations that one node has forwarded.
+type forwardedOps struct {
+	from string
+	ops  []kv.Op
+}
+
+// extendTickets asks the nodes that have forwarded writes to extend the tickets that are about to expire.
+func (c *Coordinator) extendTickets(ctx context.Context, forwarded []forwardedOps) {
+	for _, part := range forwarded {
+		c.extendTicketsOf(ctx, part.from, part.ops)
+	}
+}
+
+// extendTicketsOf asks one node. If it refuses, as older releases do, its writes fail with attempt.ErrExpired
+// and it sends them again.
+func (c *Coordinator) extendTicketsOf(ctx context.Context, from string, ops []kv.Op) {
+	if BytesOf(ops) < extendBytes {
 		return
 	}
 	for range maxExtensions {

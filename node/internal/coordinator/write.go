@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/eviction"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -20,9 +21,11 @@ import (
 //  2. Choose a version above the clock and the local entry, or above a quorum read if that entry may be stale.
 //  3. Send the entry to the replicas of all live rings, and acknowledge it when a quorum of each has exactly
 //     this version (replicate.go). It never gets a second version, because a replica may have stored the first.
+//
+// The writes of one key in a run are evaluated in order, and only the last entry is sent. Each has a result
+// and a version of its own, and all succeed or fail with that entry.
 
-// writeAll runs operations of one kind: Write or Create on distinct keys, or Blind, of which the last on
-// a key wins.
+// writeAll runs plain writes, or operations of kind Create on distinct keys.
 func (c *Coordinator) writeAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
 	if err := c.checkClock(a.s, ops); err != nil {
 		kv.FailAll(results, err)
@@ -35,37 +38,103 @@ func (c *Coordinator) writeAll(ctx context.Context, a *admission, ops []kv.Op, r
 	}
 	defer unlock()
 
-	c.extendTickets(ctx, a.from, ops)
+	c.extendTickets(ctx, a.forwarded)
+	w := c.newBatchWrite(len(ops))
+	defer w.free()
+	w.evaluate(ctx, a.s, ops, results)
+	w.apply(ctx, a, results)
+	w.complete(ops, results)
+}
+
+// evaluate gives writes their versions and results, and makes the entries to send. Their keys are locked.
+func (w *batchWrite) evaluate(ctx context.Context, s *topology.State, ops []kv.Op, results []kv.Result) {
+	c := w.c
+	links := linkKeys(ops)
+	defer links.free()
 	highestHeld := c.Replica.Log.Highest()
-	firstReading, current, err := c.stampAll(ctx, a.s, ops)
+	firstReading, current, err := c.stampAll(ctx, s, links)
 	if err != nil {
 		kv.FailAll(results, notSent(err))
 		return
 	}
-	w := c.newBatchWrite(len(ops))
-	defer w.free()
 	var unread kv.Result
 	now := c.Clock.Now()
 	for i := range ops {
-		old := &unread
-		if current != nil {
-			old = &current[i]
+		if !links.isFirst(i) {
+			continue
 		}
-		e, result, changed := c.evaluator.decide(&ops[i], &old.Entry, old.Err, firstReading+uint64(i), now)
+		old := &unread
+		if links.anyFrom(i, readsKey) {
+			old = &current[0]
+			current = current[1:]
+		}
+		reading := firstReading + uint64(i)
+		if links.next[i] != none {
+			w.evaluateRepeated(links, i, old, reading, now, results)
+			continue
+		}
+		e, result, changed := c.evaluator.decide(&ops[i], &old.Entry, old.Err, reading, now)
 		results[i] = result
 		if changed {
-			w.indexes = append(w.indexes, i)
-			w.ops = append(w.ops, kv.Op{Verb: kv.Apply, Entry: e, Need: ops[i].Need})
+			w.add(i, &e, ops[i].Need)
 		}
 	}
-	if a.s.Read.Copies() > 1 && c.exactlyOnce() {
+	if s.Read.Copies() > 1 && c.exactlyOnce() {
 		w.addTraces(ops, results, highestHeld)
 	}
+}
 
-	w.apply(ctx, a, results)
-	for i := range ops {
-		redactFailure(&ops[i], &results[i])
+// readsKey reports whether a write of a quorum run needs its key's current entry.
+func readsKey(op *kv.Op) bool { return opkind.Of(op) != opkind.Blind }
+
+// evaluateRepeated evaluates the plain writes of a key that has several, of which ops[first] is the first. old
+// is the result of reading the key.
+//
+// As in a Paxos batch, only the last change gets the version of the clock reading. The others get unique
+// versions just below it, which are never stored. Every ticket must allow the stored version, because that
+// decides whether its write has taken effect.
+func (w *batchWrite) evaluateRepeated(links *keyLinks, first int, old *kv.Result, reading uint64, now int64, results []kv.Result) {
+	ev := &w.c.evaluator
+	version := ev.versionAbove(reading, old.Entry.Version)
+	interim := kv.Version{Time: version.Time, Node: version.Node - maxBlindWrites - 1}
+	current := *old
+	last := none
+	firstReplaced := len(w.replaced)
+	for i := first; i != none; i = links.next[i] {
+		op := &links.ops[i]
+		seen := current
+		if !readsKey(op) {
+			seen = kv.Result{}
+		}
+		if !answered(seen.Err) {
+			results[i] = kv.Result{Err: notSent(seen.Err)}
+			continue
+		}
+		if !attempt.Allows(op, version) {
+			results[i] = kv.Result{Err: attempt.ErrExpired}
+			continue
+		}
+		interim.Node++
+		e, result, changed := ev.evaluate(op, &seen.Entry, interim, now)
+		results[i] = result
+		if !changed {
+			continue
+		}
+		if last != none {
+			w.replaced = append(w.replaced, replacedWrite{index: last})
+		}
+		current = kv.Result{Entry: e}
+		last = i
 	}
+	if last == none {
+		return
+	}
+	for i := firstReplaced; i < len(w.replaced); i++ {
+		w.replaced[i].by = last
+	}
+	current.Entry.Version = version
+	results[last].Entry.Version = version
+	w.add(last, &current.Entry, links.ops[last].Need)
 }
 
 // checkClock returns peer.ErrNotSent if clock skew keeps this node from coordinating any of the writes,
@@ -87,32 +156,43 @@ func (c *Coordinator) checkClock(s *topology.State, ops []kv.Op) error {
 // a concurrent write through another node wins. Half a millisecond less avoids the readings issued at that time.
 const createBackdate = uint64(skew.Backdate/time.Millisecond)<<16 - 1<<15
 
-// stampAll reserves consecutive clock readings for ops, and returns the first. It also returns the current
-// entries of their keys, or nil if the writes are blind.
-func (c *Coordinator) stampAll(ctx context.Context, s *topology.State, ops []kv.Op) (first uint64, current []kv.Result, err error) {
-	kind := opkind.Of(&ops[0])
-	if kind == opkind.Create {
-		first, err = c.Clock.Stamp(ctx, len(ops))
-		current = c.currentEntries(ctx, s, ops)
+// stampAll reserves consecutive clock readings for a run's operations, and returns the first. It also returns
+// the current entries of the keys that any operation reads, in the order of their first operations.
+func (c *Coordinator) stampAll(ctx context.Context, s *topology.State, links *keyLinks) (first uint64, current []kv.Result, err error) {
+	count := len(links.ops)
+	if opkind.Of(&links.ops[0]) == opkind.Create {
+		first, err = c.Clock.Stamp(ctx, count)
+		current = c.currentEntries(ctx, s, links)
 		return first - createBackdate, current, err
 	}
-	if kind != opkind.Blind {
-		current = c.currentEntries(ctx, s, ops)
-	}
+	current = c.currentEntries(ctx, s, links)
 	for i := range current {
 		c.HLC.Observe(current[i].Entry.Version.Time)
 	}
-	first, err = c.Clock.Stamp(ctx, len(ops))
+	first, err = c.Clock.Stamp(ctx, count)
 	return first, current, err
 }
 
-// currentEntries returns the entry of each operation's key. Their values are undefined.
-func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, ops []kv.Op) []kv.Result {
-	current := make([]kv.Result, len(ops))
-	reads := make([]kv.Op, len(ops))
+// currentEntries returns the entries for stampAll. Their values are undefined.
+func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, links *keyLinks) []kv.Result {
+	ops := links.ops
+	var reads []kv.Op
+	var firsts []int // For each read, this is the index of its key's first operation.
 	for i := range ops {
-		reads[i] = opkind.NewRead(ops[i].Key, false)
+		if !links.isFirst(i) || !links.anyFrom(i, readsKey) {
+			continue
+		}
+		if reads == nil {
+			reads = make([]kv.Op, 0, len(ops)-i)
+			firsts = make([]int, 0, len(ops)-i)
+		}
+		reads = append(reads, opkind.NewRead(ops[i].Key, false))
+		firsts = append(firsts, i)
 	}
+	if len(reads) == 0 {
+		return nil
+	}
+	current := make([]kv.Result, len(reads))
 	if allAlone(s, ops) {
 		c.Replica.Read(ctx, reads, current, 0)
 		return current
@@ -121,8 +201,12 @@ func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, ops
 		return c.readNewestOfAll(ctx, s, reads)
 	}
 	c.Replica.Recall(ctx, reads, current)
-	inParallel(len(ops), func(i int) func() {
-		isTrusted := c.OwnCopy.trusted(s, c.Self.ID, s.Ring.Partition(ops[i].Key), ops[i].Verb)
+	inParallel(len(reads), func(i int) func() {
+		verb := kv.Put
+		if links.anyFrom(firsts[i], isDelete) {
+			verb = kv.Delete
+		}
+		isTrusted := c.OwnCopy.trusted(s, c.Self.ID, s.Ring.Partition(reads[i].Key), verb)
 		if isTrusted && answered(current[i].Err) && !c.announcesExpiry(&current[i].Entry) {
 			return nil
 		}
@@ -130,6 +214,8 @@ func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, ops
 	})
 	return current
 }
+
+func isDelete(op *kv.Op) bool { return op.Verb == kv.Delete }
 
 // announcesExpiry reports whether replacing an entry would send an event that it has expired. The local copy
 // does not suffice for that, because another coordinator may have replaced the entry already.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
-	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 )
 
 // A load that skips existing keys also skips those that their owner has missed. If it replaces a tombstone,
@@ -40,7 +40,7 @@ func TestCreatingLoadReplacesNothing(t *testing.T) {
 	}
 }
 
-// A node groups plain writes, and nothing that would keep a group waiting.
+// A node groups small writes, and nothing that would keep a group waiting.
 func TestWhichWritesAreGrouped(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2).grow(2)
@@ -57,8 +57,8 @@ func TestWhichWritesAreGrouped(t *testing.T) {
 		"delete":      {kv.Op{Verb: kv.Delete}, 2},
 		"get":         {kv.Op{Verb: kv.Get}, 0},
 		"to all":      {kv.Op{Verb: kv.Put, Need: kv.All}, 0},
-		"conditional": {kv.Op{Verb: kv.Put, If: &kv.Condition{MatchAny: true}}, 0},
-		"large":       {kv.Op{Verb: kv.Put, Entry: kv.Entry{Value: make([]byte, coordinator.GroupBytes/2)}}, 0},
+		"conditional": {kv.Op{Verb: kv.Put, If: &kv.Condition{MatchAny: true}}, 2},
+		"large":       {kv.Op{Verb: kv.Put, Entry: kv.Entry{Value: make([]byte, transfer.Large)}}, 0},
 	} {
 		grouped = 0
 		tt.op.Key, _ = keys()

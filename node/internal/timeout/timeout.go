@@ -1,0 +1,11 @@
+// Package timeout decides which requests may be served together, under the earliest of their deadlines.
+package timeout
+
+import "time"
+
+// MayShare reports whether requests with the given times left may share the shortest. None of them loses
+// more than an eighth of its time. A fixed tolerance would keep requests apart just when they have gathered
+// behind a slow round, and so make a slow disk or link slower still.
+func MayShare(shortest, longest time.Duration) bool {
+	return longest-shortest <= longest/8
+}

@@ -1,0 +1,23 @@
+package timeout
+
+import (
+	"testing"
+	"time"
+)
+
+func TestMayShare(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		shortest, longest time.Duration
+		want              bool
+	}{
+		{0, 0, true}, // Neither has a deadline.
+		{0, time.Second, false},
+		{7 * time.Second, 8 * time.Second, true},
+		{7*time.Second - 1, 8 * time.Second, false},
+	} {
+		if got := MayShare(c.shortest, c.longest); got != c.want {
+			t.Errorf("MayShare(%v, %v) is %t, want %t", c.shortest, c.longest, got, c.want)
+		}
+	}
+}
