@@ -96,6 +96,18 @@ func (c *Client) SetReplicas(ctx context.Context, replicas int) error {
 	return c.changeCluster(ctx, "replicas", fmt.Sprintf("replicas/%d", replicas), false)
 }
 
+// PlanLayout is a dry run of [Client.SetLayout], with the same errors.
+func (c *Client) PlanLayout(ctx context.Context, layout string) (*LayoutPlan, error) {
+	return getJSON[LayoutPlan](ctx, c, "layout", "/v1/cluster/layout/"+escapeKey(layout), "")
+}
+
+// SetLayout changes how replicas are placed, to "grouped" or "scattered". It returns once the
+// change is committed. It returns [ErrUnsupported] until all members are upgraded, and [ErrFull] if
+// a member lacks the space for the rebalance. Its other errors are those of [Client.SetReplicas].
+func (c *Client) SetLayout(ctx context.Context, layout string) error {
+	return c.changeCluster(ctx, "layout", "layout/"+escapeKey(layout), false)
+}
+
 // Ring returns the whole partition table.
 func (c *Client) Ring(ctx context.Context) (*Ring, error) {
 	return getJSON[Ring](ctx, c, "ring", "/v1/ring", "")

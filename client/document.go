@@ -264,6 +264,15 @@ type ReplicasPlan struct {
 	Absent      int   `json:"absent"`        // members that can be down with all keys available
 }
 
+// LayoutPlan is the effect of changing the layout, as returned by [Client.PlanLayout].
+type LayoutPlan struct {
+	From        string `json:"from"`          // current layout
+	To          string `json:"to"`            // requested layout
+	Changes     bool   `json:"changes"`       // false if there is nothing to do
+	Moved       int    `json:"moved"`         // partition replicas that go to another member
+	BytesToCopy int64  `json:"bytes_to_copy"` // estimate
+}
+
 // Ring is the whole partition table: GET /v1/ring. The partition of a key is
 // its xxhash64 modulo Partitions; Table[partition] lists the members that hold
 // it as indexes into Members, the owner first.
@@ -274,6 +283,10 @@ type Ring struct {
 	Replicas   int          `json:"replicas"`
 	Members    []RingMember `json:"members"`
 	Table      [][]int      `json:"table"`
+	// Layout is "grouped" or "scattered". Releases that leave it empty are scattered.
+	Layout string `json:"layout,omitempty"`
+	// Ungrouped names the members of a grouped ring that are placed as if it were scattered.
+	Ungrouped []string `json:"ungrouped,omitempty"`
 	// Next is the target ring of a rebalance in progress, or nil.
 	Next *Ring `json:"next,omitempty"`
 }

@@ -157,6 +157,7 @@ func (s *Server) ringDocument(r *ring.Ring) *client.Ring {
 	doc := &client.Ring{
 		Version: record.Version, Cluster: record.Cluster,
 		Partitions: record.Partitions, Replicas: record.Replicas,
+		Layout: record.Layout.String(), Ungrouped: record.Ungrouped,
 		Members: make([]client.RingMember, len(record.Members)),
 		Table:   make([][]int, record.Partitions),
 	}

@@ -38,6 +38,7 @@ type fake struct {
 	do             func(ctx context.Context, op *kv.Op) error // an error answers
 	leave          func() error
 	forget         func(name string, force bool) error
+	relayout       func(ring.Layout) error
 	copies         func(n int) error
 	acked          int // Answered of an operation that fails
 	list           func(req node.ListRequest) error
@@ -237,6 +238,17 @@ func (f *fake) PlanReplicas(_ context.Context, n int) (node.ReplicasPlan, error)
 	return node.ReplicasPlan{
 		Members: 5, From: 3, To: n, Copies: 5, Made: 16, BytesToCopy: 1600, Spare: 2, Absent: 2,
 	}, f.copies(n)
+}
+
+func (f *fake) SetLayout(_ context.Context, layout ring.Layout) error {
+	if f.relayout == nil {
+		return nil
+	}
+	return f.relayout(layout)
+}
+
+func (f *fake) PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error) {
+	return node.LayoutPlan{To: layout, Changes: true, Moved: 16, BytesToCopy: 1600}, f.SetLayout(ctx, layout)
 }
 
 func (f *fake) Ring() *ring.Ring              { return f.ring }

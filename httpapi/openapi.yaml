@@ -438,6 +438,25 @@ paths:
       responses:
         "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
+  /v1/cluster/layout/{name}:
+    parameters:
+      - {name: name, in: path, required: true, description: Layout, schema: {type: string, enum: [grouped, scattered]}}
+    get:
+      operationId: planLayout
+      tags: [cluster]
+      summary: Preview a change of the layout
+      responses:
+        "200":
+          description: Nothing was changed
+          content: {application/json: {schema: {$ref: "#/components/schemas/LayoutPlan"}}}
+        default: {$ref: "#/components/responses/problem"}
+    post:
+      operationId: setLayout
+      tags: [cluster]
+      summary: Change the layout
+      responses:
+        "204": {description: The change is committed}
+        default: {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
       operationId: getRing
@@ -986,6 +1005,15 @@ components:
         bytes_to_free: {type: integer}
         spare: {type: integer, description: "Members that can be lost at once without losing acknowledged writes"}
         absent: {type: integer, description: Members that may be down while all keys are served}
+    LayoutPlan:
+      type: object
+      required: [from, to, changes, moved, bytes_to_copy]
+      properties:
+        from: {type: string, description: Current layout}
+        to: {type: string, description: Requested layout}
+        changes: {type: boolean, description: False if there is nothing to do}
+        moved: {type: integer, description: Partition replicas that go to another member}
+        bytes_to_copy: {type: integer}
     Ring:
       type: object
       required: [version, cluster, partitions, replicas, members, table]
@@ -994,6 +1022,8 @@ components:
         cluster: {type: string}
         partitions: {type: integer}
         replicas: {type: integer}
+        layout: {type: string, description: "grouped or scattered; releases that omit it are scattered"}
+        ungrouped: {type: array, items: {type: string}, description: Members of a grouped ring that are placed as if it were scattered}
         members: {type: array, items: {$ref: "#/components/schemas/RingMember"}}
         table:
           description: "The replicas of each partition as indexes into members, owner first"

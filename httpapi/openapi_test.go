@@ -126,7 +126,7 @@ func TestDocumentsAreDescribed(t *testing.T) {
 	for _, doc := range []any{
 		client.BatchOp{}, client.BatchResult{}, client.BulkLine{}, client.Change{}, client.Cluster{}, client.Explanation{},
 		client.Fault{}, client.Identity{}, client.KeyInfo{}, client.KeyPage{}, client.Member{}, client.Patch{}, client.Problem{},
-		client.Record{}, client.Replica{}, client.ReplicasPlan{}, client.Ring{}, client.RingMember{},
+		client.LayoutPlan{}, client.Record{}, client.Replica{}, client.ReplicasPlan{}, client.Ring{}, client.RingMember{},
 	} {
 		kind := reflect.TypeOf(doc)
 		schema := schemas[kind.Name()]

@@ -54,7 +54,10 @@ func each(s *Server, name string, test func(method string, rt *route, path strin
 	for i := range s.routes {
 		rt := &s.routes[i]
 		path, _, _ := strings.Cut(rt.path, "{")
-		if rt.prefix != "" {
+		switch {
+		case path == "/v1/cluster/layout/": // It accepts only the names of layouts.
+			path += "grouped"
+		case rt.prefix != "":
 			path += name
 		}
 		for method := range rt.methods {
@@ -81,6 +84,7 @@ func TestRights(t *testing.T) {
 		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write", "POST /v1/txn": "read write",
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",
 		"GET /v1/cluster/replicas/{n}": all, "POST /v1/cluster/replicas/{n}": "admin",
+		"GET /v1/cluster/layout/{name}": all, "POST /v1/cluster/layout/{name}": "admin",
 		"GET /metrics": all, "HEAD /metrics": all,
 		"GET /get/{key}": "read", "HEAD /get/{key}": "read", "POST /put": "write", "DELETE /delete/{key}": "write",
 		"POST /batch": "write", "GET /snapshot": "read", "GET /ping": all, "HEAD /ping": all,
@@ -121,6 +125,7 @@ func TestPrefix(t *testing.T) {
 		"/v1/txn":           `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
 		"/put":              `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,
 		"/v1/cluster/leave": "", "/v1/cluster/recover": "", "/v1/cluster/forget/{name}": "", "/v1/cluster/replicas/{n}": "",
+		"/v1/cluster/layout/{name}": "",
 	}
 	f := obedient(t)
 	f.do = func(_ context.Context, op *kv.Op) error {

@@ -95,6 +95,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/v1/cluster/replicas/{n}", methods: methods{
 			http.MethodGet: read(auth.Metrics, s.planReplicas), http.MethodPost: write(auth.Admin, s.setReplicas),
 		}},
+		{path: "/v1/cluster/layout/{name}", methods: methods{
+			http.MethodGet: read(auth.Metrics, s.planLayout), http.MethodPost: write(auth.Admin, s.setLayout),
+		}},
 		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop), judges: true, urgent: true},
 		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog), judges: true, urgent: true},
 		{path: "/v1/ring", methods: get(auth.Metrics, s.ringTable)},

@@ -36,7 +36,7 @@ func TestChangesFollow(t *testing.T) {
 		op.Need = kv.All // also the owner, which else may notice too late to begin again
 		other := c.node("n2")
 		call := coordinator.NewCallOfOne(other.keeper.State(), op)
-		other.coordinator.All(t.Context(), other.keeper.State(), &call.Call, coordinator.Forwarded)
+		other.coordinator.All(t.Context(), other.keeper.State(), &call.Call)
 		if call.Results[0].Err != nil {
 			t.Fatal(call.Results[0].Err)
 		}

@@ -234,6 +234,7 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		return nil, err
 	}
 	n.self.Levels = n.levels
+	n.keeper.RequireLevelWith(n.levels.Require)
 	if err := n.loadState(ctx, meta); err != nil {
 		return nil, err
 	}

@@ -28,12 +28,14 @@ func BenchmarkOwner(b *testing.B) {
 // BenchmarkNew builds a ring of 100 members: goal 50 ms.
 func BenchmarkNew(b *testing.B) {
 	for _, replicas := range []int{1, 3} {
-		b.Run(fmt.Sprintf("replicas=%d", replicas), func(b *testing.B) {
-			rec := named(rand.New(rand.NewPCG(2, 20)), 100, replicas)
-			for b.Loop() {
-				build(b, rec)
-			}
-		})
+		for _, layout := range layouts {
+			b.Run(fmt.Sprintf("replicas=%d/%s", replicas, layout), func(b *testing.B) {
+				rec := uniform.record(rand.New(rand.NewPCG(2, 20)), layout, 100, replicas)
+				for b.Loop() {
+					build(b, rec)
+				}
+			})
+		}
 	}
 }
 

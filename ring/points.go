@@ -1,7 +1,9 @@
 package ring
 
 import (
+	"maps"
 	"math/bits"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -82,6 +84,26 @@ func places(ring *hashring.HashRing, partitions int) []string {
 func (c *circle) nearest(partition, k int) []int {
 	// The library returns nothing at all where there are fewer than k.
 	names, _ := c.ring.GetNodes(c.places[partition], k)
+	return c.indexes(names)
+}
+
+// order returns all members in their order on a second circle, on which each has one point.
+// A member that joins or leaves does not change the order of the others.
+func (c *circle) order() []int {
+	names, _ := hashring.New(slices.Sorted(maps.Keys(c.index))).GetNodes("", len(c.index))
+	return c.indexes(names)
+}
+
+// hashes returns the ring's hash of each member's name.
+func (c *circle) hashes() []uint64 {
+	out := make([]uint64, len(c.index))
+	for name, m := range c.index {
+		out[m] = uint64(c.ring.GenKey(name).(*hashring.Int64PairHashKey).High)
+	}
+	return out
+}
+
+func (c *circle) indexes(names []string) []int {
 	out := make([]int, len(names))
 	for i, name := range names {
 		out[i] = c.index[name]

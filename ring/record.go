@@ -42,6 +42,11 @@ type Record struct {
 	// Replicas is how many members are to hold each partition, at least 1. It
 	// may exceed the number of members; then all of them hold everything.
 	Replicas int `json:"replicas"`
+	// Layout chooses the replicas other than the owner.
+	Layout Layout `json:"layout,omitempty"`
+	// Ungrouped names members of a Grouped ring that are placed as in the Scattered layout. Such
+	// a member can join without adding to what its followers hold.
+	Ungrouped []string `json:"ungrouped,omitempty"`
 	// Members has at least one member. Their order carries no meaning.
 	Members []Member `json:"members"`
 	// Cache says that the members' stores may evict what they hold. The founder
@@ -62,6 +67,7 @@ type Removed struct {
 // clone returns a copy that shares no memory with rec.
 func (rec Record) clone() Record {
 	rec.Members = slices.Clone(rec.Members)
+	rec.Ungrouped = slices.Clone(rec.Ungrouped)
 	rec.Removed = slices.Clone(rec.Removed)
 	return rec
 }
@@ -74,13 +80,28 @@ func (rec Record) Validate() error {
 		return fmt.Errorf("%w: %d partitions, want 1 to %d", ErrInvalid, rec.Partitions, MaxPartitions)
 	case rec.Replicas < 1:
 		return fmt.Errorf("%w: %d replicas, want at least 1", ErrInvalid, rec.Replicas)
+	case rec.Layout != Scattered && rec.Layout != Grouped:
+		return fmt.Errorf("%w: unknown layout %q, which may need a newer version of ThunderDB", ErrInvalid, string(rec.Layout))
 	case len(rec.Members) == 0:
 		return fmt.Errorf("%w: no members", ErrInvalid)
 	}
 	if err := rec.validateRemoved(); err != nil {
 		return err
 	}
+	if err := rec.validateUngrouped(); err != nil {
+		return err
+	}
 	return rec.validateMembers()
+}
+
+func (rec Record) validateUngrouped() error {
+	for _, name := range rec.Ungrouped {
+		isMember := slices.ContainsFunc(rec.Members, func(m Member) bool { return m.Name == name })
+		if rec.Layout != Grouped || !isMember {
+			return fmt.Errorf("%w: %q is listed as ungrouped, but is not a member of a grouped ring", ErrInvalid, name)
+		}
+	}
+	return nil
 }
 
 func (rec Record) validateMembers() error {

@@ -34,6 +34,15 @@ func build(t testing.TB, rec ring.Record) *ring.Ring {
 	return r
 }
 
+func eachLayout(t *testing.T, check func(*testing.T, ring.Layout)) {
+	for _, layout := range layouts {
+		t.Run(layout.String(), func(t *testing.T) {
+			t.Parallel()
+			check(t, layout)
+		})
+	}
+}
+
 // names returns the replicas of a partition by name.
 func names(r *ring.Ring, partition int) []string {
 	var out []string
@@ -136,13 +145,19 @@ func TestWeights(t *testing.T) {
 
 func TestReplicasAreDistinctAndSpreadOverZones(t *testing.T) {
 	t.Parallel()
+	eachLayout(t, func(t *testing.T, layout ring.Layout) { checkZones(t, layout) })
+	checkZones(t, ring.Grouped, "n0", "n3")
+}
+
+func checkZones(t *testing.T, layout ring.Layout, ungrouped ...string) {
 	for _, c := range []struct {
 		zones    string // a member each
 		replicas int
 	}{
 		{"aaaa", 3}, {"aabbcc", 3}, {"aaaaaabc", 3}, {"aaab", 3}, {"aabb", 4}, {"abcde", 2}, {"aaaabbc", 5},
+		{"aaabbbccc", 5}, {"aaaaab", 4}, {"aabbccdde", 3}, {"aaaabbbbc", 7},
 	} {
-		rec := ring.Record{Partitions: 1024, Replicas: c.replicas}
+		rec := ring.Record{Partitions: 1024, Replicas: c.replicas, Layout: layout, Ungrouped: ungrouped}
 		size := make(map[string]int)
 		for i, zone := range c.zones {
 			rec.Members = append(rec.Members, ring.Member{Name: fmt.Sprint("n", i), Weight: 1, Zone: string(zone)})
@@ -174,8 +189,12 @@ func TestReplicasAreDistinctAndSpreadOverZones(t *testing.T) {
 // Replicas are balanced within each zone, however unequal the zones are.
 func TestReplicaBalance(t *testing.T) {
 	t.Parallel()
+	eachLayout(t, checkReplicaBalance)
+}
+
+func checkReplicaBalance(t *testing.T, layout ring.Layout) {
 	random := rand.New(rand.NewPCG(3, 3))
-	rec := named(random, 9, 3)
+	rec := uniform.record(random, layout, 9, 3)
 	for i, zone := range "aaaaabbcc" {
 		rec.Members[i].Zone = string(zone)
 	}
@@ -221,8 +240,12 @@ func TestSharesNoMemory(t *testing.T) {
 
 func TestOrderOfMembersHasNoMeaning(t *testing.T) {
 	t.Parallel()
+	eachLayout(t, checkOrderOfMembers)
+}
+
+func checkOrderOfMembers(t *testing.T, layout ring.Layout) {
 	random := rand.New(rand.NewPCG(6, 6))
-	rec := named(random, 12, 3)
+	rec := uniform.record(random, layout, 12, 3)
 	for i := range rec.Members {
 		rec.Members[i].Weight = 1 + i%3
 		rec.Members[i].Zone = string(rune('a' + i%4))
@@ -252,17 +275,45 @@ func TestTableStaysWhatItWas(t *testing.T) {
 			Name: fmt.Sprintf("thunder%d", i), Weight: 1 + i%2, Zone: string(rune('a' + i%3)),
 		})
 	}
-	r := build(t, rec)
-	sum := fnv.New64a()
-	for p := range r.Partitions() {
-		for _, m := range r.Replicas(p) {
-			_ = binary.Write(sum, binary.BigEndian, uint32(m)) // a hash never fails
-		}
-	}
 	const want = 0x1a44c8bcddf365f3
-	if got := sum.Sum64(); got != want {
+	if got := hashTables(build(t, rec)); got != want {
 		t.Errorf("table %#x, want %#x", got, uint64(want))
 	}
+}
+
+// Each layout is a stored format. A change that fails here needs a new layout.
+func TestLayoutsStayWhatTheyWere(t *testing.T) {
+	t.Parallel()
+	want := map[ring.Layout]uint64{ring.Scattered: 0x5dc32cd215770d3d, ring.Grouped: 0x3fa38c378c74f1ed}
+	eachLayout(t, func(t *testing.T, layout ring.Layout) {
+		random := rand.New(rand.NewPCG(16, 16))
+		var rings []*ring.Ring
+		for _, s := range shapes {
+			for _, c := range []struct{ members, replicas int }{{6, 3}, {7, 5}, {13, 2}, {25, 3}} {
+				rec := s.record(random, layout, c.members, c.replicas)
+				rings = append(rings, build(t, rec))
+				if layout == ring.Grouped && c.replicas == 3 {
+					rec.Ungrouped = []string{rec.Members[0].Name, rec.Members[1].Name}
+					rings = append(rings, build(t, rec))
+				}
+			}
+		}
+		if got := hashTables(rings...); got != want[layout] {
+			t.Errorf("tables %#x, want %#x", got, want[layout])
+		}
+	})
+}
+
+func hashTables(rings ...*ring.Ring) uint64 {
+	sum := fnv.New64a()
+	for _, r := range rings {
+		for p := range r.Partitions() {
+			for _, m := range r.Replicas(p) {
+				_ = binary.Write(sum, binary.BigEndian, uint32(m)) // a hash never fails
+			}
+		}
+	}
+	return sum.Sum64()
 }
 
 func TestOwnerOfAKey(t *testing.T) {
@@ -333,15 +384,21 @@ func TestIndex(t *testing.T) {
 func TestInvalidRecords(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(*ring.Record){
-		"no partitions":       func(r *ring.Record) { r.Partitions = 0 },
-		"too many partitions": func(r *ring.Record) { r.Partitions = ring.MaxPartitions + 1 },
-		"no replicas":         func(r *ring.Record) { r.Replicas = 0 },
-		"no members":          func(r *ring.Record) { r.Members = nil },
-		"no name":             func(r *ring.Record) { r.Members[1].Name = "" },
-		"same name":           func(r *ring.Record) { r.Members[1].Name = r.Members[0].Name },
-		"name not UTF-8":      func(r *ring.Record) { r.Members[1].Name = "\xff" },
-		"zone not UTF-8":      func(r *ring.Record) { r.Members[1].Zone = "z\xfcrich" },
-		"same storage":        func(r *ring.Record) { r.Members[0].Storage, r.Members[1].Storage = 7, 7 },
+		"no partitions":            func(r *ring.Record) { r.Partitions = 0 },
+		"too many partitions":      func(r *ring.Record) { r.Partitions = ring.MaxPartitions + 1 },
+		"no replicas":              func(r *ring.Record) { r.Replicas = 0 },
+		"unknown layout":           func(r *ring.Record) { r.Layout = "striped" },
+		"ungrouped, but scattered": func(r *ring.Record) { r.Ungrouped = []string{r.Members[0].Name} },
+		"ungrouped non-member": func(r *ring.Record) {
+			r.Layout = ring.Grouped
+			r.Ungrouped = []string{"nobody"}
+		},
+		"no members":     func(r *ring.Record) { r.Members = nil },
+		"no name":        func(r *ring.Record) { r.Members[1].Name = "" },
+		"same name":      func(r *ring.Record) { r.Members[1].Name = r.Members[0].Name },
+		"name not UTF-8": func(r *ring.Record) { r.Members[1].Name = "\xff" },
+		"zone not UTF-8": func(r *ring.Record) { r.Members[1].Zone = "z\xfcrich" },
+		"same storage":   func(r *ring.Record) { r.Members[0].Storage, r.Members[1].Storage = 7, 7 },
 		"member removed": func(r *ring.Record) {
 			r.Members[1].Storage, r.Removed = 7, []ring.Removed{{Storage: 7}}
 		},

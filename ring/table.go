@@ -12,9 +12,10 @@ import (
 //  2. Each one left over is then owned by the nearest member that is still
 //     below its cap. So nobody yields a partition that it is nearest to in
 //     favour of one that was turned away elsewhere, and caps do not cascade.
-//  3. Further replicas follow, one a partition and then the next one: the
-//     nearest member below its cap, among those in the zones where the
-//     partition has fewest replicas so far. Zones come before caps.
+//  3. In the Scattered layout, further replicas follow, one a partition and
+//     then the next one: the nearest member below its cap, among those in the
+//     zones where the partition has fewest replicas so far. Zones come before
+//     caps. For the Grouped layout, see grouped.go.
 //  4. Where none of those is below its cap, the one with the least load for
 //     its weight takes it.
 
@@ -29,7 +30,8 @@ type filler struct {
 	weights  []uint64
 	zones    []int // of each member, counted from 0
 	zoned    bool  // whether there are several zones
-	replicas int   // columns of the table
+	quota    zoneQuota
+	replicas int // columns of the table
 	table    []int
 	near     [][]int  // members nearest to each partition, as far as looked up
 	load     []uint64 // what each member has been given
@@ -42,10 +44,16 @@ func fillTable(rec Record, replicas int) []int {
 	f := newFiller(rec, replicas)
 	f.fillOwners()
 	f.caps = replicaCaps(f.weights, f.zones, rec.Partitions, replicas)
-	for rank := 1; rank < replicas; rank++ {
-		for p := range rec.Partitions {
-			f.give(p, rank, f.choose(p, rank))
-		}
+	// If there is no choice of followers, all layouts have the same table.
+	noChoice := replicas == 1 || replicas == len(rec.Members)
+	switch {
+	case rec.Layout == Scattered || noChoice:
+		f.fillScattered()
+	case len(rec.Ungrouped) > 0:
+		f.fillScattered()
+		f.keepGroups(rec)
+	default:
+		newGrouper(f).fill()
 	}
 	for i, m := range f.table {
 		f.table[i] = f.original[m]
@@ -81,6 +89,7 @@ func newFiller(rec Record, replicas int) *filler {
 		f.zones[i] = zone
 	}
 	f.zoned = len(numbers) > 1
+	f.quota = newZoneQuota(f.zones, replicas)
 	f.weights = scaledWeights(members)
 	f.circle = newCircle(members, f.weights, rec.Partitions)
 	f.caps = ownerCaps(f.weights, rec.Partitions)
@@ -109,6 +118,14 @@ func (f *filler) fillOwners() {
 	}
 }
 
+func (f *filler) fillScattered() {
+	for rank := 1; rank < f.replicas; rank++ {
+		for p := range f.near {
+			f.give(p, rank, f.choose(p, rank))
+		}
+	}
+}
+
 func (f *filler) give(p, rank, member int) {
 	f.table[p*f.replicas+rank] = member
 	f.load[member]++
@@ -131,17 +148,17 @@ func (f *filler) choose(p, rank int) int {
 		}
 		seen = len(f.near[p])
 		if seen == len(f.load) {
-			return f.leastLoaded(p, allowed)
+			return f.leastLoaded(f.near[p], allowed)
 		}
 		f.lookUp(p, 4*seen)
 	}
 }
 
 // leastLoaded returns the allowed member with the least load for its weight,
-// the nearest of them to partition p. All members must have been looked up.
-func (f *filler) leastLoaded(p int, allowed func(int) bool) int {
+// the first of them in candidates.
+func (f *filler) leastLoaded(candidates []int, allowed func(int) bool) int {
 	best := -1
-	for _, m := range f.near[p] {
+	for _, m := range candidates {
 		if allowed(m) && (best < 0 || f.load[m]*f.weights[best] < f.load[best]*f.weights[m]) {
 			best = m
 		}

@@ -154,6 +154,10 @@ func (o opening) SetReplicas(context.Context, int) error     { return errOpening
 func (o opening) PlanReplicas(context.Context, int) (node.ReplicasPlan, error) {
 	return node.ReplicasPlan{}, errOpening
 }
+func (o opening) SetLayout(context.Context, ring.Layout) error { return errOpening }
+func (o opening) PlanLayout(context.Context, ring.Layout) (node.LayoutPlan, error) {
+	return node.LayoutPlan{}, errOpening
+}
 func (o opening) Ring() *ring.Ring       { return nil }
 func (o opening) NextRing() *ring.Ring   { return nil }
 func (o opening) Serves() error          { return errOpening }

@@ -36,7 +36,8 @@ thunderdb status.`, server.MaxReplicas),
 				if err != nil {
 					return err
 				}
-				if err := confirmReplicas(cmd, plan, yes); err != nil || plan.From == plan.To {
+				changes := plan.From != plan.To
+				if err := confirmPlan(cmd, describe(plan), strconv.Itoa(plan.To), changes && !yes); err != nil || !changes {
 					return err
 				}
 				return c.SetReplicas(cmd.Context(), n)
@@ -47,12 +48,12 @@ thunderdb status.`, server.MaxReplicas),
 	return cmd
 }
 
-// confirmReplicas shows a plan, and asks whether to go on where there is something to do.
-func confirmReplicas(cmd *cobra.Command, plan *client.ReplicasPlan, yes bool) error {
-	out, text := cmd.ErrOrStderr(), describe(plan)
-	if plan.From != plan.To && !yes {
+// confirmPlan shows the text of a plan. With mustAsk, the user has to type answer to go on.
+func confirmPlan(cmd *cobra.Command, text, answer string, mustAsk bool) error {
+	out := cmd.ErrOrStderr()
+	if mustAsk {
 		if isTerminal(cmd.InOrStdin()) {
-			return ask(cmd, text, strconv.Itoa(plan.To))
+			return ask(cmd, text, answer)
 		}
 		defer func() { _, _ = io.WriteString(out, text) }() // before the error
 		return usageError{errors.New("cannot ask for confirmation without a terminal, so nothing was changed: pass --yes")}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // A member without partitions never compares any, so repair cannot show that it has caught up.
@@ -16,8 +17,11 @@ func TestMemberThatMissedWritesRecoversWhenItLosesItsPartitions(t *testing.T) {
 	Bubble(t, func(t *testing.T) {
 		o := newOperator(t, 3, Options{Partitions: 1})
 		c := o.c
-		ring := c.Node("n1").Ring()
-		last := ring.Members()[ring.Replicas(0)[2]].Name
+		record := c.Node("n1").Ring().Record()
+		record.Replicas = 2
+		smaller, err := ring.New(record)
+		must(t, err)
+		last := three[slices.IndexFunc(three, func(name string) bool { return !smaller.Holds(0, smaller.Index(name)) })]
 		c.FailStore(last, kv.ErrFull)
 		for i := range 5 {
 			must(t, putWithTTL(c.Cluster, last, fmt.Sprint("key", i), []byte("value"), time.Hour))

@@ -280,7 +280,7 @@ var remedies = []struct {
 	{regexp.MustCompile(`Lower the MTU .* the link of (n\d+)`), (*operator).lowerMTU},
 	{regexp.MustCompile(`(Allow UDP|Set --join to that node's --gossip)`), (*operator).fixGossip},
 	{regexp.MustCompile(`\b[Ss]tart (it|` + nodeList + `)`), (*operator).startStopped},
-	{regexp.MustCompile(`(Check that the nodes in --join are running|Start them with this node in their --join)`), func(o *operator, _ advice) bool {
+	{regexp.MustCompile(`(Check that the nodes in --join are running|Start its members|Start them with this node in their --join)`), func(o *operator, _ advice) bool {
 		return o.startStopped(advice{match: strings.Join(slices.Sorted(maps.Keys(o.stopped)), " ")})
 	}},
 	{regexp.MustCompile(`Give the stores? of (` + nodeList + `) more space`), func(o *operator, a advice) bool {

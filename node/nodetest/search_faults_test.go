@@ -61,6 +61,7 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"join":                  (*nemesis).join,
 	"leave":                 (*nemesis).leave,
 	"replicas":              (*nemesis).changeReplicas,
+	"layout":                (*nemesis).changeLayout,
 	"wipe":                  (*nemesis).wipe,
 	"replacement":           (*nemesis).replace,
 }
@@ -387,6 +388,16 @@ func (n *nemesis) changeReplicas(victim string) repair {
 		replicas = max(replicas, 2)
 	}
 	n.command(victim, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
+	return repair{}
+}
+
+// changeLayout switches to the layout that the victim does not have.
+func (n *nemesis) changeLayout(victim string) repair {
+	layout := ring.Grouped
+	if r := n.Node(victim).Ring(); r != nil && r.Record().Layout == ring.Grouped {
+		layout = ring.Scattered
+	}
+	n.command(victim, "change the layout to "+layout.String(), func(ctx context.Context, l *life) error { return l.node.SetLayout(ctx, layout) })
 	return repair{}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // searchPlan is what a run of the search draws from its seed before it starts. Each run enables only some
@@ -15,6 +17,8 @@ import (
 type searchPlan struct {
 	nodes   int
 	options Options
+	// layout is the ring's layout when the load starts.
+	layout ring.Layout
 	// workMemory is the size of each node's pool.
 	workMemory int64
 	// longEvery is txnCluster.longEvery.
@@ -97,6 +101,7 @@ func drawPlan(seed uint64) searchPlan {
 	if p.evictsAnyKey() { // the other workloads cannot tell an eviction from a lost write
 		p.workloads = []string{"eviction", "registers"}
 	}
+	p.layout = oneOf(dice, ring.Grouped, ring.Grouped, ring.Scattered)
 	return p
 }
 
@@ -118,8 +123,8 @@ func (p *searchPlan) evictsAnyKey() bool { return strings.HasPrefix(p.options.Ev
 
 func (p *searchPlan) String() string {
 	o := &p.options
-	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
+	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %v, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
 		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v",
-		p.nodes, o.Replicas, o.Partitions, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
+		p.nodes, o.Replicas, o.Partitions, p.layout, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
 		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage)
 }

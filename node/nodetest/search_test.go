@@ -128,6 +128,10 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 	for _, name := range c.Live() {
 		c.Await("transactions on "+name, c.process(name).layer.Enabled)
 	}
+	if plan.layout != c.Node(c.Live()[0]).Ring().Record().Layout {
+		c.Await("the layout", func() error { return c.Node(c.Live()[0]).SetLayout(t.Context(), plan.layout) })
+		c.AwaitSettled()
+	}
 	s := &search{txnCluster: c, operator: o, plan: plan}
 	s.hashTags = s.spreadTags()
 	c.longEvery.Store(plan.longEvery)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // bystanders starts the executor, and returns the other nodes.
@@ -51,6 +52,9 @@ func TestTransactionsCarryNothingAcrossASmallFlush(t *testing.T) {
 func TestTransactionCarriesNothingAcrossAFlushInProgress(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{Nodes: five, Partitions: 256}, func(t *testing.T, c *txnCluster) {
+		// Only this layout has a partition for every choice of replicas.
+		c.Await("the layout", func() error { return c.Node("n1").SetLayout(t.Context(), ring.Scattered) })
+		c.AwaitSettled()
 		executor, others := c.bystanders()
 		flusher, early := others[0], others[1]
 		keyWith := func(wanted func(replicas []string) bool) string {

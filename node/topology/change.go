@@ -21,10 +21,12 @@ type change struct {
 	alter []ring.Member
 	// replicas is the new number of replicas; 0 means the old one.
 	replicas int
+	// layout is the new layout for all members; nil means the old one.
+	layout *ring.Layout
 }
 
 func (c *change) empty() bool {
-	return len(c.join)+len(c.leave)+len(c.forget)+len(c.alter)+c.replicas == 0
+	return len(c.join)+len(c.leave)+len(c.forget)+len(c.alter)+c.replicas == 0 && c.layout == nil
 }
 
 // next returns the record that follows the newest of the live versions. The error is
@@ -34,6 +36,10 @@ func next(live []*ring.Ring, c change) (ring.Record, error) {
 	r.Version++
 	if c.replicas > 0 {
 		r.Replicas = c.replicas
+	}
+	if c.layout != nil {
+		r.Layout = *c.layout
+		r.Ungrouped = nil
 	}
 	all := r.Replicas
 	for _, before := range live {
@@ -67,6 +73,7 @@ func next(live []*ring.Ring, c change) (ring.Record, error) {
 	}
 	sortMembers(r.Members) // in this order they propose
 	prune(&r, live)
+	pruneUngrouped(&r)
 	if forgets && !enough(live, gone(&r)) {
 		return r, fmt.Errorf("%w: acknowledged writes could be lost", ErrTooFew)
 	}

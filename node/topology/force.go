@@ -135,6 +135,7 @@ func forced(live []*ring.Ring, keep func(ring.Member) bool) (ring.Record, error)
 		r.Members = slices.DeleteFunc(slices.Clone(live[i].Members()), func(m ring.Member) bool { return forgets(m.Storage) })
 	}
 	r.Removed = slices.DeleteFunc(r.Removed, func(o ring.Removed) bool { return memberOf(&r, o.Storage) })
+	pruneUngrouped(&r)
 	if len(r.Members) == 0 {
 		return r, fmt.Errorf("%w: none is up", ErrLastMember)
 	}

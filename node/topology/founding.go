@@ -67,10 +67,11 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 		Cluster:    draw(8),
 		Partitions: d.cfg.Partitions,
 		Replicas:   d.cfg.Replicas,
+		Layout:     firstLayout(view),
 		Members:    []ring.Member{{Name: d.cfg.Name, Storage: d.cfg.Storage, Weight: max(1, self.Weight), Zone: self.Zone}},
 		Cache:      d.cfg.Cache,
 	}
-	d.logger.Info("bootstrapping a cluster", "cluster", record.Cluster)
+	d.logger.Info("bootstrapping a cluster", "cluster", record.Cluster, "layout", record.Layout)
 	err := d.update(ctx, func(h *hardState) error {
 		if h.hi() > 0 {
 			return nil // it has learned of a ring meanwhile

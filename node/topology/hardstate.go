@@ -237,6 +237,6 @@ func (h *hardState) checkPartitions(want int) error {
 
 func sameRecord(a, b *ring.Record) bool {
 	return a.Version == b.Version && a.Cluster == b.Cluster && a.Partitions == b.Partitions &&
-		a.Replicas == b.Replicas && a.Cache == b.Cache &&
-		slices.Equal(a.Members, b.Members) && slices.Equal(a.Removed, b.Removed)
+		a.Replicas == b.Replicas && a.Layout == b.Layout && a.Cache == b.Cache &&
+		slices.Equal(a.Ungrouped, b.Ungrouped) && slices.Equal(a.Members, b.Members) && slices.Equal(a.Removed, b.Removed)
 }

@@ -63,6 +63,9 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 		return
 	}
 	record, err := d.possible(s, c)
+	if err == nil {
+		record, err = d.sparingFullMembers(ctx, s, record)
+	}
 	if err == nil && record.Version > 0 {
 		err = d.propose(ctx, s, record)
 	}

@@ -36,7 +36,7 @@ func (k *Keeper) withReplicas(s *State, replicas int) (ring.Record, error) {
 	return next(s.Live, change{replicas: replicas})
 }
 
-// Plan is what another number of replicas would change.
+// Plan is what another number of replicas, or another layout, would change.
 type Plan struct {
 	Ring *ring.Ring // the next one, or the present one if nothing changes
 	// Made and Dropped is how many copies of partitions come to members, and how many
@@ -46,11 +46,16 @@ type Plan struct {
 
 // PlanReplicas returns what SetReplicas would do now. It has the same errors.
 func (k *Keeper) PlanReplicas(replicas int) (Plan, error) {
+	return k.planChange(func(s *State) (ring.Record, error) { return k.withReplicas(s, replicas) })
+}
+
+// planChange returns the effect of the record that build returns.
+func (k *Keeper) planChange(build func(*State) (ring.Record, error)) (Plan, error) {
 	s := k.State()
 	if s == nil {
 		return Plan{}, ErrNoRing
 	}
-	record, err := k.withReplicas(s, replicas)
+	record, err := build(s)
 	if errors.Is(err, errNothing) {
 		return Plan{Ring: s.Ring}, nil
 	}

@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/internal/churn"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // People ask for a change of the ring: a node leaves, a member is forgotten, or the number
-// of replicas changes. A member makes the change. Here is how it is asked, and how its errors
-// come back.
+// of replicas or the layout changes. A member makes the change. Here is how it is asked, and how
+// its errors come back.
 
 // attempts is how often a change is proposed.
 const attempts = 8
@@ -31,6 +32,8 @@ type changeQuestion struct {
 	Heir uint64 `json:"heir,string,omitempty"`
 	// Replicas is how many each partition is to have; 0: as before.
 	Replicas int `json:"replicas,omitempty"`
+	// Layout is the new layout; nil: as before.
+	Layout *ring.Layout `json:"layout,omitempty"`
 }
 
 // request has the member called name make a change; it is "" if none is up. The error is
@@ -77,6 +80,8 @@ func (k *Keeper) carryOut(ctx context.Context, in *changeQuestion) error {
 		return k.forget(ctx, in.Forget, in.Heir, in.Force)
 	case in.Leave != 0:
 		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.without(s, in.Leave) })
+	case in.Layout != nil:
+		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.withLayout(s, *in.Layout) })
 	}
 	return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.withReplicas(s, in.Replicas) })
 }
@@ -134,7 +139,7 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 var refusals = map[string]error{
 	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew,
 	"last-member": ErrLastMember, "busy": ErrBusy, "no-ring": ErrNoRing,
-	"blocked": ErrBlocked,
+	"blocked": ErrBlocked, "disabled": feature.ErrDisabled,
 }
 
 // refusal is an error as it travels. The zero value is none.

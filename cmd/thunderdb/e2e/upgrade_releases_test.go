@@ -23,8 +23,10 @@ var (
 	rollingRelease = newRelease("5c5d0bd", 0) // the oldest that upgrades node by node
 	txnRelease     = newRelease("85f0f7e", 1) // the first with transactions, collections and databases
 
+	lastWithoutLayouts = newRelease("d0a25a59", 2)
+
 	// releases lists every release, oldest first.
-	releases = []*release{firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), newRelease("d0a25a59", 2)}
+	releases = []*release{firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts}
 )
 
 func newRelease(commit string, level feature.Level) *release {

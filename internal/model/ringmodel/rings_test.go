@@ -17,6 +17,8 @@ var (
 	shrink        = []Ring{three, {A | B, A | B, 0}, {B, B, 0}}
 	moreReplicas  = []Ring{{A | B | C, A, 0}, three}
 	fewerReplicas = []Ring{three, {A | B | C, A, 0}}
+	// A change of layout keeps the members and the owner, and replaces both followers.
+	newLayout = []Ring{{A | B | C | D | E, A | B | C, 0}, {A | B | C | D | E, A | D | E, 0}}
 	// The key is not among those that move to the joining node.
 	joinElsewhere = []Ring{three, four}
 	stayThenMove  = []Ring{{A | B, A, 0}, {A | B | C, A, 0}, {A | B | C, C, 0}}

@@ -33,6 +33,7 @@ func TestRebalanceIsSafeAndCompletes(t *testing.T) {
 		"the key stays, then moves":  {Rings: stayThenMove, Overlap: true},
 		"the key moves, then stays":  {Rings: moveThenStay, Overlap: true},
 		"two nodes join":             {Rings: twoJoin},
+		"the layout changes":         {Rings: newLayout},
 		"leave":                      {Rings: leave},
 		"forget":                     {Rings: forget, MayFail: A},
 		"replace":                    {Rings: replace, MayFail: A},

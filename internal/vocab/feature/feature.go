@@ -15,7 +15,7 @@ import (
 type Level = uint32
 
 // Supported is the highest level that this build implements.
-const Supported Level = 2
+const Supported Level = 3
 
 // The level that each feature needs.
 const (
@@ -77,6 +77,8 @@ const (
 	Notifications Level = 2
 	// Journals adds the transaction journals other than 0, and handoffs between them.
 	Journals Level = 2
+	// Layouts lets a ring's record name a layout.
+	Layouts Level = 3
 )
 
 var (

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -16,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // Admin changes the topology. It is safe for concurrent use.
@@ -26,10 +28,11 @@ type Admin struct {
 	leave    chan struct{}
 }
 
-// New returns an Admin, and makes the keeper check the other members before it shrinks the ring.
+// New returns an Admin, and makes the keeper check the other members before it shrinks or grows the ring.
 func New(self *member.Self, stats *monitor.Monitor, recovery *recovery.Manager) *Admin {
 	a := &Admin{self, stats, recovery, make(chan struct{}, 1)}
 	self.Keeper.BeforeShrinking(a.checkRemoval)
+	self.Keeper.CheckSpaceWith(a.overfilled)
 	return a
 }
 
@@ -74,6 +77,44 @@ func (a *Admin) Forget(ctx context.Context, name string, force bool) error {
 // SetReplicas changes the replication factor.
 func (a *Admin) SetReplicas(ctx context.Context, replicas int) error {
 	return a.change(ctx, func() error { return a.self.Keeper.SetReplicas(ctx, replicas) })
+}
+
+// PlanLayout returns the effect of SetLayout, or the reason why that would be refused.
+func (a *Admin) PlanLayout(ctx context.Context, layout ring.Layout) (topology.Plan, error) {
+	s, err := a.self.State()
+	if err != nil {
+		return topology.Plan{}, err
+	}
+	if layout != s.Ring.Record().Layout {
+		// The keeper checks the level too, but cannot name the members to upgrade.
+		if err := a.self.CheckLevel(feature.Layouts, "changing the layout"); err != nil {
+			return topology.Plan{}, err
+		}
+	}
+	plan, err := a.self.Keeper.PlanLayout(layout)
+	if err != nil || plan.Made == 0 {
+		return plan, a.explain(err)
+	}
+	if full := a.overfilled(ctx, s.Ring, plan.Ring); len(full) > 0 {
+		return topology.Plan{}, fmt.Errorf("%w: too little space on %s to hold the replicas of both layouts during the rebalance",
+			kv.ErrFull, strings.Join(full, ", "))
+	}
+	return plan, nil
+}
+
+// SetLayout changes the ring's layout.
+func (a *Admin) SetLayout(ctx context.Context, layout ring.Layout) error {
+	return a.change(ctx, func() error {
+		if _, err := a.PlanLayout(ctx, layout); err != nil {
+			return err
+		}
+		return a.self.Keeper.SetLayout(ctx, layout)
+	})
+}
+
+// overfilled returns the members that lack the space for a rebalance.
+func (a *Admin) overfilled(ctx context.Context, from, to *ring.Ring) []string {
+	return health.Overfilled(from, to, a.self.Pool.View(), a.stats.All(ctx))
 }
 
 // change calls do unless this node was force-removed, and so could remove the others in turn.

@@ -80,7 +80,11 @@ func (m *Mover) Await() error {
 
 // MoveAll moves the cluster's legacy keys. Members may call it concurrently and repeatedly.
 func (m *Mover) MoveAll(ctx context.Context) error {
-	if m.closed.Store(true); m.active.Load() > 0 {
+	if m.Self.Levels.Enabled(feature.LegacyKeys) {
+		return nil // An earlier upgrade has moved them.
+	}
+	m.closed.Store(true)
+	if m.active.Load() > 0 {
 		return errors.New("operations on legacy keys are in flight")
 	}
 	ranges, namespaces := kv.Ranges{namespace.Marked()}, m.Self.Levels.Enabled(feature.Namespaces)

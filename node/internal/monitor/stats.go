@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/thunderdb/thunderdb/internal/base/ask"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
@@ -52,9 +54,11 @@ type Monitor struct {
 	wasReady    atomic.Bool
 	timers      stallTimers
 
-	mu       sync.Mutex // guards what follows; held during All, so that concurrent calls share a round
-	asked    time.Time
-	byNode   map[string]health.Stats
+	rounds singleflight.Group // Concurrent calls of All share a round.
+	asked  time.Time          // Only a round uses asked and byNode.
+	byNode map[string]health.Stats
+
+	mu       sync.Mutex      // guards progress
 	progress health.Progress // the last that was reported
 }
 
@@ -150,8 +154,11 @@ func (m *Monitor) Register(server *peer.Server) {
 
 // All returns the reports of the nodes that answer in time, by name. The caller must not modify them.
 func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	all, _, _ := m.rounds.Do("", func() (any, error) { return m.askAll(ctx), nil })
+	return all.(map[string]health.Stats)
+}
+
+func (m *Monitor) askAll(ctx context.Context) map[string]health.Stats {
 	if m.byNode != nil && time.Since(m.asked) < statsAge {
 		return m.byNode
 	}

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
@@ -47,6 +48,7 @@ type Config struct {
 // Negotiator holds one node's levels. It is safe for concurrent use.
 type Negotiator struct {
 	cfg     Config
+	raising *semaphore.Weighted // Of size 1. It is held while new levels are saved and published.
 	levels  atomic.Pointer[membership.Levels]
 	waitEnd atomic.Pointer[time.Time] // set by the first call of await
 	readyBy atomic.Pointer[time.Time] // set by the first call of Pending
@@ -55,7 +57,7 @@ type Negotiator struct {
 
 // New returns a Negotiator that starts from the saved levels, and announces them to the pool.
 func New(cfg Config, saved membership.Levels) (*Negotiator, error) {
-	n := &Negotiator{cfg: cfg}
+	n := &Negotiator{cfg: cfg, raising: semaphore.NewWeighted(1)}
 	return n, n.publish(saved)
 }
 
@@ -190,7 +192,25 @@ func (n *Negotiator) advance(ctx context.Context, own, want membership.Levels) e
 	return n.raise(ctx, want)
 }
 
+// Require makes this node require a supported level now, whatever the other nodes support. The
+// caller is about to store something that older builds would misread.
+func (n *Negotiator) Require(ctx context.Context, level feature.Level) error {
+	to := n.Levels()
+	if to.Required >= level {
+		return nil
+	}
+	to.Required = level
+	return n.raise(ctx, to)
+}
+
+// raise saves and publishes levels. It keeps those that a concurrent call has raised further.
 func (n *Negotiator) raise(ctx context.Context, to membership.Levels) error {
+	if err := n.raising.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer n.raising.Release(1)
+	to.Required = max(to.Required, n.Levels().Required)
+	to.Enabled = max(to.Enabled, n.Levels().Enabled)
 	if err := n.cfg.Save(ctx, to); err != nil {
 		return err
 	}

@@ -1,0 +1,68 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// layoutChanger is a Node that can change the ring's layout; see [node.Node.SetLayout].
+type layoutChanger interface {
+	PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutPlan, error)
+	SetLayout(ctx context.Context, layout ring.Layout) error
+}
+
+var _ layoutChanger = (*node.Node)(nil)
+
+// layoutRequest returns the layout that a request names, and the node that can change to it.
+func (s *Server) layoutRequest(r *http.Request) (ring.Layout, layoutChanger, error) {
+	layout, err := ring.ParseLayout(strings.TrimPrefix(r.URL.Path, "/v1/cluster/layout/"))
+	if err != nil {
+		return "", nil, invalid("%v", err)
+	}
+	changer, ok := s.node.(layoutChanger)
+	if !ok {
+		return "", nil, fmt.Errorf("%w: this node cannot change the layout", feature.ErrDisabled)
+	}
+	return layout, changer, nil
+}
+
+// planLayout serves GET /v1/cluster/layout/{name}.
+func (s *Server) planLayout(w http.ResponseWriter, r *http.Request) error {
+	layout, changer, err := s.layoutRequest(r)
+	if err != nil {
+		return err
+	}
+	ctx := s.deadline(r)
+	defer ctx.End()
+	p, err := changer.PlanLayout(ctx, layout)
+	if err != nil {
+		return err
+	}
+	doc := client.LayoutPlan{From: p.From.String(), To: p.To.String(), Changes: p.Changes, Moved: p.Moved}
+	if seesCounts(w) {
+		doc.BytesToCopy = p.BytesToCopy
+	}
+	return s.writeJSON(w, doc)
+}
+
+// setLayout serves POST /v1/cluster/layout/{name}.
+func (s *Server) setLayout(w http.ResponseWriter, r *http.Request) error {
+	layout, changer, err := s.layoutRequest(r)
+	if err != nil {
+		return err
+	}
+	ctx := s.deadline(r)
+	defer ctx.End()
+	if err := changer.SetLayout(ctx, layout); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
