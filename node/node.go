@@ -281,6 +281,7 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		return err
 	}
 	n.keeper.Manage(n.upkeep)
+	n.keeper.CheckDamageWith(n.replica.IsDamaged)
 	return nil
 }
 

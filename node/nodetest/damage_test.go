@@ -247,3 +247,26 @@ func TestRepairIsNotBlockedByItsOwnPromise(t *testing.T) {
 		}
 	})
 }
+
+// With two replicas, the one that stays needs no other source, unless it has lost its own copy.
+func TestLeaveWaitsForTheRepairOfTheRemainingReplica(t *testing.T) {
+	t.Parallel()
+	scenario(t, withDamage, func(t *testing.T, c *Cluster) {
+		want := fillPartitions(t, c)
+		must(t, c.Leave(t.Context(), "n3"))
+		c.AwaitSettled()
+		emptied := c.damage("n1", []int{3}, nil)
+		left := make(chan error, 1)
+		go func() { left <- c.Leave(t.Context(), "n2") }()
+		c.Pass(20 * time.Second)
+		if len(left) > 0 {
+			t.Fatalf("n2 has left with the only copy of a partition: %v", <-left)
+		}
+		emptied()
+		must(t, <-left)
+		c.AwaitSettled()
+		if got, err := c.List("n1"); err != nil || !maps.Equal(got, want) {
+			t.Errorf("%d of %d keys are left: %v", len(got), len(want), err)
+		}
+	})
+}

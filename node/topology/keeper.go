@@ -42,6 +42,7 @@ type Keeper struct {
 	mayShrink  func(context.Context) error                             // see BeforeShrinking; may be nil
 	require    func(context.Context, feature.Level) error              // see RequireLevelWith; may be nil
 	overfilled func(ctx context.Context, from, to *ring.Ring) []string // see CheckSpaceWith; may be nil
+	damaged    func(partition int) bool                                // see CheckDamageWith; may be nil
 	leftovers  atomic.Int32                                            // a Leftovers
 	queue      atomic.Pointer[Queue]
 	listing    atomic.Pointer[listing] // of the seeds, while this node knows no cluster

@@ -346,7 +346,7 @@ func (n *simNode) tasks(v uint64) []Task {
 	if at := ([2]uint64{v, n.led.Read}); n.pullV != at {
 		n.pullV, n.pulls = at, map[uint64]bool{}
 	}
-	tasks := plan(n.id, live, n.led.newest(), func(m ring.Member) bool { return !n.sim.node(m.Storage).wiped })
+	tasks := plan(n.id, live, n.led.newest(), func(m ring.Member) bool { return !n.sim.node(m.Storage).wiped }, nil)
 	var left []Task
 	for _, task := range tasks {
 		for _, g := range task.Groups {

@@ -29,13 +29,18 @@ func (k *Keeper) Hindrance() error {
 	return nil
 }
 
+// CheckDamageWith sets the function that reports whether this node has lost its copy of a partition. It is
+// called before Run.
+func (k *Keeper) CheckDamageWith(damaged func(partition int) bool) { k.damaged = damaged }
+
 // sync does what the next version asks of this node, and reports it. It ends with an error
 // when a newer version comes, to begin again: a source may have been forgotten.
 func (k *Keeper) sync(ctx context.Context, s *State) error {
 	v := s.hardState.toSync()
 	live := s.Live[s.hardState.base()-s.Oldest() : v-s.Oldest()+1]
 	view := k.pool.View()
-	tasks := plan(k.cfg.Storage, live, s.hardState.newest(), func(m ring.Member) bool { return k.isUp(view, m) })
+	isUp := func(m ring.Member) bool { return k.isUp(view, m) }
+	tasks := plan(k.cfg.Storage, live, s.hardState.newest(), isUp, k.damaged)
 	r := live[len(live)-1]
 	if at := r.IndexOf(k.cfg.Storage); at >= 0 && r.Held(at) > 0 && len(live) > 1 {
 		// This node is a source itself, so it needs the fence even if there are no tasks.
@@ -111,8 +116,8 @@ func readQuorum(n int) int { return n - quorum.Majority(n) + 1 }
 // plan returns what a node has to compare to synchronize the last of the live versions. The
 // first is the hard state's base. Sources that are up come first. Members that the newest
 // record forgets are no sources, unless they are up: they keep their entries until one
-// version is live. They come last.
-func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Member) bool) []Task {
+// version is live. They come last. damaged may be nil.
+func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Member) bool, damaged func(partition int) bool) []Task {
 	to, gone := live[len(live)-1], gone(newest)
 	at := to.IndexOf(self)
 	if at < 0 {
@@ -126,6 +131,11 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 		task := Task{Partition: p, Optional: optional(self, p, live, newest)}
 		for _, from := range live[:len(live)-1] {
 			g := group(self, p, from, gone, up)
+			if g.Need == 0 && damaged != nil && damaged(p) {
+				// This node is no source, so its task fails until the partition is repaired. The old
+				// ring stays live meanwhile, and so does the replica that the repair needs.
+				g.Need = min(1, len(g.Members))
+			}
 			if from.Cluster() != newest.Cluster {
 				// Members were given up by force since: whoever is left is all there is,
 				// also for a version that was decided before that.

@@ -16,7 +16,7 @@ func TestPlan(t *testing.T) {
 	up := func(m ring.Member) bool { return m.Name != "a" }
 	for self := uint64(1); self <= 5; self++ {
 		at, tasks := rings[2].IndexOf(self), 0
-		for _, task := range plan(self, rings, newest, up) {
+		for _, task := range plan(self, rings, newest, up, nil) {
 			tasks++
 			if !rings[2].Holds(task.Partition, at) {
 				t.Errorf("%d compares partition %d, which it does not hold", self, task.Partition)
@@ -50,15 +50,15 @@ func TestPlan(t *testing.T) {
 			t.Errorf("%d has %d tasks, and holds %d partitions that have moved", self, tasks, moved)
 		}
 	}
-	if tasks := plan(9, rings, newest, up); tasks != nil {
+	if tasks := plan(9, rings, newest, up, nil); tasks != nil {
 		t.Errorf("who is no member has tasks %v", tasks)
 	}
-	if tasks := plan(1, made(t, record(1, "c", "a", "b"), record(2, "c", "a", "b", "c")), newest, up); tasks != nil {
+	if tasks := plan(1, made(t, record(1, "c", "a", "b"), record(2, "c", "a", "b", "c")), newest, up, nil); tasks != nil {
 		t.Errorf("one of two has every write that both acknowledged, and yet tasks %v", tasks)
 	}
 	without := three
 	remove(&without, 1, true)
-	for _, task := range plan(5, rings, &without, up) {
+	for _, task := range plan(5, rings, &without, up, nil) {
 		for _, g := range task.Groups {
 			if slices.ContainsFunc(g.Members, func(m ring.Member) bool { return m.Storage == 1 }) {
 				t.Fatal("who is forgotten is a source")
@@ -71,7 +71,7 @@ func TestUnmovedPartitionsSyncOnlyAfterAForcedRemoval(t *testing.T) {
 	t.Parallel()
 	for cluster, want := range map[string]bool{"c": false, "forced": true} {
 		next := record(2, cluster, "a", "b", "c")
-		tasks := plan(1, made(t, record(1, "c", "a", "b", "c"), next), &next, func(ring.Member) bool { return true })
+		tasks := plan(1, made(t, record(1, "c", "a", "b", "c"), next), &next, func(ring.Member) bool { return true }, nil)
 		if len(tasks) > 0 != want {
 			t.Errorf("cluster %s: %d tasks", cluster, len(tasks))
 		}
@@ -91,7 +91,7 @@ func TestOnlyStayingReplicasMaySkipASync(t *testing.T) {
 		"fewer replicas":  {1, record(2, "c", "a", "b"), false},
 		"forced removal":  {1, record(2, "forced", "a", "b", "d"), false},
 	} {
-		tasks := plan(c.self, made(t, old, c.next), &c.next, func(ring.Member) bool { return true })
+		tasks := plan(c.self, made(t, old, c.next), &c.next, func(ring.Member) bool { return true }, nil)
 		if len(tasks) == 0 || slices.ContainsFunc(tasks, func(task Task) bool { return task.Optional != c.want }) {
 			t.Errorf("%s: got %+v, want tasks with Optional=%v", name, tasks, c.want)
 		}
