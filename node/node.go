@@ -307,7 +307,8 @@ func (n *Node) assemble() {
 		Client: peer.ClientConfig{Self: n.identity(), Clock: n.hlc, Dial: cfg.Dial},
 	})
 	n.space = space.New(space.Config{
-		Self: self, Store: n.store, Room: n.Room, Unwritable: n.clock.Full, Freed: n.replica.Lacks.NoteSpace, CatchUp: n.upkeep.Wake,
+		Self: self, Store: n.store, Room: n.Room, Unwritable: n.clock.Full, Crowded: n.retention.Crowded,
+		Freed: n.replica.Lacks.NoteSpace, CatchUp: n.upkeep.Wake,
 	})
 	n.monitor = monitor.Monitor{
 		Self: self, Space: n.space, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
+	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -33,9 +34,7 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 		return reply
 	}
 	defer n.monitor.CountRequests(1, time.Now())
-	if takesSpace(op) {
-		n.retention.Throttle(ctx)
-	}
+	retention.Throttle(ctx, func() bool { return n.needsCrowdedStore(op) })
 	if op.Verb.IsWrite() && kv.Late(ctx) {
 		return Reply{Result: kv.Result{Err: peer.Late(n.cfg.Name)}}
 	}
@@ -183,12 +182,7 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 // doAll fills results and returns the last ring state that it used. After an error, which is ErrNotReady
 // or peer.ErrLate, nothing has run.
 func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t tickets, layer TransactionLayer) (*topology.State, error) {
-	for i := range ops {
-		if takesSpace(&ops[i]) {
-			n.retention.Throttle(ctx)
-			break
-		}
-	}
+	retention.Throttle(ctx, func() bool { return n.anyNeedsCrowdedStore(ops) })
 	if kv.Late(ctx) {
 		return nil, peer.Late(n.cfg.Name)
 	}
@@ -214,6 +208,3 @@ func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t ti
 	n.blameClock(results)
 	return s, nil
 }
-
-// takesSpace reports whether an operation may store a value.
-func takesSpace(op *kv.Op) bool { return op.Verb == kv.Put || op.Verb == kv.Update }

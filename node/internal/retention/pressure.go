@@ -100,13 +100,19 @@ func (p *Policy) Measure() {
 	p.pressure.backlog.Store(significant && !stalled && !p.blocked())
 }
 
-// Throttle delays a write for up to a second while the local store is nearly full and collection is
-// about to free space. Clients that outrun collection then slow down instead of getting errors.
-func (p *Policy) Throttle(ctx context.Context) {
-	for waited := time.Duration(0); p.pressure.backlog.Load() && waited < maxDelay && ctx.Err() == nil; waited += delayStep {
-		if free, total := p.cfg.Room(); free >= total/throttleFree {
-			return
-		}
+// Crowded reports whether the local store is nearly full, and collection is about to free space.
+func (p *Policy) Crowded() bool {
+	if !p.pressure.backlog.Load() {
+		return false
+	}
+	free, total := p.cfg.Room()
+	return free < total/throttleFree
+}
+
+// Throttle delays a write for up to a second while it needs a store that is crowded. Clients that outrun
+// collection then slow down instead of getting errors.
+func Throttle(ctx context.Context, needsCrowdedStore func() bool) {
+	for waited := time.Duration(0); waited < maxDelay && needsCrowdedStore() && ctx.Err() == nil; waited += delayStep {
 		time.Sleep(delayStep)
 	}
 }

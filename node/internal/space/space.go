@@ -2,7 +2,7 @@
 //
 // A node checks its own store several times a second, and tells the other nodes while it is low on space.
 // A healthy cluster sends nothing. What a node knows of the others is only a forecast: it decides in which
-// order replicas get a write, and never refuses one.
+// order replicas get a write, or delays it briefly, and never refuses one.
 package space
 
 import (
@@ -48,8 +48,9 @@ type fullChecker interface {
 type report struct {
 	Storage uint64 `json:"storage"`
 	Low     bool   `json:"low,omitempty"`
-	Full    bool   `json:"full,omitempty"` // implies Low
-	Free    int64  `json:"free,omitempty"` // bytes
+	Full    bool   `json:"full,omitempty"`    // implies Low
+	Crowded bool   `json:"crowded,omitempty"` // implies Low; see Config.Crowded
+	Free    int64  `json:"free,omitempty"`    // bytes
 	at      time.Time
 }
 
@@ -66,6 +67,8 @@ type Config struct {
 	Room func() (free, total int64)
 	// Unwritable returns kv.ErrFull if the node cannot save its own state.
 	Unwritable func() error
+	// Crowded reports whether tombstones crowd the local store, so that writes should wait for their collection.
+	Crowded func() bool
 	// Freed is called when the local store has gained space, and once at the start if it is not full.
 	Freed func()
 	// CatchUp is called when any store has gained space, to deliver the writes that it has missed.
@@ -114,11 +117,18 @@ func (t *Tracker) IsFull(storage uint64) bool {
 	return t.low[storage].Full
 }
 
+// IsCrowded reports whether a store has recently said that tombstones crowd it.
+func (t *Tracker) IsCrowded(storage uint64) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.low[storage].Crowded
+}
+
 // NoteRefusal records that a store has refused a write for lack of space. That covers the time until
 // its next report, and the earlier releases, which send none.
 func (t *Tracker) NoteRefusal(storage uint64) {
 	if !t.MayRefuse(storage, 0) {
-		t.record(report{Storage: storage, Low: true})
+		t.record(report{Storage: storage, Low: true, Crowded: t.IsCrowded(storage)})
 	}
 }
 
@@ -155,7 +165,7 @@ func (t *Tracker) Run(ctx context.Context) error {
 		if now.improvesOn(last) {
 			t.cfg.Freed()
 		}
-		changed := now.Low != last.Low || now.Full != last.Full
+		changed := now.Low != last.Low || now.Full != last.Full || now.Crowded != last.Crowded
 		if changed || now.Low && time.Since(announced) >= announceEvery {
 			t.announce(ctx, now)
 			announced = time.Now()
@@ -176,6 +186,7 @@ func (t *Tracker) measure() report {
 	free, total := t.cfg.Room()
 	r := report{Storage: t.cfg.Self.ID, Full: t.Full() != nil, Free: free}
 	r.Low = r.Full || free < min(lowBytes, total/lowShare)
+	r.Crowded = r.Low && t.cfg.Crowded()
 	return r
 }
 
