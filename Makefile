@@ -23,7 +23,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-cache bench-peers bench-pairs bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -187,9 +187,9 @@ cross: # the product and its tests compile for macOS and Windows
 apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
 	.ci/apidiff
 
-docs: # regenerates docs/configuration.md from the commands, and the README's figures from docs/benchmarks.md
+docs: # regenerates docs/configuration.md from the commands, and the figures of the README and the sizing guide from the benchmarks' tables
 	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
-	$(GOTEST) ./internal/tool/doccheck -run TestReadmeHeadlines -update
+	$(GOTEST) ./internal/tool/doccheck -run 'TestReadmeHeadlines|TestSizingGuide' -update
 
 chart: # the Helm chart, as helm renders it: a module of its own, for helm needs more than ThunderDB
 	cd deploy/helm/check && $(GOTEST) .
@@ -199,17 +199,26 @@ bench: servers # speed, as ratios taken in one run
 	$(GO) test -run '^$$' -bench . -benchtime 1s -timeout 30m ./kv/... ./ring ./node/... ./httpapi
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 30m $(E2E)
 
-bench-peers: servers build # beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 30 minutes, on Linux
+bench-build: # bin/thunderdb from a clean copy of HEAD, so that results which are not yet committed do not change the binary
+	rm -rf bin/head && git clone --quiet --shared -c advice.detachedHead=false . bin/head
+	cd bin/head && $(GO) build -ldflags='-s -w' -o ../thunderdb ./cmd/thunderdb
+	rm -rf bin/head
+
+# Each part saves its own results, and the others go on if it fails. To repeat one, set PARTS, and do not commit in between.
+PARTS = traffic scaleout peers:--tables=requests peers:--tables=ratios peers:--tables=transactions pairs disk:--beyond=memory
+bench-headlines: servers bench-build # all that the README and the sizing guide quote, from one binary: about 35 minutes, on Linux, as root
 	@.ci/install unpack etcd:etcd-server
-	cd bench && $(GO) run . peers --docs ../docs
+	@cd bench && failed= && for part in $(PARTS); do \
+		echo "$$(date +%T) $$part"; $(GO) run . $$(echo $$part | tr : ' ') --docs ../docs || failed="$$failed $$part"; \
+	done; [ -z "$$failed" ] || { echo "to repeat the failed parts, run: make $@ PARTS='$${failed# }'"; exit 1; }
 	$(MAKE) docs
 
-bench-pairs: servers build # pipelines, scripts and queues beside their baselines, into docs/benchmarks.md: about five minutes, on Linux
-	cd bench && $(GO) run . pairs --docs ../docs
-	$(MAKE) docs
+bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 15 minutes, on Linux
+	@.ci/install unpack etcd:etcd-server
+	cd bench && $(GO) run . peers --tables commands,sustained,watch,memory,latency --docs ../docs
 
-bench-disk: build # disk stores with more data than cache, into docs/benchmarks.md: about ten minutes, on Linux, as root
-	cd bench && $(GO) run . disk --docs ../docs
+bench-disk: bench-build # disk stores with more data than cache, into docs/benchmarks.md: about four minutes, on Linux
+	cd bench && $(GO) run . disk --beyond cache --docs ../docs
 
 RELEASE = d0a25a59
 bench-release: build # plain reads and writes beside those of RELEASE: about 20 minutes, on Linux, as root
@@ -221,10 +230,10 @@ bench-release: build # plain reads and writes beside those of RELEASE: about 20 
 bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)
 
-bench-keyspace: build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
+bench-keyspace: bench-build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
 	cd bench && $(GO) run . keyspace --docs ../docs
 
-bench-share: build # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/design/performance.md unless ARGS is set: about ten minutes, on Linux
+bench-share: $(if $(ARGS),build,bench-build) # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/design/performance.md unless ARGS is set: about ten minutes, on Linux
 	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
 
 scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-const blue, gray = "#2563eb", "#afafaf"
+const blue, lightBlue, gray, darkGray = "#2563eb", "#93c5fd", "#afafaf", "#666666"
 
 // chart is an SVG image. Coordinates are in points from the top left corner.
 type chart struct{ strings.Builder }
@@ -63,20 +63,36 @@ func barChart(unit string, names []string, values []float64) string {
 	return c.svg(540, int(bottom)+40)
 }
 
+// series is one line of a chart.
+type series struct {
+	color string
+	ys    []float64
+}
+
 // curve draws one line chart of 240 by 190 points, in a cell of a grid.
-func (c *chart) curve(column, row int, title, xUnit string, xs, ys []float64) {
+func (c *chart) curve(column, row int, title, xUnit string, xs []float64, lines ...series) {
 	const width, height = 180, 120
 	left, bottom := float64(240*column+40), float64(190*row+150)
 	c.text(left+width/2, bottom-height-12, 11, "middle", title)
 	c.text(left+width/2, bottom+27, 10, "middle", xUnit)
 	right := axis(xs, func(at float64, label string) { c.text(left+at*width, bottom+13, 9, "middle", label) })
-	top := axis(ys, func(at float64, label string) {
+	top := axis(slices.Concat(each(lines, func(s series) []float64 { return s.ys })...), func(at float64, label string) {
 		c.line(left, bottom-at*height, left+width, bottom-at*height, 0.5, gray)
 		c.text(left-5, bottom-at*height+3, 9, "end", label)
 	})
-	for i := range xs {
-		x, y, last := left+xs[i]/right*width, bottom-ys[i]/top*height, max(0, i-1)
-		c.line(left+xs[last]/right*width, bottom-ys[last]/top*height, x, y, 1.5, blue)
-		fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`+"\n", x, y, blue)
+	for _, s := range lines {
+		for i := range xs {
+			x := left + xs[i]/right*width
+			y := bottom - s.ys[i]/top*height
+			last := max(0, i-1)
+			c.line(left+xs[last]/right*width, bottom-s.ys[last]/top*height, x, y, 1.5, s.color)
+			fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="2.5" fill="%s"/>`+"\n", x, y, s.color)
+		}
 	}
+}
+
+// legend names the color of a line.
+func (c *chart) legend(x, y float64, color, name string) {
+	c.line(x, y-3, x+14, y-3, 2, color)
+	c.text(x+18, y, 10, "start", name)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/bradfitz/gomemcache/memcache"
 	"github.com/gomodule/redigo/redis"
-	"github.com/mna/redisc"
 	"github.com/valyala/fasthttp"
 	etcdv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -115,12 +114,6 @@ func (c routedClient) choose(keys []string) []string {
 	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !c.owns(key) })
 }
 
-func dialRedisCluster(c *cluster, node int) (client, error) {
-	bounds := []int{0, 5461, 10923, redisc.HashSlots} // as redis-cli divides the slots among three nodes
-	to, err := connectRESP(c, node)
-	return routedClient{to, func(key string) bool { return redisc.Slot(key) >= bounds[node] && redisc.Slot(key) < bounds[node+1] }}, err
-}
-
 // atOwner routes the clients of ThunderDB by its ring.
 func atOwner(dial dialer) dialer {
 	return func(c *cluster, node int) (client, error) {
@@ -167,14 +160,30 @@ func (c *httpClient) get(_ context.Context, keys []string) error {
 	return check(keys[0], c.response.Body(), err)
 }
 
+// do sends a request that must succeed.
 func (c *httpClient) do(method, path, body string) error {
+	c.begin(method, path, body)
+	err := c.host.Do(&c.request, &c.response)
+	if err == nil && c.response.StatusCode()/100 != 2 {
+		return fmt.Errorf("%s %s: %s", method, path, c.response.Body())
+	}
+	return err
+}
+
+// begin replaces the request, to which the caller may add headers.
+func (c *httpClient) begin(method, path, body string) {
 	c.request.Reset()
 	c.request.Header.SetMethod(method)
 	c.request.SetRequestURI("http://" + c.host.Addr + path)
 	c.request.SetBodyString(body)
+}
+
+// expect sends the request. It is an error if the response has none of the statuses.
+func (c *httpClient) expect(statuses ...int) error {
 	err := c.host.Do(&c.request, &c.response)
-	if err == nil && c.response.StatusCode()/100 != 2 {
-		return fmt.Errorf("%s %s: %s", method, path, c.response.Body())
+	if err == nil && !slices.Contains(statuses, c.response.StatusCode()) {
+		return fmt.Errorf("%s %s: got the status %d, want one of %v: %s",
+			c.request.Header.Method(), c.request.URI().Path(), c.response.StatusCode(), statuses, c.response.Body())
 	}
 	return err
 }

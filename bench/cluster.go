@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -22,45 +23,52 @@ type cluster struct {
 	launch.Subnet
 	dir       string
 	processes []*exec.Cmd
-	groups    []launch.MemoryGroup
-	ring      *thunder.Ring            // cached by atOwner
-	etcd      map[int][]*etcdv3.Client // by node; see dialEtcd
+	groups    []interface{ Remove() error } // the cgroups of the processes
+	ring      *thunder.Ring                 // cached by atOwner
+	etcd      map[int][]*etcdv3.Client      // by node; see dialEtcd
 }
 
 // run starts a cluster, calls use once all nodes serve, and then removes the cluster.
-func (s *system) run(ctx context.Context, use func(*cluster) error) (err error) {
-	c := &cluster{system: s, Subnet: launch.NewSubnet(), etcd: map[int][]*etcdv3.Client{}}
-	if c.dir, err = os.MkdirTemp("", "bench"); err != nil {
-		return err
-	}
-	defer c.close()
-	if err := c.start(ctx); err != nil {
-		output, _ := os.ReadFile(c.path("log", 0)) // there may be none
-		return fmt.Errorf("start %s: %w\n%s", s.name, err, output)
-	}
-	if err := use(c); err != nil {
-		return fmt.Errorf("%s: %w", s.name, err)
-	}
-	return nil
-}
-
-// runAll is run for several systems at once.
-func runAll(ctx context.Context, systems []*system, use func([]*cluster) error) error {
-	if len(systems) == 0 {
-		return use(nil)
-	}
-	last := len(systems) - 1
-	return runAll(ctx, systems[:last], func(others []*cluster) error {
-		return systems[last].run(ctx, func(c *cluster) error { return use(append(others, c)) })
+func (s *system) run(ctx context.Context, use func(*cluster) error) error {
+	return runAll(ctx, []*system{s}, func(clusters []*cluster) error {
+		if err := use(clusters[0]); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		return nil
 	})
 }
 
+// runAll is run for several systems at once. They start together, because a start is mostly waiting.
+func runAll(ctx context.Context, systems []*system, use func([]*cluster) error) error {
+	var clusters []*cluster
+	for _, s := range systems {
+		dir, err := os.MkdirTemp("", "bench")
+		if err != nil {
+			return err
+		}
+		c := &cluster{system: s, Subnet: launch.NewSubnet(), dir: dir, etcd: map[int][]*etcdv3.Client{}}
+		defer c.close()
+		clusters = append(clusters, c)
+	}
+	if err := parallel(len(clusters), func(i int) error {
+		c := clusters[i]
+		if err := c.start(ctx); err != nil {
+			output, _ := os.ReadFile(c.path("log", 0)) // there may be none
+			return fmt.Errorf("start %s: %w\n%s", c.name, err, output)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return use(clusters)
+}
+
 func (c *cluster) start(ctx context.Context) error {
-	for range c.nodes {
+	for range c.nodes * (1 + c.sidecars) {
 		if err := c.addNode(); err != nil {
 			return err
 		}
-		time.Sleep(300 * time.Millisecond) // Olric exits if its seed is not its oldest node
+		time.Sleep(c.startInterval)
 	}
 	if c.form != nil {
 		if err := await(ctx, func() error { return c.form(ctx, c) }); err != nil {
@@ -82,7 +90,7 @@ func (c *cluster) addNode() error {
 	if err != nil {
 		return err
 	}
-	args = append([]string{c.program}, args...)
+	args = slices.Concat(c.prefix, []string{c.program}, args)
 	if c.memoryLimit > 0 {
 		group, err := launch.NewMemoryGroup(c.memoryLimit)
 		if err != nil {
@@ -130,6 +138,29 @@ func (c *cluster) usage() (cpu float64, resident int, err error) {
 		cpu, resident = cpu+stat.CPUTime(), max(resident, stat.ResidentMemory())
 	}
 	return cpu, resident, nil
+}
+
+// processesOf returns the IDs of a node's process and its sidecars.
+func (c *cluster) processesOf(node int) (pids []int) {
+	for i := node; i < len(c.processes); i += c.nodes {
+		pids = append(pids, c.processes[i].Process.Pid)
+	}
+	return pids
+}
+
+// cpuByNode returns the CPU seconds that each node has used.
+func (c *cluster) cpuByNode() (samples, error) {
+	seconds := make(samples, c.nodes)
+	for node := range seconds {
+		for _, pid := range c.processesOf(node) {
+			used, err := cpuTime(pid)
+			if err != nil {
+				return nil, fmt.Errorf("read the CPU time of node %d: %w", node, err)
+			}
+			seconds[node] += used.Seconds()
+		}
+	}
+	return seconds, nil
 }
 
 // cpuDuring returns the CPU seconds that all nodes use while do runs.

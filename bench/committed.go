@@ -5,39 +5,44 @@ import (
 	"debug/buildinfo"
 	"fmt"
 	"os/exec"
-	"runtime/debug"
-	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
 
-// checkCommitted refuses --docs unless the code to measure is committed, so that a reader can repeat
-// every figure in the manual.
-func checkCommitted(ctx context.Context, flags *pflag.FlagSet) error {
+// measuredCommit returns the commit that a run with --docs measures, or "" for another run. It refuses code that
+// is not committed, so that a reader can repeat every figure in the manual.
+func measuredCommit(ctx context.Context, flags *pflag.FlagSet) (string, error) {
 	if docs := flags.Lookup("docs"); docs == nil || docs.Value.String() == "" {
-		return nil
+		return "", nil
+	}
+	if err := checkCleanSource(ctx); err != nil {
+		return "", err
 	}
 	if program := flags.Lookup("thunderdb"); program != nil {
-		if err := checkCleanBuild(program.Value.String()); err != nil {
-			return err
-		}
+		return commitOf(program.Value.String())
 	}
-	return checkCleanSource(ctx)
+	head, err := exec.CommandContext(ctx, "git", "rev-parse", "HEAD").Output()
+	return strings.TrimSpace(string(head)), err
 }
 
-// checkCleanBuild returns an error unless Go recorded that it built program from an unmodified commit.
-func checkCleanBuild(program string) error {
+// commitOf returns the commit of a program, if Go recorded that it was unmodified.
+func commitOf(program string) (string, error) {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
-		return err
+		return "", err
 	}
-	switch {
-	case slices.Contains(info.Settings, debug.BuildSetting{Key: "vcs.modified", Value: "false"}):
-		return nil
-	case slices.Contains(info.Settings, debug.BuildSetting{Key: "vcs.modified", Value: "true"}):
-		return fmt.Errorf("%s was built with uncommitted changes; commit them, including earlier results, and run make build", program)
+	settings := map[string]string{}
+	for _, setting := range info.Settings {
+		settings[setting.Key] = setting.Value
+	}
+	switch settings["vcs.modified"] {
+	case "false":
+		return settings["vcs.revision"], nil
+	case "true":
+		return "", fmt.Errorf("%s was built with uncommitted changes; run make bench-build", program)
 	default:
-		return fmt.Errorf("%s does not record its commit; run make build in a clone, not in a linked worktree or an archive", program)
+		return "", fmt.Errorf("%s does not record its commit; run make bench-build", program)
 	}
 }
 

@@ -33,7 +33,7 @@ func diskScenarios() []scenario {
 		return all[million:], all[:million]
 	}
 	tenTimesMemory := func() (unused, used []string) {
-		return nil, each(keys(10*smallNode/largeValueSize), func(key string) string { return largePrefix + key })
+		return nil, largeValues.keys(10 * smallNode / largeValues.size)
 	}
 	return []scenario{
 		{"disk, 3M keys", smallCache, aThirdUsed, workloads[:4]},
@@ -52,21 +52,30 @@ func diskCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var d disk
 	program := programFlag(flags)
 	docs := docsFlag(flags)
+	names := []string{"cache", "memory"} // in the order of diskScenarios
+	chosen := flags.StringSlice("beyond", names, "the scenarios to measure, by what their data exceeds")
 	flags.IntVar(&d.rounds, "rounds", 3, "measurements per figure")
 	flags.DurationVar(&d.length, "time", 3*time.Second, "the length of one measurement; writes take five times as long")
 	return func(ctx context.Context, out *report) error {
 		if d.rounds < 1 || d.length <= 0 {
 			return errors.New("--rounds and --time must be above 0")
 		}
+		if slices.ContainsFunc(*chosen, func(name string) bool { return !slices.Contains(names, name) }) {
+			return fmt.Errorf("--beyond: want some of %v", names)
+		}
 		d.report = out
-		d.section = " of disk"
-		d.table("", "", "workload", "thousands/s", "CPU per request (µs)")
-		for _, s := range diskScenarios() {
+		for _, name := range *chosen {
+			s := diskScenarios()[slices.Index(names, name)]
+			d.section = " of disk beyond " + name
+			d.table("", "", "workload", "thousands/s", "CPU per request (µs)")
 			if err := s.system(*program).run(ctx, func(c *cluster) error { return d.measure(ctx, s, c) }); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
+			if err := d.save(*docs, "benchmarks.md"); err != nil {
+				return err
+			}
 		}
-		return d.save(*docs, "benchmarks.md")
+		return nil
 	}
 }
 

@@ -31,8 +31,12 @@ func isolated(ctx context.Context, run func() error) error {
 	}
 	cmd := self(ctx, roleIsolated)
 	cmd.Stdout = os.Stdout
+	// The process must get the chance to remove its own processes and cgroups.
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
 	cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET
 	cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
+	cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}} // Root needs both to create a cgroup.
 	if err := cmd.Start(); err != nil {
 		log.Printf("no network namespace, so the traffic of other programs is counted, too: %v", err)
 		return run()

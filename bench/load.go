@@ -31,11 +31,23 @@ func keys(count int) []string {
 	return all
 }
 
-// Keys with largePrefix have values of largeValueSize.
-const (
-	largePrefix    = "4k:"
-	largeValueSize = 4000
+// A sizeClass is the keys with a prefix, whose values have a size in bytes.
+type sizeClass struct {
+	prefix string
+	size   int
+}
+
+var (
+	recordValues = sizeClass{"1k:", 1000}
+	largeValues  = sizeClass{"4k:", 4000}
+	hugeValues   = sizeClass{"64k:", 64 << 10}
 )
+
+func (s sizeClass) keys(count int) []string { return prefixed(s.prefix, keys(count)) }
+
+func prefixed(prefix string, keys []string) []string {
+	return each(keys, func(key string) string { return prefix + key })
+}
 
 // noise is incompressible, and large values are parts of it.
 var noise = sync.OnceValue(func() string {
@@ -44,10 +56,12 @@ var noise = sync.OnceValue(func() string {
 	return string(data)
 })
 
-// valueOf returns a key's value. Unless that is large, it is the key reversed, which compression does not detect.
+// valueOf returns a key's value. Outside the size classes, it is the key reversed, which compression does not detect.
 func valueOf(key string) string {
-	if strings.HasPrefix(key, largePrefix) {
-		return noise()[kv.Partition([]byte(key), len(noise())-largeValueSize):][:largeValueSize]
+	for _, class := range [...]sizeClass{recordValues, largeValues, hugeValues} {
+		if strings.HasPrefix(key, class.prefix) {
+			return noise()[kv.Partition([]byte(key), len(noise())-class.size):][:class.size]
+		}
 	}
 	value := []byte(key)
 	slices.Reverse(value)
@@ -106,12 +120,16 @@ func (c *cluster) eachClient(count, nodes int, do func(i int, to client) error) 
 }
 
 // share returns the keys that each node may be asked for.
-func (c *cluster) share(keys []string) ([][]string, error) {
-	shares := make([][]string, c.nodes)
-	return shares, c.eachClient(c.nodes, c.nodes, func(i int, to client) error {
-		shares[i] = to.choose(keys)
+func (c *cluster) share(keys []string) ([][]string, error) { return c.shareBy(c.dial, keys) }
+
+// shareBy is share for other clients than the system's own.
+func (c *cluster) shareBy(dial dialer, keys []string) ([][]string, error) {
+	var shares [][]string
+	err := withConnections(c, c.nodes, c.nodes, dial, func(all []client) error {
+		shares = each(all, func(to client) []string { return to.choose(keys) })
 		return nil
 	})
+	return shares, err
 }
 
 // operation is client.get or client.put.
@@ -212,17 +230,33 @@ func (c *cluster) saturate(ctx context.Context, shares [][]string, w workload, l
 	})
 }
 
-// takeTurns measures a workload on one cluster, or on two alternately. Each has its shares of the keys.
-func takeTurns(ctx context.Context, sides []*cluster, shares [2][][]string, w workload, rounds int, length time.Duration) ([2]throughput, error) {
+// side is a workload on a cluster, with each node's share of the keys.
+type side struct {
+	cluster  *cluster
+	shares   [][]string
+	workload workload
+}
+
+// alternate measures one side, or two in turn.
+func alternate(ctx context.Context, sides []side, rounds int, length time.Duration) ([2]throughput, error) {
 	var results [2]throughput
 	for range rounds {
-		for i, c := range sides {
-			if err := cmp.Or(c.saturate(ctx, shares[i], w, length, &results[i]), c.awaitIdle(ctx)); err != nil {
-				return results, fmt.Errorf("%s: %w", c.name, err)
+		for i, s := range sides {
+			if err := cmp.Or(s.cluster.saturate(ctx, s.shares, s.workload, length, &results[i]), s.cluster.awaitIdle(ctx)); err != nil {
+				return results, fmt.Errorf("%s: %w", s.cluster.name, err)
 			}
 		}
 	}
 	return results, nil
+}
+
+// takeTurns measures a workload on one cluster, or on two alternately. Each has its shares of the keys.
+func takeTurns(ctx context.Context, clusters []*cluster, shares [2][][]string, w workload, rounds int, length time.Duration) ([2]throughput, error) {
+	sides := make([]side, len(clusters))
+	for i, c := range clusters {
+		sides[i] = side{c, shares[i], w}
+	}
+	return alternate(ctx, sides, rounds, length)
 }
 
 // connectTime is how long clients have to connect before pace's first write is due.

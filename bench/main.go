@@ -1,6 +1,6 @@
 // Command bench measures ThunderDB, and regenerates the figures in its documentation. It needs Linux.
 //
-//	go run . peers|pairs|disk|release|scale|share|keyspace|cache [flags]
+//	go run . peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache [flags]
 //
 // Each subcommand is in the files of its name. They share the systems (systems.go), their processes
 // (cluster.go), clients (clients.go) and load (load.go), and the output (report.go).
@@ -21,24 +21,28 @@ type subcommand func(*pflag.FlagSet) func(context.Context, *report) error
 
 func main() {
 	subcommands := map[string]subcommand{
-		"peers": peersCommand, "pairs": pairsCommand, "disk": diskCommand, "release": releaseCommand,
+		"peers": peersCommand, "traffic": trafficCommand, "scaleout": scaleoutCommand,
+		"pairs": pairsCommand, "disk": diskCommand, "release": releaseCommand,
 		"scale": scaleCommand, "share": shareCommand, "keyspace": keyspaceCommand, "cache": cacheCommand,
 	}
 	if len(os.Args) < 2 || subcommands[os.Args[1]] == nil {
-		log.Fatal("usage: bench peers|pairs|disk|release|scale|share|keyspace|cache [flags]")
+		log.Fatal("usage: bench peers|traffic|scaleout|pairs|disk|release|scale|share|keyspace|cache [flags]")
 	}
 	flags := pflag.NewFlagSet(os.Args[1], pflag.ExitOnError)
 	run := subcommands[os.Args[1]](flags)
 	if _ = flags.Parse(os.Args[2:]); flags.NArg() > 0 { // it exits after an error
 		log.Fatalf("unexpected argument %q", flags.Arg(0))
 	}
-	if os.Getenv(roleVariable) == "" { // A child process relies on its parent's check.
-		if err := checkCommitted(context.Background(), flags); err != nil {
+	out := &report{images: map[string]string{}}
+	if role := os.Getenv(roleVariable); role == "" || role == roleIsolated { // The other roles write no results.
+		commit, err := measuredCommit(context.Background(), flags)
+		if err != nil {
 			log.Fatalf("--docs: %v", err)
 		}
+		out.commit = commit
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, &report{images: map[string]string{}})
+	err := run(ctx, out)
 	if stop(); err != nil {
 		log.Fatal(err)
 	}

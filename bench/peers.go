@@ -20,17 +20,15 @@ type peers struct {
 	only            *regexp.Regexp
 	rounds          int
 	length          time.Duration // of one measurement
-
-	measured []*requestRow // by the table of requests
 }
 
 func peersCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	var p peers
-	all := []string{"requests", "ratios", "commands", "transactions", "watch", "memory", "latency"}
-	measure := []func(context.Context) error{p.requests, p.ratios, p.commands, p.transactions, p.watches, p.memory, p.latency}
+	all := []string{"requests", "ratios", "commands", "transactions", "sustained", "watch", "memory", "latency"}
+	measure := []func(context.Context) error{p.requests, p.ratios, p.commands, p.transactions, p.sustained, p.watches, p.memory, p.latency}
 	program, docs := programFlag(flags), docsFlag(flags)
-	tables := flags.StringSlice("tables", all, "the tables to measure; latency needs requests")
-	only := flags.String("only", "", "a `regexp` that selects systems, or \"system: row\" in ratios, commands and transactions")
+	tables := flags.StringSlice("tables", all, "the tables to measure")
+	only := flags.String("only", "", "a `regexp` that selects systems, or \"system: row\" in ratios, commands, transactions and sustained")
 	flags.StringVar(&p.before, "before", "", "an earlier `binary` to compare with, in requests, ratios and watch")
 	flags.IntVar(&p.rounds, "rounds", 3, "measurements per figure")
 	flags.DurationVar(&p.length, "time", 2*time.Second, "the length of one measurement")
@@ -43,8 +41,8 @@ func peersCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			return errors.New("--rounds and --time must be above 0")
 		case slices.ContainsFunc(*tables, func(name string) bool { return !slices.Contains(all, name) }):
 			return fmt.Errorf("--tables: want some of %v", all)
-		case *docs != "" && (flags.Changed("tables") || *only != "" || p.before != ""):
-			return errors.New("--docs needs a full run, without --tables, --only or --before")
+		case *docs != "" && (*only != "" || p.before != ""):
+			return errors.New("--docs needs whole tables, without --only or --before")
 		}
 		for i, name := range all {
 			if !slices.Contains(*tables, name) {
@@ -53,8 +51,12 @@ func peersCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			if err := measure[i](ctx); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
+			r.section = " of " + name
+			if err := r.save(*docs, "benchmarks.md"); err != nil { // A later failure does not lose this table.
+				return err
+			}
 		}
-		return r.save(*docs, "benchmarks.md")
+		return nil
 	}
 }
 
@@ -75,7 +77,7 @@ func (p *peers) systems() (chosen []*system) {
 func comparedSystems(program string) []*system {
 	return []*system{
 		thunderdb(program, "one node", 1, 1), redisServer("one node"), memcached(),
-		thunderdb(program, "RF=1", 3, 1), redisCluster(),
+		thunderdb(program, "RF=1", 3, 1), redisCluster(3, 1),
 		thunderdb(program, "RF=3", 3, 3), olric(3),
 		onDisk(program), overHTTP(program), etcd(),
 	}

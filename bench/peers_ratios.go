@@ -23,8 +23,8 @@ func comparisons(program string) []comparison {
 	}, commandClients, 1, false}
 	oneNode := func(c *cluster, _ int) (client, error) { return dialHTTP(c, 0) }
 	return []comparison{
-		{thunderdb(program, "RF=1", 3, 1), redisCluster(), keyCount, workloads[:4]},
-		{ownerRouted(program), redisCluster(), keyCount, workloads[:2]},
+		{thunderdb(program, "RF=1", 3, 1), redisCluster(3, 1), keyCount, workloads[:4]},
+		{ownerRouted(program), redisCluster(3, 1), keyCount, workloads[:2]},
 		{overHTTP(program).variant(", one node", oneNode), etcd(), len(commandKeys), workloads[:2]},
 		{overHTTP(program).variant(", owner-routed", atOwner(dialHTTP)), etcd(), len(commandKeys), workloads[:2]},
 		{onDisk(program), syncedRedis(), 2000, []workload{largeWrites}},

@@ -44,9 +44,11 @@ type requestRow struct {
 }
 
 func (p *peers) requests(ctx context.Context) error {
+	var rows []*requestRow
 	var names, versions []string
 	for _, s := range p.systems() {
-		p.measured, names = append(p.measured, &requestRow{system: s}), append(names, s.name)
+		rows = append(rows, &requestRow{system: s})
+		names = append(names, s.name)
 		if v := filepath.Base(s.program) + " " + s.version; !slices.Contains(versions, v) {
 			versions = append(versions, v)
 		}
@@ -54,21 +56,21 @@ func (p *peers) requests(ctx context.Context) error {
 	if len(names) == 0 {
 		return errors.New("--only matches no installed system")
 	}
-	systems := each(p.measured, func(row *requestRow) *system { return row.system })
-	if err := runAll(ctx, systems, func(clusters []*cluster) error { return p.measureRequests(ctx, clusters) }); err != nil {
+	systems := each(rows, func(row *requestRow) *system { return row.system })
+	if err := runAll(ctx, systems, func(clusters []*cluster) error { return p.measureRequests(ctx, clusters, rows) }); err != nil {
 		return err
 	}
 	p.printf("Figures are medians of %d runs of %s, or %s for writes on disk by 100 clients, with minimum and maximum.\n%s.\n",
 		p.rounds, p.length, longFactor*p.length, strings.Join(versions, ", "))
-	p.workloadTable("Throughput (thousands of requests/s)", func(t throughput) samples { return t.rates })
+	p.workloadTable(rows, "Throughput (thousands of requests/s)", func(t throughput) samples { return t.rates })
 	p.printf("\n![Reads per second](images/reads.svg)\n![Writes per second](images/writes.svg)\n")
 	for _, w := range []int{reads, writes} {
-		rates := each(p.measured, func(row *requestRow) float64 { return row.results[w].rates.median() })
+		rates := each(rows, func(row *requestRow) float64 { return row.results[w].rates.median() })
 		p.images[workloads[w].name+".svg"] = barChart("thousands of "+workloads[w].name+" per second", names, rates)
 	}
-	p.workloadTable("CPU per request, all nodes (µs)", func(t throughput) samples { return t.micros })
+	p.workloadTable(rows, "CPU per request, all nodes (µs)", func(t throughput) samples { return t.micros })
 	p.table("Loading a million records, one run", "", "seconds")
-	for _, row := range p.measured {
+	for _, row := range rows {
 		if row.loading > 0 {
 			p.row(row.name, fmt.Sprintf("%.1f", row.loading.Seconds()))
 		}
@@ -76,15 +78,15 @@ func (p *peers) requests(ctx context.Context) error {
 	return nil
 }
 
-func (p *peers) workloadTable(title string, of func(throughput) samples) {
+func (p *peers) workloadTable(rows []*requestRow, title string, of func(throughput) samples) {
 	p.table(title, "", each(workloads[:], func(w workload) string { return w.name })...)
-	for _, row := range p.measured {
+	for _, row := range rows {
 		p.row(row.name, each(row.results[:], func(t throughput) string { return of(t).spread() })...)
 	}
 }
 
-// measureRequests fills in p.measured, which has a row for each cluster. The clusters take turns.
-func (p *peers) measureRequests(ctx context.Context, clusters []*cluster) (err error) {
+// measureRequests fills in the row of each cluster. The clusters take turns.
+func (p *peers) measureRequests(ctx context.Context, clusters []*cluster, rows []*requestRow) (err error) {
 	all := keys(keyCount + million)
 	shares := make([][][]string, len(clusters))
 	for i, c := range clusters {
@@ -95,7 +97,7 @@ func (p *peers) measureRequests(ctx context.Context, clusters []*cluster) (err e
 	for round := range p.rounds {
 		for i, c := range clusters {
 			log.Printf("round %d of %d: %s", round+1, p.rounds, c.name)
-			if err := p.measured[i].measure(ctx, c, shares[i], p.length); err != nil {
+			if err := rows[i].measure(ctx, c, shares[i], p.length); err != nil {
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
 		}
@@ -104,7 +106,7 @@ func (p *peers) measureRequests(ctx context.Context, clusters []*cluster) (err e
 		if c.load == nil {
 			continue
 		}
-		p.measured[i].loading, err = c.load(ctx, c, all[keyCount:])
+		rows[i].loading, err = c.load(ctx, c, all[keyCount:])
 		if err := cmp.Or(err, c.awaitIdle(ctx)); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
@@ -149,22 +151,39 @@ func (p *peers) memory(ctx context.Context) error {
 
 // latency writes at fractions of each system's peak rate, with a new cluster for each fraction.
 func (p *peers) latency(ctx context.Context) error {
-	if p.measured == nil {
-		return errors.New("--tables must include requests, which finds the peak rates")
-	}
 	p.table("Write latency at a fixed rate, one run (ms)", "", "writes per second", "event", "p50", "p99", "max", "retries")
-	for _, row := range p.measured {
+	for _, s := range p.systems() {
+		if s.join == nil {
+			continue
+		}
+		peak, err := p.peakWrites(ctx, s)
+		if err != nil {
+			return err
+		}
 		for _, percent := range []float64{50, 80} {
-			if row.join == nil {
-				continue
-			}
-			rate := percent / 100 * 1000 * row.results[writes].rates.median()
-			if err := row.run(ctx, func(c *cluster) error { return p.latencyAt(ctx, c, rate, percent) }); err != nil {
+			if err := s.run(ctx, func(c *cluster) error { return p.latencyAt(ctx, c, percent/100*peak, percent) }); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// peakWrites returns the writes per second of a saturated system.
+func (p *peers) peakWrites(ctx context.Context, s *system) (rate float64, err error) {
+	err = s.run(ctx, func(c *cluster) error {
+		shares, err := c.prepare(ctx, keys(keyCount))
+		if err != nil {
+			return err
+		}
+		results, err := alternate(ctx, []side{{c, shares, workloads[writes]}}, p.rounds, p.length)
+		if err != nil {
+			return err
+		}
+		rate = 1000 * results[0].rates.median()
+		return nil
+	})
+	return rate, err
 }
 
 func (p *peers) latencyAt(ctx context.Context, c *cluster, rate, percent float64) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -19,30 +20,44 @@ import (
 
 // transactions measures what the transaction executor runs.
 func (p *peers) transactions(ctx context.Context) error {
-	rows := []rateRow{
-		{"SET", "", overRESP(0, func(conn *respClient, key string) error { return conn.pipeline(args{"SET", key, valueOf(key)}) })},
+	return p.executorTable(ctx, "Transactions and queues", []rateRow{
 		{"LPUSH, then RPOP, on a short queue", "SET", pushAndPop("short", 0)},
 		{"the same on a queue of 100,000", "SET", pushAndPop("long", 100_000)},
 		{"MULTI on two random keys", "SET", overRESP(0, func(conn *respClient, key string) error {
 			return conn.pipeline(args{"MULTI"}, args{"INCR", "n" + key}, args{"DECR", "n" + pick(commandKeys)}, args{"EXEC"})
 		})},
-		{"ZADD into a million members", "SET", rescore("large", million)},
 		{"`/v1/txn` or Txn: one condition, two writes", "SET", conditionalWrites(commandKeys)},
 		{"the same among 100 keys", "SET", conditionalWrites(commandKeys[:100])},
+	}, etcd(), syncedRedis())
+}
+
+// sustained measures the executor's workloads that need long runs.
+func (p *peers) sustained(ctx context.Context) error {
+	return p.executorTable(ctx, "A large sorted set and a job queue", []rateRow{
+		{"ZADD into a million members", "SET", rescore("large", million)},
 		{"asynq jobs, enqueued and processed", "SET", runJobs(false)},
-	}
+	}, syncedRedis())
+}
+
+// executorTable measures rows whose baseline is SET, on ThunderDB and other systems.
+func (p *peers) executorTable(ctx context.Context, title string, rows []rateRow, others ...*system) error {
+	set := overRESP(0, func(conn *respClient, key string) error { return conn.pipeline(args{"SET", key, valueOf(key)}) })
+	rows = slices.Insert(rows, 0, rateRow{"SET", "", set})
 	for i, row := range rows {
 		rows[i].measure = settled(row.measure)
 	}
-	return p.rateTable(ctx, "Transactions and queues", rows, func(*cluster) error { return nil },
-		thunderdb(p.program, "RF=3", 3, 3), onDisk(p.program), etcd(), syncedRedis())
+	systems := append([]*system{thunderdb(p.program, "RF=3", 3, 3), onDisk(p.program)}, others...)
+	return p.rateTable(ctx, title, rows, func(*cluster) error { return nil }, systems...)
 }
 
 // settled waits after a measurement for the work that the executor defers, which must not slow the next one.
 func settled(measure measurement) measurement {
 	return func(ctx context.Context, c *cluster, length time.Duration) (float64, error) {
 		rate, err := measure(ctx, c, length)
-		return rate, cmp.Or(err, c.awaitIdle(ctx))
+		if err != nil || rate == 0 {
+			return rate, err
+		}
+		return rate, c.awaitIdle(ctx)
 	}
 }
 
@@ -82,12 +97,15 @@ func rescore(set string, members int) measurement {
 // grow creates a list, a hash or a sorted set, unless it exists.
 func (c *cluster) grow(ctx context.Context, command, key string, elements int) error {
 	const atOnce = 10_000
-	if c.program == "etcd" {
+	if c.program == "etcd" || elements == 0 {
 		return nil
 	}
 	return c.withRESP(func(conn *respClient) error {
 		exists, err := redis.Bool(conn.Do("EXISTS", key))
-		for from := 0; from < elements && !exists && err == nil; from += atOnce {
+		if err != nil || exists {
+			return err
+		}
+		for from := 0; from < elements && err == nil; from += atOnce {
 			add := args{command, key}
 			for i := from; i < min(from+atOnce, elements); i++ {
 				if command == "ZADD" {

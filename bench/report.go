@@ -22,6 +22,13 @@ func (s samples) quantile(q float64) float64 {
 
 func (s samples) median() float64 { return s.quantile(0.5) }
 
+func (s samples) sum() (total float64) {
+	for _, v := range s {
+		total += v
+	}
+	return total
+}
+
 // over returns the ratio of each sample to the one at the same index in base.
 func (s samples) over(base samples) samples {
 	ratios := make(samples, len(s))
@@ -53,6 +60,7 @@ type report struct {
 	text    strings.Builder
 	images  map[string]string // SVG by file name
 	section string            // tells apart the marked parts of one page
+	commit  string            // the measured one, if the results are saved
 }
 
 func (r *report) printf(format string, args ...any) {
@@ -73,8 +81,10 @@ func (r *report) row(name string, cells ...string) {
 	r.printf("| %s | %s |\n", name, strings.Join(cells, " | "))
 }
 
-// save writes the charts, and replaces the marked part of a page. It does nothing if docs is empty.
+// save writes the charts, replaces the marked part of a page, and empties the report. It writes nothing if docs is empty.
 func (r *report) save(docs, page string) error {
+	defer r.text.Reset()
+	defer clear(r.images)
 	begin, end := "<!-- a run"+r.section+" writes from here -->\n", "<!-- to here -->\n"
 	if docs == "" {
 		return nil
@@ -89,8 +99,8 @@ func (r *report) save(docs, page string) error {
 	for name, svg := range r.images {
 		err = errors.Join(err, os.WriteFile(filepath.Join(docs, "images", name), []byte(svg), 0o644))
 	}
-	text := fmt.Sprintf("\nMeasured on %s: %d cores of %s, Linux, %s.\n\n%s\n",
-		time.Now().Format(time.DateOnly), runtime.NumCPU(), cpuModel(), runtime.Version(), &r.text)
+	text := fmt.Sprintf("\n%s\n\nMeasured on %s at commit %.8s: %d cores of %s, Linux, %s.\n\n",
+		strings.TrimSpace(r.text.String()), time.Now().Format(time.DateOnly), r.commit, runtime.NumCPU(), cpuModel(), runtime.Version())
 	return errors.Join(err, os.WriteFile(path, []byte(before+begin+text+end+after), 0o644))
 }
 

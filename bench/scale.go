@@ -68,7 +68,7 @@ func measureScale(ctx context.Context, r *report, sizes []int, docs, profiles st
 	var c chart
 	for i, figure := range scaleFigures {
 		c.curve(figure.column, figure.row, figure.title, "nodes",
-			each(sizes, func(n int) float64 { return float64(n) }), each(results, func(all []float64) float64 { return all[i] }))
+			each(sizes, func(n int) float64 { return float64(n) }), series{blue, each(results, func(all []float64) float64 { return all[i] })})
 	}
 	r.images["scale.svg"] = c.svg(720, 570)
 	return r.save(docs, "scale.md")

@@ -15,11 +15,12 @@ import (
 	"github.com/thunderdb/thunderdb/server"
 )
 
-// roleVariable is set in the environment of the processes that scale starts of this program.
+// roleVariable is set in the environment of the processes that this program starts of itself.
 const (
 	roleVariable = "SCALE_ROLE"
 	roleIsolated = "isolated" // measures, in its own network namespace
 	roleHost     = "host"     // runs nodes
+	roleFiller   = "filler"   // uses up idle CPU time
 )
 
 // Host runs nodes in its process. Package rpc calls its methods concurrently. The calls use pipes, so

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"github.com/spf13/pflag"
 )
 
@@ -84,13 +83,13 @@ func (s *shareRun) row(ctx context.Context, w shareWorkload, nodes int) ([]strin
 		return nil, err
 	}
 	own := costs[0]
-	share := divide(own.busiest, own.total).median()
+	share := own.busiest.over(own.total).median()
 	cells := []string{
 		strconv.Itoa(nodes), fmt.Sprintf("%.0f", own.rate.median()), fmt.Sprintf("%.1f", own.total.median()),
 		fmt.Sprintf("%.1f", own.busiest.median()), fmt.Sprintf("%.0f %%", 100*share), fmt.Sprintf("%.2f", share*float64(nodes)),
 	}
 	for _, base := range costs[1:] {
-		cells = append(cells, divide(own.total, base.total).ratio(), divide(own.rate, base.rate).ratio())
+		cells = append(cells, own.total.over(base.total).ratio(), own.rate.over(base.rate).ratio())
 	}
 	return cells, nil
 }
@@ -128,28 +127,4 @@ func (s *shareRun) measure(ctx context.Context, c *cluster, w shareWorkload, int
 		into.rate, into.total, into.busiest = append(into.rate, rate), append(into.total, total), append(into.busiest, busiest)
 		return nil
 	})
-}
-
-// cpuByNode returns the CPU seconds that each node has used.
-func (c *cluster) cpuByNode() (seconds []float64, err error) {
-	for _, cmd := range c.processes {
-		p, err := procfs.NewProc(cmd.Process.Pid)
-		if err != nil {
-			return nil, err
-		}
-		stat, err := p.Stat()
-		if err != nil {
-			return nil, err
-		}
-		seconds = append(seconds, stat.CPUTime())
-	}
-	return seconds, nil
-}
-
-// divide returns the ratios of samples from the same rounds.
-func divide(a, b samples) (ratios samples) {
-	for i := range a {
-		ratios = append(ratios, a[i]/b[i])
-	}
-	return ratios
 }

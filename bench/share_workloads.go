@@ -20,10 +20,6 @@ const heavyLoops = 5000
 func shareWorkloads() []shareWorkload {
 	plain := keys(10_000)
 	return []shareWorkload{
-		{"set", "SET", func(conn *respClient) error {
-			key := pick(plain)
-			return expect("OK")(conn.Do("SET", key, valueOf(key)))
-		}},
 		{"scripts", "short scripts, 4,000 tags", taggedScript(4000, 1, 0)},
 		{"heavy", "0.7 ms scripts, 4,000 tags", taggedScript(4000, heavyLoops, 0)},
 		{"mixed", "short scripts, 300 tags, 1 % on two", taggedScript(300, 1, 0.01)},

@@ -35,6 +35,11 @@ type system struct {
 	fewClients    bool // it is not measured with 1,000 clients
 	staysEmpty    bool // startup is not checked with a write
 
+	// sidecars is the number of further processes of each node. Process i belongs to node i modulo nodes.
+	sidecars      int
+	startInterval time.Duration // between the starts of its processes
+	prefix        []string      // a command that runs the program
+
 	args func(c *cluster, node int) ([]string, error)
 	dial dialer
 
@@ -162,20 +167,6 @@ func replicatedRedis() *system {
 	}
 }
 
-func redisCluster() *system {
-	return &system{
-		name: "Redis Cluster, RF=1", program: "redis-server", nodes: 3, pipelines: true, dial: dialRedisCluster, load: loadByPipeline,
-		args: func(c *cluster, i int) ([]string, error) {
-			return redisArgs(c, i, "--cluster-enabled", "yes", "--cluster-config-file", c.path("nodes", i),
-				"--cluster-announce-ip", c.Host(i), "--bind-source-addr", c.Host(i)), nil
-		},
-		form: func(ctx context.Context, c *cluster) error {
-			return command(ctx, "redis-cli", "--cluster", "create",
-				c.addr(0, clientPort), c.addr(1, clientPort), c.addr(2, clientPort), "--cluster-yes")
-		},
-	}
-}
-
 func memcached() *system {
 	return &system{
 		name: "Memcached, one node", program: "memcached", nodes: 1, dial: dialMemcached,
@@ -195,7 +186,8 @@ memberlist: {environment: local, bindAddr: %[1]s, bindPort: %[5]d, joinRetryInte
 func olric(replicas int) *system {
 	return &system{
 		name: fmt.Sprint("Olric, RF=", replicas), program: "olric-server", nodes: 3, pipelines: true, dial: dialOlric,
-		fewClients: replicas > 1, // with 1,000 it did not answer within 10 s
+		fewClients:    replicas > 1,           // with 1,000 it did not answer within 10 s
+		startInterval: 300 * time.Millisecond, // it exits if its seed is not its oldest node
 		args: func(c *cluster, i int) ([]string, error) {
 			seed := ""
 			if i > 0 {

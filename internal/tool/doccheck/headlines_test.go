@@ -1,77 +1,45 @@
 package doccheck
 
 import (
-	"flag"
 	"fmt"
-	"io/fs"
-	"os"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the README's headline figures")
+const diskRow = "ThunderDB, RF=3, disk"
 
 func TestReadmeHeadlinesMatchBenchmarks(t *testing.T) {
 	t.Parallel()
-	const begin, end = "<!-- make docs writes from here -->\n", "<!-- to here -->\n"
-	before, rest, _ := strings.Cut(readFile(t, "README.md"), begin)
-	got, after, found := strings.Cut(rest, end)
-	if !found {
-		t.Fatalf("README.md lacks the lines %q and %q", begin, end)
-	}
-	want := headlines(t, readFile(t, "docs/benchmarks.md"))
-	if *update {
-		if err := os.WriteFile(root+"/README.md", []byte(before+begin+want+end+after), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if got != want {
-		t.Errorf("README.md disagrees with docs/benchmarks.md; run make docs\ngot:%swant:%s", got, want)
-	}
+	checkGenerated(t, "README.md", headlines(readResults(t)))
 }
 
-// headlines returns the README's summary of the benchmarks page.
-func headlines(t *testing.T, page string) string {
-	const (
-		disk     = "ThunderDB, RF=3, disk"
-		plain    = "### Throughput"
-		ratios   = "### Side by side"
-		executor = "### Transactions and queues"
-	)
-	at := func(heading, row, column string) float64 {
-		value, err := figure(page, heading, row, column)
-		if err != nil {
-			t.Fatalf("docs/benchmarks.md, %q, row %q, column %q: %v", heading, row, column, err)
-		}
-		return value
-	}
-	return fmt.Sprintf(`
-- Three replicas on disk serve %gk reads or %gk writes a second. Over HTTP, they reach %.2f times etcd's reads and %.2f times its writes.
-- One replica in memory reaches %.2f of Redis Cluster's reads and %.2f of its writes.
-- On disk, one queue takes %gk pushes and pops a second, and %gk transactions a second commit on random keys.
-- Job queues are slower than on Redis with fsync: asynq reaches %.2f of its rate.
+// headlines returns the README's summary of the benchmarks.
+func headlines(r *results) string {
+	plain := r.table("requests", "### Throughput")
+	ratios := r.table("ratios", "")
+	traffic := r.table("traffic", "")
+	scaleout := r.table("scaleout", "")
+	executor := r.table("transactions", "")
+	pairs := r.table("pairs", "")
+	growth := func(row string) float64 { return scaleout.at(row+" | 12", "growth") }
 
-`,
-		at(plain, disk, "reads"), at(plain, disk, "writes"),
-		at(ratios, disk+", HTTP, one node | reads", "ratio"), at(ratios, disk+", HTTP, one node | writes", "ratio"),
-		at(ratios, "ThunderDB, RF=1 | reads", "ratio"), at(ratios, "ThunderDB, RF=1 | writes", "ratio"),
-		at(executor, "LPUSH, then RPOP, on a short queue", disk), at(executor, "MULTI on two random keys", disk),
-		at("## Pipelines, scripts and queues", "asynq drains a backlog", "ratio"))
-}
-
-// figure returns the first number in a cell of the first table after heading. row is the row's leading cells.
-func figure(page, heading, row, column string) (float64, error) {
-	_, section, _ := strings.Cut(page, "\n"+heading)
-	_, table, _ := strings.Cut(section, "\n|")
-	table, _, _ = strings.Cut("|"+table, "\n\n")
-	lines := strings.Split(table, "\n")
-	index := slices.Index(strings.Split(lines[0], "|"), " "+column+" ")
-	for _, line := range lines {
-		if cells := strings.Split(line, "|"); strings.HasPrefix(line, "| "+row+" |") && index > 0 && index < len(cells) {
-			number, _, _ := strings.Cut(strings.TrimSpace(cells[index]), " ")
-			return strconv.ParseFloat(number, 64)
-		}
+	lines := []string{
+		fmt.Sprintf("Three replicas on disk serve %gk reads or %gk writes a second. Over HTTP, they reach %.2f times etcd's reads and %.2f times its writes.",
+			plain.at(diskRow, "reads"), plain.at(diskRow, "writes"),
+			ratios.at(diskRow+", HTTP, one node | reads", "ratio"), ratios.at(diskRow+", HTTP, one node | writes", "ratio")),
+		fmt.Sprintf("Workloads shaped like YCSB A, B and F reach %.2f, %.2f and %.2f times etcd's rate.",
+			traffic.at("YCSB A", "ratio"), traffic.at("YCSB B", "ratio"), traffic.at("YCSB F", "ratio")),
+		fmt.Sprintf("Compared with uniform writes on disk, Zipfian keys reach %.2f times the rate, ten hot keys %.2f, and a mix of `SET` and `INCR` %.2f.",
+			traffic.at("PUT, Zipfian", "ratio"), traffic.at("PUT, 10 keys", "ratio"), traffic.at("SET and INCR", "ratio")),
+		fmt.Sprintf("Twelve nodes have an [estimated](docs/scale.md#throughput) %.1f times the write capacity of three, and %.1f times the read capacity. "+
+			"Redis Cluster has %.1f and %.1f times.",
+			growth("ThunderDB, any node: SET"), growth("ThunderDB, any node: GET"), growth("Redis Cluster: SET"), growth("Redis Cluster: GET")),
+		fmt.Sprintf("One replica in memory reaches %.2f of Redis Cluster's reads and %.2f of its writes.",
+			ratios.at("ThunderDB, RF=1 | reads", "ratio"), ratios.at("ThunderDB, RF=1 | writes", "ratio")),
+		fmt.Sprintf("On disk, one queue takes %gk pushes and pops a second, and %gk transactions a second commit on random keys.",
+			executor.at("LPUSH, then RPOP, on a short queue", diskRow), executor.at("MULTI on two random keys", diskRow)),
+		fmt.Sprintf("Job queues are slower than on Redis with fsync: asynq reaches %.2f of its rate.",
+			pairs.at("asynq drains a backlog", "ratio")),
 	}
-	return 0, fs.ErrNotExist
+	return "\n- " + strings.Join(lines, "\n- ") + "\n\n"
 }

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// cpuTime returns the CPU time of a process. Its clock is precise, while /proc counts in steps of 10 ms.
+func cpuTime(pid int) (time.Duration, error) {
+	const schedulerClock = 2
+	clock := int32(^pid<<3 | schedulerClock) // This is what clock_getcpuclockid(3) computes.
+	var used unix.Timespec
+	err := unix.ClockGettime(clock, &used)
+	return time.Duration(used.Nano()), err
+}
+
+// allowedCPUs returns the numbers of the CPUs on which this process may run.
+func allowedCPUs() (cpus []int, err error) {
+	var set unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &set); err != nil {
+		return nil, err
+	}
+	for cpu := 0; len(cpus) < set.Count(); cpu++ {
+		if set.IsSet(cpu) {
+			cpus = append(cpus, cpu)
+		}
+	}
+	return cpus, nil
+}

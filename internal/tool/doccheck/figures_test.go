@@ -1,0 +1,92 @@
+package doccheck
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "rewrite the figures of the README and the sizing guide")
+
+const endMarker = "<!-- to here -->\n"
+
+// checkGenerated compares the marked part of a page with want. With -update, it replaces that part.
+func checkGenerated(t *testing.T, page, want string) {
+	t.Helper()
+	const begin = "<!-- make docs writes from here -->\n"
+	before, rest, _ := strings.Cut(readFile(t, page), begin)
+	got, after, found := strings.Cut(rest, endMarker)
+	if !found {
+		t.Fatalf("%s lacks the lines %q and %q", page, begin, endMarker)
+	}
+	if *update {
+		if err := os.WriteFile(root+"/"+page, []byte(before+begin+want+endMarker+after), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if got != want {
+		t.Errorf("%s disagrees with the benchmarks' tables; run make docs\ngot:%swant:%s", page, got, want)
+	}
+}
+
+// results reads the tables that the benchmarks wrote into the manual. All tables that it is asked for must be of one commit.
+type results struct {
+	t      *testing.T
+	pages  string
+	commit string // It is that of the first table.
+}
+
+func readResults(t *testing.T) *results {
+	return &results{t: t, pages: readFile(t, "docs/benchmarks.md") + readFile(t, "docs/scale.md")}
+}
+
+var measuredAt = regexp.MustCompile(`Measured on \S+ at commit (\w+)`)
+
+// table returns the first table after a heading, which may be empty, among the results of one part of the benchmarks.
+func (r *results) table(part, heading string) table {
+	r.t.Helper()
+	_, text, _ := strings.Cut(r.pages, fmt.Sprintf("<!-- a run of %s writes from here -->", part))
+	text, _, _ = strings.Cut(text, endMarker)
+	match := measuredAt.FindStringSubmatch(text)
+	if match == nil {
+		r.t.Fatalf("the manual has no results of %s with a commit; run make bench-headlines", part)
+	}
+	if r.commit == "" {
+		r.commit = match[1]
+	}
+	if match[1] != r.commit {
+		r.t.Fatalf("%s was measured at commit %s, but other tables at %s; run make bench-headlines", part, match[1], r.commit)
+	}
+	_, text, _ = strings.Cut(text, heading)
+	_, text, _ = strings.Cut(text, "\n|")
+	text, _, _ = strings.Cut("|"+text, "\n\n")
+	return table{r.t, part, strings.Split(text, "\n")}
+}
+
+type table struct {
+	t     *testing.T
+	part  string
+	lines []string
+}
+
+// at returns the first number in a cell. row is the row's leading cells.
+func (tb table) at(row, column string) float64 {
+	tb.t.Helper()
+	index := slices.Index(strings.Split(tb.lines[0], "|"), " "+column+" ")
+	for _, line := range tb.lines {
+		cells := strings.Split(line, "|")
+		if !strings.HasPrefix(line, "| "+row+" |") || index <= 0 || index >= len(cells) {
+			continue
+		}
+		number, _, _ := strings.Cut(strings.TrimSpace(cells[index]), " ")
+		if value, err := strconv.ParseFloat(number, 64); err == nil {
+			return value
+		}
+	}
+	tb.t.Fatalf("the results of %s have no number in row %q, column %q", tb.part, row, column)
+	return 0
+}
