@@ -25,21 +25,20 @@ type onlyCopy struct {
 	keys   *acknowledgedKeys
 }
 
-// stoppedOnlyCopy writes keys with a program, and stops it.
-func stoppedOnlyCopy(t *testing.T, program string) *onlyCopy {
+// stoppedOnlyCopy writes keys to a new node, and stops it.
+func stoppedOnlyCopy(t *testing.T) *onlyCopy {
 	o := &onlyCopy{node: newNodes(t, 1)[0], t: t, random: rand.New(rand.NewPCG(1, 62))}
 	o.dir = filepath.Join(t.TempDir(), "data")
 	o.args = append(o.args, "--store", "disk:"+o.dir)
-	o.program = program
+	o.program = binary
 	o.start()
 	awaitMembers(t, []*node{o.node}, 1)
 	o.keys = newAcknowledgedKeys(t, o.random, o.node)
-	o.restartAs(program) // Opening writes the log into tables.
+	o.restartAs(binary) // Opening writes the log into tables.
 	awaitMembers(t, []*node{o.node}, 1)
 	if err := o.stop(); err != nil {
 		t.Fatal(err)
 	}
-	o.program = binary
 	return o
 }
 
@@ -100,7 +99,7 @@ func (o *onlyCopy) missingKeys() (missing int) {
 
 func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 	t.Parallel()
-	o := stoppedOnlyCopy(t, binary)
+	o := stoppedOnlyCopy(t)
 	done, err := bitrot.Inflict(o.dir, o.random, bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Cut})
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +131,7 @@ func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 
 func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 	t.Parallel()
-	o := stoppedOnlyCopy(t, binary)
+	o := stoppedOnlyCopy(t)
 	o.damageValue(o.keys)
 
 	o.start()
@@ -153,30 +152,50 @@ func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 		t.Errorf("%d keys are missing, but one block holds between 1 and %d", missing, most)
 	}
 
+	// The previous release can open the store again, and so finds its feature level.
 	o.restartAs(previous)
+	o.ends(t, "the store is at feature level")
+
+	o.program = binary
+	o.start()
 	awaitMembers(t, []*node{o.node}, 1)
 	if after := o.missingKeys(); after != missing {
-		t.Errorf("%d keys are missing after a rollback, and %d before it", after, missing)
+		t.Errorf("%d keys are missing after a refused rollback, and %d before it", after, missing)
 	}
 }
 
+// The second node keeps the previous release, so the first can still be rolled back.
 func TestRollbackIsNotTakenForDamage(t *testing.T) {
 	t.Parallel()
 	previous := releases[len(releases)-1].program(t)
-	o := stoppedOnlyCopy(t, previous)
+	nodes := newNodes(t, 2)
+	n := nodes[0]
+	nodes[1].args = append(nodes[1].args, "--join", n.ip+":7946")
+	for _, each := range nodes {
+		each.args = append(each.args, "--store", "disk:"+filepath.Join(t.TempDir(), "data"))
+		each.program = previous
+		each.start()
+	}
+	awaitMembers(t, nodes, 2)
+	keys := newAcknowledgedKeys(t, rand.New(rand.NewPCG(1, 62)), n)
+	n.restartAs(previous) // Opening writes the log into tables.
+	awaitMembers(t, nodes, 2)
+	if err := n.stop(); err != nil {
+		t.Fatal(err)
+	}
 	for step, program := range []string{binary, previous, binary, previous, binary} {
-		o.program = program
-		o.start()
-		awaitMembers(t, []*node{o.node}, 1)
-		o.keys.check(o.node)
-		o.keys.changeFew(o.node)
+		n.program = program
+		n.start()
+		awaitMembers(t, nodes, 2)
+		keys.check(n)
+		keys.changeFew(n)
 		if crash := step < 2; crash {
-			o.kill()
-		} else if err := o.stop(); err != nil {
+			n.kill()
+		} else if err := n.stop(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if log := o.logText(); strings.Contains(log, "damaged") {
+	if log := n.logText(); strings.Contains(log, "damaged") {
 		t.Errorf("the node reports damage:\n%s", log)
 	}
 }
