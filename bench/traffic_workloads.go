@@ -41,7 +41,9 @@ func httpTraffic(program string) trafficGroup {
 	plain := keys(trafficKeys)
 	deleted := prefixed(deletedPrefix, plain)
 	huge := hugeValues.keys(trafficKeys / 100)
-	anyKey, skewed, hot := uniform(plain), zipfian(plain), uniform(plain[:hotKeys])
+	anyKey := uniform(plain)
+	skewed := zipfian(plain)
+	hot := uniform(plain[:hotKeys])
 
 	put := httpPut("", "", http.StatusNoContent)
 	putWithTTL := httpPut("?ttl=1h", "", http.StatusNoContent)
@@ -72,7 +74,9 @@ func httpTraffic(program string) trafficGroup {
 
 func respTraffic(program string) trafficGroup {
 	plain := keys(trafficKeys)
-	deleted, counters, hashes := prefixed(deletedPrefix, plain), prefixed(counterPrefix, plain), prefixed(hashPrefix, plain)
+	deleted := prefixed(deletedPrefix, plain)
+	counters := prefixed(counterPrefix, plain)
+	hashes := prefixed(hashPrefix, plain)
 	anyKey := uniform(plain)
 
 	set := respSet("OK")

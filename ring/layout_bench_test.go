@@ -100,7 +100,7 @@ func twoFailures(r *ring.Ring) (pairs, partitions float64) {
 	return float64(len(harmful)) / float64(n*(n-1)/2), float64(unavailable) / float64(len(harmful)*r.Partitions())
 }
 
-// transfer describes the data that a change of the ring copies.
+// transfer describes the data that a rebalance copies.
 type transfer struct {
 	sources, targets int
 	// growth is the most that a member of both rings receives, relative to what it held. It
