@@ -18,7 +18,8 @@
 // its undelivered messages.
 //
 // Start with rebalance.go, which has the protocol, then write.go and read.go. damage.go adds
-// replicas that lose their value, and abstain until they have copied it from the others.
+// replicas that lose their value, and abstain until they have copied it from the others. cancel.go
+// adds rings that cancel a rebalance.
 //
 // [CheckCollection] is a second model, of tombstone collection by a majority (collection.go). It has
 // atomic reads and a simplified rebalance. [CheckRewrite] is a third, of ending a promise without

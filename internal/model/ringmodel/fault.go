@@ -3,7 +3,7 @@ package ringmodel
 // faultSteps adds restarts and permanent failures. A restart is one step, because a node that is
 // down for a while cannot be told from a slow one.
 func (m *model) faultSteps(s *state, out *successors) {
-	for n := range (m.union(span{1, s.chosen}).Members &^ s.failed).all() {
+	for n := range (m.everMembers(s.chosen) &^ s.failed).all() {
 		if m.Restart && !s.restarted {
 			next := out.add(n, "crashes and restarts", 0, 0)
 			next.restarted = true
@@ -23,6 +23,9 @@ func (m *model) crash(s *state, n nodeID) {
 	s.nodes[n].copied = 0
 	if m.weakened(VolatileFence) {
 		s.nodes[n].fence = 0
+	}
+	if m.weakened(VolatileVeto) {
+		s.nodes[n].veto = 0
 	}
 	for i, w := range s.writes {
 		if w.coordinator.has(n) {

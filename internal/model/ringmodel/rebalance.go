@@ -2,11 +2,12 @@ package ringmodel
 
 // rebalanceSteps adds the steps of the protocol itself.
 func (m *model) rebalanceSteps(s *state, out *successors) {
-	for n := range (m.union(span{1, s.chosen}).Members &^ s.failed).all() {
+	for n := range (m.everMembers(s.chosen) &^ s.failed).all() {
 		m.gossip(s, n, out)
 		m.cleanUp(s, n, out)
 	}
 	for n := range m.serving(s).all() {
+		m.veto(s, n, out)
 		m.chooseRing(s, n, out)
 		m.acknowledge(s, n, out)
 		m.synchronize(s, n, out)
@@ -20,10 +21,12 @@ func (m *model) rebalanceSteps(s *state, out *successors) {
 // chooseRing stands for a Paxos instance that n proposes. At first, only n knows the result.
 func (m *model) chooseRing(s *state, n nodeID, out *successors) {
 	voters, live := m.ring(s.chosen).Members, s.nodes[n].live
-	ready := live.newest == s.chosen && (m.Overlap || live.oldest == s.chosen)
+	mayBegin := m.Overlap || s.vetoed || live.oldest == s.chosen
+	ready := live.newest == s.chosen && mayBegin && !m.lacksVeto(s)
 	if ready && s.chosen < m.last() && voters.has(n) && (^s.failed).hasMajorityOf(voters) {
 		next := out.add(n, "gets ring # chosen, with replicas @", uint8(s.chosen+1), m.ring(s.chosen+1).Replicas)
 		next.chosen++
+		next.vetoed = false
 		m.learn(next, n, next.chosen)
 	}
 }
@@ -47,6 +50,9 @@ func (m *model) learn(s *state, n nodeID, v version) {
 	}
 	if self.live.newest == 0 { // a joining node gets the stalest view that a peer could send
 		oldest := v
+		for m.isCancelled(oldest, s.chosen) { // It was never the oldest, so this message is from before its cancellation.
+			oldest--
+		}
 		for _, peer := range s.nodes {
 			if peer.live.newest >= v {
 				oldest = min(oldest, peer.live.oldest)
@@ -57,6 +63,10 @@ func (m *model) learn(s *state, n nodeID, v version) {
 	if !m.union(self.live).Replicas.has(n) && m.union(span{self.live.newest + 1, v}).Replicas.has(n) {
 		self.value = 0 // a partition is emptied before it is regained
 	}
+	if m.isCancelled(m.nextToSync(*self), v) {
+		self.sources = 0
+	}
+	self.veto = 0
 	self.live.newest = v
 	m.startOver(s, n)
 }
@@ -78,6 +88,9 @@ func (m *model) moveReads(s *state, n nodeID, out *successors) {
 	forgotten := m.forgotten(self.live.newest)
 	for v := self.done + 1; v <= self.live.newest; v++ {
 		members := m.ring(v).Members
+		if m.isCancelled(v, self.live.newest) || m.hasSkipped(s, members, v) {
+			continue
+		}
 		if m.weakened(ReadForgotten) {
 			members &^= forgotten
 		}
@@ -97,6 +110,9 @@ func (m *model) moveReads(s *state, n nodeID, out *successors) {
 // readFrom makes v the ring that n reads.
 func (m *model) readFrom(s *state, n nodeID, v version) {
 	s.nodes[n].done = v
+	if !m.weakened(KeepSources) {
+		s.nodes[n].sources = 0 // They may have been copied before they had synced v.
+	}
 	m.startOver(s, n)
 }
 
@@ -104,6 +120,9 @@ func (m *model) readFrom(s *state, n nodeID, v version) {
 func (m *model) dropRings(s *state, n nodeID, out *successors) {
 	self := s.nodes[n]
 	for v := self.live.oldest + 1; v <= self.done; v++ {
+		if m.isCancelled(v, self.live.newest) {
+			continue
+		}
 		awaited := m.awaited(self, v)
 		allDone := s.reached(awaited, done, v) && awaited&m.formerCoordinators(s, v) == 0
 		if allDone || m.ByMajority && m.jointQuorum(s.having(done, v), span{self.live.oldest, v}) {
@@ -162,6 +181,9 @@ func (m *model) complete(s *state) bool {
 	members := m.ring(s.chosen).Members &^ s.failed
 	if s.failed&^m.forgotten(s.chosen) != 0 && !m.ByMajority {
 		return s.reached(members, synced, s.chosen)
+	}
+	if m.lacksVeto(s) { // It was too late to cancel.
+		return s.reached(members, settled, s.chosen)
 	}
 	return s.reached(members, settled, m.last())
 }

@@ -22,6 +22,7 @@ var (
 	// The key is not among those that move to the joining node.
 	joinElsewhere = []Ring{three, four}
 	stayThenMove  = []Ring{{A | B, A, 0}, {A | B | C, A, 0}, {A | B | C, C, 0}}
+	moveTwice     = []Ring{{A | B, A, 0}, {A | B, B, 0}, {A | B | C, C, 0}}
 	moveThenStay  = []Ring{{A | B, A, 0}, {A | B | C, C, 0}, {B | C, C, 0}}
 	// The only replica moves to C, which is forgotten, perhaps before it has the data.
 	moveThenForget = []Ring{{A | B, A, 0}, {A | B | C, C, 0}, {A | B, B, C}}

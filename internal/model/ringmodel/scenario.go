@@ -13,8 +13,10 @@ type Scenario struct {
 	Rings   []Ring // the cluster starts settled on the first
 	Overlap bool   // a ring can be chosen before the previous rebalance completes
 	// StrictSync lets a node copy only from nodes that read the same ring, as in node/topology.
-	// That removes interleavings, so it matters only for progress.
+	// Safety depends on it only if reads can move to one ring while a later one is being synced.
 	StrictSync bool
+	// Cancellations names the rings that cancel earlier ones.
+	Cancellations []Cancellation
 
 	TwoWrites bool // clients write twice instead of once
 	// Reads adds reads that return a write before it is acknowledged. Even without it, every
@@ -25,6 +27,7 @@ type Scenario struct {
 	Restart bool // one node can crash and restart with its store
 	MayFail Set  // one of these can fail permanently, at any time
 	Full    Set  // these have no space for copies, and skip every sync that is optional
+	Stuck   Set  // these have no space for ring 2, and never sync it
 
 	Damages      uint8 // how often a replica can find its partition damaged, at any time
 	MayBeDamaged Set   // the replicas to which that can happen
@@ -66,6 +69,13 @@ const (
 	NoStartOver        // it keeps counting its sources after its rings change
 	AnyCoordinator     // a member that is no replica coordinates, and is not drained
 	DoneEarly          // a former replica reports done while it still coordinates a request
+
+	VetoAfterSync       // a member vetoes a ring that it has already synced
+	VetoByAnyNode       // a node vetoes a ring of which it is not a member
+	VolatileVeto        // a restart withdraws a veto
+	TrustUnknownCounter // a sync counter that has skipped a ring counts for that ring
+
+	KeepSources // a sync keeps counting its sources after reads have moved to a newer ring
 )
 
 // version numbers the rings from 1. Zero means none.
@@ -84,9 +94,12 @@ func (m *model) weakened(w Weakness) bool { return m.Weaken&w != 0 }
 func (m *model) ring(v version) Ring      { return m.Rings[v-1] }
 func (m *model) last() version            { return version(len(m.Rings)) }
 
-// union merges the rings of a span.
+// union merges the rings of a span that are not cancelled within it.
 func (m *model) union(live span) (all Ring) {
 	for v := max(live.oldest, 1); v <= live.newest; v++ {
+		if m.isCancelled(v, live.newest) {
+			continue
+		}
 		r := m.ring(v)
 		all = Ring{all.Members | r.Members, all.Replicas | r.Replicas, all.Forgets | r.Forgets}
 	}
@@ -94,12 +107,25 @@ func (m *model) union(live span) (all Ring) {
 }
 
 // forgotten returns the nodes that any ring up to v forgets.
-func (m *model) forgotten(v version) Set { return m.union(span{1, v}).Forgets }
+func (m *model) forgotten(v version) (nodes Set) {
+	for _, r := range m.Rings[:v] {
+		nodes |= r.Forgets
+	}
+	return nodes
+}
+
+// everMembers returns the members of all rings up to v, including cancelled ones.
+func (m *model) everMembers(v version) (nodes Set) {
+	for _, r := range m.Rings[:v] {
+		nodes |= r.Members
+	}
+	return nodes
+}
 
 // jointQuorum reports whether nodes include a majority of the replicas of every live ring.
 func (m *model) jointQuorum(nodes Set, live span) bool {
 	for v := live.oldest; v <= live.newest; v++ {
-		if !nodes.hasMajorityOf(m.ring(v).Replicas) {
+		if !m.isCancelled(v, live.newest) && !nodes.hasMajorityOf(m.ring(v).Replicas) {
 			return false
 		}
 	}

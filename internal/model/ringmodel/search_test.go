@@ -64,6 +64,7 @@ func TestEachWeaknessHasACounterexample(t *testing.T) {
 		"WriteBackToOneRing": {Weaken: WriteBackToOneRing, Rings: moreReplicas, Reads: true},
 		"ReadEarly":          {Weaken: ReadEarly, Rings: moreReplicas},
 		"ReadForgotten":      {Weaken: ReadForgotten, Rings: moveThenForget, Overlap: true},
+		"KeepSources":        {Weaken: KeepSources, Rings: moveTwice, Overlap: true, StrictSync: true},
 		"DeleteEarly":        {Weaken: DeleteEarly, Rings: fewerReplicas},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -17,6 +17,7 @@ type state struct {
 	chosen  version // the newest ring
 	visible value   // the newest value that was acknowledged or returned to a client
 	failed  Set
+	vetoed  bool // a veto allows the next ring to cancel others
 
 	// What has been used of the scenario's allowance.
 	written                value
@@ -29,6 +30,7 @@ type node struct {
 	live            span    // zero until the node joins
 	ack, sync, done version // as in topology.Progress; reads use done
 	fence           version
+	veto            version // the first ring that it must not sync, until it learns a newer one
 	value           value
 	sources         Set // the nodes copied from in the current sync, including itself
 	healing         healing

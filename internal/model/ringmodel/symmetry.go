@@ -12,7 +12,7 @@ func (m *model) symmetries() []renaming {
 		return nil
 	}
 	all := []renaming{{0, 1, 2, 3, 4}}
-	for a := range m.union(span{1, m.last()}).Members.all() {
+	for a := range m.everMembers(m.last()).all() {
 		for _, r := range slices.Clone(all) {
 			for b := range a {
 				if m.sameRole(a, b) {
@@ -27,7 +27,7 @@ func (m *model) symmetries() []renaming {
 }
 
 func (m *model) sameRole(a, b nodeID) bool {
-	roles := []Set{m.MayFail, m.Full, m.MayBeDamaged}
+	roles := []Set{m.MayFail, m.Full, m.Stuck, m.MayBeDamaged}
 	for _, r := range m.Rings {
 		roles = append(roles, r.Members, r.Replicas, r.Forgets)
 	}

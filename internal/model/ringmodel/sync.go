@@ -1,5 +1,7 @@
 package ringmodel
 
+import "iter"
+
 // synchronize adds n's next steps in copying data for a ring. Rings are synced in order.
 //
 // A sync normally waits until all members have acknowledged the ring, but bypasses those that are
@@ -7,8 +9,8 @@ package ringmodel
 // bypassed at any time, even while it is writing under the old ring.
 func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	self := s.nodes[n]
-	v := max(self.sync, self.done) + 1
-	if v > self.live.newest || self.healing != voting {
+	v := m.nextToSync(self)
+	if v > self.live.newest || self.healing != voting || !m.maySync(s, n, v) {
 		return
 	}
 	bypass := !s.reached(m.awaited(self, v), acked, v)
@@ -22,7 +24,7 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	switch {
 	case !m.ring(v).Replicas.has(n), m.unmoved(older, v), m.weakened(OnlyNewReplicas) && m.ring(v-1).Replicas.has(n):
 		out.add(n, "has nothing to copy for ring #", uint8(v), 0).nodes[n].sync = v
-		out.markEager()
+		m.markSyncEager(v, out)
 	case m.Full.has(n) && m.optional(n, older, v):
 		next := out.add(n, "is full and skips the sync of ring #", uint8(v), 0)
 		m.copyFrom(next, n, n, v)
@@ -30,13 +32,13 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	case m.enoughSources(self.sources, older):
 		next := &out.add(n, "has synced ring #", uint8(v), 0).nodes[n]
 		next.sync, next.sources = v, 0
-		out.markEager()
+		m.markSyncEager(v, out)
 	case self.sources == 0 && bypass:
 		m.copyFrom(out.add(n, "starts to sync ring #, bypassing members it considers down", uint8(v), 0), n, n, v)
 	case self.sources == 0:
 		m.copyFrom(out.add(n, "starts to sync ring #", uint8(v), 0), n, n, v)
 	default:
-		for source := range (m.union(older).Replicas &^ self.sources &^ s.failed &^ m.abstainers(s, SourceWhileDamaged)).all() {
+		for source := range (m.sourcesIn(older) &^ self.sources &^ s.failed &^ m.abstainers(s, SourceWhileDamaged)).all() {
 			if m.refusesSync(s, n, source) {
 				continue
 			}
@@ -45,10 +47,29 @@ func (m *model) synchronize(s *state, n nodeID, out *successors) {
 	}
 }
 
+// replicaSets yields the replicas of the older rings that are still live for the ring after them.
+func (m *model) replicaSets(older span) iter.Seq[Set] {
+	return func(yield func(Set) bool) {
+		for v := older.oldest; v <= older.newest; v++ {
+			if !m.isCancelled(v, older.newest+1) && !yield(m.ring(v).Replicas) {
+				return
+			}
+		}
+	}
+}
+
+// sourcesIn returns the nodes from which the ring after the older ones is copied.
+func (m *model) sourcesIn(older span) (nodes Set) {
+	for replicas := range m.replicaSets(older) {
+		nodes |= replicas
+	}
+	return nodes
+}
+
 // unmoved reports whether all older rings have the same replicas as v, and so the same quorums.
 func (m *model) unmoved(older span, v version) bool {
-	for old := older.oldest; old <= older.newest; old++ {
-		if m.ring(old).Replicas != m.ring(v).Replicas {
+	for replicas := range m.replicaSets(older) {
+		if replicas != m.ring(v).Replicas {
 			return false
 		}
 	}
@@ -57,8 +78,8 @@ func (m *model) unmoved(older span, v version) bool {
 
 // optional reports whether n is a replica in all older rings, none of which has more replicas than v.
 func (m *model) optional(n nodeID, older span, v version) bool {
-	for old := older.oldest; old <= older.newest; old++ {
-		if replicas := m.ring(old).Replicas; !replicas.has(n) || replicas.size() > m.ring(v).Replicas.size() {
+	for replicas := range m.replicaSets(older) {
+		if !replicas.has(n) || replicas.size() > m.ring(v).Replicas.size() {
 			return false
 		}
 	}
@@ -84,8 +105,7 @@ func (m *model) raiseFence(s *state, n nodeID, v version) {
 
 // enoughSources reports whether sources intersect every write quorum of every older ring.
 func (m *model) enoughSources(sources Set, older span) bool {
-	for v := older.oldest; v <= older.newest; v++ {
-		replicas := m.ring(v).Replicas
+	for replicas := range m.replicaSets(older) {
 		need := replicas.size() - replicas.majority() + 1
 		if m.weakened(OneSource) {
 			need = 1
