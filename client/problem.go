@@ -37,6 +37,8 @@ var (
 	ErrBlocked      = errors.New("the topology cannot change while a member is down")
 	ErrUnsupported  = errors.New("not supported by the node's store")
 	ErrSnapshotLost = errors.New("the export's snapshot was lost")
+
+	ErrNotCancellable = errors.New("cannot cancel the rebalance")
 )
 
 // Code maps an API error code to its HTTP status and Go error.
@@ -67,6 +69,7 @@ func Codes() []Code {
 		{"last_member", 409, ErrLastMember, false},
 		{"busy", 409, ErrBusy, true},
 		{"blocked", 409, ErrBlocked, false},
+		{"not_cancellable", 409, ErrNotCancellable, false},
 		{"unknown_since", 410, ErrSince, false},
 		{"precondition_failed", 412, ErrPrecondition, false},
 		{"too_large", 413, ErrTooLarge, false},

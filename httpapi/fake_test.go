@@ -251,6 +251,10 @@ func (f *fake) PlanLayout(ctx context.Context, layout ring.Layout) (node.LayoutP
 	return node.LayoutPlan{To: layout, Changes: true, Moved: 16, BytesToCopy: 1600}, f.SetLayout(ctx, layout)
 }
 
+func (f *fake) CancelRebalance(context.Context) ([]string, error) {
+	return []string{"n2 remains a member."}, nil
+}
+
 func (f *fake) Ring() *ring.Ring              { return f.ring }
 func (f *fake) NextRing() *ring.Ring          { return f.next }
 func (f *fake) Serves() error                 { return field(f, &f.ready) }

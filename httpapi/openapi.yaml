@@ -405,6 +405,16 @@ paths:
       responses:
         "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
+  /v1/cluster/cancel:
+    post:
+      operationId: cancelRebalance
+      tags: [cluster]
+      summary: Undo the rebalance in progress
+      responses:
+        "200":
+          description: The cancellation is committed
+          content: {application/json: {schema: {$ref: "#/components/schemas/Cancellation"}}}
+        default: {$ref: "#/components/responses/problem"}
   /v1/cluster/recover:
     post:
       operationId: recoverCluster
@@ -1030,6 +1040,10 @@ components:
           type: array
           items: {type: array, items: {type: integer}}
         next: {$ref: "#/components/schemas/Ring", description: Target ring of a rebalance in progress}
+    Cancellation:
+      type: object
+      properties:
+        effects: {type: array, items: {type: string}, description: Sentences that describe what was undone}
     RingMember:
       type: object
       required: [name, http, weight, zone]
@@ -1174,7 +1188,7 @@ components:
         code:
           enum:
             [bad_request, unauthorized, forbidden, cross_origin, not_found, no_route, no_member,
-             method_not_allowed, not_text, conflict, refused, member_up, too_few, last_member, busy, blocked,
+             method_not_allowed, not_text, conflict, refused, member_up, too_few, last_member, busy, blocked, not_cancellable,
              unknown_since, precondition_failed, too_large, unsupported_media_type, range_not_satisfiable,
              unknown_host, overloaded, internal, not_supported, unavailable, snapshot_lost, timeout, store_full]
         key: {type: string}

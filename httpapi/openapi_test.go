@@ -124,7 +124,7 @@ func TestDocumentsAreDescribed(t *testing.T) {
 	t.Parallel()
 	schemas := description().Components.Schemas
 	for _, doc := range []any{
-		client.BatchOp{}, client.BatchResult{}, client.BulkLine{}, client.Change{}, client.Cluster{}, client.Explanation{},
+		client.BatchOp{}, client.BatchResult{}, client.BulkLine{}, client.Cancellation{}, client.Change{}, client.Cluster{}, client.Explanation{},
 		client.Fault{}, client.Identity{}, client.KeyInfo{}, client.KeyPage{}, client.Member{}, client.Patch{}, client.Problem{},
 		client.LayoutPlan{}, client.Record{}, client.Replica{}, client.ReplicasPlan{}, client.Ring{}, client.RingMember{},
 	} {

@@ -100,6 +100,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		}},
 		{path: "/v1/top", methods: get(auth.Read|auth.Admin, s.showTop), judges: true, urgent: true},
 		{path: "/v1/slowlog", methods: get(auth.Read|auth.Admin, s.showSlowLog), judges: true, urgent: true},
+		{path: "/v1/cluster/cancel", methods: post(auth.Admin, s.cancelRebalance)},
 		{path: "/v1/ring", methods: get(auth.Metrics, s.ringTable)},
 		{path: "/v1/whoami", methods: get(auth.Metrics, s.whoAmI)},
 		{path: "/", methods: get(auth.Metrics, s.showConsole), public: true},

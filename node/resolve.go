@@ -128,7 +128,7 @@ func (t testimony) witness(m *ring.Member, key []byte, barrier kv.Version) attem
 // inquire reads the replicas' logs until all open operations are decided, or all have answered.
 func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
 	now := r.n.keeper.State()
-	if len(r.open) == 0 || now.Oldest() > r.s.Version()+1 || now.Cluster() != r.s.Cluster() {
+	if len(r.open) == 0 || !knowsRingsAfter(now, r.s.Version()) || now.Cluster() != r.s.Cluster() {
 		return // the write may have gone to the replicas of a ring that is not known any more
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -161,6 +161,16 @@ func (r *resolution) inquire(ctx context.Context, timeout time.Duration) {
 			return
 		}
 	}
+}
+
+// knowsRingsAfter reports whether all ring versions after the given one are live: none was dropped or cancelled.
+func knowsRingsAfter(s *topology.State, version uint64) bool {
+	for _, live := range s.Live {
+		if live.Version() == version+1 {
+			version++
+		}
+	}
+	return version >= s.Version()
 }
 
 // readLog returns a replica's answer to a query, or an empty report.

@@ -55,6 +55,9 @@ type Record struct {
 	// Removed is storage identities that are no members any more: at least those
 	// of older versions that are still live. None of them is among Members.
 	Removed []Removed `json:"removed,omitempty"`
+	// Cancels is the first of the versions before this one that were abandoned before
+	// any node read from them. It is 0 if this version cancels none.
+	Cancels uint64 `json:"cancels,omitempty"`
 }
 
 // Removed is a storage identity that is no member any more.
@@ -84,6 +87,8 @@ func (rec Record) Validate() error {
 		return fmt.Errorf("%w: unknown layout %q, which may need a newer version of ThunderDB", ErrInvalid, string(rec.Layout))
 	case len(rec.Members) == 0:
 		return fmt.Errorf("%w: no members", ErrInvalid)
+	case rec.Cancels != 0 && (rec.Cancels == 1 || rec.Cancels >= rec.Version):
+		return fmt.Errorf("%w: version %d cannot cancel version %d", ErrInvalid, rec.Version, rec.Cancels)
 	}
 	if err := rec.validateRemoved(); err != nil {
 		return err

@@ -158,6 +158,9 @@ func (o opening) SetLayout(context.Context, ring.Layout) error { return errOpeni
 func (o opening) PlanLayout(context.Context, ring.Layout) (node.LayoutPlan, error) {
 	return node.LayoutPlan{}, errOpening
 }
+func (o opening) CancelRebalance(context.Context) ([]string, error) {
+	return nil, errOpening
+}
 func (o opening) Ring() *ring.Ring       { return nil }
 func (o opening) NextRing() *ring.Ring   { return nil }
 func (o opening) Serves() error          { return errOpening }

@@ -56,7 +56,7 @@ func (v *View) fullStores() []Problem {
 	if slices.ContainsFunc(full, func(name string) bool { return v.Stats[name].Unwritable }) {
 		p.Do = remedies + ". Deletes need some space too, so remove other files or enlarge the disk."
 	} else {
-		p.Do = v.Stats[full[0]].spaceAdvice(remedies + ", or delete unneeded keys.")
+		p.Do = v.Stats[full[0]].spaceAdvice(remedies+", or delete unneeded keys.") + v.waysOut()
 	}
 	return []Problem{p}
 }

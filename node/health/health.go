@@ -77,12 +77,12 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).absences, (*View).fullStores, (*View).lacks,
+		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).absences, (*View).fullStores, (*View).stuckRebalance, (*View).lacks,
 		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)
 	}
-	return slices.Concat(withAdvice(worstFirst(out)), v.sharedContainers(), v.Warnings())
+	return slices.Concat(withAdvice(worstFirst(out)), v.superseded(), v.sharedContainers(), v.Warnings())
 }
 
 func worstFirst(problems []Problem) []Problem {

@@ -80,7 +80,7 @@ func (v *View) hindrances() []Problem {
 	}
 	var out []Problem
 	for _, name := range v.Change.WaitingFor {
-		if why := v.Change.Reasons[name]; why != "" {
+		if why := v.Change.Reasons[name]; why != "" && !v.Stats[name].TransferFull {
 			out = append(out, Problem{
 				State: Degraded, Node: name, What: fmt.Sprintf("%s is blocking the rebalance: %s", name, why),
 				Do: investigate(name) + " The rebalance continues once the cause is fixed.", undiagnosed: true,

@@ -17,6 +17,8 @@ type Stats struct {
 	Moved  int64  `json:"moved,omitempty"`  // bytes that it has fetched
 	// Hindrance is what keeps it from doing its part in a change of the ring.
 	Hindrance string `json:"hindrance,omitempty"`
+	// TransferFull says that the Hindrance is a lack of space in its own store.
+	TransferFull bool `json:"transfer_full,omitempty"`
 	// Trouble is why it does without its store; "" where it does not.
 	Trouble string `json:"trouble,omitempty"`
 	// Lacks is why it does not hold all that it is a replica of; "" where it does.

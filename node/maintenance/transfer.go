@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -21,11 +22,13 @@ import (
 // transfer is how far this node is with comparing its partitions for a change of the ring.
 type transfer struct {
 	moved   atomic.Int64 // bytes that came here
+	storing atomic.Int64 // bytes that are being stored; see sparing
 	pacer   pacer
 	emptied sync.Map // the set of partitions that were emptied to be received, and not requested since
 
 	mu         sync.Mutex                // guards what follows
 	version    uint64                    // of the ring that the rest is about
+	read       uint64                    // the ring version that was read when the transfer began
 	coming     map[int]bool              // the partitions that are new here: whether each is yet to come
 	compared   map[int]map[uint64]bool   // by partition, the identities it was compared with
 	thresholds map[int]uint64            // GC thresholds by partition, the highest of theirs
@@ -57,7 +60,7 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 	if m.repairer == nil {
 		return nil // a cache lists nothing: what moves here is a miss
 	}
-	m.begin(version, tasks)
+	m.begin(version, m.Ring.State().Read, tasks)
 	return m.forRing().copyAll(ctx, version, tasks)
 }
 
@@ -110,7 +113,7 @@ func (c copier) copyAll(ctx context.Context, version uint64, tasks []topology.Ta
 		if !full && errors.Is(errors.Join(slices.Collect(maps.Values(failed))...), kv.ErrFull) {
 			full = true
 			tasks = slices.DeleteFunc(slices.Clone(tasks), func(task topology.Task) bool { return task.Optional })
-			if s := c.Ring.State(); s.Read.IndexOf(c.cfg.Storage) >= 0 && len(s.Ring.Members()) > len(s.Read.Members()) {
+			if s := c.Ring.State(); allowance.Of(c.cfg.Storage, s.Read, s.Ring) == allowance.Headroom {
 				ctx = headroom.Allow(ctx)
 			}
 			clear(failed)
@@ -118,15 +121,16 @@ func (c copier) copyAll(ctx context.Context, version uint64, tasks []topology.Ta
 	}
 }
 
-// begin forgets what was compared for another version.
-func (m *Maintenance) begin(version uint64, tasks []topology.Task) {
+// begin forgets what was compared for another version, or before reads moved. The replicas that are
+// read now may not have had their data then.
+func (m *Maintenance) begin(version uint64, read *ring.Ring, tasks []topology.Task) {
 	m.transfer.mu.Lock()
 	defer m.transfer.mu.Unlock()
-	if m.transfer.version == version {
+	if m.transfer.version == version && m.transfer.read == read.Version() {
 		return
 	}
 	m.transfer.reset(version)
-	read := m.Ring.State().Read
+	m.transfer.read = read.Version()
 	self := read.IndexOf(m.cfg.Storage)
 	for i := range tasks {
 		if p := tasks[i].Partition; self < 0 || !read.Holds(p, self) {
@@ -243,7 +247,7 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 	for id, from := range work {
 		pulling.Go(func() {
 			other := replica.NewSource(c.Peers, s, from.member, version)
-			local := receiver{c.syncTarget(s, other), c.transfer.takeEmptied(from.partitions)}
+			local := receiver{c.sparingClients(s, c.syncTarget(s, other)), c.transfer.takeEmptied(from.partitions)}
 			moved, err := c.copyFrom(ctx, local, other, from, options)
 			if failed := c.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
 				moved.Done, err = nil, failed

@@ -65,3 +65,25 @@ func TestStuckPartitionIsYetToCome(t *testing.T) {
 		}
 	}
 }
+
+// A replica of ring 2 may have been compared before it had received the partition itself.
+func TestSourcesAreComparedAgainAfterReadsMove(t *testing.T) {
+	t.Parallel()
+	members := []ring.Member{{Name: "n1", Storage: 1, Weight: 1}}
+	tasks := []topology.Task{{Partition: 7, Groups: []topology.Group{{Version: 2, Need: 1, Members: members}}}}
+	m := new(Maintenance)
+	for attempt, test := range []struct {
+		read    uint64
+		sources int
+	}{{1, 1}, {1, 0}, {2, 1}} {
+		read, err := ring.New(ring.Record{Version: test.read, Partitions: 8, Replicas: 1, Members: members})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.begin(3, read, tasks)
+		if work, _ := m.forRing().sources(tasks, nil); len(work) != test.sources {
+			t.Errorf("attempt %d compares %d sources, want %d", attempt, len(work), test.sources)
+		}
+		m.forRing().keep([]int{7}, 1, nil)
+	}
+}

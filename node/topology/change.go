@@ -32,8 +32,7 @@ func (c *change) empty() bool {
 // next returns the record that follows the newest of the live versions. The error is
 // ErrTooFew, ErrLastMember or ErrBusy.
 func next(live []*ring.Ring, c change) (ring.Record, error) {
-	r := live[len(live)-1].Record()
-	r.Version++
+	r := successorOf(live[len(live)-1])
 	if c.replicas > 0 {
 		r.Replicas = c.replicas
 	}
@@ -78,6 +77,14 @@ func next(live []*ring.Ring, c change) (ring.Record, error) {
 		return r, fmt.Errorf("%w: acknowledged writes could be lost", ErrTooFew)
 	}
 	return r, nil
+}
+
+// successorOf returns a record for the version after a ring, which changes nothing yet.
+func successorOf(newest *ring.Ring) ring.Record {
+	r := newest.Record()
+	r.Version++
+	r.Cancels = 0
+	return r
 }
 
 // remove takes a storage identity out of a record.

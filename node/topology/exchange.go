@@ -55,6 +55,7 @@ func (k *Keeper) knowledge() Knowledge {
 	if s := k.State(); s != nil {
 		h := s.hardState
 		out.Records, out.digest, out.Accepted, out.Progress = h.Records, s.digest, digest(h.Vote.Record), h.Progress
+		out.Merging = h.Merge
 	}
 	return out
 }

@@ -120,8 +120,7 @@ func (k *Keeper) reachable(view *membership.View) []string {
 // members for which keep holds are in it. If the newest version has none, members that are on
 // their way out and still have their entries come back. The error is ErrLastMember.
 func forced(live []*ring.Ring, keep func(ring.Member) bool) (ring.Record, error) {
-	r := live[len(live)-1].Record()
-	r.Version++
+	r := successorOf(live[len(live)-1])
 	r.Cluster = nextGeneration(r.Cluster)
 	for _, version := range live {
 		for _, m := range version.Members() {

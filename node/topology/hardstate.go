@@ -13,7 +13,7 @@ import (
 // pure functions. Keeper.update saves and publishes what they change.
 type hardState struct {
 	Storage  uint64              `json:"storage,string"` // whose it is
-	Records  []ring.Record       `json:"records"`        // of the live versions, in order
+	Records  []ring.Record       `json:"records"`        // of the live and cancelled versions, in order
 	Read     uint64              `json:"read"`           // the version that reads use
 	Progress map[uint64]Progress `json:"numbers"`        // of this node, and of members of live versions
 	Fence    uint64              `json:"seal"`           // the highest version that was compared for here
@@ -24,6 +24,8 @@ type hardState struct {
 	// Merge says that the store has recovered entries that other replicas may lack. They are sent
 	// there during the next cleanup, and no partition in Clean is emptied before that.
 	Merge bool `json:"merge,omitempty"`
+	// Veto is the cancellation that this node has proposed as the next version, or nil; see veto.go.
+	Veto *ring.Record `json:"veto,omitempty"`
 }
 
 // lo returns the oldest live version, 0 if none is known.
@@ -69,7 +71,7 @@ func (h *hardState) equal(o *hardState) bool {
 // be saved: those who have made it tell it again.
 func (h *hardState) sameButOthers(o *hardState) bool {
 	return h.sameVersions(o) && h.Read == o.Read && h.Fence == o.Fence && h.Vote == o.Vote &&
-		h.own() == o.own() && slices.Equal(h.Clean, o.Clean) && h.Merge == o.Merge
+		h.own() == o.own() && slices.Equal(h.Clean, o.Clean) && h.Merge == o.Merge && h.Veto == o.Veto
 }
 
 // sameVersions reports whether the same versions are live.
@@ -136,6 +138,9 @@ func (h *hardState) mergeRecords(records []ring.Record) error {
 	if h.Vote.Version <= h.hi() {
 		h.Vote = acceptor{}
 	}
+	if h.Veto != nil && h.Veto.Version <= h.hi() {
+		h.Veto = nil
+	}
 	return nil
 }
 
@@ -177,7 +182,7 @@ func (h *hardState) mergeMember(storage uint64, p Progress) error {
 	return nil
 }
 
-// record returns the record of a live version, nil if it is not live.
+// record returns the record of a live or cancelled version, or nil.
 func (h *hardState) record(version uint64) *ring.Record {
 	if version < h.lo() || version > h.hi() || h.hi() == 0 {
 		return nil
@@ -187,7 +192,7 @@ func (h *hardState) record(version uint64) *ring.Record {
 
 // isMember reports whether a storage identity is a member of a live version.
 func (h *hardState) isMember(storage uint64) bool {
-	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return memberOf(&r, storage) })
+	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return memberOf(&r, storage) && !h.isCancelled(r.Version) })
 }
 
 // takesPart reports whether this node has progress to report.
@@ -237,6 +242,6 @@ func (h *hardState) checkPartitions(want int) error {
 
 func sameRecord(a, b *ring.Record) bool {
 	return a.Version == b.Version && a.Cluster == b.Cluster && a.Partitions == b.Partitions &&
-		a.Replicas == b.Replicas && a.Layout == b.Layout && a.Cache == b.Cache &&
+		a.Replicas == b.Replicas && a.Layout == b.Layout && a.Cache == b.Cache && a.Cancels == b.Cancels &&
 		slices.Equal(a.Ungrouped, b.Ungrouped) && slices.Equal(a.Members, b.Members) && slices.Equal(a.Removed, b.Removed)
 }

@@ -14,6 +14,9 @@ func checkTransition(old, next *hardState) {
 	if next.Read < next.lo() || next.Read > next.hi() {
 		invariant.Violated("reads use a live ring version", "they use %d, and %d to %d are live", next.Read, next.lo(), next.hi())
 	}
+	if next.isCancelled(next.Read) || next.isCancelled(next.lo()) {
+		invariant.Violated("a cancelled ring version is never read", "reads use %d, and %d is the oldest", next.Read, next.lo())
+	}
 	if next.Fence > next.hi() {
 		invariant.Violated("the fence is at a known ring version", "it is %d, and the newest is %d", next.Fence, next.hi())
 	}

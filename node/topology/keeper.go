@@ -32,11 +32,11 @@ type Keeper struct {
 	newRing func(ring.Record) (*ring.Ring, error)
 
 	states
-	deletion   deletion              // of who deletes entries, those of partitions that are about to come here included
-	proposing  *semaphore.Weighted   // of 1: of who proposes a record
-	met        Ballot                // the highest ballot that stood in its way; of who is proposing
-	heard      sync.Map              // by storage identity, the newest ring version that it has told of
-	syncing    atomic.Pointer[error] // how the last attempt to sync ended; see Hindrance
+	deletion   deletion                   // of who deletes entries, those of partitions that are about to come here included
+	proposing  *semaphore.Weighted        // of 1: of who proposes a record
+	met        Ballot                     // the highest ballot that stood in its way; of who is proposing
+	heard      sync.Map                   // by storage identity, the newest ring version that it has told of
+	syncing    atomic.Pointer[syncResult] // how the last attempt to sync ended; see Hindrance
 	absent     atomic.Pointer[map[uint64]Absence]
 	verify     func(context.Context) error                             // see BeforeServing; may be nil
 	mayShrink  func(context.Context) error                             // see BeforeShrinking; may be nil

@@ -39,6 +39,8 @@ type Knowledge struct {
 	Lacks bool `json:"lacks,omitempty"`
 	// Held says that the sender must not be admitted yet: see HoldLeftovers.
 	Held bool `json:"held,omitempty"`
+	// Merging is [State.Merging] of the sender.
+	Merging bool `json:"merging,omitempty"`
 
 	compact bool   // see Keeper.compacts
 	digest  string // of the last of Records, if it is known

@@ -12,7 +12,7 @@ import (
 // Leave hands over what this node holds and takes it out of the ring. It returns nil when the
 // node is out and nobody needs it any more; Left tells that, too. The error is ErrLastMember
 // for the only member, ErrNoRing if no ring is known, or wraps that of ctx: then the node may
-// still get out. Run must be running.
+// still get out. There is an error, too, if the rebalance is cancelled. Run must be running.
 func (k *Keeper) Leave(ctx context.Context) error {
 	if k.State() == nil {
 		return ErrNoRing
@@ -21,9 +21,14 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		return fmt.Errorf("leave: %w", err)
 	}
 	k.leaving.Store(true)
+	removedFrom := "" // It is the cluster's ID once the removal is decided.
 	for failures := 0; ; {
 		s := k.State()
+		if s.Self >= 0 && removedFrom == s.Cluster() {
+			return k.stay(errLeaveCancelled, nil)
+		}
 		if s.Self < 0 { // on its way out, unless all others are lost: then it is a member again
+			removedFrom = s.Cluster()
 			if removed, _ := s.hardState.removed(k.cfg.Storage); !removed {
 				k.markLeft() // it never was one, or the ring has changed again since
 			}
@@ -38,8 +43,13 @@ func (k *Keeper) Leave(ctx context.Context) error {
 			}
 		}
 		err := ErrLastMember
-		if len(s.Ring.Members()) > 1 {
+		if record, ok := k.withdrawal(s); ok {
+			err = k.propose(ctx, s, record)
+		} else if len(s.Ring.Members()) > 1 {
 			err = k.request(ctx, k.firstUp(), changeQuestion{Leave: k.cfg.Storage})
+		}
+		if err == nil {
+			removedFrom = s.Cluster()
 		}
 		if errors.Is(err, ErrLastMember) || err != nil && ctx.Err() != nil {
 			return k.stay(err, ctx.Err())
@@ -49,6 +59,17 @@ func (k *Keeper) Leave(ctx context.Context) error {
 			k.pause(ctx, &failures)
 		}
 	}
+}
+
+var errLeaveCancelled = errors.New("the rebalance was cancelled")
+
+// withdrawal returns the record that cancels this node's own join, if it lacks the space to complete that.
+func (k *Keeper) withdrawal(s *State) (record ring.Record, ok bool) {
+	if !k.lacksSpace() || s.Merging() {
+		return ring.Record{}, false
+	}
+	record, err := k.cancelling(s, func(m ring.Member) bool { return m.Storage != k.cfg.Storage })
+	return record, err == nil && !memberOf(&record, k.cfg.Storage)
 }
 
 // stay takes back that this node leaves.
@@ -68,7 +89,7 @@ func (k *Keeper) MayLeave() error {
 	if s == nil {
 		return ErrNoRing
 	}
-	if k.leaving.Load() {
+	if _, withdraws := k.withdrawal(s); withdraws || k.leaving.Load() {
 		return nil
 	}
 	_, err := k.without(s, k.cfg.Storage)

@@ -32,6 +32,9 @@ func (p Progress) merge(o Progress) Progress {
 func (h *hardState) members(v uint64) iter.Seq[ring.Member] {
 	return func(yield func(ring.Member) bool) {
 		for _, r := range h.Records {
+			if h.isCancelled(r.Version) {
+				continue
+			}
 			for _, m := range r.Members {
 				if r.Version > v || !yield(m) {
 					return
@@ -84,11 +87,12 @@ func (h *hardState) awaited() []ring.Member {
 }
 
 // allSynced reports whether every member of version v has synced it, and none has been
-// forgotten since.
+// forgotten since. A counter above the newest known version may have skipped v; see veto.go.
 func (h *hardState) allSynced(v uint64) bool {
-	return !slices.ContainsFunc(h.record(v).Members, func(m ring.Member) bool {
+	return !h.isCancelled(v) && !slices.ContainsFunc(h.record(v).Members, func(m ring.Member) bool {
 		_, forgotten := h.removed(m.Storage)
-		return forgotten || h.Progress[m.Storage].Sync < v
+		synced := h.Progress[m.Storage].Sync
+		return forgotten || synced < v || synced > h.hi()
 	})
 }
 
@@ -96,7 +100,13 @@ func (h *hardState) allSynced(v uint64) bool {
 // until all have acknowledged that version, unless the fence is up here already; see bypass.go.
 func (h *hardState) toSync() uint64 {
 	v := max(h.own().Sync, h.Read) + 1 // of what all have synced already, nothing is this node's
-	if v > h.hi() || !h.takesPart() || h.Fence < v && !h.all(v, acked) {
+	for h.isCancelled(v) {
+		v++
+	}
+	if v > h.hi() || !h.takesPart() || !h.maySync(v) {
+		return 0
+	}
+	if h.Fence < v && !h.all(v, acked) {
 		return 0
 	}
 	return v
@@ -141,7 +151,7 @@ func (h *hardState) advance() {
 		return // a replica under an older version may have the last copy of a write
 	}
 	for v := h.lo() + 1; v <= h.Read; v++ {
-		if h.all(v, done) {
+		if !h.isCancelled(v) && h.all(v, done) {
 			h.drop(v)
 		}
 	}

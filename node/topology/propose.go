@@ -106,6 +106,9 @@ func (k *Keeper) beginVote(ctx context.Context, s *State, record *ring.Record) (
 		if err := record.Validate(); err != nil {
 			return err // once decided, it would be for ever
 		}
+		if err := h.saveVeto(record); err != nil {
+			return err
+		}
 		p = newProposer(h.newest(), h.ballot(k.met), record)
 		own := h.prepare(p.version, p.ballot)
 		if !own.OK {

@@ -34,6 +34,8 @@ type changeQuestion struct {
 	Replicas int `json:"replicas,omitempty"`
 	// Layout is the new layout; nil: as before.
 	Layout *ring.Layout `json:"layout,omitempty"`
+	// Cancel is the ring version to cancel, or 0.
+	Cancel uint64 `json:"cancel,omitempty"`
 }
 
 // request has the member called name make a change; it is "" if none is up. The error is
@@ -76,6 +78,8 @@ func (k *Keeper) answerChange(ctx context.Context, in *changeQuestion) (refusal,
 // carryOut makes a change at a member.
 func (k *Keeper) carryOut(ctx context.Context, in *changeQuestion) error {
 	switch {
+	case in.Cancel != 0:
+		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.withCancellation(ctx, s, in.Cancel) })
 	case in.Forget != "":
 		return k.forget(ctx, in.Forget, in.Heir, in.Force)
 	case in.Leave != 0:
@@ -137,7 +141,7 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 
 // refusals are the names under which errors travel between nodes.
 var refusals = map[string]error{
-	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew,
+	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew, "not-cancellable": ErrNotCancellable,
 	"last-member": ErrLastMember, "busy": ErrBusy, "no-ring": ErrNoRing,
 	"blocked": ErrBlocked, "disabled": feature.ErrDisabled,
 }

@@ -23,6 +23,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	d := &driver{Keeper: k, began: time.Now(), contacts: contacts{}, talked: make(chan talkResult, maxTalks)}
 	d.working.Go(func() { k.keepSyncing(ctx) })
 	d.working.Go(func() { k.keepCleaning(ctx) })
+	d.working.Go(func() { k.keepVetoing(ctx) })
 	if s := k.State(); s == nil || !s.Filled { // a member that restarts with the flag replaces nobody
 		d.working.Go(func() { k.takePlaces(ctx) })
 	}
@@ -63,6 +64,7 @@ type driver struct {
 	steady   time.Time     // since when that and the members have been as they are
 
 	contention contention // delays proposals after others have interrupted them
+	shortage   shortage
 
 	surveyed *survey        // the latest
 	working  sync.WaitGroup // what Run has started
@@ -97,6 +99,7 @@ func (d *driver) step(ctx context.Context) error {
 		d.found(ctx, view)
 	case s.Self >= 0 && s.Confirmed:
 		d.reconcile(ctx, s, view)
+		d.supersede(ctx, s, view)
 	}
 	return nil
 }
@@ -181,7 +184,7 @@ func (d *driver) review(ctx context.Context) error {
 	defer d.changing.Release(1)
 	d.confirmed = confirmed
 	now := d.State()
-	d.publish(now.hardState, now.Live)
+	d.publish(now.hardState, now.rings)
 	return nil
 }
 

@@ -21,7 +21,7 @@ type State struct {
 	// [ring.Left] returns it: the replicas that are left answer for the others, and a
 	// partition without any begins anew.
 	Read *ring.Ring
-	Live []*ring.Ring // all live versions, oldest first; the last is Ring
+	Live []*ring.Ring // all live versions, oldest first, without cancelled ones; the last is Ring
 	// Self is this node's index in Ring's members, -1 if it is none of them. It may be a
 	// member of older live versions all the same.
 	Self int
@@ -47,6 +47,8 @@ type State struct {
 	Numbers map[uint64]Progress
 
 	hardState *hardState
+	rings     []*ring.Ring // one for each of hardState.Records
+	reminder  reminder
 	digest    string               // of the newest record
 	awaited   func() []ring.Member // hardState.awaited, computed once
 	gone      func(storage uint64) bool
@@ -62,13 +64,14 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 	s := &State{
 		Ring:      rings[len(rings)-1],
 		Read:      rings[h.Read-h.lo()],
-		Live:      rings,
+		Live:      h.live(rings),
 		Self:      -1,
 		Fence:     h.Fence,
 		Progress:  h.Progress,
 		Seal:      h.Fence,
 		Numbers:   h.Progress,
 		hardState: h,
+		rings:     rings,
 		awaited:   sync.OnceValue(h.awaited),
 		gone:      gone(h.newest()),
 		drained:   drained,
@@ -77,7 +80,7 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 	}
 	s.users.Store(1)
 	if s.GaveUp(s.Read) {
-		s.Read = ring.Left(s.Read, rings, s.gone)
+		s.Read = ring.Left(s.Read, s.Live, s.gone)
 	}
 	if at := s.Ring.IndexOf(h.Storage); at >= 0 && s.Ring.Members()[at].Name == name {
 		s.Self = at

@@ -15,16 +15,22 @@ func (k *Keeper) keepSyncing(ctx context.Context) {
 	asked := func(s *State) bool { return s.hardState.toSync() > 0 }
 	k.retry(ctx, "cannot copy partitions for the rebalance yet", asked, func(ctx context.Context, s *State) error {
 		err := k.sync(ctx, s)
-		k.syncing.Store(&err)
+		k.syncing.Store(&syncResult{version: s.Version(), err: err})
 		return err
 	})
+}
+
+// syncResult is how an attempt to sync has ended, and the newest ring version when it began.
+type syncResult struct {
+	version uint64
+	err     error
 }
 
 // Hindrance returns the error that keeps this node from doing its part in a change of the
 // ring, nil if none does.
 func (k *Keeper) Hindrance() error {
-	if err := k.syncing.Load(); err != nil {
-		return *err
+	if last := k.syncing.Load(); last != nil && last.version == k.hardState().hi() {
+		return last.err
 	}
 	return nil
 }
@@ -34,10 +40,14 @@ func (k *Keeper) Hindrance() error {
 func (k *Keeper) CheckDamageWith(damaged func(partition int) bool) { k.damaged = damaged }
 
 // sync does what the next version asks of this node, and reports it. It ends with an error
-// when a newer version comes, to begin again: a source may have been forgotten.
+// when a newer version comes, to begin again: a source may have been forgotten. It also begins again
+// after reads have moved, because the former replicas may then delete their data.
 func (k *Keeper) sync(ctx context.Context, s *State) error {
 	v := s.hardState.toSync()
-	live := s.Live[s.hardState.base()-s.Oldest() : v-s.Oldest()+1]
+	if err := k.discardCancelled(ctx); err != nil {
+		return err
+	}
+	live := s.hardState.live(s.rings[s.hardState.base()-s.Oldest() : v-s.Oldest()+1])
 	view := k.pool.View()
 	isUp := func(m ring.Member) bool { return k.isUp(view, m) }
 	tasks := plan(k.cfg.Storage, live, s.hardState.newest(), isUp, k.damaged)
@@ -50,7 +60,7 @@ func (k *Keeper) sync(ctx context.Context, s *State) error {
 		comparing, stop := context.WithCancel(ctx)
 		var watching sync.WaitGroup
 		watching.Go(func() {
-			_, _ = k.Wait(comparing, func(now *State) bool { return now.Version() != s.Version() })
+			_, _ = k.Wait(comparing, func(now *State) bool { return now.Version() != s.Version() || now.hardState.Read != s.hardState.Read })
 			stop()
 		})
 		err := k.data.Compare(comparing, v, tasks)
@@ -61,7 +71,9 @@ func (k *Keeper) sync(ctx context.Context, s *State) error {
 		}
 	}
 	return k.update(ctx, func(h *hardState) error {
-		h.raise(Progress{Sync: v})
+		if h.maySync(v) && h.Read == s.hardState.Read {
+			h.raise(Progress{Sync: v})
+		}
 		return nil
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
@@ -63,7 +64,7 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 	}
 	var before []*ring.Ring
 	if s := k.State(); s != nil {
-		before = s.Live
+		before = s.rings
 	}
 	if next.sameButOthers(old) {
 		k.publish(next, before)
@@ -73,12 +74,13 @@ func (k *Keeper) try(ctx context.Context, change func(*hardState) error, emptied
 	if err != nil {
 		return nil, err
 	}
-	gained, lost := moved(k.cfg.Storage, before, rings)
-	gained = without(k.toEmpty(next, rings, gained), emptied)
+	live := next.live(rings)
+	gained, lost := moved(k.cfg.Storage, old.live(before), live)
+	gained = without(k.toEmpty(next, live, gained), emptied)
 	if founds := old.hi() == 0 && next.hi() == 1 && len(next.newest().Members) == 1; len(gained) > 0 && !founds {
 		return gained, nil
 	}
-	next.Clean = cleanAfter(next, rings, lost)
+	next.Clean = cleanAfter(next, live, lost)
 	if err := k.excludeOlderBuilds(ctx, next.Records); err != nil {
 		return nil, err
 	}
@@ -112,14 +114,15 @@ func (k *Keeper) changed(old *hardState, change func(*hardState) error) (*hardSt
 // empty empties partitions that this node holds under no live version. The caller has
 // k.deletion.
 func (k *Keeper) empty(ctx context.Context, partitions []int) error {
-	// Those who were admitted while it held them under an older version.
-	lo := k.hardState().lo()
-	err := k.drain(ctx, func(s *State) bool { return s.Oldest() < lo })
+	// Requests may still use them under a version that was dropped or cancelled.
+	h := k.hardState()
+	hasEnded := func(r *ring.Ring) bool { return r.Version() < h.lo() || h.isCancelled(r.Version()) }
+	err := k.drain(ctx, func(s *State) bool { return slices.ContainsFunc(s.Live, hasEnded) })
 	if err == nil {
 		err = k.data.Empty(ctx, partitions)
 	}
 	if err != nil {
-		return fmt.Errorf("empty %d incoming partitions: %w", len(partitions), err)
+		return fmt.Errorf("empty %d partitions: %w", len(partitions), err)
 	}
 	return nil
 }
@@ -166,8 +169,13 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 	old := k.State()
 	if old != nil && old.Ring == next.Ring {
 		next.digest = old.digest
+		next.reminder = old.reminder
 	} else {
 		next.digest = digest(h.newest())
+		next.reminder = newReminder(h)
+	}
+	if old != nil && old.Self >= 0 && next.isDismissed() {
+		k.leaving.Store(true) // The node exits, or it would join again at once.
 	}
 	k.logChange(k.replace(next), next)
 	k.announce()
@@ -184,7 +192,7 @@ func (k *Keeper) AwaitRequests(ctx context.Context) error {
 	}
 	earlier := k.inUse()
 	if s := k.State(); s != nil {
-		k.publish(s.hardState, s.Live) // Later requests acquire this copy.
+		k.publish(s.hardState, s.rings) // Later requests acquire this copy.
 	}
 	k.changing.Release(1)
 	return k.drain(ctx, func(s *State) bool { return slices.Contains(earlier, s) })
@@ -210,6 +218,10 @@ func (k *Keeper) logChange(old, next *State) {
 		"members", len(next.Ring.Members()), "partitions", held)
 	if old == nil {
 		return
+	}
+	if next.hardState.isCancelled(old.Version()) {
+		effects := undoneBy(old.hardState.newest(), next.hardState.newest()).effects()
+		k.logger.Warn("the rebalance was cancelled", "version", old.Version(), "effects", strings.Join(effects, " "))
 	}
 	for _, m := range old.Ring.Members() {
 		if next.Forgotten(m.Storage) && next.Ring.Index(m.Name) < 0 {

@@ -57,6 +57,7 @@ var rules = []rule{
 	{err: node.ErrNoMember, class: client.ErrNoMember},
 	{err: node.ErrTooFew, class: client.ErrTooFew},
 	{err: node.ErrLastMember, class: client.ErrLastMember},
+	{err: node.ErrNotCancellable, class: client.ErrNotCancellable},
 	{err: node.ErrBusy, class: client.ErrBusy},
 	{err: node.ErrBlocked, class: client.ErrBlocked},
 	{err: node.ErrBadCursor, class: client.ErrBadRequest},

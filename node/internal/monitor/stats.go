@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -135,6 +137,8 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 		full = m.Space.Full()
 	}
 	out.Full = new(full != nil)
+	hindrance := m.Self.Keeper.Hindrance()
+	out.TransferFull = errors.Is(hindrance, headroom.ErrForClients) || full != nil && errors.Is(hindrance, kv.ErrFull)
 	unwritable := m.Clock.Full()
 	out.Unwritable = unwritable != nil
 	switch lacking := cmp.Or(unwritable, m.Lacking()); {

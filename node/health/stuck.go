@@ -1,0 +1,75 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+)
+
+// outOfSpace returns the members that have no space for their part of the rebalance.
+func (v *View) outOfSpace() []string {
+	if v.Change == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(v.Change.WaitingFor), func(name string) bool { return !v.Stats[name].TransferFull })
+}
+
+// stuckRebalance finds a rebalance that has stopped for lack of space.
+func (v *View) stuckRebalance() []Problem {
+	names := v.outOfSpace()
+	if len(names) == 0 {
+		return nil
+	}
+	first := v.Stats[names[0]]
+	p := Problem{State: Degraded}
+	p.What = fmt.Sprintf("the rebalance has stopped%s for lack of space on %s", v.Change.moved(), list(names))
+	if !first.full() {
+		p.What += fmt.Sprintf(": %s keeps its last %s for clients' writes", names[0], humanize.IBytes(uint64(first.StoreFree)))
+	}
+	p.Do = fmt.Sprintf("Give the %s of %s more space, or delete unneeded keys.%s",
+		english.PluralWord(len(names), "store", ""), list(names), v.waysOut())
+	if len(names) == 1 {
+		p.Node = names[0]
+	}
+	return []Problem{p}
+}
+
+// waysOut returns the remedies for a rebalance without space that change the ring, after a blank, or "".
+func (v *View) waysOut() string {
+	self, _ := v.Pool.Find(v.Self)
+	canChange := self.Levels.Enabled >= feature.Cancellation && !v.State.GaveUp(v.State.Live[0]) && len(Unwritable(v.Stats)) == 0
+	if !canChange || len(v.outOfSpace()) == 0 {
+		return ""
+	}
+	rebuilds := false
+	for _, m := range v.State.Read.Members() {
+		if !v.State.Forgotten(m.Storage) {
+			continue
+		}
+		rebuilds = true
+		if v.State.Ring.Index(m.Name) < 0 {
+			return fmt.Sprintf(" Or add a node named %s, which then takes over all replicas of the removed member.", m.Name)
+		}
+	}
+	if rebuilds {
+		return " Or add a node."
+	}
+	return " Or add a node, or undo the change with `thunderdb cancel`."
+}
+
+// superseded warns that a command was cancelled to let a node join.
+func (v *View) superseded() []Problem {
+	commands := v.State.Superseded(v.Now)
+	if len(commands) == 0 {
+		return nil
+	}
+	return []Problem{{
+		State: OK, Warning: "topology",
+		What: "a rebalance that lacked space was cancelled, so that a new node could join",
+		Do:   fmt.Sprintf("If you still want it, repeat %s after the join.", list(commands)),
+	}}
+}
