@@ -74,6 +74,11 @@ func (n *simNode) propose(what func() change) {
 	if err != nil {
 		return
 	}
+	n.proposeRecord(record)
+}
+
+// proposeRecord begins the vote on a record.
+func (n *simNode) proposeRecord(record ring.Record) {
 	var met Ballot
 	if n.prop != nil {
 		met = n.prop.met
@@ -81,7 +86,7 @@ func (n *simNode) propose(what func() change) {
 	n.update(func(h *hardState) error {
 		n.prop, n.asked = newProposer(h.newest(), h.ballot(met), &record), false
 		n.prop.onPromise(n.id, h.prepare(n.prop.version, n.prop.ballot))
-		return nil
+		return h.saveVeto(&record)
 	})
 	p, know := n.prop, n.knowledge()
 	n.goOn(p)

@@ -33,6 +33,9 @@ func (s *sim) settle() {
 			if s.rnd.IntN(4) == 0 && s.anyLost() && n.led.hi() == uint64(len(s.decided)) {
 				n.propose(n.replaceLost)
 			}
+			if n.led.Veto != nil {
+				n.proposeRecord(*n.led.Veto)
+			}
 			for len(s.flying) > 0 {
 				message := s.flying[0]
 				s.flying = s.flying[1:]

@@ -116,8 +116,11 @@ func (s *sim) fail(format string, args ...any) {
 	s.t.Fatalf("seed %d: %s", s.seed, fmt.Sprintf(format, args...))
 }
 
-// ringsOf returns the rings of a hard state.
-func (s *sim) ringsOf(h *hardState) []*ring.Ring {
+// ringsOf returns the live rings of a hard state.
+func (s *sim) ringsOf(h *hardState) []*ring.Ring { return h.live(s.allRingsOf(h)) }
+
+// allRingsOf returns a ring for each record of a hard state.
+func (s *sim) allRingsOf(h *hardState) []*ring.Ring {
 	var out []*ring.Ring
 	for _, r := range h.Records {
 		if made := s.made[r.Version]; made != nil {
@@ -318,7 +321,13 @@ func (n *simNode) tell(to *simNode) {
 	n.sim.send(func() {
 		if _, err := to.led.recordsOf(&know); err != nil {
 			has := to.knowledge().named()
-			n.sim.send(func() { to.learn(n.knowledge().beyond(&has)) })
+			n.sim.send(func() {
+				if to.led.lo() > has.version() && has.version() > 0 { // It has dropped the base of the deltas, so the exchange is repeated.
+					n.tell(to)
+					return
+				}
+				to.learn(n.knowledge().beyond(&has))
+			})
 			return
 		}
 		to.learn(know)
@@ -342,7 +351,7 @@ func (n *simNode) ack() {
 
 // tasks returns what is still to be compared for version v.
 func (n *simNode) tasks(v uint64) []Task {
-	live := n.sim.ringsOf(n.led)[n.led.base()-n.led.lo() : v-n.led.lo()+1]
+	live := n.led.live(n.sim.allRingsOf(n.led)[n.led.base()-n.led.lo() : v-n.led.lo()+1])
 	if at := ([2]uint64{v, n.led.Read}); n.pullV != at {
 		n.pullV, n.pulls = at, map[uint64]bool{}
 	}
@@ -369,7 +378,10 @@ func (n *simNode) pull() {
 	if v == 0 {
 		return
 	}
-	if r := n.sim.ringsOf(n.led)[v-n.led.lo()]; r.IndexOf(n.id) >= 0 {
+	if len(newState(n.name, n.led, n.sim.allRingsOf(n.led), func() {}).cancelledPartitions()) > 0 {
+		n.store = 0
+	}
+	if r := n.sim.allRingsOf(n.led)[v-n.led.lo()]; r.IndexOf(n.id) >= 0 {
 		n.update(func(h *hardState) error { h.Fence = max(h.Fence, v); return nil })
 	}
 	tasks := n.tasks(v)

@@ -109,7 +109,7 @@ func (s *sim) check() {
 
 // reads returns the ring that a node reads from, as newState makes it.
 func (n *simNode) reads() *ring.Ring {
-	rings := n.sim.ringsOf(n.led)
+	rings := n.sim.allRingsOf(n.led)
 	read := rings[n.led.Read-n.led.lo()]
 	if read.Cluster() == n.led.newest().Cluster {
 		return read

@@ -44,8 +44,9 @@ func (h *hardState) cancellableBy(storage uint64) (first uint64) {
 	if h.spansGenerations() {
 		return 0
 	}
-	for v := h.hi(); v > max(h.Progress[storage].Sync, h.Read); v-- {
-		if !h.isCancelled(v) && !memberOf(h.record(v), storage) {
+	for v := h.hi(); v > h.Read; v-- {
+		awaitsMember := memberOf(h.record(v), storage) && h.Progress[storage].Sync < v
+		if !awaitsMember && !h.isCancelled(v) {
 			break
 		}
 		first = v

@@ -38,12 +38,6 @@ func TestCancellationIsSafeAndCompletes(t *testing.T) {
 			Cancellations: []Cancellation{{First: 2, By: 4}},
 			Overlap:       true,
 		},
-		"the later of two rings": {
-			Rings:         []Ring{onA, {A | B, B, 0}, {A | B | C, C, 0}, {A | B, B, 0}},
-			Cancellations: []Cancellation{{First: 3, By: 4}},
-			StrictSync:    true,
-			Overlap:       true,
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,0 +1,138 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+var fourNames = []string{"n1", "n2", "n3", "n4"}
+
+// cancel cancels the rebalance through a node.
+func (w *world) cancel(through string) (effects []string, err error) {
+	err = w.in(func(ctx context.Context) (err error) {
+		effects, err = w.places[through].keeper.Cancel(ctx)
+		return err
+	})
+	return effects, err
+}
+
+// stallAtN2 starts four members, and a change to four replicas that only n2 does not sync.
+func (w *world) stallAtN2() {
+	w.founded(fourNames...)
+	w.writeAll("n1")
+	w.places["n2"].data.blocks(true)
+	if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.SetReplicas(ctx, 4) }); err != nil {
+		w.t.Fatal(err)
+	}
+	w.pass(2 * time.Second)
+	w.places["n2"].data.blocks(false) // The call in progress still hangs.
+}
+
+func TestCancelRestoresTheRingAndDeletesTheCopies(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stallAtN2()
+		w.writeAll("n3")
+		effects, err := w.cancel("n4")
+		if want := []string{"The replication factor remains 3."}; err != nil || !slices.Equal(effects, want) {
+			t.Fatalf("got %q, %v; want %q", effects, err, want)
+		}
+		w.await(4, fourNames...)
+		for _, name := range fourNames {
+			s := w.state(name)
+			for p := range s.Ring.Partitions() {
+				if hasData := w.places[name].data.get(p) != 0; hasData != s.Ring.Holds(p, s.Self) || s.Ring.Copies() != 3 {
+					t.Errorf("%s has data of partition %d: %t, with %d replicas", name, p, hasData, s.Ring.Copies())
+				}
+			}
+		}
+		if _, err := w.cancel("n4"); !errors.Is(err, ErrNotCancellable) {
+			t.Errorf("a second cancellation returns %v", err)
+		}
+	})
+}
+
+// Another proposer could complete the vote at any time, so the author must never sync the version.
+func TestVetoSurvivesARestart(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stallAtN2()
+		w.breaks(func(_, _, question string) (time.Duration, bool) { return 0, question == askAccept })
+		if _, err := w.cancel("n2"); err == nil {
+			t.Fatal("the cancellation was decided without a majority")
+		}
+		w.restart("n2")
+		w.pass(10 * time.Second)
+		if s := w.state("n2"); s.Own().Sync == s.Version() {
+			t.Fatal("n2 has synced the version that it has vetoed")
+		}
+		w.breaks(nil)
+		w.await(4, fourNames...)
+		if copies := w.state("n1").Ring.Copies(); copies != 3 {
+			t.Errorf("the ring has %d replicas, want 3", copies)
+		}
+	})
+}
+
+func TestCancelNamesWhyItIsRefused(t *testing.T) {
+	for want, prepare := range map[string]func(w *world){
+		"feature level 3": func(w *world) {
+			w.level = feature.Cancellation - 1
+			w.stallAtN2()
+		},
+		"only waiting for n2": func(w *world) {
+			w.stallAtN2()
+			w.kill("n2")
+		},
+		"removed member": func(w *world) {
+			w.founded(fourNames...)
+			w.places["n2"].data.blocks(true)
+			w.kill("n4")
+			if err := w.in(func(ctx context.Context) error { return w.places["n1"].keeper.Forget(ctx, "n4", false) }); err != nil {
+				w.t.Fatal(err)
+			}
+		},
+		"recovered data": func(w *world) {
+			w.founded(fourNames...)
+			w.places["n2"].data.blocks(true)
+			w.leftovers = MergeLeftovers
+			w.start("n5", false)
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				prepare(w)
+				w.pass(3 * time.Second)
+				version := w.state("n1").Version()
+				if _, err := w.cancel("n1"); err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("got %v", err)
+				}
+				w.pass(3 * time.Second)
+				if w.state("n1").Version() != version {
+					t.Error("the ring has changed")
+				}
+			})
+		})
+	}
+}
+
+func TestCounterOfAnUnknownVersionDoesNotMoveReads(t *testing.T) {
+	t.Parallel()
+	members := []ring.Member{{Name: "a", Storage: 1}, {Name: "b", Storage: 2}}
+	for synced, want := range map[uint64]uint64{2: 2, 3: 1} {
+		h := &hardState{
+			Storage: 1, Read: 1,
+			Records:  []ring.Record{{Version: 1, Members: members}, {Version: 2, Members: members}},
+			Progress: map[uint64]Progress{1: {Ack: 2, Sync: 2}, 2: {Ack: synced, Sync: synced}},
+		}
+		h.advance()
+		if h.Read != want {
+			t.Errorf("after b has synced version %d, reads use %d, want %d", synced, h.Read, want)
+		}
+	}
+}
