@@ -66,6 +66,7 @@ func TestVetoSurvivesARestart(t *testing.T) {
 		if _, err := w.cancel("n2"); err == nil {
 			t.Fatal("the cancellation was decided without a majority")
 		}
+		w.kill("n2")
 		w.restart("n2")
 		w.pass(10 * time.Second)
 		if s := w.state("n2"); s.Own().Sync == s.Version() {

@@ -34,7 +34,7 @@
 //  1. Immutable versions ([ring.Record]). A version of the ring never changes. A member is a
 //     name and the identity of its store. A node that comes back with another store is
 //     another member. An identity that was removed never returns, unless all others are lost
-//     before it has left. Records name it only while it is in a live version. Later its node
+//     before it has left, or its leave is cancelled. Records name it only while it is in a live version. Later its node
 //     knows by itself that it was a member (removed.go).
 //
 //  2. Consensus: one instance of Paxos for each version (paxos.go, propose.go). A majority of
@@ -85,6 +85,10 @@
 //     members has said that it knows no newer one. It founds a cluster only if a majority of
 //     its seeds has known none for a while. It does neither before its name is known to be
 //     free.
+//
+//  11. Cancellation (veto.go). A version can cancel those just before it, if one of their members
+//     has vetoed them before it has synchronized them. They are then no longer live. An operator
+//     asks for that (cancel.go), or a member that lacks space does it to admit a node (supersede.go).
 //
 // What requests have to do for these rules is written on [State], [Keeper.Acquire],
 // [Keeper.Fence] and [Keeper.Refresh].

@@ -21,6 +21,16 @@ func (n *simNode) cancel() {
 	n.proposeRecord(s.reverted(first, func(ring.Member) bool { return n.sim.rnd.IntN(2) == 0 }))
 }
 
+// lastLive returns the newest version up to v that no record up to known cancels.
+func (s *sim) lastLive(v, known uint64) uint64 {
+	for later := known; later > v; later-- {
+		if first := s.decided[later].Cancels; first != 0 {
+			v = min(v, first-1)
+		}
+	}
+	return v
+}
+
 // This runs the real rules and votes, which the model replaces with single steps.
 func TestCancellationsInAnyOrderLoseNoWrite(t *testing.T) {
 	if testing.Short() {

@@ -73,8 +73,9 @@ func (n *simNode) applied(op *simOp, id uint64) {
 
 // checkCopied checks that the replicas which have synced a newer version hold an acknowledged write.
 // If the replicas have not changed, they copy nothing, and check alone applies.
-func (s *sim) checkCopied(write, under uint64) {
+func (s *sim) checkCopied(write, newest uint64) {
 	for _, n := range s.nodes {
+		under := s.lastLive(newest, n.led.hi())
 		v := n.led.hi()
 		if n.runs() && v > under && n.led.own().Sync == v && isReplica(s.made[v], n.id, 0) && n.store&write == 0 &&
 			!unmoved(0, []*ring.Ring{s.made[under], s.made[v]}, n.led.newest()) {
