@@ -57,12 +57,14 @@ func (c *Cluster) Member(name string) *Member {
 //
 // It returns [ErrLastMember] for the only member, [ErrBusy] during another rebalance, and
 // [ErrBlocked] or [ErrTooFew] if members that are down prevent the change.
+// It returns [ErrFull] if the change does not fit; see [IgnoreSpace].
 func (c *Client) Leave(ctx context.Context) (node string, err error) {
 	if len(c.nodes) != 1 {
 		return "", fmt.Errorf("leave: the client has %d addresses; give only the address of the node to decommission", len(c.nodes))
 	}
 	// To be told twice does no harm, so this is no write.
 	r := &request{method: http.MethodPost, path: "/v1/cluster/leave"}
+	r.applyIgnoreSpace(ctx)
 	err = c.send(ctx, r, func(resp *http.Response) error {
 		node = resp.Header.Get("ThunderDB-Node")
 		return nil
@@ -79,11 +81,12 @@ func (c *Client) Leave(ctx context.Context) (node string, err error) {
 // It returns [ErrMemberUp] if the member is up and [ErrNoMember] if it does not exist. It
 // returns [ErrTooFew] if a majority is down or acknowledged writes could be lost. With force
 // it proceeds in that case, and removes every member that is down.
+// It returns [ErrFull] if the change does not fit; see [IgnoreSpace].
 func (c *Client) Forget(ctx context.Context, name string, force bool) error {
 	return c.changeCluster(ctx, fmt.Sprintf("forget %q", name), "forget/"+escapeKey(name), force)
 }
 
-// PlanReplicas is a dry run of [Client.SetReplicas], with the same errors.
+// PlanReplicas is a dry run of [Client.SetReplicas], with the same errors other than [ErrFull]; see [Client.Plan].
 func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan, error) {
 	return getJSON[ReplicasPlan](ctx, c, "replicas", fmt.Sprintf("/v1/cluster/replicas/%d", replicas), "")
 }
@@ -92,11 +95,12 @@ func (c *Client) PlanReplicas(ctx context.Context, replicas int) (*ReplicasPlan,
 // committed; poll [Client.Cluster] for the progress of the rebalance. It returns [ErrBusy]
 // during another rebalance, and [ErrBlocked] or [ErrTooFew] if members that are down prevent
 // the change.
+// It returns [ErrFull] if the change does not fit; see [IgnoreSpace].
 func (c *Client) SetReplicas(ctx context.Context, replicas int) error {
 	return c.changeCluster(ctx, "replicas", fmt.Sprintf("replicas/%d", replicas), false)
 }
 
-// PlanLayout is a dry run of [Client.SetLayout], with the same errors.
+// PlanLayout is a dry run of [Client.SetLayout], with the same errors other than [ErrFull]; see [Client.Plan].
 func (c *Client) PlanLayout(ctx context.Context, layout string) (*LayoutPlan, error) {
 	return getJSON[LayoutPlan](ctx, c, "layout", "/v1/cluster/layout/"+escapeKey(layout), "")
 }
@@ -172,6 +176,7 @@ func (c *Client) changeCluster(ctx context.Context, what, route string, force bo
 	if force {
 		r.query = "force=true"
 	}
+	r.applyIgnoreSpace(ctx)
 	if err := c.send(ctx, r, func(*http.Response) error { return nil }); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

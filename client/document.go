@@ -154,8 +154,9 @@ type Member struct {
 	Status     string `json:"status"` // alive, suspect, down, joining or leaving
 	Weight     int    `json:"weight"`
 	Zone       string `json:"zone"`
-	Partitions int    `json:"partitions"` // partitions owned
-	Keys       int64  `json:"keys"`       // live keys, counted at most 2 s ago
+	Partitions int    `json:"partitions"`     // partitions owned
+	Held       int    `json:"held,omitempty"` // partitions that it is a replica of; 0 from earlier releases
+	Keys       int64  `json:"keys"`           // live keys, counted at most 2 s ago
 	Bytes      int64  `json:"bytes"`
 	Version    string `json:"version"` // software version
 	// Trouble is the reason the member cannot use its store, if any.
@@ -236,6 +237,8 @@ type Cluster struct {
 	// LastRepair is when anti-entropy last found this node in sync with the other replicas, or nil
 	// if it never has.
 	LastRepair *time.Time `json:"last_repair,omitempty"`
+	// Pending names the members whose new weight or zone is not in the ring yet.
+	Pending []string `json:"pending,omitempty"`
 	// Foreign lists other clusters whose nodes this node has met since it started.
 	Foreign []string `json:"foreign,omitempty"`
 	Members []Member `json:"members"`

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -31,7 +32,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		State: string(status.State), Problems: make([]client.Fault, len(status.Problems)),
 		Name: status.Cluster, RingVersion: status.Ring, Settled: status.Settled, Hints: status.Hints,
 		UnderReplicated: status.UnderReplicated, Unserved: status.Unserved,
-		Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
+		Pending: status.Pending, Foreign: status.Foreign, Members: make([]client.Member, len(status.Members)),
 	}
 	first, executors := locate()
 	doc.Executor, doc.ExecutorState, doc.Executors = first.Node, first.State, executors
@@ -59,9 +60,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 // leaveCluster serves POST /v1/cluster/leave. The node leaves by itself from
 // then on, and its process ends: who wants to wait for that asks /v1/cluster.
 func (s *Server) leaveCluster(w http.ResponseWriter, r *http.Request) error {
-	ctx := s.deadline(r)
-	defer ctx.End()
-	if err := s.node.Leave(ctx); err != nil {
+	if err := s.changeTopology(r, s.node.Leave); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusAccepted)
@@ -83,9 +82,7 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx := s.deadline(r)
-	defer ctx.End()
-	err = s.node.Forget(ctx, name, force)
+	err = s.changeTopology(r, func(ctx context.Context) error { return s.node.Forget(ctx, name, force) })
 	if errors.Is(err, node.ErrTooFew) && !force {
 		err = fmt.Errorf("%w; %s", err, forceMeans)
 	}
@@ -98,7 +95,10 @@ func (s *Server) forgetMember(w http.ResponseWriter, r *http.Request) error {
 
 // replicasOf returns the number of replicas that a request names.
 func replicasOf(r *http.Request) (int, error) {
-	text := strings.TrimPrefix(r.URL.Path, "/v1/cluster/replicas/")
+	return parseReplicas(strings.TrimPrefix(r.URL.Path, "/v1/cluster/replicas/"))
+}
+
+func parseReplicas(text string) (int, error) {
 	replicas, err := strconv.Atoi(text)
 	if err != nil || replicas < 1 || replicas > node.MaxReplicas {
 		return 0, invalid("%q replicas: want 1 to %d", text, node.MaxReplicas)
@@ -130,9 +130,7 @@ func (s *Server) setReplicas(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx := s.deadline(r)
-	defer ctx.End()
-	if err := s.node.SetReplicas(ctx, replicas); err != nil {
+	if err := s.changeTopology(r, func(ctx context.Context) error { return s.node.SetReplicas(ctx, replicas) }); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -219,7 +217,7 @@ func (s *Server) pathKey(r *http.Request, prefix string) ([]byte, error) {
 func memberDocument(m *node.MemberState) client.Member {
 	return client.Member{
 		Name: m.Name, HTTP: m.HTTP, Peer: m.Peer, Gossip: m.Gossip, Status: m.Status, Weight: m.Weight, Zone: m.Zone,
-		Partitions: m.Partitions, Keys: m.Keys, Bytes: m.Bytes, Version: m.Version,
+		Partitions: m.Partitions, Held: m.Held, Keys: m.Keys, Bytes: m.Bytes, Version: m.Version,
 		Trouble: m.Trouble, Lacks: m.Lacks, Silent: m.Silent,
 		Eviction: m.Eviction, Evicted: m.Evicted,
 		Requests: m.Requests, RequestMicros: m.RequestMicros, Repaired: m.Repaired,

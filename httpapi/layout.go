@@ -58,9 +58,7 @@ func (s *Server) setLayout(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx := s.deadline(r)
-	defer ctx.End()
-	if err := changer.SetLayout(ctx, layout); err != nil {
+	if err := s.changeTopology(r, func(ctx context.Context) error { return changer.SetLayout(ctx, layout) }); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

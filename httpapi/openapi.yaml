@@ -388,6 +388,7 @@ paths:
       operationId: leaveCluster
       tags: [cluster]
       summary: Decommission this node
+      parameters: [{$ref: "#/components/parameters/ignoreSpace"}]
       responses:
         "202": {description: Draining has started}
         default: {$ref: "#/components/responses/problem"}
@@ -402,6 +403,7 @@ paths:
           in: query
           description: Proceed even if acknowledged writes may be lost
           schema: {type: boolean, default: false}
+        - {$ref: "#/components/parameters/ignoreSpace"}
       responses:
         "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
@@ -435,6 +437,7 @@ paths:
       operationId: setReplicas
       tags: [cluster]
       summary: Change the replication factor
+      parameters: [{$ref: "#/components/parameters/ignoreSpace"}]
       responses:
         "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
@@ -454,8 +457,32 @@ paths:
       operationId: setLayout
       tags: [cluster]
       summary: Change the layout
+      parameters: [{$ref: "#/components/parameters/ignoreSpace"}]
       responses:
         "204": {description: The change is committed}
+        default: {$ref: "#/components/responses/problem"}
+  /v1/cluster/plan:
+    get:
+      operationId: planChange
+      tags: [cluster]
+      summary: Preview a topology change
+      description: |
+        Give at most one of `leave`, `forget`, `replicas` and `layout`. Without them, the plan includes the nodes
+        that wait to join, and pending weights and zones. `nodes` with `forget` previews a replacement.
+      parameters:
+        - {name: leave, in: query, description: Decommission this node, schema: {type: boolean}}
+        - {name: forget, in: query, description: Member to remove, schema: {type: string}}
+        - {name: force, in: query, description: As for the removal itself, schema: {type: boolean}}
+        - {name: replicas, in: query, schema: {type: integer, minimum: 1, maximum: 7}}
+        - {name: layout, in: query, schema: {type: string, enum: [grouped, scattered]}}
+        - name: nodes
+          in: query
+          description: JSON array of nodes to add or change, each with `name` and optionally `weight`, `zone` and `capacity` in bytes
+          schema: {type: string}
+      responses:
+        "200":
+          description: Nothing was changed
+          content: {application/json: {schema: {$ref: "#/components/schemas/Plan"}}}
         default: {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
@@ -641,6 +668,11 @@ components:
     token: {type: http, scheme: bearer, description: "The cluster token or a client token"}
 
   parameters:
+    ignoreSpace:
+      name: ignore_space
+      in: query
+      description: Start the change even if it does not fit, instead of returning 507
+      schema: {type: boolean, default: false}
     key:
       name: key
       in: path
@@ -928,6 +960,7 @@ components:
         name: {type: string}
         ring_version: {type: integer}
         settled: {type: boolean, description: "Fully replicated, with no member joining or leaving"}
+        pending: {type: array, items: {type: string}, description: Members whose new weight or zone is not in the ring yet}
         change: {oneOf: [{type: "null"}, {$ref: "#/components/schemas/Change"}]}
         hints: {type: integer, description: Writes awaiting hinted handoff}
         counts_hidden: {type: boolean, description: "The token has a prefix, so counts and sizes of keys are reported as 0"}
@@ -945,7 +978,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, size, version, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, size, version, zone, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}
@@ -972,6 +1005,7 @@ components:
         weight: {type: integer}
         zone: {type: string}
         partitions: {type: integer, description: Partitions owned}
+        held: {type: integer, description: Partitions that it is a replica of}
         keys: {type: integer, description: Live keys stored}
         bytes: {type: integer}
         version: {type: string, description: Software version}
@@ -1005,6 +1039,40 @@ components:
         bytes_to_free: {type: integer}
         spare: {type: integer, description: "Members that can be lost at once without losing acknowledged writes"}
         absent: {type: integer, description: Members that may be down while all keys are served}
+    Plan:
+      type: object
+      required: [fits, nodes, before, after]
+      properties:
+        fits: {type: boolean}
+        shortage: {type: string, description: "The figures, if the change does not fit"}
+        nodes: {type: array, items: {$ref: "#/components/schemas/NodePlan"}}
+        before: {$ref: "#/components/schemas/Tolerance"}
+        after: {$ref: "#/components/schemas/Tolerance"}
+        warnings: {type: array, items: {type: string}}
+    Tolerance:
+      type: object
+      description: How many nodes, or else whole zones, can be down while all keys stay available
+      required: [nodes, zones]
+      properties:
+        nodes: {type: integer}
+        zones: {type: integer}
+    NodePlan:
+      type: object
+      description: Sizes are estimates, in bytes of disk or memory
+      required: [name, zone, held_before, held_after, gained, receives, frees, used, peak, final, capacity, space]
+      properties:
+        name: {type: string}
+        zone: {type: string}
+        held_before: {type: integer, description: Partitions that it is a replica of}
+        held_after: {type: integer}
+        gained: {type: integer, description: Partitions that it receives}
+        receives: {type: integer}
+        frees: {type: integer}
+        used: {type: integer}
+        peak: {type: integer, description: Used before it drops any partition}
+        final: {type: integer}
+        capacity: {type: integer, description: 0 if unknown}
+        space: {enum: [fits, tight, short, evicts, unknown]}
     LayoutPlan:
       type: object
       required: [from, to, changes, moved, bytes_to_copy]

@@ -84,7 +84,7 @@ func TestRights(t *testing.T) {
 		"GET /v1/whoami": all, "HEAD /v1/whoami": all, "POST /v1/command": "read write", "POST /v1/txn": "read write",
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",
 		"GET /v1/cluster/replicas/{n}": all, "POST /v1/cluster/replicas/{n}": "admin",
-		"GET /v1/cluster/layout/{name}": all, "POST /v1/cluster/layout/{name}": "admin",
+		"GET /v1/cluster/layout/{name}": all, "POST /v1/cluster/layout/{name}": "admin", "GET /v1/cluster/plan": all, "HEAD /v1/cluster/plan": all,
 		"GET /metrics": all, "HEAD /metrics": all,
 		"GET /get/{key}": "read", "HEAD /get/{key}": "read", "POST /put": "write", "DELETE /delete/{key}": "write",
 		"POST /batch": "write", "GET /snapshot": "read", "GET /ping": all, "HEAD /ping": all,
@@ -125,7 +125,7 @@ func TestPrefix(t *testing.T) {
 		"/v1/txn":           `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
 		"/put":              `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,
 		"/v1/cluster/leave": "", "/v1/cluster/recover": "", "/v1/cluster/forget/{name}": "", "/v1/cluster/replicas/{n}": "",
-		"/v1/cluster/layout/{name}": "",
+		"/v1/cluster/layout/{name}": "", "/v1/cluster/plan": "",
 	}
 	f := obedient(t)
 	f.do = func(_ context.Context, op *kv.Op) error {

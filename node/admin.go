@@ -33,7 +33,7 @@ var (
 )
 
 // Leave starts to drain this node, unless it is already draining. Status shows the progress, and Left the
-// end. Its errors are ErrLastMember, ErrTooFew, ErrBusy, ErrBlocked, peer.ErrLate and ErrNotReady.
+// end. Its errors are ErrLastMember, ErrTooFew, ErrBusy, ErrBlocked, kv.ErrFull, peer.ErrLate and ErrNotReady.
 func (n *Node) Leave(ctx context.Context) error { return n.admin.Leave(ctx) }
 
 // Left is closed when this node has left the ring permanently, and its process may exit.
@@ -45,7 +45,7 @@ func (n *Node) Needed() error { return n.keeper.Needed() }
 
 // Forget removes a member that is permanently down, and returns once the cluster has agreed. With force,
 // it removes all members that are down, even if that may lose data. Its errors are ErrMemberUp,
-// ErrNoMember, ErrTooFew, ErrLastMember, ErrNotReady, ErrBusy, ErrBlocked, peer.ErrLate and ctx's.
+// ErrNoMember, ErrTooFew, ErrLastMember, ErrNotReady, ErrBusy, ErrBlocked, kv.ErrFull, peer.ErrLate and ctx's.
 func (n *Node) Forget(ctx context.Context, name string, force bool) error {
 	return n.admin.Forget(ctx, name, force)
 }
@@ -87,7 +87,7 @@ type ReplicasPlan struct {
 }
 
 // PlanReplicas returns what SetReplicas would change now. Its errors are those of
-// SetReplicas.
+// SetReplicas, except for kv.ErrFull; see Preview.
 func (n *Node) PlanReplicas(ctx context.Context, replicas int) (ReplicasPlan, error) {
 	s, err := n.self.State()
 	if err != nil {
@@ -108,7 +108,7 @@ func (n *Node) PlanReplicas(ctx context.Context, replicas int) (ReplicasPlan, er
 }
 
 // SetReplicas sets the replication factor, from 1 to MaxReplicas, and returns once the cluster has agreed.
-// Status shows the progress. Its errors are ErrBusy, ErrBlocked, ErrTooFew, peer.ErrLate, ErrNotReady and ctx's.
+// Status shows the progress. Its errors are ErrBusy, ErrBlocked, ErrTooFew, kv.ErrFull, peer.ErrLate, ErrNotReady and ctx's.
 func (n *Node) SetReplicas(ctx context.Context, replicas int) error {
 	return n.admin.SetReplicas(ctx, replicas)
 }

@@ -17,13 +17,14 @@ type LayoutPlan struct {
 	BytesToCopy int64
 }
 
-// PlanLayout returns what SetLayout would change now. Its errors are those of SetLayout.
+// PlanLayout returns what SetLayout would change now. Its errors are those of SetLayout, except for kv.ErrFull;
+// see Preview.
 func (n *Node) PlanLayout(ctx context.Context, layout ring.Layout) (LayoutPlan, error) {
 	s, err := n.self.State()
 	if err != nil {
 		return LayoutPlan{}, err
 	}
-	plan, err := n.admin.PlanLayout(ctx, layout)
+	plan, err := n.admin.PlanLayout(layout)
 	if err != nil {
 		return LayoutPlan{}, err
 	}

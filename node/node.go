@@ -75,6 +75,8 @@ type Config struct {
 	// bootstraps with them nor deletes them, unless a healthy majority can rebuild the store. See
 	// [Node.Recover].
 	Quarantine bool
+	// IgnoreSpace lets the node join, or change its weight or zone, even if that does not fit.
+	IgnoreSpace bool
 	// TransferRate limits the bytes per second fetched for rebalancing and repair. 0 means no limit.
 	TransferRate int64
 	// RepairEvery is the approximate duration of an anti-entropy round: 1 min by default.
@@ -326,7 +328,7 @@ func (n *Node) assemble() {
 		Transport: n.transport, Upkeep: n.upkeep, Retention: n.retention, Eviction: &n.eviction, Space: n.space,
 		LargeValues: sizegate.New(cfg.Memory.Size() / largeValueShare), ReadRepairs: &n.monitor.ReadRepairs,
 	})
-	n.admin = admin.New(self, &n.monitor, &n.recovery)
+	n.admin = admin.New(self, &n.monitor, &n.recovery, cfg.IgnoreSpace)
 	n.healer = healing.Healer{
 		Self: self, Control: damage.Of(n.store), Replica: n.replica, Upkeep: n.upkeep, MissedWrites: n.ownCopy.Distrust,
 	}

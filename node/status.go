@@ -72,6 +72,7 @@ type MemberState struct {
 	Weight                   int
 	Zone                     string
 	Partitions               int // that it owns
+	Held                     int // partitions that it is a replica of
 	Keys, Bytes              int64
 	Version                  string // of its binary
 	Trouble                  string // why its store is unusable, or ""
@@ -130,6 +131,8 @@ type Status struct {
 	// Settled means that all replicas are complete and no member is joining or leaving, so a member
 	// may be restarted.
 	Settled bool
+	// Pending names the members whose new weight or zone is not in the ring yet.
+	Pending []string
 	// Hints counts the hints on the nodes that answered.
 	Hints int64
 	// LastRepair is when anti-entropy last found all of this node's partitions in sync, or zero.
@@ -153,11 +156,12 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	v := health.View{
 		Self: n.cfg.Name, State: s, Pool: view, Stats: held, Down: n.keeper.Absent(), Now: time.Now(),
 		Expects: n.cfg.Others, Change: n.monitor.Change(s, view, held), Queue: n.keeper.Queue(),
+		Rejections: n.keeper.Rejections(),
 	}
 	c := v.Coverage()
 	out := Status{
 		Problems: v.WithNetwork(v.Problems()), Cluster: s.Cluster(), Ring: s.Version(), Foreign: view.Foreign(),
-		Change: v.Change, Settled: v.Settled(), UnderReplicated: c.Lacking, Unserved: c.Unserved,
+		Change: v.Change, Settled: v.Settled(), Pending: v.Pending(), UnderReplicated: c.Lacking, Unserved: c.Unserved,
 	}
 	out.Problems = health.SpaceFirst(health.WithDataLoss(out.Problems, s, view, held, nil), held)
 	out.Problems = append(out.Problems, n.eviction.Warnings(view)...)
@@ -175,6 +179,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 		}
 		state := memberState(seen, held)
 		state.Weight, state.Zone, state.Partitions = m.Weight, m.Zone, s.Ring.Owned(at)
+		state.Held = s.Ring.Held(at)
 		out.Members = append(out.Members, state)
 	}
 	for _, seen := range view.Nodes() {

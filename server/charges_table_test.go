@@ -169,7 +169,7 @@ var neverLarge = map[string]string{
 	"its reply has a few fields for each member": `sentinel|get-master-addr-by-name, sentinel|master, sentinel|masters,
 		sentinel|get-primary-addr-by-name, sentinel|primary, sentinel|primaries,
 		sentinel|replicas, sentinel|slaves, sentinel|sentinels, GET /v1/cluster, GET /v1/cluster/replicas/{n},
-		GET /v1/cluster/layout/{name}`,
+		GET /v1/cluster/layout/{name}, GET /v1/cluster/plan`,
 	"its reply has one line for each connection, and those are limited": "client|list",
 	"its reply has a few fields for each master":                        "cluster|slots, cluster|shards, cluster|nodes",
 }

@@ -132,6 +132,8 @@ type Cluster struct {
 	ReplaceAfter time.Duration
 	// Replace names permanently failed members that this new node replaces immediately.
 	Replace []string
+	// IgnoreSpace lets the node join, or change its weight or zone, even if a store lacks the space for that.
+	IgnoreSpace bool
 }
 
 // Store selects and configures the storage backend. See docs/stores.md.

@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/redisapi"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -157,6 +158,9 @@ func (o opening) PlanReplicas(context.Context, int) (node.ReplicasPlan, error) {
 func (o opening) SetLayout(context.Context, ring.Layout) error { return errOpening }
 func (o opening) PlanLayout(context.Context, ring.Layout) (node.LayoutPlan, error) {
 	return node.LayoutPlan{}, errOpening
+}
+func (o opening) Preview(context.Context, topology.Intent) (node.Forecast, error) {
+	return node.Forecast{}, errOpening
 }
 func (o opening) Ring() *ring.Ring       { return nil }
 func (o opening) NextRing() *ring.Ring   { return nil }

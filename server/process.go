@@ -68,6 +68,7 @@ func (i *instance) nodeConfig() node.Config {
 		Name:         i.Name,
 		Boot:         i.boot,
 		Ring:         topology.Config{ForgetAfter: max(0, i.Cluster.ForgetAfter), ReplaceAfter: max(0, i.Cluster.ReplaceAfter)},
+		IgnoreSpace:  i.Cluster.IgnoreSpace,
 		TransferRate: i.Limits.Transfer,
 		HintDir:      i.Store.hintDir(),
 		Secrets:      i.secret.peerSecrets,

@@ -43,6 +43,7 @@ var flagOf = map[string]string{
 	"Cluster.Replicas":        "--replicas",
 	"Cluster.ForgetAfter":     "--forget-after",
 	"Cluster.ReplaceAfter":    "--replace-after",
+	"Cluster.IgnoreSpace":     "--ignore-space",
 	"Cluster.Replace":         "--replace",
 	"Cluster.Weight":          "--weight",
 	"Cluster.Zone":            "--zone",

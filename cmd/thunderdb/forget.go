@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +25,7 @@ majority, or too few replicas are left to have every write:
 
 func newForgetCommand() *cobra.Command {
 	var force, yes bool
+	var flags changeFlags
 	cmd := &cobra.Command{
 		Use:   "forget NAME",
 		Short: "Remove a member that is down and will not come back",
@@ -33,7 +35,8 @@ decommission a member that is up, use thunderdb leave.
 
 The removal is refused unless the members that are up are a majority and have
 every acknowledged write. --force overrides this and removes all members that
-are down, after asking for confirmation.`,
+are down, after asking for confirmation. The removal is also refused if the
+other members lack the space for the data, unless --ignore-space is given.`,
 		Example: `  thunderdb forget n3
   thunderdb forget n3 --force`,
 		Args:              cobra.ExactArgs(1),
@@ -42,22 +45,25 @@ are down, after asking for confirmation.`,
 			if args[0] == "" {
 				return usageError{errors.New("the NAME is empty")}
 			}
-			confirm := force && !yes
+			confirm := force && !yes && !flags.dryRun
 			if confirm && !isTerminal(cmd.InOrStdin()) {
 				return usageError{errors.New("--force may lose data, and there is no terminal for confirmation: add --yes")}
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
-				if confirm {
-					if err := confirmForce(cmd, c, args[0]); err != nil {
-						return err
+				return flags.run(cmd, c, client.TopologyChange{Forget: args[0], Force: force}, func(ctx context.Context) error {
+					if confirm {
+						if err := confirmForce(cmd, c, args[0]); err != nil {
+							return err
+						}
 					}
-				}
-				return c.Forget(cmd.Context(), args[0], force)
+					return c.Forget(ctx, args[0], force)
+				})
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "remove all members that are down, even if acknowledged writes may be lost")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	flags.addTo(cmd)
 	return cmd
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 
 func newLayoutCommand() *cobra.Command {
 	var yes bool
+	var flags changeFlags
 	cmd := &cobra.Command{
 		Use:   "layout [grouped|scattered]",
 		Short: "Show or change how replicas are placed",
@@ -32,10 +34,15 @@ the change is committed; follow the rebalance with thunderdb status.`,
 			if _, err := ring.ParseLayout(args[0]); err != nil {
 				return usageError{err}
 			}
-			return withClient(cmd, client.Options{}, func(c *client.Client) error { return changeLayout(cmd, c, args[0], yes) })
+			return withClient(cmd, client.Options{}, func(c *client.Client) error {
+				return flags.run(cmd, c, client.TopologyChange{Layout: args[0]}, func(ctx context.Context) error {
+					return changeLayout(ctx, cmd, c, args[0], yes)
+				})
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
+	flags.addTo(cmd)
 	return cmd
 }
 
@@ -58,8 +65,8 @@ func showLayout(cmd *cobra.Command, c *client.Client) error {
 	return err
 }
 
-func changeLayout(cmd *cobra.Command, c *client.Client, layout string, yes bool) error {
-	plan, err := c.PlanLayout(cmd.Context(), layout)
+func changeLayout(ctx context.Context, cmd *cobra.Command, c *client.Client, layout string, yes bool) error {
+	plan, err := c.PlanLayout(ctx, layout)
 	if err != nil {
 		return err
 	}
@@ -69,7 +76,7 @@ func changeLayout(cmd *cobra.Command, c *client.Client, layout string, yes bool)
 	if !plan.Changes {
 		return nil
 	}
-	return c.SetLayout(cmd.Context(), layout)
+	return c.SetLayout(ctx, layout)
 }
 
 // describeLayout says in words what a plan changes.

@@ -14,15 +14,17 @@ import (
 )
 
 func newLeaveCommand() *cobra.Command {
-	return &cobra.Command{
+	var flags changeFlags
+	cmd := &cobra.Command{
 		Use:        "leave",
 		SuggestFor: []string{"decommission", "drain"},
 		Short:      "Decommission a node: drain its data and remove it from the cluster",
 		Long: `Leave moves the data of the node at --addr to the other members and removes the node
 from the cluster. The node then exits with code 0. The command waits for this; if it is
 interrupted, the node continues to drain. If a member that is down blocks the rebalance,
-the command fails immediately and says what to do.`,
-		Example: "  thunderdb leave --addr 10.0.0.7:8080",
+the command fails immediately and says what to do. It is refused if the other members
+lack the space for the data.`,
+		Example: "  thunderdb leave --addr 10.0.0.7:8080 --dry-run\n  thunderdb leave --addr 10.0.0.7:8080",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			addrs, err := cmd.Flags().GetStringSlice("addr")
@@ -39,10 +41,12 @@ the command fails immediately and says what to do.`,
 			}
 			return withClient(cmd, opts, func(c *client.Client) error {
 				d := &departure{db: c, opts: opts, out: cmd.ErrOrStderr(), every: 300 * time.Millisecond, patience: 30 * time.Second}
-				return d.run(cmd.Context())
+				return flags.run(cmd, c, client.TopologyChange{Leave: true}, d.run)
 			})
 		},
 	}
+	flags.addTo(cmd)
+	return cmd
 }
 
 // departure is a node on its way out, as this command watches it.
@@ -58,6 +62,7 @@ type departure struct {
 	others []string  // addresses
 	said   string    // the last message
 	handed time.Time // since when the node says that it is out of the ring; zero: it does not
+	stayed time.Time // since when it is a member that is not leaving; zero: it is not
 	silent time.Time // since when the node does not answer, zero while it does
 }
 
@@ -122,11 +127,29 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	if state.Change != nil {
 		d.say(changing(state.Change))
 	}
+	if d.hasGivenUp(state) {
+		return false, fmt.Errorf("%s has stopped leaving and remains a member: its log has the reason", d.node)
+	}
 	if d.handed.IsZero() && isOut(state, d.node) {
 		d.handed = time.Now()
 	}
 	// Where it is not leaving any more, it was started again.
 	return !d.handed.IsZero() && (!isLeaving(state, d.node) || d.overdue(d.handed)), nil
+}
+
+// hasGivenUp reports whether the node has been an ordinary member for too long. That happens if another change
+// comes first, and the node's data no longer fits on the others.
+func (d *departure) hasGivenUp(state *client.Cluster) bool {
+	m := state.Member(d.node)
+	stays := m != nil && m.Status == "alive" && m.Held > 0
+	if !stays {
+		d.stayed = time.Time{}
+		return false
+	}
+	if d.stayed.IsZero() {
+		d.stayed = time.Now()
+	}
+	return d.overdue(d.stayed)
 }
 
 // lookElsewhere is look where the node does not answer: silence is its error.

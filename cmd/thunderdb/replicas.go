@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 func newReplicasCommand() *cobra.Command {
 	var yes bool
+	var flags changeFlags
 	cmd := &cobra.Command{
 		Use:   "replicas N",
 		Short: "Change the replication factor",
@@ -32,20 +34,27 @@ thunderdb status.`, server.MaxReplicas),
 				return usageError{fmt.Errorf("%q replicas: want 1 to %d", args[0], server.MaxReplicas)}
 			}
 			return withClient(cmd, client.Options{}, func(c *client.Client) error {
-				plan, err := c.PlanReplicas(cmd.Context(), n)
-				if err != nil {
-					return err
-				}
-				changes := plan.From != plan.To
-				if err := confirmPlan(cmd, describe(plan), strconv.Itoa(plan.To), changes && !yes); err != nil || !changes {
-					return err
-				}
-				return c.SetReplicas(cmd.Context(), n)
+				return flags.run(cmd, c, client.TopologyChange{Replicas: n}, func(ctx context.Context) error {
+					return changeReplicas(ctx, cmd, c, n, yes)
+				})
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation")
+	flags.addTo(cmd)
 	return cmd
+}
+
+func changeReplicas(ctx context.Context, cmd *cobra.Command, c *client.Client, replicas int, yes bool) error {
+	plan, err := c.PlanReplicas(ctx, replicas)
+	if err != nil {
+		return err
+	}
+	changes := plan.From != plan.To
+	if err := confirmPlan(cmd, describe(plan), strconv.Itoa(plan.To), changes && !yes); err != nil || !changes {
+		return err
+	}
+	return c.SetReplicas(ctx, replicas)
 }
 
 // confirmPlan shows the text of a plan. With mustAsk, the user has to type answer to go on.

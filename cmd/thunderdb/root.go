@@ -71,7 +71,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 		inAllDatabases(newImportCommand(), "database for the records that name none, 0 to 15"),
 		inAllDatabases(newExportCommand(), "export only this database, 0 to 15 (default: all)"))
 	addGroup(root, "Cluster:", newStatusCommand(), newTopCommand(), newLeaveCommand(), newForgetCommand(), newRecoverCommand(),
-		newReplicasCommand(), newLayoutCommand(), newBackupCommand(), newBackupsCommand(),
+		newReplicasCommand(), newLayoutCommand(), newPlanCommand(), newBackupCommand(), newBackupsCommand(),
 		inAllDatabases(newRestoreCommand(), "restore only this database, 0 to 15 (default: all)"))
 	addGroup(root, "Tools:", inAnyDatabase(newBenchCommand()), newChaosCommand(), newVersionCommand(),
 		newDemoNodeCommand(), newServeAddedCommand(), newResumeAddedCommand())

@@ -34,10 +34,12 @@ The exit code is 6 if no node answers. With -o json, status prints the response 
 
 Warnings need action, but do not change the state or the exit code. Their kinds are
 backup, certificate, clock, cluster, container, damage, executor, memory, network, size,
-store and version.
+store, version and zone.
 
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
-it before you restart, replace or remove the next node.`,
+it before you restart, replace or remove the next node. It also waits for a new --weight
+or --zone to take effect. To change several nodes in one rebalance, add --allow-pending
+for all but the last.`,
 		Example: `  thunderdb status
   thunderdb status -o json | jq .problems
   systemctl restart thunderdb && thunderdb status --wait --timeout 10m`,
@@ -45,14 +47,24 @@ it before you restart, replace or remove the next node.`,
 	}
 	asJSON := addOutput(cmd)
 	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK and no rebalance or repair is pending")
+	allowPending := cmd.Flags().Bool("allow-pending", false, "with --wait, do not wait for a new --weight or --zone whose rebalance has not started")
 	var timeout time.Duration
 	cmd.Flags().Var((*duration)(&timeout), "timeout", "time limit for --wait; on timeout, exit with the state's code, or 4 if it is OK but still rebalancing (default: no limit)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if timeout != 0 && !*wait || timeout < 0 {
 			return usageError{errors.New("--timeout requires --wait and must be positive")}
 		}
+		if *allowPending && !*wait {
+			return usageError{errors.New("--allow-pending requires --wait")}
+		}
 		return withClient(cmd, client.Options{}, func(c *client.Client) error {
-			look := func(ctx context.Context) (*look, error) { return lookAt(ctx, c) }
+			look := func(ctx context.Context) (*look, error) {
+				seen, err := lookAt(ctx, c)
+				if err == nil && *allowPending {
+					seen.state.Pending = nil
+				}
+				return seen, err
+			}
 			seen, err := look(cmd.Context())
 			if *wait {
 				seen, err = awaitWell(cmd.Context(), timeout, cmd.ErrOrStderr(), look)
@@ -116,7 +128,9 @@ func (l *look) exit(waited bool) int {
 }
 
 // well reports whether nobody has to do anything, nor to wait.
-func (l *look) well() bool { return l.state.State == client.StateOK && l.state.Settled }
+func (l *look) well() bool {
+	return l.state.State == client.StateOK && l.state.Settled && len(l.state.Pending) == 0
+}
 
 // lookEvery is how often a cluster is looked at that is waited for. It is more than an
 // answer may be old.

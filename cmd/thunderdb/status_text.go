@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -120,8 +121,9 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 		if m.Silent || countsHidden {
 			keys, bytes = "-", "-"
 		}
+		held := cmp.Or(m.Held, m.Partitions) // Earlier releases report only the partitions that a member owns.
 		rows = append(rows, []string{
-			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(m.Partitions), keys, bytes,
+			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(held), keys, bytes,
 			strconv.Itoa(m.Weight), dash(m.Zone), dash(untagged.ReplaceAllString(m.Version, "$1")),
 		})
 	}

@@ -16,7 +16,8 @@ import (
 // cluster, which moves its data to the other members. These are the rules:
 //
 //   - If the other members have enough replicas of everything, the node gives up after drainTimeout. It gives up at
-//     once if no majority is up to agree.
+//     once if no majority is up to agree, or if its data does not fit on the others. It then remains a member, and
+//     gets its replicas back after the restart.
 //   - If they have too few replicas, because they are still copying or are down, the node keeps running until they
 //     have enough. It logs which members it waits for.
 //   - While the cluster is split, a node that has keys keeps serving. It could restart on the other side, and a rolling
@@ -116,7 +117,8 @@ func leave(ctx context.Context, n drainable, logger hclog.Logger) error {
 				return err
 			}
 			if time.Since(loggedNeeded) >= reminderEvery {
-				logger.Warn("shutdown delayed: too few other nodes hold this node's data; send a second signal to exit anyway", "reason", needed)
+				logger.Warn("shutdown delayed: too few other nodes hold this node's data; send a second signal to exit anyway",
+					"reason", needed, "drain", err)
 				loggedNeeded = time.Now()
 			}
 		}

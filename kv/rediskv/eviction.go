@@ -14,6 +14,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -28,6 +29,7 @@ import (
 type eviction struct {
 	last     policies               // used by Open, then only by keep
 	fullest  atomic.Pointer[policy] // the server with the smallest share of free memory
+	servers  atomic.Int64           // how many there are
 	never    atomic.Bool            // all servers are known to use noeviction
 	refusal  atomic.Pointer[error]  // what calls fail with; nil while the policies are safe
 	happened atomic.Bool            // entries may have been evicted
@@ -42,6 +44,7 @@ func (e *eviction) adopt(now policies) {
 		}
 	}
 	e.fullest.Store(&fullest)
+	e.servers.Store(int64(len(now)))
 	e.never.Store(!now.any(func(p policy) bool { return p.name != "noeviction" }))
 }
 
@@ -49,6 +52,11 @@ func (e *eviction) adopt(now policies) {
 func (s *Store) Room() (free, total int64) {
 	p := s.eviction.fullest.Load()
 	return max(0, p.limit-p.used), p.limit
+}
+
+// Footprint reports how many servers share the data, for the space check of topology changes.
+func (s *Store) Footprint(context.Context, []int) (sizing.Footprint, error) {
+	return sizing.Footprint{Medium: sizing.Redis, Servers: int(s.eviction.servers.Load())}, nil
 }
 
 // policy is one server's memory settings. A field is zero if the server hides it.

@@ -226,7 +226,7 @@ func (v *View) revive(m *ring.Member) string {
 		return start + ". " + v.forceAdvice(m.Name)
 	}
 	forget := fmt.Sprintf("`thunderdb forget %s`", m.Name)
-	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) {
+	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) && len(v.rejectedJoins()) == 0 {
 		if q.Why == nil {
 			return fmt.Sprintf("%s, or wait: %s it in %s.", start, replaces(q.New), inWords(q.Ends.Sub(v.Now)))
 		}
@@ -240,7 +240,7 @@ func (v *View) revive(m *ring.Member) string {
 		return fmt.Sprintf("%s, or run %s: %s cannot finish joining until then.", start, forget, list(joining))
 	}
 	a := v.Down[m.Storage]
-	if a.Forgotten.IsZero() || v.State.Settled() && len(ShortOfSpace(v.State.Ring, v.Pool, v.Stats)) > 0 {
+	if a.Forgotten.IsZero() || !v.removalFits(m) {
 		return fmt.Sprintf("%s. If it is permanently lost, start a replacement: `thunderdb serve --replace %s ...`", start, m.Name)
 	}
 	return fmt.Sprintf("%s, or run %s. It will be removed automatically in %s.", start, forget, inWords(a.Forgotten.Sub(v.Now)))

@@ -67,6 +67,8 @@ type View struct {
 	Now  time.Time
 	// Queue is who waits to join for members that are down; nil: nobody.
 	Queue *topology.Queue
+	// Rejections lists the changes that wait because they do not fit.
+	Rejections []topology.Rejection
 	// Expects says that the node was told of others, by --join or --replicas: alone it
 	// lacks them.
 	Expects bool
@@ -77,12 +79,12 @@ type View struct {
 func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
-		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).absences, (*View).fullStores, (*View).lacks,
+		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).rejectedJoins, (*View).absences, (*View).fullStores, (*View).lacks,
 		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)
 	}
-	return slices.Concat(withAdvice(worstFirst(out)), v.sharedContainers(), v.Warnings())
+	return slices.Concat(withAdvice(worstFirst(out)), v.sharedContainers(), v.zoneWarnings(), v.Warnings())
 }
 
 func worstFirst(problems []Problem) []Problem {
@@ -129,7 +131,8 @@ func (v *View) tooFew() []Problem {
 		return []Problem{{
 			State: Degraded,
 			What: fmt.Sprintf("the cluster has only %s for a replication factor of %d",
-				english.Plural(members, "member", ""), wanted), Do: "Start " + more,
+				english.Plural(members, "member", ""), wanted),
+			Do: fmt.Sprintf("Start %s To stay at this size, run `thunderdb replicas %d`.", more, members),
 		}}
 	}
 	return []Problem{{
@@ -200,7 +203,7 @@ func list(names []string) string {
 // Settled reports whether every member holds all that it is a replica of, and nobody is
 // about to come or go.
 func (v *View) Settled() bool {
-	if v.Change != nil || len(v.away()) > 0 || len(v.newcomers()) > 0 || len(v.damagedMembers()) > 0 {
+	if v.Change != nil || len(v.away()) > 0 || len(v.candidates()) > 0 || len(v.damagedMembers()) > 0 {
 		return false
 	}
 	for _, m := range v.State.Ring.Members() {

@@ -128,39 +128,69 @@ func (v *View) joining() []string {
 	return out
 }
 
-// newcomers finds nodes that are up and are no members yet.
-func (v *View) newcomers() []Problem {
-	var out []Problem
+// candidates returns the names of the nodes that are up and are not members yet.
+func (v *View) candidates() (names []string) {
 	for _, seen := range v.Pool.Nodes() {
 		if v.State.Ring.Index(seen.Name) < 0 && seen.Status != membership.Down && seen.Status != membership.Leaving {
-			p := Problem{State: OK, Node: seen.Name, What: seen.Name + " is up and about to join"}
-			if v.Queue != nil && slices.Contains(v.Queue.New, seen.Name) {
-				p.What = fmt.Sprintf("%s is waiting to join while %s %s down", seen.Name, list(v.Queue.Down), english.PluralWord(len(v.Queue.Down), "is", "are"))
-			} else if st, answered := v.Stats[seen.Name]; !answered {
-				p.What, p.Do = fmt.Sprintf("%s is up but does not answer %s, so it cannot join", seen.Name, v.Self), reach(v.Self, seen.Name)
-			} else if st.Waits != "" {
-				p.What = fmt.Sprintf("%s is waiting to join: %s", seen.Name, st.Waits)
-				p = p.endedBy(v.startup(seen.Name))
-			}
-			out = append(out, p)
+			names = append(names, seen.Name)
 		}
+	}
+	return names
+}
+
+// newcomers says what the candidates wait for, unless rejectedJoins does.
+func (v *View) newcomers() []Problem {
+	var out []Problem
+	for _, name := range v.candidates() {
+		p := Problem{State: OK, Node: name, What: name + " is up and about to join"}
+		st, answered := v.Stats[name]
+		switch {
+		case v.rejection(topology.RejectedJoin, name) != nil:
+			continue
+		case v.isDraining(name):
+			continue
+		case v.Queue != nil && slices.Contains(v.Queue.New, name):
+			p.What = fmt.Sprintf("%s is waiting to join while %s %s down", name, list(v.Queue.Down), english.PluralWord(len(v.Queue.Down), "is", "are"))
+		case !answered:
+			p.What = fmt.Sprintf("%s is up but does not answer %s, so it cannot join", name, v.Self)
+			p.Do = reach(v.Self, name)
+		case st.Waits != "":
+			p.What = fmt.Sprintf("%s is waiting to join: %s", name, st.Waits)
+			p = p.endedBy(v.startup(name))
+		}
+		out = append(out, p)
 	}
 	return out
 }
 
-// altered finds members that were started with another weight or zone than the ring has,
-// which follows later. Nobody waits for that: the next one may be restarted before.
-func (v *View) altered() []Problem {
-	var names []string
+// isDraining reports whether a candidate is in fact on its way out. Gossip does not show that after a restart.
+func (v *View) isDraining(name string) bool {
+	at := v.State.Read.Index(name)
+	return at >= 0 && v.lapseOf(&v.State.Read.Members()[at]) == present
+}
+
+// Pending returns the members that run with another weight or zone than the ring has.
+func (v *View) Pending() (names []string) {
 	for _, m := range v.State.Ring.Members() {
 		seen, known := v.Pool.Find(m.Name)
-		if known && seen.Status != membership.Down && seen.Storage == m.Storage && (max(1, seen.Weight) != m.Weight || seen.Zone != m.Zone) {
+		running := known && seen.Status != membership.Down && seen.Storage == m.Storage
+		if running && (max(1, seen.Weight) != m.Weight || seen.Zone != m.Zone) {
 			names = append(names, m.Name)
 		}
 	}
+	return names
+}
+
+// altered reports the pending weights and zones.
+func (v *View) altered() []Problem {
+	names := v.Pending()
 	if len(names) == 0 {
 		return nil
 	}
-	return []Problem{{State: OK, What: fmt.Sprintf("%s %s a new --weight or --zone: the rebalance starts 30 seconds after the last restart",
+	unchecked := func(name string) bool { return v.rejection(topology.RejectedSettings, name) == nil }
+	if !slices.ContainsFunc(names, unchecked) {
+		return []Problem{rejectedSettings(names, &v.rejection(topology.RejectedSettings, names[0]).Shortage)}
+	}
+	return []Problem{{State: OK, What: fmt.Sprintf("%s %s a new --weight or --zone: the rebalance starts 30 seconds after the last restart, if it fits",
 		list(names), english.PluralWord(len(names), "has", "have"))}}
 }

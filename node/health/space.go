@@ -12,67 +12,21 @@ import (
 
 // ShortOfSpace returns the members that probably cannot take over their share of the replicas if
 // one member of r is removed. Stores that evict keys always can.
+//
+// Deprecated: Use Node.Preview of package node, which accounts for layouts, weights, zones and skew.
 func ShortOfSpace(r *ring.Ring, pool *membership.View, stats map[string]Stats) (names []string) {
 	remaining := int64(len(r.Members()) - 1)
 	if remaining < int64(r.Copies()) || r.Record().Cache {
 		return nil // no replicas would move
 	}
-	grouped := r.Record().Layout == ring.Grouped && r.Copies() > 1
-	for at, m := range r.Members() {
+	for _, m := range r.Members() {
+		seen, _ := pool.Find(m.Name)
 		st := stats[m.Name]
-		growth := st.StoreBytes / remaining
-		if held := r.Held(at); grouped && held > 0 {
-			// A few members take over most replicas, and any member can be one of them.
-			gained := min(mostGained(r, held), r.Partitions()-held)
-			growth = max(growth, st.StoreBytes/int64(held)*int64(gained))
-		}
-		if st.Lacks != "" || lacksSpace(pool, m.Name, &st, growth) {
+		if st.Lacks != "" || seen.Eviction == 0 && st.StoreSize > 0 && st.StoreFree < st.StoreBytes/remaining {
 			names = append(names, m.Name)
 		}
 	}
 	return names
-}
-
-// mostGained estimates how many partitions a member of a grouped ring receives at most when another one is
-// removed. docs/design/topology.md has the measured growth.
-func mostGained(r *ring.Ring, held int) int {
-	hasZones := slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return m.Zone != r.Members()[0].Zone })
-	if hasZones {
-		return held
-	}
-	return held / 2
-}
-
-// Overfilled returns the members that probably lack the space for a change from one ring to
-// another. A member receives all of its new replicas before it deletes any old ones.
-func Overfilled(from, to *ring.Ring, pool *membership.View, stats map[string]Stats) (names []string) {
-	if from.Record().Cache {
-		return nil
-	}
-	gained := make([]int64, len(from.Members()))
-	for p := range to.Partitions() {
-		for _, m := range to.Replicas(p) {
-			if at := from.IndexOf(to.Members()[m].Storage); at >= 0 && !from.Holds(p, at) {
-				gained[at]++
-			}
-		}
-	}
-	for at, m := range from.Members() {
-		st := stats[m.Name]
-		growth := st.StoreBytes / int64(max(1, from.Held(at))) * gained[at]
-		growth += growth / 4 // Partitions differ in size, and clients keep writing.
-		refusesWrites := st.Lacks != "" && !st.CatchingUp
-		if gained[at] > 0 && (refusesWrites || lacksSpace(pool, m.Name, &st, growth)) {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
-// lacksSpace reports whether a store is known to have fewer bytes free, and cannot evict keys.
-func lacksSpace(pool *membership.View, name string, st *Stats, bytes int64) bool {
-	seen, _ := pool.Find(name)
-	return seen.Eviction == 0 && st.StoreSize > 0 && st.StoreFree < bytes
 }
 
 // Unwritable returns the nodes that have no space even for their own state, sorted.

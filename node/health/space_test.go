@@ -7,12 +7,11 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 func TestShortOfSpace(t *testing.T) {
 	t.Parallel()
-	tight := Stats{Work: Work{StoreBytes: 900}, StoreFree: 299, StoreSize: 1199}
+	tight := Stats{Bytes: 900, Work: Work{StoreBytes: 900}, StoreFree: 299, StoreSize: 1199}
 	for name, c := range map[string]struct {
 		members  int
 		stats    Stats
@@ -27,6 +26,9 @@ func TestShortOfSpace(t *testing.T) {
 		"it already refuses writes": {members: 4, stats: Stats{Lacks: "store full"}, short: true},
 	} {
 		v := sightOf(t, []uint64{1, 2, 3, 4, 5}[:c.members]...)
+		for other := range v.Stats {
+			v.Stats[other] = Stats{Bytes: 900, Work: Work{StoreBytes: 900}}
+		}
 		nodes := slices.Clone(v.Pool.Nodes())
 		nodes[1].Eviction = c.eviction
 		v.Pool, v.Stats["s2"] = membership.NewView(nodes), c.stats
@@ -58,28 +60,5 @@ func TestOutageBorrowsAdviceFromAFullStore(t *testing.T) {
 	v.Stats["s1"], v.Stats["s2"], v.Stats["s3"] = Stats{Lacks: "store full"}, Stats{Waits: "not confirmed"}, Stats{Waits: "not confirmed"}
 	if got := v.Problems()[0]; got.State != Down || !strings.HasPrefix(got.Do, "Give the store of s1 more space") {
 		t.Errorf("headline = %+v", got)
-	}
-}
-
-func TestGroupedChangesNeedMoreSpace(t *testing.T) {
-	t.Parallel()
-	v := sightOf(t, 1, 2, 3, 4, 5, 6, 7, 8, 9)
-	record := v.State.Ring.Record()
-	record.Layout = ring.Grouped
-	grouped, err := ring.New(record)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for free, want := range map[int64][]string{1500: {"s2"}, 20000: nil} {
-		v.Stats["s2"] = Stats{Work: Work{StoreBytes: 9000}, StoreFree: free, StoreSize: 9000 + free}
-		if got := ShortOfSpace(v.State.Ring, v.Pool, v.Stats); got != nil {
-			t.Errorf("%d bytes free: %v cannot take a scattered removal", free, got)
-		}
-		if got := ShortOfSpace(grouped, v.Pool, v.Stats); !slices.Equal(got, want) {
-			t.Errorf("%d bytes free: %v cannot take a grouped removal, want %v", free, got, want)
-		}
-		if got := Overfilled(v.State.Ring, grouped, v.Pool, v.Stats); !slices.Equal(got, want) {
-			t.Errorf("%d bytes free: %v cannot take the change of layout, want %v", free, got, want)
-		}
 	}
 }

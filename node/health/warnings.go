@@ -8,6 +8,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
 )
 
 // Process describes the parts of a node's process that can need attention apart from its data.
@@ -32,7 +34,7 @@ type Process struct {
 // The alerts in deploy/prometheus use the same thresholds.
 const (
 	expiryNotice  = 30 * 24 * time.Hour
-	minFreeShare  = 0.15
+	minFreeShare  = 1 - forecast.NearlyFull
 	refusalNotice = time.Hour
 )
 

@@ -80,6 +80,7 @@ func (k *Keeper) Answers() map[string]func(context.Context, json.RawMessage) (an
 		askPrepare:  answer(k.answerPrepare),
 		askAccept:   answer(k.answerAccept),
 		askChange:   answer(k.answerChange),
+		askRejected: answer(k.answerRejected),
 		askForce:    answer(k.answerExchange),
 	}
 }

@@ -18,7 +18,8 @@ import (
 // that only they have are lost, and the others begin a new generation of the cluster.
 //
 // The error is ErrNoRing, ErrNoMember, ErrMemberUp, ErrTooFew without force, ErrBusy if other
-// changes keep coming first, or that of ctx.
+// changes keep coming first, kv.ErrFull if the change does not fit, or that of ctx. A new generation
+// begins regardless of space, because nothing else ends the outage.
 func (k *Keeper) Forget(ctx context.Context, name string, force bool) error {
 	s := k.State()
 	if s == nil {
@@ -34,31 +35,18 @@ func (k *Keeper) Forget(ctx context.Context, name string, force bool) error {
 // forget is Forget at a member. An heir joins in the same change, see changeQuestion.
 func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force bool) error {
 	known := false
-	err := k.proposeUntil(ctx, func(s *State) (ring.Record, error) {
-		m, ok := find(s, name)
-		view := k.pool.View()
-		switch {
-		case !ok && known:
-			return ring.Record{}, errNothing // another has
-		case !ok:
-			return ring.Record{}, ErrNoMember
-		case k.isUp(view, m):
-			return ring.Record{}, fmt.Errorf("run thunderdb leave on it, or stop it and wait a few seconds: %w", ErrMemberUp)
+	err := k.proposeIfFits(ctx, func(s *State) (ring.Record, error) {
+		c, err := k.removal(s, name, heir != 0, force)
+		if errors.Is(err, ErrNoMember) && known {
+			return ring.Record{}, errNothing // Another member has removed it.
 		}
-		known = true
-		// A replacement starts copying at once, even if it needs another member to finish.
-		if heir == 0 && !k.newSurvey(s, view).removable(m.Storage) {
-			return ring.Record{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, k.missing(s, view))
-		}
-		joins, err := k.heir(ctx, s, heir)
 		if err != nil {
 			return ring.Record{}, err
 		}
-		c := change{join: joins, forget: []uint64{m.Storage}}
-		for other := range s.members() {
-			if force && !k.isUp(view, other) {
-				c.forget = append(c.forget, other.Storage)
-			}
+		known = true
+		c.join, err = k.heir(ctx, s, heir)
+		if err != nil {
+			return ring.Record{}, err
 		}
 		return next(s.Live, c)
 	})
@@ -69,6 +57,28 @@ func (k *Keeper) forget(ctx context.Context, name string, heir uint64, force boo
 		return fmt.Errorf("forget %s: %w", name, err)
 	}
 	return nil
+}
+
+// removal returns the change that removes a member that is down, or with force all such members.
+func (k *Keeper) removal(s *State, name string, replaced, force bool) (change, error) {
+	m, ok := find(s, name)
+	view := k.pool.View()
+	switch {
+	case !ok:
+		return change{}, ErrNoMember
+	case k.isUp(view, m):
+		return change{}, fmt.Errorf("run thunderdb leave on it, or stop it and wait a few seconds: %w", ErrMemberUp)
+	case replaced: // A replacement starts copying at once, even if it needs another member to finish.
+	case !k.newSurvey(s, view).removable(m.Storage):
+		return change{}, fmt.Errorf("%w: acknowledged writes could be lost without %s", ErrTooFew, k.missing(s, view))
+	}
+	c := change{forget: []uint64{m.Storage}}
+	for other := range s.members() {
+		if force && !k.isUp(view, other) {
+			c.forget = append(c.forget, other.Storage)
+		}
+	}
+	return c, nil
 }
 
 // missing names the members of live versions that are down or forgotten.
@@ -100,8 +110,9 @@ func (k *Keeper) BeforeShrinking(check func(context.Context) error) { k.mayShrin
 
 // postpones reports whether the check of BeforeShrinking rejects a change, and then restarts the
 // timers. It does not apply during a rebalance, which may be waiting for the removal.
-func (d *driver) postpones(ctx context.Context, s *State, c change) bool {
-	if d.mayShrink == nil || !s.Settled() || len(c.forget) == 0 || len(c.join) > 0 {
+func (d *driver) postpones(ctx context.Context, s *State, record *ring.Record) bool {
+	onlyRemoves := len(record.Members) < len(s.Ring.Members()) && len(s.newStores(record)) == 0
+	if d.mayShrink == nil || !s.Settled() || !onlyRemoves {
 		return false
 	}
 	err := d.mayShrink(ctx)

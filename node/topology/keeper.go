@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -32,20 +33,21 @@ type Keeper struct {
 	newRing func(ring.Record) (*ring.Ring, error)
 
 	states
-	deletion   deletion              // of who deletes entries, those of partitions that are about to come here included
-	proposing  *semaphore.Weighted   // of 1: of who proposes a record
-	met        Ballot                // the highest ballot that stood in its way; of who is proposing
-	heard      sync.Map              // by storage identity, the newest ring version that it has told of
-	syncing    atomic.Pointer[error] // how the last attempt to sync ended; see Hindrance
-	absent     atomic.Pointer[map[uint64]Absence]
-	verify     func(context.Context) error                             // see BeforeServing; may be nil
-	mayShrink  func(context.Context) error                             // see BeforeShrinking; may be nil
-	require    func(context.Context, feature.Level) error              // see RequireLevelWith; may be nil
-	overfilled func(ctx context.Context, from, to *ring.Ring) []string // see CheckSpaceWith; may be nil
-	damaged    func(partition int) bool                                // see CheckDamageWith; may be nil
-	leftovers  atomic.Int32                                            // a Leftovers
-	queue      atomic.Pointer[Queue]
-	listing    atomic.Pointer[listing] // of the seeds, while this node knows no cluster
+	deletion  deletion              // of who deletes entries, those of partitions that are about to come here included
+	proposing *semaphore.Weighted   // of 1: of who proposes a record
+	met       Ballot                // the highest ballot that stood in its way; of who is proposing
+	heard     sync.Map              // by storage identity, the newest ring version that it has told of
+	syncing   atomic.Pointer[error] // how the last attempt to sync ended; see Hindrance
+	absent    atomic.Pointer[map[uint64]Absence]
+	verify    func(context.Context) error                // see BeforeServing; may be nil
+	mayShrink func(context.Context) error                // see BeforeShrinking; may be nil
+	require   func(context.Context, feature.Level) error // see RequireLevelWith; may be nil
+	measure   func(context.Context) forecast.Stores      // see MeasureWith
+	damaged   func(partition int) bool                   // see CheckDamageWith; may be nil
+	leftovers atomic.Int32                               // a Leftovers
+	rejected  rejections
+	queue     atomic.Pointer[Queue]
+	listing   atomic.Pointer[listing] // of the seeds, while this node knows no cluster
 
 	poke       chan struct{}        // capacity 1: look again now
 	fatal      chan error           // capacity 1: what Run is to end with
@@ -68,6 +70,7 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 		proposing: semaphore.NewWeighted(1),
 		poke:      make(chan struct{}, 1),
 		fatal:     make(chan error, 1),
+		measure:   func(context.Context) forecast.Stores { return forecast.Stores{} },
 		left:      left,
 		markLeft:  sync.OnceFunc(func() { close(left) }),
 	}

@@ -64,7 +64,7 @@ func (k *Keeper) SetLayout(ctx context.Context, layout ring.Layout) error {
 	return k.request(ctx, k.maker(), changeQuestion{Layout: &layout})
 }
 
-// PlanLayout returns what SetLayout would do now. It has the same errors.
+// PlanLayout returns what SetLayout would do now. It has the same errors, but does not check the space.
 func (k *Keeper) PlanLayout(layout ring.Layout) (Plan, error) {
 	return k.planChange(func(s *State) (ring.Record, error) { return k.withLayout(s, layout) })
 }
@@ -84,38 +84,6 @@ func (k *Keeper) withLayout(s *State, layout ring.Layout) (ring.Record, error) {
 		return ring.Record{}, err
 	}
 	return next(s.Live, change{layout: &layout})
-}
-
-// CheckSpaceWith sets the function that returns the members without enough space for a change of
-// the ring. It is called before Run.
-func (k *Keeper) CheckSpaceWith(overfilled func(ctx context.Context, from, to *ring.Ring) []string) {
-	k.overfilled = overfilled
-}
-
-// sparingFullMembers returns a record in which the joining members are ungrouped, if their followers
-// lack the space for them. Otherwise a join, which is the remedy for full stores, could not complete.
-func (d *driver) sparingFullMembers(ctx context.Context, s *State, record ring.Record) (ring.Record, error) {
-	var joining []string
-	for _, m := range record.Members {
-		if s.Ring.Index(m.Name) < 0 {
-			joining = append(joining, m.Name)
-		}
-	}
-	// If every member holds everything, none can receive more.
-	mayGrow := 1 < s.Ring.Copies() && s.Ring.Copies() < len(s.Ring.Members())
-	if record.Layout != ring.Grouped || len(joining) == 0 || !mayGrow || d.overfilled == nil {
-		return record, nil
-	}
-	grouped, err := d.newRing(record)
-	if err != nil {
-		return ring.Record{}, err
-	}
-	if full := d.overfilled(ctx, s.Ring, grouped); len(full) > 0 {
-		d.logger.Warn("new members join ungrouped; once there is space, run: thunderdb layout grouped",
-			"joining", names(joining), "short_of_space", names(full))
-		record.Ungrouped = slices.Concat(record.Ungrouped, joining)
-	}
-	return record, nil
 }
 
 // pruneUngrouped drops the names that are no longer those of members.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -41,7 +42,7 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		if len(s.Ring.Members()) > 1 {
 			err = k.request(ctx, k.firstUp(), changeQuestion{Leave: k.cfg.Storage})
 		}
-		if errors.Is(err, ErrLastMember) || err != nil && ctx.Err() != nil {
+		if errors.Is(err, ErrLastMember) || errors.Is(err, kv.ErrFull) || err != nil && ctx.Err() != nil {
 			return k.stay(err, ctx.Err())
 		}
 		k.complain("cannot leave the cluster yet", err)

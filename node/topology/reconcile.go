@@ -35,7 +35,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	v := d.survey(s, view)
 	d.watchDown(s, v)
 	c := d.wants(s, v)
-	if c.empty() {
+	if c.empty() || d.rejected.defers(s, &c) {
 		d.wanted = time.Time{}
 		return
 	}
@@ -55,26 +55,41 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 		return
 	}
 	d.wanted = time.Now() // the next attempt is as far away
-	asked := len(c.join)
-	if c.join = d.answering(ctx, s, c.join); len(c.join) < asked { // who does not answer takes no place
-		c.forget = slices.DeleteFunc(c.forget, d.onlyReplaced)
-	}
-	if d.postpones(ctx, s, c) {
-		return
-	}
-	record, err := d.possible(s, c)
-	if err == nil {
-		record, err = d.sparingFullMembers(ctx, s, record)
-	}
-	if err == nil && record.Version > 0 {
-		err = d.propose(ctx, s, record)
-	}
+	err := d.proposeWanted(ctx, s, c)
 	if errors.Is(err, errOvertaken) {
 		d.contention.losses++
 		d.wanted = time.Now() // the delay must not overlap the lost attempt
 		return
 	}
 	d.complain("cannot change the topology yet", err)
+}
+
+// proposeWanted proposes as much of c as is possible and fits.
+func (d *driver) proposeWanted(ctx context.Context, s *State, c change) error {
+	notice := rejectionNotice{Version: s.Version(), Wanted: c.fingerprint(s)}
+	asked := len(c.join)
+	c.join = d.answering(ctx, s, c.join)
+	if len(c.join) < asked { // A node that does not answer replaces no member.
+		c.forget = slices.DeleteFunc(c.forget, d.onlyReplaced)
+	}
+	if c.empty() {
+		return nil
+	}
+	a := admission{driver: d, state: s, stores: d.measure(ctx)}
+	p, err := a.choose(c)
+	if err != nil {
+		return err
+	}
+	if p.record.Version == 0 || d.postpones(ctx, s, &p.record) {
+		notice.Rejections = a.rejected
+		d.publishRejections(ctx, notice)
+		return nil
+	}
+	if err := d.propose(ctx, s, p.record); err != nil {
+		return err
+	}
+	d.logRisks(&p)
+	return nil
 }
 
 // wants returns what the next record should do: take in nodes that are up, forget members

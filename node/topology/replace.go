@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -167,6 +168,8 @@ func (k *Keeper) takePlace(ctx context.Context, name string) {
 		case errors.Is(err, ErrNoMember), errors.Is(err, ErrMemberUp) && s.Self >= 0 && s.Settled():
 			k.logger.Warn("ignoring --replace: joining as an additional member", "member", name, "reason", err)
 			return
+		case errors.Is(err, kv.ErrFull):
+			k.complain("cannot replace "+name, err)
 		case !errors.Is(err, ErrMemberUp) && ctx.Err() == nil: // that one may have died just now
 			k.complain("cannot replace "+name, fmt.Errorf("%w; thunderdb forget %s --force removes it anyway, and may lose writes", err, name))
 		}

@@ -13,7 +13,7 @@ const MaxReplicas = 7
 
 // SetReplicas changes how many replicas each partition has, 1 to MaxReplicas. It returns when
 // that is decided; the replicas are made or given up after that. The error is ErrNoRing,
-// ErrBusy, ErrBlocked, ErrTooFew, or that of ctx.
+// ErrBusy, ErrBlocked, ErrTooFew, kv.ErrFull if the change does not fit, or that of ctx.
 func (k *Keeper) SetReplicas(ctx context.Context, replicas int) error {
 	if k.State() == nil {
 		return ErrNoRing
@@ -44,7 +44,7 @@ type Plan struct {
 	Made, Dropped int
 }
 
-// PlanReplicas returns what SetReplicas would do now. It has the same errors.
+// PlanReplicas returns what SetReplicas would do now. It has the same errors, but does not check the space.
 func (k *Keeper) PlanReplicas(replicas int) (Plan, error) {
 	return k.planChange(func(s *State) (ring.Record, error) { return k.withReplicas(s, replicas) })
 }

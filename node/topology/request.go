@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/churn"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -27,6 +28,8 @@ type changeQuestion struct {
 	Leave  uint64 `json:"leave,string"`     // who asks to go; 0: nobody
 	Forget string `json:"forget,omitempty"` // the name of the member to forget; "": none
 	Force  bool   `json:"force,omitempty"`
+	// CheckSpace refuses a change that does not fit. Older releases, which cannot override that, do not set it.
+	CheckSpace bool `json:"checkSpace,omitempty"`
 	// Heir is the storage identity of a new node that takes the place of the forgotten
 	// member; 0: none does.
 	Heir uint64 `json:"heir,string,omitempty"`
@@ -56,6 +59,7 @@ func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) er
 // askChange asks another member to make a change, and learns the result.
 func (k *Keeper) askChange(ctx context.Context, name string, in changeQuestion) error {
 	in.Knowledge = k.knowledge()
+	in.CheckSpace = !IgnoresSpace(ctx)
 	var out refusal
 	if err := k.ask(ctx, name, askChange, &in, &out); err != nil {
 		return fmt.Errorf("%s of %s: %w", askChange, name, err)
@@ -70,6 +74,9 @@ func (k *Keeper) answerChange(ctx context.Context, in *changeQuestion) (refusal,
 	if err := k.learn(ctx, &in.Knowledge); err != nil {
 		return refusal{}, err
 	}
+	if !in.CheckSpace {
+		ctx = IgnoreSpace(ctx)
+	}
 	return refuse(k.carryOut(ctx, in)), nil
 }
 
@@ -79,11 +86,11 @@ func (k *Keeper) carryOut(ctx context.Context, in *changeQuestion) error {
 	case in.Forget != "":
 		return k.forget(ctx, in.Forget, in.Heir, in.Force)
 	case in.Leave != 0:
-		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.without(s, in.Leave) })
+		return k.proposeIfFits(ctx, func(s *State) (ring.Record, error) { return k.without(s, in.Leave) })
 	case in.Layout != nil:
-		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.withLayout(s, *in.Layout) })
+		return k.proposeIfFits(ctx, func(s *State) (ring.Record, error) { return k.withLayout(s, *in.Layout) })
 	}
-	return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.withReplicas(s, in.Replicas) })
+	return k.proposeIfFits(ctx, func(s *State) (ring.Record, error) { return k.withReplicas(s, in.Replicas) })
 }
 
 // maker returns the member that makes what people ask this node for: itself if it is one,
@@ -139,7 +146,7 @@ func (k *Keeper) proposeUntil(ctx context.Context, build func(*State) (ring.Reco
 var refusals = map[string]error{
 	"member-up": ErrMemberUp, "no-member": ErrNoMember, "too-few": ErrTooFew,
 	"last-member": ErrLastMember, "busy": ErrBusy, "no-ring": ErrNoRing,
-	"blocked": ErrBlocked, "disabled": feature.ErrDisabled,
+	"blocked": ErrBlocked, "disabled": feature.ErrDisabled, "full": kv.ErrFull,
 }
 
 // refusal is an error as it travels. The zero value is none.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -25,14 +24,23 @@ type Admin struct {
 	self     *member.Self
 	stats    *monitor.Monitor
 	recovery *recovery.Manager
-	leave    chan struct{}
+	gauge    gauge
+	leave    chan leaveRequest
 }
 
+// leaveRequest asks Run to drain the node.
+type leaveRequest struct{ ignoreSpace bool }
+
 // New returns an Admin, and makes the keeper check the other members before it shrinks or grows the ring.
-func New(self *member.Self, stats *monitor.Monitor, recovery *recovery.Manager) *Admin {
-	a := &Admin{self, stats, recovery, make(chan struct{}, 1)}
+// With ignoreSpace, this node joins and changes its weight or zone even if that does not fit.
+func New(self *member.Self, stats *monitor.Monitor, recovery *recovery.Manager, ignoreSpace bool) *Admin {
+	a := &Admin{
+		self: self, stats: stats, recovery: recovery,
+		gauge: gauge{self: self, stats: stats, ignoreSpace: ignoreSpace},
+		leave: make(chan leaveRequest, 1),
+	}
 	self.Keeper.BeforeShrinking(a.checkRemoval)
-	self.Keeper.CheckSpaceWith(a.overfilled)
+	self.Keeper.MeasureWith(a.gauge.all)
 	return a
 }
 
@@ -41,10 +49,13 @@ func (a *Admin) Leave(ctx context.Context) error {
 	if kv.Late(ctx) {
 		return peer.Late(a.self.Name)
 	}
-	if err := a.self.Keeper.MayLeave(); err != nil {
+	if err := a.self.Keeper.CheckLeave(ctx); err != nil {
 		return a.explain(err)
 	}
-	sleep.Wake(a.leave)
+	select {
+	case a.leave <- leaveRequest{ignoreSpace: topology.IgnoresSpace(ctx)}:
+	default: // A request is already waiting.
+	}
 	return nil
 }
 
@@ -54,11 +65,18 @@ func (a *Admin) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-a.leave:
+		case request := <-a.leave:
+			a.drain(ctx, request)
 		}
-		if err := a.self.Keeper.Leave(ctx); err != nil && ctx.Err() == nil {
-			a.self.Logger.Warn("cannot leave the cluster; this node remains a member", "error", err)
-		}
+	}
+}
+
+func (a *Admin) drain(ctx context.Context, request leaveRequest) {
+	if request.ignoreSpace {
+		ctx = topology.IgnoreSpace(ctx)
+	}
+	if err := a.self.Keeper.Leave(ctx); err != nil && ctx.Err() == nil {
+		a.self.Logger.Warn("cannot leave the cluster; this node remains a member", "error", err)
 	}
 }
 
@@ -79,8 +97,8 @@ func (a *Admin) SetReplicas(ctx context.Context, replicas int) error {
 	return a.change(ctx, func() error { return a.self.Keeper.SetReplicas(ctx, replicas) })
 }
 
-// PlanLayout returns the effect of SetLayout, or the reason why that would be refused.
-func (a *Admin) PlanLayout(ctx context.Context, layout ring.Layout) (topology.Plan, error) {
+// PlanLayout returns the effect of SetLayout, or the reason why that would be refused. It does not check the space.
+func (a *Admin) PlanLayout(layout ring.Layout) (topology.Plan, error) {
 	s, err := a.self.State()
 	if err != nil {
 		return topology.Plan{}, err
@@ -92,29 +110,17 @@ func (a *Admin) PlanLayout(ctx context.Context, layout ring.Layout) (topology.Pl
 		}
 	}
 	plan, err := a.self.Keeper.PlanLayout(layout)
-	if err != nil || plan.Made == 0 {
-		return plan, a.explain(err)
-	}
-	if full := a.overfilled(ctx, s.Ring, plan.Ring); len(full) > 0 {
-		return topology.Plan{}, fmt.Errorf("%w: too little space on %s to hold the replicas of both layouts during the rebalance",
-			kv.ErrFull, strings.Join(full, ", "))
-	}
-	return plan, nil
+	return plan, a.explain(err)
 }
 
 // SetLayout changes the ring's layout.
 func (a *Admin) SetLayout(ctx context.Context, layout ring.Layout) error {
 	return a.change(ctx, func() error {
-		if _, err := a.PlanLayout(ctx, layout); err != nil {
+		if _, err := a.PlanLayout(layout); err != nil {
 			return err
 		}
 		return a.self.Keeper.SetLayout(ctx, layout)
 	})
-}
-
-// overfilled returns the members that lack the space for a rebalance.
-func (a *Admin) overfilled(ctx context.Context, from, to *ring.Ring) []string {
-	return health.Overfilled(from, to, a.self.Pool.View(), a.stats.All(ctx))
 }
 
 // change calls do unless this node was force-removed, and so could remove the others in turn.
@@ -135,12 +141,12 @@ func (a *Admin) explain(err error) error {
 	return err
 }
 
-// checkRemoval returns an error if the removal of a member would stall for lack of space, or for a damaged
+// checkRemoval returns an error if the removal of a member would stall on a store that is already full, or on a damaged
 // partition. The member could not rejoin until it completed.
 func (a *Admin) checkRemoval(ctx context.Context) error {
 	stats := a.stats.All(ctx)
 	r := a.self.Keeper.State().Ring
-	if short := health.ShortOfSpace(r, a.self.Pool.View(), stats); len(short) > 0 {
+	if short := health.Incomplete(r, stats); len(short) > 0 {
 		return fmt.Errorf("too little space for its replicas on %s", strings.Join(short, ", "))
 	}
 	for _, m := range r.Members() {

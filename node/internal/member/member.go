@@ -124,6 +124,11 @@ func (me *Self) notInRing(s *topology.State) error {
 	if s.Forgotten(me.ID) {
 		return fmt.Errorf("it was removed while it was down, and rejoins when the rebalance to ring %d is complete", s.Version())
 	}
+	for _, r := range me.Keeper.Rejections() {
+		if r.Member.Storage == me.ID {
+			return fmt.Errorf("cannot join for lack of space: %s; thunderdb status has advice", r.Shortage.Figures)
+		}
+	}
 	if down := downIn(s.Ring, health.UpIn(me.Pool.View())); len(down) > 0 {
 		return fmt.Errorf("not a member of ring %d yet: waiting for %s, down; run thunderdb status against a member for details", s.Version(), strings.Join(down, ", "))
 	}

@@ -1,0 +1,136 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// This file reports topology changes that do not fit, and zones that do not protect the data.
+
+// Space returns what a node's statistics say about its space. Where they leave doubt, it favors a change.
+func (st Stats) Space(seen *membership.Node) forecast.Store {
+	const largestHeadroom = 8 // Small stores have an eighth of their size, and large ones less.
+	uncompressed := sizing.Uncompressed(st.Keys+st.Tombstones, st.Bytes)
+	return forecast.Store{
+		Storage:      seen.Storage,
+		Free:         st.StoreFree,
+		Total:        st.StoreSize,
+		Headroom:     st.StoreSize / largestHeadroom,
+		Data:         min(st.StoreBytes, uncompressed),
+		Uncompressed: uncompressed,
+		Evicts:       seen.Eviction != 0,
+		MissesWrites: st.Lacks != "" && !st.CatchingUp,
+		Stopping:     st.Stopping,
+	}
+}
+
+// rejection returns the rejected change of a node, or nil.
+func (v *View) rejection(kind topology.RejectionKind, name string) *topology.Rejection {
+	for i := range v.Rejections {
+		if r := &v.Rejections[i]; r.Kind == kind && r.Member.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// rejectedJoins finds the nodes that cannot join for lack of space.
+func (v *View) rejectedJoins() (out []Problem) {
+	for _, r := range v.Rejections {
+		if r.Kind != topology.RejectedJoin {
+			continue
+		}
+		name := r.Member.Name
+		advice := moreSpace(r.Shortage.Nodes)
+		switch {
+		case !slices.Contains(r.Shortage.Nodes, name):
+			advice += ", or delete unneeded keys"
+		case r.Member.Weight > 1:
+			advice += fmt.Sprintf(", or restart %s with a lower --weight", name)
+		default:
+			advice += ", or add more nodes so that each holds less"
+		}
+		if v.State.Ring.Index(name) < 0 {
+			advice += ", or stop " + name
+		}
+		out = append(out, Problem{
+			State: Degraded, Node: name,
+			What: fmt.Sprintf("%s cannot join for lack of space: %s", name, r.Shortage.Figures),
+			Do:   fmt.Sprintf("%s. To join anyway, restart %s with --ignore-space.", advice, name),
+		})
+	}
+	return out
+}
+
+// rejectedSettings is the problem of members whose new weights or zones do not fit.
+func rejectedSettings(names []string, short *forecast.Shortage) Problem {
+	return Problem{
+		State: Degraded,
+		What:  fmt.Sprintf("the new --weight or --zone of %s does not fit: %s", list(names), short.Figures),
+		Do: fmt.Sprintf("%s, or restart %s with the previous settings, or change the other members too if that evens out the shares. "+
+			"To rebalance anyway, restart %s with --ignore-space.", moreSpace(short.Nodes), list(names), names[0]),
+	}
+}
+
+func moreSpace(names []string) string {
+	return fmt.Sprintf("Give the %s of %s more space", english.PluralWord(len(names), "store", ""), list(names))
+}
+
+// removalFits reports whether the other members can probably take over the replicas of one that is down.
+func (v *View) removalFits(m *ring.Member) bool {
+	const maxForecasts = 4 // Each builds a ring, which is slow in a large cluster.
+	if v.rejection(topology.RejectedRemoval, m.Name) != nil {
+		return false
+	}
+	current := v.State.Ring
+	if !v.State.Settled() || len(v.Down) > maxForecasts {
+		return true
+	}
+	if len(Incomplete(current, v.Stats)) > 0 {
+		return false
+	}
+	record := current.Record()
+	record.Members = slices.DeleteFunc(record.Members, func(other ring.Member) bool { return other.Name == m.Name })
+	record.Ungrouped = slices.DeleteFunc(record.Ungrouped, func(name string) bool { return name == m.Name })
+	next, err := ring.New(record)
+	if err != nil { // It is the only member.
+		return false
+	}
+	stores := forecast.Stores{}
+	for name, stats := range v.Stats {
+		seen, _ := v.Pool.Find(name)
+		stores[name] = stats.Space(&seen)
+	}
+	f := forecast.New(forecast.Rings{Read: current, Newest: current, Next: next}, stores)
+	return f.Shortage() == nil
+}
+
+// Incomplete returns the members that are missing writes, if the removal of a member of r would move replicas.
+// No member is removed automatically meanwhile.
+func Incomplete(r *ring.Ring, stats map[string]Stats) (names []string) {
+	if len(r.Members()) <= r.Copies() || r.Record().Cache {
+		return nil
+	}
+	for _, m := range r.Members() {
+		if stats[m.Name].Lacks != "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// zoneWarnings finds zones that are too few, badly uneven or misspelled.
+func (v *View) zoneWarnings() (out []Problem) {
+	for _, flaw := range forecast.ZoneFlaws(v.State.Ring) {
+		out = append(out, Problem{State: OK, Warning: "zone", What: flaw.What, Do: flaw.Do})
+	}
+	return out
+}

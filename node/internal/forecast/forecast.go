@@ -1,0 +1,247 @@
+// Package forecast estimates the result of a topology change: what each node receives, how full it gets, and which
+// failures the cluster then tolerates. Its functions are pure.
+//
+// A change fits unless a store is known to lack the space:
+//
+//  1. A member receives all of its new partitions before it deletes any, so its peak counts.
+//  2. A transfer leaves [headroom.ForClients] free. When the cluster grows, the old members may use that space and
+//     their headroom, because a join is the remedy for full stores.
+//  3. Stores on one file system share its free space.
+//  4. A store that evicts keys, has no known size or does not answer is never short of space.
+//  5. Nor is one that gets nothing beyond what a rebalance in progress already brings it.
+package forecast
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// Verdict says whether a node has the space for a change.
+type Verdict string
+
+// The verdicts, as the HTTP API reports them.
+const (
+	Fits    Verdict = "fits"
+	Tight   Verdict = "tight" // It fits, but not with a quarter more data.
+	Short   Verdict = "short"
+	Evicts  Verdict = "evicts"
+	Unknown Verdict = "unknown"
+)
+
+// Node is the effect of a change on one node. Sizes are estimates in bytes.
+type Node struct {
+	ring.Member
+	// HeldBefore and HeldAfter count the partitions that it is a replica of, and Gained the new ones.
+	HeldBefore, HeldAfter, Gained int
+	// Receives is the space that its new partitions take, and Frees that of the partitions that it drops.
+	Receives, Frees int64
+	// Needs is Receives for all nodes on its file system, and Available is the most that they may receive.
+	Needs, Available int64
+	// Used, Peak and Final are how much of Total is taken before, during and after the change. All are 0 if unknown.
+	Used, Peak, Final, Total int64
+	Verdict                  Verdict
+}
+
+// Forecast is the effect of a change.
+type Forecast struct {
+	// Nodes has the members of the new ring, and then those that leave.
+	Nodes []Node
+	// Before and After are the failures that the cluster tolerates with all members up.
+	Before, After Tolerance
+	// Warnings describes what is unwise about the result, other than a lack of space.
+	Warnings []string
+}
+
+// Rings is a change of the ring.
+type Rings struct {
+	// Read is the ring whose replicas have the data. Newest differs from it during a rebalance.
+	Read, Newest, Next *ring.Ring
+}
+
+// New forecasts a change.
+func New(rings Rings, stores Stores) Forecast {
+	f := Forecast{Nodes: transfers(rings, stores), Before: ToleranceOf(rings.Read), After: ToleranceOf(rings.Next)}
+	grows := len(rings.Next.Members()) > len(rings.Read.Members())
+	isCache := rings.Next.Record().Cache
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		store, _ := stores.of(n.Member)
+		store.Evicts = store.Evicts || isCache
+		n.fill(&store, sharingSpace(n, f.Nodes, stores))
+		n.Available = max(0, store.Free-headroom.ForClients(store.Total))
+		if grows && rings.Read.IndexOf(n.Storage) >= 0 {
+			n.Available = store.Free + store.Headroom
+		}
+		n.Verdict = n.verdict(&store, gains(n.Member, rings.Newest, rings.Next))
+	}
+	f.Warnings = f.warnings(rings.Next)
+	return f
+}
+
+// transfers returns the nodes of a change, with what they receive and drop.
+func transfers(rings Rings, stores Stores) []Node {
+	members := slices.Clone(rings.Next.Members())
+	for _, m := range rings.Read.Members() {
+		if rings.Next.Index(m.Name) < 0 {
+			members = append(members, m)
+		}
+	}
+	sizes := map[sizing.Medium][]float64{}
+	nodes := make([]Node, len(members))
+	for i, m := range members {
+		store, _ := stores.of(m)
+		if sizes[store.Medium] == nil {
+			sizes[store.Medium] = stores.partitionSizes(rings.Read, store.Medium)
+		}
+		nodes[i] = transfer(m, rings, sizes[store.Medium])
+		nodes[i].Receives = max(0, nodes[i].Receives-store.Received)
+	}
+	return nodes
+}
+
+func transfer(m ring.Member, rings Rings, sizes []float64) Node {
+	n := Node{Member: m}
+	before := rings.Read.IndexOf(m.Storage)
+	after := rings.Next.IndexOf(m.Storage)
+	var receives, frees float64
+	for p, size := range sizes {
+		held := rings.Read.Holds(p, before)
+		holds := rings.Next.Holds(p, after)
+		switch {
+		case held && holds:
+			n.HeldBefore++
+			n.HeldAfter++
+		case held:
+			n.HeldBefore++
+			frees += size
+		case holds:
+			n.HeldAfter++
+			n.Gained++
+			receives += size
+		}
+	}
+	n.Receives = int64(receives)
+	n.Frees = int64(frees)
+	return n
+}
+
+// gains reports whether a member holds any partition in one ring that it does not hold in an earlier one.
+func gains(m ring.Member, from, to *ring.Ring) bool {
+	before := from.IndexOf(m.Storage)
+	after := to.IndexOf(m.Storage)
+	for p := range to.Partitions() {
+		if to.Holds(p, after) && !from.Holds(p, before) {
+			return true
+		}
+	}
+	return false
+}
+
+// sharingSpace returns the nodes whose stores take from the same free space as that of n, including n.
+func sharingSpace(n *Node, all []Node, stores Stores) []*Node {
+	own, _ := stores.of(n.Member)
+	if own.Device == "" {
+		return []*Node{n}
+	}
+	var sharing []*Node
+	var data int64
+	for i := range all {
+		if store, _ := stores.of(all[i].Member); store.Device == own.Device {
+			sharing = append(sharing, &all[i])
+			data += store.Data
+		}
+	}
+	// Directories with quotas are on one device, but each counts only its own files as used.
+	if used := own.Total - own.Free; used < data*3/4 {
+		return []*Node{n}
+	}
+	return sharing
+}
+
+// fill sets how full the node's store gets.
+func (n *Node) fill(store *Store, sharing []*Node) {
+	var freed int64
+	for _, other := range sharing {
+		n.Needs += other.Receives
+		freed += other.Frees
+	}
+	if store.Total == 0 {
+		return
+	}
+	n.Total = store.Total
+	n.Used = store.Total - store.Free
+	n.Peak = n.Used + n.Needs
+	n.Final = max(0, n.Peak-freed)
+}
+
+func (n *Node) verdict(store *Store, gains bool) Verdict {
+	bounded := store.Total > 0
+	switch {
+	case !gains:
+		return Fits
+	case store.Evicts:
+		return Evicts
+	case bounded && n.Needs > n.Available:
+		return Short
+	case store.MissesWrites, bounded && n.Needs+n.Needs/4 > store.Free:
+		return Tight
+	case !bounded:
+		return Unknown
+	}
+	return Fits
+}
+
+// With returns the nodes that have one of the verdicts.
+func (f *Forecast) With(verdicts ...Verdict) []Node {
+	return slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool { return !slices.Contains(verdicts, n.Verdict) })
+}
+
+// Names returns the names of nodes.
+func Names(nodes []Node) []string {
+	names := make([]string, len(nodes))
+	for i := range nodes {
+		names[i] = nodes[i].Name
+	}
+	return names
+}
+
+// Shortage is the error for a change that does not fit. It matches [kv.ErrFull].
+type Shortage struct {
+	// Nodes names the nodes that lack space.
+	Nodes []string `json:"nodes"`
+	// Figures says what the first few of them need and have.
+	Figures string `json:"figures"`
+}
+
+func (s *Shortage) Error() string { return "the change does not fit: " + s.Figures }
+func (s *Shortage) Unwrap() error { return kv.ErrFull }
+
+// Shortage returns nil if the change fits.
+func (f *Forecast) Shortage() *Shortage {
+	const listed = 4
+	short := f.With(Short)
+	if len(short) == 0 {
+		return nil
+	}
+	var figures []string
+	for _, n := range short[:min(listed, len(short))] {
+		subject := n.Name
+		if n.Needs > n.Receives {
+			subject = "the shared disk of " + n.Name
+		}
+		figures = append(figures, fmt.Sprintf("%s would receive about %s and has space for %s",
+			subject, humanize.IBytes(uint64(n.Needs)), humanize.IBytes(uint64(n.Available))))
+	}
+	if len(short) > listed {
+		figures = append(figures, fmt.Sprintf("%d nodes lack space in all", len(short)))
+	}
+	return &Shortage{Nodes: Names(short), Figures: strings.Join(figures, "; ")}
+}

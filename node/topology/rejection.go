@@ -1,0 +1,155 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// A member that rejects a change for lack of space tells all nodes. So each can report it, and the other members do
+// not repeat the check. Rejections are not saved. They expire unless the next check renews them.
+
+const (
+	askRejected = "ring-rejected"
+	// recheckAfter is how long a rejected change waits for its next check.
+	recheckAfter = 5 * time.Second
+	rejectionAge = 3 * recheckAfter
+)
+
+// RejectionKind is the kind of change that was rejected.
+type RejectionKind string
+
+// The kinds of changes that the cluster starts itself.
+const (
+	RejectedJoin     RejectionKind = "join"
+	RejectedRemoval  RejectionKind = "removal"
+	RejectedSettings RejectionKind = "weight or zone"
+)
+
+// Rejection is a change that has not begun because it does not fit.
+type Rejection struct {
+	Kind RejectionKind `json:"kind"`
+	// Member is the node that would join, change or be removed.
+	Member   ring.Member       `json:"member"`
+	Shortage forecast.Shortage `json:"shortage"`
+
+	version  uint64 // of the ring that the change was to replace
+	received time.Time
+}
+
+func reject(kind RejectionKind, short *forecast.Shortage, members ...ring.Member) []Rejection {
+	out := make([]Rejection, len(members))
+	for i, m := range members {
+		out[i] = Rejection{Kind: kind, Member: m, Shortage: *short}
+	}
+	return out
+}
+
+// applies reports whether the rejected change is still wanted.
+func (r *Rejection) applies(view *membership.View) bool {
+	n, _ := view.Find(r.Member.Name)
+	if r.Kind == RejectedRemoval {
+		return !up(n) || n.Storage != r.Member.Storage
+	}
+	return up(n) && asMember(&n) == r.Member
+}
+
+// rejectionNotice is the message between nodes.
+type rejectionNotice struct {
+	Version    uint64      `json:"version"`
+	Rejections []Rejection `json:"rejections"`
+	// Wanted identifies the change of which nothing fits. It is "" for a requested change.
+	Wanted string `json:"wanted,omitempty"`
+}
+
+// fingerprint identifies a change that the cluster starts itself.
+func (c *change) fingerprint(s *State) string {
+	return fmt.Sprint(s.Version(), c.join, c.forget, c.alter)
+}
+
+// rejections holds the notices that a node has received. It is safe for concurrent use.
+type rejections struct {
+	mu      sync.Mutex // guards the fields below
+	known   []Rejection
+	wanted  string
+	checked time.Time // when wanted was rejected
+}
+
+func (rs *rejections) add(notice *rejectionNotice) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	now := time.Now()
+	for _, r := range notice.Rejections {
+		r.version = notice.Version
+		r.received = now
+		rs.known = slices.DeleteFunc(rs.known, func(old Rejection) bool {
+			return old.Member.Storage == r.Member.Storage || now.Sub(old.received) > rejectionAge
+		})
+		rs.known = append(rs.known, r)
+	}
+	if notice.Wanted != "" {
+		rs.wanted = notice.Wanted
+		rs.checked = now
+	}
+}
+
+// defers reports whether a change was rejected too recently to check it again.
+func (rs *rejections) defers(s *State, c *change) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return time.Since(rs.checked) < recheckAfter && rs.wanted == c.fingerprint(s)
+}
+
+// Rejections returns the joins, automatic removals, weights and zones that wait because they do not fit.
+func (k *Keeper) Rejections() []Rejection {
+	version := k.hardState().hi()
+	view := k.pool.View()
+	k.rejected.mu.Lock()
+	defer k.rejected.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(k.rejected.known), func(r Rejection) bool {
+		return r.version != version || time.Since(r.received) > rejectionAge || !r.applies(view)
+	})
+}
+
+// publishRejections logs a notice and sends it to all nodes that are up.
+func (k *Keeper) publishRejections(ctx context.Context, notice rejectionNotice) {
+	if len(notice.Rejections) == 0 {
+		return
+	}
+	k.rejected.add(&notice)
+	for _, r := range notice.Rejections {
+		k.logRejection(&r)
+	}
+	errs := each(ctx, k.pool.View().Nodes(), func(ctx context.Context, n membership.Node) error {
+		if n.Name == k.cfg.Name || !up(n) {
+			return nil
+		}
+		return k.ask(ctx, n.Name, askRejected, &notice, nil)
+	})
+	k.complain("cannot tell all nodes of a refused topology change", errors.Join(errs...))
+}
+
+func (k *Keeper) answerRejected(_ context.Context, notice *rejectionNotice) (struct{}, error) {
+	k.rejected.add(notice)
+	for _, r := range notice.Rejections {
+		if r.Member.Storage == k.cfg.Storage {
+			k.logRejection(&r)
+		}
+	}
+	return struct{}{}, nil
+}
+
+// logRejection logs a rejection at most once a minute.
+func (k *Keeper) logRejection(r *Rejection) {
+	if k.complaints.Allow(askRejected + r.Member.Name) {
+		k.logger.Warn("a topology change is refused for lack of space; thunderdb status has advice",
+			"change", string(r.Kind), "node", r.Member.Name, "reason", r.Shortage.Figures)
+	}
+}
