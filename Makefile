@@ -123,6 +123,7 @@ SOAK_LIMIT = -count 1 -timeout 55m
 soak-search: # new seeds of the searches
 	$(SIM) -test TestSearch -seed random -seeds 5000
 	$(SIM) -test TestSearchWithDamage -seed random -seeds 1000
+	$(SIM) -test TestSearchWithCancellations -seed random -seeds 1000
 	$(SIM) -test TestFormationSearch -seed random -seeds 2000
 
 soak-replay: # new seeds of all simulations, each run twice

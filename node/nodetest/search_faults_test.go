@@ -62,6 +62,8 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"leave":                 (*nemesis).leave,
 	"replicas":              (*nemesis).changeReplicas,
 	"layout":                (*nemesis).changeLayout,
+	cancelFault:             (*nemesis).cancelChange,
+	stuckFault:              (*nemesis).starveChange,
 	"wipe":                  (*nemesis).wipe,
 	"replacement":           (*nemesis).replace,
 }

@@ -119,7 +119,7 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 	t.Log(&plan)
 	o := prepareOperator(t, plan.options)
 	c := o.c
-	c.mayFill = slices.Contains(plan.faults, "full store") || plan.runs("eviction")
+	c.mayFill = slices.ContainsFunc(plan.faults, fillsStore) || plan.runs("eviction")
 	c.memory.Store(plan.workMemory)
 	c.event("%v", &plan)
 	probe := c.probeReadiness()
@@ -186,7 +186,7 @@ func (s *search) awaitAgreement() {
 // and full stores would renew them.
 func (s *search) awaitPromisesEnded(lastWrite time.Time) {
 	s.t.Helper()
-	if s.plan.outage < promiseLife || s.plan.usesExecutors() || slices.Contains(s.plan.faults, "full store") {
+	if s.plan.outage < promiseLife || s.plan.usesExecutors() || slices.ContainsFunc(s.plan.faults, fillsStore) {
 		return
 	}
 	s.awaitUntil(s.operator.acted.Add(recoveryTime), func() error {

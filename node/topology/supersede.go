@@ -72,19 +72,37 @@ func (d *driver) admitInstead(ctx context.Context, s *State, waiting []ring.Memb
 		return err
 	}
 	waiting = d.answering(ctx, s, waiting)
-	if len(waiting) == 0 {
-		return nil
+	// Only the new nodes have to fit. The members are better off with them in any case.
+	a := admission{driver: d, state: s, stores: d.measure(ctx)}
+	for len(waiting) > 0 {
+		p, err := d.forecastOf(s, withRescuers(record, waiting, s.Read), a.stores)
+		if err != nil {
+			return err
+		}
+		smallest, found := a.smallestJoiner(&p, change{join: waiting})
+		if !found {
+			return d.propose(ctx, s, p.record)
+		}
+		a.reject(RejectedJoin, p.Shortage(), smallest)
+		waiting = slices.DeleteFunc(waiting, func(m ring.Member) bool { return m == smallest })
 	}
-	for _, m := range waiting {
-		record.Members = append(record.Members, m)
-		// Space is short, so the members must not receive the new node's partitions. A node with the name
-		// of a forgotten member gets exactly the place of that member.
-		if record.Layout == ring.Grouped && s.Read.Index(m.Name) < 0 {
+	d.publishRejections(ctx, rejectionNotice{Version: s.Version(), Rejections: a.rejected})
+	return nil
+}
+
+// withRescuers returns a record with new members. They are ungrouped, so that the others need not receive their
+// partitions. The exception is a node with the name of a forgotten member, which gets exactly that member's place.
+func withRescuers(record ring.Record, joining []ring.Member, read *ring.Ring) ring.Record {
+	record.Members = slices.Concat(record.Members, joining)
+	sortMembers(record.Members)
+	record.Ungrouped = slices.Clone(record.Ungrouped)
+	for _, m := range joining {
+		wasGrouped := read.Index(m.Name) >= 0 && !slices.Contains(read.Record().Ungrouped, m.Name)
+		if record.Layout == ring.Grouped && !wasGrouped {
 			record.Ungrouped = append(record.Ungrouped, m.Name)
 		}
 	}
-	sortMembers(record.Members)
-	return d.propose(ctx, s, record)
+	return record
 }
 
 // reminder names the commands that the newest version has superseded.

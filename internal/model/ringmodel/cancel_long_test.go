@@ -10,7 +10,6 @@ func TestLargeSearchesWithCancellation(t *testing.T) {
 	for name, scenario := range map[string]Scenario{
 		"join":                    {Rings: []Ring{three, withD, three}},
 		"leave":                   {Rings: []Ring{four, withoutA, four}},
-		"stuck join, with reads":  {Rings: []Ring{three, withD, three}, Stuck: D, Reads: true},
 		"stuck join, with damage": {Rings: []Ring{three, withD, three}, Stuck: D, Damages: 1, MayBeDamaged: B},
 		"a replica is kept":       {Rings: []Ring{four, withoutA, {A | B | C | D, A | C | D, 0}}, Stuck: D},
 		"a join rescues a forget": {Rings: []Ring{four, forget[1], {B | C | D | E, B | C | E, A}}, Stuck: D},
