@@ -63,6 +63,9 @@ func (k *Keeper) Preview(ctx context.Context, in Intent) (forecast.Forecast, err
 func (k *Keeper) intended(s *State, in Intent) (ring.Record, error) {
 	switch {
 	case in.Leave:
+		if record, withdraws := k.withdrawal(s); withdraws {
+			return record, nil
+		}
 		return k.without(s, k.cfg.Storage)
 	case in.Replicas != 0:
 		return k.withReplicas(s, in.Replicas)

@@ -129,7 +129,7 @@ func (k *Keeper) logRisks(p *proposal) {
 // CheckLeave is [Keeper.MayLeave] with the space check, which fails with kv.ErrFull.
 func (k *Keeper) CheckLeave(ctx context.Context) error {
 	s := k.State()
-	if s == nil || s.Self < 0 || k.leaving.Load() {
+	if s == nil || s.Self < 0 || !s.Settled() || k.leaving.Load() { // No new transfer would begin.
 		return k.MayLeave()
 	}
 	record, err := k.without(s, k.cfg.Storage)

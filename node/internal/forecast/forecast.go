@@ -4,8 +4,7 @@
 // A change fits unless a store is known to lack the space:
 //
 //  1. A member receives all of its new partitions before it deletes any, so its peak counts.
-//  2. A transfer leaves [headroom.ForClients] free. When the cluster grows, the old members may use that space and
-//     their headroom, because a join is the remedy for full stores.
+//  2. Package allowance says how far a transfer may fill each store.
 //  3. Stores on one file system share its free space.
 //  4. A store that evicts keys, has no known size or does not answer is never short of space.
 //  5. Nor is one that gets nothing beyond what a rebalance in progress already brings it.
@@ -18,9 +17,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -69,17 +68,13 @@ type Rings struct {
 // New forecasts a change.
 func New(rings Rings, stores Stores) Forecast {
 	f := Forecast{Nodes: transfers(rings, stores), Before: ToleranceOf(rings.Read), After: ToleranceOf(rings.Next)}
-	grows := len(rings.Next.Members()) > len(rings.Read.Members())
 	isCache := rings.Next.Record().Cache
 	for i := range f.Nodes {
 		n := &f.Nodes[i]
 		store, _ := stores.of(n.Member)
 		store.Evicts = store.Evicts || isCache
 		n.fill(&store, sharingSpace(n, f.Nodes, stores))
-		n.Available = max(0, store.Free-headroom.ForClients(store.Total))
-		if grows && rings.Read.IndexOf(n.Storage) >= 0 {
-			n.Available = store.Free + store.Headroom
-		}
+		n.Available = store.available(allowance.Of(n.Storage, rings.Read, rings.Next))
 		n.Verdict = n.verdict(&store, gains(n.Member, rings.Newest, rings.Next))
 	}
 	f.Warnings = f.warnings(rings.Next)

@@ -1,7 +1,9 @@
 package forecast
 
 import (
+	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
+	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -89,6 +91,21 @@ func (s Stores) AllStopping() bool {
 		}
 	}
 	return len(s) > 0
+}
+
+// available returns how much a transfer may add to the store.
+func (s *Store) available(limit allowance.Allowance) int64 {
+	switch limit {
+	case allowance.Headroom:
+		return s.Free + s.Headroom
+	case allowance.WholeStore:
+		// A store of the same size must be able to replace a full one, despite errors in the estimate.
+		const tolerance = 20
+		return s.Free + s.Free/tolerance
+	default:
+		own := min(s.Total, s.Free+s.Data) // Other files may take most of a disk.
+		return max(0, s.Free-headroom.ForClients(own))
+	}
 }
 
 // share returns the fraction of the store's data that is in one of its partitions, of which it has held.
