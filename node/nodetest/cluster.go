@@ -122,6 +122,8 @@ type Cluster struct {
 	members map[string]bool // who is to be in the ring
 	boots   uint64
 	loads   uint64
+
+	machines sync.Map // It holds a machine for each name that has other settings than the defaults.
 }
 
 // New starts a cluster and waits until it is settled. It ends with the test,

@@ -98,8 +98,9 @@ func (c *Cluster) start(name string) (*life, error) {
 		store: &store{
 			name: name, trace: c.net.trace, disk: c.diskOf(name),
 			Store: memory, lasts: !c.opts.Forgetful, saveTime: &c.saveTime, syncs: c.opts.syncTime, nonBlocking: c.opts.nonBlocking,
-			fail:    func() error { return c.failing(name) },
-			hanging: func() *hang { return c.hanging(name) }, gone: make(chan struct{}),
+			capacity: func() int64 { return c.machineOf(name).capacity },
+			fail:     func() error { return c.failing(name) },
+			hanging:  func() *hang { return c.hanging(name) }, gone: make(chan struct{}),
 		},
 		done: make(chan struct{}),
 	}

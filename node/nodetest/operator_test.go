@@ -162,7 +162,7 @@ func (o *operator) unwell() []string {
 	return slices.DeleteFunc(o.c.Live(), func(name string) bool {
 		st := o.status(name)
 		warned := slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return p.Warning == "network" })
-		return st.State == health.OK && st.Settled && !warned
+		return st.State == health.OK && st.Settled && len(st.Pending) == 0 && !warned
 	})
 }
 
@@ -349,6 +349,7 @@ func (o *operator) startStopped(a advice) bool {
 func (o *operator) addSpace(names []string) bool {
 	for _, name := range names {
 		o.c.FailStore(name, nil)
+		o.resize(name, 0)
 	}
 	return len(names) > 0
 }

@@ -31,6 +31,7 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 		Name:           l.name,
 		Boot:           l.boot,
 		Ring:           topology.Config{Partitions: c.opts.Partitions, ReplaceAfter: c.opts.ReplaceAfter, ForgetAfter: c.opts.forgetAfter},
+		IgnoreSpace:    c.machineOf(l.name).ignoreSpace,
 		TransferRate:   c.opts.TransferRate,
 		RepairEvery:    c.opts.RepairEvery,
 		TombstoneGrace: c.opts.Grace,
@@ -49,9 +50,10 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 
 // facts is what a node says of itself when it starts.
 func (c *Cluster) facts(l *life) membership.NodeMeta {
+	m := c.machineOf(l.name)
 	return membership.NodeMeta{
 		Boot: l.boot, Peer: Addr(l.name), HTTP: "http." + l.name,
-		Founding: l.name == c.founder, Lasts: !c.opts.Forgetful, Weight: 1, Software: "nodetest",
+		Founding: l.name == c.founder, Lasts: !c.opts.Forgetful, Weight: max(1, m.weight), Zone: m.zone, Software: "nodetest",
 	}
 }
 
@@ -90,6 +92,8 @@ type store struct {
 	lasts bool
 	disk  *disk        // nil unless Options.damages is set
 	fail  func() error // see Cluster.FailStore
+
+	capacity func() int64 // see machine
 
 	hanging func() *hang  // see Cluster.Hang
 	gone    chan struct{} // closed by kill

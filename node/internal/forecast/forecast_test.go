@@ -194,7 +194,7 @@ func TestToleranceAndWarnings(t *testing.T) {
 		{2, "abc", Tolerance{}, []string{"no failure will be tolerated"}},
 		{3, "----", Tolerance{Nodes: 1}, nil},
 		{3, "abcbc", Tolerance{1, 1}, nil},
-		{3, "aabab", Tolerance{Nodes: 1}, []string{`if zone "a" (3 members) fails`}},
+		{3, "aabab", Tolerance{Nodes: 1}, []string{"in only 2 zones"}},
 		{3, "a--", Tolerance{Nodes: 1}, []string{"2 members without --zone"}},
 		{3, "aababB", Tolerance{1, 1}, []string{"differ only in case", `zone "B" (1 member) hold 3.0 times`}},
 		{5, "abcabc", Tolerance{2, 1}, nil},
