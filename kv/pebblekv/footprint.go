@@ -11,8 +11,8 @@ import (
 
 var _ sizing.Measurer = (*Store)(nil)
 
-// busyLogs is how many logs a store has at least while it receives a transfer.
-const busyLogs = 3
+// busyLogs is how many logs a store has while it receives a transfer.
+const busyLogs = 4
 
 // Footprint estimates the disk space of each partition, for the space check of topology changes. It reads no SSTable.
 func (s *Store) Footprint(ctx context.Context, held []int) (sizing.Footprint, error) {
@@ -27,23 +27,26 @@ func (s *Store) Footprint(ctx context.Context, held []int) (sizing.Footprint, er
 	reserved := min(int64(usage.AvailBytes), s.room.kept(forValue, usage))
 	out.Headroom = max(0, reserved-s.room.kept(forJoin, usage))
 	err = s.read(ctx, func(e *engine) (err error) {
-		out.Overhead = e.futureOverhead(usage)
+		out.Overhead = e.logGrowth(usage)
+		out.Reserve = e.reserveGrowth(usage)
 		out.Partitions, err = e.partitionSizes(held)
 		return err
 	})
 	return out, err
 }
 
-// futureOverhead returns by how much the logs and the reserve grow if the store fills the disk.
-func (e *engine) futureOverhead(usage vfs.DiskUsage) int64 {
+// logGrowth returns how much more space the logs take under load.
+func (e *engine) logGrowth(usage vfs.DiskUsage) int64 {
 	wal := e.db.Metrics().WAL
-	logs := busyLogs*e.memTableBytes(int64(usage.TotalBytes)) - int64(wal.PhysicalSize+wal.ObsoletePhysicalSize)
+	return max(0, busyLogs*e.memTableBytes(int64(usage.TotalBytes))-int64(wal.PhysicalSize+wal.ObsoletePhysicalSize))
+}
 
-	// A large store reserves a share of its data; see room.kept.
+// reserveGrowth returns how much larger the reserve is once the store has filled the disk; see room.kept.
+func (e *engine) reserveGrowth(usage vfs.DiskUsage) int64 {
 	stored := min(e.ledger.load().bytes, int64(usage.UsedBytes))
 	base := e.room.kept(forJoin, usage)
 	finalReserve := base + (stored+int64(usage.AvailBytes)-base)/(headroomShare+1)
-	return max(0, logs) + max(0, finalReserve-e.room.kept(forValue, usage))
+	return max(0, finalReserve-e.room.kept(forValue, usage))
 }
 
 // partitionSizes divides each SSTable among the held partitions that it spans. A large partition has

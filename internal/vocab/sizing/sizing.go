@@ -18,8 +18,10 @@ type Footprint struct {
 	Medium Medium
 	// Partitions is the space that each partition takes, without the store's fixed costs. It is nil if unknown.
 	Partitions []int64
-	// Overhead is the part of the free space that logs and reserves will take as the store fills.
+	// Overhead is how much its fixed costs, such as logs, can still grow when it is written to.
 	Overhead int64
+	// Reserve is the part of the free space that it will set aside as it fills.
+	Reserve int64
 	// Headroom is how much a join may write after the free space is used up; see package headroom.
 	Headroom int64
 	// Device is equal for stores on the same file system. It is "" if unknown.

@@ -73,8 +73,7 @@ func New(rings Rings, stores Stores) Forecast {
 		n := &f.Nodes[i]
 		store, _ := stores.of(n.Member)
 		store.Evicts = store.Evicts || isCache
-		n.fill(&store, sharingSpace(n, f.Nodes, stores))
-		n.Available = store.available(allowance.Of(n.Storage, rings.Read, rings.Next))
+		n.fill(&store, sharingSpace(n, f.Nodes, stores), allowance.Of(n.Storage, rings.Read, rings.Next))
 		n.Verdict = n.verdict(&store, gains(n.Member, rings.Newest, rings.Next))
 	}
 	f.Warnings = f.warnings(rings.Next)
@@ -161,8 +160,8 @@ func sharingSpace(n *Node, all []Node, stores Stores) []*Node {
 	return sharing
 }
 
-// fill sets how full the node's store gets.
-func (n *Node) fill(store *Store, sharing []*Node) {
+// fill sets how full the node's store gets, and how much it may receive.
+func (n *Node) fill(store *Store, sharing []*Node, limit allowance.Allowance) {
 	var freed int64
 	for _, other := range sharing {
 		n.Needs += other.Receives
@@ -171,9 +170,11 @@ func (n *Node) fill(store *Store, sharing []*Node) {
 	if store.Total == 0 {
 		return
 	}
+	overhead := min(store.Overhead, n.Receives)
+	n.Available = max(0, store.available(limit)-overhead)
 	n.Total = store.Total
 	n.Used = store.Total - store.Free
-	n.Peak = n.Used + n.Needs
+	n.Peak = n.Used + n.Needs + overhead
 	n.Final = max(0, n.Peak-freed)
 }
 

@@ -74,19 +74,21 @@ func TestVerdictsOfALeave(t *testing.T) {
 		change  func(*Store)
 		want    Verdict
 	}{
-		"plenty of space":       {percent: 200, want: Fits},
-		"too little":            {percent: 95, want: Short},
-		"nothing for clients":   {percent: 104, want: Short},
-		"headroom is for joins": {95, func(s *Store) { s.Headroom = allData }, Short},
-		"older release":         {95, func(s *Store) { s.Partitions = nil }, Short},
-		"eviction":              {95, func(s *Store) { s.Evicts = true }, Evicts},
-		"unknown size":          {95, func(s *Store) { s.Total = 0 }, Unknown},
-		"another store answers": {95, func(s *Store) { s.Storage = 99 }, Unknown},
-		"refusing writes":       {200, func(s *Store) { s.MissesWrites = true }, Tight},
-		"logs will grow":        {120, func(s *Store) { s.Refine(sizing.Footprint{Overhead: allData / 4}) }, Short},
-		"several Redis servers": {95, func(s *Store) { s.Refine(sizing.Footprint{Servers: 3}) }, Fits},
-		"quotas on one device":  {130, func(s *Store) { s.Device = "a" }, Fits},
-		"other files":           {130, func(s *Store) { s.Total += 3 * allData }, Fits},
+		"plenty of space":         {percent: 200, want: Fits},
+		"too little":              {percent: 95, want: Short},
+		"nothing for clients":     {percent: 104, want: Short},
+		"headroom is for joins":   {95, func(s *Store) { s.Headroom = allData }, Short},
+		"older release":           {95, func(s *Store) { s.Partitions = nil }, Short},
+		"eviction":                {95, func(s *Store) { s.Evicts = true }, Evicts},
+		"unknown size":            {95, func(s *Store) { s.Total = 0 }, Unknown},
+		"another store answers":   {95, func(s *Store) { s.Storage = 99 }, Unknown},
+		"refusing writes":         {200, func(s *Store) { s.MissesWrites = true }, Tight},
+		"logs will grow":          {120, func(s *Store) { s.Refine(sizing.Footprint{Overhead: allData / 4}) }, Short},
+		"logs grow with the data": {200, func(s *Store) { s.Overhead = 9 * allData }, Fits},
+		"the reserve will grow":   {120, func(s *Store) { s.Refine(sizing.Footprint{Reserve: allData / 4}) }, Short},
+		"several Redis servers":   {95, func(s *Store) { s.Refine(sizing.Footprint{Servers: 3}) }, Fits},
+		"quotas on one device":    {130, func(s *Store) { s.Device = "a" }, Fits},
+		"other files":             {130, func(s *Store) { s.Total += 3 * allData }, Fits},
 		"one shared disk": {130, func(s *Store) {
 			s.Total += 3 * allData
 			s.Device = "a"

@@ -23,6 +23,7 @@ type Store struct {
 	// These are as in [sizing.Footprint].
 	Medium   sizing.Medium `json:"medium,omitempty"`
 	Headroom int64         `json:"headroom,omitempty"`
+	Overhead int64         `json:"overhead,omitempty"`
 	Device   string        `json:"device,omitempty"`
 
 	// Storage is the storage ID. A report under a member's name can be that of a new, empty store.
@@ -41,11 +42,12 @@ type Store struct {
 func (s *Store) Refine(measured sizing.Footprint) {
 	s.Medium = measured.Medium
 	s.Headroom = measured.Headroom
+	s.Overhead = measured.Overhead
 	s.Device = measured.Device
 	servers := int64(max(1, measured.Servers))
-	overhead := min(measured.Overhead, s.Free)
-	s.Free = (s.Free - overhead) * servers
-	s.Total = (s.Total - overhead) * servers
+	reserve := min(measured.Reserve, s.Free)
+	s.Free = (s.Free - reserve) * servers
+	s.Total = (s.Total - reserve) * servers
 	if measured.Partitions == nil {
 		return
 	}
