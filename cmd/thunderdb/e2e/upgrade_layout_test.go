@@ -34,6 +34,9 @@ func TestLayoutChangesOnlyAfterTheUpgradeAndOnRequest(t *testing.T) {
 	if out, errs, code := nodes[0].try("layout", "grouped", "--yes"); code == 0 || !strings.Contains(errs, "upgrade n4") {
 		t.Fatalf("a change of layout beside an older member: exit code %d, %s%s", code, out, errs)
 	}
+	if out, errs, code := nodes[0].try("cancel"); code == 0 || !strings.Contains(errs, "upgrade n4") {
+		t.Fatalf("a cancellation beside an older member: exit code %d, %s%s", code, out, errs)
+	}
 
 	nodes[3].restartAs(binary)
 	awaitMembers(t, nodes, 4)
