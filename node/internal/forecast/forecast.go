@@ -229,15 +229,24 @@ func (f *Forecast) Shortage() *Shortage {
 	}
 	var figures []string
 	for _, n := range short[:min(listed, len(short))] {
-		subject := n.Name
-		if n.Needs > n.Receives {
-			subject = "the shared disk of " + n.Name
-		}
-		figures = append(figures, fmt.Sprintf("%s would receive about %s and has space for %s",
-			subject, humanize.IBytes(uint64(n.Needs)), humanize.IBytes(uint64(n.Available))))
+		figures = append(figures, n.figures())
 	}
 	if len(short) > listed {
 		figures = append(figures, fmt.Sprintf("%d nodes lack space in all", len(short)))
 	}
 	return &Shortage{Nodes: Names(short), Figures: strings.Join(figures, "; ")}
+}
+
+// figures says what a node that is short of space needs and has.
+func (n *Node) figures() string {
+	subject := n.Name
+	if n.Needs > n.Receives {
+		subject = "the shared disk of " + n.Name
+	}
+	needs := humanize.IBytes(uint64(n.Needs))
+	available := humanize.IBytes(uint64(n.Available))
+	if needs == available { // Rounding hides the difference.
+		available = humanize.IBytes(uint64(n.Needs-n.Available)) + " less"
+	}
+	return fmt.Sprintf("%s would receive about %s and has space for %s", subject, needs, available)
 }
