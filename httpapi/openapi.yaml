@@ -945,7 +945,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, size, version, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, size, slow, version, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}
@@ -1049,7 +1049,7 @@ components:
             type: object
             required: [kind, text]
             properties:
-              kind: {enum: [missing, store, slow_command, executor, memory, hot_key, large_key]}
+              kind: {enum: [slow_node, missing, store, slow_command, executor, memory, hot_key, large_key]}
               text: {type: string}
         nodes:
           type: array

@@ -92,17 +92,22 @@ type rank int
 
 const (
 	fit   rank = iota
+	slow       // much slower than its peers
 	unfit      // down, silent, partitioned, or its clock is too far ahead
 	tried      // it has failed this operation
 )
 
 // coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: this node if
-// here is set and it is a replica, and otherwise the first of the best rank. It returns -1 if all were tried.
+// here is set and it is a replica that is not slow, and otherwise the first of the best rank.
+// It returns -1 if all were tried.
 func (n *Node) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
 	replicas, members := s.Read.Replicas(p), s.Read.Members()
 	if here {
 		for _, at := range replicas {
-			if members[at].Storage == n.id && rankOf(at) != tried {
+			if members[at].Storage != n.id {
+				continue
+			}
+			if own := rankOf(at); own != slow && own != tried {
 				return at
 			}
 		}
@@ -119,19 +124,34 @@ func (n *Node) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at
 	return best
 }
 
-// rankOf returns fit or unfit.
+// rankOf returns fit, slow or unfit.
 func (n *Node) rankOf(m *ring.Member) rank {
 	if m.Storage == n.id {
-		if n.keeper.State().Confirmed && n.barred() == nil {
-			return fit
-		}
+		return n.ownRank()
+	}
+	client, err := n.peers.To(m)
+	if err != nil {
 		return unfit
 	}
 	now := time.Now()
-	if client, err := n.peers.To(m); err == nil && client.Silent(now) < replica.Silence && !client.Suspect(now) && !client.Ahead() && !client.CutOff() {
-		return fit
+	responds := client.Silent(now) < replica.Silence && !client.Suspect(now)
+	switch {
+	case !responds, client.Ahead(), client.CutOff():
+		return unfit
+	case client.Slow():
+		return slow
 	}
-	return unfit
+	return fit
+}
+
+func (n *Node) ownRank() rank {
+	switch {
+	case !n.keeper.State().Confirmed, n.barred() != nil:
+		return unfit
+	case n.Slow():
+		return slow
+	}
+	return fit
 }
 
 // barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.

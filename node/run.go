@@ -17,7 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
-// The limit of incoming peer connections. A node opens six for operations, plus those of its control calls.
+// The limit of incoming peer connections. A node opens six for operations and one for probes, plus those of its control calls.
 const (
 	minConns    = 512
 	connsOfNode = 16
@@ -30,7 +30,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"),
 		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
 		Hangs:  func() bool { return n.stall.Stalled() != nil },
-		CutOff: n.peers.CutOff, Receiving: n.transport.NoteReceiving,
+		CutOff: n.peers.CutOff, Directory: n.peers, Receiving: n.transport.NoteReceiving,
 		Conns: func() int { return max(minConns, connsOfNode*len(n.pool.View().Nodes())) },
 	}, n)
 	for question, answer := range n.keeper.Answers() {
@@ -63,6 +63,9 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	for _, run := range []func(context.Context) error{
 		n.keeper.Run, n.watchStore, n.watchStalls, n.upkeep.Run, n.admin.Run, n.healer.Run,
 		n.recovery.Run, n.seeder.Run, n.levels.Run, n.eviction.Run, n.flusher.Run, n.monitor.Run, n.space.Run, n.links.Run,
+		func(ctx context.Context) error {
+			return n.peers.WatchSpeed(ctx, n.stall.TypicalLatency, n.ownCopy.Distrust)
+		},
 		func(ctx context.Context) error { return n.clock.Run(ctx, n.keeper, n.peers, n.logger) },
 		func(ctx context.Context) error { return n.replica.Lacks.Watch(ctx, n.logger, n.monitor.Lacking) },
 		func(ctx context.Context) error { return n.replica.PurgeFlushed(ctx, n.logger) },

@@ -58,6 +58,10 @@ func (n *Node) StoreHangs() time.Duration {
 	return 0
 }
 
+// Slow reports whether other members do this node's work where they can, because it is much slower than
+// they are, or recently was. It remains a replica.
+func (n *Node) Slow() bool { return n.peers.Slowness() != nil }
+
 // ClockOffset returns how far this node's clock is ahead of the others': see
 // [clock.Clock.Offset].
 func (n *Node) ClockOffset() time.Duration { return n.clock.Offset() }

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/listing"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -71,6 +72,9 @@ func (s Substrate) Room() (free, total int64) { return s.n.Room() }
 
 // WriteLatency returns how long a durable write to the node's store has taken in the last seconds.
 func (s Substrate) WriteLatency() time.Duration { return s.n.stall.WriteLatency() }
+
+// Slowness returns the reason for [Node.Slow], or nil if the node is not slow.
+func (s Substrate) Slowness() *slowness.Verdict { return s.n.peers.Slowness() }
 
 // Cache returns the eviction controls of the node's store, or nil if it has no eviction policy.
 func (s Substrate) Cache() evict.Cache { return s.n.eviction.Cache }

@@ -123,6 +123,7 @@ func readiness(n *node.Node) *metrics {
 		gauge("thunderdb_store_hanging_seconds", "How long the store has been unresponsive; 0 if it responds."),
 		gauge("thunderdb_clock_offset_seconds", "Clock skew of this node relative to the majority; positive if it is ahead."),
 		gauge("thunderdb_clock_skew_seconds", "Largest difference between this node's clock and another member's, without the network delay."),
+		gauge("thunderdb_slow", "1 while other members do this node's work because it is, or recently was, much slower than they are; else 0."),
 	}, func() ([]float64, error) {
 		version := uint64(0)
 		if r := n.Ring(); r != nil {
@@ -130,7 +131,7 @@ func readiness(n *node.Node) *metrics {
 		}
 		return []float64{
 			float64(version), oneIf(n.Ready() == nil && n.Reaches() == nil), n.StoreHangs().Seconds(), n.ClockOffset().Seconds(),
-			n.ClockSkew().Seconds(),
+			n.ClockSkew().Seconds(), oneIf(n.Slow()),
 		}, nil
 	}}
 }

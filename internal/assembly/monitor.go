@@ -25,6 +25,7 @@ func (p *Process) newMonitor(transactions *txn.Layer) *top.Monitor {
 	m.Sources = top.Sources{
 		Transactions:  transactions.Stats,
 		WriteLatency:  p.Substrate.WriteLatency,
+		Slowness:      p.Substrate.Slowness,
 		Largest:       p.largeKeys.Largest,
 		Members:       p.memberNames,
 		Length:        largekeys.Lengths(p.Node),

@@ -13,6 +13,7 @@ func (p *Process) newSentinel() *sentinel.Sentinel {
 	cfg.Boot = p.cfg.Node.Boot
 	cfg.Members = p.sentinelMembers
 	cfg.Available = func() bool { return p.Node.Serves() == nil && !p.Node.Isolated() }
+	cfg.Slow = p.Node.Slow
 	s := sentinel.New(cfg)
 	s.Attach(p.Node)
 	return s

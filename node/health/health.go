@@ -78,6 +78,7 @@ func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
 		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).absences, (*View).fullStores, (*View).lacks,
+		(*View).slowMembers,
 		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)

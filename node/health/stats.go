@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 )
 
 // Stats is what a node holds, and how far it is with fetching what a change of the
@@ -53,6 +54,8 @@ type Stats struct {
 	Evicted int64 `json:"evicted,omitempty"`
 	// Network is what it has found wrong with its seeds and links, or nil.
 	Network *netdiag.Report `json:"network,omitempty"`
+	// Slow is why other members do its work, or nil.
+	Slow *slowness.Verdict `json:"slow,omitempty"`
 	Work
 	Process
 }

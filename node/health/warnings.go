@@ -55,6 +55,7 @@ func (v *View) Warnings() []Problem {
 		v.expiring(nodes, func(p Process) time.Time { return p.CertExpiry }, "the TLS certificate",
 			"Issue a new one with `thunderdb certs node` and replace the --tls-cert and --tls-key files; no restart is needed."),
 		v.futureTimestamps(nodes),
+		v.probations(nodes),
 		v.backupFailure(nodes),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/timeout"
@@ -167,6 +168,10 @@ func (t *session) serve(parent context.Context, deadline time.Time, c wireCall) 
 		}
 		return results
 	}
+	if isTimedProbe(t.lane, t.req.ops[c.lo:c.hi]) {
+		results[0].Entry.Value = t.server.cfg.Directory.speed.probeReply()
+		return results
+	}
 	room := t.room()
 	if c.room > room {
 		t.enlarge()
@@ -215,6 +220,11 @@ func (t *session) fits(size int) bool {
 // flush sends the reply frame that was built and begins another. After the
 // last one the peer may ask again.
 func (t *session) flush(last bool) error {
+	if len(t.out) >= transfer.Large {
+		uploads := &t.server.cfg.Directory.speed.uploads
+		uploads.begin()
+		defer uploads.end()
+	}
 	t.endReply(t.out, last)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -234,5 +244,8 @@ func (t *session) endReply(frame []byte, last bool) {
 	endReply(frame, cfg.Clock.Last(), cfg.Clock.Now(), last)
 	if cfg.CutOff != nil && t.level >= feature.CutOffReplies && cfg.CutOff() {
 		frame[lengthSize+replyHeader-1] |= replyCutOff
+	}
+	if t.level >= feature.SlowNodes && cfg.Directory.Slowness() != nil {
+		frame[lengthSize+replyHeader-1] |= replySlow
 	}
 }

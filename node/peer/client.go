@@ -39,6 +39,8 @@ type Client struct {
 	failed      atomic.Int64 // its age when a connection last failed
 	transferred atomic.Int64 // its age when a transfer last made progress; see progress.go
 	reports     cutOffReports
+	slow        atomic.Bool // what Slow returns
+	timing      probeTiming
 
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc

@@ -135,6 +135,8 @@ type ServerConfig struct {
 	Hangs func() bool
 	// CutOff is [Directory.CutOff], which every reply passes on; nil means false.
 	CutOff func() bool
+	// Directory, if set, is that of the same node. Replies pass on what it knows of the node's speed.
+	Directory *Directory
 	// Receiving, if set, is called every 100 ms while a large request arrives; see [Directory.Receiving].
 	Receiving func(peer string)
 	// Stall is how long a peer may take nothing of a reply before its
@@ -155,6 +157,9 @@ func (cfg ServerConfig) withDefaults() ServerConfig {
 	setDefault(&cfg.MaxFrame, defaultMaxFrame)
 	setDefault(&cfg.Stall, timelimit.Of(defaultStall))
 	setDefault(&cfg.Drain, defaultDrain)
+	if cfg.Directory == nil {
+		cfg.Directory = new(Directory) // It never finds the node slow.
+	}
 	if cfg.Conns == nil {
 		cfg.Conns = func() int { return defaultConns }
 	}

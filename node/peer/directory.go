@@ -26,6 +26,7 @@ type Directory struct {
 	// links is replaced whole whenever the pool changes: nobody locks to route.
 	links  atomic.Pointer[map[string]*link]
 	cutOff atomic.Bool
+	speed  ownSpeed
 }
 
 // link is the way to one node.
@@ -43,6 +44,7 @@ type link struct {
 func NewDirectory(cfg ClientConfig, pool Pool, changed func()) *Directory {
 	d := &Directory{cfg: cfg, pool: pool, changed: changed}
 	d.cfg.cutOff = &d.cutOff
+	d.speed.doubt = make(chan struct{}, 1)
 	d.links.Store(&map[string]*link{})
 	return d
 }
@@ -64,6 +66,7 @@ func (d *Directory) Run(ctx context.Context) error {
 			d.follow(d.pool.View().Nodes())
 		case <-tick.C:
 			d.setCutOff(reach.check(*d.links.Load(), time.Now()))
+			d.checkReplicaCalls(time.Now())
 		}
 	}
 }

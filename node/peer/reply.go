@@ -23,6 +23,7 @@ const (
 	replyLast    byte = 1 // the last frame that answers a request
 	replyGoodbye byte = 2
 	replyCutOff  byte = 4 // see cutoff.go; only to a peer that supports feature.CutOffReplies
+	replySlow    byte = 8 // see slow.go; only to a peer that supports feature.SlowNodes
 )
 
 // replyHeader is the size in bytes of what stands before the results.
@@ -46,6 +47,7 @@ type reply struct {
 	wall    int64 // Unix ms
 	last    bool
 	cutOff  bool
+	slow    bool
 	results []kv.Result
 }
 
@@ -161,8 +163,10 @@ func decodeReply(body []byte, rep *reply) error {
 	rep.results = rep.results[:0]
 	rep.clock, rep.wall = d.Uint64(), int64(d.Uint64())
 	flags := d.Byte()
-	d.known(flags, replyLast|replyCutOff)
-	rep.last, rep.cutOff = flags&replyLast != 0, flags&replyCutOff != 0
+	d.known(flags, replyLast|replyCutOff|replySlow)
+	rep.last = flags&replyLast != 0
+	rep.cutOff = flags&replyCutOff != 0
+	rep.slow = flags&replySlow != 0
 	for len(d.Rest) > 0 {
 		if len(rep.results) == maxFrameOps {
 			return errMalformed

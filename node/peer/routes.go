@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 )
 
 // errEnding is what a request meets that comes while the server ends.
@@ -178,6 +179,11 @@ func (s *Server) reply(w http.ResponseWriter, v any) {
 }
 
 func (s *Server) send(w http.ResponseWriter, media string, body []byte) {
+	if len(body) >= transfer.Large {
+		uploads := &s.cfg.Directory.speed.uploads
+		uploads.begin()
+		defer uploads.end()
+	}
 	// What was done meanwhile may have been stamped.
 	stamp(w.Header(), s.cfg.Clock)
 	w.Header().Set("Content-Type", media)

@@ -215,6 +215,7 @@ func (s *stream) receive() (last bool, err error) {
 	observe(s.lane.c.cfg.Clock, s.rep.clock, s.rep.wall)
 	s.lane.c.ahead.Store(isAhead(s.rep.wall, s.lane.c.cfg.Clock.Now()))
 	s.lane.c.reports.note(s.rep.cutOff, s.lane.c.age(s.heard))
+	s.lane.c.noteSlow(s.rep.slow)
 	if len(s.rep.results) == 0 && !s.rep.last { // the request may still be being written
 		return false, nil
 	}

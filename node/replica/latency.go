@@ -13,6 +13,8 @@ const latencyWindow = 5 * time.Second
 type recentSaves struct {
 	mu    sync.Mutex
 	saves []save
+	// last and previous are the durations of the two latest saves, however old they are.
+	last, previous time.Duration
 }
 
 type save struct{ began, ended time.Time }
@@ -23,6 +25,8 @@ func (r *recentSaves) add(began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.saves = append(slices.DeleteFunc(r.saves, save.old), save{began, time.Now()})
+	r.previous = r.last
+	r.last = time.Since(began)
 }
 
 // WriteLatency returns the mean duration of the last seconds' metadata saves, or 0 for a store that never
@@ -38,4 +42,14 @@ func (d *StallDetector) WriteLatency() time.Duration {
 		}
 	}
 	return max(sum/max(count, 1), (sum+d.Silent())/(count+1))
+}
+
+// TypicalLatency returns the median duration of the last two metadata saves and the one in progress. Unlike
+// WriteLatency, it ignores a single save that hangs.
+func (d *StallDetector) TypicalLatency() time.Duration {
+	d.recent.mu.Lock()
+	defer d.recent.mu.Unlock()
+	durations := []time.Duration{d.recent.previous, d.recent.last, d.Silent()}
+	slices.Sort(durations)
+	return durations[1]
 }

@@ -37,6 +37,8 @@ type Config struct {
 	Members func() []Member
 	// Available reports whether the node serves requests.
 	Available func() bool
+	// Slow, if set, reports whether the node is much slower than its peers.
+	Slow func() bool
 }
 
 // Sentinel is one node's part. It sends nothing until a client has used Sentinel on some node. It is safe
@@ -110,6 +112,7 @@ func (s *Sentinel) resign(ctx context.Context, l Listener) {
 // beat renews this node's heartbeat.
 func (s *Sentinel) beat(available bool) {
 	members := s.cfg.Members()
+	slow := s.cfg.Slow != nil && s.cfg.Slow()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -119,7 +122,7 @@ func (s *Sentinel) beat(available bool) {
 	s.checkMajority(now)
 	s.beats[s.self] = beat{
 		Boot: s.cfg.Boot, Seq: s.beats[s.self].Seq + 1, Addr: s.cfg.Addr, SentinelAddr: s.cfg.SentinelAddr,
-		Serving: available && s.isolatedAt.IsZero(), heard: now,
+		Serving: available && s.isolatedAt.IsZero(), Slow: slow, heard: now,
 	}
 	for _, name := range s.cfg.Names {
 		s.learn(name, now.UnixMilli())

@@ -20,6 +20,7 @@ import (
 //     Silence counts only if the observer has heard a majority throughout, because the fault may be its own.
 //  4. The higher epoch wins, and then the higher score.
 //  5. A slot is passive until a client asks for one of its names on any node.
+//  6. A slow node gets or keeps a slot only if all serving nodes are slow.
 const (
 	interval = 200 * time.Millisecond // between heartbeats
 	slots    = 64
@@ -35,6 +36,7 @@ type beat struct {
 	Seq     uint64 `json:"seq"`
 	Addr    string `json:"addr,omitempty"`
 	Serving bool   `json:"serving"`
+	Slow    bool   `json:"slow,omitempty"`
 	// SentinelAddr is constant for a Boot. Older releases drop it from the heartbeats that they relay.
 	SentinelAddr string `json:"sentinel,omitempty"`
 	// Age replaces heard in a message, so that clocks need not agree.
@@ -137,7 +139,7 @@ func (s *state) serves(node string, after time.Time) bool {
 	return b.Serving && b.Addr != "" && b.heard.After(after)
 }
 
-// reassign applies rule 3, and reports whether a slot has moved.
+// reassign applies rules 3 and 6, and reports whether a slot has moved.
 func (s *state) reassign(now time.Time) (moved bool) {
 	if s.majorityAt.IsZero() || s.wasPaused(now) {
 		return false
@@ -145,17 +147,39 @@ func (s *state) reassign(now time.Time) (moved bool) {
 	after := now.Add(-s.timeout())
 	silenceCounts := s.majorityAt.Before(after) && s.hearsMajority(now.Add(-s.timeout()/2))
 	for slot, a := range s.slots {
-		if a.Node != "" && !s.serves(a.Node, after) && (silenceCounts || s.beats[a.Node].heard.After(after)) {
+		if a.Node == "" {
+			continue
+		}
+		failed := !s.serves(a.Node, after) && (silenceCounts || s.beats[a.Node].heard.After(after))
+		if failed || s.hasFasterSuccessor(slot, now) {
 			moved = s.move(slot, now) || moved
 		}
 	}
 	return moved
 }
 
+// hasFasterSuccessor reports whether a slot's node is slow, and its successor is not.
+func (s *state) hasFasterSuccessor(slot int, now time.Time) bool {
+	if !s.beats[s.slots[slot].Node].Slow {
+		return false
+	}
+	next := s.successor(slot, now)
+	return next != "" && !s.beats[next].Slow
+}
+
+// prefers reports whether node a is a better choice for a slot than node b.
+func (s *state) prefers(slot int, a, b string) bool {
+	if s.beats[a].Slow != s.beats[b].Slow {
+		return s.beats[b].Slow
+	}
+	return score(slot, a) > score(slot, b)
+}
+
 // successor returns the best other node for a slot, or "".
 func (s *state) successor(slot int, now time.Time) (best string) {
 	for node := range s.beats {
-		if node != s.slots[slot].Node && s.serves(node, now.Add(-s.timeout())) && (best == "" || score(slot, node) > score(slot, best)) {
+		eligible := node != s.slots[slot].Node && s.serves(node, now.Add(-s.timeout()))
+		if eligible && (best == "" || s.prefers(slot, node, best)) {
 			best = node
 		}
 	}

@@ -29,6 +29,11 @@ func findings(t *client.Top, reports []*report, holders []holder) []client.Findi
 			all = append(all, client.Finding{Kind: kind, Text: fmt.Sprintf(format, args...)})
 		}
 	}
+	for _, r := range reports {
+		if r.Verdict != nil {
+			add("slow_node", "%s", r.Verdict.Describe(r.Node.Name))
+		}
+	}
 	for _, n := range t.Nodes {
 		if n.Missing {
 			add("missing", "%s did not report: it is down, stalled or runs an earlier release", n.Name)

@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 )
 
 const (
@@ -36,6 +37,7 @@ type Sources struct {
 	MemoryWaiters func() int // for the work pool
 	Clients       func() int
 	WriteLatency  func() time.Duration
+	Slowness      func() *slowness.Verdict
 	Largest       func(ctx context.Context, prefix []byte, limit int) (keys []client.LargeKey, scanned float64)
 	// Length returns the number of elements of a key for which Largest has none, or 0 if that is unknown.
 	Length func(ctx context.Context, key client.LargeKey) int64

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/process"
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -28,6 +29,7 @@ func (q *query) sees(key string) bool { return !q.NoKeys && strings.HasPrefix(ke
 type report struct {
 	Node    client.NodeLoad
 	Load    *health.Load           `json:",omitempty"`
+	Verdict *slowness.Verdict      `json:",omitempty"`
 	Hot     []client.HotKey        `json:",omitempty"`
 	Large   []client.LargeKey      `json:",omitempty"`
 	Slow    []client.SlowCommand   `json:",omitempty"`
@@ -56,6 +58,9 @@ func (m *Monitor) report(ctx context.Context, q *query) *report {
 	}
 	if m.WriteLatency != nil {
 		n.StoreWriteMillis = millis(m.WriteLatency())
+	}
+	if m.Slowness != nil {
+		r.Verdict = m.Slowness()
 	}
 	if m.Largest != nil && !q.NoKeys {
 		r.Large, n.Scanned = m.Largest(ctx, q.Prefix, q.Limit)

@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -136,6 +137,12 @@ func (n *attachedNode) Ring() *ring.Ring {
 		return s.Ring()
 	}
 	return nil
+}
+
+// Slow reports whether the node is much slower than its peers.
+func (n *attachedNode) Slow() bool {
+	s, ok := n.Substrate.(interface{ Slowness() *slowness.Verdict })
+	return ok && s.Slowness() != nil
 }
 
 // Evicting returns the node's store, or nil unless that may evict at the moment.

@@ -25,7 +25,7 @@ import (
 const (
 	// An executor with nothing to look after checks its epoch only in one of idleCheckEvery periods.
 	idleCheckEvery = 4
-	// handOverAfter is how long an executor stays on a node that does not coordinate the head.
+	// handOverAfter is how long an executor stays on a node that does not coordinate the head, unless that node is slow.
 	handOverAfter = 10 * time.Second
 )
 
@@ -305,9 +305,11 @@ func (e *executor) account() {
 
 // maintain does the work of each period.
 func (e *executor) maintain(ctx context.Context) error {
-	switch {
-	case e.at.preferred() && !e.unused():
+	switch preferred := e.at.preferred(); {
+	case preferred && !e.unused():
 		e.misplaced = time.Time{}
+	case !preferred && e.l.node.Slow():
+		return errHandOver
 	case e.misplaced.IsZero():
 		e.misplaced = time.Now()
 	case time.Since(e.misplaced) > handOverAfter:

@@ -79,6 +79,8 @@ const (
 	Journals Level = 2
 	// Layouts lets a ring's record name a layout.
 	Layouts Level = 3
+	// SlowNodes adds timed probes to the peer protocol, and lets a reply say that its sender is slow.
+	SlowNodes Level = 3
 )
 
 var (

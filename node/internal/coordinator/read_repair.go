@@ -115,13 +115,36 @@ func (c *Coordinator) runRepairRound(
 	return r
 }
 
-// findHolders returns the replicas that hold an entry. It asks all but the known holders.
+// findHolders returns the replicas that hold an entry. It asks all but the known holders, and slow
+// replicas only if the others show no write quorum.
 func (c *Coordinator) findHolders(
 	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, e *kv.Entry, known quorum.Mask,
 ) quorum.Mask {
+	slow := c.slowReplicas(plan)
+	known |= c.holdersAmong(ctx, s, plan, e, ^slow&^known)
+	if slow != 0 && !plan.Write.Reached(known) {
+		known |= c.holdersAmong(ctx, s, plan, e, slow&^known)
+	}
+	return known
+}
+
+// slowReplicas returns the replicas that are much slower than their peers.
+func (c *Coordinator) slowReplicas(plan *topology.ReplicaPlan) (slow quorum.Mask) {
+	for at, m := range plan.Members {
+		if c.Self.Slow(m) {
+			slow = slow.With(at)
+		}
+	}
+	return slow
+}
+
+// holdersAmong asks some replicas, and returns those that hold an entry.
+func (c *Coordinator) holdersAmong(
+	ctx context.Context, s *topology.State, plan *topology.ReplicaPlan, e *kv.Entry, asked quorum.Mask,
+) (holders quorum.Mask) {
 	holds := make([]bool, len(plan.Members))
 	inParallel(len(plan.Members), func(at int) func() {
-		if known.Has(at) || c.Transport.suspects(plan.Members[at]) {
+		if !asked.Has(at) || c.Transport.suspects(plan.Members[at]) {
 			return nil
 		}
 		return func() {
@@ -131,10 +154,10 @@ func (c *Coordinator) findHolders(
 	})
 	for at := range holds {
 		if holds[at] {
-			known = known.With(at)
+			holders = holders.With(at)
 		}
 	}
-	return known
+	return holders
 }
 
 // repairLacksSpace reports whether a read repair has failed because of full stores. They may have rejected

@@ -289,7 +289,7 @@ func (r *round) hint(h hint) {
 }
 
 // awaitContested waits until the round is decided. Meanwhile it abandons the contested operations that
-// would need a silent replica.
+// would need a silent or slow replica.
 func (r *round) awaitContested(ctx context.Context) {
 	tick := time.NewTicker(contestedPatience / 20)
 	defer tick.Stop()
@@ -313,7 +313,7 @@ func (r *round) abandonContested(now time.Time) {
 		if t.decided || !t.contested() {
 			continue
 		}
-		t.abandon(r.silent(i, now))
+		t.abandon(r.silent(i, now) | r.c.slowReplicas(t.plan))
 		if t.decided {
 			r.noteDecided()
 		}

@@ -126,15 +126,15 @@ func (t *Transport) lags(m *ring.Member) bool {
 	return err == nil && client.Silent(time.Now()) > hedgeAfter
 }
 
-// readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node first, and the
-// slow ones last. It also returns the errors of those that are down.
+// readOrder returns the indexes in plan.Members of the replicas that a read may ask: this node first, and last
+// those that lag at the moment, are slow, or are suspected. It also returns the errors of those that are down.
 func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order []int, down []error) {
 	order = make([]int, 0, len(plan.Members))
-	var slow []int
+	var lagging, slow, suspected []int
 	switch {
 	case plan.Self < 0 || !plan.Read.Of.Has(plan.Self):
 	case t.stall.Silent() > hedgeAfter:
-		slow = append(slow, plan.Self)
+		lagging = append(lagging, plan.Self)
 	default:
 		order = append(order, plan.Self)
 	}
@@ -146,13 +146,19 @@ func (t *Transport) readOrder(plan *topology.ReplicaPlan, now time.Time) (order 
 		switch {
 		case err != nil:
 			down = append(down, err)
-		case client.Silent(now) > hedgeAfter, client.Suspect(now):
+		case client.Suspect(now):
+			suspected = append(suspected, at)
+		case client.Slow():
 			slow = append(slow, at)
+		case client.Silent(now) > hedgeAfter:
+			lagging = append(lagging, at)
 		default:
 			order = append(order, at)
 		}
 	}
-	return append(order, slow...), down
+	order = append(order, lagging...)
+	order = append(order, slow...)
+	return append(order, suspected...), down
 }
 
 // NoteReceiving records that a request from another node has been arriving for a noticeable time.

@@ -19,8 +19,8 @@ import (
 const distrustPeriod = 5 * time.Second
 
 // OwnCopy tracks whether this node may have missed writes of the keys that it owns. That is the case after
-// its start, after a stall, and after members have come or gone, which may have coordinated in its place.
-// The zero value is ready to use.
+// its start, after a stall, after it was slow, and after members have come or gone, which may have
+// coordinated in its place. The zero value is ready to use.
 type OwnCopy struct {
 	until atomic.Pointer[time.Time] // It is the end of the distrust, or nil.
 	peers map[string]*peer.Client   // It has the clients by name, as NotePeers last saw them.

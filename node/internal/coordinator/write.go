@@ -200,13 +200,14 @@ func (c *Coordinator) currentEntries(ctx context.Context, s *topology.State, lin
 	if opkind.Of(&ops[0]) == opkind.Create { // With a stale local copy, it would overwrite a value unnoticed.
 		return c.readNewestOfAll(ctx, s, reads)
 	}
+	bypassed := c.Self.Peers.Slowness() != nil // Other replicas are coordinating this node's keys.
 	c.Replica.Recall(ctx, reads, current)
 	inParallel(len(reads), func(i int) func() {
 		verb := kv.Put
 		if links.anyFrom(firsts[i], isDelete) {
 			verb = kv.Delete
 		}
-		isTrusted := c.OwnCopy.trusted(s, c.Self.ID, s.Ring.Partition(reads[i].Key), verb)
+		isTrusted := !bypassed && c.OwnCopy.trusted(s, c.Self.ID, s.Ring.Partition(reads[i].Key), verb)
 		if isTrusted && answered(current[i].Err) && !c.announcesExpiry(&current[i].Entry) {
 			return nil
 		}

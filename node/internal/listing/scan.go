@@ -126,7 +126,8 @@ func (ls *Lister) scanQuorum(ctx context.Context, s *topology.State, ask peer.Sc
 	answers := make(chan answer, len(members))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	spared, running := spare(s.Read, ask.Partition, s.Read.IndexOf(ls.Self.ID)), 0
+	spared := spare(s.Read, ask.Partition, s.Read.IndexOf(ls.Self.ID), ls.Self.Slow)
+	running := 0
 	slots := make(chan struct{}, scansAtOnce)
 	begin := func(others bool) {
 		for i := range members {
@@ -221,11 +222,22 @@ func (h *scanAnswers) covered() place {
 }
 
 // spare returns the members that a majority of every partition from the given one on can do without. It never
-// spares self, and starts with the next member, so that different nodes spare different members.
-func spare(r *ring.Ring, from, self int) []bool {
-	spared := make([]bool, len(r.Members()))
-	for i := 1; i < len(spared); i++ {
-		one := (self + i + len(spared)) % len(spared)
+// spares self, and starts with the slow members. It continues with the member after self, so that different
+// nodes spare different members.
+func spare(r *ring.Ring, from, self int, isSlow func(*ring.Member) bool) []bool {
+	members := r.Members()
+	var slow, others []int
+	for i := 1; i <= len(members); i++ {
+		switch at := (self + i) % len(members); {
+		case at == self:
+		case isSlow(&members[at]):
+			slow = append(slow, at)
+		default:
+			others = append(others, at)
+		}
+	}
+	spared := make([]bool, len(members))
+	for _, one := range slices.Concat(slow, others) {
 		spared[one] = true
 		for p := from; p < r.Partitions() && spared[one]; p++ {
 			replicas := r.Replicas(p)

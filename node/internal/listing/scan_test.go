@@ -21,7 +21,7 @@ func TestSpare(t *testing.T) {
 		r := ringtest.New(t, 1, storages...)
 		byWhom := map[int]bool{}
 		for self := range members {
-			spared := spare(r, 0, self)
+			spared := spare(r, 0, self, func(*ring.Member) bool { return false })
 			count := 0
 			for at, is := range spared {
 				if is {

@@ -70,7 +70,11 @@ func (c Call[In, Out]) Broadcast(
 	if !ok {
 		deadline = time.Now().Add(me.Timeout)
 	}
+	awaited := map[uint64]bool{} // These members are worth a moment even if there are enough answers.
 	for _, m := range members {
+		if !me.Slow(&m) {
+			awaited[m.Storage] = true
+		}
 		me.Background.Go(func() {
 			ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 			defer cancel()
@@ -90,9 +94,14 @@ func (c Call[In, Out]) Broadcast(
 			case r.err != nil:
 				faults = append(faults, r.err.Error())
 			default:
-				if answers[r.from] = r.out; grace == nil && enough(answers) {
+				answers[r.from] = r.out
+				if grace == nil && enough(answers) {
 					grace = time.After(stragglerPatience)
 				}
+			}
+			delete(awaited, r.from)
+			if grace != nil && len(awaited) == 0 {
+				return answers, nil
 			}
 		case <-grace:
 			return answers, nil
@@ -100,10 +109,7 @@ func (c Call[In, Out]) Broadcast(
 			return nil, ctx.Err()
 		}
 	}
-	if grace == nil {
-		return nil, fmt.Errorf("%w: some partitions have no quorum: %s", peer.ErrUnavailable, strings.Join(faults, "; "))
-	}
-	return answers, nil
+	return nil, fmt.Errorf("%w: some partitions have no quorum: %s", peer.ErrUnavailable, strings.Join(faults, "; "))
 }
 
 // EveryQuorum reports whether the members that answered form a read quorum of every partition, and

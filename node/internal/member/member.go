@@ -59,6 +59,15 @@ func (me *Self) Cluster() string {
 // Up reports whether m is this node, or is up according to gossip.
 func (me *Self) Up(m *ring.Member) bool { return m.Storage == me.ID || !me.Peers.Away(m.Name) }
 
+// Slow reports whether a member, which may be this node, is known to be much slower than its peers.
+func (me *Self) Slow(m *ring.Member) bool {
+	if m.Storage == me.ID {
+		return me.Peers.Slowness() != nil
+	}
+	client, err := me.Peers.To(m)
+	return err == nil && client.Slow()
+}
+
 // CheckLevel is [upgrade.Negotiator.Check], but returns ErrNotReady while the cluster's level is unknown.
 func (me *Self) CheckLevel(level feature.Level, what string) error {
 	err := me.Levels.Check(level, what)

@@ -120,6 +120,7 @@ func (m *Monitor) Own() health.Stats {
 	}
 	out.Stopping = m.Self.Stopping.Load()
 	out.Future = m.Clock.Future()
+	out.Slow = m.Self.Peers.Slowness()
 	out.Stalls = m.stalls()
 	m.Annotate(&out)
 	out.Unchecked = m.Upkeep.Unchecked()

@@ -1,0 +1,120 @@
+package peer
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+)
+
+// A slow node answers often enough to escape the suspicion of suspect.go. It is handled like a node that is
+// cut off, so that there is one verdict on it, and not one for each observer:
+//
+//  1. Each node times its probes of a few members, and compares its delays with theirs (slow_probe.go).
+//  2. While it finds itself slow, each of its replies says so. Callers then prefer other nodes.
+//  3. Callers probe a slow peer every second, so they learn of its recovery without giving it work.
+
+// transferEffect is how long a transfer may still fill a link after its last progress.
+const transferEffect = 2 * time.Second
+
+// ownSpeed is what a node knows about its own speed. It is safe for concurrent use.
+type ownSpeed struct {
+	verdict atomic.Pointer[slowness.Verdict] // It is nil while the node is healthy.
+	delays  atomic.Pointer[slowness.Delays]  // It is nil before the first measurement.
+	doubt   chan struct{}                    // It is signalled when a call or a probe is late.
+	uploads uploads
+}
+
+// Slow reports whether the peer's last reply said that it is much slower than the other members.
+func (c *Client) Slow() bool { return c.slow.Load() }
+
+// noteSlow records what a reply says. It avoids the store, because all requests read the flag.
+func (c *Client) noteSlow(slow bool) {
+	if c.slow.Load() != slow {
+		c.slow.Store(slow)
+	}
+}
+
+// Slowness returns why this node asks the others to do its work, or nil if it does not. It is for package
+// node, and the caller must not change the result.
+func (d *Directory) Slowness() *slowness.Verdict { return d.speed.verdict.Load() }
+
+// WatchSpeed keeps [Directory.Slowness] current until ctx ends. storeLatency returns how long a small durable
+// write takes at present. recovered is called just before the node gets its work back.
+func (d *Directory) WatchSpeed(ctx context.Context, storeLatency func() time.Duration, recovered func()) error {
+	p := prober{d: d, storeLatency: storeLatency}
+	var tracker slowness.Tracker
+	for p.awaitRound(ctx) {
+		m := p.measure(time.Now())
+		d.speed.delays.Store(new(m.Delays()))
+		d.setVerdict(tracker.Update(time.Now(), &m), recovered)
+		p.sendProbes()
+	}
+	return nil
+}
+
+func (d *Directory) setVerdict(verdict *slowness.Verdict, recovered func()) {
+	log := loggerOr(d.cfg.Logger)
+	wasSlow := d.Slowness() != nil
+	switch {
+	case verdict != nil && !wasSlow:
+		log.Warn("this node is much slower than its peers, which take over its work", "reason", verdict.String())
+	case verdict == nil && wasSlow:
+		log.Info("this node is no longer slow, and takes its work back")
+		recovered()
+	}
+	d.speed.verdict.Store(verdict)
+}
+
+// checkReplicaCalls makes the probes more frequent if a replica that is not known to be slow keeps this
+// node waiting. Occasional packet loss shows in calls much sooner than in routine probes.
+func (d *Directory) checkReplicaCalls(now time.Time) {
+	for _, l := range *d.links.Load() {
+		lanes := l.lanes.all()
+		age := l.age(now)
+		waited := max(lanes[ReplicaReads].silent(age), lanes[ReplicaWrites].silent(age))
+		if waited > probeEvery && waited < suspectAfter && !l.Slow() {
+			sleep.Wake(d.speed.doubt)
+			return
+		}
+	}
+}
+
+// transferring reports whether a large transfer from or to this node may be filling its link.
+func (d *Directory) transferring(now time.Time) bool {
+	for _, l := range *d.links.Load() {
+		if now.Sub(l.LastTransfer()) < transferEffect {
+			return true
+		}
+	}
+	return d.speed.uploads.recent(now)
+}
+
+// uploads tracks the large replies that a node sends, which its clients know nothing about.
+type uploads struct {
+	mu     sync.Mutex // It guards the fields below.
+	active int
+	ended  time.Time
+}
+
+func (u *uploads) begin() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.active++
+}
+
+func (u *uploads) end() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.active--
+	u.ended = time.Now()
+}
+
+func (u *uploads) recent(now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.active > 0 || now.Sub(u.ended) < transferEffect
+}

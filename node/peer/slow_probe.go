@@ -1,0 +1,221 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// This file takes the measurements for slow.go. A timed probe has a connection of its own on the lane of
+// messages, so it waits for no other call. Its reply carries the peer's own delays.
+const (
+	timedProbeChannel = 1
+	timedProbeKey     = "delays"
+	// comparedPeers is how many members a node compares itself with, whatever the size of the cluster.
+	comparedPeers = 3
+	// routineProbeEvery is the interval between rounds of probes while nothing is late.
+	routineProbeEvery = time.Second
+	// doubtFor is how long rounds follow each other within probeEvery after something was late.
+	doubtFor = 3 * time.Second
+)
+
+// prober measures a node's delays in rounds. One goroutine uses it.
+type prober struct {
+	d            *Directory
+	storeLatency func() time.Duration
+
+	cpu, store slowness.Series
+	compared   []*Client
+	doubted    time.Time // It is when something was last late.
+}
+
+// awaitRound waits for the next round, and records how late that begins. It returns false if ctx has ended.
+func (p *prober) awaitRound(ctx context.Context) bool {
+	pause := rand.N(probeEvery) // A fixed interval could keep step with the period of a CPU quota.
+	var doubt <-chan struct{}
+	if time.Since(p.doubted) > doubtFor {
+		pause += routineProbeEvery
+		doubt = p.d.speed.doubt
+	}
+	due := time.Now().Add(pause)
+	select {
+	case <-ctx.Done():
+		return false
+	case <-doubt:
+		p.doubted = time.Now()
+	case <-time.After(pause):
+	}
+
+	now := time.Now()
+	delay := max(0, now.Sub(due))
+	late := slowness.IsLate(delay)
+	p.cpu.Add(now, delay, late)
+	if p.takeDoubt() || late {
+		p.doubted = now
+	}
+	return true
+}
+
+// takeDoubt reports whether a call or a probe was late since the last round.
+func (p *prober) takeDoubt() bool {
+	select {
+	case <-p.d.speed.doubt:
+		return true
+	default:
+		return false
+	}
+}
+
+// measure samples the store, and returns the measurements of the window that ends now.
+func (p *prober) measure(now time.Time) slowness.Measurements {
+	latency := p.storeLatency()
+	p.store.Add(now, latency, slowness.IsLate(latency))
+	p.compared = p.d.nextMembers()
+	m := slowness.Measurements{CPU: p.cpu.Summary(now), Store: p.store.Summary(now)}
+	for _, c := range p.compared {
+		c.timing.addTo(&m, now)
+	}
+	return m
+}
+
+// nextMembers returns the members that are up and follow this node in the circular order of names. It returns
+// none during a rolling upgrade: older nodes would ignore a verdict, and move executors back to the slow node.
+func (d *Directory) nextMembers() []*Client {
+	self := d.cfg.Self.withDefaults()
+	if self.Levels().Enabled < feature.SlowNodes {
+		return nil
+	}
+	var members []*Client
+	for _, l := range *d.links.Load() {
+		if l.member && !l.down {
+			members = append(members, l.Client)
+		}
+	}
+	slices.SortFunc(members, func(a, b *Client) int { return cmp.Compare(a.name, b.name) })
+	next := max(0, slices.IndexFunc(members, func(c *Client) bool { return c.name > self.Name }))
+	return slices.Concat(members[next:], members[:next])[:min(len(members), comparedPeers)]
+}
+
+// sendProbes probes the compared members, and all that are slow.
+func (p *prober) sendProbes() {
+	var out Fanout
+	for _, c := range p.d.Clients() {
+		switch {
+		case slices.Contains(p.compared, c):
+			p.d.addTimedProbe(&out, c, 0)
+		case c.Slow():
+			p.d.addTimedProbe(&out, c, routineProbeEvery)
+		}
+	}
+	out.Send()
+}
+
+// addTimedProbe adds a probe to out, unless the peer's last one is in flight or more recent than minInterval.
+func (d *Directory) addTimedProbe(out *Fanout, c *Client, minInterval time.Duration) {
+	now := time.Now()
+	if !c.timing.begin(now, minInterval) {
+		return
+	}
+	call := &Call{
+		Lane:    Messages,
+		Channel: timedProbeChannel,
+		Ops:     []kv.Op{{Verb: kv.Get, Entry: kv.Entry{Key: []byte(timedProbeKey)}}},
+		Results: make([]kv.Result, 1),
+	}
+	done := func(err error) {
+		defer c.timing.end()
+		if err == nil { // A peer that does not answer is left to suspect.go and cutoff.go.
+			d.receiveTimedProbe(c, call.Results[0].Entry.Value)
+		}
+	}
+	if err := out.Add(c, call, now.Add(c.cfg.Stall), done); err != nil {
+		done(err)
+	}
+}
+
+// receiveTimedProbe records the reply to a peer's probe.
+func (d *Directory) receiveTimedProbe(c *Client, reply []byte) {
+	var reported slowness.Delays
+	if err := json.Unmarshal(reply, &reported); err != nil {
+		return // The peer has refused the probe, or has measured nothing yet.
+	}
+	now := time.Now()
+	excused := d.Slowness() == nil && d.transferring(now) // A transfer neither causes a verdict nor ends one.
+	if late := c.timing.record(now, reported, excused); late && !c.Slow() {
+		sleep.Wake(d.speed.doubt)
+	}
+}
+
+func isTimedProbe(lane Lane, ops []kv.Op) bool {
+	return lane == Messages && len(ops) == 1 && ops[0].Verb == kv.Get && string(ops[0].Key) == timedProbeKey
+}
+
+// probeReply returns the value that answers a timed probe.
+func (s *ownSpeed) probeReply() []byte {
+	delays := s.delays.Load()
+	if delays == nil {
+		return nil
+	}
+	reply, _ := json.Marshal(delays) // It has only numbers.
+	return reply
+}
+
+// probeTiming holds the results of one peer's timed probes. It is safe for concurrent use.
+type probeTiming struct {
+	mu       sync.Mutex // It guards the fields below.
+	inFlight bool
+	sent     time.Time
+	answered time.Time
+	reported slowness.Delays
+	baseline slowness.Baseline
+	delays   slowness.Series
+}
+
+// begin reports whether a probe may be sent now. If so, the caller must call end.
+func (t *probeTiming) begin(now time.Time, minInterval time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.inFlight || now.Sub(t.sent) < minInterval {
+		return false
+	}
+	t.inFlight = true
+	t.sent = now
+	return true
+}
+
+func (t *probeTiming) end() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.inFlight = false
+}
+
+// record takes the reply to the probe in flight, and reports whether it counts as late.
+func (t *probeTiming) record(now time.Time, reported slowness.Delays, excused bool) (late bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delay := t.baseline.Delay(now, now.Sub(t.sent))
+	late = slowness.IsLate(delay) && !excused
+	t.delays.Add(now, delay, late)
+	t.answered = now
+	t.reported = reported
+	return late
+}
+
+// addTo adds the link and the peer's delays to m, if the peer has answered recently.
+func (t *probeTiming) addTo(m *slowness.Measurements, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now.Sub(t.answered) < slowness.Window/2 {
+		m.Links = append(m.Links, t.delays.Summary(now))
+		m.Peers = append(m.Peers, t.reported)
+	}
+}
