@@ -30,6 +30,8 @@ type Promises struct {
 	saved  uint64     // number when the list was saved
 	listed bool       // the saved list may hold promises
 	paged  bool       // so may the pages; see compat.go
+
+	saveTime time.Duration // how long the last ceiling took to save; also guarded by saving
 }
 
 // promise is a version, and when it was promised. Under is what was promised

@@ -17,6 +17,10 @@ const (
 	// ceilingStep is how far a new ceiling is above the ballot that needs it. A larger step saves
 	// fsyncs, but a restarted replica then refuses more of the writes that it has missed.
 	ceilingStep = 250 * time.Millisecond
+	// On a slow store the step lasts for savesPerStep saves, up to maxCeilingStep. Otherwise a new ceiling
+	// would be outdated once it is saved, and every prepare would wait for a save.
+	savesPerStep   = 5
+	maxCeilingStep = 1500 * time.Millisecond
 )
 
 // savedPromise is a promise in the list.
@@ -65,10 +69,13 @@ func (p *Promises) save(ctx context.Context, covered uint64, single bool) error 
 	p.saving.Lock()
 	defer p.saving.Unlock()
 	if covered > 0 && covered >= p.ceiling.Load() {
-		ceiling := covered + kv.Reading(ceilingStep.Milliseconds())
+		step := min(max(ceilingStep, savesPerStep*p.saveTime), maxCeilingStep)
+		ceiling := covered + kv.Reading(step.Milliseconds())
+		began := time.Now()
 		if err := kv.SaveJSON(ctx, p.meta, ceilingName, "the promise ceiling", ceiling); err != nil {
 			return err
 		}
+		p.saveTime = time.Since(began)
 		if invariant.Enabled {
 			invariant.OnlyRises("the promise ceiling", p.ceiling.Load(), ceiling)
 		}
