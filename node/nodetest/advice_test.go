@@ -33,6 +33,7 @@ func TestStatusAdviceLeadsToOK(t *testing.T) {
 		})
 	}
 	runNetworkFaults(t)
+	runSlowFaults(t)
 	// Each fault also strikes alone, on a minority and on a majority, and must not leave the status OK.
 	for _, fault := range nodeFaults {
 		for _, victims := range [][]string{{"n3"}, {"n2", "n3"}} {

@@ -33,6 +33,8 @@ type operator struct {
 	forced   bool            // whether a command was run that may lose writes
 	removed  bool            // whether a node has exited because it was removed while it was unreachable
 	acted    time.Time       // when advice was last followed
+
+	slowed map[slowPart]func() // ends each fault of slowDown
 }
 
 // The defaults of --forget-after and --replace-after, shortened.
@@ -279,6 +281,7 @@ var remedies = []struct {
 	{regexp.MustCompile(`Allow TCP from (` + nodeList + ` to n\d+)`), (*operator).allowConnections},
 	{regexp.MustCompile(`Lower the MTU .* the link of (n\d+)`), (*operator).lowerMTU},
 	{regexp.MustCompile(`(Allow UDP|Set --join to that node's --gossip)`), (*operator).fixGossip},
+	{regexp.MustCompile(`Check the ((?:disk or storage server|network) of n\d+).*(?:do its work|wait for it)`), (*operator).checkSlowPart},
 	{regexp.MustCompile(`\b[Ss]tart (it|` + nodeList + `)`), (*operator).startStopped},
 	{regexp.MustCompile(`(Check that the nodes in --join are running|Start its members|Start them with this node in their --join)`), func(o *operator, _ advice) bool {
 		return o.startStopped(advice{match: strings.Join(slices.Sorted(maps.Keys(o.stopped)), " ")})

@@ -56,6 +56,7 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"full store":            (*nemesis).fillStore,
 	"hanging store":         (*nemesis).hangStore,
 	"slow metadata":         (*nemesis).slowMetadata,
+	slowNodeFault:           (*nemesis).slowNode,
 	damageFault:             (*nemesis).damagePartitions,
 	"clock skew":            (*nemesis).skewClock,
 	"join":                  (*nemesis).join,

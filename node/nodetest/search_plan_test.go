@@ -109,7 +109,7 @@ func (p *searchPlan) runs(workload string) bool { return slices.Contains(p.workl
 
 // storesMayWait reports whether any call of a store can take time.
 func (p *searchPlan) storesMayWait() bool {
-	slow := p.options.syncTime > 0 || p.saveTime > 0
+	slow := p.options.syncTime > 0 || p.saveTime > 0 || slices.Contains(p.faults, slowNodeFault)
 	return slow || slices.Contains(p.faults, "hanging store") || slices.Contains(p.faults, "slow metadata")
 }
 

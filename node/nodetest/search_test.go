@@ -52,13 +52,14 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 	var workloads []workload
 	Bubble(t, func(t *testing.T) {
 		s := newSearch(t, draw(NextSeed(t)))
+		faults := newNemesis(s)
+		faults.slowNodeBeforeLoad()
 		for _, name := range s.plan.workloads {
 			w := searchWorkloads[name](s)
 			defer w.stop()
 			workloads = append(workloads, w)
 		}
 		s.saveTime.Store(int64(s.plan.saveTime))
-		faults := newNemesis(s)
 		faults.run(s.plan.duration)
 
 		s.event("the load stops")

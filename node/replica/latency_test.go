@@ -64,3 +64,23 @@ func TestWriteLatency(t *testing.T) {
 		wantAfter(8*time.Second, 8*time.Second, "saves fail")
 	})
 }
+
+func TestTypicalLatencyIgnoresOneSlowSave(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := new(slowStore)
+		d := NewStallDetector(store, func() {}, new(sync.WaitGroup))
+		for i, step := range []struct{ takes, want time.Duration }{
+			{time.Millisecond, 0},
+			{time.Minute, time.Millisecond},
+			{time.Second, time.Second},
+			{time.Millisecond, time.Millisecond},
+		} {
+			store.takes = step.takes
+			_ = d.Metadata(store).SaveMeta(t.Context(), "clock", nil)
+			if got := d.TypicalLatency(); got != step.want {
+				t.Errorf("after save %d: got %v, want %v", i, got, step.want)
+			}
+		}
+	})
+}

@@ -23,6 +23,7 @@ type cluster struct {
 	stops   map[string]func()
 	drops   func(from, to string) bool // for calls from one node to another
 	busy    string                     // the node that does not serve
+	slow    []string                   // the nodes that are slow
 	paused  map[string]chan struct{}   // a node's heartbeats wait until its channel is closed
 	calls   int
 	boots   uint64
@@ -57,6 +58,7 @@ func (c *cluster) start(name, addr string) {
 	s := New(Config{
 		Name: name, Boot: c.boots, Addr: addr, SentinelAddr: name + ":26379", Names: []string{"of-" + name},
 		Members: func() []Member { return locked(c, func() []Member { return slices.Clone(c.members) }) },
+		Slow:    func() bool { return locked(c, func() bool { return slices.Contains(c.slow, name) }) },
 		Available: func() bool {
 			if resume := locked(c, func() chan struct{} { return c.paused[name] }); resume != nil {
 				<-resume

@@ -6,6 +6,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/ring"
 	"github.com/thunderdb/thunderdb/ring/ringtest"
 )
 
@@ -68,6 +69,19 @@ func TestPageOfOtherPartitions(t *testing.T) {
 	} {
 		if err := within(&c.page, req); (err == nil) != c.fits || err != nil && !errors.Is(err, peer.ErrUnavailable) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestSparePrefersASlowMember(t *testing.T) {
+	t.Parallel()
+	r := ringtest.New(t, 1, 1, 2, 3)
+	for self := range r.Members() {
+		for at, slow := range r.Members() {
+			spared := spare(r, 0, self, func(m *ring.Member) bool { return m.Storage == slow.Storage })
+			if spared[at] != (at != self) {
+				t.Errorf("member %d spares %v while member %d is slow", self, spared, at)
+			}
 		}
 	}
 }

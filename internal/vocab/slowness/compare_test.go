@@ -1,0 +1,35 @@
+package slowness
+
+import (
+	"testing"
+	"time"
+)
+
+const ms = time.Millisecond
+
+func TestEvidence(t *testing.T) {
+	t.Parallel()
+	late := Summary{Mean: 100 * ms, LateSeconds: 8}
+	fast := Delays{CPU: ms, Store: ms, Network: ms}
+	fastPeers := []Delays{fast, fast}
+	for name, test := range map[string]struct {
+		Measurements
+		want Cause
+	}{
+		"a slow disk":                   {Measurements{Store: late, Peers: fastPeers}, Store},
+		"all links are late":            {Measurements{Links: []Summary{late, late}, Peers: fastPeers}, Network},
+		"a lack of CPU delays all":      {Measurements{CPU: late, Store: late, Links: []Summary{late}, Peers: fastPeers}, CPU},
+		"one of three peers is as slow": {Measurements{Store: late, Peers: []Delays{fast, {Store: 100 * ms}, fast}}, Store},
+		"one of two peers is as slow":   {Measurements{Store: late, Peers: []Delays{{Store: 100 * ms}, fast}}, ""},
+		"only one link is late":         {Measurements{Links: []Summary{late, {}}, Peers: fastPeers}, ""},
+		"the only peer lacks CPU":       {Measurements{Links: []Summary{late}, Peers: []Delays{{CPU: 100 * ms}}}, ""},
+		"all nodes are busy":            {Measurements{CPU: late, Peers: []Delays{{CPU: 30 * ms}, {CPU: 25 * ms}}}, ""},
+		"one long pause":                {Measurements{CPU: Summary{Mean: time.Second, LateSeconds: 1}, Peers: fastPeers}, ""},
+		"rare short delays":             {Measurements{CPU: Summary{Mean: 6 * ms, LateSeconds: 8}, Peers: fastPeers}, ""},
+		"no peer answers":               {Measurements{CPU: late}, ""},
+	} {
+		if got, found := test.evidence(becomesSlow); got.Cause != test.want || found != (test.want != "") {
+			t.Errorf("%s: got %+v, want the cause %q", name, got, test.want)
+		}
+	}
+}
