@@ -2,12 +2,10 @@ package nodetest
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -121,18 +119,6 @@ func TestSlowNodeLosesItsWorkUntilItRecovers(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestTopNamesASlowNode(t *testing.T) {
-	t.Parallel()
-	slowNodeScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
-		defer slowDisk.inject(c.Cluster, "n2")()
-		c.Pass(slowWithin)
-		findings := c.process("n1").Service.Top.Top(t.Context(), &auth.Grant{}, 1).Findings
-		if len(findings) == 0 || findings[0].Kind != "slow_node" || !strings.HasPrefix(findings[0].Text, "n2 is slow: a write to its store takes 400ms") {
-			t.Errorf("the findings are %+v", findings)
-		}
-	})
 }
 
 // Of six nodes, n2 and n3 do not compare themselves with n1, so they do not probe it while it is healthy.

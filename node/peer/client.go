@@ -187,7 +187,9 @@ func (c *Client) abandon(ctx context.Context, p *pending) error {
 func (c *Client) Silent(now time.Time) time.Duration {
 	age, longest := c.age(now), time.Duration(0)
 	for _, l := range c.lanes.all() {
-		longest = max(longest, l.silent(age))
+		if !l.carriesTimedProbes() { // No request waits behind those.
+			longest = max(longest, l.silent(age))
+		}
 	}
 	return longest
 }

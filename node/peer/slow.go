@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 )
 
@@ -31,7 +30,7 @@ type ownSpeed struct {
 // Slow reports whether the peer's last reply said that it is much slower than the other members.
 func (c *Client) Slow() bool { return c.slow.Load() }
 
-// noteSlow records what a reply says. It avoids the store, because all requests read the flag.
+// noteSlow records what a reply says. It writes the flag only if that changes, because all requests read it.
 func (c *Client) noteSlow(slow bool) {
 	if c.slow.Load() != slow {
 		c.slow.Store(slow)
@@ -69,16 +68,15 @@ func (d *Directory) setVerdict(verdict *slowness.Verdict, recovered func()) {
 	d.speed.verdict.Store(verdict)
 }
 
-// checkReplicaCalls makes the probes more frequent if a replica that is not known to be slow keeps this
-// node waiting. Occasional packet loss shows in calls much sooner than in routine probes.
+// checkReplicaCalls looks for replicas that keep this node waiting. Occasional packet loss shows in calls
+// much sooner than in routine probes.
 func (d *Directory) checkReplicaCalls(now time.Time) {
 	for _, l := range *d.links.Load() {
 		lanes := l.lanes.all()
 		age := l.age(now)
 		waited := max(lanes[ReplicaReads].silent(age), lanes[ReplicaWrites].silent(age))
-		if waited > probeEvery && waited < suspectAfter && !l.Slow() {
-			sleep.Wake(d.speed.doubt)
-			return
+		if waited > probeEvery && waited < suspectAfter {
+			d.noteLate(l.Client, now)
 		}
 	}
 }

@@ -26,6 +26,8 @@ const (
 	routineProbeEvery = time.Second
 	// doubtFor is how long rounds follow each other within probeEvery after something was late.
 	doubtFor = 3 * time.Second
+	// knownLateSeconds is the number of late seconds after which one link alone keeps up the doubt no longer.
+	knownLateSeconds = 3
 )
 
 // prober measures a node's delays in rounds. One goroutine uses it.
@@ -83,6 +85,9 @@ func (p *prober) measure(now time.Time) slowness.Measurements {
 	m := slowness.Measurements{CPU: p.cpu.Summary(now), Store: p.store.Summary(now)}
 	for _, c := range p.compared {
 		c.timing.addTo(&m, now)
+	}
+	if m.BestLink().LateSeconds > 0 {
+		p.doubted = now
 	}
 	return m
 }
@@ -150,10 +155,19 @@ func (d *Directory) receiveTimedProbe(c *Client, reply []byte) {
 	}
 	now := time.Now()
 	excused := d.Slowness() == nil && d.transferring(now) // A transfer neither causes a verdict nor ends one.
-	if late := c.timing.record(now, reported, excused); late && !c.Slow() {
+	if late := c.timing.record(now, reported, excused); late {
+		d.noteLate(c, now)
+	}
+}
+
+// noteLate makes the probes more frequent, unless the peer or its link is already known to be slow.
+func (d *Directory) noteLate(c *Client, now time.Time) {
+	if !c.Slow() && c.timing.lateSeconds(now) < knownLateSeconds {
 		sleep.Wake(d.speed.doubt)
 	}
 }
+
+func (l *lane) carriesTimedProbes() bool { return l.id == Messages && l.channel == timedProbeChannel }
 
 func isTimedProbe(lane Lane, ops []kv.Op) bool {
 	return lane == Messages && len(ops) == 1 && ops[0].Verb == kv.Get && string(ops[0].Key) == timedProbeKey
@@ -208,6 +222,12 @@ func (t *probeTiming) record(now time.Time, reported slowness.Delays, excused bo
 	t.answered = now
 	t.reported = reported
 	return late
+}
+
+func (t *probeTiming) lateSeconds(now time.Time) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.delays.Summary(now).LateSeconds
 }
 
 // addTo adds the link and the peer's delays to m, if the peer has answered recently.

@@ -16,11 +16,11 @@ type Measurements struct {
 
 // Delays returns what the node reports to its peers.
 func (m *Measurements) Delays() Delays {
-	return Delays{CPU: m.CPU.Mean, Store: m.Store.Mean, Network: m.bestLink().Mean}
+	return Delays{CPU: m.CPU.Mean, Store: m.Store.Mean, Network: m.BestLink().Mean}
 }
 
-// bestLink returns the delays that all links have. A slow peer spoils only its own link.
-func (m *Measurements) bestLink() Summary {
+// BestLink returns the delays that all links have. A slow peer spoils only its own link.
+func (m *Measurements) BestLink() Summary {
 	if len(m.Links) == 0 {
 		return Summary{}
 	}
@@ -59,7 +59,7 @@ func (m *Measurements) evidence(t threshold) (_ Evidence, found bool) {
 		{CPU, m.CPU, func(d Delays) time.Duration { return d.CPU }},
 		{Store, m.Store, func(d Delays) time.Duration { return d.Store }},
 		// A peer that lacks CPU answers late, although its own probes may be quick whenever it runs.
-		{Network, m.bestLink(), func(d Delays) time.Duration { return max(d.Network, d.CPU) }},
+		{Network, m.BestLink(), func(d Delays) time.Duration { return max(d.Network, d.CPU) }},
 	} {
 		peers := m.medianOfPeers(c.ofPeer)
 		sustained := c.own.LateSeconds >= t.lateSeconds && c.own.Mean >= t.mean
