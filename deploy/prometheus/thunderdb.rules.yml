@@ -95,6 +95,14 @@ groups:
           summary: The store of {{ $labels.instance }} does not answer.
           description: Requests bypass this node. Check its disk or storage server.
 
+      - alert: ThunderDBSlowNode
+        expr: thunderdb_slow == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The node {{ $labels.instance }} is much slower than its peers.
+          description: Other members do its work. Run `thunderdb status` to see whether its CPU, store or network is the cause.
+
       # Most repairs take seconds, so this fires only for one that is blocked or very large.
       - alert: ThunderDBDamageNotRepaired
         expr: thunderdb_store_damaged_ratio * ignoring (file) group_right () (thunderdb_store_damage_open == 1)
