@@ -80,7 +80,7 @@ func (v *View) Problems() []Problem {
 	var out []Problem
 	for _, find := range []func(*View) []Problem{
 		(*View).overtaken, (*View).skewedClocks, (*View).damages, (*View).rejectedJoins, (*View).absences, (*View).fullStores,
-		(*View).stuckRebalance, (*View).lacks,
+		(*View).stuckRebalance, (*View).lacks, (*View).slowMembers,
 		(*View).tooFew, (*View).catchingUp, (*View).missed, (*View).hindrances, (*View).moving, (*View).newcomers, (*View).altered, (*View).versions,
 	} {
 		out = append(out, find(v)...)

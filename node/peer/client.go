@@ -39,6 +39,8 @@ type Client struct {
 	failed      atomic.Int64 // its age when a connection last failed
 	transferred atomic.Int64 // its age when a transfer last made progress; see progress.go
 	reports     cutOffReports
+	slow        atomic.Bool // what Slow returns
+	timing      probeTiming
 
 	ctx   context.Context // ends with Close
 	stop  context.CancelFunc
@@ -185,7 +187,9 @@ func (c *Client) abandon(ctx context.Context, p *pending) error {
 func (c *Client) Silent(now time.Time) time.Duration {
 	age, longest := c.age(now), time.Duration(0)
 	for _, l := range c.lanes.all() {
-		longest = max(longest, l.silent(age))
+		if !l.carriesTimedProbes() { // No request waits behind those.
+			longest = max(longest, l.silent(age))
+		}
 	}
 	return longest
 }

@@ -81,6 +81,8 @@ const (
 	Layouts Level = 3
 	// Cancellation lets a ring's record cancel the versions before it.
 	Cancellation Level = 3
+	// SlowNodes adds timed probes to the peer protocol, and lets a reply say that its sender is slow.
+	SlowNodes Level = 3
 )
 
 var (
