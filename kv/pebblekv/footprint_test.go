@@ -23,9 +23,6 @@ func TestFootprintShowsCompressionAndOmitsGarbage(t *testing.T) {
 		if err := s.Apply(t.Context(), entries, nil); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.now.Load().engine.flushMemTables(t.Context()); err != nil {
-			t.Fatal(err)
-		}
 		got, err := s.Footprint(t.Context(), []int{0, 1})
 		if err != nil {
 			t.Fatal(err)
@@ -43,9 +40,14 @@ func TestFootprintShowsCompressionAndOmitsGarbage(t *testing.T) {
 		values = append(values, e)
 		tombstones = append(tombstones, kv.Entry{Key: e.Key, Deleted: true, Version: kv.Version{Time: 2, Node: 1}})
 	}
-	if got := sizesAfter(values); got[0] < random || got[0] > random*11/10 || got[1] > random/5 {
+	sizesAfter(values)
+	if err := s.now.Load().engine.flushMemTables(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := sizesAfter(nil); got[0] < random || got[0] > random*11/10 || got[1] > random/5 {
 		t.Errorf("sizes = %v, want about %d and far less", got, random)
 	}
+	// The tombstones are not flushed, so the tables keep the values.
 	if got := sizesAfter(tombstones); got[0]+got[1] > random/20 {
 		t.Errorf("sizes after deleting all keys = %v", got)
 	}
