@@ -61,6 +61,7 @@ type departure struct {
 	node   string
 	others []string  // addresses
 	said   string    // the last message
+	began  bool      // whether the node has been seen leaving
 	handed time.Time // since when the node says that it is out of the ring; zero: it does not
 	stayed time.Time // since when it is a member that is not leaving; zero: it is not
 	silent time.Time // since when the node does not answer, zero while it does
@@ -137,19 +138,20 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	return !d.handed.IsZero() && (!isLeaving(state, d.node) || d.overdue(d.handed)), nil
 }
 
-// hasGivenUp reports whether the node has been an ordinary member for too long. That happens if another change
-// comes first, and the node's data no longer fits on the others.
+// hasGivenUp reports whether the node is an ordinary member again, or still is after a long time. That happens if
+// the rebalance is cancelled, or if another change comes first and the node's data no longer fits on the others.
 func (d *departure) hasGivenUp(state *client.Cluster) bool {
 	m := state.Member(d.node)
 	stays := m != nil && m.Status == "alive" && m.Held > 0
 	if !stays {
+		d.began = d.began || isLeaving(state, d.node)
 		d.stayed = time.Time{}
 		return false
 	}
 	if d.stayed.IsZero() {
 		d.stayed = time.Now()
 	}
-	return d.overdue(d.stayed)
+	return d.handed.IsZero() && (d.began || d.overdue(d.stayed))
 }
 
 // lookElsewhere is look where the node does not answer: silence is its error.

@@ -175,3 +175,14 @@ func TestLeaveInterrupted(t *testing.T) {
 		t.Errorf("said %q, %v", said, err)
 	}
 }
+
+func TestLeaveEndsAtOnceWhenItIsCancelled(t *testing.T) {
+	t.Parallel()
+	d := &departure{node: "n1", patience: time.Hour}
+	for step, status := range []string{"alive", "leaving", "alive"} {
+		state := &client.Cluster{Members: []client.Member{{Name: "n1", Status: status, Held: 1}}}
+		if got := d.hasGivenUp(state); got != (step == 2) {
+			t.Errorf("step %d, in which the node is %s: hasGivenUp = %t", step, status, got)
+		}
+	}
+}

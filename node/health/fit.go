@@ -53,6 +53,10 @@ func (v *View) rejectedJoins() (out []Problem) {
 		switch {
 		case !slices.Contains(r.Shortage.Nodes, name):
 			advice += ", or delete unneeded keys"
+			if away := v.away(); len(away) > 0 && v.State.Ring.Index(name) < 0 { // Only the same name gets the same partitions.
+				advice += fmt.Sprintf(", or give the new node an empty store and the name, weight and zone of %s, "+
+					"so that the others receive nothing", away[0].Name)
+			}
 		case r.Member.Weight > 1:
 			advice += fmt.Sprintf(", or restart %s with a lower --weight", name)
 		default:

@@ -114,3 +114,24 @@ func TestNodeThatDoesNotFitSupersedesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestReplacementThatOverfillsTheOthersCanTakeTheOldName(t *testing.T) {
+	t.Parallel()
+	withSnugStores(t, func(o *operator) {
+		for _, name := range three {
+			free, total := o.c.Node(name).Room()
+			o.resize(name, total-free+1<<10)
+		}
+		o.kill("n4", true)
+		o.pass(2 * time.Second)
+		must(o.t, o.run("n1", []string{"serve", "--replace", "n4"}))
+		o.pass(8 * time.Second)
+		if advice := o.status("n1").Problems[0].Do; !strings.Contains(advice, "the name, weight and zone of n4") {
+			o.t.Errorf("the advice is %q", advice)
+		}
+		o.kill("n5", true)
+		o.wipe("n4")
+		o.mustRecover()
+		must(o.t, o.c.CheckSet())
+	})
+}

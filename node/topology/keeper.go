@@ -126,7 +126,7 @@ const (
 )
 
 // retry does something whenever a state asks for it, until ctx ends. After a failure it
-// pauses.
+// pauses, but only until there is a newer ring version.
 func (k *Keeper) retry(ctx context.Context, what string, asked func(*State) bool, do func(context.Context, *State) error) {
 	for failures := 0; ctx.Err() == nil; {
 		s, err := k.Wait(ctx, asked)
@@ -137,16 +137,22 @@ func (k *Keeper) retry(ctx context.Context, what string, asked func(*State) bool
 			failures = 0
 		} else if ctx.Err() == nil {
 			k.complain(what, err)
-			k.pause(ctx, &failures)
+			pausing, cancel := context.WithTimeout(ctx, k.backoff().Delay(failures))
+			_, _ = k.Wait(pausing, func(now *State) bool { return now.Version() != s.Version() })
+			cancel()
+			failures++
 		}
 	}
 }
 
 // pause waits after a failure, longer after each one in a row.
 func (k *Keeper) pause(ctx context.Context, failures *int) {
-	backoff := sleep.Backoff{First: k.cfg.tick(), Max: min(256*k.cfg.tick(), maxPause)}
-	sleep.For(ctx, backoff.Delay(*failures))
+	sleep.For(ctx, k.backoff().Delay(*failures))
 	*failures++
+}
+
+func (k *Keeper) backoff() sleep.Backoff {
+	return sleep.Backoff{First: k.cfg.tick(), Max: min(256*k.cfg.tick(), maxPause)}
 }
 
 // complain logs an error that may pass, at most once a minute for each kind.
