@@ -167,28 +167,30 @@ func TestSlowNodeDoesNotTrustItsOwnCopy(t *testing.T) {
 func TestSlowNodeServesIfQuorumsNeedIt(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		opts Options
-		down []string
+		opts  Options
+		down  int
+		moves int64 // It counts the moves of the executor.
 	}{
-		"another node is down": {down: []string{"n3"}},
-		"two nodes":            {opts: Options{Nodes: three[:2], Replicas: 2}},
+		"another node is down": {down: 1, moves: 1},
+		"two nodes":            {opts: Options{Nodes: three[:2], Replicas: 2}, moves: 1},
 		"one replica":          {opts: Options{Replicas: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			slowNodeScenario(t, test.opts, func(t *testing.T, c *txnCluster) {
-				c.someExecutor()
-				defer c.delayStore("n1", 80*time.Millisecond)()
-				for _, name := range test.down {
+				victim, others := c.someExecutor()
+				keys := ownedBy(c.Cluster, victim, 2)
+				defer c.delayStore(victim, 80*time.Millisecond)()
+				for _, name := range others[:test.down] {
 					c.Kill(name)
 				}
 				c.Pass(slowWithin)
 				for _, name := range c.Live() {
-					c.expectCommandsWithin(2*time.Second, name, ownedBy(c.Cluster, "n1", 2))
+					c.expectCommandsWithin(2*time.Second, name, keys)
 				}
-				c.expectSlowFor(3*time.Second, "n1")
-				if got := c.takeovers(); got > 2 {
-					t.Errorf("%d executors have started", got)
+				c.expectSlowFor(3*time.Second, victim)
+				if got := c.takeovers() - 1; got != test.moves {
+					t.Errorf("the executor has moved %d times, want %d", got, test.moves)
 				}
 			})
 		})

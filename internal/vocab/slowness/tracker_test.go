@@ -19,7 +19,7 @@ func (n *trackedNode) step(store time.Duration) *Verdict {
 // episode makes the node slow, and returns how long it must then be fast to get its work back.
 func (n *trackedNode) episode() (probation time.Duration) {
 	n.step(time.Second)
-	for n.step(20*ms) != nil {
+	for n.step(20*ms) != nil && probation < time.Hour {
 		probation += time.Second
 	}
 	return probation
