@@ -47,7 +47,13 @@ func TestNameStaysAtASlowNodeIfAllServingNodesAreSlow(t *testing.T) {
 		c.setSlow("n0", "n1")
 		c.set(func() { c.busy = "n2" })
 		time.Sleep(time.Second)
-		master := func() Master { return c.nodes["n0"].Lookup(c.t.Context(), DefaultName).Masters[0] }
+		master := func() Master {
+			masters := c.nodes["n0"].Lookup(c.t.Context(), DefaultName).Masters
+			if len(masters) == 0 {
+				c.t.Fatal("the name has no node")
+			}
+			return masters[0]
+		}
 		before := master()
 		time.Sleep(5 * time.Second)
 		if after := master(); before.Node.Name == "n2" || after.Epoch != before.Epoch {

@@ -36,13 +36,14 @@ func (m *Measurements) BestLink() Summary {
 type threshold struct {
 	lateSeconds int
 	mean        time.Duration
-	ratio       float64 // It applies to the median of the peers.
+	storeMean   time.Duration // It replaces mean for the store, whose writes take time even if nothing is wrong.
+	ratio       float64       // It applies to the median of the peers.
 }
 
 // The gap between the two thresholds keeps a borderline node from changing its state.
 var (
-	becomesSlow = threshold{lateSeconds: 5, mean: 8 * time.Millisecond, ratio: 5}
-	staysSlow   = threshold{lateSeconds: 2, mean: 3 * time.Millisecond, ratio: 2}
+	becomesSlow = threshold{lateSeconds: 5, mean: 8 * time.Millisecond, storeMean: 50 * time.Millisecond, ratio: 5}
+	staysSlow   = threshold{lateSeconds: 2, mean: 3 * time.Millisecond, storeMean: 20 * time.Millisecond, ratio: 2}
 )
 
 // evidence returns the first delay that reaches a threshold. The CPU comes first, because a lack of it
@@ -54,15 +55,16 @@ func (m *Measurements) evidence(t threshold) (_ Evidence, found bool) {
 	for _, c := range []struct {
 		cause  Cause
 		own    Summary
+		least  time.Duration
 		ofPeer func(Delays) time.Duration
 	}{
-		{CPU, m.CPU, func(d Delays) time.Duration { return d.CPU }},
-		{Store, m.Store, func(d Delays) time.Duration { return d.Store }},
+		{CPU, m.CPU, t.mean, func(d Delays) time.Duration { return d.CPU }},
+		{Store, m.Store, t.storeMean, func(d Delays) time.Duration { return d.Store }},
 		// A peer that lacks CPU answers late, although its own probes may be quick whenever it runs.
-		{Network, m.BestLink(), func(d Delays) time.Duration { return max(d.Network, d.CPU) }},
+		{Network, m.BestLink(), t.mean, func(d Delays) time.Duration { return max(d.Network, d.CPU) }},
 	} {
 		peers := m.medianOfPeers(c.ofPeer)
-		sustained := c.own.LateSeconds >= t.lateSeconds && c.own.Mean >= t.mean
+		sustained := c.own.LateSeconds >= t.lateSeconds && c.own.Mean >= c.least
 		if sustained && float64(c.own.Mean) >= t.ratio*float64(peers) {
 			return Evidence{Cause: c.cause, Own: c.own.Mean, Peers: peers}, true
 		}

@@ -26,6 +26,7 @@ func TestEvidence(t *testing.T) {
 		"all nodes are busy":            {Measurements{CPU: late, Peers: []Delays{{CPU: 30 * ms}, {CPU: 25 * ms}}}, ""},
 		"one long pause":                {Measurements{CPU: Summary{Mean: time.Second, LateSeconds: 1}, Peers: fastPeers}, ""},
 		"rare short delays":             {Measurements{CPU: Summary{Mean: 6 * ms, LateSeconds: 8}, Peers: fastPeers}, ""},
+		"a busy disk":                   {Measurements{Store: Summary{Mean: 35 * ms, LateSeconds: 8}, Peers: fastPeers}, ""},
 		"no peer answers":               {Measurements{CPU: late}, ""},
 	} {
 		if got, found := test.evidence(becomesSlow); got.Cause != test.want || found != (test.want != "") {
