@@ -167,11 +167,12 @@ func TestSlowNodeDoesNotTrustItsOwnCopy(t *testing.T) {
 func TestSlowNodeServesIfQuorumsNeedIt(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		opts Options
-		down int
+		opts  Options
+		down  int
+		moves int64 // It counts the moves of the executor.
 	}{
-		"another node is down": {down: 1},
-		"two nodes":            {opts: Options{Nodes: three[:2], Replicas: 2}},
+		"another node is down": {down: 1, moves: 1},
+		"two nodes":            {opts: Options{Nodes: three[:2], Replicas: 2}, moves: 1},
 		"one replica":          {opts: Options{Replicas: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -188,8 +189,8 @@ func TestSlowNodeServesIfQuorumsNeedIt(t *testing.T) {
 					c.expectCommandsWithin(2*time.Second, name, keys)
 				}
 				c.expectSlowFor(3*time.Second, victim)
-				if got := c.takeovers(); got > 2 {
-					t.Errorf("%d executors have started", got)
+				if got := c.takeovers() - 1; got != test.moves {
+					t.Errorf("the executor has moved %d times, want %d", got, test.moves)
 				}
 			})
 		})
