@@ -207,7 +207,7 @@ type Fault struct {
 	// Transient means that the problem is known to end without any action. Earlier releases never set it.
 	Transient bool `json:"transient,omitempty"`
 	// Warning is the kind of a problem that needs action although its State is ok, and "" otherwise. The kinds are
-	// backup, certificate, clock, cluster, container, damage, executor, memory, network, size, store and version.
+	// backup, certificate, clock, cluster, container, damage, executor, import, memory, network, size, store and version.
 	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }

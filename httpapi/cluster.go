@@ -23,6 +23,8 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	request := r.Context()
 	locate := sync.OnceValues(func() (client.Executor, []client.Executor) { return s.service.Transactions.Locate(request) })
 	go locate()
+	importWarnings := sync.OnceValue(func() []client.Fault { return s.service.ImportWarnings(request) })
+	go importWarnings()
 	status, err := s.node.Status(ctx)
 	if err != nil {
 		return err
@@ -38,6 +40,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	for i, p := range status.Problems {
 		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Transient: p.Transient, Warning: p.Warning}
 	}
+	doc.Problems = append(doc.Problems, importWarnings()...)
 	if c := status.Change; c != nil {
 		change := client.Change(*c)
 		change.WaitingFor = append([]string{}, c.WaitingFor...) // [] and not null

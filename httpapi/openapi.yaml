@@ -457,6 +457,26 @@ paths:
       responses:
         "204": {description: The change is committed}
         default: {$ref: "#/components/responses/problem"}
+  /v1/imports:
+    get:
+      operationId: listImports
+      tags: [cluster]
+      summary: List the last 64 finished live migrations
+      responses:
+        "200":
+          description: The records, oldest first
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/FinishedImport"}}}}
+        default: {$ref: "#/components/responses/problem"}
+    post:
+      operationId: recordImport
+      tags: [cluster]
+      summary: Record a finished live migration, so that it is not repeated by accident
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/FinishedImport"}}}
+      responses:
+        "204": {description: The record has replaced any with the same source}
+        default: {$ref: "#/components/responses/problem"}
   /v1/ring:
     get:
       operationId: getRing
@@ -892,6 +912,13 @@ components:
         journal: {type: integer, default: 0, description: "The key's home among the transaction journals"}
         executor: {type: string, description: "The node that runs that journal, if executor_state is active or down"}
         executor_state: {$ref: "#/components/schemas/ExecutorState"}
+    FinishedImport:
+      type: object
+      required: [source, finished]
+      properties:
+        source: {type: string, description: "HOST:PORT, followed by /DB if only one database was imported"}
+        ids: {type: array, description: Replication and run IDs of the source, items: {type: string}}
+        finished: {type: string, format: date-time}
     Executor:
       type: object
       required: [journal, state]
@@ -945,7 +972,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, size, version, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, import, size, version, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}

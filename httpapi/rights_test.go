@@ -85,6 +85,7 @@ func TestRights(t *testing.T) {
 		"POST /v1/cluster/leave": "admin", "POST /v1/cluster/recover": "admin", "POST /v1/cluster/forget/{name}": "admin",
 		"GET /v1/cluster/replicas/{n}": all, "POST /v1/cluster/replicas/{n}": "admin",
 		"GET /v1/cluster/layout/{name}": all, "POST /v1/cluster/layout/{name}": "admin",
+		"GET /v1/imports": "", "POST /v1/imports": "", // need both read and write, as an import does
 		"GET /metrics": all, "HEAD /metrics": all,
 		"GET /get/{key}": "read", "HEAD /get/{key}": "read", "POST /put": "write", "DELETE /delete/{key}": "write",
 		"POST /batch": "write", "GET /snapshot": "read", "GET /ping": all, "HEAD /ping": all,
@@ -125,7 +126,7 @@ func TestPrefix(t *testing.T) {
 		"/v1/txn":           `{"then":[{"op":"get","key":"mine/k"}],"else":[{"op":"get","key":"other/k"}]}`,
 		"/put":              `{"other/k":"x"}`, "/batch": `{"mine/k":"x","other/k":"x"}`,
 		"/v1/cluster/leave": "", "/v1/cluster/recover": "", "/v1/cluster/forget/{name}": "", "/v1/cluster/replicas/{n}": "",
-		"/v1/cluster/layout/{name}": "",
+		"/v1/cluster/layout/{name}": "", "/v1/imports": "{}",
 	}
 	f := obedient(t)
 	f.do = func(_ context.Context, op *kv.Op) error {

@@ -85,6 +85,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: commandCheckPath, methods: post(auth.Read|auth.Write, s.runCommand, "db", "r", "w", "consistency", "dry_run"), judges: true, databases: true},
 		{path: bulkPath, methods: post(auth.Write, s.bulk, bulkParams...), judges: true, databases: true},
 		{path: bulkCheckPath, methods: post(auth.Write, s.bulk, append([]string{"dry_run"}, bulkParams...)...), judges: true, databases: true},
+		{path: "/v1/imports", judges: true, methods: methods{
+			http.MethodGet: read(auth.Read, s.listImports), http.MethodPost: write(auth.Write, s.recordImport),
+		}},
 		{path: "/v1/export", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.export))}, judges: true},
 		{path: watchPath, methods: methods{http.MethodGet: read(auth.Read, s.watchKeys)}, judges: true, databases: true},
 		{path: "/v1/explain/{key}", methods: get(auth.Read, s.explain), databases: true},
