@@ -50,7 +50,6 @@ The exit code is 1 if any was rejected.`,
   thunderdb import redis://old:6379
   thunderdb import redis://old:6379 --follow
   thunderdb export --addr old:8080 | thunderdb import - --format ndjson`,
-		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeFiles,
 	}
 	cmd.Flags().Var(format, "format", "input format (default: from the file extension)")
@@ -60,8 +59,20 @@ The exit code is 1 if any was rejected.`,
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "report what the cluster would reject, and store nothing")
 	cmd.Flags().BoolVar(&i.follow, "follow", false, "replicate a Redis source until interrupted")
 	cmd.Flags().BoolVar(&i.verify, "verify", false, "compare with a Redis source instead of importing; with --follow, compare at the end")
-	scopeEnv(cmd, "dry-run", "follow", "verify")
+	cmd.Flags().BoolVar(&i.live.SkipUnsupported, "skip-unsupported", false, "with --follow, leave out and list the keys and function libraries that cannot be stored")
+	cmd.Flags().BoolVar(&i.live.StartOver, "start-over", false, "with --follow, replace the keys of an earlier import, even if clients have changed them or the source has lost them")
+	finish := cmd.Flags().Bool("finish", false, "end an interrupted --follow without its source: restore the TTLs, and change no value")
+	scopeEnv(cmd, "dry-run", "follow", "verify", "skip-unsupported", "start-over", "finish")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if *finish {
+			return nil
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if *finish {
+			return i.finishImport(cmd.Context(), args)
+		}
 		if i.layout, err = readLayout(); err != nil {
 			return usageError{err}
 		}
@@ -94,6 +105,7 @@ type importer struct {
 	layout         client.CSVLayout
 	dryRun         bool
 	follow, verify bool
+	live           follow.Options
 	connect        follow.Connect
 	stdout, stderr io.Writer
 	began          time.Time

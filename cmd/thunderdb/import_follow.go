@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -23,6 +26,8 @@ const lagLogInterval = 2 * time.Second
 // checkLiveFlags checks that --follow and --verify apply.
 func (i *importer) checkLiveFlags(source string) error {
 	switch {
+	case !i.follow && i.live != (follow.Options{}):
+		return usageError{errors.New("--skip-unsupported and --start-over need --follow")}
 	case !i.follow && !i.verify:
 		return nil
 	case !migrate.IsURL(source):
@@ -57,6 +62,9 @@ func connector(cmd *cobra.Command) (follow.Connect, error) {
 func (i *importer) followRedis(ctx context.Context, source *migrate.Redis) error {
 	out := newLiveLine(i.stderr)
 	follower := follow.New(source, i.connect, out.say)
+	follower.Options = i.live
+	ctx, restoreSignals := surviveTerminal(ctx)
+	defer restoreSignals()
 	hide := showStatus(out, func() string { return describeImport(follower.Status()) })
 	err := follower.Run(ctx)
 	hide()
@@ -64,7 +72,11 @@ func (i *importer) followRedis(ctx context.Context, source *migrate.Redis) error
 		return err
 	}
 	status := follower.Status()
-	_, err = fmt.Fprintf(i.stdout, "finished: %d keys copied, %d writes applied\n", status.Keys, status.Writes)
+	summary := fmt.Sprintf("finished: %d keys copied, %d writes applied", status.Keys, status.Writes)
+	if status.Skipped > 0 {
+		summary += fmt.Sprintf(", %d skipped", status.Skipped)
+	}
+	_, err = fmt.Fprintln(i.stdout, summary)
 	if err != nil || !i.verify {
 		return err
 	}
@@ -74,6 +86,59 @@ func (i *importer) followRedis(ctx context.Context, source *migrate.Redis) error
 	}
 	defer c.Close()
 	return i.verifyRedis(context.WithoutCancel(ctx), source, c)
+}
+
+// surviveTerminal keeps a closed terminal or output pipe from killing the process while it holds TTLs.
+// SIGHUP cancels the returned context with follow.ErrHangUp, except under nohup.
+func surviveTerminal(ctx context.Context) (_ context.Context, restore func()) {
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	hangUp := make(chan os.Signal, 1)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(hangUp, syscall.SIGHUP)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		select {
+		case <-hangUp:
+			cancel(follow.ErrHangUp)
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		waiting.Wait()
+		signal.Stop(hangUp)
+		signal.Stop(brokenPipe)
+	}
+}
+
+// finishImport runs import --finish.
+func (i *importer) finishImport(ctx context.Context, args []string) error {
+	otherMode := i.follow || i.verify || i.dryRun
+	if len(args) > 0 || otherMode || i.live != (follow.Options{}) {
+		return usageError{errors.New("--finish takes no source, and cannot be combined with the other flags of import")}
+	}
+	c, err := newClusterClient(i.cmd, client.Options{}) // This validates --addr.
+	if err != nil {
+		return err
+	}
+	c.Close()
+	connect, err := connector(i.cmd)
+	if err != nil {
+		return err
+	}
+	found, err := follow.Finish(ctx, connect, newLiveLine(i.cmd.ErrOrStderr()).say)
+	if err != nil {
+		return err
+	}
+	summary := "the cluster has no unfinished import"
+	if found {
+		summary = "finished: all TTLs are restored"
+	}
+	_, err = fmt.Fprintln(i.cmd.OutOrStdout(), summary)
+	return err
 }
 
 // showStatus keeps a line up to date on a terminal, and otherwise prints it when it has changed.
@@ -108,6 +173,9 @@ func describeImport(s follow.Status) string {
 	case follow.Stopping:
 		return "restoring TTLs"
 	default:
+		if s.LagUnknown != nil {
+			return "lag unknown: " + s.LagUnknown.Error()
+		}
 		return fmt.Sprintf("lag %.1f s (%s), %s writes applied", s.Lag.Seconds(), backlog, humanize.Comma(s.Writes))
 	}
 }

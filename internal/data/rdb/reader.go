@@ -103,7 +103,7 @@ func (r *fileReader) read(code byte) {
 			r.warn("skipped the global data of the module type " + name)
 		}
 	case opFunction:
-		r.deliver(Library(libraryName(r.string())))
+		r.deliver(Library(LibraryName(r.string())))
 	default:
 		r.readSpecific(code)
 	}
@@ -166,8 +166,8 @@ func Library(name []byte) *Item {
 	return &Item{Key: name, Library: true, Value: Rejected("FUNCTION is not supported; use EVAL")}
 }
 
-// libraryName returns the name in a library's first line, such as "#!lua name=mylib".
-func libraryName(code []byte) []byte {
+// LibraryName returns the name in a library's first line, such as "#!lua name=mylib".
+func LibraryName(code []byte) []byte {
 	line, _, _ := bytes.Cut(code, []byte("\n"))
 	for word := range bytes.FieldsSeq(line) {
 		if name, ok := bytes.CutPrefix(word, []byte("name=")); ok {

@@ -5,9 +5,9 @@ package follow
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +15,6 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 const (
@@ -24,8 +23,18 @@ const (
 	settleChecks = 3
 )
 
+// Options are the decisions that an import leaves to the user.
+type Options struct {
+	// StartOver replaces the keys of an earlier import, even if that loses data. It applies only to the start of the run.
+	StartOver bool
+	// SkipUnsupported leaves out and lists the keys that cannot be stored, instead of failing.
+	SkipUnsupported bool
+}
+
 // Follower is one run of a live import.
 type Follower struct {
+	Options // They must be set before Run.
+
 	source *migrate.Redis
 	target *target
 	say    func(format string, args ...any)
@@ -33,18 +42,15 @@ type Follower struct {
 	topology atomic.Pointer[migrate.Topology]
 	shards   atomic.Pointer[[]*shard]
 	writes   atomic.Int64
-	updates  atomic.Int64 // This counts the batches with writes that expiry cannot explain.
+	updates  atomic.Int64 // This counts the writes that expiry cannot explain.
+	divided  atomic.Bool  // A transaction was applied in parts.
 	stopping atomic.Bool
 }
 
 // New returns a Follower. It calls say, possibly concurrently, with messages for the user.
 func New(source *migrate.Redis, connect Connect, say func(format string, args ...any)) *Follower {
-	t := &target{nodes: nodes{connect: connect, say: say, owner: rand.Text()}}
-	for db := range namespace.Databases {
-		if source.Includes(db) {
-			t.databases = append(t.databases, db)
-		}
-	}
+	t := newTarget(connect, say)
+	t.databases = slices.DeleteFunc(t.databases, func(db int) bool { return !source.Includes(db) })
 	f := &Follower{source: source, target: t, say: say}
 	f.topology.Store(&migrate.Topology{})
 	f.shards.Store(new([]*shard))
@@ -67,105 +73,102 @@ func sourceName(source *migrate.Redis) string {
 // restores the held expiries, and removes its state from the target. It returns nil only if all that succeeded.
 func (f *Follower) Run(stop context.Context) error {
 	defer f.target.close()
-	if err := f.preflight(stop); err != nil {
-		return err
-	}
 	ctx := context.WithoutCancel(stop)
+	refusal := f.preflight(stop)
+	if _, inUse := errors.AsType[inUseError](refusal); refusal != nil && !inUse {
+		return refusal
+	}
+	s, err := f.target.acquire(ctx, sourceName(f.source))
+	switch {
+	case err != nil:
+	case f.StartOver:
+		err = f.discard(ctx, s)
+	case s[fieldComplete] != "": // Clients may already be writing to the target.
+		f.say("an earlier run had caught up but was interrupted; finishing it without copying anything")
+		return f.finish(ctx, nil)
+	default:
+		err = refusal // Even then, the expiries that an earlier run holds are restored.
+	}
+	if err == nil {
+		err = f.follow(ctx, stop)
+	}
+	return f.finish(ctx, err)
+}
+
+// follow runs rounds until one catches up or fails.
+func (f *Follower) follow(ctx, stop context.Context) error {
 	var restart error
 	for {
 		err := f.round(ctx, stop, restart)
-		switch {
-		case errors.Is(err, migrate.ErrResharding):
-			restart = migrate.ErrResharding
-		case errors.Is(err, errLapsed):
-			restart = errLapsed
-		default:
-			return f.finish(ctx, err)
+		restart = restartReason(err)
+		if restart == nil {
+			return err
 		}
 		if stop.Err() != nil {
-			return f.finish(ctx, fmt.Errorf("the copy is incomplete: %w", restart))
+			return fmt.Errorf("the copy is incomplete: %w", restart)
 		}
 		f.say("%v, so the import starts over", restart)
 	}
 }
 
-// preflight reports the mistakes that can be found without changing the target.
-func (f *Follower) preflight(ctx context.Context) error {
-	if err := f.target.discover(ctx); err != nil {
-		return err
-	}
-	if err := f.target.checkClock(ctx); err != nil {
-		return err
-	}
-	s, err := f.target.state(ctx)
-	if err != nil {
-		return fmt.Errorf("read the key %s: %w", stateKey, err)
-	}
-	if len(s) > 0 && s[fieldSource] != sourceName(f.source) {
-		return fmt.Errorf("the cluster has an unfinished import from %q; finish that one first, or discard it by flushing the cluster", s[fieldSource])
-	}
-	if s[fieldComplete] != "" {
-		return nil // The source is no longer needed.
-	}
-	topology, err := f.source.Topology(ctx, migrate.Topology{})
-	if err == nil {
-		_, err = heads(ctx, f.source, topology)
-	}
-	switch {
-	case len(s) > 0 && !permanent(err):
-		return nil // Even if the source is gone, stopping must be able to restore the expiries.
-	case err != nil:
-		return err
-	}
-	return f.warnOfOtherKeys(ctx)
-}
-
-func (f *Follower) warnOfOtherKeys(ctx context.Context) error {
-	found := errors.New("found a key")
-	for _, db := range f.target.databases {
-		err := f.target.list(ctx, db, func(keys []client.KeyInfo) error {
-			if len(keys) > 0 {
-				return found
-			}
-			return nil
-		})
-		if errors.Is(err, found) {
-			f.say("warning: db %d of the cluster is not empty; keys that the source lacks will stay, even those of an earlier import", db)
-		} else if err != nil {
-			return err
+// restartReason returns the cause of an error that invalidates all checkpoints, and otherwise nil.
+func restartReason(err error) error {
+	for _, reason := range []error{migrate.ErrResharding, errLapsed} {
+		if errors.Is(err, reason) {
+			return reason
 		}
 	}
 	return nil
 }
 
-// round follows all shards of one layout. restart is the reason why the stored checkpoints are invalid, or nil.
-func (f *Follower) round(ctx, stop context.Context, restart error) error {
-	f.shards.Store(new([]*shard))
+// prepare waits for the source, and returns the state from which the shards start.
+func (f *Follower) prepare(ctx, stop context.Context, restart error) (state, error) {
 	s, err := f.target.acquire(ctx, sourceName(f.source))
 	if err != nil {
-		return err
-	}
-	if s[fieldComplete] != "" { // Clients may already be writing to the target.
-		f.say("an earlier run had caught up but was interrupted; finishing it without copying anything")
-		return nil
+		return nil, err
 	}
 	if restart != nil {
 		if err := f.target.do(ctx, setState(fieldSafeUntil, "0")); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if err := f.awaitTopology(stop, errors.Is(restart, migrate.ErrResharding)); err != nil {
-		return err
+	resharded := errors.Is(restart, migrate.ErrResharding)
+	masters, err := f.awaitTopology(stop, resharded)
+	if err != nil {
+		return nil, err
 	}
-	topology := f.topology.Load()
-	if restart == nil && !s.resumable() && s.checkpoint(0).ID != "" {
+	layout := f.topology.Load().Layout
+	valid := restart == nil && s.resumable() && s[fieldLayout] == layout
+	if valid && (f.SkipUnsupported || s[fieldNeedsSkip] == "") {
+		return s, nil
+	}
+	if !s.continuedBy(layout, masters) {
+		return nil, errSourceLost
+	}
+	var interrupted []int
+	if !resharded {
+		for i := range int(s.number(fieldShards)) {
+			interrupted = append(interrupted, i)
+		}
+	}
+	if err := f.checkReplaceable(ctx, masters, interrupted); err != nil {
+		return nil, err
+	}
+	if restart == nil && !s.resumable() && s.copied() {
 		f.say("%v, so the import starts over", errLapsed)
 	}
-	if restart != nil || !s.resumable() || s[fieldLayout] != topology.Layout {
-		if err := f.reset(ctx, s); err != nil {
-			return err
-		}
-		s = state{}
+	if err := f.reset(ctx, s); err != nil {
+		return nil, err
+	}
+	return f.target.state(ctx)
+}
+
+// round follows all shards of one layout. restart is the reason why the stored checkpoints are invalid, or nil.
+func (f *Follower) round(ctx, stop context.Context, restart error) error {
+	f.shards.Store(new([]*shard))
+	s, err := f.prepare(ctx, stop, restart)
+	if err != nil {
+		return err
 	}
 	var manifests []*manifest
 	tasks := []func(context.Context) error{
@@ -174,44 +177,61 @@ func (f *Follower) round(ctx, stop context.Context, restart error) error {
 		func(ctx context.Context) error { return f.catchUpAfter(ctx, stop) },
 	}
 	var shards []*shard
-	for i := range topology.Masters {
+	for i := range f.topology.Load().Masters {
 		m, err := openManifest(ctx, f.target, i)
 		if err != nil {
 			return err
 		}
 		manifests = append(manifests, m)
 		shards = append(shards, newShard(f, i, m, s.checkpoint(i)))
+		shards[i].inherited = s.origin(i)
 		tasks = append(tasks, shards[i].run)
 	}
 	f.shards.Store(&shards)
 	return runAll(ctx, tasks...)
 }
 
-// reset makes all shards start with a snapshot.
-func (f *Follower) reset(ctx context.Context, old state) error {
-	topology := f.topology.Load()
+// discard deletes the keys that were copied so far.
+func (f *Follower) discard(ctx context.Context, old state) error {
+	ops := []op{setState(fieldSafeUntil, "0"), dropState(fieldComplete, fieldInUse)}
 	for i := range int(old.number(fieldShards)) {
-		if err := f.target.do(ctx, dropCheckpoint(i)); err != nil {
-			return err
-		}
-		if old[fieldLayout] == "" && topology.Layout == "" {
-			break // The keys of a standalone server can stay until its new snapshot has arrived.
-		}
-		// A key may have moved to another shard, so it must be deleted before any snapshot is loaded.
+		ops = append(ops, dropOrigin(i))
+	}
+	if err := f.target.do(ctx, ops...); err != nil {
+		return err
+	}
+	for i := range int(old.number(fieldShards)) {
 		f.say("deleting the keys that were copied earlier from shard %d", i+1)
 		m, err := openManifest(ctx, f.target, i)
 		if err != nil {
 			return err
 		}
-		if err := m.deleteKeys(ctx, namespace.All); err != nil {
+		if err := m.clear(ctx); err != nil {
 			return err
 		}
 	}
-	return f.target.do(ctx, setState(fieldLayout, topology.Layout, fieldShards, itoa(len(topology.Masters))), f.target.markSafe())
+	return nil
 }
 
-// awaitTopology waits until the source is reachable and moves no slots.
-func (f *Follower) awaitTopology(stop context.Context, resharded bool) error {
+// reset makes all shards start with a snapshot.
+func (f *Follower) reset(ctx context.Context, old state) (err error) {
+	topology := f.topology.Load()
+	if old[fieldLayout] == "" && topology.Layout == "" {
+		// The keys of a standalone server can stay until its new snapshot has arrived.
+		err = f.target.do(ctx, old.origin(0).save(0), dropCheckpoint(0))
+	} else {
+		// A key may have moved to another shard, so it must be deleted before any snapshot is loaded.
+		err = f.discard(ctx, old)
+	}
+	if err != nil {
+		return err
+	}
+	layout := setState(fieldLayout, topology.Layout, fieldShards, itoa(len(topology.Masters)))
+	return f.target.do(ctx, layout, dropState(fieldNeedsSkip), f.target.markSafe())
+}
+
+// awaitTopology waits until the source is reachable and moves no slots, and returns its masters.
+func (f *Follower) awaitTopology(stop context.Context, resharded bool) (masters []migrate.Server, _ error) {
 	var reported string
 	for stableChecks := 0; ; {
 		previous := *f.topology.Load()
@@ -220,17 +240,20 @@ func (f *Follower) awaitTopology(stop context.Context, resharded bool) error {
 			f.topology.Store(&topology)
 			err = f.source.CheckStable(stop, topology)
 		}
+		if err == nil {
+			masters, err = f.identify(stop, topology)
+		}
 		stableChecks++
 		if err != nil || topology.Layout != previous.Layout {
 			stableChecks = 0
 		}
 		switch {
 		case stop.Err() != nil:
-			return errStoppedEarly
+			return nil, errStoppedEarly
 		case permanent(err):
-			return err
+			return nil, err
 		case err == nil && (!resharded || stableChecks == settleChecks):
-			return nil
+			return masters, nil
 		case err != nil && err.Error() != reported:
 			reported = err.Error()
 			f.say("waiting for the source: %v", err)

@@ -23,10 +23,11 @@ const (
 // or a new snapshot deletes only these keys. It can also have duplicates, and keys that no longer exist.
 // An entry is a database number, a space and a name. Only scan may run concurrently with other methods.
 type manifest struct {
-	target *target
-	name   string
-	length int
-	limit  int // Compaction starts above this length.
+	target  *target
+	name    string
+	skipped *skipList // These keys of the shard are not in the target.
+	length  int
+	limit   int // Compaction starts above this length.
 
 	// A compaction has yet to examine the first unexamined entries, and has seen those with these hashes.
 	unexamined int
@@ -37,8 +38,12 @@ type manifest struct {
 }
 
 func openManifest(ctx context.Context, t *target, shard int) (*manifest, error) {
-	m := &manifest{target: t, name: manifestPrefix + itoa(shard)}
-	err := t.read(ctx, call(0, "LLEN", m.name), &m.length)
+	skipped, err := openSkipList(ctx, t, shard)
+	if err != nil {
+		return nil, err
+	}
+	m := &manifest{target: t, name: manifestPrefix + itoa(shard), skipped: skipped}
+	err = t.read(ctx, call(0, "LLEN", m.name), &m.length)
 	m.markCompact()
 	return m, err
 }
@@ -151,7 +156,15 @@ func (m *manifest) deleteKeys(ctx context.Context, db int) error {
 			return err
 		}
 	}
-	return nil
+	return m.skipped.forget(ctx, db)
+}
+
+// clear deletes all recorded keys, and forgets all that was skipped.
+func (m *manifest) clear(ctx context.Context) error {
+	if err := m.deleteKeys(ctx, namespace.All); err != nil {
+		return err
+	}
+	return m.skipped.forget(ctx, libraries)
 }
 
 // compact examines up to count entries if a compaction is due, and drops duplicates and deleted keys.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/data/rdb"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 )
 
@@ -22,24 +23,32 @@ var errNewSnapshot = errors.New("a new snapshot replaces this stream")
 // feed is an uninterrupted part of a shard's stream, which may span several connections.
 type feed struct {
 	start    checkpoint
-	snapshot *tempFile // It is nil if the feed continues from a stored checkpoint.
+	snapshot *tempFile      // It is nil if the feed continues from a stored checkpoint.
+	master   migrate.Server // The snapshot has the data of this master.
 	spool    *spool
 	// ctx is cancelled with errNewSnapshot when the next feed is ready.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	// filling is cancelled with ctx, or by drain. The applier then gets the cause at the end of the spool.
+	filling context.Context
+	drain   context.CancelCauseFunc
 
 	mu       sync.Mutex // guards received
-	received migrate.Position
+	received origin
 }
 
 func newFeed(ctx context.Context, start checkpoint, snapshot *tempFile) *feed {
-	f := &feed{start: start, snapshot: snapshot, spool: newSpool(segmentBytes), received: start.Position}
+	f := &feed{start: start, snapshot: snapshot, spool: newSpool(segmentBytes)}
+	f.received.Position = start.Position
 	f.ctx, f.cancel = context.WithCancelCause(ctx)
+	f.filling, f.drain = context.WithCancelCause(f.ctx)
 	return f
 }
 
 // end returns the position after the last byte in the spool.
-func (f *feed) end() migrate.Position {
+func (f *feed) end() migrate.Position { return f.origin().Position }
+
+func (f *feed) origin() origin {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.received
@@ -48,7 +57,15 @@ func (f *feed) end() migrate.Position {
 func (f *feed) setEnd(p migrate.Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.received = p
+	f.received.Position = p
+	f.received.Seen = time.Now()
+}
+
+// connect notes the master and the start of a new connection.
+func (f *feed) connect(master migrate.Server, start migrate.Position) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.received = origin{Position: start, Addr: master.Addr, RunID: master.RunID, Seen: time.Now()}
 }
 
 func (f *feed) close() {
@@ -62,7 +79,7 @@ func (f *feed) close() {
 func permanent(err error) bool {
 	_, refused := errors.AsType[migrate.RefusedError](err)
 	_, disk := errors.AsType[diskError](err)
-	return refused || disk
+	return refused || disk || errors.Is(err, errSourceLost)
 }
 
 // receive copies the shard's stream into feeds, and reconnects as often as necessary. It never waits for the target.
@@ -76,6 +93,10 @@ func (s *shard) receive(ctx context.Context) error {
 		}
 		switch {
 		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case errors.Is(err, errSourceLost) && s.latest.Load() != nil:
+			s.latest.Load().drain(err) // The spool may have the only copy of the last writes.
+			<-ctx.Done()
 			return context.Cause(ctx)
 		case permanent(err):
 			return fmt.Errorf("replicate %s: %w", addr, err)
@@ -98,23 +119,25 @@ func (s *shard) receiveFrom(ctx context.Context, addr string) error {
 		return err
 	}
 	defer link.Close()
-	if link.Full {
-		if from.ID != "" {
-			s.say("the source cannot resume, so the import starts over; a larger repl-backlog-size may prevent this")
-		}
-		snapshot, err := receiveSnapshot(link)
-		if err != nil {
-			return err
-		}
-		s.offer(newFeed(ctx, checkpoint{Position: link.Start}, snapshot))
-	} else {
-		s.say("resumed at offset %d", link.Start.Offset)
-		if s.latest.Load() == nil {
-			s.offer(newFeed(ctx, from, nil))
-		}
+	master, err := s.source.Identify(ctx, addr)
+	if err != nil {
+		return err
 	}
 	f := s.latest.Load()
-	f.setEnd(link.Start)
+	if link.Full {
+		if f, err = s.receiveSnapshot(ctx, link, master); err != nil {
+			return err
+		}
+	} else {
+		s.say("resumed at offset %d", link.Start.Offset)
+		if f == nil {
+			f = newFeed(ctx, from, nil)
+		}
+	}
+	f.connect(master, link.Start)
+	if f != s.latest.Load() {
+		s.offer(f)
+	}
 	s.connected.Store(true)
 	return runAll(ctx,
 		func(context.Context) error { return f.fill(link) },
@@ -124,7 +147,18 @@ func (s *shard) receiveFrom(ctx context.Context, addr string) error {
 		})
 }
 
-func receiveSnapshot(link *migrate.Link) (*tempFile, error) {
+// receiveSnapshot returns a feed that starts with a link's snapshot, or errSourceLost if that must not replace the copy.
+func (s *shard) receiveSnapshot(ctx context.Context, link *migrate.Link, master migrate.Server) (*feed, error) {
+	copied := s.inherited
+	if f := s.latest.Load(); f != nil {
+		copied = f.origin()
+	}
+	if copied.ID != "" && !copied.continuedBy(master) {
+		return nil, errSourceLost
+	}
+	if s.latest.Load() != nil || s.progress.Load().applied.ID != "" {
+		s.say("the source cannot resume, so the import needs a new snapshot; a larger repl-backlog-size may prevent this")
+	}
 	snapshot, err := newTempFile()
 	if err != nil {
 		return nil, err
@@ -133,7 +167,9 @@ func receiveSnapshot(link *migrate.Link) (*tempFile, error) {
 		snapshot.close()
 		return nil, fmt.Errorf("receive the snapshot: %w", err)
 	}
-	return snapshot, nil
+	f := newFeed(ctx, checkpoint{link.Start, rdb.StreamDatabase(snapshot.reader())}, snapshot)
+	f.master = master
+	return f, nil
 }
 
 // offer passes a feed to the applier, in place of all earlier ones.

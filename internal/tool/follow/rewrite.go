@@ -39,7 +39,7 @@ func rewrite(o op, now int64) ([]op, error) {
 	case "XADD", "XTRIM":
 		o = withoutLimit(o)
 	}
-	return split(o), nil
+	return []op{o}, nil
 }
 
 func itoa[T int | int64](n T) string { return strconv.FormatInt(int64(n), 10) }
@@ -125,7 +125,7 @@ func rewriteRestore(o op, now int64) ([]op, error) {
 		return ops, nil
 	}
 	unit := "PX"
-	if slices.ContainsFunc(o.args[4:], func(option string) bool { return isOneOf(option, "ABSTTL") }) {
+	if hasOption(o.args[4:], "ABSTTL") {
 		unit = "PXAT"
 	}
 	at, err := parseTime(unit, o.args[2], now)

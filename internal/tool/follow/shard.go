@@ -6,30 +6,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-)
-
-// A batch takes further units until it has one of these sizes.
-const (
-	batchWrites = 4000
-	batchBytes  = 2 << 20
 )
 
 // shard follows one master. One goroutine receives its stream, and another applies it.
 type shard struct {
 	*Follower
-	index    int
-	manifest *manifest
+	index     int
+	manifest  *manifest
+	inherited origin // The copy had this origin when the shard started.
 
 	feeds     chan *feed // It holds the latest feed until the applier takes it.
 	latest    atomic.Pointer[feed]
 	connected atomic.Bool
 	progress  atomic.Pointer[progress]
+	head      atomic.Pointer[masterHead]
 	advanced  chan struct{}
 	loaded    atomic.Int64 // This many keys of the snapshot are stored.
 }
@@ -66,7 +60,7 @@ func (s *shard) applied() checkpoint {
 }
 
 func (s *shard) run(ctx context.Context) error {
-	err := runAll(ctx, s.receive, s.applyFeeds)
+	err := runAll(ctx, s.receive, s.applyFeeds, s.watchMaster)
 	if f := s.latest.Load(); f != nil {
 		f.close()
 	}
@@ -99,18 +93,28 @@ func (s *shard) applyFeed(ctx context.Context, f *feed) error {
 	}
 	s.advance(f, f.start)
 	s.say("following")
-	frames := &spoolReader{ctx: f.ctx, spool: f.spool}
+	frames := &spoolReader{ctx: f.filling, spool: f.spool}
+	lookup := &sourceLookup{ctx: f.ctx, shard: s}
+	defer lookup.close()
 	stream := &streamReader{
-		translator: translator{includes: s.source.Includes, cluster: s.topology.Load().Layout != "", db: f.start.db},
-		in:         bufio.NewReaderSize(frames, readBytes),
-		arrival:    func() time.Time { return frames.current.arrived },
-		offset:     f.start.Offset,
+		translator: translator{
+			includes: s.source.Includes, source: lookup, skip: s.SkipUnsupported,
+			cluster: s.topology.Load().Layout != "", db: f.start.db,
+		},
+		in:      bufio.NewReaderSize(frames, readBytes),
+		arrival: func() time.Time { return frames.current.arrived },
+		offset:  f.start.Offset,
 	}
 	waiting := func() bool { return stream.offset < f.end().Offset }
 	for f.ctx.Err() == nil {
+		if !waiting() {
+			if err := s.target.markIdle(ctx); err != nil {
+				return err
+			}
+		}
 		units, readErr := readBatch(stream, waiting)
 		before := s.manifest.length
-		applyErr := inParts(units, func(part []unit) error { return s.apply(ctx, f, part) })
+		applyErr := s.apply(ctx, f, units)
 		if err := cmp.Or(applyErr, readErr); err != nil {
 			return err
 		}
@@ -122,86 +126,7 @@ func (s *shard) applyFeed(ctx context.Context, f *feed) error {
 	return context.Cause(f.ctx)
 }
 
-// readBatch waits for a unit, and adds those that are waiting. After an error, it returns the units before it.
-// Only the last unit can have a flush.
-func readBatch(stream *streamReader, waiting func() bool) (units []unit, err error) {
-	var writes, bytes int
-	for {
-		u, err := stream.next()
-		if err != nil {
-			return units, err
-		}
-		units = append(units, u)
-		writes += max(u.writes, len(u.keys))
-		bytes += u.bytes
-		full := writes >= batchWrites || bytes >= batchBytes
-		if full || u.flush != nil || !waiting() {
-			return units, nil
-		}
-	}
-}
-
 func (s *shard) advance(f *feed, to checkpoint) {
 	s.progress.Store(&progress{feed: f, applied: to})
 	sleep.Wake(s.advanced)
-}
-
-// apply commits units together with their checkpoint.
-func (s *shard) apply(ctx context.Context, f *feed, units []unit) error {
-	s.progress.Store(&progress{f, s.progress.Load().applied, units[0].arrived})
-	var all unit
-	for _, u := range units {
-		all.ops = append(all.ops, u.ops...)
-		all.keys = append(all.keys, u.keys...)
-		all.writes += u.writes
-	}
-	last := units[len(units)-1]
-	next := checkpoint{f.end(), last.db}
-	next.Offset = last.offset
-	mark := next.save(s.index)
-	if last.flush != nil {
-		mark = dropCheckpoint(s.index) // A flush takes many commits, so a crash during it needs a new snapshot.
-	}
-	err := s.manifest.commit(ctx, all.keys, append(all.ops, mark))
-	if exceedsLimit(err) && len(units) == 1 {
-		return last.blame(err)
-	}
-	if err != nil {
-		return err
-	}
-	if last.flush != nil {
-		if err := s.flush(ctx, *last.flush, next); err != nil {
-			// The units are committed, so the cause must not look like a reason to send them again.
-			return errors.New("apply a flush: " + err.Error())
-		}
-	}
-	s.writes.Add(int64(all.writes))
-	if slices.ContainsFunc(all.ops, func(o op) bool { return !isOneOf(o.args[0], "DEL", "UNLINK", "HDEL") }) {
-		s.updates.Add(1)
-	}
-	s.advance(f, next)
-	return nil
-}
-
-// blame names the largest command of a unit that has exceeded a limit of the target.
-func (u unit) blame(refusal error) error {
-	if len(u.ops) == 0 {
-		return refusal
-	}
-	if problem, ok := errors.AsType[*client.Problem](refusal); ok {
-		refusal = problem
-	}
-	if u.writes > 1 {
-		refusal = fmt.Errorf("its transaction of %d commands failed: %w", u.writes, refusal)
-	}
-	largest := slices.MaxFunc(u.ops, func(a, b op) int { return cmp.Compare(a.size(), b.size()) })
-	return cannotApply(largest, refusal)
-}
-
-func (s *shard) flush(ctx context.Context, db int, next checkpoint) error {
-	s.say("the source was flushed; deleting the keys that were copied from it")
-	if err := s.manifest.deleteKeys(ctx, db); err != nil {
-		return err
-	}
-	return s.target.do(ctx, next.save(s.index))
 }

@@ -1,14 +1,17 @@
 package follow
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/data/rdb"
+	"github.com/thunderdb/thunderdb/internal/tool/keylog"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
-	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 const (
@@ -20,13 +23,20 @@ const (
 
 // load replaces the shard's keys with those of a feed's snapshot.
 func (s *shard) load(ctx context.Context, f *feed) error {
-	if err := s.target.do(ctx, dropCheckpoint(s.index)); err != nil {
+	var interrupted []int
+	if s.progress.Load().feed == nil {
+		interrupted = []int{s.index}
+	}
+	if err := s.checkReplaceable(ctx, []migrate.Server{f.master}, interrupted); err != nil {
+		return err
+	}
+	if err := s.target.do(ctx, dropOrigin(s.index)); err != nil {
 		return err
 	}
 	if s.manifest.length > 0 {
 		s.say("deleting the keys that were copied earlier")
 	}
-	if err := s.manifest.deleteKeys(ctx, namespace.All); err != nil {
+	if err := s.manifest.clear(ctx); err != nil {
 		return err
 	}
 	if err := s.record(ctx, f.snapshot); err != nil {
@@ -36,15 +46,27 @@ func (s *shard) load(ctx context.Context, f *feed) error {
 	if err := runAll(ctx, store, s.target.awaitTakeover); err != nil {
 		return err
 	}
-	_, err := s.target.commit(ctx, batch{ops: []op{f.start.save(s.index)}, guarded: true})
-	return err
+	save := s.saveProgress(f, unit{offset: f.start.Offset, db: f.start.db})
+	if _, err := s.target.commit(ctx, batch{ops: save, guarded: true, afterLoad: true}); err != nil {
+		return err
+	}
+	return s.target.markIdle(ctx)
+}
+
+func keyOf(item *rdb.Item) key {
+	if item.Library {
+		return key{libraries, string(item.Key)}
+	}
+	return key{item.DB, string(item.Key)}
 }
 
 // items returns the keys of a snapshot that the import covers, with their expiries held.
 func (s *shard) items(snapshot *tempFile) migrate.Source {
+	skipped := skipList{lines: maps.Clone(s.manifest.skipped.lines)} // The reader can outlive a failed request.
 	return func(ctx context.Context, visit func(*rdb.Item) error, warn func(string)) error {
 		return migrate.File(snapshot.reader())(ctx, func(item *rdb.Item) error {
-			if !s.source.Includes(item.DB) && !item.Library {
+			covered := item.Library || s.source.Includes(item.DB)
+			if !covered || skipped.has(keyOf(item)) {
 				return nil
 			}
 			item.Expires = s.target.storedExpiry(key{item.DB, string(item.Key)}, item.Expires, s.target.horizon())
@@ -60,18 +82,20 @@ func (s *shard) items(snapshot *tempFile) migrate.Source {
 func (s *shard) record(ctx context.Context, snapshot *tempFile) error {
 	var keys []key
 	var heldFields bool
+	rejected := s.manifest.skipped.plan()
 	err := s.items(snapshot)(ctx, func(item *rdb.Item) error {
-		k := key{item.DB, string(item.Key)}
-		if k.reserved() {
-			return fmt.Errorf("%v: %w", k, errReservedKey)
+		k := keyOf(item)
+		if k.reserved() && !s.SkipUnsupported {
+			return unstorableError{fmt.Errorf("%v: %w", k, errReservedKey)}
 		}
-		// Loading reports rejected keys and values.
-		_ = item.Value.Read(func(e collection.Element) error {
+		readErr := item.Value.Read(func(e collection.Element) error {
 			heldFields = heldFields || e.Expires != 0
 			return nil
 		})
-		if !item.Library && k.check() == nil {
+		if reason := cmp.Or(k.check(), readErr); reason == nil {
 			keys = append(keys, k)
+		} else if s.SkipUnsupported { // Otherwise, loading reports it.
+			rejected.skip(k, reason)
 		}
 		if len(keys) < recordKeys {
 			return nil
@@ -86,10 +110,13 @@ func (s *shard) record(ctx context.Context, snapshot *tempFile) error {
 	if err != nil {
 		return err
 	}
+	if err := rejected.commit(ctx); err != nil {
+		return err
+	}
 	return s.manifest.add(ctx, keys)
 }
 
-// store loads all keys of a snapshot. If any is rejected it fails, because later commands may depend on that key.
+// store loads all keys of a snapshot. A rejected key must be skipped or fail the import, because later commands may depend on it.
 func (s *shard) store(ctx context.Context, snapshot *tempFile) error {
 	run := func(observer migrate.Observer, opts ...client.Option) (totals migrate.Totals, err error) {
 		err = s.target.retry(ctx, 0, func(c *client.Client) (err error) {
@@ -98,7 +125,6 @@ func (s *shard) store(ctx context.Context, snapshot *tempFile) error {
 		})
 		return totals, err
 	}
-	silent := migrate.Observer{Message: func(string) {}, Progress: func(migrate.Totals) {}}
 	for attempt := 1; ; attempt++ {
 		totals, err := run(migrate.Observer{
 			Message:  func(line string) { s.say("%s", line) },
@@ -107,18 +133,37 @@ func (s *shard) store(ctx context.Context, snapshot *tempFile) error {
 		if err != nil {
 			return err
 		}
-		if totals.Failed == 0 {
+		var invalid migrate.Totals
+		rejected := s.manifest.skipped.plan()
+		if totals.Failed > 0 { // A dry run tells invalid keys from temporary failures.
+			if invalid, err = run(skipRejected(rejected), client.ImportDryRun()); err != nil {
+				return err
+			}
+		}
+		incomplete := fmt.Errorf("%d of the %d keys in the snapshot of %s were not stored", totals.Failed, totals.Read, s.master())
+		if invalid.Failed > 0 && !s.SkipUnsupported {
+			return unstorableError{incomplete}
+		}
+		if err := rejected.commit(ctx); err != nil {
+			return err
+		}
+		if totals.Failed == int64(len(rejected.changes)) {
 			s.loaded.Store(totals.Stored)
 			s.say("copied a snapshot of %d keys", totals.Stored)
 			return nil
 		}
-		checked, err := run(silent, client.ImportDryRun())
-		if err != nil {
-			return err
-		}
-		if checked.Failed > 0 || attempt == loadAttempts {
-			return fmt.Errorf("%d of the %d keys in the snapshot of %s were not stored", totals.Failed, totals.Read, s.master())
+		if attempt == loadAttempts {
+			return incomplete
 		}
 		s.say("loading the snapshot again")
+	}
+}
+
+// skipRejected returns a silent observer that adds the rejected keys to a plan.
+func skipRejected(p *plan) migrate.Observer {
+	return migrate.Observer{
+		Message:  func(string) {},
+		Progress: func(migrate.Totals) {},
+		Rejected: func(k keylog.Key, reason string) { p.skip(key{k.DB, string(k.Name)}, errors.New(reason)) },
 	}
 }

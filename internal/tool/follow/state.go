@@ -10,20 +10,26 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/vocab/importstate"
 )
 
-// An unfinished import has a hash with its state, and a manifest for each shard, in database 0 of the target.
+// An unfinished import has a hash with its state, and a manifest and a skip list for each shard, in database 0 of the target.
 const (
-	stateKey       = "thunderdb:import"
+	stateKey       = importstate.Key
 	manifestPrefix = stateKey + ":keys:"
+	skippedPrefix  = manifestPrefix + "skipped:"
+	absentKey      = manifestPrefix + "absent" // never exists
 
-	fieldToken      = "token"       // identifies the last commit
-	fieldSource     = "source"      // the URL without credentials
-	fieldLayout     = "layout"      // see migrate.Topology
-	fieldShards     = "shards"      // the number of manifests
-	fieldSafeUntil  = "safe-until"  // no key expires before this Unix second; 0 invalidates the checkpoints
-	fieldComplete   = "complete"    // present once only the release of expiries is left
-	fieldHeldFields = "held-fields" // present if the expiry of a hash field may be held
+	fieldToken        = importstate.Token // identifies the last commit
+	fieldSource       = "source"          // the URL without credentials
+	fieldLayout       = "layout"          // see migrate.Topology
+	fieldShards       = "shards"          // the number of manifests
+	fieldSafeUntil    = "safe-until"      // no key expires before this Unix second; 0 invalidates the checkpoints
+	fieldComplete     = "complete"        // present once only the release of expiries is left
+	fieldHeldFields   = "held-fields"     // present if the expiry of a hash field may be held
+	fieldWrittenUntil = "written-until"   // the import has written no key after this Unix millisecond
+	fieldInUse        = "in-use"          // the evidence that clients have switched, once there is any
+	fieldNeedsSkip    = "needs-skip"      // present if only a run with --skip-unsupported can resume
 )
 
 func (k key) reserved() bool {
@@ -54,6 +60,17 @@ func setState(fieldsAndValues ...string) op {
 	return call(0, append([]string{"HSET", stateKey}, fieldsAndValues...)...)
 }
 
+func dropState(fields ...string) op { return call(0, append([]string{"HDEL", stateKey}, fields...)...) }
+
+// keys returns the names of all keys that hold the state.
+func (s state) keys() []string {
+	names := []string{stateKey}
+	for i := range s.number(fieldShards) {
+		names = append(names, manifestPrefix+itoa(i), skippedPrefix+itoa(i))
+	}
+	return names
+}
+
 func noteHeldFields() op { return setState(fieldHeldFields, "1") }
 
 // checkpoint is the position up to which a shard's stream was applied.
@@ -68,7 +85,7 @@ func (c checkpoint) save(shard int) op {
 	return setState(checkpointField(shard), fmt.Sprintf("%s %d %d", c.ID, c.Offset, c.db))
 }
 
-func dropCheckpoint(shard int) op { return call(0, "HDEL", stateKey, checkpointField(shard)) }
+func dropCheckpoint(shard int) op { return dropState(checkpointField(shard)) }
 
 // checkpoint returns a shard's checkpoint, which is zero until its snapshot is loaded.
 func (s state) checkpoint(shard int) (c checkpoint) {

@@ -1,6 +1,9 @@
 package follow
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Phase is what an import is doing. With several shards, it is the earliest phase of any.
 type Phase int
@@ -15,17 +18,19 @@ const (
 
 // Status describes the progress of an import.
 type Status struct {
-	Phase    Phase
-	Keys     int64         // This many keys were loaded from snapshots.
-	Writes   int64         // This process has applied this many commands.
-	LagBytes int64         // This much of the stream was received but not yet applied.
-	Lag      time.Duration // The oldest command that is being applied has waited this long.
+	Phase      Phase
+	Keys       int64         // This many keys were loaded from snapshots.
+	Writes     int64         // This process has applied this many commands.
+	LagBytes   int64         // This much of the stream is not yet applied.
+	Lag        time.Duration // The oldest command that is not yet applied has waited this long.
+	LagUnknown error         // If it is set, the lag behind a master may be larger.
+	Skipped    int64         // A finished import has left out this many keys and function libraries.
 }
 
 // Status returns the progress. It may be called at any time.
 func (f *Follower) Status() Status {
 	shards := *f.shards.Load()
-	status := Status{Phase: Following, Writes: f.writes.Load()}
+	status := Status{Phase: Following, Writes: f.writes.Load(), Skipped: f.target.skipped.Load()}
 	if len(shards) == 0 {
 		status.Phase = Connecting
 	}
@@ -42,7 +47,11 @@ func (f *Follower) Status() Status {
 			status.Phase = min(status.Phase, Loading)
 			status.LagBytes += feed.end().Offset - feed.start.Offset
 		default:
-			status.LagBytes += max(0, feed.end().Offset-p.applied.Offset)
+			received := feed.end().Offset
+			unreceived, delay, unknown := s.head.Load().lag(received, time.Now())
+			status.LagBytes += unreceived + max(0, received-p.applied.Offset)
+			status.Lag = max(status.Lag, delay)
+			status.LagUnknown = cmp.Or(status.LagUnknown, unknown)
 		}
 		if !p.oldest.IsZero() {
 			status.Lag = max(status.Lag, time.Since(p.oldest))

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/vocab/importstate"
 )
 
 const (
@@ -19,17 +20,24 @@ const (
 	sourcePatience = 30 * time.Second
 )
 
-var errStoppedEarly = errors.New("stopped before the copy was complete")
+// ErrHangUp, as the cause of Run's context, stops an import without a cut-over.
+var ErrHangUp = errors.New("stopped by SIGHUP before the cut-over; run the import again to continue")
 
-// heads returns the end of each shard's stream.
+var (
+	errStoppedEarly = errors.New("stopped before the copy was complete")
+	errStillWriting = errors.New("the source is still receiving writes, so the copy is incomplete; " +
+		"run the import again, and stop the writers before you stop it")
+)
+
+// heads returns the end of the stream of each shard's master, even if the import reads from a replica.
 func heads(ctx context.Context, source *migrate.Redis, topology migrate.Topology) ([]migrate.Position, error) {
 	var all []migrate.Position
 	for _, addr := range topology.Masters {
-		head, err := source.Head(ctx, addr)
+		master, err := source.Master(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, head)
+		all = append(all, master.Head)
 	}
 	return all, nil
 }
@@ -41,6 +49,9 @@ func (f *Follower) catchUpAfter(ctx, stop context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	if errors.Is(context.Cause(stop), ErrHangUp) {
+		return ErrHangUp
+	}
 	if err := f.catchUp(ctx); err != nil {
 		return err
 	}
@@ -51,7 +62,7 @@ func (f *Follower) catchUpAfter(ctx, stop context.Context) error {
 		return err
 	}
 	if f.updates.Load() != before {
-		f.say("warning: the source is still receiving writes, and later ones are not copied")
+		return errStillWriting
 	}
 	return nil
 }
@@ -76,7 +87,8 @@ func (f *Follower) catchUp(ctx context.Context) error {
 		}
 	}
 	if sourceErr != nil {
-		return fmt.Errorf("the source's last writes may be missing: %w", sourceErr)
+		return fmt.Errorf("the source's last writes may be missing: %w; run the import again with the address of the current master, "+
+			"or run %s to keep the data as it is", sourceErr, importstate.FinishCommand)
 	}
 	return nil
 }
@@ -98,57 +110,4 @@ func (s *shard) await(ctx context.Context, end migrate.Position) error {
 		}
 	}
 	return nil
-}
-
-// finish cleans up the target. failure is nil if the import has caught up.
-func (f *Follower) finish(ctx context.Context, failure error) error {
-	f.stopping.Store(true)
-	if !f.target.acquired || errors.Is(failure, errSuperseded) {
-		return failure
-	}
-	const advice = "some keys do not expire until you run the import again and stop it"
-	if errors.Is(failure, errTargetDown) {
-		return fmt.Errorf("%w; %s", failure, advice)
-	}
-	if err := f.cleanUp(ctx, failure == nil); err != nil {
-		return errors.Join(failure, fmt.Errorf("restore TTLs: %w; %s", err, advice))
-	}
-	return failure
-}
-
-// cleanUp releases the expiries. An incomplete import keeps its manifests, so that the next run can replace its keys.
-func (f *Follower) cleanUp(ctx context.Context, complete bool) error {
-	s, err := f.target.acquire(ctx, sourceName(f.source))
-	if err != nil {
-		return err
-	}
-	invalidate := setState(fieldSafeUntil, "0")
-	if complete {
-		invalidate.args = append(invalidate.args, fieldComplete, "1")
-	}
-	if err := f.target.do(ctx, invalidate); err != nil {
-		return err
-	}
-	if complete {
-		f.say("caught up: clients can switch to the cluster; restoring TTLs")
-	}
-	if err := f.target.release(ctx, s[fieldHeldFields] != ""); err != nil {
-		return err
-	}
-	names := []string{stateKey}
-	for i := range s.number(fieldShards) {
-		names = append(names, manifestPrefix+itoa(i))
-	}
-	var existing int
-	if err := f.target.read(ctx, call(0, append([]string{"EXISTS"}, names...)...), &existing); err != nil {
-		return err
-	}
-	if hasManifest := existing > 1; hasManifest && !complete {
-		return nil
-	}
-	err = f.target.do(ctx, call(0, append([]string{"DEL"}, names...)...))
-	if errors.Is(err, errSuperseded) {
-		return nil // A repeated attempt finds no state.
-	}
-	return err
 }

@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"crypto/rand"
 	_ "embed"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
 
 const (
@@ -45,6 +47,8 @@ type target struct {
 	databases []int        // The import covers these.
 	lead      atomic.Int64 // Expiries within this time.Duration from now are held.
 	held      heldKeys
+	skipped   atomic.Int64 // A finished import has left out this many keys.
+	writing   atomic.Bool  // The last commit has changed data.
 
 	turn     sync.Mutex // guards the following fields, and is held during a commit
 	token    string
@@ -52,12 +56,36 @@ type target struct {
 	acquired bool
 }
 
+// newTarget returns a target that covers all databases.
+func newTarget(connect Connect, say func(format string, args ...any)) *target {
+	t := &target{nodes: nodes{connect: connect, say: say, owner: rand.Text()}}
+	for db := range namespace.Databases {
+		t.databases = append(t.databases, db)
+	}
+	return t
+}
+
 // batch is the argument of a commit.
 type batch struct {
-	ops      []op
-	manifest string // The helpers that record keys append to this list.
-	guarded  bool   // The commit fails with errLapsed if a key may have expired.
+	ops       []op
+	manifest  string // The helpers that record keys append to this list.
+	guarded   bool   // The commit fails with errLapsed if a key may have expired.
+	afterLoad bool   // A bulk load has changed data since the previous commit.
 }
+
+func (b batch) changesData() bool { return b.afterLoad || slices.ContainsFunc(b.ops, op.changesData) }
+
+// commandError is the error reply to an op. The ops before it in its batch were applied.
+type commandError struct {
+	reply     string
+	unapplied int // This counts the op and those after it.
+}
+
+func (e commandError) Error() string { return e.reply }
+
+// rejectsData reports whether the reply has the generic error code. Other codes, such as OOM and WRONGTYPE,
+// describe the state of the cluster.
+func (e commandError) rejectsData() bool { return strings.HasPrefix(e.reply, "ERR ") }
 
 // outcome is the reply of commit.lua.
 type outcome struct {
@@ -144,6 +172,15 @@ func (t *target) do(ctx context.Context, ops ...op) error {
 	return nil
 }
 
+// markIdle lowers fieldWrittenUntil to the present, so that clients' writes are recognized from now on.
+func (t *target) markIdle(ctx context.Context) error {
+	if !t.writing.Load() {
+		return nil
+	}
+	_, err := t.commit(ctx, batch{})
+	return err
+}
+
 // exceedsLimit reports whether a commit needed too much memory or time, and so has changed nothing.
 func exceedsLimit(err error) bool {
 	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrRefused) || errors.Is(err, errTooSlow)
@@ -183,8 +220,9 @@ func (t *target) commit(ctx context.Context, b batch) (recorded int, err error) 
 		return 0, errLapsed
 	}
 	t.token = token
+	t.writing.Store(b.changesData())
 	if result.Error != "" {
-		return 0, cannotApply(b.ops[result.Failed], errors.New(result.Error))
+		return result.Recorded, cannotApply(b.ops[result.Failed], commandError{result.Error, len(b.ops) - result.Failed})
 	}
 	return result.Recorded, nil
 }
@@ -246,7 +284,7 @@ func (t *target) encode(b batch, token string) []string {
 	horizon := t.horizon()
 	args := []string{
 		"EVAL", commitScript, "1", stateKey, t.token, token, b.manifest, strconv.FormatBool(b.guarded),
-		itoa(horizon), itoa(heldShift), itoa(heldEnd),
+		itoa(horizon), itoa(heldShift), itoa(heldEnd), strconv.FormatBool(b.changesData()),
 	}
 	for _, o := range b.ops {
 		args = append(args, itoa(o.db), itoa(len(o.args)))

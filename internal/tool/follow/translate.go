@@ -1,12 +1,14 @@
 package follow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/data/rdb"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -14,6 +16,7 @@ import (
 
 var (
 	errUnsupported = errors.New("ThunderDB does not support this command")
+	errLibrary     = errors.New("ThunderDB does not support functions")
 	errSyntax      = errors.New("its arguments are invalid")
 	errReservedKey = errors.New("this key is reserved for the state of the import; rename it")
 )
@@ -26,68 +29,119 @@ var commands = sync.OnceValue(func() *command.Index[*command.Command] {
 	return new(command.NewIndex(rows))
 })
 
+// sourceQueries is implemented by sourceLookup.
+type sourceQueries interface {
+	keysOf(op) ([]key, error)
+	scores(key) []string
+}
+
 // translator converts the commands of a replication stream to those for the target.
 type translator struct {
 	includes func(db int) bool
-	cluster  bool // The source is a Redis Cluster.
-	db       int  // The stream has selected this database.
+	source   sourceQueries // It is required if skip is set.
+	cluster  bool          // The source is a Redis Cluster.
+	skip     bool          // Commands that cannot be applied become units with a refusal, instead of errors.
+	db       int           // The stream has selected this database, or rdb.NoDatabase.
 }
 
-// translate adds a command, whose name is in upper case, to a unit.
-func (t *translator) translate(u *unit, args [][]byte) (err error) {
-	o := newOp(t.db, args)
+// translate returns the units for a command, whose name is in upper case. Relative times count from now.
+func (t *translator) translate(o op, now int64) (units []unit, err error) {
 	switch o.args[0] {
-	case "PING", "REPLCONF", "PUBLISH", "SPUBLISH", "SCRIPT":
-		return nil
+	case "MULTI", "EXEC", "PING", "REPLCONF", "PUBLISH", "SPUBLISH", "SCRIPT":
+		return nil, nil
 	case "SELECT":
-		t.db, err = parseDatabase(o.args[len(args)-1])
-		return err
+		t.db, err = parseDatabase(o.args[len(o.args)-1])
+		return nil, err
 	case "FLUSHALL":
-		u.flush = new(namespace.All)
-		return nil
-	case "FLUSHDB":
-		if t.includes(t.db) {
-			u.flush = new(t.db)
-		}
-		return nil
+		return []unit{{flush: new(namespace.All)}}, nil
 	case "FUNCTION":
-		if len(args) > 1 && isOneOf(o.args[1], "FLUSH", "DELETE") {
-			return nil
-		}
-		return errUnsupported
+		return translateFunction(o)
 	case "SWAPDB":
-		return errUnsupported
+		return nil, fmt.Errorf("%w; run the import again to copy a new snapshot", errUnsupported)
 	case "EVAL", "EVALSHA":
-		return errors.New("the source replicates scripts instead of their effects; set lua-replicate-commands to yes")
+		return nil, errors.New("the source replicates scripts instead of their effects; set lua-replicate-commands to yes")
+	case "CLUSTER":
+		if hasOption(o.args[1:], "SETSLOT") {
+			return nil, nil // Valkey waits for its acknowledgement. watchTopology notices the move.
+		}
+		return nil, migrate.ErrResharding
 	case "RESTORE-ASKING":
 		if t.cluster {
-			return migrate.ErrResharding
+			return nil, migrate.ErrResharding
 		}
-	case "MOVE", "COPY", "RENAME", "RENAMENX":
-		return t.transfer(u, o)
 	}
-	if !t.includes(t.db) {
-		return nil
+	switch name := o.args[0]; {
+	case t.db == rdb.NoDatabase:
+		return nil, errors.New("the source has not said which database it writes to; import from its master")
+	case isOneOf(name, "MOVE", "COPY", "RENAME", "RENAMENX"):
+		return t.transfer(o)
+	case !t.includes(t.db):
+		return nil, nil
+	case name == "FLUSHDB":
+		return []unit{{flush: new(t.db)}}, nil
+	case !commands().Has(strings.ToLower(name)):
+		return t.unknown(o)
 	}
-	if !commands().Has(strings.ToLower(o.args[0])) {
-		return errUnsupported
+	return t.write(o, now)
+}
+
+func translateFunction(o op) ([]unit, error) {
+	if len(o.args) < 2 {
+		return nil, errSyntax
 	}
-	cmd, err := commands().Find(args)
+	last := o.args[len(o.args)-1]
+	library := key{libraries, "(from FUNCTION RESTORE)"}
+	switch strings.ToUpper(o.args[1]) {
+	case "FLUSH":
+		return nil, nil
+	case "DELETE":
+		return []unit{{effect: effect{removed: []key{{libraries, last}}}}}, nil
+	case "LOAD":
+		library.name = string(rdb.LibraryName([]byte(last)))
+	}
+	return []unit{{effect: effect{outputs: []key{library}}, refusal: errLibrary}}, nil
+}
+
+// unknown translates a command that ThunderDB lacks. It may have changed any of its keys.
+func (t *translator) unknown(o op) ([]unit, error) {
+	if !t.skip {
+		return nil, unstorableError{errUnsupported}
+	}
+	keys, err := t.source.keysOf(o)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("find the keys to skip: %w; run the import again to copy a new snapshot", err)
 	}
-	var keys []key
-	for name := range cmd.Keys.Of(args) {
-		keys = append(keys, key{t.db, string(name)})
+	return []unit{{effect: effect{outputs: keys}, refusal: fmt.Errorf("ThunderDB does not support %.64q", o.args[0])}}, nil
+}
+
+// write translates a known command that stays in its database.
+func (t *translator) write(o op, now int64) (units []unit, err error) {
+	parts := split(o)
+	if t.skip && isOneOf(o.args[0], "MSET", "MSETNX") {
+		parts = splitInto(o, 2) // Each key is stored or skipped by itself.
 	}
-	if _, store := cmd.SortKeys(args); store != nil {
-		keys = append(keys, key{t.db, string(store)})
+	for _, part := range parts {
+		e, err := effectOf(part)
+		if err != nil {
+			return nil, err
+		}
+		u := unit{effect: e, refusal: e.check()}
+		if len(o.args) == 2 && len(e.removed) == 1 {
+			u.refusal = e.removed[0].check() // The key existed, or the command would not be replicated.
+		}
+		if len(part.args) > maxLuaArgs {
+			u.refusal = fmt.Errorf("the command has %d arguments, and the limit is %d", len(part.args), maxLuaArgs)
+		}
+		if u.refusal == nil {
+			e.replaceInvalidKeys(part)
+			u.ops, u.refusal = rewrite(part, now)
+		}
+		units = append(units, u)
+		if u.refusal == nil && storesDistances(part) {
+			units = append(units, t.adoptScores(e.outputs[0])...)
+		}
 	}
-	ops, err := rewrite(o, u.arrived.UnixMilli())
-	if err != nil {
-		return err
-	}
-	return u.add(keys, ops...)
+	return units, nil
 }
 
 func parseDatabase(text string) (int, error) {
@@ -98,28 +152,10 @@ func parseDatabase(text string) (int, error) {
 	return int(db), nil
 }
 
-// add adds the translation of one command.
-func (u *unit) add(keys []key, ops ...op) error {
-	for _, k := range keys {
-		if err := k.check(); err != nil {
-			return err
-		}
-	}
-	for _, o := range ops {
-		if len(o.args) > maxLuaArgs {
-			return fmt.Errorf("it has %d arguments, and the limit is %d", len(o.args), maxLuaArgs)
-		}
-	}
-	u.keys = append(u.keys, keys...)
-	u.ops = append(u.ops, ops...)
-	u.writes++
-	return nil
-}
-
 // transfer translates a command that carries a value and its expiry to another key or database.
-func (t *translator) transfer(u *unit, o op) (err error) {
+func (t *translator) transfer(o op) (_ []unit, err error) {
 	if len(o.args) < 3 {
-		return errSyntax
+		return nil, errSyntax
 	}
 	from := key{t.db, o.args[1]}
 	to := key{t.db, o.args[2]}
@@ -132,16 +168,26 @@ func (t *translator) transfer(u *unit, o op) (err error) {
 			to.db, err = parseDatabase(o.args[i+1])
 		}
 	}
-	switch {
-	case err != nil:
-		return err
-	case t.includes(from.db) && t.includes(to.db):
-		// A sweep that is in progress can miss both names.
-		return u.add([]key{from, to}, o, call(to.db, "hold", to.name))
-	case t.includes(to.db):
-		return errors.New("it takes a key from a database that the URL excludes")
-	case t.includes(from.db) && o.args[0] == "MOVE":
-		return u.add([]key{from}, call(from.db, "DEL", from.name))
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	var u unit
+	if t.includes(from.db) && o.args[0] != "COPY" {
+		u.removed = []key{from}
+		u.ops = []op{call(from.db, "DEL", from.name)}
+	}
+	if t.includes(to.db) {
+		u.inputs = []key{from}
+		u.outputs = []key{to}
+		u.ops = []op{o, call(to.db, "hold", to.name)} // A sweep that is in progress can miss both names.
+	}
+	switch {
+	case len(u.ops) == 0:
+		return nil, nil
+	case t.includes(from.db):
+		u.refusal = cmp.Or(from.check(), u.check())
+	default:
+		u.refusal = errors.New("it takes a key from a database that the URL excludes")
+	}
+	return []unit{u}, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/jsonvalue"
 	"github.com/thunderdb/thunderdb/internal/data/rdb"
 	"github.com/thunderdb/thunderdb/internal/tool/migrate"
+	"github.com/thunderdb/thunderdb/internal/vocab/importstate"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
@@ -77,9 +78,13 @@ func Verify(ctx context.Context, source *migrate.Redis, c *client.Client, report
 	if err != nil {
 		return Comparison{}, err
 	}
+	held := importstate.HoldsTTLs(s)
+	if held {
+		report("warning: a live import is holding TTLs; if it is no longer running, start it again, or run " + importstate.FinishCommand)
+	}
 	v := verifier{
 		source: source, client: c, report: report, began: time.Now().UnixMilli(), seed: maphash.MakeSeed(),
-		live: s.resumable() && s[fieldSource] == sourceName(source),
+		live: held && s.resumable() && s[fieldSource] == sourceName(source),
 	}
 	for range min(minBuckets+inventory.Keys/bucketKeys, maxBuckets) {
 		file, err := newTempFile()

@@ -41,6 +41,8 @@ type Totals struct {
 type Observer struct {
 	Message  func(line string) // a key that was not stored, or a warning
 	Progress func(Totals)
+	// Rejected, if set, also receives the keys that the node has rejected. It may receive one several times.
+	Rejected func(key keylog.Key, reason string)
 }
 
 // Import stores the keys of a source, each entirely or not at all. A key that cannot be stored is reported
@@ -103,7 +105,11 @@ func (r *importRun) fail(name string, line int64, reason string) {
 
 func (r *importRun) relay(event client.BulkLine) {
 	r.locked(func() {
-		switch key, known := r.sent.Find(event.Line); {
+		key, known := r.sent.Find(event.Line)
+		if known && r.observer.Rejected != nil {
+			r.observer.Rejected(key, event.Error)
+		}
+		switch {
 		case known && (key.InParts || r.reported[key.Line]):
 			r.fail(key.String(), key.Line, event.Error)
 		case known:

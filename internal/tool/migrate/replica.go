@@ -24,7 +24,8 @@ type Link struct {
 	// Full means that the master could not resume, so CopySnapshot must be called before Read.
 	Full bool
 
-	conn *conn
+	conn    *conn
+	version string // The replica claims to be this version of Valkey.
 }
 
 func forbidden(cause error) error {
@@ -44,11 +45,15 @@ func classifyRefusal(err error) error {
 // Replicate connects to a server as a replica, and asks for the stream after a position.
 // The link closes when ctx is done.
 func (r *Redis) Replicate(ctx context.Context, addr string, after Position) (*Link, error) {
+	info, err := r.query(ctx, addr, "INFO", "server")
+	if err != nil {
+		return nil, err
+	}
 	c, err := r.dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	link := &Link{Start: after, conn: c}
+	link := &Link{Start: after, conn: c, version: replicaVersion(info)}
 	if err := link.handshake(); err != nil {
 		c.close()
 		return nil, classifyRefusal(err)
@@ -56,12 +61,21 @@ func (r *Redis) Replicate(ctx context.Context, addr string, after Position) (*Li
 	return link, nil
 }
 
+// replicaVersion returns the oldest version that gets a server's newest RDB format. Valkey fails CLUSTER SETSLOT
+// unless all replicas of version 8 or later acknowledge it promptly, which an import cannot guarantee.
+func replicaVersion(info string) string {
+	if strings.HasPrefix(parseInfo(info)["valkey_version"], "8.") {
+		return "7.2.0"
+	}
+	return "9.0.0"
+}
+
 func (l *Link) handshake() error {
 	if _, err := l.conn.do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
 		return err
 	}
-	// Valkey learns from this that its newest RDB format is understood. Redis rejects the option.
-	_, err := l.conn.do("REPLCONF", "version", "9.0.0")
+	// Redis rejects this option.
+	_, err := l.conn.do("REPLCONF", "version", l.version)
 	if _, refused := errors.AsType[replyError](err); err != nil && !refused {
 		return err
 	}

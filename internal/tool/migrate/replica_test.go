@@ -37,3 +37,12 @@ func TestOnlyLastingRefusalsOfReplicationAreFinal(t *testing.T) {
 		}
 	}
 }
+
+func TestValkey8DoesNotWaitForTheImportWhenItMovesSlots(t *testing.T) {
+	t.Parallel()
+	for server, want := range map[string]string{"8.0.1": "7.2.0", "9.0.0": "9.0.0"} {
+		if got := replicaVersion("redis_version:7.2.4\r\nvalkey_version:" + server + "\r\n"); got != want {
+			t.Errorf("Valkey %s is told %s, want %s", server, got, want)
+		}
+	}
+}

@@ -9,8 +9,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -96,27 +94,6 @@ func (r *Redis) CheckStable(ctx context.Context, t Topology) error {
 		}
 	}
 	return nil
-}
-
-// Head returns the end of a server's replication stream.
-func (r *Redis) Head(ctx context.Context, addr string) (Position, error) {
-	info, err := r.query(ctx, addr, "INFO", "replication")
-	if err != nil {
-		return Position{}, err
-	}
-	var head Position
-	for line := range strings.FieldsSeq(info) {
-		switch name, value, _ := strings.Cut(line, ":"); name {
-		case "master_replid":
-			head.ID = value
-		case "master_repl_offset":
-			head.Offset, err = strconv.ParseInt(value, 10, 64)
-		}
-	}
-	if err != nil || head.ID == "" {
-		return head, forbidden(errors.New("INFO of " + addr + " has no replication offset"))
-	}
-	return head, nil
 }
 
 // query runs a command that replication depends on, and returns its text.
