@@ -20,7 +20,7 @@ const (
 	sourcePatience = 30 * time.Second
 )
 
-// ErrHangUp, as the cause of Run's context, stops an import without a cut-over.
+// ErrHangUp stops an import without a cut-over, if it is the cause of Run's context.
 var ErrHangUp = errors.New("stopped by SIGHUP before the cut-over; run the import again to continue")
 
 var (
