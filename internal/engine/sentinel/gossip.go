@@ -52,6 +52,7 @@ func (s *state) merge(m *message, now time.Time) {
 		}
 		if kept, known := s.beats[node]; known && b.Boot == old.Boot {
 			kept.SentinelAddr = cmp.Or(old.SentinelAddr, b.SentinelAddr)
+			kept.Cluster = cmp.Or(kept.Cluster, old.Cluster, b.Cluster)
 			s.beats[node] = kept
 		}
 	}

@@ -31,6 +31,8 @@ type Config struct {
 	Addr string
 	// SentinelAddr is the host:port at which the node is only a Sentinel, if it has one.
 	SentinelAddr string
+	// Cluster has the addresses for Redis Cluster clients, if the node has those ports.
+	Cluster ClusterAddrs
 	// Names are listed even if no client has asked for them.
 	Names []string
 	// Members returns the members of the ring, or none if it is unknown.
@@ -52,6 +54,8 @@ type Sentinel struct {
 	state
 	lastTransfer func(member string) time.Time // nil without WatchTransfers
 	changed      chan struct{}                 // closed and replaced at each update
+
+	clusterReport ClusterReport
 }
 
 // New returns a Sentinel that is idle. [Sentinel.Attach] must be called before it runs.
@@ -118,6 +122,8 @@ func (s *Sentinel) beat(available bool) {
 	s.checkTransfers(now)
 	s.checkMajority(now)
 	s.beats[s.self] = beat{
+		Cluster: clusterBeat{s.cfg.Cluster, s.clusterReport},
+
 		Boot: s.cfg.Boot, Seq: s.beats[s.self].Seq + 1, Addr: s.cfg.Addr, SentinelAddr: s.cfg.SentinelAddr,
 		Serving: available && s.isolatedAt.IsZero(), heard: now,
 	}

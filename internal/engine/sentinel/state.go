@@ -37,6 +37,8 @@ type beat struct {
 	Serving bool   `json:"serving"`
 	// SentinelAddr is constant for a Boot. Older releases drop it from the heartbeats that they relay.
 	SentinelAddr string `json:"sentinel,omitempty"`
+	// Cluster is zero for a node without ports for Redis Cluster clients.
+	Cluster clusterBeat `json:"cluster,omitzero"`
 	// Age replaces heard in a message, so that clocks need not agree.
 	Age   time.Duration `json:"age"`
 	heard time.Time

@@ -1,0 +1,150 @@
+// Package shardmap presents the nodes as the shards of a Redis Cluster. The rules are:
+//
+//  1. Each node has a shard, with an equal range of slots. Its servers are the node's main port and the next
+//     node's standby port. A failure changes which of them is the master, but not the slots of any port.
+//  2. The standby takes over when the node fails or restarts, and remains the master while it serves.
+//  3. A node redirects a client only to a master that has reported the same map since the node adopted it.
+//     If that master redirects again, its map is newer, so redirections form no loop.
+//
+// Any node can serve any key, so the map needs no consensus. See docs/design/redis-cluster.md.
+package shardmap
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+)
+
+const (
+	pollInterval = 100 * time.Millisecond
+	// agreementTimeout is how long a client waits for the masters to agree.
+	agreementTimeout = time.Second
+)
+
+// Config connects a Tracker to the heartbeats. Its functions must not block.
+type Config struct {
+	View   func() sentinel.ClusterView
+	Report func(sentinel.ClusterReport)
+}
+
+// Tracker keeps one node's map up to date. It is safe for concurrent use.
+type Tracker struct {
+	cfg     Config
+	current atomic.Pointer[Map]
+
+	mu       sync.Mutex // guards what follows, and the replacement of current
+	takeover takeover
+	digest   uint64    // This identifies the last map that had shards.
+	adopted  time.Time // The node has had that map since this time.
+}
+
+// New returns a Tracker whose map has no shards yet.
+func New(cfg Config) *Tracker {
+	t := &Tracker{cfg: cfg}
+	t.current.Store(new(Map))
+	return t
+}
+
+// Run follows the heartbeats until ctx ends.
+func (t *Tracker) Run(ctx context.Context) {
+	for range sleep.Ticks(ctx, pollInterval) {
+		t.refresh()
+	}
+}
+
+// Current returns the latest map without waiting. It is never nil.
+func (t *Tracker) Current() *Map { return t.current.Load() }
+
+// Await waits briefly until the masters agree, and returns the latest map even if they do not.
+func (t *Tracker) Await(ctx context.Context) *Map {
+	deadline := time.Now().Add(timelimit.Of(agreementTimeout))
+	m := t.refresh()
+	for !m.Agreed() && time.Now().Before(deadline) && sleep.For(ctx, pollInterval) {
+		m = t.Current()
+	}
+	return m
+}
+
+func (t *Tracker) refresh() *Map {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, report := t.next(t.cfg.View(), time.Now())
+	t.current.Store(m)
+	t.cfg.Report(report)
+	return m
+}
+
+// next returns the map for a view, and what to tell the other nodes.
+func (t *Tracker) next(v sentinel.ClusterView, now time.Time) (*Map, sentinel.ClusterReport) {
+	m := *t.Current()
+	m.Self = v.Self
+	owners := shardOwners(v.Nodes)
+	self := slices.IndexFunc(owners, func(n sentinel.ClusterNode) bool { return n.Name == v.Self && n.Serving })
+	if self < 0 {
+		t.takeover = takeover{}
+		m.Shards = nil
+		return &m, sentinel.ClusterReport{}
+	}
+	previous := (self + len(owners) - 1) % len(owners)
+	owners[self].TookOver = t.takeover.observe(&owners[previous])
+	m.Shards = assign(owners, now)
+
+	hadMap := !t.adopted.IsZero()
+	slots := [...]hashslot.Range{Main: m.Shards[self].Slots, Standby: m.Shards[previous].Slots}
+	if hadMap && slots != m.Slots {
+		m.Resharded = now
+	}
+	m.Slots = slots
+	if digest := digestOf(m.Shards); digest != t.digest {
+		t.digest = digest
+		t.adopted = now
+		if hadMap {
+			m.Changed = now
+		}
+	}
+	t.confirm(&m, owners)
+	return &m, sentinel.ClusterReport{TookOver: owners[self].TookOver, Digest: t.digest}
+}
+
+// confirm applies rule 3.
+func (t *Tracker) confirm(m *Map, owners []sentinel.ClusterNode) {
+	for i := range m.Shards {
+		master := &owners[i]
+		if m.Shards[i].Master.Port == Standby {
+			master = &owners[(i+1)%len(owners)]
+		}
+		agrees := master.Digest == t.digest && master.Heard.After(t.adopted)
+		m.Shards[i].Confirmed = agrees || master.Name == m.Self
+	}
+}
+
+// takeover applies rule 2. Its zero value has not seen the previous node serve: a node that is still
+// starting has had no clients, and gets its shard when it is ready.
+type takeover struct {
+	node   string
+	boot   uint64
+	failed bool
+}
+
+// observe returns the name of the previous node if this one keeps its shard, and otherwise "".
+func (t *takeover) observe(previous *sentinel.ClusterNode) string {
+	switch {
+	case previous.Name == t.node:
+		t.failed = t.failed || !previous.Serving || previous.Boot != t.boot
+	case previous.Serving:
+		*t = takeover{node: previous.Name, boot: previous.Boot}
+	default:
+		*t = takeover{}
+	}
+	if t.failed {
+		return t.node
+	}
+	return ""
+}
