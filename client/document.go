@@ -208,7 +208,7 @@ type Fault struct {
 	// Transient means that the problem is known to end without any action. Earlier releases never set it.
 	Transient bool `json:"transient,omitempty"`
 	// Warning is the kind of a problem that needs action although its State is ok, and "" otherwise. The kinds are
-	// backup, certificate, clock, cluster, container, damage, executor, memory, network, size, store, version and zone.
+	// backup, certificate, clock, cluster, container, damage, deprecated, executor, memory, network, size, store, version and zone.
 	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }

@@ -2,15 +2,15 @@ package redisapi
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
-	"github.com/thunderdb/thunderdb/internal/engine/slots"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
-// This file has the commands of Redis Cluster. Every serving node appears as a master without replicas.
+// This file has the commands of Redis Cluster.
 
 const (
 	// errNoCluster has Redis's text, by which clients detect a standalone server.
@@ -18,22 +18,30 @@ const (
 	errNoSlots   = resp.Error("CLUSTERDOWN this node reaches no majority, or no node advertises a Redis address")
 )
 
+// clusterState is the state of a connection in cluster mode.
+type clusterState struct {
+	readOnly   bool      // The client has sent READONLY.
+	informed   time.Time // The client last got a map or errResharded at this time.
+	reload     reloadPrompt
+	fetchedMap atomic.Bool // This is set only on a shared port; see cluster_clients.go.
+}
+
 func clusterRows() []*row {
 	rows := []*row{
 		define("cluster|slots", 2, withMap(clusterSlots), 0, "Returns the ranges of slots and their nodes."),
-		define("cluster|shards", 2, withMap(clusterShards), 0, "Returns each serving node as a shard."),
-		define("cluster|nodes", 2, withMap(clusterNodes), 0, "Returns a line for each serving node."),
+		define("cluster|shards", 2, withMap(clusterShards), 0, "Returns the shards and their servers."),
+		define("cluster|nodes", 2, withMap(clusterNodes), 0, "Returns a line for each server."),
 		define("cluster|info", 2, clusterInfo, 0, "Returns the state of the cluster."),
 		define("cluster|myid", 2, clusterMyID, 0, "Returns this node's ID."),
 		define("cluster|keyslot", 3, clusterKeySlot, 0, "Returns the hash slot of a key."),
 		define("asking", 1, asking, 0, "Precedes a command that was redirected with ASK."),
-		define("readonly", 1, replyOK, 0, "Accepted for compatibility; has no effect."),
-		define("readwrite", 1, replyOK, 0, "Accepted for compatibility; has no effect."),
+		define("readonly", 1, setReadOnly(true), 0, "Lets a replica serve reads."),
+		define("readwrite", 1, setReadOnly(false), 0, "Undoes READONLY."),
 	}
 	for _, r := range rows {
 		run := r.run
 		r.run = func(c *conn, args [][]byte) error {
-			if !c.s.cfg.Cluster {
+			if !c.inClusterMode() {
 				return errNoCluster
 			}
 			return run(c, args)
@@ -42,103 +50,70 @@ func clusterRows() []*row {
 	return rows
 }
 
+// inClusterMode reports whether the connection has the commands of Redis Cluster.
+func (c *conn) inClusterMode() bool { return c.port.isCluster() || c.s.cfg.Cluster }
+
 // serverMode returns the mode that HELLO and INFO report.
-func (s *Server) serverMode() string {
-	if s.cfg.Cluster {
+func (c *conn) serverMode() string {
+	if c.inClusterMode() {
 		return "cluster"
 	}
 	return "standalone"
 }
 
 func infoCluster(c *conn) []string {
-	if c.s.cfg.Cluster {
+	if c.inClusterMode() {
 		return []string{"cluster_enabled:1"}
 	}
 	return []string{"cluster_enabled:0"}
 }
 
-func replyOK(c *conn, _ [][]byte) error {
-	c.out.OK()
-	return nil
+// topology returns the current slot map, which may have no shards.
+func (c *conn) topology() topology {
+	if c.s.sharesPort() {
+		return sharedTopology(c.s.slots.Current(c.ctx))
+	}
+	m := c.s.shardMap.Await(c.ctx)
+	if !c.port.isCluster() { // The Redis port only tells its former cluster clients where to go.
+		return topology{myID: runID(m.Self + " standalone"), shards: m.Shards}
+	}
+	return topology{myID: serverID(m.Self, c.port.inShard()), shards: m.Shards}
 }
 
-// withMap returns a command that writes the slot map, and so marks its caller as a cluster client.
-func withMap(write func(*conn, slots.Map)) func(*conn, [][]byte) error {
+// withMap returns a command that writes the slot map.
+func withMap(write func(*conn, topology)) func(*conn, [][]byte) error {
 	return func(c *conn, _ [][]byte) error {
 		if err := c.s.loading(); err != nil {
 			return err
 		}
-		m := c.s.slots.MapFor(c.ctx, c.application())
-		if len(m.Masters) == 0 {
+		fetch := c.topology
+		if c.s.sharesPort() {
+			fetch = c.registerClusterClient
+		}
+		t := fetch()
+		if len(t.shards) == 0 {
 			return errNoSlots
 		}
-		c.cluster.fetchedMap.Store(true)
-		write(c, m)
+		c.cluster.informed = time.Now()
+		write(c, t)
 		return nil
 	}
 }
 
-func endpoint(m slots.Master) (host string, port int) {
-	host, digits := splitAddr(m.Addr)
-	port, _ = strconv.Atoi(digits) // its node has validated it
-	return host, port
-}
-
-func clusterSlots(c *conn, m slots.Map) {
-	c.out.Array(len(m.Masters))
-	for _, master := range m.Masters {
-		host, port := endpoint(master)
-		node := resp.Array(resp.String(host), resp.Int(port), resp.String(runID(master.Name)), resp.Map())
-		c.out.Value(resp.Array(resp.Int(master.First), resp.Int(master.Last), node))
-	}
-}
-
-func clusterShards(c *conn, m slots.Map) {
-	c.out.Array(len(m.Masters))
-	for _, master := range m.Masters {
-		host, port := endpoint(master)
-		node := resp.Map(
-			resp.String("id"), resp.String(runID(master.Name)),
-			resp.String("port"), resp.Int(port),
-			resp.String("ip"), resp.String(host),
-			resp.String("endpoint"), resp.String(host),
-			resp.String("role"), resp.String("master"),
-			resp.String("replication-offset"), resp.Int(0),
-			resp.String("health"), resp.String("online"),
-		)
-		c.out.Value(resp.Map(
-			resp.String("slots"), resp.Array(resp.Int(master.First), resp.Int(master.Last)),
-			resp.String("nodes"), resp.Array(node),
-		))
-	}
-}
-
-// clusterNodes reports 0 for the bus port, the times of pings and the epoch, none of which exists here.
-func clusterNodes(c *conn, m slots.Map) {
-	var text strings.Builder
-	for _, master := range m.Masters {
-		flags := "master"
-		if master.Name == m.Self {
-			flags = "myself,master"
-		}
-		host, port := endpoint(master)
-		fmt.Fprintf(&text, "%s %s:%d@0 %s - 0 0 0 connected %d-%d\n", runID(master.Name), host, port, flags, master.First, master.Last)
-	}
-	if _, listed := m.Own(); !listed { // Lettuce needs a line for the node that it asks.
-		fmt.Fprintf(&text, "%s :0@0 myself,master,noaddr - 0 0 0 connected\n", runID(m.Self))
-	}
-	c.out.Verbatim(text.String())
-}
-
 func clusterInfo(c *conn, _ [][]byte) error {
-	masters := len(c.s.slots.Current(c.ctx).Masters)
+	t := c.topology()
+	masters := len(t.shards)
+	servers := masters
+	for _, shard := range t.shards {
+		servers += len(shard.Replicas)
+	}
 	state, assigned := "ok", hashslot.Count
 	if masters == 0 {
 		state, assigned = "fail", 0
 	}
 	lines := []string{
 		"cluster_state:" + state, fmt.Sprint("cluster_slots_assigned:", assigned), fmt.Sprint("cluster_slots_ok:", assigned),
-		"cluster_slots_pfail:0", "cluster_slots_fail:0", fmt.Sprint("cluster_known_nodes:", max(1, masters)),
+		"cluster_slots_pfail:0", "cluster_slots_fail:0", fmt.Sprint("cluster_known_nodes:", max(1, servers)),
 		fmt.Sprint("cluster_size:", masters), "cluster_current_epoch:0", "cluster_my_epoch:0",
 	}
 	c.out.Verbatim(strings.Join(lines, "\r\n") + "\r\n")
@@ -149,7 +124,7 @@ func clusterMyID(c *conn, _ [][]byte) error {
 	if err := c.s.loading(); err != nil {
 		return err
 	}
-	c.out.String(runID(c.s.slots.Current(c.ctx).Self))
+	c.out.String(c.topology().myID)
 	return nil
 }
 

@@ -3,27 +3,27 @@ package redisapi
 import (
 	"context"
 	"strings"
-	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
 	"github.com/thunderdb/thunderdb/internal/engine/slots"
 )
 
+// This file is for Config.Cluster on a node without cluster ports, where all clients share the Redis port.
+//
 // A cluster client fetches the slots on one connection, and its others look like those of a standalone
 // client. So connections with the same IP address, token and library count as one application.
 
-// clusterState is a connection's state for Config.Cluster.
-type clusterState struct {
-	fetchedMap atomic.Bool
-	reload     reloadPrompt
-}
+// sharesPort reports whether the server has to tell cluster clients from standalone ones.
+func (s *Server) sharesPort() bool { return s.cfg.Cluster && s.shardMap == nil }
 
-// newSlots returns nil unless Config.Cluster is set.
+// newSlots returns nil unless the port is shared.
 func (s *Server) newSlots() *slots.Directory {
-	if !s.cfg.Cluster {
+	if !s.sharesPort() {
 		return nil
 	}
 	return slots.New(slots.Config{View: s.clusterView, Peers: s.service.Roster, Connected: s.connectedApplications})
@@ -38,10 +38,24 @@ func (s *Server) clusterView(ctx context.Context) sentinel.View {
 	return s.service.Sentinel.Lookup(ctx)
 }
 
-func (s *Server) runSlots(ctx context.Context) {
-	if s.cfg.Cluster {
-		s.slots.Run(ctx)
+func sharedTopology(m slots.Map) topology {
+	t := topology{myID: serverID(m.Self, shardmap.Main)}
+	for _, master := range m.Masters {
+		t.shards = append(t.shards, shardmap.Shard{
+			Slots:  hashslot.RangeOf(master.First, len(m.Masters)),
+			Master: shardmap.Endpoint{Node: master.Name, Addr: master.Addr, Serving: true},
+		})
 	}
+	return t
+}
+
+// registerClusterClient returns the map for the connection's application, which then counts as a cluster client.
+func (c *conn) registerClusterClient() topology {
+	m := c.s.slots.MapFor(c.ctx, c.application())
+	if len(m.Masters) > 0 {
+		c.cluster.fetchedMap.Store(true)
+	}
+	return sharedTopology(m)
 }
 
 // application returns an ID that is the same on all nodes. Any goroutine may call it.
@@ -73,7 +87,7 @@ func (c *conn) keepsApplicationKnown() bool {
 
 // listedElsewhere reports whether the client adds this node's keys to those of a master that returns them all.
 func (c *conn) listedElsewhere(pattern string) bool {
-	if !c.s.cfg.Cluster || c.tx.replaying {
+	if !c.s.sharesPort() || c.tx.replaying {
 		return false
 	}
 	permitted := c.grant.CheckListing(glob.Prefix([]byte(pattern))) == nil

@@ -62,8 +62,32 @@ func (c *conn) reloadRedirect(r *row, args [][]byte) error {
 		return nil
 	}
 	slot, hasKey := firstSlot(r, args)
+	switch {
+	case hasKey && c.port.isCluster():
+		return c.promptOnClusterPort(r, slot)
+	case hasKey && c.s.sharesPort():
+		return c.promptOnSharedPort(r, slot)
+	}
+	return nil
+}
+
+func (c *conn) promptOnClusterPort(r *row, slot int) error {
+	m := c.s.shardMap.Current()
+	if !c.cluster.reload.due(true, m.Changed) || len(m.Shards) == 0 {
+		return nil
+	}
+	master := m.ShardOf(slot).Master
+	isMaster := master.Node == m.Self && master.Port == c.port.inShard()
+	if !isMaster || !c.mayRedirect(r) {
+		return nil
+	}
+	c.cluster.reload.last = time.Now()
+	return resp.Error(fmt.Sprintf("ASK %d %s", slot, master.Addr))
+}
+
+func (c *conn) promptOnSharedPort(r *row, slot int) error {
 	t := c.s.slots.Topology()
-	if !hasKey || !c.cluster.reload.due(c.s.slots.Expects(slot), t.LostMaster) {
+	if !c.cluster.reload.due(c.s.slots.Expects(slot), t.LostMaster) {
 		return nil
 	}
 	own, isMaster := t.Own()

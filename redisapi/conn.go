@@ -143,6 +143,9 @@ func (c *conn) parse(args [][]byte, err error) request {
 	if err == nil {
 		req.row, req.err = c.findCommand(args)
 	}
+	if req.err == nil && c.port.isCluster() && !c.in.Unauthenticated {
+		req.err = c.route(req.row, args)
+	}
 	if req.err == nil && req.row.data != nil && !c.in.Unauthenticated {
 		req.err = c.s.service.Admit(req.row.data, args)
 	}
@@ -150,7 +153,7 @@ func (c *conn) parse(args [][]byte, err error) request {
 }
 
 func (c *conn) receive(req request) {
-	if c.s.cfg.Cluster && req.err == nil {
+	if c.inClusterMode() && req.err == nil {
 		req.err = c.reloadRedirect(req.row, req.args)
 	}
 	switch {
@@ -165,7 +168,8 @@ func (c *conn) receive(req request) {
 
 func (c *conn) handle(req *request) {
 	r, args, err := req.row, req.args, req.err
-	if req.skipped && !c.tx.queuing() {
+	rejectedWatch := err != nil && c.port.isCluster() && r != nil && r.Name == "watch"
+	if (req.skipped || rejectedWatch) && !c.tx.queuing() {
 		c.exchange.watchFailed = true // The request may have been a WATCH.
 	}
 	switch {

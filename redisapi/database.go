@@ -20,6 +20,9 @@ func selectDB(c *conn, args [][]byte) error {
 	if err != nil {
 		return err
 	}
+	if db != 0 && c.port.isCluster() {
+		return command.ErrSelectInCluster
+	}
 	// A starting node does not know its level yet. It rejects the commands that follow if necessary,
 	// which is safer than leaving a client that ignores this error in database 0.
 	if err := c.s.service.CheckDatabase(db); errors.Is(err, feature.ErrDisabled) {
@@ -39,6 +42,9 @@ func (c *conn) use(db namespace.ID) {
 func (c *conn) db() int { return int(c.session.DB) }
 
 func dbSize(c *conn, _ [][]byte) error {
+	if c.port.isCluster() {
+		return c.shardSize()
+	}
 	if c.listedElsewhere("*") {
 		c.out.Int(0)
 		return nil
@@ -57,16 +63,23 @@ const infoPatience = time.Second
 func infoKeyspace(c *conn) (lines []string) {
 	ctx, cancel := context.WithTimeout(c.ctx, timelimit.Of(infoPatience))
 	defer cancel()
+	if c.port.isCluster() {
+		return c.shardKeyspace(ctx)
+	}
 	counts, _ := c.s.service.Counts(ctx) // INFO must also work without a quorum
 	if counts == nil {
 		counts = []node.KeyCount{{Keys: c.keysAbout()}}
 	}
 	for db, count := range counts {
 		if count.Keys > 0 {
-			lines = append(lines, fmt.Sprintf("db%d:keys=%d,expires=%d,avg_ttl=0", db, count.Keys, count.Expiring)) // clients parse all three
+			lines = append(lines, keyspaceLine(db, count))
 		}
 	}
 	return lines
+}
+
+func keyspaceLine(db int, count node.KeyCount) string {
+	return fmt.Sprintf("db%d:keys=%d,expires=%d,avg_ttl=0", db, count.Keys, count.Expiring) // clients parse all three
 }
 
 func flushDB(c *conn, args [][]byte) error  { return c.flush(c.db(), args) }
@@ -79,6 +92,9 @@ func isFlushMode(arg []byte) bool {
 func (c *conn) flush(db int, args [][]byte) error {
 	if len(args) > 2 || len(args) == 2 && !isFlushMode(args[1]) {
 		return command.ErrSyntax
+	}
+	if c.port.isCluster() {
+		return c.flushShard()
 	}
 	if c.grant.Check(auth.Write) == nil && c.grant.CheckAllKeys() == nil {
 		c.s.tracker.Flush() // spares this node's clients a message for each key

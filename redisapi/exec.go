@@ -35,6 +35,8 @@ func (tx *transaction) exec() error {
 		return q.aborted
 	case c.exchange.watchFailed:
 		return errExecAbort
+	case c.queueCrossesSlots(q):
+		return errCrossSlot
 	}
 	tx.queue = nil
 	tx.replaying = true

@@ -55,8 +55,8 @@ func sections() []section {
 		{"Server", func(c *conn) []string {
 			up := int(time.Since(c.s.started).Seconds())
 			return []string{
-				"redis_version:" + protocolVersion, "server_name:thunderdb", "thunderdb_version:" + c.s.cfg.Software, "redis_mode:" + c.s.serverMode(),
-				"os:" + runtime.GOOS, "arch_bits:" + strconv.Itoa(strconv.IntSize), fmt.Sprint("process_id:", os.Getpid()), fmt.Sprint("tcp_port:", c.s.port.Load()),
+				"redis_version:" + protocolVersion, "server_name:thunderdb", "thunderdb_version:" + c.s.cfg.Software, "redis_mode:" + c.serverMode(),
+				"os:" + runtime.GOOS, "arch_bits:" + strconv.Itoa(strconv.IntSize), fmt.Sprint("process_id:", os.Getpid()), fmt.Sprint("tcp_port:", c.s.ports[c.port].Load()),
 				"run_id:" + processID(), fmt.Sprint("server_time_usec:", c.s.cfg.Now().UnixMicro()),
 				fmt.Sprint("uptime_in_seconds:", up), fmt.Sprint("uptime_in_days:", up/86_400),
 			}

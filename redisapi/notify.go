@@ -187,7 +187,7 @@ func (n *notifier) Notify(e notify.Event) {
 	// Redis has no such event, so it only goes to the subscriptions that name it.
 	if flags := *n.flags.Load(); flags&e.Class != 0 && flags&notify.Keyevent != 0 {
 		db, key := namespace.Split(e.Key)
-		n.s.subscribers.deliverNamed(mayRead(key), fmt.Appendf(nil, "__keyevent@%d__:%s", db, e.Name), e.Name, key)
+		n.s.subscribers.deliverNamed(hearsOf(db, key), fmt.Appendf(nil, "__keyevent@%d__:%s", db, e.Name), e.Name, key)
 	}
 }
 
@@ -195,15 +195,19 @@ func (n *notifier) publish(e notify.Event) {
 	flags := *n.flags.Load()
 	db, key := namespace.Split(e.Key)
 	if flags&e.Class != 0 && flags&notify.Keyspace != 0 {
-		n.s.subscribers.deliverIf(mayRead(key), channels, fmt.Appendf(nil, "__keyspace@%d__:%s", db, key), []byte(e.Name))
+		n.s.subscribers.deliverIf(hearsOf(db, key), channels, fmt.Appendf(nil, "__keyspace@%d__:%s", db, key), []byte(e.Name))
 	}
 	if flags&e.Class != 0 && flags&notify.Keyevent != 0 {
-		n.s.subscribers.deliverIf(mayRead(key), channels, fmt.Appendf(nil, "__keyevent@%d__:%s", db, e.Name), key)
+		n.s.subscribers.deliverIf(hearsOf(db, key), channels, fmt.Appendf(nil, "__keyevent@%d__:%s", db, e.Name), key)
 	}
 }
 
-func mayRead(key []byte) func(*subscriber) bool {
+// hearsOf selects the subscribers that may read a key, on a port that has the key.
+func hearsOf(db namespace.ID, key []byte) func(*subscriber) bool {
 	return func(who *subscriber) bool {
+		if who.c.port.isCluster() && (db != 0 || !who.c.lastSlots().HasKey(key)) {
+			return false
+		}
 		grant := who.grant()
 		return grant != nil && grant.CheckKey(key) == nil
 	}

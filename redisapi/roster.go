@@ -9,7 +9,11 @@ import (
 )
 
 // localClients is the server as a roster.Local. The client's node has checked the arguments of a query.
-type localClients struct{ s *Server }
+type localClients struct {
+	s *Server
+	// counts selects the subscribers to report. If it is nil, all are.
+	counts func(*subscriber) bool
+}
 
 func (l localClients) Count(q *roster.Query) (counts []int) {
 	switch q.Verb {
@@ -20,25 +24,25 @@ func (l localClients) Count(q *roster.Query) (counts []int) {
 	case roster.Redirect:
 		return []int{int(l.s.answerRedirect(q.Caller, q.Redirection))}
 	case roster.AnnounceClients:
-		if l.s.cfg.Cluster {
+		if l.s.sharesPort() {
 			l.s.slots.Learn(q.Announcement)
 		}
 		return nil
 	case roster.ListsFor:
-		if !l.s.cfg.Cluster || l.s.slots.ListsFor(q.Client) {
+		if !l.s.sharesPort() || l.s.slots.ListsFor(q.Client) {
 			return []int{1}
 		}
 		return []int{0}
 	}
 	for _, channel := range q.Args {
-		counts = append(counts, l.s.subscribers.count(q.Kind, channel, q.Verb == roster.Receivers && q.Kind == channels))
+		counts = append(counts, l.s.subscribers.count(l.counts, q.Kind, channel, q.Verb == roster.Receivers && q.Kind == channels))
 	}
 	return counts
 }
 
 func (l localClients) List(q *roster.Query, add func(string)) {
 	if q.Verb == roster.Names {
-		l.s.subscribers.names(q, add)
+		l.s.subscribers.names(l.counts, q, add)
 	} else if chosen, err := parseClients(q.Args); err == nil {
 		for _, c := range l.s.clientsWhere(func(c *conn) bool { return roster.Covers(q, c.about.id) }, chosen) {
 			add(c.info())

@@ -32,7 +32,11 @@ func (c *conn) listKeys(s command.Selection) error {
 }
 
 func scan(c *conn, args [][]byte) error {
-	s, err := command.ParseScan(c.session.DB, args)
+	scope, err := c.scope()
+	if err != nil {
+		return err
+	}
+	s, err := command.ParseScan(c.session.DB, scope, args)
 	if err != nil {
 		return err
 	}
@@ -41,11 +45,19 @@ func scan(c *conn, args [][]byte) error {
 
 // keysLike is KEYS pattern.
 func keysLike(c *conn, args [][]byte) error {
-	return c.listKeys(command.Selection{DB: c.session.DB, Pattern: string(args[1])})
+	scope, err := c.scope()
+	if err != nil {
+		return err
+	}
+	return c.listKeys(command.Selection{DB: c.session.DB, Scope: scope, Pattern: string(args[1])})
 }
 
 func randomKey(c *conn, _ [][]byte) error {
-	reply, err := command.RandomKey(c.session.DB, c.s.node.Ring(), rand.New(rand.NewPCG(rand.Uint64(), 0)), c.readKeys)
+	scope, err := c.scope()
+	if err != nil {
+		return err
+	}
+	reply, err := command.RandomKey(c.session.DB, scope, c.s.node.Ring(), rand.New(rand.NewPCG(rand.Uint64(), 0)), c.readKeys)
 	if err == nil {
 		c.out.Value(reply)
 	}

@@ -200,6 +200,11 @@ func (c *conn) reportsMaster() bool {
 }
 
 func role(c *conn, _ [][]byte) error {
+	if master, isReplica := c.master(); isReplica {
+		host, port := endpoint(master.Addr)
+		c.out.Value(resp.Array(resp.String("slave"), resp.String(host), resp.Int(port), resp.String("connected"), resp.Int(0)))
+		return nil
+	}
 	if c.reportsMaster() {
 		c.out.Array(3)
 		c.out.String("master")
@@ -217,6 +222,9 @@ func role(c *conn, _ [][]byte) error {
 }
 
 func infoReplication(c *conn) []string {
+	if master, isReplica := c.master(); isReplica {
+		return replicaInfo(master)
+	}
 	if c.reportsMaster() {
 		return []string{"role:master", "connected_slaves:0"}
 	}

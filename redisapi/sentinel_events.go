@@ -138,8 +138,9 @@ func (s sentinelEvents) LostMajority() {
 }
 
 // Demoted disconnects all clients, because the node cannot tell which of them came by which name.
+// Cluster clients came by none, so they stay unless the node is isolated.
 func (s sentinelEvents) Demoted(isolated bool) {
-	clients := s.clientsWhere(func(c *conn) bool { return !c.usesSentinel() })
+	clients := s.clientsWhere(func(c *conn) bool { return !c.usesSentinel() && (isolated || !c.port.isCluster()) })
 	s.logger.Info("disconnecting Redis clients, so that they ask Sentinel again", "clients", len(clients), "isolated", isolated)
 	for _, c := range clients {
 		c.dismiss()

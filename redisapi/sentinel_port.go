@@ -20,6 +20,9 @@ const (
 	redisPort port = iota
 	// sentinelPort has no keys and no application messages.
 	sentinelPort
+	// clusterPort and standbyPort follow the rules of Redis Cluster.
+	clusterPort
+	standbyPort
 )
 
 // addrOf returns the address at which clients of this port can use a node as a Sentinel, or "". Clients of

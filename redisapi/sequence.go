@@ -55,6 +55,8 @@ func (c *conn) readPipeline(req request) (p pipeline, err error) {
 		switch {
 		case r.data != nil && !queued && c.session.Route(&service.Job{Data: r.data, Args: req.args, MayBlock: true}) == service.Blocking:
 			return p, nil
+		case r.Name == "exec" && c.requestsCrossSlots(p.requests[start:]):
+			return p, nil
 		case call.Atomic():
 			calls = append(calls, call)
 		case r.Name == "multi" && !queued, r.Name == "exec" && len(calls) > 0:

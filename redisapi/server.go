@@ -30,6 +30,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
 	"github.com/thunderdb/thunderdb/internal/engine/slots"
 	"github.com/thunderdb/thunderdb/internal/engine/tracking"
 	"github.com/thunderdb/thunderdb/internal/service"
@@ -84,7 +85,8 @@ type Config struct {
 	NotifyKeyspaceEvents string
 	// PublicSentinel lets clients without a token look up addresses with SENTINEL commands.
 	PublicSentinel bool
-	// Cluster presents the nodes to clients as a Redis Cluster. Any node still serves any key.
+	// Cluster gives the Redis port the commands of Redis Cluster, although it still serves any key. If the
+	// node has cluster ports, the slot map names those.
 	Cluster bool
 }
 
@@ -113,14 +115,15 @@ type Server struct {
 	subscribers subscribers
 	notifier    notifier
 	tracker     *tracking.Tracker
-	slots       *slots.Directory // nil without Config.Cluster
+	slots       *slots.Directory  // nil unless sharesPort
+	shardMap    *shardmap.Tracker // nil without cluster ports
 	stats       stats
 
 	conns  connlimit.Conns
 	byID   sync.Map // of *conn
 	idBase int64
-	lastID atomic.Int64 // of a connection, above idBase
-	port   atomic.Int64 // of the listener
+	lastID atomic.Int64                  // of a connection, above idBase
+	ports  [standbyPort + 1]atomic.Int64 // of the listeners
 	memory *clientmem.Memory
 }
 
@@ -157,8 +160,9 @@ func New(cfg Config, n Node, logger hclog.Logger) *Server {
 	flags, _ := notify.ParseFlags(cfg.NotifyKeyspaceEvents)
 	s.notifier.s, s.notifier.hub, s.notifier.syncs = s, s.service.Watches, make(chan chan struct{})
 	s.notifier.flags.Store(&flags)
-	s.service.Roster.Local = localClients{s}
+	s.service.Roster.Local = localClients{s: s}
 	s.tracker = s.newTracker()
+	s.shardMap = s.newShardMap()
 	s.slots = s.newSlots()
 	s.service.ReportHolders(s.holders())
 	s.service.Top.Clients = func() int { return len(s.clientsWhere()) }
@@ -174,9 +178,22 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 // ServeWithSentinel is like Serve, and also answers on sentinelOnly as a Redis Sentinel, unless that is nil.
 // The listeners share tokens and limits. If one fails, both are closed.
 func (s *Server) ServeWithSentinel(ctx context.Context, l, sentinelOnly net.Listener) error {
-	if addr, ok := l.Addr().(*net.TCPAddr); ok {
-		s.port.Store(int64(addr.Port))
+	return s.ServeAll(ctx, Listeners{Redis: l, Sentinel: sentinelOnly})
+}
+
+// Listeners has a listener for each kind of client. Any may be nil.
+type Listeners struct {
+	Redis, Sentinel net.Listener
+	// Cluster and Standby follow the rules of Redis Cluster. They need a node of package server, which advertises them.
+	Cluster, Standby net.Listener
+}
+
+// ServeAll answers on several listeners, which share tokens and limits. It stops as Serve does, or when one fails.
+func (s *Server) ServeAll(ctx context.Context, l Listeners) error {
+	if s.shardMap == nil && (l.Cluster != nil || l.Standby != nil) {
+		return errors.New("serve Redis Cluster clients: the node advertises no ports for them")
 	}
+	byPort := []net.Listener{redisPort: l.Redis, sentinelPort: l.Sentinel, clusterPort: l.Cluster, standbyPort: l.Standby}
 	// Commands outlive ctx: they are drained. stop is for those that are cut off.
 	commands, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -186,8 +203,13 @@ func (s *Server) ServeWithSentinel(ctx context.Context, l, sentinelOnly net.List
 	beside.Go(func() { s.expel(commands) })
 	beside.Go(func() { s.shedClients(commands) })
 	beside.Go(func() { s.sampleRate(commands) })
-	beside.Go(func() { s.runSlots(commands) })
-	err := s.acceptAll(ctx, commands, []net.Listener{redisPort: l, sentinelPort: sentinelOnly}, &connections)
+	if s.sharesPort() {
+		beside.Go(func() { s.slots.Run(commands) })
+	}
+	if s.shardMap != nil {
+		beside.Go(func() { s.shardMap.Run(commands) })
+	}
+	err := s.acceptAll(ctx, commands, byPort, &connections)
 	for c := range s.conns.All() {
 		c.(*conn).finish()
 		c.(*conn).stopWaiting(errHangUp)
@@ -213,6 +235,9 @@ func (s *Server) acceptAll(ctx, commands context.Context, byPort []net.Listener,
 	for p, l := range byPort {
 		if l == nil {
 			continue
+		}
+		if addr, ok := l.Addr().(*net.TCPAddr); ok {
+			s.ports[p].Store(int64(addr.Port))
 		}
 		group.Go(func() error {
 			<-ctx.Done()

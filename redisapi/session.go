@@ -144,10 +144,14 @@ func hello(c *conn, args [][]byte) error {
 	if c.port == sentinelPort {
 		c.out.String("sentinel")
 	} else {
-		c.out.String(c.s.serverMode())
+		c.out.String(c.serverMode())
 	}
 	c.out.String("role")
-	c.out.String("master")
+	if _, isReplica := c.master(); isReplica {
+		c.out.String("replica")
+	} else {
+		c.out.String("master")
+	}
 	c.out.String("modules")
 	c.out.Array(0)
 	return nil
@@ -170,6 +174,7 @@ func reset(c *conn, _ [][]byte) error {
 	c.admit("")
 	c.tx.end()
 	c.use(0)
+	c.cluster.readOnly = false
 	c.out.RESP3, c.repliesOff, c.out.Mute = false, false, false
 	c.subs.reset()
 	c.mu.Lock()

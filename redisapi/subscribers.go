@@ -34,6 +34,22 @@ func (a audience) size() int {
 	return 1 + len(a.others)
 }
 
+// count returns the number of subscribers that selected accepts, or of all if it is nil.
+func (a audience) count(selected func(*subscriber) bool) (n int) {
+	if selected == nil {
+		return a.size()
+	}
+	if a.first != nil && selected(a.first) {
+		n++
+	}
+	for who := range a.others {
+		if selected(who) {
+			n++
+		}
+	}
+	return n
+}
+
 // give queues a message for the subscribers that permitted accepts, or for all if it is nil, and returns how
 // many took it.
 func (a audience) give(permitted func(*subscriber) bool, p *publication, head ...[]byte) (taken int) {
@@ -141,25 +157,25 @@ func (s *subscribers) deliverNamed(permitted func(*subscriber) bool, channel []b
 }
 
 // names calls add for the channels or patterns with subscribers that a query selects.
-func (s *subscribers) names(q *roster.Query, add func(string)) {
+func (s *subscribers) names(selected func(*subscriber) bool, q *roster.Query, add func(string)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for name := range s.byName[q.Kind] {
-		if roster.Covers(q, name) && glob.Match(q.Args[0], []byte(name)) {
+	for name, to := range s.byName[q.Kind] {
+		if roster.Covers(q, name) && glob.Match(q.Args[0], []byte(name)) && to.count(selected) > 0 {
 			add(name)
 		}
 	}
 }
 
 // count returns the number of subscriptions to a channel, and optionally to the patterns that match it.
-func (s *subscribers) count(k kind, channel []byte, withPatterns bool) int {
+func (s *subscribers) count(selected func(*subscriber) bool, k kind, channel []byte, withPatterns bool) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	n := s.byName[k][string(channel)].size()
+	n := s.byName[k][string(channel)].count(selected)
 	if withPatterns {
 		for pattern, to := range s.byName[patterns] {
 			if glob.Match([]byte(pattern), channel) {
-				n += to.size()
+				n += to.count(selected)
 			}
 		}
 	}

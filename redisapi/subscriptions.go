@@ -93,7 +93,7 @@ func (s *subscriptions) indexFor(k kind, name []byte) (*subscribers, error) {
 
 // announce tells the other nodes of changed subscriptions, unless those cannot receive their messages.
 func (s *subscriptions) announce(k kind, names [][]byte) {
-	if s.c.port == redisPort {
+	if s.c.port != sentinelPort {
 		s.c.s.service.Roster.Announce(s.c.ctx, k, names)
 	}
 }

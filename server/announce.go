@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 
 	"github.com/thunderdb/thunderdb/internal/base/localaddr"
+	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -43,10 +44,11 @@ type announcement struct {
 	peer, http string         // host:port
 	redis      string         // host:port, or "" if there is no listener or no address for it
 	sentinel   string         // likewise
+	cluster    sentinel.ClusterAddrs
 }
 
-// bound is the addresses of a node's listeners. redis and sentinel are zero without those listeners.
-type bound struct{ gossip, peer, http, redis, sentinel netip.AddrPort }
+// bound is the addresses of a node's listeners. Those of disabled listeners are zero.
+type bound struct{ gossip, peer, http, redis, sentinel, cluster, standby netip.AddrPort }
 
 // network is what the choice of addresses depends on, apart from the configuration.
 type network struct {
@@ -159,7 +161,8 @@ func (c *Config) announce(at bound, n *network) (out announcement, err error) {
 	out.http = joinHostPort(host, cmp.Or(port, at.http.Port()))
 	out.redis = a.forRedis(at.redis)
 	out.sentinel = a.forRedis(at.sentinel)
-	return out, nil
+	out.cluster, err = a.forRedisCluster(at)
+	return out, err
 }
 
 // forNodes returns the host at which other nodes reach a listener, and its port if that is not the

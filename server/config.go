@@ -40,8 +40,8 @@ type Config struct {
 	// RedisStrictOrder makes each pipelined Redis command take effect before the next. By default,
 	// consecutive commands of one kind on different keys run concurrently, which is much faster.
 	RedisStrictOrder bool
-	// RedisCluster presents the nodes to Redis clients as a Redis Cluster. Any node still serves
-	// any key. It requires Listen.Redis; set it on all nodes.
+	// RedisCluster accepts Redis Cluster clients at Listen.Redis, where listings can then miss keys. Use
+	// Listen.RedisCluster instead. With both, Listen.Redis sends cluster clients there.
 	RedisCluster bool
 	// NotifyKeyspaceEvents selects Redis keyspace notifications, such as "KEA", until CONFIG SET
 	// stores a value for the whole cluster.
@@ -85,6 +85,14 @@ type Listen struct {
 	// Sentinel is where the node is only a Redis Sentinel, conventionally on port 26379. It is
 	// disabled by default, and requires Redis.
 	Sentinel string
+	// RedisCluster is where the node is a server of a Redis Cluster. It is disabled by default.
+	RedisCluster string
+	// RedisStandby is where the node takes over the cluster clients of a failed node. The default is
+	// the port of RedisCluster plus 10000.
+	RedisStandby string
+	// RedisClusterAdvertise and RedisStandbyAdvertise say where clients reach those two listeners, as behind
+	// NAT. Each is host:port, :port or a host. The host of the first is the default of the second.
+	RedisClusterAdvertise, RedisStandbyAdvertise string
 	// Advertise is the IP address or host name at which others reach the node. The default is
 	// the listen address. For a wildcard, it is the local address that routes to the other nodes,
 	// and the node follows a change of that address.

@@ -40,6 +40,8 @@ type instance struct {
 	http, peer net.Listener // beneath TLS
 	redis      net.Listener // the same, nil where nothing listens for Redis's protocol
 	sentinel   net.Listener // beneath TLS; nil without Listen.Sentinel
+	cluster    net.Listener // beneath TLS; nil without Listen.RedisCluster
+	standby    net.Listener // likewise
 	boot       uint64       // see membership.NodeMeta
 	pool       *membership.Pool
 	known      keepsake
@@ -88,6 +90,9 @@ func (i *instance) listen() (err error) {
 			return err
 		}
 	}
+	if err := i.listenForRedisCluster(); err != nil {
+		return err
+	}
 	if err := i.chooseAddresses(); err != nil {
 		return err
 	}
@@ -116,7 +121,10 @@ func (i *instance) chooseAddresses() error {
 		return err
 	}
 	i.seeds = n.seeds
-	i.bound = bound{gossip: gossip, peer: addrOf(i.peer), http: addrOf(i.http), redis: addrOf(i.redis), sentinel: addrOf(i.sentinel)}
+	i.bound = bound{
+		gossip: gossip, peer: addrOf(i.peer), http: addrOf(i.http), redis: addrOf(i.redis), sentinel: addrOf(i.sentinel),
+		cluster: addrOf(i.cluster), standby: addrOf(i.standby),
+	}
 	if i.announced, err = i.announce(i.bound, n); err != nil {
 		return err
 	}
@@ -185,6 +193,10 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 	if i.sentinel != nil {
 		listeners.Sentinel = i.tls.Clients(i.sentinel)
 	}
+	if i.cluster != nil {
+		listeners.RedisCluster = i.tls.Clients(i.cluster)
+		listeners.RedisStandby = i.tls.Clients(i.standby)
+	}
 	return i.process.Run(ctx, listeners,
 		assembly.Part{Name: "address", Run: i.watchAddress},
 		assembly.Part{Name: "seed", Run: func(ctx context.Context) error { return i.seeder.serve(ctx, i) }},
@@ -194,7 +206,7 @@ func (i *instance) run(ctx context.Context, local *Client) error {
 
 // close closes what was opened; the listeners may be closed already.
 func (i *instance) close() {
-	for _, l := range []net.Listener{i.http, i.peer, i.redis, i.sentinel} {
+	for _, l := range []net.Listener{i.http, i.peer, i.redis, i.sentinel, i.cluster, i.standby} {
 		if l != nil {
 			_ = l.Close()
 		}

@@ -39,7 +39,7 @@ func (l *Listen) check(name settingNames) error {
 			return fmt.Errorf("%s %q: want a host name without a scheme or port, as in db.example.org", name("Listen.AllowHost"), allowed)
 		}
 	}
-	return nil
+	return l.checkRedisCluster(name)
 }
 
 // address is one that a field of Listen says.
@@ -53,12 +53,21 @@ func (l *Listen) all() []address {
 	if l.Sentinel != "" {
 		all = append(all, address{"Sentinel", l.Sentinel})
 	}
+	if l.RedisCluster != "" {
+		all = append(all, address{"RedisCluster", l.RedisCluster})
+	}
+	if l.RedisStandby != "" {
+		all = append(all, address{"RedisStandby", l.RedisStandby})
+	}
 	return all
 }
 
 // advertised returns the advertise settings of single listeners.
 func (l *Listen) advertised() []address {
-	return []address{{"GossipAdvertise", l.GossipAdvertise}, {"PeerAdvertise", l.PeerAdvertise}, {"HTTPAdvertise", l.HTTPAdvertise}}
+	return []address{
+		{"GossipAdvertise", l.GossipAdvertise}, {"PeerAdvertise", l.PeerAdvertise}, {"HTTPAdvertise", l.HTTPAdvertise},
+		{"RedisClusterAdvertise", l.RedisClusterAdvertise}, {"RedisStandbyAdvertise", l.RedisStandbyAdvertise},
+	}
 }
 
 // gossipBind returns the address that Listen.Gossip names.

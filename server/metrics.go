@@ -33,7 +33,7 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	if control := damage.Of(i.store); control != nil {
 		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
 	}
-	if i.redis != nil {
+	if i.servesRedis() {
 		registry.MustRegister(i.process.Redis)
 	}
 }

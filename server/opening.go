@@ -46,8 +46,10 @@ func (i *instance) whileOpening(ctx context.Context, do func() error) error {
 		resp := redisapi.New(redisCfg, b, i.Logger.Named("redis"))
 		giveBack = append(giveBack, i.lend(serving, i.redis, resp.Serve))
 	}
-	if i.sentinel != nil {
-		giveBack = append(giveBack, i.lend(serving, i.sentinel, closeConnections))
+	for _, l := range []net.Listener{i.sentinel, i.cluster, i.standby} {
+		if l != nil {
+			giveBack = append(giveBack, i.lend(serving, l, closeConnections))
+		}
 	}
 	err = do()
 	stop()
@@ -72,7 +74,7 @@ func (i *instance) lend(ctx context.Context, l net.Listener, serve func(context.
 	}
 }
 
-// closeConnections closes each connection of l until ctx ends, so that its client asks the next Sentinel
+// closeConnections closes each connection of l until ctx ends, so that its client asks the next node
 // without waiting for a timeout.
 func closeConnections(ctx context.Context, l net.Listener) error {
 	var accepting sync.WaitGroup

@@ -28,7 +28,7 @@ func (c *Cluster) firstJoin() assembly.Join {
 
 // processConfig returns the settings of the instance's process. The store must be open.
 func (i *instance) processConfig() assembly.Config {
-	clients := i.memory.ofClients(i.redis != nil)
+	clients := i.memory.ofClients(i.servesRedis())
 	i.httpMemory = budgetOf(clients.Requests)
 	i.redisMemory = budgetOf(clients.Requests)
 
@@ -53,6 +53,7 @@ func (i *instance) processConfig() assembly.Config {
 		Sentinel: sentinel.Config{
 			Addr:         i.sentinelAddr(),
 			SentinelAddr: i.Sentinel.portAddr(i.bound.sentinel.Port(), i.announced.sentinel),
+			Cluster:      i.announced.cluster,
 			Names:        i.Sentinel.Names,
 		},
 		Value:           assembly.ValueLimit{Max: i.ownValue(), Automatic: i.Limits.Value == 0},

@@ -146,6 +146,10 @@ func (i *instance) sameAddresses() start {
 	if i.sentinel != nil {
 		next.Listen.Sentinel = atPort(next.Listen.Sentinel, i.sentinel.Addr().String())
 	}
+	if i.cluster != nil {
+		next.Listen.RedisCluster = atPort(next.Listen.RedisCluster, i.cluster.Addr().String())
+		next.Listen.RedisStandby = atPort(next.Listen.RedisStandby, i.standby.Addr().String())
+	}
 	next.Listen.Gossip = atPort(next.Listen.Gossip, i.pool.ListenAddr())
 	return next
 }

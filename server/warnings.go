@@ -10,6 +10,7 @@ import (
 // processHealth collects the input for the warnings in status that depend on the settings.
 func (i *instance) processHealth() health.Process {
 	p := health.Process{Deployment: health.Deployment(i.Deployment)}
+	p.SharedRedisPort = i.sharesRedisPort()
 	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
 	if i.BackupErr != nil {
 		if err := i.BackupErr(); err != nil {

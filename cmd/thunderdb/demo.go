@@ -59,10 +59,12 @@ and otherwise 0.`,
 	f.BoolVar(&cfg.Insecure, "insecure", false, insecureUsage)
 	f.StringVar(&cfg.Listen.Redis, "redis", "", "`HOST:PORT` of the first node for Redis clients; other nodes use the following ports (default: 127.0.0.1:6379, or free ports if those are in use)")
 	f.StringVar(&cfg.Listen.Sentinel, "sentinel", "", "`HOST:PORT` of the first node for Sentinel clients, like --redis (default: port 26379 at the host of --redis, or free ports)")
+	f.StringVar(&cfg.Listen.RedisCluster, "redis-cluster-addr", "", "`HOST:PORT` of the first node for Redis Cluster clients, like --redis (default: disabled)")
 	f.BoolVar(&cfg.RedisCluster, "redis-cluster", false, redisClusterUsage)
 	f.Var(&log.level, "log-level", logLevelUsage)
 	cmd.MarkFlagsMutuallyExclusive("chaos", "redis")
 	cmd.MarkFlagsMutuallyExclusive("chaos", "redis-cluster")
+	cmd.MarkFlagsMutuallyExclusive("chaos", "redis-cluster-addr")
 	cmd.MarkFlagsMutuallyExclusive("chaos", "sentinel")
 	cmd.MarkFlagsMutuallyExclusive("chaos", "log-level")
 	return cmd

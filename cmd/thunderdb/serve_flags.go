@@ -21,6 +21,7 @@ type serveOptions struct {
 func (o *serveOptions) addFlags(cmd *cobra.Command) {
 	addFlagGroup(cmd, "Network", o.networkFlags)
 	addFlagGroup(cmd, "Redis Sentinel", o.sentinelFlags)
+	addFlagGroup(cmd, "Redis Cluster", o.redisClusterFlags)
 	addFlagGroup(cmd, "Cluster", o.clusterFlags)
 	addFlagGroup(cmd, "Failed nodes", o.failureFlags)
 	addFlagGroup(cmd, "Storage", o.storageFlags)
@@ -34,7 +35,6 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	l := &o.cfg.Listen
 	f.StringVar(&l.HTTP, "http", standardHTTP, "`HOST:PORT` for HTTP clients")
 	f.StringVar(&l.Redis, "redis", "", "`HOST:PORT` for Redis clients, such as 127.0.0.1:6379 (default: disabled)")
-	f.BoolVar(&o.cfg.RedisCluster, "redis-cluster", false, redisClusterUsage+"; needs --redis; set it on all nodes")
 	f.StringVar(&o.cfg.NotifyKeyspaceEvents, "notify-keyspace-events", "", "`CLASSES` of Redis keyspace notifications, such as KEA; CONFIG SET overrides it")
 	f.BoolVar(&o.cfg.RedisStrictOrder, "redis-strict-order", false, "run pipelined Redis commands strictly in order, also across keys (slower)")
 	f.StringVar(&l.Gossip, "gossip", "127.0.0.1:7946", "`HOST:PORT` for gossip, UDP and TCP")
@@ -52,6 +52,15 @@ func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.PortAdvertise, "sentinel-port-advertise", "", "`[HOST]:PORT` at which clients reach --sentinel, or none (default: its port at the host of --sentinel-advertise)")
 	f.StringSliceVar(&s.Names, "sentinel-name", nil, "master `NAME` to list besides mymaster, for redis-py and Celery; repeatable")
 	f.BoolVar(&s.Public, "sentinel-public", false, "let Sentinel clients look up the nodes' addresses without a token")
+}
+
+func (o *serveOptions) redisClusterFlags(f *pflag.FlagSet) {
+	l := &o.cfg.Listen
+	f.StringVar(&l.RedisCluster, "redis-cluster-addr", "", "`HOST:PORT` for Redis Cluster clients, such as 127.0.0.1:7000; they must also reach --redis-standby-addr (default: disabled)")
+	f.StringVar(&l.RedisStandby, "redis-standby-addr", "", "`HOST:PORT` for the cluster clients of a failed node (default: the port of --redis-cluster-addr plus 10000)")
+	f.StringVar(&l.RedisClusterAdvertise, "redis-cluster-advertise", "", "`[HOST]:PORT` at which clients reach --redis-cluster-addr (default: its port at --advertise)")
+	f.StringVar(&l.RedisStandbyAdvertise, "redis-standby-advertise", "", "`[HOST]:PORT` at which clients reach --redis-standby-addr (default: its port at the host of --redis-cluster-advertise)")
+	f.BoolVar(&o.cfg.RedisCluster, "redis-cluster", false, redisClusterUsage)
 }
 
 func (o *serveOptions) clusterFlags(f *pflag.FlagSet) {
@@ -112,6 +121,6 @@ func (o *serveOptions) loggingFlags(f *pflag.FlagSet) {
 // standardHTTP is the default of --http.
 const standardHTTP = "127.0.0.1:8080"
 
-const redisClusterUsage = "present the nodes as a Redis Cluster, for cluster clients"
+const redisClusterUsage = "accept Redis Cluster clients at --redis; deprecated, use --redis-cluster-addr"
 
 const logLevelUsage = "log `LEVEL`: trace, debug, info, warn or error"

@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/redisapi"
 )
 
 // errUnexpectedStop is returned if a part has stopped without an error. nil would say that the node has left the cluster.
 var errUnexpectedStop = errors.New("a part of the node has stopped unexpectedly")
 
-// Listeners are those of a process, with TLS if the node uses it. Redis and Sentinel may be nil.
+// Listeners are those of a process, with TLS if the node uses it. Only Peer and HTTP are required.
 type Listeners struct {
 	Peer, HTTP, Redis, Sentinel net.Listener
+	RedisCluster, RedisStandby  net.Listener
 }
 
 // Part is a component of a running process.
@@ -79,9 +82,11 @@ func (p *Process) parts(listeners Listeners, users []Part) []Part {
 		{"http", func(ctx context.Context) error { return p.http.Serve(ctx, listeners.HTTP) }},
 	}
 	parts = append(parts, users...)
-	if listeners.Redis != nil {
+	if listeners.Redis != nil || listeners.RedisCluster != nil {
 		serve := func(ctx context.Context) error {
-			return p.Redis.ServeWithSentinel(ctx, listeners.Redis, listeners.Sentinel)
+			return p.Redis.ServeAll(ctx, redisapi.Listeners{
+				Redis: listeners.Redis, Sentinel: listeners.Sentinel, Cluster: listeners.RedisCluster, Standby: listeners.RedisStandby,
+			})
 		}
 		parts = append(parts, Part{"redis", serve})
 	}

@@ -174,7 +174,7 @@ func (s *Session) ExecOnKey(calls []Call) (resp.Value, error) {
 // Exec runs the atomic ones among calls on the route Executor, and returns their replies.
 // If guarded is set, the watched keys must be unchanged.
 func (s *Session) Exec(calls []Call, guarded bool) ([]resp.Value, error) {
-	job := command.Job{Grant: s.Grant, Seed: rand.Uint32(), Traced: s.Traced != nil, Steps: make([]command.Step, 0, len(calls))}
+	job := command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Traced: s.Traced != nil, Steps: make([]command.Step, 0, len(calls))}
 	if guarded {
 		for key, w := range s.watches.keys {
 			job.Watches = append(job.Watches, command.Watch{Key: []byte(key), Unchanged: w.condition(s.watches.since)})

@@ -53,6 +53,7 @@ func (s *Session) newScriptRun(only command.Step, program *script.Program) *scri
 		mayWrite: only.Kind == command.StepScript && s.Grant.Check(auth.Write) == nil, slow: program.Large,
 		declaresSeveral: severalKeys(keys),
 	}
+	r.job.Slots = s.jobSlots()
 	if len(keys) > 0 && len(keys[0]) > 0 && len(keys[0]) <= command.MaxKey {
 		r.job.Key = s.DB.Key(keys[0])
 	}

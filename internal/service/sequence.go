@@ -85,7 +85,7 @@ func (s *Session) RunSequence(jobs [][]Call) (replies [][]resp.Value, err error)
 			}
 		}
 		s.noteSteps(steps)
-		parts = append(parts, command.Job{Grant: s.Grant, Seed: rand.Uint32(), Steps: steps})
+		parts = append(parts, command.Job{Grant: s.Grant, Slots: s.jobSlots(), Seed: rand.Uint32(), Steps: steps})
 	}
 	answer, err := s.transactJoined(command.Sequence(parts))
 	switch {

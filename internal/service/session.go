@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
@@ -43,6 +44,8 @@ type Client struct {
 	Grant *auth.Grant
 	DB    namespace.ID // of Redis commands
 	Needs Needs
+	// Slots limits the listings of scripts. It is zero except for a Redis Cluster client.
+	Slots hashslot.Range
 	// Copies is how often the front end holds a value while it encodes it as JSON, or 0 if it does not.
 	Copies int
 	// Arrival is when the timeout of the next write starts, or zero for the moment it is sent. A write

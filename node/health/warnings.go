@@ -29,6 +29,8 @@ type Process struct {
 	Load *Load `json:"load,omitempty"`
 	// Deployment is how the node is run, or "" if that is unknown.
 	Deployment Deployment `json:"deployment,omitempty"`
+	// SharedRedisPort means that the node has --redis-cluster without --redis-cluster-addr.
+	SharedRedisPort bool `json:"shared_redis_port,omitempty"`
 }
 
 // The alerts in deploy/prometheus use the same thresholds.
@@ -58,6 +60,7 @@ func (v *View) Warnings() []Problem {
 			"Issue a new one with `thunderdb certs node` and replace the --tls-cert and --tls-key files; no restart is needed."),
 		v.futureTimestamps(nodes),
 		v.backupFailure(nodes),
+		v.sharedRedisPorts(nodes),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),
 	)

@@ -255,6 +255,9 @@ func (h *host) Call(args [][]byte, from script.Caller) (resp.Value, error) {
 	default:
 		err = h.authorize(cmd, args)
 	}
+	if err == nil && cmd.data != nil && !h.job.Slots.IsZero() {
+		err = cmd.data.CheckInCluster(args)
+	}
 	if err != nil {
 		return resp.Fail(err), nil
 	}
@@ -358,6 +361,9 @@ func (h *host) selectDB(args [][]byte) resp.Value {
 	n, err := ParseDB(args[1])
 	if err != nil {
 		return resp.Fail(err)
+	}
+	if n != 0 && !h.job.Slots.IsZero() {
+		return resp.Fail(ErrSelectInCluster)
 	}
 	h.db = n
 	return resp.OK()

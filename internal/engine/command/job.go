@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -45,6 +46,8 @@ type Job struct {
 	Seed    uint32
 	Watches []Watch
 	Steps   []Step
+	// Slots is zero unless the job is from a Redis Cluster client. It needs feature.SlotRanges.
+	Slots hashslot.Range
 	// Roster is set where PUBLISH may wait for other nodes in place. It is not sent with the job.
 	Roster *roster.Roster
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/script"
@@ -47,6 +48,9 @@ const (
 
 // tracedMark stands among the steps of a traced job.
 const tracedMark = 't'
+
+// slotsMark stands among the steps of a job, and is followed by its Slots.
+const slotsMark = 'h'
 
 func scriptFunctions(bus *notify.Bus, l limit, upgraded func() bool) map[string]kv.Func {
 	e := NewEngine()
@@ -135,6 +139,11 @@ func (j *Job) encode() [][]byte {
 	if j.Traced {
 		header.Uint(tracedMark)
 	}
+	if !j.Slots.IsZero() {
+		header.Uint(slotsMark)
+		header.Int(j.Slots.Index)
+		header.Int(j.Slots.Parts)
+	}
 	count := 1
 	for _, s := range j.Steps {
 		header.Uint(uint64(s.Kind))
@@ -171,6 +180,10 @@ func decodeJob(args [][]byte) (*Job, error) {
 		kind := StepKind(d.Uint())
 		if kind == tracedMark {
 			j.Traced = true
+			continue
+		}
+		if kind == slotsMark {
+			j.Slots = hashslot.Range{Index: d.Int(), Parts: d.Int()}
 			continue
 		}
 		db, n := d.Uint(), d.Int()

@@ -162,11 +162,11 @@ func (h *host) contradicted() bool {
 }
 
 func (h *host) keys(args [][]byte) (resp.Value, error) {
-	return h.list(Selection{DB: h.db, Pattern: string(args[1])})
+	return h.list(Selection{DB: h.db, Pattern: string(args[1]), Scope: h.scope()})
 }
 
 func (h *host) scan(args [][]byte) (resp.Value, error) {
-	s, err := ParseScan(h.db, args)
+	s, err := ParseScan(h.db, h.scope(), args)
 	if err != nil {
 		return resp.Fail(err), nil
 	}
@@ -190,7 +190,7 @@ func (h *host) randomKey([][]byte) (resp.Value, error) {
 	}
 	h.listings.random++
 	random := rand.New(rand.NewPCG(uint64(h.job.Seed), uint64(h.listings.random))) // each run must choose the same
-	return RandomKey(h.db, h.engine.cluster.Keys.Ring(), random, h.read)
+	return RandomKey(h.db, h.scope(), h.engine.cluster.Keys.Ring(), random, h.read)
 }
 
 func (h *host) dbSize([][]byte) (resp.Value, error) {
@@ -211,11 +211,13 @@ func (h *host) dbSize([][]byte) (resp.Value, error) {
 	if err != nil {
 		return resp.Value{}, err
 	}
-	if all.counts == nil || !all.counts[h.db].Agreed && all.counts[h.db].Keys <= MaxRecount {
-		keys, _, err := h.read(Selection{DB: h.db, Pattern: "*"})
+	scope := h.scope()
+	exact := all.counts != nil && all.counts[h.db].Agreed && scope.slots.IsZero()
+	if all.counts == nil || !exact && all.counts[h.db].Keys <= MaxRecount {
+		keys, _, err := h.read(Selection{DB: h.db, Pattern: "*", Scope: scope})
 		return resp.Int(len(keys)), err
 	}
-	size := all.counts[h.db].Keys
+	size := scope.slots.Share(all.counts[h.db].Keys)
 	for i := range tx.UsedKeys() {
 		if stored, found, current := tx.UsedKey(i); namespace.Of(stored) == h.db {
 			size += countOf(current) - countOf(found)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
@@ -32,14 +31,15 @@ type Selection struct {
 	Pattern, Type string // any type if that is empty
 	First         uint64 // the cursor
 	Count         int    // about how many keys to examine; 0 means all
+	Scope         Scope
 }
 
 // ParseScan parses SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
-func ParseScan(db namespace.ID, args [][]byte) (Selection, error) {
-	first, err := strconv.ParseUint(string(args[1]), 10, 64)
-	s := Selection{DB: db, Pattern: "*", First: first % maxCursor, Count: minScanKeys}
+func ParseScan(db namespace.ID, scope Scope, args [][]byte) (Selection, error) {
+	first, err := scope.parseCursor(args[1])
+	s := Selection{DB: db, Pattern: "*", First: first, Count: minScanKeys, Scope: scope}
 	if err != nil {
-		return s, resp.Error("ERR invalid cursor")
+		return s, err
 	}
 	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
 		switch {
@@ -67,11 +67,12 @@ func (s *Selection) Reply(keys [][]byte, next uint64) resp.Value {
 	if s.Count == 0 {
 		return bulkArray(keys)
 	}
-	return resp.Array(resp.String(strconv.FormatUint(next, 10)), bulkArray(keys))
+	return resp.Array(resp.String(s.Scope.formatCursor(next)), bulkArray(keys))
 }
 
 func (s *Selection) matches(key []byte, contentType string) bool {
-	return (s.Type == "" || s.Type == collection.TypeOf(contentType).String()) && glob.Match([]byte(s.Pattern), key)
+	hasType := s.Type == "" || s.Type == collection.TypeOf(contentType).String()
+	return hasType && s.Scope.slots.HasKey(key) && glob.Match([]byte(s.Pattern), key)
 }
 
 // Lister reads selections.
@@ -118,8 +119,8 @@ func (l Lister) Read(s Selection) (keys [][]byte, next uint64, err error) {
 }
 
 // RandomKey returns one of the keys that follow a random position. r may be nil.
-func RandomKey(db namespace.ID, r *ring.Ring, random *rand.Rand, read func(Selection) ([][]byte, uint64, error)) (resp.Value, error) {
-	s := Selection{DB: db, Pattern: "*", Count: minScanKeys}
+func RandomKey(db namespace.ID, scope Scope, r *ring.Ring, random *rand.Rand, read func(Selection) ([][]byte, uint64, error)) (resp.Value, error) {
+	s := Selection{DB: db, Pattern: "*", Count: minScanKeys, Scope: scope}
 	if r != nil {
 		s.First = uint64(random.Uint32())*ring.MaxPartitions + uint64(random.IntN(r.Partitions()))
 	}

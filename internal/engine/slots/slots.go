@@ -4,6 +4,8 @@
 // Cluster clients add up the listings of all masters. So nodes tell each other which clients have fetched
 // a map (clients.go), and one master, the client's lister, answers for all. In any doubt a node answers in
 // full, because a repeated key does less harm than a missing one. See docs/design/redis-cluster.md.
+//
+// It serves only the deprecated flag --redis-cluster. Nodes with cluster ports use package shardmap.
 package slots
 
 import (

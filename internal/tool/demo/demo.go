@@ -60,6 +60,10 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 	if err != nil {
 		return nil, err
 	}
+	cluster, err := newPorts("redis-cluster-addr", cmp.Or(cfg.Listen.RedisCluster, anyPort))
+	if err != nil {
+		return nil, err
+	}
 	cfg.Listen.Gossip = seedAddr(http)
 	logger := cfg.Logger
 	cfg.Store.Discard = true
@@ -70,6 +74,9 @@ func NewNodes(cfg server.Config, nodes int) (servers []*server.Server, err error
 		cfg.Logger = logger.Named(cfg.Name)
 		cfg.Listen.HTTP, cfg.Listen.Redis = http.of(i), redis.of(i)
 		cfg.Listen.Sentinel = sentinel.of(i)
+		if cfg.Listen.RedisCluster != "" {
+			cfg.Listen.RedisCluster = cluster.of(i)
+		}
 		s, err := server.New(cfg)
 		if err != nil {
 			for _, s := range servers {

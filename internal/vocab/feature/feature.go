@@ -77,6 +77,8 @@ const (
 	Notifications Level = 2
 	// Journals adds the transaction journals other than 0, and handoffs between them.
 	Journals Level = 2
+	// SlotRanges lets a job limit its listings to a range of hash slots.
+	SlotRanges Level = 3
 	// Layouts lets a ring's record name a layout.
 	Layouts Level = 3
 	// Cancellation lets a ring's record cancel the versions before it.

@@ -1,0 +1,83 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// This file counts and deletes the keys in a range of hash slots, for Redis Cluster clients. Stores have
+// no index by slot, so both list database 0.
+
+// CountSlots returns the number of keys in a range. If the database has more than command.MaxRecount keys, it
+// returns the range's equal share of them. It stops between two pages if ctx has ended.
+func (s *Session) CountSlots(ctx context.Context, slots hashslot.Range) (count node.KeyCount, err error) {
+	if err := s.Grant.CheckListing(nil); err != nil {
+		return count, err
+	}
+	counts, err := s.Counts(ctx)
+	if err != nil {
+		return count, err
+	}
+	if counts != nil && counts[0].Keys > command.MaxRecount {
+		return node.KeyCount{Keys: slots.Share(counts[0].Keys), Expiring: slots.Share(counts[0].Expiring)}, nil
+	}
+	err = s.eachPageOfSlots(slots, func(page *node.Page) error {
+		for i := range page.Entries {
+			count.Keys++
+			if page.Entries[i].Expires != 0 {
+				count.Expiring++
+			}
+		}
+		if page.Complete {
+			return nil
+		}
+		return ctx.Err()
+	})
+	return count, err
+}
+
+// FlushSlots deletes the keys in a range, and returns an error reply. Unlike Flush, it is not atomic.
+func (s *Session) FlushSlots(slots hashslot.Range) error {
+	if err := cmp.Or(s.Grant.CheckListing(nil), s.Grant.Check(auth.Write)); err != nil {
+		return command.Rejection(err)
+	}
+	var failure error
+	deleted := 0
+	err := s.eachPageOfSlots(slots, func(page *node.Page) error {
+		ops := deletesOf(page)
+		failure = command.Failure(ops, s.performAll(ops))
+		if failure == nil {
+			deleted += len(ops)
+		}
+		return failure
+	})
+	if err != nil && failure == nil {
+		err = command.Rejection(err)
+	}
+	if deleted > 0 {
+		return command.Partial(err)
+	}
+	return err
+}
+
+func (s *Session) eachPageOfSlots(slots hashslot.Range, visit func(*node.Page) error) error {
+	return s.EachPage(node.ListRequest{Limit: PageKeys}, func(page *node.Page) error {
+		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return !slots.HasKey(e.Key) })
+		return visit(page)
+	})
+}
+
+// jobSlots returns the value of command.Job.Slots. Until all members can decode it, scripts list all keys.
+func (s *Session) jobSlots() hashslot.Range {
+	if s.Slots.IsZero() || s.CheckFeature(feature.SlotRanges, "listing hash slots in a script") != nil {
+		return hashslot.Range{}
+	}
+	return s.Slots
+}

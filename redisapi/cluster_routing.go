@@ -1,0 +1,126 @@
+package redisapi
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/engine/shardmap"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
+)
+
+// This file decides whether a cluster port runs a command, redirects it or rejects it.
+
+const (
+	errCrossSlot = resp.Error("CROSSSLOT Keys in request don't hash to the same slot")
+	errReadOnly  = resp.Error("READONLY You can't write against a read only replica.")
+)
+
+// keySlot finds the common slot of some commands.
+type keySlot struct {
+	slot    int
+	hasKey  bool
+	crossed bool // The keys are in several slots.
+}
+
+func (k *keySlot) addKey(key []byte) {
+	slot := hashslot.Of(string(key))
+	k.crossed = k.crossed || k.hasKey && slot != k.slot
+	k.slot = slot
+	k.hasKey = true
+}
+
+func (k *keySlot) add(r *row, args [][]byte) {
+	for key := range r.routingKeys().Of(args) {
+		k.addKey(key)
+	}
+	if r.data == nil {
+		return
+	}
+	if _, destination := r.data.SortKeys(args); destination != nil {
+		k.addKey(destination)
+	}
+}
+
+// route returns the error that replaces a valid command on a cluster port, or nil.
+func (c *conn) route(r *row, args [][]byte) error {
+	switch {
+	case strings.HasPrefix(r.Name, "sentinel|"):
+		return resp.Error("ERR SENTINEL is not available on a port for Redis Cluster clients")
+	case r.Name == "sunsubscribe": // A subscription outlives a failover.
+		return nil
+	}
+	var keys keySlot
+	keys.add(r, args)
+	if keys.crossed {
+		return errCrossSlot
+	}
+	m := c.s.shardMap.Current()
+	if keys.hasKey && len(m.Shards) > 0 {
+		if shard := m.ShardOf(keys.slot); shard.Confirmed && !c.serves(m, shard, r) {
+			host, port := endpoint(shard.Master.Addr)
+			return resp.Error(fmt.Sprintf("MOVED %d %s:%d", keys.slot, host, port))
+		}
+	}
+	switch {
+	case r.data != nil:
+		return r.data.CheckInCluster(args)
+	case r.script != nil:
+		return c.limitScripts()
+	}
+	return nil
+}
+
+// serves reports whether the connection's port is the right one for a command on a shard.
+func (c *conn) serves(m *shardmap.Map, shard *shardmap.Shard, r *row) bool {
+	if shard.Slots != m.Slots[c.port.inShard()] {
+		return false
+	}
+	_, isReplica := m.MasterOf(c.port.inShard())
+	replicaRead := c.cluster.readOnly && r.flags&write == 0
+	return !isReplica || replicaRead || r.Name == "ssubscribe"
+}
+
+// limitScripts makes the session's scripts list only the port's slots.
+func (c *conn) limitScripts() error {
+	if c.lastSlots().IsZero() {
+		if _, err := c.awaitMap(); err != nil {
+			return err
+		}
+	}
+	c.session.Slots = c.lastSlots()
+	return nil
+}
+
+// queueCrossesSlots reports whether the port rejects a transaction because of its keys.
+func (c *conn) queueCrossesSlots(q *commandQueue) bool {
+	if !c.port.isCluster() {
+		return false
+	}
+	var keys keySlot
+	for i, r := range q.rows {
+		keys.add(r, q.calls[i].Args)
+	}
+	return keys.crossed
+}
+
+// requestsCrossSlots reports the same for a transaction that was read ahead.
+func (c *conn) requestsCrossSlots(requests []request) bool {
+	if !c.port.isCluster() {
+		return false
+	}
+	var keys keySlot
+	for _, req := range requests {
+		keys.add(req.row, req.args)
+	}
+	return keys.crossed
+}
+
+// setReadOnly returns READONLY or READWRITE.
+func setReadOnly(readOnly bool) func(*conn, [][]byte) error {
+	return func(c *conn, _ [][]byte) error {
+		c.cluster.readOnly = readOnly
+		c.out.OK()
+		return nil
+	}
+}
