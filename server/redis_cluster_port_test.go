@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/base/redistest"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
 )
 
 // With three shards, the keys b, c and a are in the first, second and third.
@@ -113,6 +114,22 @@ func TestClusterPortCoversOnlyItsSlots(t *testing.T) {
 	awaitReply(t, dialPort(t, nodes[0].RedisAddr()), fmt.Sprint(300-len(byShard[0])), "dbsize")
 }
 
+func TestShardsOfALargeDatabaseAddUp(t *testing.T) {
+	t.Parallel()
+	nodes := runShards(t, Config{})
+	const share = command.MaxRecount/3 + 1
+	pipe := dialPort(t, nodes[0].RedisAddr()).Pipeline()
+	for i := range 3 * share {
+		pipe.Set(t.Context(), fmt.Sprint(i), "v", 0)
+	}
+	if _, err := pipe.Exec(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range nodes {
+		awaitReply(t, dialPort(t, n.RedisClusterAddr()), fmt.Sprint(share), "dbsize")
+	}
+}
+
 func TestClusterPortRoutesCommands(t *testing.T) {
 	t.Parallel()
 	nodes := runShards(t, Config{})
@@ -166,13 +183,12 @@ func TestClusterPortsReportEachEventAndSubscriberOnce(t *testing.T) {
 	}
 }
 
-func TestClusterCursorSurvivesFailoverButNotResharding(t *testing.T) {
+func TestClusterCursorSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	nodes := runShards(t, Config{})
 	ctx := t.Context()
 	byShard := fillShards(t, nodes[0])
 	first := dialPort(t, nodes[0].RedisClusterAddr())
-	_, firstCursor := first.Scan(ctx, 0, "", 0).Val()
 	keys, cursor := dialPort(t, nodes[2].RedisClusterAddr()).Scan(ctx, 0, "", 0).Val()
 	expectPipeline(t, nodes[1].RedisClusterAddr(), fmt.Sprint("SCAN ", cursor), "-ERR invalid cursor: *")
 
@@ -181,7 +197,14 @@ func TestClusterCursorSurvivesFailoverButNotResharding(t *testing.T) {
 	keys = append(keys, scanPort(t, dialPort(t, nodes[0].standbyAddr()), cursor)...)
 	expectSameKeys(t, "a scan across a failover", keys, byShard[2])
 	expectSameKeys(t, "another master", first.Keys(ctx, "*").Val(), byShard[0])
+}
 
+func TestReshardingFailsOlderListings(t *testing.T) {
+	t.Parallel()
+	nodes := runShards(t, Config{})
+	fillShards(t, nodes[0])
+	first := dialPort(t, nodes[0].RedisClusterAddr())
+	_, cursor := first.Scan(t.Context(), 0, "", 0).Val()
 	added, err := New(Config{
 		Name: "n4", Listen: Listen{RedisCluster: "127.0.0.1:0"},
 		Cluster: Cluster{Join: []string{nodes[0].GossipAddr()}}, Store: Store{Discard: true},
@@ -191,7 +214,7 @@ func TestClusterCursorSurvivesFailoverButNotResharding(t *testing.T) {
 	}
 	runUntil(t, added)
 	awaitReply(t, first, "CLUSTERDOWN a node was added or removed*", "keys", "*")
-	awaitReply(t, first, "ERR invalid cursor: *", "scan", firstCursor)
+	awaitReply(t, first, "ERR invalid cursor: *", "scan", cursor)
 }
 
 func TestClusterPortsAloneHaveTLSTokensAndAdvertisedAddresses(t *testing.T) {

@@ -65,6 +65,11 @@ func rueidisCluster(t testing.TB, seeds []string) clusterLibrary {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // it retries reads without a limit
 			defer cancel()
 			for _, master := range c.Nodes() {
+				role, roleErr := master.Do(ctx, master.B().Info().Section("replication").Build()).ToString()
+				err = errors.Join(err, roleErr)
+				if !strings.Contains(role, "role:master") { // Nodes includes replicas.
+					continue
+				}
 				scanner := rueidis.NewScanner(func(cursor uint64) (rueidis.ScanEntry, error) {
 					return master.Do(ctx, master.B().Scan().Cursor(cursor).Count(1000).Build()).AsScanEntry()
 				})
@@ -79,7 +84,12 @@ func rueidisCluster(t testing.TB, seeds []string) clusterLibrary {
 }
 
 func redisPyCluster(t testing.TB, seeds []string) clusterLibrary {
-	cmd := exec.CommandContext(t.Context(), debianPython, append([]string{"testdata/redis_cluster.py"}, seeds...)...)
+	return scriptedCluster(t, "redis-py", debianPython, "testdata/redis_cluster.py", seeds)
+}
+
+// scriptedCluster runs a script that answers the lines "set KEY" and "scan".
+func scriptedCluster(t testing.TB, name, interpreter, script string, seeds []string) clusterLibrary {
+	cmd := exec.CommandContext(t.Context(), interpreter, append([]string{script}, seeds...)...)
 	cmd.Stderr = os.Stderr
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -97,7 +107,7 @@ func redisPyCluster(t testing.TB, seeds []string) clusterLibrary {
 		return nil, errors.Join(errors.New(reply), err)
 	}
 	return clusterLibrary{
-		name: "redis-py", writers: 1,
+		name: name, writers: 1,
 		set: func(key string) error {
 			_, err := call("set " + key)
 			return err
