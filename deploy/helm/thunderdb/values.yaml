@@ -22,7 +22,11 @@ tls:
 redis: false
 # Serve Redis Sentinel on port 26379, which is recommended for failover. It requires redis.
 sentinel: false
-# Present the pods as a Redis Cluster, for cluster clients. It requires redis.
+# Serve Redis Cluster clients on ports 7000 and 17000.
+redisClusterPorts: false
+# The HOST of each pod for those clients. The default is the pod's name in the headless service.
+redisClusterAdvertise: ""
+# Deprecated: use redisClusterPorts. Accept cluster clients on port 6379. It requires redis.
 redisCluster: false
 # The HOST:PORT of each pod for Sentinel clients, such as "$(POD_NAME).db.example.org:6379" for clients
 # outside of Kubernetes. The default is the pod's name in the headless service.

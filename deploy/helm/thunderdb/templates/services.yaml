@@ -15,6 +15,9 @@ spec:
     {{- if .Values.sentinel }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
     {{- end }}
+    {{- if .Values.redisClusterPorts }}
+    - {name: redis-cluster, port: 7000, targetPort: redis-cluster}
+    {{- end }}
 ---
 # Headless service for peer discovery, which must work before any pod is ready.
 apiVersion: v1

@@ -67,6 +67,9 @@ spec:
             {{- if .Values.sentinel }}
             - --sentinel=0.0.0.0:26379
             {{- end }}
+            {{- if .Values.redisClusterPorts }}
+            - --redis-cluster-addr=0.0.0.0:7000
+            {{- end }}
             {{- if .Values.redisCluster }}
             - --redis-cluster
             {{- end }}
@@ -89,9 +92,15 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: THUNDERDB_TOKEN
               value: "@/etc/thunderdb/secret/token"
-            {{- if .Values.redis }}
+            {{- if or .Values.redis .Values.redisClusterPorts }}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- end }}
+            {{- if .Values.redisClusterPorts }}
+            - name: THUNDERDB_REDIS_CLUSTER_ADVERTISE
+              value: {{ .Values.redisClusterAdvertise | default (printf "$(POD_NAME).%s-nodes.%s.svc" $name .Release.Namespace) | quote }}
+            {{- end }}
+            {{- if .Values.redis }}
             - name: THUNDERDB_SENTINEL_ADVERTISE # a name, because a certificate cannot list pod IPs
               value: {{ .Values.sentinelAdvertise | default (printf "$(POD_NAME).%s-nodes.%s.svc:6379" $name .Release.Namespace) | quote }}
             {{- end }}
@@ -119,6 +128,10 @@ spec:
             {{- end }}
             {{- if .Values.sentinel }}
             - {name: sentinel, containerPort: 26379}
+            {{- end }}
+            {{- if .Values.redisClusterPorts }}
+            - {name: redis-cluster, containerPort: 7000}
+            - {name: redis-standby, containerPort: 17000}
             {{- end }}
           startupProbe: # do not restart a joining node while it receives its data
             {{- include "thunderdb.probe" (list . "startup") | nindent 12 }}
