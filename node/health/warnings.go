@@ -29,6 +29,8 @@ type Process struct {
 	Load *Load `json:"load,omitempty"`
 	// Deployment is how the node is run, or "" if that is unknown.
 	Deployment Deployment `json:"deployment,omitempty"`
+	// SharedRedisPort means that the node has --redis-cluster without --redis-cluster-addr.
+	SharedRedisPort bool `json:"shared_redis_port,omitempty"`
 }
 
 // The alerts in deploy/prometheus use the same thresholds.
@@ -59,6 +61,7 @@ func (v *View) Warnings() []Problem {
 		v.futureTimestamps(nodes),
 		v.probations(nodes),
 		v.backupFailure(nodes),
+		v.sharedRedisPorts(nodes),
 		v.sizeRefusals(nodes),
 		loads.Warnings(),
 	)
