@@ -33,7 +33,7 @@ The exit code is 6 if no node answers. With -o json, status prints the response 
 /v1/cluster.
 
 Warnings need action, but do not change the state or the exit code. Their kinds are
-backup, certificate, clock, cluster, container, damage, executor, memory, network, size,
+backup, certificate, clock, cluster, container, damage, deprecated, executor, memory, network, size,
 store, version and zone.
 
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
