@@ -69,7 +69,8 @@ func (c *Coordinator) readResult(op *kv.Op, e kv.Entry, receipt kv.Receipt, err 
 	case err != nil:
 		return kv.Result{Receipt: receipt, Err: err}
 	case c.evaluator.mayBePurged(op, &e):
-		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: c.evaluator.purgedBelow(op.Key)}, Deleted: true}
+		removedBelow := max(c.evaluator.purgedBelow(op.Key), e.Version.Time) // e may be the tombstone of a flush.
+		e = kv.Entry{Key: op.Key, Version: kv.Version{Time: removedBelow}, Deleted: true}
 		return kv.Result{Entry: e, Receipt: receipt, Err: kv.ErrNotFound}
 	case opkind.SeesTombstones(op) && e.Expired(c.Clock.Now()):
 		e.Deleted = true
