@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
+	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
 
 // port is the listener that accepted a connection.
@@ -36,8 +37,16 @@ func (c *conn) findCommand(args [][]byte) (*row, error) {
 	if c.port == sentinelPort {
 		return c.s.sentinelCommands.Find(args)
 	}
-	return c.s.commands.Find(args)
+	r, err := c.s.commands.Find(args)
+	if err != nil && strings.EqualFold(string(args[0]), "monitor") {
+		return nil, errNoMonitor
+	}
+	return r, err
 }
+
+// errNoMonitor starts like the error for any unknown command, which tools recognize.
+const errNoMonitor = resp.Error("ERR unknown command 'MONITOR': use 'thunderdb top' to see hot keys and slow commands, " +
+	"or 'thunderdb watch' to follow changes")
 
 // newSentinelCommands derives the Sentinel port's commands from those of the Redis port. If public is set,
 // only SENTINEL FAILOVER needs a token.
