@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -156,7 +157,11 @@ func (d *dispatch) review(ctx context.Context, parts [][]int) (again []int) {
 	if d.retries++; ctx.Err() != nil || d.refusals > member.MaxRefused || contention && !coordinator.BackOff(ctx, d.retries, 0) {
 		return nil
 	}
-	return d.keepOrder(sent, again)
+	again = d.keepOrder(sent, again)
+	if expired { // The values may be large, and only adjacent changes of a large value share a write.
+		slices.SortStableFunc(again, func(a, b int) int { return bytes.Compare(d.ops[a].Key, d.ops[b].Key) })
+	}
+	return again
 }
 
 // giveUp records that a member could not coordinate an operation.

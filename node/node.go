@@ -91,6 +91,9 @@ type Config struct {
 	HintDir string
 	// Functions holds the functions of Updates by name. All nodes must have the same.
 	Functions map[string]kv.Func
+	// ReturnsValue reports whether the answer of an Update may be as large as its key's value. Other Updates of a
+	// large value can share one write. If it is nil, any answer may be that large.
+	ReturnsValue func(*kv.Op) bool
 	// MaxValue limits the bytes of a value that a function returns. 0 means no limit.
 	MaxValue int
 	// ValueLimit, if set, replaces MaxValue with a limit that may change.
@@ -323,7 +326,8 @@ func (n *Node) assemble() {
 			}
 		},
 	}
-	n.coordinator = coordinator.New(coordinator.Config{Functions: cfg.Functions, MaxValue: cfg.valueLimit()}, coordinator.Parts{
+	coordinatorCfg := coordinator.Config{Functions: cfg.Functions, ReturnsValue: cfg.ReturnsValue, MaxValue: cfg.valueLimit()}
+	n.coordinator = coordinator.New(coordinatorCfg, coordinator.Parts{
 		Self: self, HLC: n.hlc, Clock: n.clock, Store: n.store, Stall: n.stall, Replica: n.replica, OwnCopy: &n.ownCopy,
 		Transport: n.transport, Upkeep: n.upkeep, Retention: n.retention, Eviction: &n.eviction, Space: n.space,
 		LargeValues: sizegate.New(cfg.Memory.Size() / largeValueShare), ReadRepairs: &n.monitor.ReadRepairs,

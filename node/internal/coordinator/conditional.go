@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
@@ -33,8 +34,10 @@ func (c *Coordinator) newBallot(ctx context.Context, above kv.Version) (kv.Versi
 
 const (
 	// batchValueBytes bounds the values that one batch evaluates, estimated by the local copies.
-	// Each replica's copy is in memory meanwhile, and each operation may return one.
+	// Each replica's copy is in memory meanwhile, and some operations return one.
 	batchValueBytes = 4 << 20
+	// batchCopyBytes bounds the intermediate values of a batch, and so the time for which it locks its keys.
+	batchCopyBytes = 512 << 20
 	// unknownValueBytes is the estimate for a key whose local copy cannot be read.
 	unknownValueBytes = batchValueBytes / 16
 )
@@ -100,18 +103,31 @@ func (c *Coordinator) localCopies(ctx context.Context, ops []kv.Op) (localCopy f
 	}
 	found := make([]kv.Result, len(reads))
 	c.Replica.RecallWithin(ctx, reads, found, batchValueBytes)
-	for total := 0; count < len(ops) && total < batchValueBytes; count++ {
-		if !needsPaxos(&ops[count]) {
+	held := 0
+	copied := 0
+	keys := 0 // The batch has the keys of this many reads so far.
+	for ; count < len(ops) && copied < batchCopyBytes; count++ {
+		op := &ops[count]
+		at, isRead := index[string(op.Key)]
+		// A further small change of a value replaces the previous result, so it holds no more memory.
+		isSmallChange := sizeOf(op) < transfer.Large && !c.evaluator.mayReturnValue(op)
+		if isRead && at < keys && isSmallChange {
+			copied += len(found[at].Entry.Value)
 			continue
 		}
-		key := ops[count].Key
-		r := &found[index[string(key)]]
-		size := len(r.Entry.Value)
-		c.LargeValues.Record(key, size)
+		if held >= batchValueBytes {
+			break
+		}
+		if !needsPaxos(op) {
+			continue
+		}
+		keys = max(keys, at+1)
+		size := len(found[at].Entry.Value)
+		c.LargeValues.Record(op.Key, size)
 		largeBytes += sizegate.Weight(size)
-		total += size
-		if !answered(r.Err) {
-			total += unknownValueBytes
+		held += size
+		if !answered(found[at].Err) {
+			held += unknownValueBytes
 		}
 	}
 	localCopy = func(key []byte) kv.Entry { return found[index[string(key)]].Entry }

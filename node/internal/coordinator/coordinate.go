@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -101,7 +102,7 @@ func (c *Coordinator) runCall(ctx context.Context, call *peer.Call, forwarded []
 				returned += len(results[i].Entry.Value)
 			}
 		}
-		stop := FirstStale(results)
+		stop := cmp.Or(FirstStale(results), firstExpired(results))
 		if stop == nil && a.maxValueBytes > 0 && returned >= a.maxValueBytes {
 			stop = peer.ErrLater
 		}
@@ -110,6 +111,17 @@ func (c *Coordinator) runCall(ctx context.Context, call *peer.Call, forwarded []
 			return
 		}
 	}
+}
+
+// firstExpired returns attempt.ErrExpired if a write has failed with it. The operations after such a write must not
+// run, because its client's node could then not send it again without changing their order.
+func firstExpired(results []kv.Result) error {
+	for i := range results {
+		if errors.Is(results[i].Err, attempt.ErrExpired) {
+			return attempt.ErrExpired
+		}
+	}
+	return nil
 }
 
 // runOnPath runs the operations for which a path was chosen. It returns how many of them it has run, which

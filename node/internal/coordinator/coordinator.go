@@ -20,6 +20,8 @@ import (
 type Config struct {
 	// Functions holds the functions of Updates by name.
 	Functions map[string]kv.Func
+	// ReturnsValue reports whether the answer of an Update may be as large as a value. If it is nil, any may be.
+	ReturnsValue func(*kv.Op) bool
 	// MaxValue returns the limit in bytes of a value that a function returns, or 0 for no limit.
 	MaxValue func() int
 }
@@ -69,13 +71,14 @@ func New(cfg Config, parts Parts) *Coordinator {
 	c.largeGroups = groupQueue{run: c.runCall, background: background}
 	c.aloneGroups = groupQueue{run: c.runCall, background: background, eager: true}
 	c.evaluator = evaluator{
-		id:        parts.Self.ID,
-		functions: cfg.Functions,
-		maxValue:  cfg.MaxValue,
-		replica:   parts.Replica,
-		retention: parts.Retention,
-		levels:    parts.Self.Levels,
-		logger:    parts.Self.Logger,
+		id:           parts.Self.ID,
+		functions:    cfg.Functions,
+		returnsValue: cfg.ReturnsValue,
+		maxValue:     cfg.MaxValue,
+		replica:      parts.Replica,
+		retention:    parts.Retention,
+		levels:       parts.Self.Levels,
+		logger:       parts.Self.Logger,
 	}
 	c.proposer = c.newProposer()
 	return c

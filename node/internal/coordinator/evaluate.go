@@ -19,19 +19,25 @@ import (
 // evaluator computes the entry and the result of a write from its key's current entry. It does no I/O, and
 // all write paths share it. It is safe for concurrent use.
 type evaluator struct {
-	id        uint64 // It is this node's storage ID.
-	functions map[string]kv.Func
-	maxValue  func() int
-	replica   *replica.Replica
-	retention *retention.Policy
-	levels    interface{ Enabled(feature.Level) bool }
-	logger    hclog.Logger
-	gate      claim.Gate
+	id           uint64 // It is this node's storage ID.
+	functions    map[string]kv.Func
+	returnsValue func(*kv.Op) bool
+	maxValue     func() int
+	replica      *replica.Replica
+	retention    *retention.Policy
+	levels       interface{ Enabled(feature.Level) bool }
+	logger       hclog.Logger
+	gate         claim.Gate
 }
 
 // lacksFunction reports whether op is an Update with a function that this node does not have.
 func (ev *evaluator) lacksFunction(op *kv.Op) bool {
 	return op.Verb == kv.Update && ev.functions[op.Change.Func] == nil
+}
+
+// mayReturnValue reports whether the result of a write may hold a copy of its key's value.
+func (ev *evaluator) mayReturnValue(op *kv.Op) bool {
+	return ev.returnsValue == nil || ev.returnsValue(op)
 }
 
 // decide gives a write a version from a clock reading, and evaluates it. old and readErr are the result of
