@@ -63,6 +63,9 @@ func (s Substrate) Now() int64 { return s.n.clock.Now() }
 // PinTombstones is [Node.PinTombstones].
 func (s Substrate) PinTombstones() (since int64, release func()) { return s.n.PinTombstones() }
 
+// CountRequests records client operations that have not passed through [Node.DoAll], and have just finished.
+func (s Substrate) CountRequests(ops int, began time.Time) { s.n.monitor.CountRequests(ops, began) }
+
 // Name returns the node's name.
 func (s Substrate) Name() string { return s.n.cfg.Name }
 

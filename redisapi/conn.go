@@ -185,13 +185,17 @@ func (c *conn) dispatch(r *row, args [][]byte) {
 	if c.tracking.isOn() {
 		c.tracking.noteReads(r, args)
 	}
+	var route service.Route
+	if r.data != nil && !c.in.Unauthenticated {
+		route = c.session.Route(&service.Job{Data: r.data, Args: args, MayBlock: !c.tx.replaying})
+	}
 	switch {
 	case c.in.Unauthenticated && r.flags&noAuth == 0:
 		c.reject(errNoAuth)
 	case r.flags&whileSubscribed == 0 && c.subs.listens():
 		c.reject(errListens(r.Name))
-	case r.run == nil, r.data != nil && c.session.Route(&service.Job{Data: r.data, Args: args, MayBlock: !c.tx.replaying}) == service.PerKey:
-		c.enqueue(r, args)
+	case r.run == nil, route == service.PerKey, route == service.AllKeys:
+		c.enqueue(r, args, route)
 	default:
 		c.barrier()
 		c.beginReply()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -31,22 +32,24 @@ const (
 type class struct {
 	access command.Access // 0 for messages
 	row    *row           // set for Modify and for messages
+	route  service.Route  // 0 for messages
 }
 
 // call is a command in a batch.
 type call struct {
-	row  *row
-	args [][]byte
-	plan command.Plan
-	ops  int // the number of its operations
-	err  error
+	row   *row
+	args  [][]byte
+	route service.Route
+	plan  command.Plan
+	ops   int // the number of its operations
+	err   error
 }
 
 func (c *call) class() class {
 	if c.plan.Access == command.Modify || c.row.data == nil {
-		return class{c.plan.Access, c.row}
+		return class{c.plan.Access, c.row, c.route}
 	}
-	return class{access: c.plan.Access}
+	return class{access: c.plan.Access, route: c.route}
 }
 
 // batch holds the commands that wait to run together.
@@ -82,17 +85,19 @@ func (b *batch) admit(next *call, strict bool) bool {
 }
 
 // enqueue adds a command to the batch, and first runs the batch if the two must not overlap.
-func (c *conn) enqueue(r *row, args [][]byte) {
+func (c *conn) enqueue(r *row, args [][]byte, route service.Route) {
 	b := &c.batch
 	b.calls = append(b.calls, call{})
 	next, before := &b.calls[len(b.calls)-1], len(b.ops)
-	next.row, next.args = r, args
+	next.row = r
+	next.args = args
+	next.route = route
 	next.err = c.session.Guard(func() error { return c.plan(next) })
 	next.ops = len(b.ops) - before
 	if next.err == nil && !b.admit(next, c.s.cfg.StrictOrder) {
 		*next, b.calls, b.ops = call{}, b.calls[:len(b.calls)-1], slices.Delete(b.ops, before, len(b.ops))
 		c.barrier()
-		c.enqueue(r, args) // plan again, because a time to live counts from now
+		c.enqueue(r, args, route) // plan again, because a time to live counts from now
 		return
 	}
 	if next.err != nil || before > 0 && b.key != nil && c.session.Fold(&next.plan, r.data, args, &b.ops[before-1]) {
@@ -166,10 +171,14 @@ func (c *conn) performBatch() {
 	tracked.holdInvalidations()
 	defer tracked.releaseInvalidations()
 	results := c.session.Start(c.batch.ops)
+	next := results.Next
+	if c.batch.class.route == service.AllKeys {
+		next = c.startAtomic()
+	}
 	var lastErr error // of the last call with operations
 	for i := range c.batch.calls {
 		call := &c.batch.calls[i]
-		ops, replies := results.Next(call.ops)
+		ops, replies := next(call.ops)
 		c.s.tracker.Wrote(ops, replies)
 		tracked.wrote(ops, replies)
 		if call.plan.Folded {
@@ -178,6 +187,23 @@ func (c *conn) performBatch() {
 		if c.answer(call, ops, replies); call.ops > 0 {
 			lastErr = call.err
 		}
+	}
+}
+
+// startAtomic returns the function that yields the results of each call of a batch on the route AllKeys.
+func (c *conn) startAtomic() func(ops int) ([]kv.Op, []node.Reply) {
+	var counts []int
+	for i := range c.batch.calls {
+		if ops := c.batch.calls[i].ops; ops > 0 {
+			counts = append(counts, ops)
+		}
+	}
+	results := c.session.StartAtomic(c.batch.ops, counts)
+	return func(ops int) ([]kv.Op, []node.Reply) {
+		if ops == 0 { // The call was rejected.
+			return nil, nil
+		}
+		return results.Next()
 	}
 }
 

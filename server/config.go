@@ -40,6 +40,9 @@ type Config struct {
 	// RedisStrictOrder makes each pipelined Redis command take effect before the next. By default,
 	// consecutive commands of one kind on different keys run concurrently, which is much faster.
 	RedisStrictOrder bool
+	// RedisPerKey makes MGET, MSET, DEL, UNLINK, EXISTS, TOUCH and LCS atomic only per key, which is faster.
+	// It applies to this node's clients, over any protocol.
+	RedisPerKey bool
 	// RedisCluster presents the nodes to Redis clients as a Redis Cluster. Any node still serves
 	// any key. It requires Listen.Redis; set it on all nodes.
 	RedisCluster bool

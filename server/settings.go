@@ -27,6 +27,7 @@ var flagOf = map[string]string{
 	"Listen.HTTP":             "--http",
 	"RedisCluster":            "--redis-cluster",
 	"RedisStrictOrder":        "--redis-strict-order",
+	"RedisPerKey":             "--redis-per-key",
 	"NotifyKeyspaceEvents":    "--notify-keyspace-events",
 	"Listen.Redis":            "--redis",
 	"Listen.Sentinel":         "--sentinel",

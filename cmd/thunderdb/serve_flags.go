@@ -37,6 +37,7 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.cfg.RedisCluster, "redis-cluster", false, redisClusterUsage+"; needs --redis; set it on all nodes")
 	f.StringVar(&o.cfg.NotifyKeyspaceEvents, "notify-keyspace-events", "", "`CLASSES` of Redis keyspace notifications, such as KEA; CONFIG SET overrides it")
 	f.BoolVar(&o.cfg.RedisStrictOrder, "redis-strict-order", false, "run pipelined Redis commands strictly in order, also across keys (slower)")
+	f.BoolVar(&o.cfg.RedisPerKey, "redis-per-key", false, "make MGET, MSET, DEL and similar commands atomic only per key (faster, for caches)")
 	f.StringVar(&l.Gossip, "gossip", "127.0.0.1:7946", "`HOST:PORT` for gossip, UDP and TCP")
 	f.StringVar(&l.Peer, "peer", "127.0.0.1:7947", "`HOST:PORT` for replication between nodes")
 	f.StringVar(&l.Advertise, "advertise", "", "`HOST` at which others reach this node (default: the listen address or, for 0.0.0.0, the local address that routes to the other nodes)")

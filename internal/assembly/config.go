@@ -34,6 +34,8 @@ type Config struct {
 	ExpiryBytes int
 	// DrainOnShutdown makes the node leave the cluster before it stops. It is for the memory store.
 	DrainOnShutdown bool
+	// PerKeyCommands makes commands such as MGET and MSET atomic only per key.
+	PerKeyCommands bool
 
 	// Metrics receives the metrics of the HTTP API.
 	Metrics *prometheus.Registry

@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/fieldexpiry"
 	"github.com/thunderdb/thunderdb/internal/engine/largekeys"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
@@ -80,6 +81,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	p.cfg.Join.configure(&nodeCfg)
 	nodeCfg.Quarantine = true
 	nodeCfg.Functions = transactions.Functions()
+	nodeCfg.ReturnsValue = command.ReturnsData
 	nodeCfg.ValueLimit = valueLimit
 	nodeCfg.Process = p.health
 	nodeCfg.Deliver = func(message *kv.Op) int { return p.Redis.Deliver(message) } // Redis is set before the node runs.
@@ -124,6 +126,8 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Sizes:         p.newSizes(valueLimit),
 		Ledger:        watches.Memory,
 		Startup:       p.startup,
+
+		PerKeyCommands: p.cfg.PerKeyCommands,
 	}, nil
 }
 

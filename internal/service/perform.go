@@ -36,6 +36,8 @@ type fetch struct {
 	separate bool
 	// quiet is set while reads are not a client's, so that they cause no keymiss events.
 	quiet bool
+	// stored is set during the first round of an atomic read; see txn.Layer.ReadStored.
+	stored bool
 }
 
 // perform runs operations, and returns how many bytes the session holds for their values, beside the
@@ -132,6 +134,11 @@ func (s *Session) call(ops []kv.Op, writes bool) (replies []node.Reply) {
 		}
 	}
 	s.noteOps(ops)
+	if s.fetch.stored {
+		ctx := s.begin(false)
+		defer s.end(ctx)
+		return s.Transactions.ReadStored(ctx, ops)
+	}
 	s.Notifications.Prepare(ops)
 	ctx, f := s.begin(writes), &s.fetch
 	err := s.Guard(func() error {
@@ -172,8 +179,16 @@ func failed(ops []kv.Op, err error) []node.Reply {
 	return replies
 }
 
-// transact sends a request to the executor. One on many keys gets more time, unless the session has a deadline.
+// transact sends a request to the executor, and records whether it may have written.
 func (s *Session) transact(req txn.Request) (txn.Answer, error) {
+	answer, err := s.sendTransaction(req)
+	s.Unrepeatable = s.Unrepeatable || command.MayHaveCommitted(err)
+	s.trace.transaction(err)
+	return answer, err
+}
+
+// sendTransaction sends a request to the executor. One on many keys gets more time, unless the session has a deadline.
+func (s *Session) sendTransaction(req txn.Request) (txn.Answer, error) {
 	s.results() // the answer stays accounted for until Release
 	_, limited := s.ctx.Deadline()
 	req.Extensible, s.request.called = !limited && !s.oneShot, true
@@ -188,7 +203,6 @@ func (s *Session) transact(req txn.Request) (txn.Answer, error) {
 			timeout += req.Timeout() - new(txn.Request).Timeout()
 		}
 		if s.memoryCameTooLate(timeout) {
-			s.trace.transaction(ErrMemory)
 			return txn.Answer{}, ErrMemory
 		}
 		ctx := httpconn.NewTimeout(s.ctx, s.Arrival, timeout)
@@ -202,8 +216,6 @@ func (s *Session) transact(req txn.Request) (txn.Answer, error) {
 			req.Extensible, req.Keys = int(keys) > req.Keys, max(req.Keys, int(keys))
 			continue
 		}
-		s.Unrepeatable = s.Unrepeatable || command.MayHaveCommitted(err)
-		s.trace.transaction(err)
 		return answer, err
 	}
 }

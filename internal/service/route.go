@@ -22,6 +22,8 @@ const (
 	QuickScript
 	// LocalScript runs a script at this node on a copy of its key, and commits if that is unchanged.
 	LocalScript
+	// AllKeys performs the operations of a plain command on several keys, such as MGET or MSET, atomically.
+	AllKeys
 	// Executor runs the job as a transaction.
 	Executor
 	// Blocking is Executor for a command that may wait there.
@@ -38,7 +40,7 @@ const (
 )
 
 func (r Route) String() string {
-	return [...]string{"", "per key", "one-key MULTI", "quick script", "local script", "executor", "blocking", "sequence", "separate", "stepwise", "unbundled"}[r]
+	return [...]string{"", "per key", "one-key MULTI", "quick script", "local script", "all keys", "executor", "blocking", "sequence", "separate", "stepwise", "unbundled"}[r]
 }
 
 const (
@@ -91,6 +93,8 @@ func (s *Session) Route(j *Job) Route {
 		switch _, blocks := s.BlockTime(j); {
 		case blocks:
 			return Blocking
+		case s.needsAllKeys(j.Data, j.Args):
+			return AllKeys
 		case !j.Data.Transactional(j.Args):
 			return PerKey
 		case j.Data.Access == command.MultiKey && s.withoutExecutor():

@@ -23,8 +23,8 @@ func (s *Service) Admit(cmd *command.Command, args [][]byte) error {
 	return nil
 }
 
-// Plan checks a command on the route PerKey, and appends its operations to ops; see command.Planner. The
-// caller passes those of one or more commands to Start, and the results of each to Finish.
+// Plan checks a command on the route PerKey or AllKeys, and appends its operations to ops; see command.Planner. The
+// caller passes those of one or more commands to Start or StartAtomic, and the results of each to Finish.
 func (s *Session) Plan(plan *command.Plan, cmd *command.Command, args [][]byte, ops *[]kv.Op) error {
 	s.planner.DB = s.DB
 	return s.planner.Plan(plan, s.Grant, cmd, args, ops)
@@ -48,14 +48,8 @@ func (s *Session) Finish(plan *command.Plan, args [][]byte, ops []kv.Op, replies
 // with txn.ErrUnblocked if the wait ends without a result.
 func (s *Session) Run(route Route, j *Job, waiter txn.Waiter) (resp.Value, error) {
 	switch route {
-	case PerKey:
-		var plan command.Plan
-		var ops []kv.Op
-		err := s.Plan(&plan, j.Data, j.Args, &ops)
-		if err == nil {
-			err = s.Finish(&plan, j.Args, ops, s.performAll(ops))
-		}
-		return plan.Reply, err
+	case PerKey, AllKeys:
+		return s.runPlanned(route, j)
 	case Stepwise:
 		return s.runStepwise(j)
 	}
@@ -75,6 +69,24 @@ func (s *Session) Run(route Route, j *Job, waiter txn.Waiter) (resp.Value, error
 	}
 	s.Publish(done.Messages)
 	return done.Replies[0], done.Replies[0].EncodedErr()
+}
+
+// runPlanned runs a command on the route PerKey or AllKeys.
+func (s *Session) runPlanned(route Route, j *Job) (resp.Value, error) {
+	var plan command.Plan
+	var ops []kv.Op
+	if err := s.Plan(&plan, j.Data, j.Args, &ops); err != nil {
+		return plan.Reply, err
+	}
+	var replies []node.Reply
+	if route == AllKeys {
+		_, replies = s.StartAtomic(ops, []int{len(ops)}).Next()
+		s.trace.operations(ops, replies)
+	} else {
+		replies = s.performAll(ops)
+	}
+	err := s.Finish(&plan, j.Args, ops, replies)
+	return plan.Reply, err
 }
 
 // execute runs a job on about that many keys at the executor. Its error is an error reply,

@@ -17,12 +17,13 @@ import (
 const (
 	sequenceRounds    = 32 // from which a sequence is worthwhile
 	transactionRounds = sequenceRounds / 2
-	updateRounds      = 4 // of a script or MULTI at a key's coordinator
+	updateRounds      = 4 // of a script or MULTI at a key's coordinator, and of writes on the route AllKeys
 )
 
 // countRounds estimates the cost of running jobs separately, and counts those that need the executor anyway.
 func (s *Session) countRounds(jobs [][]Call) (rounds, transactions int) {
 	var batch *command.Command // consecutive calls of one command share a round, and so do reads
+	batchIsAtomic := false
 	for _, calls := range jobs {
 		first, previous := &calls[0], batch
 		switch batch = nil; {
@@ -31,7 +32,17 @@ func (s *Session) countRounds(jobs [][]Call) (rounds, transactions int) {
 		case len(calls) > 1, first.Script != nil:
 			rounds += updateRounds
 		default:
-			if batch = first.Data; previous == nil || previous != batch && (previous.Access != command.Read || batch.Access != command.Read) {
+			batch = first.Data
+			atomic := s.needsAllKeys(batch, first.Args)
+			bothRead := previous != nil && previous.Access == command.Read && batch.Access == command.Read
+			sharesRound := (previous == batch || bothRead) && atomic == batchIsAtomic
+			batchIsAtomic = atomic
+			switch {
+			case sharesRound:
+			case atomic && batch.Access != command.Read:
+				rounds += updateRounds
+				transactions++
+			default:
 				rounds++
 			}
 		}

@@ -4,7 +4,7 @@
 //
 //   - keys.go, list.go and collection.go serve plain keys; command.go, script.go and multi.go
 //     serve Redis commands; conditional.go and watch.go serve POST /v1/txn and watches.
-//   - route.go decides where a command, MULTI or script runs.
+//   - route.go decides where a command, MULTI or script runs, and atomic.go makes MGET, MSET and DEL atomic.
 //   - perform.go and results.go call the node, and memory.go accounts for what it returns.
 //   - observe.go reports requests to package top.
 //   - compat.go has the fallbacks for older feature levels, and for nodes that lack optional methods.
@@ -60,6 +60,8 @@ type Engines struct {
 	Ledger *clientmem.Ledger
 	// Startup is closed when requests need not wait any longer; see [Service.AwaitStartup].
 	Startup <-chan struct{}
+	// PerKeyCommands replaces the route AllKeys with PerKey.
+	PerKeyCommands bool
 }
 
 // Assembled is a Node with engines.

@@ -163,6 +163,8 @@ func TestTrackingModes(t *testing.T) {
 		{"NOLOOP", "MGET a b;SET a mine", []string{"b"}},
 		{"NOLOOP", "GET a;SET a mine NX", []string{"a"}},
 		{"BCAST NOLOOP", "SET mine 1;DEL mine", []string{"a", "b", "c"}},
+		{"NOLOOP", "MGET a b c;MSET a mine c mine", []string{"b"}},
+		{"BCAST NOLOOP", "MSET x 1 y 1;DEL x y", []string{"a", "b", "c"}},
 		{"", "GET a;RESET", nil},
 		{"", `GET a;EVAL "return redis.call('get', 'b')" 3 a b c`, []string{"a", "b"}},
 		{"", `EVAL "return redis.call('strlen', 'undeclared')" 0;GET a`, []string{"undeclared", "a"}},

@@ -108,7 +108,7 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 		s.atomically(s.onList(list), s.onInteger(one))
 		s.atomically(s.onInteger(one), s.push(list))
 	}
-	switch dice.IntN(14) {
+	switch dice.IntN(18) {
 	case 0:
 		s.atomically([]string{"INCRBY", one, "-3"}, []string{"INCRBY", other, "3"})
 	case 1:
@@ -130,6 +130,10 @@ func (l *txnLoad) session(dice *rand.Rand, client int) {
 	case 10, 11:
 		s.pipelined([][]string{s.push(list), s.onInteger(one)}, [][]string{{"GET", one}, {"LRANGE", list, "0", "-1"}},
 			[][]string{s.onInteger(other), s.onList(second)})
+	case 12, 13, 14:
+		s.plain(s.onSeveral(one, other, list))
+	case 15:
+		s.plain(s.onSeveral(one, other, list), s.onSeveral(other, one, second), s.onInteger(one))
 	default:
 		s.bank()
 	}
@@ -162,6 +166,15 @@ func (s *txnSession) expire(key string) []string {
 
 func (s *txnSession) onInteger(key string) []string {
 	return [][]string{{"GET", key}, {"GET", key}, {"SET", key, fmt.Sprint(1000 * s.tick())}, {"INCRBY", key, "1"}, {"INCRBY", key, "1"}, {"DEL", key}}[s.random.IntN(6)]
+}
+
+// onSeveral returns a plain command on two integers, and perhaps on a list.
+func (s *txnSession) onSeveral(one, other, list string) []string {
+	set := []string{"MSET", one, fmt.Sprint(1000 * s.tick()), other, fmt.Sprint(1000 * s.tick())}
+	get := []string{"MGET", one, other}
+	return oneOf(s.random, set, set, get, get,
+		[]string{oneOf(s.random, "EXISTS", "TOUCH"), one, other, list},
+		[]string{oneOf(s.random, "DEL", "UNLINK"), one, other, list})
 }
 
 func (s *txnSession) onList(key string) []string {
@@ -305,7 +318,9 @@ func (s *txnSession) record(in txnInput, call int64, reply string) {
 	in.from -= s.skew.Milliseconds()
 	in.to = time.Now().Add(s.skew).UnixMilli()
 	op := porcupine.Operation{ClientId: s.client, Call: call, Return: s.tick(), Output: reply, Metadata: s.conn.p.life.name}
-	writes := slices.ContainsFunc(in.commands, func(args []string) bool { return args[0] != "GET" && args[0] != "LRANGE" })
+	writes := slices.ContainsFunc(in.commands, func(args []string) bool {
+		return !slices.Contains([]string{"GET", "LRANGE", "MGET", "EXISTS", "TOUCH"}, args[0])
+	})
 	switch {
 	case s.c.refused(reply), outcomeUnknown(reply) && !writes:
 		return

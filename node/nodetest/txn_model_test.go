@@ -96,7 +96,33 @@ func (s *groupState) run(in txnInput) (reply string, held bool) {
 	return array(replies...), true
 }
 
+// apply runs a command on any number of keys.
 func (s *groupState) apply(args []string) string {
+	switch args[0] {
+	case "MSET":
+		for pair := range slices.Chunk(args[1:], 2) {
+			s.applyToKey("SET", pair[0], pair[1])
+		}
+		return "OK"
+	case "MGET":
+		var values []string
+		for _, key := range args[1:] {
+			values = append(values, s.applyToKey("GET", key))
+		}
+		return array(values...)
+	case "DEL", "UNLINK", "EXISTS", "TOUCH":
+		count := 0
+		for _, key := range args[1:] {
+			if s.applyToKey(args[0], key) == "1" {
+				count++
+			}
+		}
+		return strconv.Itoa(count)
+	}
+	return s.applyToKey(args...)
+}
+
+func (s *groupState) applyToKey(args ...string) string {
 	key := &s.keys[strings.IndexByte(groupKeys, args[1][len(args[1])-1])]
 	existed := map[bool]string{false: "0", true: "1"}[key.value != ""]
 	switch args[0] {
@@ -113,7 +139,9 @@ func (s *groupState) apply(args []string) string {
 		by, _ := strconv.Atoi(args[2])
 		key.value = strconv.Itoa(old + by)
 		return key.value
-	case "DEL":
+	case "EXISTS", "TOUCH":
+		return existed
+	case "DEL", "UNLINK":
 		*key = modelKey{}
 		return existed
 	case "PEXPIREAT":
@@ -200,6 +228,8 @@ func TestTransactionCheckerRejectsAnomalies(t *testing.T) {
 	}{
 		"stale read":     {ops{op(1, 2, "SET a 1", "[OK]"), op(3, 4, "GET a", "[1]")}, "[nil]"},
 		"fractured read": {ops{op(1, 4, "INCRBY a -1;INCRBY b 1", "[-1 1]"), op(2, 3, "GET a;GET b", "[-1 1]")}, "[-1 nil]"},
+		"mixed pair":     {ops{op(1, 4, "MSET a 1 b 1", "[OK]"), op(2, 3, "MSET a 2 b 2", "[OK]"), op(5, 6, "MGET a b", "[[1 1]]")}, "[[1 2]]"},
+		"half deleted":   {ops{op(1, 2, "MSET a 1 b 1", "[OK]"), op(3, 6, "DEL a b", "[2]"), op(4, 5, "EXISTS a b", "[2]")}, "[1]"},
 		"lost update":    {ops{op(1, 4, "INCRBY a 1", "[1]"), op(2, 3, "INCRBY a 1", "[2]")}, "[1]"},
 		"write skew":     {ops{op(1, 4, "GET a;SET b 1", "[nil OK]"), op(2, 3, "GET b;SET a 1", "[1 OK]")}, "[nil OK]"},
 		"ignored watch":  {ops{op(1, 2, "SET a 1", "[OK]"), op(3, 4, "EXPECT a nil;SET b 1", replyLost)}, "[OK]"},

@@ -87,6 +87,17 @@ func (p *Planner) Plan(plan *Plan, g *auth.Grant, cmd *Command, args [][]byte, o
 	return err
 }
 
+// Operations returns how many operations Plan makes of a valid call. It returns 1 for a Transactional one.
+func (c *Command) Operations(args [][]byte) int {
+	switch {
+	case c.typed, c.sameKey, c.Access == MultiKey, c.Keys.First == c.Keys.Last:
+		return 1
+	case c.Keys.Last < 0:
+		return (len(args) - c.Keys.First) / c.Keys.Step
+	}
+	return c.Keys.Last - c.Keys.First + 1
+}
+
 // addOp appends an operation and returns it. Filling it in place saves copies of a large struct.
 func addOp(ops *[]kv.Op, verb kv.Verb, key []byte) *kv.Op {
 	*ops = append(*ops, kv.Op{})

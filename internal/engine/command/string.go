@@ -20,7 +20,7 @@ func stringCommands() []Command {
 		define("getex", -2, oneKey, Modify, getEX, "Returns a value and changes its expiry."),
 		define("getdel", 2, oneKey, Modify, getDel, "Returns a value and deletes its key."),
 		define("mget", -2, allKeys, Read, mGet, "Returns the values of several keys."),
-		define("mset", -3, keyPairs, Overwrite, mSet, "Sets several keys, not atomically."),
+		define("mset", -3, keyPairs, Overwrite, mSet, "Sets several keys."),
 		define("msetnx", -3, keyPairs, MultiKey, mSetNX, "Sets several keys if none of them exists.").withoutReadPermission(),
 		define("append", 3, oneKey, Modify, appendTo, "Appends a string to a value."),
 		define("strlen", 2, oneKey, Read, strLen, "Returns the length of a value."),

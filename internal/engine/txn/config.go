@@ -92,7 +92,7 @@ func (cfg *Config) setDefaults() {
 		cfg.Upgraded = func() bool { return true }
 	}
 
-	programs := map[string]Program{format.OperationsProgram: runOperations}
+	programs := map[string]Program{format.OperationsProgram: runOperations, format.MultiKeyProgram: runMultiKey}
 	maps.Copy(programs, cfg.Programs)
 	cfg.Programs = programs
 	changes := map[string]Change{format.InlineFunction: readInline}

@@ -79,6 +79,8 @@ const (
 	Journals Level = 2
 	// Layouts lets a ring's record name a layout.
 	Layouts Level = 3
+	// AtomicCommands lets an executor run plain operations on several keys, for MSET, MGET and DEL.
+	AtomicCommands Level = 3
 	// Cancellation lets a ring's record cancel the versions before it.
 	Cancellation Level = 3
 )

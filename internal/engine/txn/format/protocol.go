@@ -43,6 +43,7 @@ func JournalPrefix(j claim.Journal) []byte {
 // The names of the programs that every executor has.
 const (
 	OperationsProgram = "operations"
+	MultiKeyProgram   = "multikey"
 	SequenceProgram   = "sequence"
 	CountProgram      = "count"
 	ClearProgram      = "clear"

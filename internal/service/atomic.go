@@ -1,0 +1,196 @@
+package service
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// This file runs the route AllKeys. Its commands have the same operations and replies as on the route PerKey, so
+// keyspace events, client tracking and statistics need not know the difference.
+//
+//  1. Reads are validated, and go to the executor only after a conflict. Writes always go there.
+//  2. Consecutive commands of a pipeline run as one group. If a group is too large, its commands run one by one.
+//  3. A command that is too large by itself runs per key, but only if its transaction has certainly changed nothing.
+
+const (
+	// maxAtomicKeys is the most keys that the executor locks after a conflict. A larger transaction could starve.
+	maxAtomicKeys = 8192
+	// A group of several commands stays within what the executor runs in a batch.
+	maxGroupKeys  = 512
+	maxGroupBytes = 256 << 10
+)
+
+// needsAllKeys reports whether a command takes the route AllKeys.
+func (s *Session) needsAllKeys(cmd *command.Command, args [][]byte) bool {
+	if keys := cmd.Operations(args); keys < 2 || keys > maxAtomicKeys {
+		return false
+	}
+	need := s.Needs.Write
+	if cmd.Access == command.Read {
+		need = s.Needs.Read
+	}
+	if s.PerKeyCommands || need != 0 || s.Transactions == nil {
+		return false
+	}
+	return !errors.Is(s.checkAtomicCommands(), feature.ErrDisabled)
+}
+
+func (s *Session) checkAtomicCommands() error {
+	return s.CheckFeature(feature.AtomicCommands, "an atomic command on several keys")
+}
+
+// AtomicResults performs the operations of commands on the route AllKeys, as its caller asks for them.
+type AtomicResults struct {
+	s *Session
+	// ops has the operations that Next has not returned yet, and replies has the results of the first of them.
+	ops     []kv.Op
+	replies []node.Reply
+	// counts has the number of operations of each command in ops.
+	counts []int
+	// ungrouped is set once a group has been too large.
+	ungrouped bool
+}
+
+// StartAtomic returns the results of planned commands whose operations all have the same verb. counts has the number
+// of operations of each command, which is not 0. It performs none yet.
+func (s *Session) StartAtomic(ops []kv.Op, counts []int) *AtomicResults {
+	return &AtomicResults{s: s, ops: ops, counts: counts}
+}
+
+// Next returns the operations of the next command with their replies. It may free those that it returned before.
+func (r *AtomicResults) Next() ([]kv.Op, []node.Reply) {
+	if len(r.replies) == 0 {
+		r.replies = nil // The previous values must not stay in memory meanwhile.
+		r.replies = r.performGroup()
+	}
+	n := r.counts[0]
+	ops := r.ops[:n]
+	replies := r.replies[:n]
+	r.counts = r.counts[1:]
+	r.ops = r.ops[n:]
+	r.replies = r.replies[n:]
+	return ops, replies
+}
+
+// performGroup performs at least one whole command.
+func (r *AtomicResults) performGroup() []node.Reply {
+	s := r.s
+	s.Release()
+	ops := r.ops[:r.groupSize()]
+	began := time.Now()
+	var replies []node.Reply
+	err := s.Guard(func() (err error) {
+		replies, err = r.attempt(ops)
+		return err
+	})
+	switch {
+	case err == nil:
+		s.Transactions.CountRequests(len(replies), began)
+		s.report(ops[:len(replies)], replies)
+		return replies
+	case !exceedsTransaction(err):
+		return failed(ops, err)
+	case len(ops) > r.counts[0]:
+		r.ungrouped = true
+		return r.performGroup()
+	case errors.Is(err, kv.ErrFull) && ops[0].Verb == kv.Put && !s.Transactions.Evicts():
+		return failed(ops, err) // Per key, it would store only some of its values.
+	}
+	perKey := s.Start(ops)
+	_, replies = perKey.Next(len(ops))
+	return replies
+}
+
+// exceedsTransaction reports whether a transaction has changed nothing because of its size, or for lack of space.
+func exceedsTransaction(err error) bool {
+	tooLarge := errors.Is(err, kv.ErrTooLarge) || errors.Is(err, work.ErrTooLarge) || errors.Is(err, kv.ErrFull)
+	return tooLarge && !command.MayHaveCommitted(err)
+}
+
+// groupSize returns how many operations the next group has.
+func (r *AtomicResults) groupSize() int {
+	if r.ungrouped {
+		return r.counts[0]
+	}
+	limit := min(maxGroupKeys, r.s.partSize(r.ops))
+	bytes := 0
+	for i := range limit {
+		bytes += len(r.ops[i].Value)
+		if bytes > maxGroupBytes {
+			return r.wholeCommands(i)
+		}
+	}
+	return r.wholeCommands(limit)
+}
+
+// wholeCommands returns the number of operations of the next command, and of the following ones that fit into limit.
+func (r *AtomicResults) wholeCommands(limit int) int {
+	total := r.counts[0]
+	for _, count := range r.counts[1:] {
+		if total+count > limit {
+			break
+		}
+		total += count
+	}
+	return total
+}
+
+// attempt performs a group atomically, or only its first commands if they read large values.
+func (r *AtomicResults) attempt(ops []kv.Op) ([]node.Reply, error) {
+	s := r.s
+	if err := s.checkAtomicCommands(); err != nil { // The level may have been unknown when they were routed.
+		return nil, err
+	}
+	writes := ops[0].Verb.IsWrite()
+	if writes {
+		s.noteOps(ops)
+		s.Notifications.Prepare(ops)
+	} else {
+		replies := r.readStored(ops)
+		ops = ops[:len(replies)]
+		if r.validate(ops, replies) {
+			return replies, nil
+		}
+		s.Release()
+	}
+	answer, err := s.sendTransaction(txn.MultiKeyRequest(ops))
+	if writes && command.MayHaveCommitted(err) {
+		s.Unrepeatable = true
+	}
+	if err != nil {
+		return nil, err
+	}
+	return txn.MultiKeyReplies(ops, answer), nil
+}
+
+// readStored reads the keys of a group's first command, and of the following ones whose values arrive with those.
+func (r *AtomicResults) readStored(ops []kv.Op) []node.Reply {
+	s := r.s
+	s.fetch.stored = true
+	defer func() { s.fetch.stored = false }()
+	results := s.Start(ops)
+	results.Next(r.counts[0])
+	replies := results.replies[:r.wholeCommands(len(results.replies))]
+	s.repeat(ops, replies, results.held)
+	return replies
+}
+
+// validate reports whether the replies of readStored are final.
+func (r *AtomicResults) validate(ops []kv.Op, replies []node.Reply) bool {
+	if len(ops) == r.counts[0] && slices.ContainsFunc(replies, readFailed) {
+		return true // The only command fails anyway.
+	}
+	ctx := r.s.begin(false)
+	defer r.s.end(ctx)
+	return r.s.Transactions.ValidateReads(ctx, ops, replies)
+}
+
+func readFailed(r node.Reply) bool { return r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound) }

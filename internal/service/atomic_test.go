@@ -1,0 +1,56 @@
+package service
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// upgraded is a node whose cluster has all features.
+type upgraded struct{ withExecutor }
+
+func (upgraded) CheckFeature(feature.Level, string) error { return nil }
+
+func TestRouteOfPlainCommandsOnSeveralKeys(t *testing.T) {
+	t.Parallel()
+	n := upgraded{withExecutor{newFakeNode(feature.Supported)}}
+	usual := open(t, n)
+	cache := open(t, n)
+	cache.PerKeyCommands = true
+	atLimit := "DEL" + strings.Repeat(" k", maxAtomicKeys)
+	for want, lines := range map[Route][]string{
+		AllKeys: {"MGET a b", "MSET a 1 b 2", "DEL a b", "UNLINK a b", "EXISTS a a", "TOUCH a b", "LCS a b LEN", atLimit},
+		PerKey:  {"MGET a", "MSET a 1", "DEL a", "SET a 1 EX 1", "LMOVE a a LEFT LEFT", "SUNION a a", atLimit + " k"},
+	} {
+		for _, line := range lines {
+			call := callOf(line)
+			job := Job{Data: call.Data, Args: call.Args}
+			if got := usual.Route(&job); got != want {
+				t.Errorf("%.20s: got %v, want %v", line, got, want)
+			}
+			if got := cache.Route(&job); got != PerKey {
+				t.Errorf("%.20s with PerKeyCommands: got %v", line, got)
+			}
+		}
+	}
+}
+
+func TestOnlyACertainRefusalAllowsRunningPerKey(t *testing.T) {
+	t.Parallel()
+	for _, err := range []error{txn.ErrTooLarge, work.ErrTooLarge, kv.ErrFull} {
+		if !exceedsTransaction(err) {
+			t.Errorf("%v does not allow it", err)
+		}
+	}
+	for _, err := range []error{peer.ErrUnavailable, errors.Join(peer.ErrUnavailable, kv.ErrFull), kv.ErrConflict, work.ErrBusy, ErrInternal} {
+		if exceedsTransaction(err) {
+			t.Errorf("%v allows it", err)
+		}
+	}
+}
