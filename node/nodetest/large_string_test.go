@@ -15,7 +15,9 @@ const (
 
 // pipelineOnSlowStores sets keys to large strings of zeros, and returns the replies and the duration of a pipeline.
 func (c *txnCluster) pipelineOnSlowStores(keys []string, commands [][]string) ([]string, time.Duration) {
-	c.setEach("n1", keys, strings.Repeat("\x00", largeStringBytes))
+	for _, key := range keys {
+		c.expect("OK", "n1", "SET", key, strings.Repeat("\x00", largeStringBytes))
+	}
 	c.Pass(time.Second)
 	for _, name := range three {
 		c.life(name).store.applyTime.Store(int64(slowApply))

@@ -26,11 +26,19 @@ func msetAll(keys []string, value string) []string {
 
 func onKeys(name string, keys []string) []string { return append([]string{name}, keys...) }
 
-// setEach gives keys one value by plain writes.
-func (c *txnCluster) setEach(through string, keys []string, value string) {
+// setEach stores pairs of a key and a value by plain writes, which leave the keys unclaimed.
+func (c *txnCluster) setEach(through string, pairs ...string) {
 	c.t.Helper()
-	for _, key := range keys {
-		c.expect("OK", through, "SET", key, value)
+	var commands [][]string
+	for pair := range slices.Chunk(pairs, 2) {
+		commands = append(commands, []string{"SET", pair[0], pair[1]})
+	}
+	conn := c.dial(through)
+	defer conn.close()
+	for i, reply := range conn.pipeline(commands...) {
+		if reply != "OK" {
+			c.t.Fatalf("SET %s through %s: %s", commands[i][1], through, reply)
+		}
 	}
 }
 

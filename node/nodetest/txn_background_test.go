@@ -180,7 +180,7 @@ func TestLongTransactionCommitsDespiteScatteredWrites(t *testing.T) {
 	txnRounds(t, "plain writes", Options{}, func(t *testing.T, c *txnCluster) {
 		_, others := c.someExecutor()
 		keys := numberedKeys(200)
-		c.expect("OK", others[1], append([]string{"MSET"}, strings.Fields(strings.Join(keys, " old ")+" old")...)...)
+		c.setEach(others[1], strings.Fields(strings.Join(keys, " old ")+" old")...)
 		long := c.startGated(others[0], "first delete "+strings.Join(keys, " "))
 		c.atGate(func() {
 			for _, key := range keys[:10] {
@@ -410,10 +410,10 @@ func TestTransactionOnManyKeysCommitsWhole(t *testing.T) {
 			set, keys = append(set, fmt.Sprint("k", i), "v"), append(keys, fmt.Sprint("k", i))
 		}
 		c.expect("1", others[0], set...)
-		c.expect("1500", others[1], keys...)
 		if n := c.process(executor).layer.Stats().Background; n != 1 {
 			t.Errorf("%d requests ran in the background", n)
 		}
+		c.expect("1500", others[1], keys...)
 		c.awaitNoClaims()
 	})
 }

@@ -130,7 +130,7 @@ func TestFrozenKeyIsReadOnlyAfterTheCommit(t *testing.T) {
 	} {
 		txnRounds(t, name, Options{}, func(t *testing.T, c *txnCluster) {
 			_, others := c.someExecutor()
-			c.expect("OK", others[0], "MSET", "source", "a", "target", "t")
+			c.setEach(others[0], "source", "a", "target", "t")
 			var reply <-chan string
 			w := c.appendFrozen(others[0], func() {
 				reply = c.start(func() string { return c.do(others[1], read...) })
@@ -151,7 +151,7 @@ func TestFrozenKeyFailsTheValidationOfAnotherRun(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		_, others := c.someExecutor()
-		c.expect("OK", others[0], "MSET", "source", "a", "target", "t")
+		c.setEach(others[0], "source", "a", "target", "t")
 		reply := c.startGated(others[1], "target source "+strings.Join(numberedKeys(1100), " "))
 		c.Pass(time.Second)
 		w := c.appendFrozen(others[0], func() {
@@ -170,7 +170,7 @@ func TestFrozenRunRepeatsAfterABlindWrite(t *testing.T) {
 	for key, want := range map[string]string{"source": "tnew", "target": "newa"} {
 		txnRounds(t, key, Options{}, func(t *testing.T, c *txnCluster) {
 			_, others := c.someExecutor()
-			c.expect("OK", others[0], "MSET", "source", "a", "target", "t")
+			c.setEach(others[0], "source", "a", "target", "t")
 			if got := c.appendFrozen(others[0], func() { c.expect("OK", others[1], "SET", key, "new") }); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
@@ -184,7 +184,7 @@ func TestFrozenRunCommitsOnceAfterATakeover(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		executor, others := c.someExecutor()
-		c.expect("OK", others[0], "MSET", "source", "a", "target", "t")
+		c.setEach(others[0], "source", "a", "target", "t")
 		c.trap.arm(txn.StepValidateAside, 0, c.Kill)
 		c.expect("2", others[0], "EVAL", readMany+"return redis.call('APPEND', 'target', redis.call('GET', 'source'))", "2", "x", "y")
 		if c.expect("ta", others[1], "GET", "target"); slices.Contains(c.Live(), executor) {
@@ -196,7 +196,10 @@ func TestFrozenRunCommitsOnceAfterATakeover(t *testing.T) {
 // The run reads "a" before both keys change, and "b" afterwards.
 func TestLargeReadSeesOneMoment(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string][]string{"plain writes": {"MSET", "a", "new", "b", "new"}, "a transaction": {"EVAL", setBoth, "2", "a", "b", "new"}} {
+	for name, change := range map[string]func(c *txnCluster, through string){
+		"plain writes":  func(c *txnCluster, through string) { c.setEach(through, "a", "new", "b", "new") },
+		"a transaction": func(c *txnCluster, through string) { c.expect("OK", through, "EVAL", setBoth, "2", "a", "b", "new") },
+	} {
 		for _, claimed := range []bool{false, true} {
 			txnRounds(t, fmt.Sprint(name, " ", claimed), Options{}, func(t *testing.T, c *txnCluster) {
 				executor, others := c.someExecutor()
@@ -204,7 +207,7 @@ func TestLargeReadSeesOneMoment(t *testing.T) {
 					c.awaitNoClaims()
 				}
 				reply := c.startGated(others[0], "a b "+strings.Join(numberedKeys(1100), " "))
-				c.atGate(func() { c.expect("OK", others[1], change...) })
+				c.atGate(func() { change(c, others[1]) })
 				c.atGate(func() {})
 				if got := <-reply; got != "new new" {
 					t.Errorf("got %q", got)
@@ -221,7 +224,7 @@ func TestLargeReadIsNotRepeatedAfterAPurge(t *testing.T) {
 	t.Parallel()
 	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
 		_, others := c.someExecutor()
-		c.expect("OK", others[0], "MSET", "a", "1", "b", "2")
+		c.setEach(others[0], "a", "1", "b", "2")
 		c.expect("2", others[0], "DEL", "first", "second")
 		c.awaitNoClaims()
 		c.Pass(3 * time.Second) // the run keeps newer tombstones

@@ -11,11 +11,11 @@ import (
 // setAll stores a value under prefix1, prefix2 and so on.
 func (c *txnCluster) setAll(name, prefix string, count int, value func(i int) string) {
 	c.t.Helper()
-	args := []string{"MSET"}
+	var args []string
 	for i := 1; i <= count; i++ {
 		args = append(args, fmt.Sprint(prefix, i), value(i))
 	}
-	c.expect("OK", name, args...)
+	c.setEach(name, args...)
 }
 
 func TestComputedKeysAreFetchedTogether(t *testing.T) {
