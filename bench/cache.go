@@ -32,7 +32,7 @@ func cacheCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		load.keys = 10 * *capacity * mib / load.value
 		cells, resident := []string{fmt.Sprintf("%d × %d MiB | %d B", *nodes, *capacity, load.value)}, 0
 		for _, s := range []*system{
-			thunderdb(*program, "cache", *nodes, 3, "--max-memory", fmt.Sprint(*capacity, "MiB"), "--eviction", *policy),
+			thunderdb(*program, "cache", *nodes, 3, "--max-memory", fmt.Sprint(*capacity, "MiB"), "--eviction", *policy, "--redis-per-key"),
 			redisServer("cache", "--maxmemory-policy", *policy),
 		} {
 			if err := s.run(ctx, func(c *cluster) error {
