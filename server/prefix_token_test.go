@@ -38,8 +38,10 @@ func runWithShop(t *testing.T) (*Server, *redis.Client) {
 func TestPrefixTokenLearnsNoKeyCounts(t *testing.T) {
 	t.Parallel()
 	s, owner := runWithShop(t)
-	if err := owner.MSet(t.Context(), "a", "1", "b", "2", "c", "3").Err(); err != nil {
-		t.Fatal(err)
+	for _, key := range []string{"a", "b", "c"} { // A transaction would store more than these six bytes.
+		if err := owner.Set(t.Context(), key, "1", 0).Err(); err != nil {
+			t.Fatal(err)
+		}
 	}
 	ask := func(token, what string) string {
 		if section, ok := strings.CutPrefix(what, "INFO "); ok {
