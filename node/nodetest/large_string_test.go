@@ -8,25 +8,23 @@ import (
 	"time"
 )
 
-const (
-	largeStringBytes = 1_000_000
-	slowApply        = 300 * time.Millisecond
-)
+const largeStringBytes = 1_000_000
 
-// pipelineOnSlowStores sets keys to large strings of zeros, and returns the replies and the duration of a pipeline.
-func (c *txnCluster) pipelineOnSlowStores(keys []string, commands [][]string) ([]string, time.Duration) {
+// pipelineOnLargeStrings sets keys to large strings of zeros, and runs a pipeline over slow links.
+// It returns the replies, and the bytes that the nodes have sent.
+func (c *txnCluster) pipelineOnLargeStrings(keys []string, commands [][]string) ([]string, int) {
 	for _, key := range keys {
 		c.expect("OK", "n1", "SET", key, strings.Repeat("\x00", largeStringBytes))
 	}
 	c.Pass(time.Second)
 	for _, name := range three {
-		c.life(name).store.applyTime.Store(int64(slowApply))
+		c.Network().LimitUplink(name, 15*largeStringBytes)
 	}
 	conn := c.dial("n1")
 	defer conn.close()
-	began := time.Now()
+	before := c.Network().Sent()
 	replies := conn.pipeline(commands...)
-	return replies, time.Since(began)
+	return replies, c.Network().Sent() - before
 }
 
 func TestPipelinedChangesOfALargeStringShareOneWrite(t *testing.T) {
@@ -44,12 +42,12 @@ func TestPipelinedChangesOfALargeStringShareOneWrite(t *testing.T) {
 			length := strconv.Itoa(largeStringBytes + i + 1)
 			want = append(want, "0", length, length, array(strconv.Itoa(i+1)))
 		}
-		got, took := c.pipelineOnSlowStores([]string{"k"}, commands)
+		got, sent := c.pipelineOnLargeStrings([]string{"k"}, commands)
 		if !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if took >= 3*slowApply { // The coordinator stores a large value after another replica.
-			t.Errorf("the pipeline took %v of simulated time, which is more than one write", took)
+		if sent >= 3*largeStringBytes {
+			t.Errorf("the nodes sent %d bytes, more than one write to two replicas", sent)
 		}
 	})
 }
@@ -67,7 +65,7 @@ func TestPipelineOnLargeStringsSurvivesExpiredTickets(t *testing.T) {
 				want = append(want, step.previous)
 			}
 		}
-		if got, _ := c.pipelineOnSlowStores(keys, commands); !slices.Equal(got, want) {
+		if got, _ := c.pipelineOnLargeStrings(keys, commands); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})
