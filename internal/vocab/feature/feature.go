@@ -81,6 +81,8 @@ const (
 	SlotRanges Level = 3
 	// Layouts lets a ring's record name a layout.
 	Layouts Level = 3
+	// AtomicCommands lets an executor run plain operations on several keys, for MSET, MGET and DEL.
+	AtomicCommands Level = 3
 	// Cancellation lets a ring's record cancel the versions before it.
 	Cancellation Level = 3
 	// SlowNodes adds timed probes to the peer protocol, and lets a reply say that its sender is slow.
