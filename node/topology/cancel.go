@@ -187,33 +187,3 @@ func (k *Keeper) keepVetoing(ctx context.Context) {
 		})
 	})
 }
-
-// discardCancelled deletes the partitions that this node has received only for cancelled versions. The next
-// transfer may need their space. Every acknowledged write is in the live versions, so nothing is handed over.
-func (k *Keeper) discardCancelled(ctx context.Context) error {
-	if len(k.State().cancelledPartitions()) == 0 {
-		return nil
-	}
-	if err := k.deletion.preempt(ctx); err != nil {
-		return fmt.Errorf("wait for partition cleanup: %w", err)
-	}
-	defer k.deletion.release()
-	partitions := k.State().cancelledPartitions() // None can return while this node has k.deletion.
-	if err := k.empty(ctx, partitions); err != nil {
-		return err
-	}
-	return k.update(ctx, func(h *hardState) error {
-		h.Clean = without(h.Clean, partitions)
-		return nil
-	})
-}
-
-// cancelledPartitions returns what discardCancelled has to delete, in order.
-func (s *State) cancelledPartitions() []int {
-	h := s.hardState
-	if len(s.rings) == len(s.Live) || h.Merge || h.spansGenerations() {
-		return nil // After a loss of data, the normal cleanup offers the entries to their replicas.
-	}
-	notAssigned := without(h.Clean, holdings(h.Storage, s.rings))
-	return without(h.Clean, notAssigned)
-}

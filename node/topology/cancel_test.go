@@ -23,6 +23,15 @@ func (w *world) cancel(through string) (effects []string, err error) {
 	return effects, err
 }
 
+// takeCleaned returns the partitions that were cleaned up since the last call.
+func (d *shelf) takeCleaned() []int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	cleaned := d.cleaned
+	d.cleaned = nil
+	return cleaned
+}
+
 // stallAtN2 starts four members, and a change to four replicas that only n2 does not sync.
 func (w *world) stallAtN2() {
 	w.founded(fourNames...)
@@ -39,13 +48,20 @@ func TestCancelRestoresTheRingAndDeletesTheCopies(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.stallAtN2()
 		w.writeAll("n3")
+		for _, name := range fourNames {
+			w.places[name].data.takeCleaned()
+		}
 		effects, err := w.cancel("n4")
 		if want := []string{"The replication factor remains 3."}; err != nil || !slices.Equal(effects, want) {
 			t.Fatalf("got %q, %v; want %q", effects, err, want)
 		}
 		w.await(4, fourNames...)
+		w.pass(time.Second)
 		for _, name := range fourNames {
 			s := w.state(name)
+			if cleaned := w.places[name].data.takeCleaned(); len(cleaned) != s.Ring.Partitions()-s.Ring.Held(s.Self) {
+				t.Errorf("%s has cleaned up %v; a cache that cannot delete partitions relies on that", name, cleaned)
+			}
 			for p := range s.Ring.Partitions() {
 				if hasData := w.places[name].data.get(p) != 0; hasData != s.Ring.Holds(p, s.Self) || s.Ring.Copies() != 3 {
 					t.Errorf("%s has data of partition %d: %t, with %d replicas", name, p, hasData, s.Ring.Copies())

@@ -38,6 +38,7 @@ type Keeper struct {
 	met       Ballot                     // the highest ballot that stood in its way; of who is proposing
 	heard     sync.Map                   // by storage identity, the newest ring version that it has told of
 	syncing   atomic.Pointer[syncResult] // how the last attempt to sync ended; see Hindrance
+	discarded uint64                     // the last version for which discardCancelled has run; only keepSyncing uses it
 	absent    atomic.Pointer[map[uint64]Absence]
 	verify    func(context.Context) error                // see BeforeServing; may be nil
 	mayShrink func(context.Context) error                // see BeforeShrinking; may be nil

@@ -1,0 +1,36 @@
+package topology
+
+import (
+	"context"
+	"fmt"
+)
+
+// discardCancelled deletes the partitions that this node has received only for cancelled versions. The next
+// transfer may need their space. Every acknowledged write is in the live versions, so nothing is handed over.
+// The normal cleanup still follows, for late writes and for stores that cannot delete a partition.
+func (k *Keeper) discardCancelled(ctx context.Context) error {
+	s := k.State()
+	if k.discarded == s.Version() || len(s.cancelledPartitions()) == 0 {
+		return nil
+	}
+	if err := k.deletion.preempt(ctx); err != nil {
+		return fmt.Errorf("wait for partition cleanup: %w", err)
+	}
+	defer k.deletion.release()
+	partitions := k.State().cancelledPartitions() // None can return while this node has k.deletion.
+	if err := k.empty(ctx, partitions); err != nil {
+		return err
+	}
+	k.discarded = s.Version()
+	return nil
+}
+
+// cancelledPartitions returns what discardCancelled has to delete, in order.
+func (s *State) cancelledPartitions() []int {
+	h := s.hardState
+	if len(s.rings) == len(s.Live) || h.Merge || h.spansGenerations() {
+		return nil // After a loss of data, the normal cleanup offers the entries to their replicas.
+	}
+	notAssigned := without(h.Clean, holdings(h.Storage, s.rings))
+	return without(h.Clean, notAssigned)
+}
