@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -211,5 +212,22 @@ func TestCommandsOnSeveralKeysHaveTheirEventsOnce(t *testing.T) {
 			c.doLine("n2", line)
 		}
 		f.expect(time.Second, "keymiss a", "keymiss b", "new a", "set a", "new b", "set b", "keymiss c", "del a")
+	})
+}
+
+// A store that has no space even for a tombstone refuses its keys. The reply must not suggest that nothing was deleted.
+func TestDeleteThatFullStoresApplyInPartSaysSo(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+		del := []string{"DEL"}
+		for i := range 30 {
+			del = append(del, fmt.Sprint("k", i))
+			c.expect("OK", "n1", "SET", fmt.Sprint("k", i), "v")
+		}
+		c.FailStore("n2", kv.ErrFull)
+		defer c.FailStore("n2", nil)
+		if reply := c.do("n1", del...); !changedSomeKeys(reply) {
+			t.Errorf("DEL returns %s", reply)
+		}
 	})
 }

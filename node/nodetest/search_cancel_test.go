@@ -16,7 +16,7 @@ const (
 
 func fillsStore(fault string) bool { return fault == "full store" || fault == stuckFault }
 
-// TestSearchWithCancellations is TestSearch with changes of the ring that are cancelled or superseded in every plan.
+// TestSearchWithCancellations is TestSearch with topology changes that are cancelled or superseded in every plan.
 func TestSearchWithCancellations(t *testing.T) {
 	t.Parallel()
 	runSearch(t, func(seed uint64) searchPlan {
@@ -26,7 +26,7 @@ func TestSearchWithCancellations(t *testing.T) {
 	})
 }
 
-// startChange asks for a change of the ring, and waits a moment for it to begin.
+// startChange asks for a topology change, and waits a moment for it to begin.
 func (n *nemesis) startChange(victim string) {
 	changes := []func(string) repair{n.join, n.changeReplicas, n.changeLayout}
 	if !n.mayDestroy() {

@@ -226,11 +226,22 @@ func (s *txnSession) plain(commands ...[]string) []string {
 	replies := s.conn.pipeline(commands...)
 	for i, reply := range replies {
 		in := txnInput{commands: commands[i : i+1], bare: true, from: from, id: s.tick(), after: after}
+		if name := commands[i][0]; (name == "DEL" || name == "UNLINK") && s.c.mayFill && changedSomeKeys(reply) {
+			for _, key := range commands[i][1:] { // Each key has its own unknown outcome.
+				in.commands = [][]string{{name, key}}
+				s.record(in, call, reply)
+			}
+			continue
+		}
 		if s.record(in, call, reply); !failed(reply) {
 			after = in.id
 		}
 	}
 	return replies
+}
+
+func changedSomeKeys(reply string) bool {
+	return hasCode(reply, "UNCERTAIN") && strings.Contains(reply, "only some of its keys")
 }
 
 // pipelined sends transactions on several keys at once, so that they travel as a sequence.

@@ -122,10 +122,13 @@ func Failure(ops []kv.Op, replies []node.Reply) (err error) {
 			err = Rejection(r.Err)
 		}
 	}
-	if wrote {
-		return Partial(err)
+	switch {
+	case !wrote || err == nil:
+		return err
+	case ops[0].Verb == kv.Delete: // Any other error would suggest that the keys still exist.
+		return partlyApplied(err)
 	}
-	return err
+	return Partial(err)
 }
 
 // Partial returns the reply for a command that failed with err after changing some of its keys. The
@@ -134,6 +137,10 @@ func Partial(err error) error {
 	if err == nil || !Retryable(err) {
 		return err
 	}
+	return partlyApplied(err)
+}
+
+func partlyApplied(err error) error {
 	_, cause, _ := strings.Cut(err.Error(), " ")
 	return resp.Error("UNCERTAIN the command may have changed only some of its keys: " + cause)
 }

@@ -59,7 +59,7 @@ type Forecast struct {
 	Warnings []string
 }
 
-// Rings is a change of the ring.
+// Rings describes a topology change.
 type Rings struct {
 	// Read is the ring whose replicas have the data. Newest differs from it during a rebalance.
 	Read, Newest, Next *ring.Ring
