@@ -78,7 +78,8 @@ func (i *instance) listenForRedisCluster() (err error) {
 	if i.Listen.RedisCluster == "" {
 		return nil
 	}
-	if i.cluster, err = i.listenAt("RedisCluster", i.Listen.RedisCluster); err != nil {
+	i.cluster, err = i.listenAt("RedisCluster", i.Listen.RedisCluster)
+	if err != nil {
 		return err
 	}
 	i.standby, err = i.listenAt("RedisStandby", i.Listen.RedisStandby)

@@ -72,7 +72,8 @@ func (l *Lookup) ask(ctx context.Context, db int, pipeline ...[]string) ([]reply
 
 func (l *Lookup) exchange(ctx context.Context, db int, pipeline [][]string) (replies []reply, err error) {
 	if l.conn == nil {
-		if l.conn, err = l.redis.dial(ctx, l.addr); err != nil {
+		l.conn, err = l.redis.dial(ctx, l.addr)
+		if err != nil {
 			return nil, err
 		}
 		l.db = 0
