@@ -71,7 +71,7 @@ func diskCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			if err := s.system(*program).run(ctx, func(c *cluster) error { return d.measure(ctx, s, c) }); err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
-			if err := d.save(*docs, "benchmarks.md"); err != nil {
+			if err := d.save(*docs, "design/benchmarks.md"); err != nil {
 				return err
 			}
 		}

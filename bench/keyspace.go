@@ -43,7 +43,7 @@ func keyspaceCommand(flags *pflag.FlagSet) func(context.Context, *report) error 
 		for _, name := range k.rows {
 			r.row(name, k.cells[name]...)
 		}
-		return r.save(*docs, "keyspace.md")
+		return r.save(*docs, "design/benchmarks.md")
 	}
 }
 

@@ -81,7 +81,7 @@ func pairsCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 			}
 			r.row(p.name, fmt.Sprintf("%.0f | %s | %.0f | %s", own.median(), p.baseline, base.median(), ratios.ratio()))
 		}
-		return r.save(*docs, "benchmarks.md")
+		return r.save(*docs, "design/benchmarks.md")
 	}
 }
 

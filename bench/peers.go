@@ -52,7 +52,7 @@ func peersCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			r.section = " of " + name
-			if err := r.save(*docs, "benchmarks.md"); err != nil { // A later failure does not lose this table.
+			if err := r.save(*docs, "design/benchmarks.md"); err != nil { // A later failure does not lose this table.
 				return err
 			}
 		}

@@ -63,7 +63,7 @@ func (p *peers) requests(ctx context.Context) error {
 	p.printf("Figures are medians of %d runs of %s, or %s for writes on disk by 100 clients, with minimum and maximum.\n%s.\n",
 		p.rounds, p.length, longFactor*p.length, strings.Join(versions, ", "))
 	p.workloadTable(rows, "Throughput (thousands of requests/s)", func(t throughput) samples { return t.rates })
-	p.printf("\n![Reads per second](images/reads.svg)\n![Writes per second](images/writes.svg)\n")
+	p.printf("\n![Reads per second](../images/reads.svg)\n![Writes per second](../images/writes.svg)\n")
 	for _, w := range []int{reads, writes} {
 		rates := each(rows, func(row *requestRow) float64 { return row.results[w].rates.median() })
 		p.images[workloads[w].name+".svg"] = barChart("thousands of "+workloads[w].name+" per second", names, rates)

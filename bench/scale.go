@@ -71,7 +71,7 @@ func measureScale(ctx context.Context, r *report, sizes []int, docs, profiles st
 			each(sizes, func(n int) float64 { return float64(n) }), series{blue, each(results, func(all []float64) float64 { return all[i] })})
 	}
 	r.images["scale.svg"] = c.svg(720, 570)
-	return r.save(docs, "scale.md")
+	return r.save(docs, "design/scale.md")
 }
 
 // measure starts a cluster and returns its scaleFigures. If profiles names a directory, that gets a

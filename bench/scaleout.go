@@ -126,7 +126,7 @@ func scaleoutCommand(flags *pflag.FlagSet) func(context.Context, *report) error 
 			if err := withTwoCPUs(ctx, func(nodeCPU string) error { return s.run(ctx, systems, nodeCPU) }); err != nil {
 				return err
 			}
-			return s.save(*docs, "scale.md")
+			return s.save(*docs, "design/scale.md")
 		})
 	}
 }
@@ -162,7 +162,7 @@ func (s *scaleout) run(ctx context.Context, systems []scaleoutSystem, nodeCPU st
 		}
 		measured = append(measured, sys.rows...)
 	}
-	s.printf("\n![Capacity and its growth by cluster size](images/scaleout.svg)\n")
+	s.printf("\n![Capacity and its growth by cluster size](../images/scaleout.svg)\n")
 	s.images["scaleout.svg"] = s.chart(measured)
 	return nil
 }

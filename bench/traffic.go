@@ -53,7 +53,7 @@ func trafficCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 				return err
 			}
 		}
-		return t.save(*docs, "benchmarks.md")
+		return t.save(*docs, "design/benchmarks.md")
 	}
 }
 

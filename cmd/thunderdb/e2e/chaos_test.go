@@ -195,11 +195,8 @@ func TestDemoChaosDetectsAWrongTotal(t *testing.T) {
 func TestTheChaosPage(t *testing.T) {
 	t.Parallel()
 	need(t, "bash")
-	page, err := os.ReadFile("../../../docs/chaos.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := strings.ReplaceAll(string(page), "127.0.0.1", newNodes(t, 1)[0].ip)
+	pages := read(t, "../../../docs/start/tutorial.md") + read(t, "../../../docs/reference/chaos.md") // The tutorial has node.sh.
+	text := strings.ReplaceAll(pages, "127.0.0.1", newNodes(t, 1)[0].ip)
 	block := func(language string) string {
 		_, block, _ := strings.Cut(text, "```"+language+"\n")
 		block, _, _ = strings.Cut(block, "```")

@@ -46,7 +46,7 @@ func TestOperationsGuide(t *testing.T) {
 			}
 		},
 		"Replace a machine": func() { of("n3").kill() },
-		"Recover from quorum loss": func() {
+		"Several lost nodes": func() {
 			for _, name := range []string{"n2", "n5"} {
 				of(name).kill()
 			}
@@ -55,8 +55,11 @@ func TestOperationsGuide(t *testing.T) {
 			})
 		},
 	}
+	guide := read(t, "../../../docs/operate/change-the-cluster.md") +
+		read(t, "../../../docs/operate/recover.md") +
+		read(t, "../../../docs/operate/backup.md")
 	steps := 0
-	for _, chapter := range strings.Split(read(t, "../../../docs/operations.md"), "\n## ")[1:] {
+	for _, chapter := range strings.Split(guide, "\n## ")[1:] {
 		title, text, _ := strings.Cut(chapter, "\n")
 		if event := happens[title]; event != nil {
 			event()

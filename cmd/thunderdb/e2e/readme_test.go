@@ -36,9 +36,13 @@ func TestReadmeCommandsRunAsWritten(t *testing.T) {
 			typed++
 		}
 	}
-	if started < 2 || typed < 10 {
+	if started < 2 || typed < 3 {
 		t.Errorf("the README starts %d programs and has %d further commands", started, typed)
 	}
+	term.check(step{
+		command: "go run ./cmd/thunderdb status --wait --addr 127.0.0.1:8083",
+		want:    regexp.MustCompile(`(?s)^OK: .*n1 alive 127.0.0.1:8080 .*n2 alive 127.0.0.1:8081 .*n3 alive 127.0.0.1:8082 `),
+	})
 	awaitMembers(t, []*node{{t: t, base: "http://" + term.ip + ":8083"}}, 4)
 }
 

@@ -14,13 +14,14 @@ func TestSecurityPageSetsUpTLS(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "curl")
 	n, dir := newNodes(t, 1)[0], t.TempDir()
-	page := strings.ReplaceAll(read(t, "../../../docs/security.md"), "10.0.0.", strings.TrimSuffix(n.ip, "1"))
-	_, section, _ := strings.Cut(page, "\n## TLS\n")
-	blocks := shellBlocks(section)
-	if len(blocks) != 3 {
-		t.Fatalf("the TLS section has %d shell blocks, want 3", len(blocks))
+	deploy := shellBlocks(readForNodes(t, "../../../docs/operate/deploy.md", []*node{n}))
+	security := shellBlocks(readForNodes(t, "../../../docs/operate/security.md", []*node{n}))
+	if len(deploy) < 2 || len(security) != 2 {
+		t.Fatalf("the pages on deployment and security have %d and %d shell blocks", len(deploy), len(security))
 	}
-	create, exports, curl := blocks[0], blocks[1], blocks[2]
+	create := deploy[0] + security[0]
+	exports := deploy[1]
+	curl := security[1]
 	run := func(script string) ([]byte, error) {
 		shell := exec.CommandContext(t.Context(), "bash", "-ec", script)
 		shell.Dir = dir

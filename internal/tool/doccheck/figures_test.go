@@ -41,7 +41,7 @@ type results struct {
 }
 
 func readResults(t *testing.T) *results {
-	return &results{t: t, pages: readFile(t, "docs/benchmarks.md") + readFile(t, "docs/scale.md")}
+	return &results{t: t, pages: readFile(t, "docs/design/benchmarks.md") + readFile(t, "docs/design/scale.md")}
 }
 
 var measuredAt = regexp.MustCompile(`Measured on \S+ at commit (\w+)`)

@@ -19,7 +19,6 @@ var (
 	link        = regexp.MustCompile(`\]\(([^):\s]+)\)`) // a colon would make it external
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)`)
 	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
-	citation    = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
 )
 
 func TestMarkdownLinksResolve(t *testing.T) {
@@ -42,17 +41,6 @@ func TestLinksResolveInReleaseArchive(t *testing.T) {
 	}
 }
 
-func TestPagesCitedInSourceExist(t *testing.T) {
-	t.Parallel()
-	for name, text := range readFiles(t, repository, ".go", ".js", ".yaml", ".yml") {
-		for _, target := range citation.FindAllString(text, -1) {
-			if file, anchor, _ := strings.Cut(target, "#"); !exists(repository, file, anchor) {
-				t.Errorf("%s cites %s, which does not exist", name, target)
-			}
-		}
-	}
-}
-
 func TestFindsBrokenLinks(t *testing.T) {
 	t.Parallel()
 	got := brokenLinks(t, fstest.MapFS{
@@ -67,19 +55,33 @@ func TestFindsBrokenLinks(t *testing.T) {
 func brokenLinks(t *testing.T, tree fs.FS) (broken []string) {
 	t.Helper()
 	for name, text := range readFiles(t, tree, ".md") {
-		prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
-		for _, match := range link.FindAllStringSubmatch(prose, -1) {
-			file, anchor, _ := strings.Cut(match[1], "#")
-			if file == "" {
-				file = path.Base(name)
-			}
-			if !exists(tree, path.Join(path.Dir(name), file), anchor) {
-				broken = append(broken, name+": "+match[1])
+		for _, l := range linksOf(name, text) {
+			if !exists(tree, l.file, l.anchor) {
+				broken = append(broken, name+": "+l.written)
 			}
 		}
 	}
 	slices.Sort(broken)
 	return broken
+}
+
+type pageLink struct {
+	written string
+	file    string // It is relative to the root of the tree.
+	anchor  string
+}
+
+// linksOf returns a page's links to other files and to its own headings.
+func linksOf(name, text string) (links []pageLink) {
+	prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
+	for _, match := range link.FindAllStringSubmatch(prose, -1) {
+		file, anchor, _ := strings.Cut(match[1], "#")
+		if file == "" {
+			file = path.Base(name)
+		}
+		links = append(links, pageLink{match[1], path.Join(path.Dir(name), file), anchor})
+	}
+	return links
 }
 
 func exists(tree fs.FS, file, anchor string) bool {

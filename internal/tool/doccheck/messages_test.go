@@ -16,7 +16,7 @@ var firstCell = regexp.MustCompile(`(?m)^\|[^|]*`)
 // ellipsis stands for a variable part.
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	t.Parallel()
-	page := readFile(t, "docs/troubleshooting.md")
+	page := readFile(t, "docs/operate/troubleshoot.md")
 	quotes := codeSpan.FindAllString(strings.Join(firstCell.FindAllString(page, -1), ""), -1)
 	if len(quotes) == 0 {
 		t.Fatal("the page quotes no messages")
@@ -30,7 +30,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	for _, quote := range quotes {
 		pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.Trim(quote, "`")), "…", ".*")
 		if !slices.ContainsFunc(messages, regexp.MustCompile(pattern).MatchString) {
-			t.Errorf("docs/troubleshooting.md quotes %s, which is in no message", quote)
+			t.Errorf("docs/operate/troubleshoot.md quotes %s, which is in no message", quote)
 		}
 	}
 }
