@@ -65,12 +65,12 @@ func brokenCitations(t *testing.T, tree fs.FS) (broken []string) {
 	return broken
 }
 
-// holdsSource is false for build output, dependencies, and the hidden directories of git and editors.
+// holdsSource is false for Compose's backups, build output, dependencies, and the hidden directories of git and editors.
 func holdsSource(dir string) bool {
 	if strings.HasPrefix(dir, ".") {
 		return slices.Contains([]string{".", ".ci", ".github"}, dir)
 	}
-	return !slices.Contains([]string{"bin", "dist", "node_modules", "vendor"}, dir)
+	return !slices.Contains([]string{"backups", "bin", "dist", "node_modules", "vendor"}, dir)
 }
 
 // citations returns the paths into the manual that a text file names.

@@ -23,7 +23,7 @@ func readFile(t *testing.T, name string) string {
 }
 
 // readFiles returns the text of the files with the given extensions, by path. It skips hidden
-// directories, build output and test data.
+// directories, Compose's backups, build output and test data.
 func readFiles(t *testing.T, tree fs.FS, extensions ...string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -31,7 +31,7 @@ func readFiles(t *testing.T, tree fs.FS, extensions ...string) map[string]string
 		if err != nil || name == "." {
 			return err
 		}
-		skipped := []string{"bin", "dist", "node_modules", "testdata", "vendor"}
+		skipped := []string{"backups", "bin", "dist", "node_modules", "testdata", "vendor"}
 		if entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") || slices.Contains(skipped, entry.Name())) {
 			return fs.SkipDir
 		}

@@ -28,12 +28,12 @@ func headlines(r *results) string {
 		{"Reads per second", thousands(plain.at(diskRow, "reads"))},
 		{"Writes per second, each synced to disk", thousands(plain.at(diskRow, "writes"))},
 		{"Transactions on two keys per second", thousands(executor.at("MULTI on two random keys", diskRow))},
-		{"Speed over HTTP, compared with etcd", fmt.Sprintf("%.2f times for reads, %.2f times for writes",
+		{"Over HTTP, compared with etcd", fmt.Sprintf("reads are %.2f times as fast, and writes %.2f times",
 			ratios.at(overHTTP+" | reads", "ratio"), ratios.at(overHTTP+" | writes", "ratio"))},
-		{"Speed of a job queue (asynq), compared with one Redis that syncs to disk",
-			fmt.Sprintf("%.2f times", pairs.at("asynq drains a backlog", "ratio"))},
+		{"A job queue (asynq), compared with one Redis that syncs to disk",
+			fmt.Sprintf("%.0f%% of its speed", 100*pairs.at("asynq drains a backlog", "ratio"))},
 		{"Write capacity of twelve nodes, compared with three ([estimated](docs/design/scale.md#throughput), in memory)",
-			fmt.Sprintf("%.1f times", scaleout.at("ThunderDB, any node: SET | 12", "growth"))},
+			fmt.Sprintf("%.1f times as much", scaleout.at("ThunderDB, any node: SET | 12", "growth"))},
 	}
 	var text strings.Builder
 	text.WriteString("\n| Measurement | Result |\n| --- | --- |\n")
