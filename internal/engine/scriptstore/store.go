@@ -190,25 +190,37 @@ func (s *Store) Offer(c Cluster, p *script.Program) {
 	}
 }
 
-// Save updates the index first, so that a failure leaves no script that SCRIPT FLUSH cannot find.
+// Save updates the index first, so that a failure leaves no script that SCRIPT FLUSH cannot find. It does so again
+// afterward, because a concurrent removal may have dropped the record.
 func (s *Store) Save(c Cluster, p *script.Program, class Class) error {
-	replies, err := c.Perform(indexUpdate("add", append([]byte{byte(newScriptTag(class, len(p.Source)))}, p.SHA...)))
-	if err != nil {
+	record := append([]byte{byte(newScriptTag(class, len(p.Source)))}, p.SHA...)
+	if err := addRecord(c, record); err != nil {
 		return err
 	}
 	trimErr := s.trim(c, class, p) // first, because the store may be full
-	ops := []kv.Op{scriptOp(kv.Put, "script/"+p.SHA)}
-	ops[0].Value = p.Source
-	if evicted := replies[0].Entry.Value; len(evicted) > 0 {
-		ops = append(ops, scriptOp(kv.Delete, "script/"+string(evicted)))
-	}
-	if _, err = c.Perform(ops...); err == nil {
+	put := scriptOp(kv.Put, "script/"+p.SHA)
+	put.Value = p.Source
+	_, err := c.Perform(put)
+	if err == nil {
 		s.remember(p.SHA, p.Source)
+		_ = addRecord(c, record) // The script is stored and usable even if this fails.
 	}
 	if trimErr != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.credit, class) // the next script tries again
+	}
+	return err
+}
+
+// addRecord adds a record to its index, and deletes the script that it displaces.
+func addRecord(c Cluster, record []byte) error {
+	replies, err := c.Perform(indexUpdate("add", record))
+	if err != nil {
+		return err
+	}
+	if evicted := replies[0].Entry.Value; len(evicted) > 0 {
+		_, err = c.Perform(scriptOp(kv.Delete, "script/"+string(evicted)))
 	}
 	return err
 }
@@ -228,7 +240,8 @@ func indexedScripts(c Cluster) (records [][]byte, err error) {
 	return records, err
 }
 
-// removeScripts deletes scripts, and then their records.
+// removeScripts deletes scripts, and then their records. It then deletes the scripts again, because one that was
+// saved in between has lost its record.
 func removeScripts(c Cluster, records [][]byte) error {
 	if len(records) == 0 {
 		return nil
@@ -242,11 +255,12 @@ func removeScripts(c Cluster, records [][]byte) error {
 	for _, listed := range byIndex {
 		updates = append(updates, indexUpdate("remove", listed))
 	}
-	_, err := c.Perform(deletes...)
-	if err == nil {
-		_, err = c.Perform(updates...)
+	for _, ops := range [][]kv.Op{slices.Clone(deletes), updates, deletes} {
+		if _, err := c.Perform(ops...); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // Flush removes all scripts from the cluster.
