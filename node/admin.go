@@ -40,8 +40,12 @@ func (n *Node) Leave(ctx context.Context) error { return n.admin.Leave(ctx) }
 func (n *Node) Left() <-chan struct{} { return n.keeper.Left() }
 
 // Needed returns nil if losing this node and its store now would lose no data. Otherwise the error
-// names the members to wait for.
+// names the members to wait for. Another node may get the same answer at the same time; see RequestExit.
 func (n *Node) Needed() error { return n.keeper.Needed() }
+
+// RequestExit asks the members to vote on whether this node may exit and lose its store. After a nil result it must
+// exit. Otherwise the error is ErrTooFew with the members to wait for, or ctx's. Calls must not overlap.
+func (n *Node) RequestExit(ctx context.Context) error { return n.keeper.RequestExit(ctx) }
 
 // Forget removes a member that is permanently down, and returns once the cluster has agreed. With force,
 // it removes all members that are down, even if that may lose data. Its errors are ErrMemberUp,

@@ -230,6 +230,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		}
 	})
 	cfg.Ring.Name, cfg.Ring.Storage, cfg.Ring.Cache = cfg.Name, n.id, recovery.Evicts(store)
+	cfg.Ring.Stopping = n.self.Stopping.Load
+	cfg.Ring.Dial = cfg.Dial
 	n.keeper = topology.New(cfg.Ring, meta, pool, n.peers, n.hlc, logger.Named("topology"))
 	n.self = member.Self{
 		Name: cfg.Name, ID: n.id, Started: time.Now(), Timeout: cfg.Timeout,

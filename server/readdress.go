@@ -100,7 +100,7 @@ func (i *instance) watchAddress(ctx context.Context) error {
 			continue
 		}
 		err := i.addressLost(n)
-		if i.Store.outlives() || i.process.Node.Needed() == nil {
+		if i.Store.outlives() || i.process.Node.RequestExit(ctx) == nil {
 			return err
 		}
 		if complaints.Allow("") {

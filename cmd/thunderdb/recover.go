@@ -30,6 +30,9 @@ rolled back, emptied or damaged for the cluster to rebuild them automatically.
 Run it once, against any node, when thunderdb status asks for it. If only some
 partitions are damaged, it touches no others.
 
+Nodes that have returned with an empty store get their places back. Start all
+that you can first, so that the survivors need no more space.
+
 The newest surviving version of each key wins. Writes and deletes that no store
 has any more stay lost. Recover deletes nothing, and does nothing on a healthy
 cluster. It returns when the replicas are reconciled.`,

@@ -15,11 +15,10 @@ import (
 // The memory store loses its data when the process exits. So a node with Config.DrainOnShutdown first leaves the
 // cluster, which moves its data to the other members. These are the rules:
 //
-//   - If the other members have enough replicas of everything, the node gives up after drainTimeout. It gives up at
-//     once if no majority is up to agree, or if its data does not fit on the others. It then remains a member, and
-//     gets its replicas back after the restart.
-//   - If they have too few replicas, because they are still copying or are down, the node keeps running until they
-//     have enough. It logs which members it waits for.
+//   - The node tries to drain for drainTimeout. It gives up at once if a member is down, or if its data does not fit
+//     on the others.
+//   - It then asks the members to vote on its exit; see [node.Node.RequestExit]. Until they agree, it keeps running,
+//     keeps trying to drain, and logs what it waits for.
 //   - While the cluster is split, a node that has keys keeps serving. It could restart on the other side, and a rolling
 //     restart would then discard all of this side's keys.
 //   - The operator can end the wait with a second signal, on which the thunderdb command exits.
@@ -37,7 +36,7 @@ const (
 type drainable interface {
 	Leave(ctx context.Context) error
 	Left() <-chan struct{}
-	Needed() error
+	RequestExit(ctx context.Context) error
 	Status(ctx context.Context) (node.Status, error)
 	Stats() kv.Stats
 }
@@ -50,7 +49,11 @@ var (
 
 // drainBeforeShutdown makes the node leave the cluster, if its configuration asks for that. It gives up when ctx is canceled.
 func (p *Process) drainBeforeShutdown(ctx context.Context) {
-	if !p.cfg.DrainOnShutdown || p.Node.Serves() != nil {
+	if !p.cfg.DrainOnShutdown {
+		return
+	}
+	// A node that does not serve starts no drain, but it may be in the middle of one.
+	if p.Node.Serves() != nil && p.Node.RequestExit(ctx) == nil {
 		return
 	}
 	p.outlastSplit(ctx)
@@ -112,7 +115,7 @@ func leave(ctx context.Context, n drainable, logger hclog.Logger) error {
 			err = errDrainTimeout
 		}
 		if err != nil {
-			needed := n.Needed()
+			needed := n.RequestExit(ctx)
 			if needed == nil {
 				return err
 			}

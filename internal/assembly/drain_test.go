@@ -25,7 +25,7 @@ type fakeDrainable struct {
 	needed time.Time // until then
 }
 
-func (f *fakeDrainable) Needed() error {
+func (f *fakeDrainable) RequestExit(context.Context) error {
 	if time.Now().Before(f.needed) {
 		return errors.New("waiting for n2")
 	}

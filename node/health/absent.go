@@ -82,10 +82,17 @@ func (v *View) Coverage() Coverage {
 func (v *View) coverage(closed func(m *ring.Member, partition int) bool) Coverage {
 	c := coverEach(v.State, func(m *ring.Member, p int) bool { return v.lapseOf(m) == present && !closed(m, p) })
 	if c.Unserved > 0 {
-		serves := func(m *ring.Member, p int) bool { return (v.lapseOf(m) == present || v.returned(m)) && !closed(m, p) }
+		serves := func(m *ring.Member, p int) bool {
+			return (v.lapseOf(m) == present || v.returned(m) || v.waitsToExit(m)) && !closed(m, p)
+		}
 		c.Unserved = coverEach(v.State, serves).Unserved
 	}
 	return c
+}
+
+// waitsToExit reports whether a member is shutting down. It serves as a replica until it exits.
+func (v *View) waitsToExit(m *ring.Member) bool {
+	return v.lapseOf(m) == starting && v.Stats[m.Name].Stopping
 }
 
 // returned reports whether a removed member is up with its store. It serves as a replica of the

@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // outOfSpace returns the members that have no space for their part of the rebalance.
@@ -41,12 +42,16 @@ func (v *View) stuckRebalance() []Problem {
 // waysOut returns the remedies for a rebalance without space that change the ring, after a blank, or "".
 func (v *View) waysOut() string {
 	self, _ := v.Pool.Find(v.Self)
-	canChange := self.Levels.Enabled >= feature.Cancellation && !v.State.GaveUp(v.State.Live[0]) && len(Unwritable(v.Stats)) == 0
+	canChange := self.Levels.Enabled >= feature.Cancellation && v.everyPartitionSurvives() && len(Unwritable(v.Stats)) == 0
 	if !canChange || len(v.outOfSpace()) == 0 {
 		return ""
 	}
-	rebuilds := false
-	for _, m := range v.State.Read.Members() {
+	rebuilds := v.State.GaveUp(v.State.Live[0])
+	before := v.State.Read
+	if v.State.GaveUp(before) { // It lacks the members that were force-removed.
+		before = v.State.Live[0]
+	}
+	for _, m := range before.Members() {
 		if !v.State.Forgotten(m.Storage) {
 			continue
 		}
@@ -59,6 +64,18 @@ func (v *View) waysOut() string {
 		return " Or add a node."
 	}
 	return " Or add a node, or undo the change with `thunderdb cancel`."
+}
+
+// everyPartitionSurvives reports whether no partition has lost all its replicas in a forced removal.
+func (v *View) everyPartitionSurvives() bool {
+	oldest := v.State.Live[0]
+	remains := func(m *ring.Member) bool { return !v.State.Forgotten(m.Storage) }
+	for p := range oldest.Partitions() {
+		if survivors(oldest, p, remains) == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // superseded warns that a command was cancelled to let a node join.

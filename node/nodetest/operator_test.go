@@ -34,6 +34,9 @@ type operator struct {
 	removed  bool            // whether a node has exited because it was removed while it was unreachable
 	acted    time.Time       // when advice was last followed
 
+	// terminating holds the running nodes that have got SIGTERM.
+	terminating map[string]bool
+
 	slowed map[slowPart]func() // ends each fault of slowDown
 }
 
@@ -59,6 +62,7 @@ func prepareOperator(t *testing.T, opts Options) *operator {
 	opts.ReplaceAfter = replaceAfter
 	opts.forgetAfter = forgetAfter
 	o := &operator{t: t, c: newCheckedCluster(t, opts), running: map[string]bool{}, stopped: map[string]bool{}}
+	o.terminating = map[string]bool{}
 	o.dice = rand.New(rand.NewPCG(o.c.Seed(), 33))
 	return o
 }
@@ -122,6 +126,8 @@ func (o *operator) handleExits() {
 		p := o.c.process(name)
 		switch {
 		case p.life.ended() != nil: // It is still running.
+		case o.terminating[name]:
+			o.noteTerminated(p.life)
 		case p.restart != nil:
 			o.restart(p)
 		case p.life.err == nil:

@@ -14,7 +14,9 @@ const (
 	stuckFault  = "stuck change"
 )
 
-func fillsStore(fault string) bool { return fault == "full store" || fault == stuckFault }
+func fillsStore(fault string) bool {
+	return fault == "full store" || fault == stuckFault || fault == fullStopFault
+}
 
 // TestSearchWithCancellations is TestSearch with topology changes that are cancelled or superseded in every plan.
 func TestSearchWithCancellations(t *testing.T) {

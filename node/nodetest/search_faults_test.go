@@ -105,8 +105,12 @@ func (n *nemesis) run(d time.Duration) {
 
 // inject starts a fault, unless every node suffers one already.
 func (n *nemesis) inject(kind string) {
+	fault, forAnyStore := searchFaults[kind]
+	if !forAnyStore {
+		fault = memoryFaults[kind]
+	}
 	if victim, ok := n.pickVictim(); ok {
-		n.track(searchFaults[kind](n, victim), victim)
+		n.track(fault(n, victim), victim)
 	}
 }
 
@@ -115,6 +119,9 @@ func (n *nemesis) finish(outage time.Duration) {
 	n.operator.pass(outage)
 	leaveToOperator := n.dice.IntN(4) == 0
 	n.repairIf(func(f *activeFault) bool { return !f.advised || !leaveToOperator })
+	if n.opts.Forgetful {
+		n.finishStops()
+	}
 	n.operator.pass(time.Second) // nodes that have left exit
 	if len(n.Live()) == 0 {      // nobody could give advice
 		n.repairIf(func(*activeFault) bool { return true })

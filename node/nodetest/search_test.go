@@ -31,7 +31,7 @@ type search struct {
 // key, and free all space once the keys are deleted.
 func TestSearch(t *testing.T) {
 	t.Parallel()
-	runSearch(t, drawPlan)
+	runSearch(t, drawPlanWithAnyStore)
 }
 
 // TestSearchWithDamage is TestSearch with frequent damage, which few of its own plans have.
@@ -71,6 +71,9 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 		s.event("the faults are over")
 		s.operator.acted = time.Now()
 		s.operator.repair()
+		if s.opts.Forgetful && s.operator.forced {
+			t.Fatal("no node has crashed, but the cluster needed a recovery")
+		}
 		s.speedUpSaves()
 		for _, w := range workloads {
 			w.stop()

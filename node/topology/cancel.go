@@ -16,6 +16,8 @@ import (
 // ErrNotCancellable is returned by [Keeper.Cancel] if no rebalance is in progress, or it cannot be undone.
 var ErrNotCancellable = errors.New("cannot cancel the rebalance")
 
+var errCompletesForce = fmt.Errorf("%w: it completes a forced removal", ErrNotCancellable)
+
 // Cancel undoes the rebalance in progress, and describes the effects in sentences. A member that was leaving
 // stays, and nodes that were joining exit. Members that were forgotten stay out.
 //
@@ -28,6 +30,9 @@ func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 	}
 	if err := k.checkCancellable(s); err != nil {
 		return nil, err
+	}
+	if s.hardState.spansGenerations() { // There is no ring to return to, but a join can supersede this one.
+		return nil, fmt.Errorf("%w; if space is short, start the removed nodes with empty stores", errCompletesForce)
 	}
 	err = fmt.Errorf("%w: all members that are up have copied their data, and it is only waiting for %s",
 		ErrNotCancellable, names(k.Waiting(k.pool.View())))
@@ -49,8 +54,8 @@ func (k *Keeper) checkCancellable(s *State) error {
 	switch {
 	case s.Settled():
 		return fmt.Errorf("%w: none is in progress", ErrNotCancellable)
-	case s.hardState.spansGenerations():
-		return fmt.Errorf("%w: it completes a forced removal", ErrNotCancellable)
+	case s.hasOrphans():
+		return errCompletesForce
 	case self.Levels.Enabled < feature.Cancellation:
 		return fmt.Errorf("%w: cancelling a rebalance needs feature level %d on every member", feature.ErrDisabled, feature.Cancellation)
 	}

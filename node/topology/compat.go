@@ -2,9 +2,11 @@ package topology
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
 )
 
 // answerUnlessHeld keeps members of release 5c5d0bd from admitting a held node. They ignore
@@ -22,4 +24,18 @@ func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge
 		return Knowledge{}, errHeld
 	}
 	return out, err
+}
+
+// deriveVote returns the exit vote of a node of release 0.6.0 or earlier, which does not know the question. Such a
+// node calls no vote itself, so it may exit at any moment once it is shutting down.
+func (e *exitVoter) deriveVote(ctx context.Context, name string, stores func() forecast.Stores) (exitVote, error) {
+	said, err := e.keeper.exchange(ctx, name, e.keeper.knowledge().named())
+	if err != nil {
+		return exitVote{}, err
+	}
+	store, reported := stores()[name]
+	if !reported {
+		return exitVote{}, fmt.Errorf("%s has not said whether it is shutting down", name)
+	}
+	return exitVote{Storage: said.Storage, Version: said.version(), Stopping: store.Stopping, Exiting: store.Stopping}, nil
 }

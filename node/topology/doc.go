@@ -71,7 +71,8 @@
 //  8. Forgetting (forget.go, force.go). A member can be forgotten if every partition keeps
 //     enough replicas for rule 5. They must also be up, unless an operator has named a
 //     replacement. Otherwise it takes force. Then a new generation of the
-//     cluster begins, without all members that are down. For nodes of the old generation it
+//     cluster begins, without all members that are down, and with the nodes that have returned
+//     in their places (force_admit.go). For nodes of the old generation it
 //     is another cluster. Reads, writes and comparisons under older versions do with the
 //     replicas that are left ([ring.Left]). These versions stay live until one of the new
 //     generation is read. A forgotten node keeps its entries until one version is live. If it
@@ -89,6 +90,9 @@
 //  11. Cancellation (veto.go). A version can cancel those just before it, if one of their members
 //     has vetoed them before it has synchronized them. They are then no longer live. An operator
 //     asks for that (cancel.go), or a member that lacks space does it to admit a node (supersede.go).
+//
+//  12. Exits (exit.go). A node whose store ends with its process exits before it has left only
+//     if the members that stay have every acknowledged write, or if the whole cluster stops.
 //
 // What requests have to do for these rules is written on [State], [Keeper.Acquire],
 // [Keeper.Fence] and [Keeper.Refresh].

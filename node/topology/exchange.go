@@ -37,7 +37,7 @@ func timeoutOf(question string) time.Duration {
 	switch question {
 	case askPrepare, askAccept:
 		return voteTimeout
-	case askChange:
+	case askChange, askRemoval:
 		return changeTimeout
 	case askForce:
 		return forceTimeout
@@ -77,12 +77,14 @@ func (k *Keeper) learn(ctx context.Context, in *Knowledge) error {
 // Questions and answers are JSON.
 func (k *Keeper) Answers() map[string]func(context.Context, json.RawMessage) (any, error) {
 	return map[string]func(context.Context, json.RawMessage) (any, error){
-		askExchange: answer(k.answerUnlessHeld),
+		askExchange: answer(k.exits.answerExchange),
 		askPrepare:  answer(k.answerPrepare),
 		askAccept:   answer(k.answerAccept),
 		askChange:   answer(k.answerChange),
 		askRejected: answer(k.answerRejected),
 		askForce:    answer(k.answerExchange),
+		askExitVote: answer(k.exits.answerVote),
+		askRemoval:  answer(k.exits.answerRemoval),
 	}
 }
 

@@ -42,7 +42,7 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 		return err
 	}
 	s := k.State()
-	record, err := forced(s.Live, func(m ring.Member) bool { return k.isUp(view, m) })
+	record, err := k.forcedRecord(ctx, s, view)
 	if err != nil {
 		return err
 	}

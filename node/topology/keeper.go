@@ -47,6 +47,7 @@ type Keeper struct {
 	damaged   func(partition int) bool                   // see CheckDamageWith; may be nil
 	leftovers atomic.Int32                               // a Leftovers
 	rejected  rejections
+	exits     exitVoter
 	queue     atomic.Pointer[Queue]
 	listing   atomic.Pointer[listing] // of the seeds, while this node knows no cluster
 
@@ -64,7 +65,7 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 	cfg.Partitions = cmp.Or(cfg.Partitions, kv.DefaultPartitions)
 	cfg.Replicas = cmp.Or(cfg.Replicas, DefaultReplicas)
 	left := make(chan struct{})
-	return &Keeper{
+	k := &Keeper{
 		cfg: cfg, meta: meta, pool: pool, asker: asker, clock: clock, logger: logger, newRing: ring.New,
 		states:    states{first: make(chan struct{}), changing: semaphore.NewWeighted(1)},
 		deletion:  deletion{place: semaphore.NewWeighted(1)},
@@ -75,6 +76,8 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 		left:      left,
 		markLeft:  sync.OnceFunc(func() { close(left) }),
 	}
+	k.exits.keeper = k
+	return k
 }
 
 // Manage names what moves entries when the ring changes. It is called once, before Run and before

@@ -100,46 +100,6 @@ func (k *Keeper) MayLeave() error {
 	return err
 }
 
-// Needed returns nil if nothing is lost when this node ends for good now, with its entries:
-// the other replicas have every acknowledged write. A member that is down counts if its store
-// outlives its process. It also returns nil if no other node goes on, as a member or about to
-// be one. The error is ErrTooFew, and says whom to wait for.
-func (k *Keeper) Needed() error {
-	s := k.State()
-	if s == nil || !s.holds() {
-		return nil
-	}
-	view, stay := k.pool.View(), false
-	var down []string
-	lost := map[uint64]bool{k.cfg.Storage: true}
-	for m := range s.members() {
-		n, _ := view.Find(m.Name)
-		switch {
-		case lost[m.Storage] || s.Forgotten(m.Storage):
-		case k.isUp(view, m):
-			stay = stay || !n.Leaving
-		case n.Storage != m.Storage || !n.Lasts:
-			lost[m.Storage] = true
-			down = append(down, m.Name)
-		}
-	}
-	for _, n := range view.Nodes() {
-		if s.awaits(&n) {
-			stay, down = true, append(down, n.Name)
-		}
-	}
-	if !stay || enough(s.Live, func(storage uint64) bool { return lost[storage] || s.Forgotten(storage) }) {
-		return nil
-	}
-	if !s.Settled() {
-		down = k.Waiting(view)
-	}
-	if len(down) == 0 { // they are about to have what only this node has
-		return fmt.Errorf("%w: this node is not fully drained yet", ErrTooFew)
-	}
-	return fmt.Errorf("%w: waiting for %s", ErrTooFew, names(down))
-}
-
 // without returns the next record without a member that hands over its entries. The error is
 // errNothing if it is no member, ErrLastMember, ErrBusy, ErrBlocked or ErrTooFew.
 func (k *Keeper) without(s *State, storage uint64) (ring.Record, error) {

@@ -41,7 +41,7 @@ func (k *Keeper) Preview(ctx context.Context, in Intent) (forecast.Forecast, err
 	if s == nil {
 		return forecast.Forecast{}, ErrNoRing
 	}
-	record, err := k.intended(s, in)
+	record, err := k.intended(ctx, s, in)
 	if errors.Is(err, errNothing) {
 		record = s.Ring.Record()
 	} else if err != nil {
@@ -60,7 +60,7 @@ func (k *Keeper) Preview(ctx context.Context, in Intent) (forecast.Forecast, err
 }
 
 // intended returns the record that a change would propose.
-func (k *Keeper) intended(s *State, in Intent) (ring.Record, error) {
+func (k *Keeper) intended(ctx context.Context, s *State, in Intent) (ring.Record, error) {
 	switch {
 	case in.Leave:
 		if record, withdraws := k.withdrawal(s); withdraws {
@@ -72,7 +72,7 @@ func (k *Keeper) intended(s *State, in Intent) (ring.Record, error) {
 	case in.Layout != nil:
 		return k.withLayout(s, *in.Layout)
 	case in.Forget != "":
-		return k.intendedRemoval(s, in)
+		return k.intendedRemoval(ctx, s, in)
 	}
 	v := k.newSurvey(s, k.pool.View())
 	c := change{alter: v.altered}
@@ -82,14 +82,13 @@ func (k *Keeper) intended(s *State, in Intent) (ring.Record, error) {
 	return next(s.Live, k.withNodes(s, c, in.Nodes))
 }
 
-func (k *Keeper) intendedRemoval(s *State, in Intent) (record ring.Record, err error) {
+func (k *Keeper) intendedRemoval(ctx context.Context, s *State, in Intent) (record ring.Record, err error) {
 	c, err := k.removal(s, in.Forget, len(in.Nodes) > 0, in.Force)
 	if err == nil {
 		record, err = next(s.Live, k.withNodes(s, c, in.Nodes))
 	}
 	if in.Force && errors.Is(err, ErrTooFew) {
-		view := k.pool.View()
-		return forced(s.Live, func(m ring.Member) bool { return k.isUp(view, m) })
+		return k.forcedRecord(ctx, s, k.pool.View())
 	}
 	if err != nil {
 		return ring.Record{}, fmt.Errorf("forget %s: %w", in.Forget, err)

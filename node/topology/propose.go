@@ -41,6 +41,9 @@ func (k *Keeper) propose(ctx context.Context, s *State, record ring.Record) erro
 		return err
 	}
 	defer k.proposing.Release(1)
+	if err := k.exits.checkProposal(ctx, &record); err != nil {
+		return err
+	}
 	p, err := k.beginVote(ctx, s, &record)
 	if err != nil {
 		return err

@@ -110,18 +110,28 @@ func (d *driver) wants(s *State, v *survey) change {
 	}
 	c.alter = d.altered(s, v)
 	open := d.opens(s, v, c.forget)
-	self, _ := v.view.Find(d.cfg.Name)
-	for _, n := range v.candidates {
+	for _, m := range d.admissible(v) {
 		admit := open
-		if at := s.Ring.Index(n.Name); at >= 0 { // this removes its former store, which may only be unmounted
+		if at := s.Ring.Index(m.Name); at >= 0 { // this removes its former store, which may only be unmounted
 			admit = v.removable(s.Ring.Members()[at].Storage)
 		}
-		// A node gets no data before it has closed its store to older builds.
-		if n.Levels.Required >= self.Levels.Required && admit {
-			c.join = append(c.join, asMember(&n))
+		if admit {
+			c.join = append(c.join, m)
 		}
 	}
 	return c
+}
+
+// admissible returns the candidates that may get data, because they have closed their stores to older builds.
+func (k *Keeper) admissible(v *survey) []ring.Member {
+	self, _ := v.view.Find(k.cfg.Name)
+	var members []ring.Member
+	for _, n := range v.candidates {
+		if n.Levels.Required >= self.Levels.Required {
+			members = append(members, asMember(&n))
+		}
+	}
+	return members
 }
 
 // asMember returns a node as a member.
@@ -163,10 +173,10 @@ func (d *driver) possible(s *State, c change) (ring.Record, error) {
 }
 
 // answering returns the new members that answer, and so can take part in the next version.
-func (d *driver) answering(ctx context.Context, s *State, joiners []ring.Member) []ring.Member {
+func (k *Keeper) answering(ctx context.Context, s *State, joiners []ring.Member) []ring.Member {
 	var out []ring.Member
-	for i, err := range each(ctx, joiners, func(ctx context.Context, m ring.Member) error { return d.fits(ctx, s, m) }) {
-		d.complain(joiners[i].Name+" cannot join", err)
+	for i, err := range each(ctx, joiners, func(ctx context.Context, m ring.Member) error { return k.fits(ctx, s, m) }) {
+		k.complain(joiners[i].Name+" cannot join", err)
 		if err == nil {
 			out = append(out, joiners[i])
 		}

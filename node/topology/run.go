@@ -107,6 +107,9 @@ func (d *driver) step(ctx context.Context) error {
 // ack acknowledges the newest version that it can, and reports the one that this node is done with.
 func (d *driver) ack(ctx context.Context) {
 	reached := Progress{Ack: d.ackable(), Done: d.finished()}
+	if d.exits.exiting.Load() { // This comes second, so that a vote covers what was reached; see exit.go.
+		return
+	}
 	if h := d.hardState(); h.own().merge(reached) == h.own() || !h.takesPart() {
 		return
 	}
@@ -120,7 +123,7 @@ func (d *driver) ack(ctx context.Context) {
 // out finds out whether this node is out of the ring, and nobody needs it any more.
 func (d *driver) out(view *membership.View) error {
 	s := d.State()
-	if s == nil {
+	if s == nil || d.exits.exiting.Load() { // An exiting node may have asked for its removal.
 		return nil
 	}
 	removed, forgotten := s.hardState.removed(d.cfg.Storage)

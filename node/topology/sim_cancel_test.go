@@ -18,7 +18,11 @@ func (n *simNode) cancel() {
 		n.sim.fail("%s%d would restore the cancelled version %d", n.name, n.id, first-1)
 	}
 	s := newState(n.name, n.led, n.sim.allRingsOf(n.led), func() {})
-	n.proposeRecord(s.reverted(first, func(ring.Member) bool { return n.sim.rnd.IntN(2) == 0 }))
+	if s.hasOrphans() {
+		return
+	}
+	keep := func(ring.Member) bool { return n.led.spansGenerations() || n.sim.rnd.IntN(2) == 0 }
+	n.proposeRecord(s.reverted(first, keep))
 }
 
 // lastLive returns the newest version up to v that no record up to known cancels.

@@ -31,10 +31,11 @@ func (s *sim) survive() bool {
 	if !by.led.isMember(by.id) || !by.runs() {
 		return false // it would ask a member, or is forgotten
 	}
+	var returned []*simNode
 	for _, n := range s.nodes {
 		if !slices.Contains(left, n) && n.led.hi() > 0 && !n.wiped {
 			n.wiped, n.store = true, 0
-			s.add(n.name)
+			returned = append(returned, s.add(n.name))
 		}
 	}
 	s.forget(by.led.hi())
@@ -44,6 +45,14 @@ func (s *sim) survive() bool {
 	if err != nil {
 		s.fail("%s%d cannot go on: %v", by.name, by.id, err)
 	}
+	for _, n := range returned {
+		nameTaken := slices.ContainsFunc(record.Members, func(m ring.Member) bool { return m.Name == n.name })
+		if !nameTaken && s.rnd.IntN(2) == 0 {
+			record.Members = append(record.Members, ring.Member{Name: n.name, Storage: n.id, Weight: 1})
+			left = append(left, n)
+		}
+	}
+	sortMembers(record.Members)
 	in := by.knowledge()
 	in.Records = append(slices.Clone(in.Records), record)
 	for _, n := range left {
@@ -112,7 +121,7 @@ func TestForceAtAnyStep(t *testing.T) {
 	}
 	t.Parallel()
 	rings := map[string]*ring.Ring{}
-	changing, again := 0, 0
+	var changing, again, superseded int
 	for seed := range uint64(1200) {
 		s := newSim(t, seed, rings)
 		for range s.rnd.IntN(500) {
@@ -132,11 +141,22 @@ func TestForceAtAnyStep(t *testing.T) {
 			s.check()
 			s.serve()
 			for range s.rnd.IntN(60) {
+				if n := s.nodes[s.rnd.IntN(len(s.nodes))]; n.runs() && s.rnd.IntN(10) == 0 {
+					n.cancel()
+				}
 				s.step()
 				s.check()
 			}
 		}
 		s.settle()
+		for _, r := range s.decided {
+			if r.Cancels != 0 && s.decided[r.Cancels-1].Cluster != r.Cluster {
+				superseded++
+			}
+		}
+	}
+	if superseded < 50 {
+		t.Errorf("only %d forced versions were cancelled", superseded)
 	}
 	if changing < 200 || again < 100 {
 		t.Errorf("%d forced during a change, %d again: it shows too little", changing, again)

@@ -83,7 +83,7 @@ func (k *Keeper) checkSpace(ctx context.Context, s *State, record ring.Record) (
 		return proposal{}, err
 	}
 	short := p.Shortage()
-	// Memory nodes that stop together must all start to leave, or each would wait for the others to take its data.
+	// Memory nodes of release 0.6.0 or earlier recognize the stop of the whole cluster only if all of them start to leave.
 	if short == nil || IgnoresSpace(ctx) || stores.AllStopping() {
 		return p, nil
 	}

@@ -55,14 +55,10 @@ func (d *driver) supersede(ctx context.Context, s *State, view *membership.View)
 
 // waitingNodes returns the candidates that would be additional members.
 func (d *driver) waitingNodes(s *State, v *survey) []ring.Member {
-	self, _ := v.view.Find(d.cfg.Name)
-	var waiting []ring.Member
-	for _, n := range v.candidates {
-		if _, nameTaken := find(s, n.Name); !nameTaken && n.Levels.Required >= self.Levels.Required {
-			waiting = append(waiting, asMember(&n))
-		}
-	}
-	return waiting
+	return slices.DeleteFunc(d.admissible(v), func(m ring.Member) bool {
+		_, nameTaken := find(s, m.Name)
+		return nameTaken
+	})
 }
 
 // admitInstead proposes the record that cancels the rebalance and admits nodes.
@@ -75,7 +71,7 @@ func (d *driver) admitInstead(ctx context.Context, s *State, waiting []ring.Memb
 	// Only the new nodes have to fit. The members are better off with them in any case.
 	a := admission{driver: d, state: s, stores: d.measure(ctx)}
 	for len(waiting) > 0 {
-		p, err := d.forecastOf(s, withRescuers(record, waiting, s.Read), a.stores)
+		p, err := d.forecastOf(s, s.withRescuers(record, waiting), a.stores)
 		if err != nil {
 			return err
 		}
@@ -92,17 +88,28 @@ func (d *driver) admitInstead(ctx context.Context, s *State, waiting []ring.Memb
 
 // withRescuers returns a record with new members. They are ungrouped, so that the others need not receive their
 // partitions. The exception is a node with the name of a forgotten member, which gets exactly that member's place.
-func withRescuers(record ring.Record, joining []ring.Member, read *ring.Ring) ring.Record {
+func (s *State) withRescuers(record ring.Record, joining []ring.Member) ring.Record {
 	record.Members = slices.Concat(record.Members, joining)
 	sortMembers(record.Members)
 	record.Ungrouped = slices.Clone(record.Ungrouped)
 	for _, m := range joining {
-		wasGrouped := read.Index(m.Name) >= 0 && !slices.Contains(read.Record().Ungrouped, m.Name)
+		former := s.formerRing(m.Name)
+		wasGrouped := former != nil && !slices.Contains(former.Record().Ungrouped, m.Name)
 		if record.Layout == ring.Grouped && !wasGrouped {
 			record.Ungrouped = append(record.Ungrouped, m.Name)
 		}
 	}
 	return record
+}
+
+// formerRing returns the newest live version that has a member of that name, or nil.
+func (s *State) formerRing(name string) *ring.Ring {
+	for _, r := range slices.Backward(s.Live) {
+		if r.Index(name) >= 0 {
+			return r
+		}
+	}
+	return nil
 }
 
 // reminder names the commands that the newest version has superseded.

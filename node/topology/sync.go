@@ -152,6 +152,9 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 				// Members were given up by force since: whoever is left is all there is,
 				// also for a version that was decided before that.
 				g.Need = min(g.Need, len(g.Members))
+				if lostQuorum(p, live, gone) { // Any one survivor may have the last copy of a write.
+					g.Need = max(g.Need, len(g.Members)-countGone(g.Members, gone))
+				}
 			}
 			if g.Need > 0 {
 				task.Groups = append(task.Groups, g)
@@ -162,6 +165,26 @@ func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Memb
 		}
 	}
 	return tasks
+}
+
+// lostQuorum reports whether the members that are gone have left a partition without a read quorum in some version.
+func lostQuorum(p int, live []*ring.Ring, gone func(storage uint64) bool) bool {
+	return slices.ContainsFunc(live, func(r *ring.Ring) bool {
+		var replicas []ring.Member
+		for _, at := range r.Replicas(p) {
+			replicas = append(replicas, r.Members()[at])
+		}
+		return len(replicas)-countGone(replicas, gone) < readQuorum(len(replicas))
+	})
+}
+
+func countGone(members []ring.Member, gone func(storage uint64) bool) (count int) {
+	for _, m := range members {
+		if gone(m.Storage) {
+			count++
+		}
+	}
+	return count
 }
 
 // unmoved reports whether a partition has the same replicas in every live ring. Its quorums are

@@ -41,10 +41,7 @@ func (h *hardState) live(rings []*ring.Ring) []*ring.Ring {
 // cancellableBy returns the first of the newest versions that a member can veto, or 0 if there is none.
 // Only the member itself knows for certain. The version before the result is live.
 func (h *hardState) cancellableBy(storage uint64) (first uint64) {
-	if h.spansGenerations() {
-		return 0
-	}
-	for v := h.hi(); v > h.Read; v-- {
+	for v := h.hi(); v > h.Read && h.record(v).Cluster == h.newest().Cluster; v-- {
 		awaitsMember := memberOf(h.record(v), storage) && h.Progress[storage].Sync < v
 		if !awaitsMember && !h.isCancelled(v) {
 			break
@@ -54,8 +51,20 @@ func (h *hardState) cancellableBy(storage uint64) (first uint64) {
 	return first
 }
 
-// spansGenerations reports whether a forced removal is in progress. Partitions without a surviving
-// replica are then read from versions that are not synced yet, so none can be cancelled.
+// hasOrphans reports whether a forced removal has left a partition without a surviving replica. It is then read
+// from versions that are not synced yet, so none can be cancelled.
+func (s *State) hasOrphans() bool {
+	oldest := s.Live[0]
+	survives := func(at int) bool { return !s.Forgotten(oldest.Members()[at].Storage) }
+	for p := range oldest.Partitions() {
+		if !slices.ContainsFunc(oldest.Replicas(p), survives) {
+			return true
+		}
+	}
+	return false
+}
+
+// spansGenerations reports whether a forced removal is in progress.
 func (h *hardState) spansGenerations() bool { return h.Records[0].Cluster != h.newest().Cluster }
 
 // saveVeto makes a record that this node is about to propose its veto, if the record cancels versions.

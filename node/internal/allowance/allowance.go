@@ -23,16 +23,17 @@ const (
 
 // Of returns the allowance of a member, given by its storage ID, in a rebalance between two rings.
 func Of(storage uint64, from, to *ring.Ring) Allowance {
+	forced := from.Cluster() != to.Cluster() // from may then lack the members that were removed.
 	if from.IndexOf(storage) >= 0 {
 		losesName := slices.ContainsFunc(from.Members(), func(m ring.Member) bool { return to.Index(m.Name) < 0 })
-		if len(to.Members()) > len(from.Members()) && !losesName {
+		if len(to.Members()) > len(from.Members()) && !losesName && !forced {
 			return Headroom
 		}
 		return SpareClients
 	}
 	replaces := slices.ContainsFunc(from.Members(), func(m ring.Member) bool { return to.IndexOf(m.Storage) < 0 })
 	addsSpareReplica := to.Copies() == from.Copies()+1 && to.Copies() >= 3
-	if replaces || addsSpareReplica {
+	if replaces || forced || addsSpareReplica {
 		return WholeStore
 	}
 	return SpareClients

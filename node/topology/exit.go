@@ -1,0 +1,195 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// A node whose store ends with its process may exit before it has drained only after a vote of the ring's members.
+// Package internal/model/exitmodel has a counterexample for each of rules 1 to 5.
+//
+//  1. The node marks itself as exiting before it asks, and a marked node never answers that it stays. So of two
+//     nodes, at least one sees the other. The mark is removed if the vote fails.
+//  2. The members that stay must be a majority, and have a read quorum of every partition in every live version.
+//     A silent member counts only if its store is persistent.
+//  3. The vote fails if a member knows a newer version, or is proposing one.
+//  4. Before it proposes a version, a member asks those that it knows to be shutting down. The version must satisfy
+//     rule 2 without the ones that no longer stay.
+//  5. A marked node acknowledges no version. So reads never move to one that its vote did not cover.
+//  6. If no node keeps running, the cluster is stopping and all may exit. That must be known of a majority: a node
+//     in a network partition hears no other either.
+//  7. A node that waits to join follows rules 1, 3 and 4, so that it is not admitted as it exits. The ring might
+//     have no majority without it.
+//
+// The vote is not a ring version, because a node that keeps its place must leave the ring settled, and older
+// releases take part too. A node that does not keep its place is then removed by an ordinary version.
+
+const (
+	askExitVote = "ring-exit-vote" // It takes an exitQuestion, and returns an exitVote.
+	askRemoval  = "ring-exit"      // It takes the Knowledge of a node that may exit, and removes that node.
+)
+
+// exitVoter calls and answers the votes on exits. It is safe for concurrent use.
+type exitVoter struct {
+	keeper *Keeper
+	// exiting is the mark of rule 1.
+	exiting atomic.Bool
+	// stopping holds the storage IDs of the members that have said that they are shutting down.
+	stopping sync.Map
+}
+
+// RequestExit asks the members whether this node may exit and lose its store. After a nil result it must exit, because
+// it takes no further part in rebalances. Calls must not overlap. The errors are those of [Keeper.Needed].
+func (k *Keeper) RequestExit(ctx context.Context) error { return k.exits.request(ctx) }
+
+// Needed returns nil if the other members have every acknowledged write, or if the whole cluster is stopping. It asks
+// them, but reserves nothing: use [Keeper.RequestExit] before an exit. The error is ErrTooFew, and says what to wait for.
+func (k *Keeper) Needed() error { return k.exits.poll(context.Background()).objection() }
+
+func (e *exitVoter) request(ctx context.Context) error {
+	if e.exiting.Load() {
+		return nil
+	}
+	if !e.isMember() && e.withdraw(ctx) {
+		return nil
+	}
+	// A vote that cannot pass must not disturb those of other nodes, so a poll without the mark comes first.
+	trial := e.poll(ctx)
+	if err := trial.objection(); err != nil {
+		return err
+	}
+	hasRivals := trial.othersAreStopping() && trial.clusterContinues()
+	if hasRivals && !sleep.For(ctx, rand.N(rankDelay)) {
+		return ctx.Err()
+	}
+	e.exiting.Store(true)
+	votes := e.poll(ctx)
+	if err := votes.objection(); err != nil {
+		e.exiting.Store(false)
+		return err
+	}
+	if proposer, found := votes.remover(); found {
+		e.requestRemoval(ctx, proposer)
+	}
+	return nil
+}
+
+func (e *exitVoter) isMember() bool {
+	s := e.keeper.State()
+	return s != nil && s.Overtaken == "" && s.countsOn(e.keeper.cfg.Storage)
+}
+
+// withdraw applies rule 7. It returns false if this node has been admitted first. The node has no data, so it does not
+// wait for long.
+func (e *exitVoter) withdraw(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
+	defer cancel()
+	k := e.keeper
+	e.exiting.Store(true)
+	for {
+		s := k.State()
+		if e.isMember() {
+			e.exiting.Store(false)
+			return false
+		}
+		if s == nil || s.hardState.wasMember() || ctx.Err() != nil {
+			return true
+		}
+		votes := exitTally{state: s, voters: e.askAll(ctx, k.pool.View(), s.Ring.Members())}
+		name, changing := votes.changingRing()
+		if !changing {
+			return true
+		}
+		sleep.For(ctx, k.cfg.tick())
+		k.complain("cannot find out whether this node has been admitted", k.Refresh(ctx, name))
+	}
+}
+
+// answerExchange fails once this node has withdrawn, because only a node that answers is admitted.
+func (e *exitVoter) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, error) {
+	out, err := e.keeper.answerUnlessHeld(ctx, in)
+	if e.exiting.Load() && !e.isMember() {
+		return Knowledge{}, errors.New("it is shutting down")
+	}
+	return out, err
+}
+
+// requestRemoval asks a member to remove this node. The exit is safe without that, so a failure is only logged.
+func (e *exitVoter) requestRemoval(ctx context.Context, proposer string) {
+	k := e.keeper
+	var refused refusal
+	err := k.ask(ctx, proposer, askRemoval, k.knowledge(), &refused)
+	if err == nil && refused.Code != "" {
+		err = &refused
+	}
+	if err != nil {
+		k.logger.Info("the other members keep this node's place; start it again", "reason", err)
+		return
+	}
+	k.logger.Info("the other members have removed this node, and rebuild its replicas")
+}
+
+func (e *exitVoter) answerRemoval(ctx context.Context, in *Knowledge) (refusal, error) {
+	if err := e.keeper.learn(ctx, in); err != nil {
+		return refusal{}, err
+	}
+	err := e.keeper.proposeIfFits(ctx, func(s *State) (ring.Record, error) {
+		if !s.countsOn(in.Storage) {
+			return ring.Record{}, errNothing
+		}
+		return next(s.Live, change{forget: []uint64{in.Storage}})
+	})
+	return refuse(err), nil
+}
+
+// checkProposal applies rule 4. The caller holds Keeper.proposing.
+func (e *exitVoter) checkProposal(ctx context.Context, record *ring.Record) error {
+	if record.Cancels != 0 {
+		return nil // It returns to a live version, and a veto must be able to pass.
+	}
+	k := e.keeper
+	view := k.pool.View()
+	suspects := slices.DeleteFunc(slices.Clone(record.Members), func(m ring.Member) bool { return !e.isStopping(m.Storage) })
+	lost := map[uint64]bool{}
+	var lostNames []string
+	for _, v := range e.askAll(ctx, view, suspects) {
+		switch {
+		case v.keepsStore():
+		case k.State().Member(v.member.Storage) == nil:
+			return fmt.Errorf("%w: %s is shutting down instead of joining", ErrBusy, v.member.Name)
+		default:
+			lost[v.member.Storage] = true
+			lostNames = append(lostNames, v.member.Name)
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	proposed, err := k.newRing(*record)
+	if err != nil {
+		return err
+	}
+	hasMajority := majority(record, func(m ring.Member) bool { return !lost[m.Storage] })
+	if hasMajority && enough([]*ring.Ring{proposed}, func(storage uint64) bool { return lost[storage] }) {
+		return nil
+	}
+	return fmt.Errorf("%w: waiting for %s to restart", ErrBusy, names(lostNames))
+}
+
+func (e *exitVoter) isStopping(storage uint64) bool {
+	_, found := e.stopping.Load(storage)
+	return found
+}
+
+// countsOn reports whether a store is in a live version, and has not been forgotten.
+func (s *State) countsOn(storage uint64) bool {
+	return s.Member(storage) != nil && !s.Forgotten(storage)
+}

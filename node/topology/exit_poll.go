@@ -1,0 +1,166 @@
+package topology
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/ask"
+	"github.com/thunderdb/thunderdb/internal/base/oserr"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// This file collects the votes on an exit. exit.go has the rules.
+
+// probeTimeout allows for Windows, which retries a refused connection before it reports the error.
+const probeTimeout = 3 * time.Second
+
+type exitQuestion struct {
+	// Stopping is the storage ID of the caller if it is shutting down, and otherwise 0.
+	Stopping uint64 `json:"stopping,string"`
+}
+
+// exitVote is what a node says about itself.
+type exitVote struct {
+	Storage uint64 `json:"storage,string"`
+	// Version is the newest ring version that it knows, and Proposing says that it is proposing the next.
+	Version   uint64 `json:"version"`
+	Proposing bool   `json:"proposing,omitempty"`
+	// Stopping and Leaving say that it will exit once it may. Exiting says that it may do so at any moment.
+	Stopping bool `json:"stopping,omitempty"`
+	Leaving  bool `json:"leaving,omitempty"`
+	Exiting  bool `json:"exiting,omitempty"`
+	// Damaged says that it has lost its copy of some partition.
+	Damaged bool `json:"damaged,omitempty"`
+}
+
+func (e *exitVoter) shuttingDown() bool {
+	stopping := e.keeper.cfg.Stopping
+	return e.exiting.Load() || stopping != nil && stopping()
+}
+
+func (e *exitVoter) answerVote(_ context.Context, in *exitQuestion) (exitVote, error) {
+	k := e.keeper
+	// The order matters. A proposal either sees the caller, or is reported as running, or has raised the version.
+	if in.Stopping != 0 {
+		e.stopping.Store(in.Stopping, true)
+	}
+	idle := k.proposing.TryAcquire(1)
+	if idle {
+		k.proposing.Release(1)
+	}
+	self, _ := k.pool.View().Find(k.cfg.Name)
+	return exitVote{
+		Storage:   k.cfg.Storage,
+		Version:   k.hardState().hi(),
+		Proposing: !idle,
+		Stopping:  e.shuttingDown(),
+		Leaving:   self.Leaving,
+		Exiting:   e.exiting.Load(),
+		Damaged:   k.damaged != nil && slices.ContainsFunc(allPartitions(k.cfg.Partitions), k.damaged),
+	}, nil
+}
+
+// poll asks the members of all live versions, and the nodes that are about to join.
+func (e *exitVoter) poll(ctx context.Context) exitTally {
+	k := e.keeper
+	if !e.isMember() {
+		return exitTally{}
+	}
+	s := k.State()
+	view := k.pool.View()
+	var nodes []ring.Member
+	listed := map[uint64]bool{}
+	for m := range s.members() {
+		if !listed[m.Storage] && !s.Forgotten(m.Storage) {
+			listed[m.Storage] = true
+			nodes = append(nodes, m)
+		}
+	}
+	for _, n := range view.Nodes() {
+		if s.awaits(&n) {
+			nodes = append(nodes, asMember(&n))
+		}
+	}
+	tally := exitTally{state: s, voters: e.askAll(ctx, view, nodes)}
+	if !tally.clusterContinues() && tally.objection() != nil {
+		e.probeUnreachable(ctx, view, tally.voters)
+	}
+	return tally
+}
+
+// askAll asks some nodes in parallel. This node may be one of them.
+func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []ring.Member) []voter {
+	stores := sync.OnceValue(func() forecast.Stores { return e.keeper.measure(ctx) })
+	opts := ask.Options[ring.Member]{Timeout: askTimeout}
+	replies := ask.All(ctx, nodes, opts, func(ctx context.Context, m ring.Member) (voter, error) {
+		seen, _ := view.Find(m.Name)
+		v := voter{member: m, self: m.Storage == e.keeper.cfg.Storage, persistent: seen.Storage == m.Storage && seen.Lasts}
+		vote, err := e.askOne(ctx, m, stores)
+		switch {
+		case err != nil && e.isStopping(m.Storage):
+			v.presence = ended
+		case err != nil && up(seen):
+			v.presence = silent
+		case err != nil:
+			v.presence = unreachable
+		case vote.Storage != m.Storage:
+			v.presence = ended
+			v.persistent = false
+		default:
+			v.presence = answered
+			v.vote = vote
+		}
+		if v.vote.Stopping && !v.persistent { // A persistent store may return under the same ID.
+			e.stopping.Store(m.Storage, true)
+		}
+		return v, nil
+	})
+	voters := make([]voter, len(replies))
+	for i, reply := range replies {
+		voters[i] = reply.Answer
+	}
+	return voters
+}
+
+func (e *exitVoter) askOne(ctx context.Context, m ring.Member, stores func() forecast.Stores) (exitVote, error) {
+	k := e.keeper
+	var in exitQuestion
+	if e.shuttingDown() {
+		in.Stopping = k.cfg.Storage
+	}
+	if m.Storage == k.cfg.Storage {
+		return e.answerVote(ctx, &in)
+	}
+	var vote exitVote
+	if err := k.ask(ctx, m.Name, askExitVote, &in, &vote); err != nil {
+		return e.deriveVote(ctx, m.Name, stores)
+	}
+	return vote, nil
+}
+
+// probeUnreachable marks the unreachable voters as ended whose machines answer that no process listens.
+func (e *exitVoter) probeUnreachable(ctx context.Context, view *membership.View, voters []voter) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	dial := e.keeper.cfg.Dial
+	errs := each(ctx, voters, func(ctx context.Context, v voter) error {
+		seen, known := view.Find(v.member.Name)
+		if v.presence != unreachable || !known || dial == nil {
+			return nil
+		}
+		conn, err := dial(ctx, seen.Peer)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	for i, err := range errs {
+		if oserr.ConnectionRefused(err) {
+			voters[i].presence = ended
+		}
+	}
+}
