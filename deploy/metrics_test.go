@@ -14,8 +14,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/thunderdb/thunderdb/backup"
 	"github.com/thunderdb/thunderdb/internal/base/certs"
+	"github.com/thunderdb/thunderdb/internal/base/logqueue"
 	"github.com/thunderdb/thunderdb/server"
 )
 
@@ -70,9 +73,11 @@ func scrape(t *testing.T) string {
 		t.Fatal(err)
 	}
 	files := dir.Files("node")
+	ofCommand := prometheus.NewRegistry() // thunderdb serve adds these metrics.
+	ofCommand.MustRegister(new(backup.Schedule).Metrics(), logqueue.Metrics())
 	var nodes []*server.Server
 	for _, name := range []string{"n1", "n2"} {
-		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: new(backup.Schedule).Metrics()}
+		cfg := server.Config{Name: name, Listen: server.Listen{Redis: "127.0.0.1:0"}, Metrics: ofCommand}
 		cfg.Store.URL = "disk:" + t.TempDir() // Only a disk store reports damage.
 		cfg.Token, cfg.TLS = token, server.TLS{CA: files.CA, Cert: files.Cert, Key: files.Key, Optional: true}
 		if len(nodes) > 0 {

@@ -37,7 +37,7 @@ func loadFile(ctx context.Context, s *server.Server, path string, logger hclog.L
 	if err != nil {
 		return server.SeedResult{}, err
 	}
-	if !info.Mode().IsRegular() && !info.IsDir() {
+	if !info.Mode().IsRegular() {
 		if path, err = spool(ctx, path); err != nil {
 			return server.SeedResult{}, err
 		}

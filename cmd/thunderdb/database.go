@@ -16,8 +16,7 @@ const dbFlag = "db"
 
 // database is the value of --db.
 type database struct {
-	id            namespace.ID
-	onCommandLine bool // set only for the commands of inAllDatabases
+	id namespace.ID
 }
 
 // Set implements pflag.Value.
@@ -49,29 +48,18 @@ func inAnyDatabase(cmd *cobra.Command) *cobra.Command {
 
 // inAllDatabases gives --db to a command that covers all databases by default.
 func inAllDatabases(cmd *cobra.Command, usage string) *cobra.Command {
-	db := new(database)
-	cmd.Flags().Var(db, dbFlag, usage)
-	checkArgs := cmd.Args
-	cmd.Args = func(cmd *cobra.Command, args []string) error { // runs before the environment is read
-		db.onCommandLine = cmd.Flags().Changed(dbFlag)
-		return checkArgs(cmd, args)
-	}
+	cmd.Flags().Var(new(database), dbFlag, usage)
 	return cmd
 }
-
-func databaseFlag(cmd *cobra.Command) *database { return cmd.Flags().Lookup(dbFlag).Value.(*database) }
 
 // selectedDatabase returns the database that is selected for a command of inAllDatabases, if any.
 // THUNDERDB_DB=0 only restates the default of other commands, and selects none.
 func selectedDatabase(cmd *cobra.Command) (db int, selected bool) {
-	flag := databaseFlag(cmd)
-	return int(flag.id), flag.onCommandLine || flag.id != 0
+	db = databaseOf(cmd)
+	return db, db != 0 || originOf(cmd.Flag(dbFlag)) == fromCommandLine
 }
 
 // databaseSetting names the flag or variable that has selected the database.
 func databaseSetting(cmd *cobra.Command) string {
-	if databaseFlag(cmd).onCommandLine {
-		return "--db"
-	}
-	return "THUNDERDB_DB"
+	return settingName(cmd.Flag(dbFlag))
 }

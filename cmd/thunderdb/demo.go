@@ -46,7 +46,7 @@ and otherwise 0.`,
 				return err
 			}
 			heaptune.Limit(server.HeapLimit())
-			cfg.Logger = log.logger(cmd.ErrOrStderr())
+			setLogging(cmd, &cfg, log)
 			// The nodes end one after the other, and would warn of each other.
 			context.AfterFunc(cmd.Context(), func() { cfg.Logger.SetLevel(hclog.Error) })
 			return demoError(demo.Run(cmd.Context(), cfg, nodes, cmd.OutOrStdout()))

@@ -25,6 +25,7 @@ func bindEnv(cmd *cobra.Command) error {
 		if value == "" {
 			return
 		}
+		annotate(f, setByEnv, "true")
 		if err := cmd.Flags().Set(f.Name, value); err != nil {
 			errs = append(errs, fmt.Errorf("environment variable %s: %w", envName(f), err))
 		}
@@ -33,6 +34,36 @@ func bindEnv(cmd *cobra.Command) error {
 		errs = append(errs, trimList(f))
 	})
 	return errors.Join(errs...)
+}
+
+// setByEnv is the annotation of a flag that bindEnv has set.
+const setByEnv = "set-by-env"
+
+// origin is where the value of a flag comes from. A greater origin takes precedence.
+type origin int
+
+const (
+	fromDefault origin = iota
+	fromEnvironment
+	fromCommandLine
+)
+
+func originOf(f *pflag.Flag) origin {
+	switch {
+	case !f.Changed:
+		return fromDefault
+	case annotation(f, setByEnv) != "":
+		return fromEnvironment
+	}
+	return fromCommandLine
+}
+
+// settingName returns the name under which the user has set a flag: its own, or that of its variable.
+func settingName(f *pflag.Flag) string {
+	if originOf(f) == fromEnvironment {
+		return envName(f)
+	}
+	return "--" + f.Name
 }
 
 // trimList removes the spaces around the items of a comma-separated flag.

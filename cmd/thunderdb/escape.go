@@ -18,7 +18,8 @@ import (
 type screen struct {
 	file *os.File
 
-	mu      sync.Mutex // guards partial
+	mu      sync.Mutex // guards out and partial
+	out     io.Writer  // It is file, or a queue in front of it.
 	partial string     // the start of a character that the next write may complete
 }
 
@@ -27,11 +28,11 @@ func protect(w io.Writer) (_ io.Writer, flush func()) {
 	if !isTerminal(w) {
 		return w, func() {}
 	}
-	s := &screen{file: unescaped(w).(*os.File)}
+	s := &screen{file: unescaped(w).(*os.File), out: unescaped(w)}
 	return s, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		_, _ = s.file.WriteString(escapeControls(s.partial)) // there is nowhere left to report an error
+		_, _ = io.WriteString(s.out, escapeControls(s.partial)) // there is nowhere left to report an error
 	}
 }
 
@@ -46,10 +47,22 @@ func (s *screen) Write(p []byte) (int, error) {
 		}
 	}
 	s.partial = strings.Clone(text[end:])
-	if _, err := s.file.WriteString(escapeControls(text[:end])); err != nil {
+	if _, err := io.WriteString(s.out, escapeControls(text[:end])); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// divert returns a replacement for w, a result of protect, that writes to queue. A screen stays a screen.
+func divert(w, queue io.Writer) io.Writer {
+	s, ok := w.(*screen)
+	if !ok {
+		return queue
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.out = queue
+	return s
 }
 
 // unescaped returns the terminal behind a screen, or else w.

@@ -23,10 +23,7 @@ func addFlagGroup(cmd *cobra.Command, title string, define func(*pflag.FlagSet))
 	define(flags)
 	flags.VisitAll(func(f *pflag.Flag) { annotate(f, topicKey, title) })
 	cmd.Flags().AddFlagSet(flags)
-	if cmd.Annotations == nil {
-		cmd.Annotations = map[string]string{}
-	}
-	cmd.Annotations[topicKey] += title + "\n"
+	annotateCommand(cmd, topicKey, cmd.Annotations[topicKey]+title+"\n")
 }
 
 // flagGroups returns cmd's own flags by topic. The last group holds those without a topic.
@@ -49,11 +46,18 @@ func flagGroups(cmd *cobra.Command) []flagGroup {
 	return groups
 }
 
-func annotate(f *pflag.Flag, key, value string) {
+func annotateCommand(cmd *cobra.Command, key, value string) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[key] = value
+}
+
+func annotate(f *pflag.Flag, key string, values ...string) {
 	if f.Annotations == nil {
 		f.Annotations = map[string][]string{}
 	}
-	f.Annotations[key] = []string{value}
+	f.Annotations[key] = values
 }
 
 func annotation(f *pflag.Flag, key string) string { return strings.Join(f.Annotations[key], "") }

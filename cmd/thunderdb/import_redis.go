@@ -58,10 +58,10 @@ func parseRedisSource(url string, files certs.Files) (*migrate.Redis, error) {
 // keepDatabases refuses --db, and warns of THUNDERDB_DB, for a source in which every key has a database.
 func (i *importer) keepDatabases() error {
 	const reason = "the keys of a Redis server or snapshot keep their databases"
-	switch db := databaseFlag(i.cmd); {
-	case db.onCommandLine:
+	switch {
+	case originOf(i.cmd.Flag(dbFlag)) == fromCommandLine:
 		return usageError{errors.New(reason + "; remove --db")}
-	case db.id != 0:
+	case databaseOf(i.cmd) != 0:
 		i.cmd.PrintErrln("warning: ignoring THUNDERDB_DB, because", reason)
 	}
 	return nil

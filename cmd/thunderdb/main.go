@@ -3,19 +3,17 @@ package main
 
 import (
 	"context"
+	"log"
 	"os"
-	"os/signal"
-	"syscall"
-	"time"
 )
 
-// repeatedSignal is the time within which signals count as one. Programs such as timeout signal both
-// their child and its process group, which must not keep a node from draining.
-const repeatedSignal = 100 * time.Millisecond
-
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// The first signal asks for an orderly end, the second one enforces it.
-	context.AfterFunc(ctx, func() { time.AfterFunc(repeatedSignal, stop) })
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	p := newProcess(os.Stdin, os.Stdout, os.Stderr)
+	ctx, shutDown := context.WithCancel(untilSignal(p.flush))
+	p.beforeNodes = func() {
+		log.SetOutput(p.queuedErr) // Some libraries use the standard logger.
+		surviveBrokenPipes()
+		shutDownOnHangUp(ctx, shutDown, p.logger)
+	}
+	os.Exit(p.run(ctx, os.Args[1:]))
 }

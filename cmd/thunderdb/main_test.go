@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"testing"
 
@@ -15,6 +17,11 @@ import (
 func TestMain(m *testing.M) {
 	timelimit.Relax()
 	testscript.Main(leakFree{m}, map[string]func(){"thunderdb": main})
+}
+
+// run executes a command line in the test's process, without handling signals.
+func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	return newProcess(stdin, stdout, stderr).run(ctx, args)
 }
 
 // leakFree fails when its tests leave goroutines behind.

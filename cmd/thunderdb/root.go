@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"errors"
-	"io"
 	"os"
 	"slices"
 
@@ -11,23 +9,6 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 )
-
-// run carries out one command line, without the program's name, and returns
-// the exit code of the process. It reads the environment for flags that args
-// do not set, and returns soon after ctx has ended.
-func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	stdout, flushOut := protect(stdout)
-	defer flushOut()
-	stderr, flushErr := protect(stderr)
-	defer flushErr()
-	root := newRootCommand()
-	root.SetArgs(markNumbers(args))
-	root.SetIn(stdin)
-	root.SetOut(stdout)
-	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(ctx)
-	return report(stderr, cmd, err)
-}
 
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
@@ -64,7 +45,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 		"node to connect to, as `URL` or host:port; separate several with commas for failover")
 	root.PersistentFlags().String(tokenFlag, "", tokenUsage)
 	addTLSFlags(root.PersistentFlags())
-	addGroup(root, "Nodes:", newDemoCommand(), newServeCommand(), newHealthCommand(), newCertsCommand(), newTokenCommand())
+	addGroup(root, "Nodes:", runsNodes(newDemoCommand()), runsNodes(newServeCommand()), newHealthCommand(), newCertsCommand(), newTokenCommand())
 	addGroup(root, "Keys:", inAnyDatabase(newGetCommand()), inAnyDatabase(newPutCommand()), inAnyDatabase(newAddCommand()),
 		inAnyDatabase(newDeleteCommand()), inAnyDatabase(newKeysCommand()), inAnyDatabase(newWatchCommand()),
 		inAnyDatabase(newTxnCommand()), inAnyDatabase(newDataCommand()), inAnyDatabase(newExplainCommand()),
@@ -74,7 +55,7 @@ control characters are shown as escapes; output to a pipe or file is unchanged.
 		newReplicasCommand(), newLayoutCommand(), newPlanCommand(), newCancelCommand(), newBackupCommand(), newBackupsCommand(),
 		inAllDatabases(newRestoreCommand(), "restore only this database, 0 to 15 (default: all)"))
 	addGroup(root, "Tools:", inAnyDatabase(newBenchCommand()), newChaosCommand(), newVersionCommand(),
-		newDemoNodeCommand(), newServeAddedCommand(), newResumeAddedCommand())
+		runsNodes(newDemoNodeCommand()), runsNodes(newServeAddedCommand()), runsNodes(newResumeAddedCommand()))
 	root.SetCompletionCommandGroupID("Tools:")
 	addHelp(root)
 	addCompletion(root)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -38,30 +38,39 @@ and prints its URL. To create a cluster on several machines, give all nodes the 
 			if err := setSecrets(cmd, cfg); err != nil {
 				return err
 			}
-			cfg.Store.NoSync = !o.sync
-			useStandardPorts(cmd.Flags(), &cfg.Listen)
-			err := checkServe(cmd.Flags(), &cfg.Cluster)
-			var schedule *backup.Schedule
-			if err == nil {
-				schedule, err = o.backups.schedule()
+			if err := o.complete(cmd.Flags()); err != nil {
+				return usageError{err}
 			}
-			if err == nil {
-				err = cfg.Validate()
-			}
-			if _, missing := os.Stat(o.data); o.data != "" && missing != nil && err == nil {
-				err = fmt.Errorf("--data: %w", missing)
-			}
+			schedule, err := o.backups.schedule()
 			if err != nil {
 				return usageError{err}
 			}
 			heaptune.Limit(server.HeapLimit())
 			keepPrivate()
-			cfg.Logger = o.log.logger(cmd.ErrOrStderr())
+			setLogging(cmd, cfg, o.log)
 			return serve(cmd.Context(), *cfg, o.data, schedule, cmd.OutOrStdout())
 		},
 	}
 	o.addFlags(cmd)
 	return cmd
+}
+
+// complete derives the rest of the node's configuration from the flags, and validates it.
+func (o *serveOptions) complete(f *pflag.FlagSet) error {
+	store, err := chooseStore(f)
+	if err != nil {
+		return err
+	}
+	o.cfg.Store.URL = store
+	o.cfg.Store.NoSync = !o.sync
+	useStandardPorts(f, &o.cfg.Listen)
+	if err := checkServe(f, &o.cfg.Cluster); err != nil {
+		return err
+	}
+	if err := checkDataFile(f.Lookup("data")); err != nil {
+		return err
+	}
+	return o.cfg.Validate()
 }
 
 // useStandardPorts leaves the choice of the addresses that were not given to the server. A port that is
@@ -114,7 +123,13 @@ func orNever(flag string, after *time.Duration) error {
 // makes backups, where these are not "" and nil.
 func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule, stdout io.Writer) error {
 	if schedule != nil {
-		cfg.Metrics, cfg.BackupErr = schedule.Metrics(), schedule.Err
+		metrics := prometheus.NewRegistry()
+		metrics.MustRegister(schedule.Metrics())
+		if cfg.Metrics != nil {
+			metrics.MustRegister(cfg.Metrics)
+		}
+		cfg.Metrics = metrics
+		cfg.BackupErr = schedule.Err
 	}
 	s, err := server.New(cfg)
 	if err != nil {

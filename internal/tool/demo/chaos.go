@@ -6,10 +6,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/signal"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -34,8 +32,6 @@ const (
 
 // RunChaos runs demo --chaos until ctx ends or the person has enough, and returns what was lost.
 func RunChaos(ctx context.Context, cfg server.Config, nodes int, stdin io.Reader, stdout io.Writer) (*chaos.Verdict, error) {
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP) // the terminal is closed
-	defer stop()
 	dir, err := os.MkdirTemp("", "thunderdb-demo-")
 	if err != nil {
 		return nil, err
