@@ -124,7 +124,8 @@ func readBulk(body io.Reader, totals *BulkLine, report func(BulkLine)) error {
 		if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 			return fmt.Errorf("decode progress: %w", err)
 		}
-		if line.Done || line.Error == "" {
+		isProgress := line.Error == "" && line.Warning == ""
+		if line.Done || isProgress {
 			*totals = line
 		}
 		if line.Done && line.Error != "" {

@@ -80,7 +80,7 @@ func exceedsValueLimit(err error) bool {
 	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, kv.ErrTooLarge) || errors.Is(err, ingest.ErrLongLine)
 }
 
-// warn sends a warning about the input's layout. It precedes all records, so the counts are 0.
+// warn sends a warning about the input's layout. Its counts are 0.
 func (a *bulkAnswer) warn(message string) {
 	_ = a.write(client.BulkLine{Warning: message}, false) // a failure ends the load
 }

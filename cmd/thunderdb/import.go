@@ -31,7 +31,8 @@ comes from --format or from the file extension:
   .json                  also a plain JSON object, or the output of consul kv export
                          or etcdctl get -w json; these are detected by content
   .rdb                   a Redis or Valkey snapshot; also detected by content
-  anything else          text: a key, a space or tab, and a value on each line
+  anything else          text: a key, a space or tab, and a value on each line;
+                         keys may contain spaces if all lines have a tab
 
 Text must be UTF-8, or UTF-16 with a byte order mark. Any file may be compressed
 with gzip or zstd. Content that looks like YAML, .env, .properties or Redis

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 	"unicode/utf8"
 
 	"github.com/thunderdb/thunderdb/internal/base/ingest"
@@ -130,9 +129,9 @@ func (p *jsonParser) record(rec *node.Record) (err error) {
 	case m[5] != nil && m[6] != nil:
 		return errors.New("expires and ttl are both given")
 	case m[5] != nil:
-		at, err := time.Parse(time.RFC3339, string(m[5]))
+		at, err := validate.Timestamp(string(m[5]))
 		if err != nil {
-			return fmt.Errorf("expires %q: want an RFC 3339 timestamp", m[5])
+			return fmt.Errorf("expires %q: %w", m[5], err)
 		}
 		if rec.Expires, err = validate.Expiry(at); err != nil {
 			return fmt.Errorf("expires %q: %w", m[5], err)

@@ -2,7 +2,6 @@
 package records
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -35,7 +34,7 @@ type Options struct {
 	DB namespace.ID
 	// Reserve takes memory for long lines, and releases it if called with a negative number. It may be nil.
 	Reserve func(bytes int) error
-	// Warn receives remarks about the kind of the input, and the layout of a CSV file.
+	// Warn receives remarks about the kind of the input, and the layout of text or CSV.
 	Warn func(string)
 	// ID is set if the input is one of several requests of an import, and may start or end between the
 	// parts of a collection.
@@ -62,13 +61,13 @@ func NewParser(s *service.Service, input io.Reader, opts Options) (Parser, error
 	switch longest := s.Key + s.Value; client.Format(format) {
 	case client.Text:
 		text := lines(longest + len(" \r\n"))
-		return &kindChecker{Parser: &textParser{text, s, opts.DB}, lines: text, text: true, warn: opts.Warn, checked: !opts.CheckKind}, nil
+		return &kindChecker{Parser: &rowParser{ingest.NewText(text, opts.Warn).Next, s, opts.DB}, lines: text, text: true, warn: opts.Warn, checked: !opts.CheckKind}, nil
 	case client.CSV:
 		// Every byte may be a quote, which is written twice.
 		rows := lines(2*longest + len("\"\",\"\"\r\n"))
 		table := ingest.NewTable(rows, ingest.Layout{}, opts.Warn)
 		table.SetLayout(ingest.Layout(opts.Layout))
-		return &kindChecker{Parser: &csvParser{table, s, opts.DB}, lines: rows, checked: !opts.CheckKind}, nil
+		return &kindChecker{Parser: &rowParser{table.Next, s, opts.DB}, lines: rows, checked: !opts.CheckKind}, nil
 	case client.NDJSON:
 		// Every byte may be an escape such as \u0000, and collections expand even more; 1,024 is for the rest.
 		longest = s.DocumentLimit(jsonvalue.Expansion*(longest+validate.MaxContentType) + 1024)
@@ -108,56 +107,21 @@ func accept(rec *node.Record, s *service.Service, db namespace.ID) error {
 	return nil
 }
 
-// csvParser reads the rows of a table.
-type csvParser struct {
-	table   *ingest.Table
+// rowParser reads text or a table.
+type rowParser struct {
+	next    func() (ingest.Row, error)
 	service *service.Service
 	db      namespace.ID
 }
 
-func (p *csvParser) Next(rec *node.Record) error {
-	row, err := p.table.Next()
-	rec.Line, rec.Key, rec.Value, rec.ContentType = row.Line, row.Key, row.Value, service.TextType
+func (p *rowParser) Next(rec *node.Record) error {
+	row, err := p.next()
+	rec.Line = row.Line
+	rec.Key = row.Key
+	rec.Value = row.Value
+	rec.ContentType = service.TextType
 	if err != nil {
 		return err
 	}
 	return accept(rec, p.service, p.db)
-}
-
-// textParser reads plain text: a line each, the key, a space, the
-// value. The value may contain spaces, and be empty. A tab does as well, as spreadsheets
-// write it.
-type textParser struct {
-	lines   *ingest.Lines
-	service *service.Service
-	db      namespace.ID
-}
-
-var errNoSpace = ingest.BadLine(errors.New("no space or tab between key and value"))
-
-func (p *textParser) Next(rec *node.Record) error {
-	for {
-		line, err := p.lines.Line()
-		rec.Line = p.lines.Number()
-		if err != nil {
-			return err
-		}
-		if ingest.Blank(line) {
-			continue
-		}
-		if err := ingest.CheckLine(line); err != nil {
-			return err
-		}
-		key := line
-		for _, separator := range []byte{' ', '\t'} {
-			if end := bytes.IndexByte(key, separator); end >= 0 {
-				key = key[:end]
-			}
-		}
-		if len(key) == len(line) {
-			return errNoSpace
-		}
-		rec.Key, rec.Value, rec.ContentType = key, line[len(key)+1:], service.TextType
-		return accept(rec, p.service, p.db)
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -242,8 +243,11 @@ func utf16Marked(in []byte) bool {
 func FuzzText(f *testing.F) {
 	f.Add([]byte("a 1\nb  2\r\n\nbad\n \nlast "))
 	s := newService(8, 16)
+	spaceBeforeTab := regexp.MustCompile(`(?m)^[^\t\n]* .*\t`)
+	tabFirst := regexp.MustCompile(`(?m)^[^ \n]*\t`)
 	f.Fuzz(func(t *testing.T, in []byte) {
-		if utf16Marked(in) {
+		mayBeTable := spaceBeforeTab.Match(in) && tabFirst.Match(in) // Its lines are not independent.
+		if utf16Marked(in) || mayBeTable {
 			return
 		}
 		var want []string
