@@ -222,6 +222,8 @@ type Identity struct {
 	// not UTF-8. If both are empty, all keys are allowed.
 	Prefix    string `json:"prefix,omitempty"`
 	PrefixB64 []byte `json:"prefix_b64,omitempty"`
+	// NoFlush is set if the token may neither flush a database nor delete a range.
+	NoFlush bool `json:"no_flush,omitempty"`
 }
 
 // Cluster is the state of a cluster: GET /v1/cluster.

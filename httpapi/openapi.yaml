@@ -210,7 +210,7 @@ paths:
       operationId: deleteKeys
       tags: [many keys]
       summary: Delete the keys of a prefix or range
-      description: Needs prefix, match, start or end, and the read and write permissions. Not atomic.
+      description: Needs prefix, match, start or end, and the read and write permissions without no-flush. An empty bound is no bound. Not atomic.
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
@@ -1268,6 +1268,7 @@ components:
       properties:
         client: {type: string}
         rights: {type: array, items: {enum: [read, write, admin, metrics]}}
+        no_flush: {type: boolean, description: The token may neither flush a database nor delete a range}
         prefix: {type: string, description: "Key prefix that the token is limited to, if any"}
         prefix_b64: {$ref: "#/components/schemas/Base64"}
 

@@ -86,20 +86,49 @@ func (s *Server) deleteKeys(w http.ResponseWriter, r *http.Request) error {
 	session := s.open(w, r, new(room))
 	defer session.Close()
 	session.Needs = needs
+	var doc client.Deletion
+	if dryRun {
+		doc, err = req.deletePages(session, true)
+	} else {
+		doc, err = req.deleteAndLog(session)
+	}
+	if err != nil {
+		return err
+	}
+	return s.writeJSON(w, doc)
+}
+
+func (k *keyRange) deleteAndLog(session *service.Session) (client.Deletion, error) {
+	deletion := service.NewRangeDeletion(session, &k.ListRequest)
+	deletion.Note("match", string(k.pattern))
+	if err := deletion.Begin(); err != nil {
+		return client.Deletion{}, err
+	}
+	doc, err := k.deletePages(session, false)
+	deletion.End(err, "keys", doc.Count, "complete", doc.Complete)
+	return doc, err
+}
+
+// deletePages deletes or counts keys for a third of the session's time, and advances the cursor.
+func (k *keyRange) deletePages(session *service.Session, dryRun bool) (client.Deletion, error) {
 	stop := time.Now().Add(time.Until(session.Deadline()) / 3)
-	for doc := (client.Deletion{DryRun: dryRun}); ; {
-		page, err := session.List(req.ListRequest)
-		req.filter(&page)
+	doc := client.Deletion{DryRun: dryRun}
+	for {
+		page, err := session.List(k.ListRequest)
+		k.filter(&page)
 		doc.Count += int64(len(page.Entries))
 		if err == nil && !dryRun {
 			err = session.DeleteListed(&page)
 		}
-		if wrote := !dryRun && doc.Count > 0; err != nil {
-			return failure{err: err, write: wrote, acked: wrote, until: over(session.Deadline())}
+		if err != nil {
+			wrote := !dryRun && doc.Count > 0
+			return doc, failure{err: err, write: wrote, acked: wrote, until: over(session.Deadline())}
 		}
-		if req.Cursor = page.Cursor; page.Complete || time.Now().After(stop) {
-			doc.Cursor, doc.Complete = page.Cursor, page.Complete
-			return s.writeJSON(w, doc)
+		k.Cursor = page.Cursor
+		if page.Complete || time.Now().After(stop) {
+			doc.Cursor = page.Cursor
+			doc.Complete = page.Complete
+			return doc, nil
 		}
 	}
 }

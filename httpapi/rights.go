@@ -23,7 +23,7 @@ func grantOf(w http.ResponseWriter) *auth.Grant { return w.(*response).grant }
 // whoAmI serves GET /v1/whoami.
 func (s *Server) whoAmI(w http.ResponseWriter, _ *http.Request) error {
 	g := grantOf(w)
-	doc := client.Identity{Client: g.Client, Rights: g.Permissions.Names()}
+	doc := client.Identity{Client: g.Client, Rights: g.Permissions.Names(), NoFlush: g.NoFlush}
 	doc.Prefix, doc.PrefixB64 = textOrBytes(g.Prefix)
 	return s.writeJSON(w, doc)
 }

@@ -1,6 +1,7 @@
 package redisapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -85,6 +87,20 @@ func keyspaceLine(db int, count node.KeyCount) string {
 func flushDB(c *conn, args [][]byte) error  { return c.flush(c.db(), args) }
 func flushAll(c *conn, args [][]byte) error { return c.flush(node.AllDatabases, args) }
 
+// checkQueuedFlush rejects a flush in MULTI that the token excludes. At EXEC it would be too late to keep the
+// other commands from running on keys that they expect to be gone. db is the database selected at that point.
+func (c *conn) checkQueuedFlush(r *row, db int) error {
+	if r.Name == "flushall" {
+		db = node.AllDatabases
+	} else if r.Name != "flushdb" {
+		return nil
+	}
+	if err := service.NewFlush(c.session, db).Check(); err != nil {
+		return command.Rejection(err)
+	}
+	return nil
+}
+
 func isFlushMode(arg []byte) bool {
 	return strings.EqualFold(string(arg), "SYNC") || strings.EqualFold(string(arg), "ASYNC")
 }
@@ -96,7 +112,7 @@ func (c *conn) flush(db int, args [][]byte) error {
 	if c.port.isCluster() {
 		return c.flushShard()
 	}
-	if c.grant.Check(auth.Write) == nil && c.grant.CheckAllKeys() == nil {
+	if cmp.Or(c.grant.Check(auth.Write), c.grant.CheckAllKeys(), c.grant.CheckMassDeletion()) == nil {
 		c.s.tracker.Flush() // spares this node's clients a message for each key
 	}
 	err := c.session.Flush(db)

@@ -126,6 +126,9 @@ func (tx *transaction) abort(reply error) {
 func (tx *transaction) add(r *row, args [][]byte, err error) {
 	tx.c.progress()
 	tx.received.Add(1)
+	if err == nil {
+		err = tx.c.checkQueuedFlush(r, int(tx.queue.db))
+	}
 	if err != nil {
 		tx.abort(errExecAbort)
 	} else if tx.queue.aborted == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 )
 
 func newTokenCommand() *cobra.Command {
@@ -44,8 +45,11 @@ func newTokenCreateCommand() *cobra.Command {
 the --tokens file, and prints the token. The token is not stored and cannot be shown again.
 
 Copy the file to every node and pass it to thunderdb serve --tokens. Nodes reload it when it
-changes. To revoke a token, delete its line.`,
+changes. To revoke a token, delete its line.
+
+Upgrade all nodes before you use --no-flush: releases up to 0.6.0 reject a file that has it.`,
 		Example: `  thunderdb token create shop --allow read,write --prefix shop/ --tokens clients
+  thunderdb token create app --allow read,write --no-flush --tokens clients
   thunderdb token create grafana --allow metrics --tokens clients >grafana.token`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,6 +77,7 @@ changes. To revoke a token, delete its line.`,
 	f := cmd.Flags()
 	f.StringSliceVar(&scope.permissions, "allow", nil, "comma-separated `PERMISSIONS`: "+strings.Join(permissions(), ", ")+" (required)")
 	f.StringVar(&scope.prefix, "prefix", "", "limit read and write to keys and channels that start with `PREFIX`")
+	f.BoolVar(&scope.noFlush, "no-flush", false, "forbid FLUSHALL, FLUSHDB and range deletions, which read and write otherwise allow")
 	f.StringVar(&file, "tokens", "", "`FILE` of client tokens, created if missing (required)")
 	// This fails only if the flag does not exist.
 	_ = cmd.RegisterFlagCompletionFunc("allow", cobra.FixedCompletions(permissions(), cobra.ShellCompDirectiveNoFileComp))
@@ -86,6 +91,7 @@ type tokenScope struct {
 	name        string
 	permissions []string
 	prefix      string
+	noFlush     bool
 }
 
 func (s *tokenScope) check() error {
@@ -111,6 +117,9 @@ func (s *tokenScope) check() error {
 // line returns the entry of a --tokens file that grants s to token.
 func (s *tokenScope) line(token string) string {
 	line := fmt.Sprintf("%s sha256:%x %s", s.name, sha256.Sum256([]byte(token)), strings.Join(s.permissions, " "))
+	if s.noFlush {
+		line += " " + auth.NoFlushField
+	}
 	if s.prefix != "" {
 		line += " prefix=" + (&url.URL{Path: s.prefix}).EscapedPath()
 	}

@@ -53,6 +53,16 @@ func (s *Session) Flush(db int) error {
 	if err := cmp.Or(s.Grant.CheckListing(nil), s.Grant.Check(auth.Write)); err != nil {
 		return command.Rejection(err)
 	}
+	deletion := NewFlush(s, db)
+	if err := deletion.Begin(); err != nil {
+		return command.Rejection(err)
+	}
+	err := s.flush(db)
+	deletion.End(err)
+	return err
+}
+
+func (s *Session) flush(db int) error {
 	req := node.ListRequest{DB: db, Limit: PageKeys}
 	if !s.nodeFlushes() || s.Transactions == nil {
 		return s.flushByPages(req)

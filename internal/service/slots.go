@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
@@ -48,6 +49,12 @@ func (s *Session) FlushSlots(slots hashslot.Range) error {
 	if err := cmp.Or(s.Grant.CheckListing(nil), s.Grant.Check(auth.Write)); err != nil {
 		return command.Rejection(err)
 	}
+	deletion := NewFlush(s, 0)
+	first, last := slots.Bounds()
+	deletion.Note("slots", fmt.Sprintf("%d-%d", first, last))
+	if err := deletion.Begin(); err != nil {
+		return command.Rejection(err)
+	}
 	var failure error
 	deleted := 0
 	err := s.eachPageOfSlots(slots, func(page *node.Page) error {
@@ -58,6 +65,7 @@ func (s *Session) FlushSlots(slots hashslot.Range) error {
 		}
 		return failure
 	})
+	deletion.End(err, "keys", deleted)
 	if err != nil && failure == nil {
 		err = command.Rejection(err)
 	}

@@ -27,6 +27,10 @@ type grants map[[sha256.Size]byte]*Grant
 // MinToken is the minimum length of a client token: 128 bits in hexadecimal digits.
 const MinToken = 32
 
+// NoFlushField sets Grant.NoFlush in the token file. Releases that do not know it reject the file, so they
+// cannot take the token for an unrestricted one.
+const NoFlushField = "no-flush"
+
 // find returns the grant for a token, or nil. Its timing can leak hashes, but not tokens.
 func (c *Clients) find(token string) *Grant {
 	if c == nil || len(token) < MinToken {
@@ -68,7 +72,7 @@ func (c *Clients) Set(text []byte) error {
 	return nil
 }
 
-// parseClient parses one line: a name, the token's hash, permissions and an optional prefix.
+// parseClient parses one line: a name, the token's hash, permissions and optional restrictions.
 func parseClient(fields []string) (hash [sha256.Size]byte, g *Grant, err error) {
 	g = &Grant{Client: fields[0], Permissions: Metrics}
 	if strings.ContainsFunc(g.Client, func(r rune) bool { return r == unicode.ReplacementChar || !unicode.IsPrint(r) }) {
@@ -94,8 +98,12 @@ func parseClient(fields []string) (hash [sha256.Size]byte, g *Grant, err error) 
 	return hash, g, nil
 }
 
-// add adds a permission or sets the prefix.
+// add adds a permission or a restriction.
 func (g *Grant) add(field string) error {
+	if field == NoFlushField {
+		g.NoFlush = true
+		return nil
+	}
 	if text, ok := strings.CutPrefix(field, "prefix="); ok {
 		prefix, err := url.PathUnescape(text)
 		if err != nil || prefix == "" || g.Prefix != nil {
@@ -110,5 +118,5 @@ func (g *Grant) add(field string) error {
 			return nil
 		}
 	}
-	return errors.New("want read, write, admin or metrics, separated by spaces, or prefix=PREFIX")
+	return errors.New("want read, write, admin or metrics, separated by spaces, or prefix=PREFIX or no-flush")
 }

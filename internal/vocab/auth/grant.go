@@ -41,6 +41,9 @@ type Grant struct {
 	Client      string // the client's name
 	Permissions Permission
 	Prefix      []byte // limits Read and Write to keys and channels with this prefix
+	// NoFlush excludes flushes and range deletions from Write. Only the node that the client is connected to
+	// starts those, so it is not sent to other nodes.
+	NoFlush bool
 }
 
 // The grants of clients that are not in the token file.
@@ -72,8 +75,11 @@ func (g *Grant) Named(name string) bool { return g != Cluster && g.Client == nam
 
 // Equal reports whether two grants give the same client the same access. Either may be nil.
 func (g *Grant) Equal(other *Grant) bool {
-	return g == other || g != nil && other != nil &&
-		g.Client == other.Client && g.Permissions == other.Permissions && bytes.Equal(g.Prefix, other.Prefix)
+	if g == nil || other == nil {
+		return g == other
+	}
+	sameLimits := bytes.Equal(g.Prefix, other.Prefix) && g.NoFlush == other.NoFlush
+	return g.Client == other.Client && g.Permissions == other.Permissions && sameLimits
 }
 
 // Check returns an error unless the client has at least one of the permissions.
@@ -96,6 +102,14 @@ func (g *Grant) CheckKey(key []byte) error {
 func (g *Grant) CheckAllKeys() error {
 	if g.Prefix != nil {
 		return g.deny("may only use keys that begin with %q, but this request covers all keys", g.Prefix)
+	}
+	return nil
+}
+
+// CheckMassDeletion returns an error if the client may delete only keys that it names.
+func (g *Grant) CheckMassDeletion() error {
+	if g.NoFlush {
+		return g.deny("may not flush a database or delete a range, because its token has %s", NoFlushField)
 	}
 	return nil
 }

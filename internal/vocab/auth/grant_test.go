@@ -28,3 +28,14 @@ func TestOnlyClientVerbsAreAllowed(t *testing.T) {
 		}
 	}
 }
+
+// Open connections are closed when their grant changes, so a new restriction must count as a change.
+func TestNoFlushMakesGrantsDiffer(t *testing.T) {
+	t.Parallel()
+	before := Grant{Client: "app", Permissions: Read | Write}
+	after := before
+	after.NoFlush = true
+	if before.Equal(&after) {
+		t.Error("the grants are equal")
+	}
+}
