@@ -17,7 +17,10 @@ func newDeleteCommand() *cobra.Command {
 		SuggestFor: []string{"rm", "remove"},
 		Short:      "Delete a key; a missing key is not an error",
 		Long: `Delete deletes KEY. With --prefix, --start or --end in place of KEY, it deletes
-all matching keys, one by one, and prints their number.`,
+all matching keys, one by one, and prints their number.
+
+An empty bound is no bound: --end "" deletes up to the last key. The command warns of
+that, and asks for confirmation on a terminal.`,
 		Example: `  thunderdb delete greeting
   thunderdb delete --prefix session/ --dry-run
   thunderdb delete --start log/2024 --end log/2025`,
@@ -25,6 +28,8 @@ all matching keys, one by one, and prints their number.`,
 	consistency, selected := addConsistency(cmd), addKeyRange(cmd)
 	cmd.Flags().StringVar(&selected.Prefix, "prefix", "", "delete all keys that start with `PREFIX`")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only count the keys of the prefix or range")
+	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation if --prefix, --start or --end is empty")
+	scopeEnv(cmd, "yes")
 	var many, dryRunGiven bool
 	var given client.KeyRange
 	// Args runs before the environment is read, so a variable alone never starts a mass deletion.
@@ -49,10 +54,26 @@ all matching keys, one by one, and prints their number.`,
 			if len(args) == 1 {
 				return c.Delete(cmd.Context(), args[0], consistency()...)
 			}
+			if err := confirmEmptyBounds(cmd, *selected, *dryRun || *yes); err != nil {
+				return err
+			}
 			return deleteRange(cmd, c, *selected, *dryRun)
 		})
 	}
 	return cmd
+}
+
+// confirmEmptyBounds warns of bounds that are given but empty. On a terminal it also asks, unless skipPrompt is set.
+func confirmEmptyBounds(cmd *cobra.Command, r client.KeyRange, skipPrompt bool) error {
+	warning := emptyBoundWarning(cmd, describeRange(r), "prefix", "start", "end")
+	if warning == "" {
+		return nil
+	}
+	if !skipPrompt && isTerminal(cmd.InOrStdin()) {
+		return ask(cmd, warning, "delete")
+	}
+	cmd.PrintErr(fit(cmd.ErrOrStderr(), warning))
+	return nil
 }
 
 func deleteRange(cmd *cobra.Command, c *client.Client, r client.KeyRange, dryRun bool) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/backup"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 )
 
 func newRestoreCommand() *cobra.Command {
@@ -40,7 +41,13 @@ It verifies the backup and asks for confirmation before it writes anything.
 				return err
 			}
 			defer c.Close()
-			b, all, err := chooseBackup(cmd.Context(), c, from, cluster, moment)
+			var b *backup.Backup
+			var all []*backup.Backup
+			if backupName.MatchString(at) {
+				b, all, err = findBackup(cmd.Context(), from, cluster, at)
+			} else {
+				b, all, err = chooseBackup(cmd.Context(), c, from, cluster, moment)
+			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -48,8 +55,9 @@ It verifies the backup and asks for confirmation before it writes anything.
 			if cluster == "" {
 				remarks += originWarning(cmd.Context(), c, b)
 			}
+			earlier := all[:slices.Index(all, b)]
+			b = inSelectedDatabase(cmd, b)
 			if db, selected := selectedDatabase(cmd); selected {
-				b = b.OnlyDatabase(db)
 				remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(cmd))
 			}
 			has, err := b.Check(cmd.Context(), prefix)
@@ -59,6 +67,12 @@ It verifies the backup and asks for confirmation before it writes anything.
 			if err != nil {
 				return err
 			}
+			if at == "" {
+				remarks += earlierBackupAdvice(earlier, has.Records, func(other *backup.Backup) (backup.Content, error) {
+					return inSelectedDatabase(cmd, other).Check(cmd.Context(), prefix)
+				})
+			}
+			remarks += emptySelectionWarnings(cmd, b)
 			mode := modeOf(overwrite, keepVersions)
 			if err := confirmRestore(cmd, describeRestore(b, has, prefix, mode)+remarks, dryRun, yes); err != nil {
 				return err
@@ -70,7 +84,7 @@ It verifies the backup and asks for confirmation before it writes anything.
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z (default: the newest)")
+	f.StringVar(&at, "at", "", "restore the newest backup completed by `TIME`, such as 2026-12-19T14:00:00Z, or the backup with this name (default: the newest)")
 	f.StringVar(&prefix, "prefix", "", "restore only keys with this prefix")
 	f.StringVar(&cluster, "cluster", "", "`ID` of the cluster whose backup to restore, if several share TARGET (default: this cluster)")
 	f.BoolVar(&overwrite, "overwrite", false, "replace existing values")
@@ -79,6 +93,20 @@ It verifies the backup and asks for confirmation before it writes anything.
 	f.BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	cmd.MarkFlagsMutuallyExclusive("overwrite", "keep-versions")
 	return cmd
+}
+
+// inSelectedDatabase limits a backup to the database of --db, if there is one.
+func inSelectedDatabase(cmd *cobra.Command, b *backup.Backup) *backup.Backup {
+	if db, selected := selectedDatabase(cmd); selected {
+		return b.OnlyDatabase(db)
+	}
+	return b
+}
+
+func emptySelectionWarnings(cmd *cobra.Command, chosen *backup.Backup) string {
+	return emptyBoundWarning(cmd, "the backups of cluster "+chosen.ClusterID(), "cluster") +
+		emptyBoundWarning(cmd, "the newest backup", "at") +
+		emptyBoundWarning(cmd, "all keys of the backup", "prefix")
 }
 
 func modeOf(overwrite, keepVersions bool) backup.Mode {
@@ -91,14 +119,14 @@ func modeOf(overwrite, keepVersions bool) backup.Mode {
 	return backup.Missing
 }
 
-// parseMoment returns the time of --at, zero where there is none.
+// parseMoment returns the time of --at, or zero if it is empty or the name of a backup.
 func parseMoment(text string) (time.Time, error) {
-	if text == "" {
+	if text == "" || backupName.MatchString(text) {
 		return time.Time{}, nil
 	}
-	moment, err := time.Parse(time.RFC3339, text)
+	moment, err := validate.Timestamp(text)
 	if err != nil {
-		return moment, fmt.Errorf("--at %q: want a time with its zone, as in %s", text, time.Now().Format(time.RFC3339))
+		return moment, fmt.Errorf("--at %q: want a time with its zone, as in %s, or the name of a backup", text, time.Now().Format(time.RFC3339))
 	}
 	return moment, nil
 }

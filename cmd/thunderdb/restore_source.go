@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +39,28 @@ func chooseBackup(ctx context.Context, c *client.Client, from backup.Target, clu
 	return b, all, err
 }
 
+// backupName matches the name of a backup. Unlike a time, it tells apart backups of the same second.
+var backupName = regexp.MustCompile(`^\d{8}T\d{6}\.\d{6}Z$`)
+
+// findBackup returns the backup with a name, and the backups up to it. If cluster is not "", only its backups count.
+func findBackup(ctx context.Context, from backup.Target, cluster, name string) (*backup.Backup, []*backup.Backup, error) {
+	all, err := backup.List(ctx, from)
+	if err != nil {
+		return nil, nil, err
+	}
+	if cluster != "" {
+		all = backup.OfCluster(all, cluster)
+	}
+	i := slices.IndexFunc(all, func(b *backup.Backup) bool { return b.Name == name })
+	if i < 0 {
+		return nil, nil, fmt.Errorf("found no backup %s; `thunderdb backups` lists the names and clusters", name)
+	}
+	if all[i].Fault != "" {
+		return nil, nil, fmt.Errorf("backup %s cannot be restored: %s", name, all[i].Fault)
+	}
+	return all[i], all[:i+1], nil
+}
+
 // defaultSource returns the cluster to restore from when several share a target: the connected one,
 // self, if it had a backup by the time at. Otherwise it returns "", and the user has to choose.
 func defaultSource(all []*backup.Backup, self string, at time.Time) string {
@@ -55,7 +79,7 @@ func originWarning(ctx context.Context, c *client.Client, b *backup.Backup) stri
 	case err != nil:
 		return "warning: this cluster could not be identified, so the backup may be of another cluster\n"
 	case len(backup.OfCluster([]*backup.Backup{b}, ring.Cluster)) == 0:
-		return fmt.Sprintf("warning: the backup is of another cluster; this one is %s, and has no usable backup in the target\n", ring.Cluster)
+		return fmt.Sprintf("warning: the backup is of another cluster; this one is %s\n", ring.Cluster)
 	}
 	return ""
 }
