@@ -65,10 +65,10 @@ func (s *Server) serve(w *response, r *http.Request) error {
 	do := w.route.methods[r.Method]
 	switch {
 	case w.route.methods == nil:
-		return client.ErrNoRoute
+		return noRouteError(s.routes, r)
 	case do.handle == nil:
 		w.Header()["Allow"] = w.route.methods.allow()
-		return client.ErrMethod
+		return methodError(w.route, r)
 	}
 	err = cmp.Or(checkRequest(w.grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
 	writes := r.Method != http.MethodGet && r.Method != http.MethodHead

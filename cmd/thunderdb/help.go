@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -126,6 +127,9 @@ func noCommand(cmd *cobra.Command, args []string) error {
 
 // meant asks whether somebody has meant a command under cmd that is called alike, "" where none is.
 func meant(cmd *cobra.Command, name string) string {
+	if advice := commandAdvice(name); advice != "" && !cmd.HasParent() {
+		return ": " + advice
+	}
 	var names []string
 	for distance := 1; distance <= 2 && len(names) == 0; distance++ { // only the closest
 		cmd.SuggestionsMinimumDistance = min(distance, len(name)-1)
@@ -142,6 +146,9 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 	unknown := (*pflag.NotExistError)(nil)
 	if !errors.As(err, &unknown) {
 		return err
+	}
+	if args := cmd.Flags().Args(); !cmd.HasParent() && len(args) > 0 {
+		return noCommand(cmd, args) // The unknown command is the first mistake.
 	}
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
 		name, _, _ := strings.Cut(letters, "=")
@@ -160,13 +167,16 @@ func flagUsageError(cmd *cobra.Command, err error) error {
 // suggestFor is a flag annotation that lists what other programs call the flag.
 const suggestFor = "suggest-for"
 
-// meantFlag asks whether the user meant the long flag that has this name or is suggested for it. It
-// returns "" if there is none.
+// meantFlag asks whether the user meant the long flag that has this name or is suggested for it, or
+// gives other advice. It returns "" if there is none.
 func meantFlag(cmd *cobra.Command, name string) (question string) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Name == name || slices.Contains(f.Annotations[suggestFor], "--"+name) {
 			question = ": did you mean --" + f.Name + "?"
 		}
 	})
+	if advice := cmp.Or(addressFlagAdvice(cmd, name), misplacedFlagAdvice(cmd, name)); question == "" && advice != "" {
+		return ": " + advice
+	}
 	return question
 }

@@ -25,8 +25,11 @@ interrupted, the node continues to drain. If a member that is down blocks the re
 the command fails immediately and says what to do. It is refused if the other members
 lack the space for the data.`,
 		Example: "  thunderdb leave --addr 10.0.0.7:8080 --dry-run\n  thunderdb leave --addr 10.0.0.7:8080",
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args:    cobra.ArbitraryArgs, // RunE rejects them, once it can ask the cluster.
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return usageError{leaveByNameError(cmd, args[0])}
+			}
 			addrs, err := cmd.Flags().GetStringSlice("addr")
 			if err != nil {
 				return err

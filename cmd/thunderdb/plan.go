@@ -15,7 +15,7 @@ func newPlanCommand() *cobra.Command {
 	var replace string
 	cmd := &cobra.Command{
 		Use:        "plan [NAME [SETTING=VALUE]...]...",
-		SuggestFor: []string{"join", "preview"},
+		SuggestFor: []string{"preview"},
 		Short:      "Preview a join, or a new weight or zone",
 		Long: `Plan shows what would move if nodes were started with the given settings, how full each
 store would get, and how many failures the cluster would then tolerate. It changes

@@ -22,9 +22,19 @@ func newServeCommand() *cobra.Command {
 	cfg := &o.cfg
 	cmd := &cobra.Command{
 		Use:        "serve",
-		SuggestFor: []string{"start", "run", "server", "join"},
+		SuggestFor: []string{"start", "run", "server"},
 		Short:      "Start a node",
-		Long: `Start a node. Without --join, an empty node listens for two seconds: it rejoins a cluster
+		Long: `Start a node. Most nodes need only these flags:
+
+      --join HOST:PORT    join a cluster, through the gossip address of any member
+      --data-dir DIR      keep the data on disk; by default it is only in memory
+      --store URL         or choose any store: memory, disk:DIR, redis://... or memcached://...
+      --name NAME         name the node (default: the host name)
+      --http HOST:PORT    serve HTTP clients here (default: 127.0.0.1:8080)
+      --redis HOST:PORT   also serve Redis clients, as at 127.0.0.1:6379
+      --token @FILE       require this secret from clients and other nodes
+
+Without --join, an empty node listens for two seconds: it rejoins a cluster
 that expects its name at its address, and otherwise bootstraps a new one.
 
 With --join it joins the cluster of the seed nodes, and retries until one of them
@@ -38,6 +48,9 @@ and prints its URL. To create a cluster on several machines, give all nodes the 
 			if err := setSecrets(cmd, cfg); err != nil {
 				return err
 			}
+			if err := checkSeedsAreNotURLs(cmd.Context(), cfg.Cluster.Join); err != nil {
+				return usageError{err}
+			}
 			if err := o.complete(cmd.Flags()); err != nil {
 				return usageError{err}
 			}
@@ -48,6 +61,9 @@ and prints its URL. To create a cluster on several machines, give all nodes the 
 			heaptune.Limit(server.HeapLimit())
 			keepPrivate()
 			setLogging(cmd, cfg, o.log)
+			if originOf(cmd.Flag("addr")) == fromCommandLine {
+				cfg.Logger.Warn("serve ignores --addr; use --http for this node's address, or --join for that of a cluster")
+			}
 			return serve(cmd.Context(), *cfg, o.data, schedule, cmd.OutOrStdout())
 		},
 	}

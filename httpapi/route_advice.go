@@ -1,0 +1,114 @@
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/validate"
+)
+
+// This file names the request that a client may have meant by an unknown path or method.
+
+const (
+	// anyKey stands for a key that the request does not reveal.
+	anyKey = "{key}"
+	// maxEchoedKey is the length of the longest key that advice repeats.
+	maxEchoedKey = 128
+)
+
+// noRouteError returns the error for a path that no route has.
+func noRouteError(routes []route, r *http.Request) error {
+	path := withoutVersion(r.URL.EscapedPath())
+	advice := keyAdvice(r.Method, guessKey(path))
+	if meant := similarRoute(routes, path); meant != nil {
+		advice = "try " + meant.request(r.Method)
+	}
+	return validate.Errorf(client.ErrNoRoute, "%s: %s; GET /v1/openapi.yaml lists all routes", client.ErrNoRoute, advice)
+}
+
+// methodError returns the error for a method that the route lacks.
+func methodError(to *route, r *http.Request) error {
+	advice := "try " + to.request(r.Method)
+	switch {
+	case to.prefix == keyPrefix:
+		advice = keyAdvice(r.Method, strings.TrimPrefix(r.URL.EscapedPath(), keyPrefix))
+	case to.path == "/", to.path == "/v1/keys":
+		advice = keyAdvice(r.Method, anyKey)
+	}
+	return validate.Errorf(client.ErrMethod, "%s: %s; this path allows %s", client.ErrMethod, advice, to.methods.allow()[0])
+}
+
+// withoutVersion removes the leading slash of a path, and segments such as api/v1.
+func withoutVersion(path string) string {
+	path = strings.TrimLeft(path, "/")
+	for _, segment := range []string{"api/", "v1/", "v2/", "v3/"} {
+		path = strings.TrimPrefix(path, segment)
+	}
+	return path
+}
+
+// similarRoute returns the route that has this path apart from its version, or that does what other systems
+// do at the path. It returns nil if there is none.
+func similarRoute(routes []route, path string) *route {
+	synonyms := map[string]string{
+		"health": "readyz", "healthz": "readyz", "ready": "readyz",
+		"status": "cluster", "members": "cluster", "nodes": "cluster",
+		"leave": "cluster/leave", "import": "bulk", "list": "keys", "ui": "", "console": "",
+	}
+	path = strings.ToLower(strings.TrimRight(path, "/"))
+	if synonym, ok := synonyms[path]; ok {
+		path = synonym
+	}
+	for i := range routes {
+		rt := &routes[i]
+		if rt.methods == nil || rt.prefix == keyPrefix {
+			continue
+		}
+		lacksArgument := strings.HasPrefix(rt.prefix, "/v1/") && withoutVersion(rt.prefix) == path+"/"
+		if lacksArgument || withoutVersion(rt.path) == path {
+			return rt
+		}
+	}
+	return nil
+}
+
+// guessKey returns the part of a path that may be meant as a key.
+func guessKey(path string) string {
+	switch first, rest, _ := strings.Cut(path, "/"); strings.ToLower(first) {
+	case "kv", "key", "keys", "get", "set", "put", "delete":
+		return rest
+	case "cluster":
+		return anyKey
+	}
+	return path
+}
+
+// keyAdvice names the request on a key that is closest to a method. The key is percent-encoded.
+func keyAdvice(method, key string) string {
+	if len(key) > maxEchoedKey {
+		key = anyKey
+	}
+	path := keyPrefix + cmp.Or(key, anyKey)
+	switch method {
+	case http.MethodPost, http.MethodPut:
+		return fmt.Sprintf("to store a value, use PUT %s (curl -X PUT)", path)
+	case http.MethodPatch:
+		return "to change a value, use PATCH " + path
+	case http.MethodDelete:
+		return "to delete a key, use DELETE " + path
+	}
+	return "to read a key, use GET " + path
+}
+
+// request returns a method and the path of the route. The method is the preferred one, if the route has it.
+func (rt *route) request(preferred string) string {
+	for _, method := range []string{preferred, http.MethodGet, http.MethodPost, http.MethodDelete} {
+		if _, ok := rt.methods[method]; ok {
+			return method + " " + rt.path
+		}
+	}
+	return rt.path
+}

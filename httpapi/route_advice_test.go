@@ -1,0 +1,37 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/thunderdb/thunderdb/client"
+)
+
+func TestUnknownRouteOrMethodNamesTheRightRequest(t *testing.T) {
+	t.Parallel()
+	s := newFake(t).serve(t, Config{})
+	for _, c := range []struct {
+		method, path string
+		status       int
+		want         string
+	}{
+		{"GET", "/greeting", 404, "GET /v1/kv/greeting;"},
+		{"POST", "/kv/a/b%0A", 404, "PUT /v1/kv/a/b%0A "},
+		{"DELETE", "/api/v1/keys/a", 404, "DELETE /v1/kv/a;"},
+		{"GET", "/" + strings.Repeat("k", 200), 404, "GET /v1/kv/{key};"},
+		{"GET", "/health", 404, "GET /readyz;"},
+		{"GET", "/keys/", 404, "GET /v1/keys;"},
+		{"POST", "/v1/cluster/forget", 404, "POST /v1/cluster/forget/{name};"},
+		{"POST", "/v1/kv/greeting", 405, "PUT /v1/kv/greeting (curl -X PUT)"},
+		{"POST", "/v1/keys", 405, "PUT /v1/kv/{key}"},
+		{"GET", "/v1/bulk", 405, "POST /v1/bulk;"},
+	} {
+		w := ask(s, c.method, c.path, "")
+		var problem client.Problem
+		err := json.Unmarshal(w.Body.Bytes(), &problem)
+		if err != nil || w.Code != c.status || !strings.Contains(problem.Detail, c.want) {
+			t.Errorf("%s %s: %s, want %d with %q", c.method, c.path, w.Body, c.status, c.want)
+		}
+	}
+}
