@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // In the text format, the first space or tab of a line ends the key. A line with a space before its first tab
@@ -30,13 +31,14 @@ var errNoSeparator = BadLine(errors.New("no space or tab between key and value")
 // Text reads lines of a key and a value.
 type Text struct {
 	lines  *Lines
-	warn   func(string) // It is nil after the first warning.
+	warn   func(string)
+	warned []string // Each doubt is reported once.
 	seen   [eitherSeparator + 1]bool
 	chosen separator // It applies to ambiguous lines, and is noSeparator before the first.
 }
 
-// NewText returns a reader of the text format. It calls warn, unless that is nil, for the first line that it
-// may have misread.
+// NewText returns a reader of the text format. It calls warn, unless that is nil, once for each way in
+// which it may have misread a line.
 func NewText(lines *Lines, warn func(string)) *Text { return &Text{lines: lines, warn: warn} }
 
 // Next returns the next record, whose bytes are valid until the next call. The error is a BadLine, io.EOF at
@@ -68,9 +70,9 @@ func (t *Text) Next() (Row, error) {
 	}
 	row.Key = line[:end]
 	row.Value = line[end+1:]
-	if doubt := t.doubt(found, row.Key); doubt != "" && t.warn != nil {
+	if doubt := t.doubt(found, row); doubt != "" && t.warn != nil && !slices.Contains(t.warned, doubt) {
 		t.warn(fmt.Sprintf("the line %.60q %s, and is read with the key %.60q; %s", line, doubt, row.Key, tableAdvice))
-		t.warn = nil
+		t.warned = append(t.warned, doubt)
 	}
 	return row, nil
 }
@@ -114,8 +116,9 @@ func (t *Text) choose() separator {
 	return spaceSeparator
 }
 
-// doubt says why the key of a line may be wrong, or returns "".
-func (t *Text) doubt(found separator, key []byte) string {
+// doubt says why a line may have been misread, or returns "".
+func (t *Text) doubt(found separator, row Row) string {
+	key := row.Key
 	isQuoted := len(key) > 1 && key[0] == '"' && key[len(key)-1] == '"'
 	switch {
 	case found == eitherSeparator && t.chosen == spaceSeparator:
@@ -124,6 +127,10 @@ func (t *Text) doubt(found separator, key []byte) string {
 		return "has no tab, although earlier lines were split at theirs"
 	case found != spaceSeparator && isQuoted:
 		return "has quotes that a spreadsheet may have added"
+	case found != spaceSeparator && bytes.IndexByte(row.Value, '\t') >= 0:
+		return "has a second tab, which becomes part of the value"
+	case found == eitherSeparator && row.Line == 1 && len(row.Value) == 0:
+		return "may be a title"
 	}
 	return ""
 }

@@ -20,6 +20,8 @@ func TestSpaceBeforeATabIsReadRightOrReported(t *testing.T) {
 		"tab in a value":    {in: "a\t1\nb 2\t3\nc 4\n", want: "a=1|b=2\t3|c=4", warning: "space before its first tab"},
 		"only ambiguous":    {in: "a b\t1\nc d\t2\n", want: "a=b\t1|c=d\t2", warning: "space before its first tab"},
 		"late exception":    {in: "a b\t1\n" + strings.Repeat("c\t2\n", 100) + "d e\n", want: "a b=1|c=2|d=e", warning: "has no tab"},
+		"third column":      {in: "a\t1\t\nb c\t2\t\n", want: "a=1\t|b c=2\t", warning: "second tab"},
+		"title":             {in: "All towns\t\na\t1\n", want: "All towns=|a=1", warning: "may be a title"},
 		"quoted key":        {in: "a\t1\n\"b, c\"\t2\n", want: `a=1|"b, c"=2`, warning: "has quotes"},
 	} {
 		var got, warnings []string
