@@ -221,7 +221,7 @@ bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcache
 bench-disk: bench-build # disk stores with more data than cache, into docs/benchmarks.md: about four minutes, on Linux
 	cd bench && $(GO) run . disk --beyond cache --docs ../docs
 
-RELEASE = d0a25a59
+RELEASE = cd2f5df3
 bench-release: build # plain reads and writes beside those of RELEASE: about 20 minutes, on Linux, as root
 	rm -rf bin/release && mkdir bin/release && git archive $(RELEASE) | tar -x -C bin/release
 	cd bin/release && $(GO) build -buildvcs=false -ldflags='-s -w' -o ../thunderdb-release ./cmd/thunderdb

@@ -26,15 +26,15 @@ type onlyCopy struct {
 }
 
 // stoppedOnlyCopy writes keys to a new node, and stops it.
-func stoppedOnlyCopy(t *testing.T) *onlyCopy {
+func stoppedOnlyCopy(t *testing.T, program string) *onlyCopy {
 	o := &onlyCopy{node: newNodes(t, 1)[0], t: t, random: rand.New(rand.NewPCG(1, 62))}
 	o.dir = filepath.Join(t.TempDir(), "data")
 	o.args = append(o.args, "--store", "disk:"+o.dir)
-	o.program = binary
+	o.program = program
 	o.start()
 	awaitMembers(t, []*node{o.node}, 1)
 	o.keys = newAcknowledgedKeys(t, o.random, o.node)
-	o.restartAs(binary) // Opening writes the log into tables.
+	o.restartAs(program) // Opening writes the log into tables.
 	awaitMembers(t, []*node{o.node}, 1)
 	if err := o.stop(); err != nil {
 		t.Fatal(err)
@@ -99,7 +99,7 @@ func (o *onlyCopy) missingKeys() (missing int) {
 
 func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 	t.Parallel()
-	o := stoppedOnlyCopy(t)
+	o := stoppedOnlyCopy(t, binary)
 	done, err := bitrot.Inflict(o.dir, o.random, bitrot.Kind{File: bitrot.Manifest, Fault: bitrot.Cut})
 	if err != nil {
 		t.Fatal(err)
@@ -131,15 +131,15 @@ func TestOnlyCopyWithADamagedManifestStopsAndIsSalvaged(t *testing.T) {
 
 func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 	t.Parallel()
-	o := stoppedOnlyCopy(t)
+	o := stoppedOnlyCopy(t, binary)
 	o.damageValue(o.keys)
 
 	o.start()
 	o.awaitStatusSays("DOWN", ".sst", "thunderdb recover")
 	o.keys.checkUnlessUnavailable(o.node)
 
-	// The previous release would serve the emptied partitions.
-	previous := releases[len(releases)-1].program(t)
+	// A release without repair would serve the emptied partitions.
+	previous := lastWithoutRepair.program(t)
 	o.restartAs(previous)
 	o.ends(t, "FORMAT")
 
@@ -152,7 +152,7 @@ func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 		t.Errorf("%d keys are missing, but one block holds between 1 and %d", missing, most)
 	}
 
-	// The previous release can open the store again, and so finds its feature level.
+	// That release can open the store again, and so finds its feature level.
 	o.restartAs(previous)
 	o.ends(t, "the store is at feature level")
 
@@ -164,10 +164,10 @@ func TestOnlyCopyWithADamagedBlockRecoversTheRest(t *testing.T) {
 	}
 }
 
-// The second node keeps the previous release, so the first can still be rolled back.
+// The second node keeps a release that ignores SYNCED, so the first can still be rolled back.
 func TestRollbackIsNotTakenForDamage(t *testing.T) {
 	t.Parallel()
-	previous := releases[len(releases)-1].program(t)
+	previous := lastWithoutRepair.program(t)
 	nodes := newNodes(t, 2)
 	n := nodes[0]
 	nodes[1].args = append(nodes[1].args, "--join", n.ip+":7946")

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
 func (n *node) expectLayout(want string) {
@@ -14,7 +16,7 @@ func (n *node) expectLayout(want string) {
 	}
 }
 
-// A node of the last release bootstraps beside three of the current build. Four nodes are the fewest on which the layouts differ.
+// A node without layouts bootstraps beside three of the current build. Four nodes are the fewest on which the layouts differ.
 func TestLayoutChangesOnlyAfterTheUpgradeAndOnRequest(t *testing.T) {
 	t.Parallel()
 	old := lastWithoutLayouts.program(t)
@@ -66,4 +68,68 @@ func TestNewClusterIsGroupedAndRefusesOlderNodes(t *testing.T) {
 	nodes[1].awaitLogged("the cluster requires feature level")
 	nodes[0].restartAs(nodes[1].program)
 	nodes[0].awaitLogged("a newer version of ThunderDB")
+}
+
+func TestOpensTheGroupedAndCancelledRingsOfEachRelease(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		if !r.has(feature.Cancellation) {
+			continue
+		}
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			members := r.startAndCancelAJoin(t)
+			want := members[0].placement()
+			for _, n := range members {
+				n.kill()
+			}
+			for _, n := range members {
+				n.program = binary
+				n.start()
+			}
+			awaitMembers(t, members, len(members))
+			members[0].expectLayout("grouped")
+			if got := members[0].placement(); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+			checkBulk(t, members, 2000)
+		})
+	}
+}
+
+// startAndCancelAJoin returns four disk nodes of the release, whose latest ring version cancels the one before it.
+func (r *release) startAndCancelAJoin(t *testing.T) []*node {
+	t.Helper()
+	nodes := durable(t, 5)
+	members := nodes[:4]
+	for _, n := range members {
+		n.program = r.program(t)
+		n.start()
+	}
+	awaitMembers(t, members, len(members))
+	bulk(t, members[0], 2000)
+
+	joiner := nodes[4]
+	joiner.program = r.program(t)
+	joiner.args = append(joiner.args, "--transfer-rate", "1KiB")
+	joiner.start()
+	awaitMoving(t, members[0])
+	members[0].succeed("cancel")
+	joiner.awaitLogged("this node has left the cluster")
+	awaitMembers(t, members, len(members))
+	return members
+}
+
+// placement describes the node's ring: its version, and how many partitions each member owns and holds.
+func (n *node) placement() string {
+	n.t.Helper()
+	state, err := n.status()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	text := fmt.Sprint("ring ", state.RingVersion)
+	for _, m := range state.Members {
+		text += fmt.Sprintf(", %s %d/%d", m.Name, m.Partitions, m.Held)
+	}
+	return text
 }

@@ -24,9 +24,12 @@ var (
 	txnRelease     = newRelease("85f0f7e", 1) // the first with transactions, collections and databases
 
 	lastWithoutLayouts = newRelease("d0a25a59", 2)
+	lastWithoutRepair  = lastWithoutLayouts // Its disk store has neither SYNCED nor DAMAGE.
 
 	// releases lists every release, oldest first.
-	releases = []*release{firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts}
+	releases = []*release{
+		firstRelease, rollingRelease, txnRelease, newRelease("1fd8338", 2), lastWithoutLayouts, newRelease("cd2f5df3", 3),
+	}
 )
 
 func newRelease(commit string, level feature.Level) *release {
@@ -57,6 +60,9 @@ func (r *release) program(t *testing.T) string {
 
 // has reports whether the release supports a feature.
 func (r *release) has(f feature.Level) bool { return r.level >= f }
+
+// repairsFiles reports whether the release's disk store detects and repairs damaged files.
+func (r *release) repairsFiles() bool { return r.level > lastWithoutRepair.level }
 
 // allowsRollback reports whether the release can rejoin a cluster that is fully upgraded.
 func (r *release) allowsRollback() bool { return r.has(feature.Supported) }
