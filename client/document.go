@@ -159,6 +159,9 @@ type Member struct {
 	Keys       int64  `json:"keys"`           // live keys, counted at most 2 s ago
 	Bytes      int64  `json:"bytes"`
 	Version    string `json:"version"` // software version
+	// Store is memory, disk, redis or memcached. It is persistent if a member of an earlier release says only that
+	// it is not memory. It is "" if unknown, as for a member that has been down since the asked node started.
+	Store string `json:"store,omitempty"`
 	// Trouble is the reason the member cannot use its store, if any.
 	Trouble string `json:"trouble,omitempty"`
 	// Lacks is the reason the member is missing data, if any.
@@ -208,8 +211,8 @@ type Fault struct {
 	// Transient means that the problem is known to end without any action. Earlier releases never set it.
 	Transient bool `json:"transient,omitempty"`
 	// Warning is the kind of a problem that needs action although its State is ok, and "" otherwise. The kinds are
-	// backup, certificate, clock, cluster, container, damage, deprecated, executor, import, memory, network, size,
-	// slow, store, topology, version and zone.
+	// backup, certificate, clock, cluster, container, damage, deprecated, durability, executor, import, memory, network,
+	// size, slow, store, topology, version and zone.
 	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
 }

@@ -1015,7 +1015,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, deprecated, import, size, slow, topology, version, zone, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, deprecated, durability, import, size, slow, topology, version, zone, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}
@@ -1046,6 +1046,7 @@ components:
         keys: {type: integer, description: Live keys stored}
         bytes: {type: integer}
         version: {type: string, description: Software version}
+        store: {type: string, description: "memory, disk, redis or memcached; persistent if an earlier release says only that it is not memory; absent if unknown"}
         trouble: {type: string, description: Why it cannot use its store}
         lacks: {type: string, description: Why it is missing data}
         silent: {type: boolean, description: "It did not respond, so its statistics are unknown"}

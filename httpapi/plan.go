@@ -43,7 +43,7 @@ func (s *Server) changeTopology(r *http.Request, change func(context.Context) er
 	}
 	err = change(ctx)
 	if errors.Is(err, kv.ErrFull) {
-		return fmt.Errorf("%w; add space or a node, or delete keys; ignore_space=true (--ignore-space) skips the space check", err)
+		return fmt.Errorf("%w; add space or a node with the same kind of --store, or delete keys; ignore_space=true (--ignore-space) skips the space check", err)
 	}
 	return err
 }

@@ -43,6 +43,8 @@ type NodeMeta struct {
 	Leaving bool
 	// Lasts says that what it holds is there when its process has ended.
 	Lasts bool
+	// Store is the number of its kind of store. Releases up to 0.6.0 leave it 0.
+	Store uint8
 	// Weight is its share of the keys, relative to others.
 	Weight int
 	Zone   string
@@ -138,7 +140,7 @@ func (f *NodeMeta) encode() ([]byte, error) {
 		buf = binary.AppendUvarint(buf, uint64(level))
 	}
 	buf = binary.AppendUvarint(buf, uint64(f.Eviction))
-	buf = append(buf, f.ValueMiB)
+	buf = append(buf, f.ValueMiB, f.Store)
 	if len(buf) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("%d bytes: %w", len(buf), ErrTooLong)
 	}
@@ -204,6 +206,9 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 	}
 	if len(r.Rest) > 0 { // release 85f0f7e ends here
 		f.ValueMiB = r.Byte()
+	}
+	if len(r.Rest) > 0 { // release 0.6.0 ends here
+		f.Store = r.Byte()
 	}
 	if r.Failed || weight < math.MinInt32 || weight > math.MaxInt32 || len(f.Cluster) > MaxCluster {
 		return NodeMeta{}, fmt.Errorf("%d bytes: %w", len(buf), errBadFacts)

@@ -20,7 +20,7 @@ func TestFactsRoundTrip(t *testing.T) {
 		{Boot: math.MaxUint64, Ring: math.MaxUint64, Weight: math.MaxInt32},
 		{Founding: true}, {Member: true}, {Leaving: true},
 		{Cluster: "c", HTTP: "h:1", Peer: "p:2", Zone: "zone é", Software: "v1", Weight: -1, Boot: 3, Ring: 4},
-		{Storage: math.MaxUint64}, {Eviction: 4}, {ValueMiB: 64}, {Levels: Levels{Supported: 3, Required: 2, Enabled: 1}},
+		{Storage: math.MaxUint64}, {Eviction: 4}, {ValueMiB: 64}, {Store: 3}, {Levels: Levels{Supported: 3, Required: 2, Enabled: 1}},
 	} {
 		buf, err := f.encode()
 		if err != nil {
@@ -31,9 +31,9 @@ func TestFactsRoundTrip(t *testing.T) {
 		if err != nil || got != f {
 			t.Errorf("decoded %+v, %v, want %+v", got, err, f)
 		}
-		levels := len(buf) - 5 // three levels, the eviction policy and the value limit
+		levels := len(buf) - 6 // three levels, the eviction policy, the value limit and the store
 		for n := range buf {
-			if n == levels-3-8 || n >= levels-3 && n <= levels || n == len(buf)-1 { // where older programs end
+			if n == levels-3-8 || n >= levels-3 && n <= levels || n >= len(buf)-2 { // where older programs end
 				continue
 			}
 			if _, err := decodeFacts(buf[:n]); !errors.Is(err, errBadFacts) {

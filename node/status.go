@@ -82,6 +82,8 @@ type MemberState struct {
 	Trouble                  string // why its store is unusable, or ""
 	Lacks                    string // why it is missing writes, or ""
 	Silent                   bool   // it did not answer, so its statistics are unknown
+	// Store is the kind of store, as in client.Member.
+	Store string
 	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
 	Eviction string
 	Evicted  int64
@@ -181,14 +183,14 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 		if !known {
 			seen = membership.Node{Name: m.Name, Status: membership.Down}
 		}
-		state := memberState(seen, held)
+		state := memberState(&v, seen)
 		state.Weight, state.Zone, state.Partitions = m.Weight, m.Zone, s.Ring.Owned(at)
 		state.Held = s.Ring.Held(at)
 		out.Members = append(out.Members, state)
 	}
 	for _, seen := range view.Nodes() {
 		if s.Ring.Index(seen.Name) < 0 && seen.Status != membership.Down {
-			out.Members = append(out.Members, memberState(seen, held))
+			out.Members = append(out.Members, memberState(&v, seen))
 		}
 	}
 	return out, nil
@@ -197,10 +199,11 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 // outside is Status for a node that has no ring.
 func (n *Node) outside(view *membership.View, held map[string]health.Stats) Status {
 	out := Status{State: health.Down, Foreign: view.Foreign()}
+	v := health.View{Self: n.cfg.Name, Pool: view, Stats: held, Now: time.Now()}
 	var silent []string
 	answered := false
 	for _, seen := range view.Nodes() {
-		m := memberState(seen, held)
+		m := memberState(&v, seen)
 		out.Members = append(out.Members, m)
 		switch {
 		case seen.Name == n.cfg.Name || seen.Status == membership.Down:
@@ -214,18 +217,17 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 		silent = nil
 	}
 	out.Problems = []health.Problem{health.Outside(n.cfg.Name, time.Since(n.self.Started), n.keeper.Unfounded(), silent)}
-	v := health.View{Self: n.cfg.Name, Pool: view, Stats: held, Now: time.Now()}
 	out.Problems = v.WithNetwork(out.Problems)
 	out.Problems = health.WithDataLoss(out.Problems, nil, view, held, n.recovery.FormerMembers())
 	out.Problems = append(out.Problems, v.Warnings()...)
 	return out
 }
 
-func memberState(seen membership.Node, held map[string]health.Stats) MemberState {
-	has, answered := held[seen.Name]
+func memberState(v *health.View, seen membership.Node) MemberState {
+	has, answered := v.Stats[seen.Name]
 	return MemberState{
 		Name: seen.Name, HTTP: seen.HTTP, Peer: seen.Peer, Gossip: seen.Gossip,
-		Status: string(seen.Status), Weight: max(1, seen.Weight), Zone: seen.Zone,
+		Status: string(seen.Status), Weight: max(1, seen.Weight), Zone: seen.Zone, Store: storeOf(v, seen.Name).String(),
 		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Software: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
 		Eviction: evict.Policy(seen.Eviction).String(), Evicted: has.Evicted,
 		Silent: !answered, Requests: has.Requests, RequestMicros: has.Micros, Repaired: has.Repaired,

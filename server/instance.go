@@ -148,7 +148,7 @@ func (i *instance) fixedGossipAddr() netip.AddrPort {
 // facts returns what this node says of itself by gossip.
 func (i *instance) facts() membership.NodeMeta {
 	return membership.NodeMeta{
-		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer,
+		Boot: i.boot, HTTP: i.announced.http, Peer: i.announced.peer, Store: uint8(i.Store.announcedKind()),
 		Lasts: i.Store.outlives(), Weight: i.Cluster.Weight, Zone: i.Cluster.Zone, Software: Version(), ValueMiB: uint8(i.ownValue() / mib),
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memcachekv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
@@ -41,6 +42,21 @@ func (s *Store) kind() string {
 		}
 	}
 	return ""
+}
+
+// announcedKind returns the kind of store as the other nodes learn it.
+func (s *Store) announcedKind() storekind.Kind {
+	switch s.kind() {
+	case storeMemory:
+		return storekind.Memory
+	case storeDisk:
+		return storekind.Disk
+	case storeRedis, storeRedisTLS:
+		return storekind.Redis
+	case storeMemcached:
+		return storekind.Memcached
+	}
+	return storekind.Unknown
 }
 
 // check checks what can be checked without opening anything.

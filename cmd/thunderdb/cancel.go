@@ -18,7 +18,8 @@ func newCancelCommand() *cobra.Command {
 or zones while its data is still being copied. No write is lost, and the partial copies are
 deleted. A node that was leaving remains a member, and nodes that were joining exit.
 
-The removal of a member that is down cannot be undone. If it lacks space, add a node.`,
+The removal of a member that is down cannot be undone. If it lacks space, add a node
+with the same kind of --store.`,
 		Example: "  thunderdb cancel",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

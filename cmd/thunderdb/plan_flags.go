@@ -58,7 +58,7 @@ func (f *changeFlags) review(cmd *cobra.Command, plan *client.Plan, change clien
 	case f.ignoreSpace || serverDecides:
 		return writeWarnings(cmd.ErrOrStderr(), doesNotFit+plan.Shortage)
 	}
-	return fmt.Errorf("%s%s\nNothing was changed. Add space or a node, or delete keys; to start anyway, pass --ignore-space", doesNotFit, plan.Shortage)
+	return fmt.Errorf("%s%s\nNothing was changed. Add space or a node with the same kind of --store, or delete keys; to start anyway, pass --ignore-space", doesNotFit, plan.Shortage)
 }
 
 // fetchPlan is [client.Client.Plan] with an explanation for older servers.

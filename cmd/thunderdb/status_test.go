@@ -21,22 +21,22 @@ func TestStatusInWords(t *testing.T) {
 	for want, state := range map[string]*client.Cluster{
 		`OK: all keys are available and fully replicated.
 
-NAME  STATUS  HTTP  PARTITIONS  KEYS   BYTES    WEIGHT  ZONE  VERSION
-n1    alive   h:1   9           1,234  1.5 KiB  1       z     6088f8d1234a+dirty
+NAME  STATUS  HTTP  PARTITIONS  KEYS   BYTES    WEIGHT  ZONE  VERSION             STORE
+n1    alive   h:1   9           1,234  1.5 KiB  1       z     6088f8d1234a+dirty  disk
 
 cluster c1, ring version 17, replicas last verified in sync 2 min ago
 `: {
 			State: "ok", Name: "c1", RingVersion: 17, Settled: true, LastRepair: &at,
-			Members: []client.Member{{Name: "n1", Status: "alive", HTTP: "h:1", Partitions: 9, Keys: 1234, Bytes: 1536, Weight: 1, Zone: "z", Version: "v0.1.1-0.20261221040857-6088f8d1234a+dirty"}},
+			Members: []client.Member{{Name: "n1", Status: "alive", HTTP: "h:1", Partitions: 9, Keys: 1234, Bytes: 1536, Weight: 1, Zone: "z", Store: "disk", Version: "v0.1.1-0.20261221040857-6088f8d1234a+dirty"}},
 		},
 		`DEGRADED: n2 is down.
 Start it.
 Also: n1 is missing some of its data: store full. Give it room.
 Also: n3 is joining and receiving data (50%).
 
-NAME  STATUS   HTTP  PARTITIONS  KEYS  BYTES  WEIGHT  ZONE  VERSION
-n1    leaving  h:1   0           0     0 B    1       -     -
-n2    down     h:2   0           -     -      1       -     -
+NAME  STATUS   HTTP  PARTITIONS  KEYS  BYTES  WEIGHT  ZONE  VERSION  STORE
+n1    leaving  h:1   0           0     0 B    1       -     -        memory
+n2    down     h:2   0           -     -      1       -     -        unknown
 
 cluster c1, ring version 17
 transaction executor: n2, which is down; another node takes over automatically
@@ -52,7 +52,7 @@ ignoring nodes of other clusters: c2
 			},
 			Change: &client.Change{To: 18, WaitingFor: []string{"n2", "n3"}, Reasons: map[string]string{"n3": "store full"}, BytesToMove: 2048, BytesMoved: 1024},
 			Members: []client.Member{
-				{Name: "n1", Status: "leaving", HTTP: "h:1", Weight: 1},
+				{Name: "n1", Status: "leaving", HTTP: "h:1", Weight: 1, Store: "memory"},
 				{Name: "n2", Status: "down", HTTP: "h:2", Weight: 1, Silent: true},
 			},
 		},

@@ -115,7 +115,7 @@ func adviceFor(p client.Fault) string {
 var untagged = regexp.MustCompile(`^v.*[-.][0-9]{14}-([0-9a-f]{12})`)
 
 func memberRows(members []client.Member, countsHidden bool) [][]string {
-	rows := [][]string{{"NAME", "STATUS", "HTTP", "PARTITIONS", "KEYS", "BYTES", "WEIGHT", "ZONE", "VERSION"}}
+	rows := [][]string{{"NAME", "STATUS", "HTTP", "PARTITIONS", "KEYS", "BYTES", "WEIGHT", "ZONE", "VERSION", "STORE"}}
 	for _, m := range members {
 		keys, bytes := humanize.Comma(m.Keys), bytesOf(m.Bytes)
 		if m.Silent || countsHidden {
@@ -124,7 +124,7 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 		held := cmp.Or(m.Held, m.Partitions) // Earlier releases report only the partitions that a member owns.
 		rows = append(rows, []string{
 			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(held), keys, bytes,
-			strconv.Itoa(m.Weight), dash(m.Zone), dash(untagged.ReplaceAllString(m.Version, "$1")),
+			strconv.Itoa(m.Weight), dash(m.Zone), dash(untagged.ReplaceAllString(m.Version, "$1")), cmp.Or(m.Store, "unknown"),
 		})
 	}
 	return rows

@@ -61,7 +61,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its store free and may be full within 12 hours."
-          description: Writes will fail with 507. Add disk space, memory or a node, or delete unneeded keys.
+          description: Writes will fail with 507. Add disk space, memory or a node with the same kind of --store, or delete unneeded keys.
 
       - alert: ThunderDBStoreNearlyFull
         expr: thunderdb_store_free_bytes / thunderdb_store_size_bytes < 0.15 >= 0.05
@@ -69,7 +69,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store of {{ $labels.instance }} has {{ $value | humanizePercentage }} free.
-          description: Add disk space, memory or a node, or delete unneeded keys.
+          description: Add disk space, memory or a node with the same kind of --store, or delete unneeded keys.
 
       - alert: ThunderDBCertificateExpiring
         expr: thunderdb_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400

@@ -241,7 +241,7 @@ func (v *View) revive(m *ring.Member) string {
 	}
 	a := v.Down[m.Storage]
 	if a.Forgotten.IsZero() || !v.removalFits(m) {
-		return fmt.Sprintf("%s. If it is permanently lost, start a replacement: `thunderdb serve --replace %s ...`", start, m.Name)
+		return fmt.Sprintf("%s. If it is permanently lost, start a replacement: %s", start, v.replaceCommand(m.Name))
 	}
 	return fmt.Sprintf("%s, or run %s. It will be removed automatically in %s.", start, forget, inWords(a.Forgotten.Sub(v.Now)))
 }

@@ -54,13 +54,13 @@ func (v *View) rejectedJoins() (out []Problem) {
 		case !slices.Contains(r.Shortage.Nodes, name):
 			advice += ", or delete unneeded keys"
 			if away := v.away(); len(away) > 0 && v.State.Ring.Index(name) < 0 { // Only the same name gets the same partitions.
-				advice += fmt.Sprintf(", or give the new node an empty store and the name, weight and zone of %s, "+
-					"so that the others receive nothing", away[0].Name)
+				advice += fmt.Sprintf(", or give the new node an empty store (%s) and the name, weight and zone of %s, "+
+					"so that the others receive nothing", v.storeFlag(), away[0].Name)
 			}
 		case r.Member.Weight > 1:
 			advice += fmt.Sprintf(", or restart %s with a lower --weight", name)
 		default:
-			advice += ", or add more nodes so that each holds less"
+			advice += fmt.Sprintf(", or add more nodes with %s so that each holds less", v.storeFlag())
 		}
 		if v.State.Ring.Index(name) < 0 {
 			advice += ", or stop " + name

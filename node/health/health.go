@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/wording"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -85,7 +86,7 @@ func (v *View) Problems() []Problem {
 	} {
 		out = append(out, find(v)...)
 	}
-	return slices.Concat(withAdvice(worstFirst(out)), v.superseded(), v.sharedContainers(), v.zoneWarnings(), v.Warnings())
+	return slices.Concat(withAdvice(worstFirst(out)), v.mixedStores(), v.superseded(), v.sharedContainers(), v.zoneWarnings(), v.Warnings())
 }
 
 func worstFirst(problems []Problem) []Problem {
@@ -110,7 +111,7 @@ func (v *View) overtaken() []Problem {
 		State: Down, Node: v.Self,
 		What: fmt.Sprintf("%s was force-removed from the cluster and has stopped serving", v.Self),
 		Do: "Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. " +
-			"To rejoin, restart this node with an empty store.",
+			fmt.Sprintf("To rejoin, restart this node with an empty store (%s).", v.storeFlag()),
 	}}
 }
 
@@ -127,7 +128,7 @@ func (v *View) tooFew() []Problem {
 			wanted)}}
 	}
 	self, _ := v.Pool.Find(v.Self)
-	more := fmt.Sprintf("%s with --join %s.", english.Plural(wanted-members, "more node", ""), self.Gossip)
+	more := fmt.Sprintf("%s with --join %s %s.", english.Plural(wanted-members, "more node", ""), self.Gossip, v.storeFlag())
 	if members > 1 || v.Expects || len(record.Removed) > 0 {
 		return []Problem{{
 			State: Degraded,
@@ -170,7 +171,7 @@ func (v *View) lacks() []Problem {
 		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
 	if len(out) == 1 && len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0 {
-		out[0].Do += fmt.Sprintf(" Or stop it and start a larger replacement: `thunderdb serve --replace %s ...`", out[0].Node)
+		out[0].Do += " Or stop it and start a larger replacement: " + v.replaceCommand(out[0].Node)
 	}
 	return out
 }
@@ -194,12 +195,7 @@ var magnitudes = []humanize.RelTimeMagnitude{
 }
 
 // list returns names in words: at most five of them.
-func list(names []string) string {
-	if len(names) > 5 {
-		names = append(slices.Clone(names[:4]), fmt.Sprintf("%d others", len(names)-4))
-	}
-	return english.WordSeries(names, "and")
-}
+func list(names []string) string { return wording.List(names) }
 
 // Settled reports whether every member holds all that it is a replica of, and nobody is
 // about to come or go.

@@ -76,7 +76,7 @@ func TestProblems(t *testing.T) {
 		"all is well": {members: 3, see: func(*View) {}, state: OK},
 		"one of three is down": {
 			members: 3, see: func(v *View) { v.kill(0, 3) }, state: Degraded,
-			want: []string{"s3 has been down for 4 minutes; its keys have 2 of 3 replicas and cannot tolerate another failure", "Start it. If it is permanently lost", "`thunderdb serve --replace s3 ...`"},
+			want: []string{"s3 has been down for 4 minutes; its keys have 2 of 3 replicas and cannot tolerate another failure", "Start it. If it is permanently lost", "`thunderdb serve --replace s3 --store memory ...`"},
 		},
 		"one of four is down": {
 			members: 4, see: func(v *View) { v.kill(56*time.Minute, 3) }, state: Degraded,
@@ -126,7 +126,7 @@ func TestProblems(t *testing.T) {
 		},
 		"a full store": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Lacks: "store full"} }, state: Degraded,
-			want: []string{"s2 is missing some of its data: store full", "more space", "`thunderdb serve --replace s2 ...`"},
+			want: []string{"s2 is missing some of its data: store full", "more space", "`thunderdb serve --replace s2 --store memory ...`"},
 		},
 		"full stores": {
 			members: 3, see: func(v *View) { v.Stats["s2"], v.Stats["s3"] = Stats{Lacks: "store full"}, Stats{Lacks: "store full"} },
@@ -154,11 +154,11 @@ func TestProblems(t *testing.T) {
 		},
 		"a single node": {
 			members: 1, see: func(*View) {}, state: OK,
-			want: []string{"s1 is a single node, with the only copy", "For 3 replicas, start 2 more nodes with --join s1:7946."},
+			want: []string{"s1 is a single node, with the only copy", "For 3 replicas, start 2 more nodes with --join s1:7946 --store memory."},
 		},
 		"a single node that was to have others": {
 			members: 1, see: func(v *View) { v.Expects = true }, state: Degraded,
-			want: []string{"only 1 member for a replication factor of 3", "Start 2 more nodes with --join s1:7946."},
+			want: []string{"only 1 member for a replication factor of 3", "Start 2 more nodes with --join s1:7946 --store memory."},
 		},
 		"a newcomer that the others cannot reach": {
 			members: 3, see: func(v *View) {

@@ -52,13 +52,13 @@ func (v *View) waysOut() string {
 		}
 		rebuilds = true
 		if v.State.Ring.Index(m.Name) < 0 {
-			return fmt.Sprintf(" Or add a node named %s, which then takes over all replicas of the removed member.", m.Name)
+			return fmt.Sprintf(" Or add a node named %s with %s, which then takes over all replicas of the removed member.", m.Name, v.storeFlag())
 		}
 	}
 	if rebuilds {
-		return " Or add a node."
+		return fmt.Sprintf(" Or add a node with %s.", v.storeFlag())
 	}
-	return " Or add a node, or undo the change with `thunderdb cancel`."
+	return fmt.Sprintf(" Or add a node with %s, or undo the change with `thunderdb cancel`.", v.storeFlag())
 }
 
 // superseded warns that a command was cancelled to let a node join.

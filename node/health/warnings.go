@@ -78,7 +78,7 @@ func (v *View) nearlyFull(nodes []string) []Problem {
 			State: OK, Warning: "store", Node: name,
 			What: fmt.Sprintf("the store of %s is nearly full: %s of %s free",
 				name, humanize.IBytes(uint64(st.StoreFree)), humanize.IBytes(uint64(st.StoreSize))),
-			Do: "Writes fail when it is full. " + st.spaceAdvice("Give it more disk space or memory, add a node, or delete unneeded keys."),
+			Do: "Writes fail when it is full. " + st.spaceAdvice("Give it more disk space or memory, add a node with "+v.storeFlag()+", or delete unneeded keys."),
 		})
 	}
 	return out

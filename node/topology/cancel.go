@@ -91,7 +91,7 @@ func (k *Keeper) withCancellation(ctx context.Context, s *State, version uint64)
 		return record, k.checkDismissal(ctx, undone.joins)
 	case rebuilds:
 		return ring.Record{}, fmt.Errorf("%w: it rebuilds the replicas of a removed member, which cannot return; "+
-			"if space is short, add a node", ErrNotCancellable)
+			"if space is short, add a node with the same kind of --store", ErrNotCancellable)
 	}
 	return ring.Record{}, fmt.Errorf("%w: it is already cancelled", ErrNotCancellable)
 }

@@ -117,7 +117,7 @@ func (d *driver) postpones(ctx context.Context, s *State, record *ring.Record) b
 	}
 	err := d.mayShrink(ctx)
 	if err != nil {
-		d.logger.Warn("a member is still down but is not removed; start it or a replacement", "reason", err)
+		d.logger.Warn("a member is still down but is not removed; start it or a replacement with the same kind of --store", "reason", err)
 		d.counted = time.Now()
 	}
 	return err != nil
@@ -164,7 +164,7 @@ func (d *driver) watchDown(s *State, v *survey) {
 		if spared := s.Ring.IndexOf(m.Storage) < 0 || v.up >= s.Ring.Copies(); d.cfg.ForgetAfter > 0 && spared && v.removable(m.Storage) {
 			a.Forgotten = latest(a.Since, d.counted).Add(d.cfg.ForgetAfter)
 		} else if d.cfg.ForgetAfter > 0 && !a.said && now.Sub(a.Since) >= d.cfg.ForgetAfter {
-			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement",
+			d.logger.Warn("a member is still down but is not removed, because too few nodes are up to take over its replicas; start it or a replacement with the same kind of --store",
 				"member", m.Name, "down_for", now.Sub(a.Since).Round(time.Second))
 			a.said = true
 		}

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/durability"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// storeOf returns a node's kind of store. If gossip leaves that open, the ring or the node's report may settle it.
+func storeOf(v *health.View, name string) storekind.Kind {
+	kind := durability.StoreOf(v.Pool, name)
+	if kind != storekind.Persistent && kind != storekind.Unknown {
+		return kind
+	}
+	if v.Stats[name].Damage != nil { // Only the disk store reports on its files.
+		return storekind.Disk
+	}
+	isMember := v.State != nil && v.State.Ring.Index(name) >= 0
+	if isMember && v.State.Ring.Record().Cache { // Such a ring admits no other store.
+		return storekind.Memcached
+	}
+	return kind
+}
+
+// logMixedStores logs the warning about members in memory, until ctx is cancelled.
+func (n *Node) logMixedStores(ctx context.Context) error {
+	newest := func() *ring.Ring { return cmp.Or(n.NextRing(), n.Ring()) }
+	durability.Log(ctx, newest, n.pool.View, n.logger)
+	return nil
+}

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/ring/ringtest"
+)
+
+func TestStatusNamesAStoreOnlyOnEvidence(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		meta   *membership.NodeMeta
+		damage *health.Damage
+		cache  bool
+		want   string
+	}{
+		"announced":                 {meta: &membership.NodeMeta{Lasts: true, Store: uint8(storekind.Redis)}, want: "redis"},
+		"never met":                 {want: ""},
+		"earlier release in memory": {meta: &membership.NodeMeta{}, want: "memory"},
+		"earlier release":           {meta: &membership.NodeMeta{Lasts: true}, want: "persistent"},
+		"earlier release on disk":   {meta: &membership.NodeMeta{Lasts: true}, damage: &health.Damage{}, want: "disk"},
+		"earlier release as cache":  {meta: &membership.NodeMeta{Lasts: true}, cache: true, want: "memcached"},
+		"kind of a later release":   {meta: &membership.NodeMeta{Lasts: true, Store: 200}, want: "persistent"},
+	} {
+		record := ringtest.New(t, 3, 1).Record()
+		record.Cache = test.cache
+		r, err := ring.New(record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var nodes []membership.Node
+		if test.meta != nil {
+			nodes = append(nodes, membership.Node{Name: "s1", NodeMeta: *test.meta})
+		}
+		v := health.View{State: &topology.State{Ring: r}, Pool: membership.NewView(nodes), Stats: map[string]health.Stats{"s1": {Damage: test.damage}}}
+		if got := storeOf(&v, "s1").String(); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
