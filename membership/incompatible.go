@@ -28,7 +28,7 @@ const firstReleaseGossip = 2
 func (i Incompatible) String() string {
 	version := "another version of ThunderDB"
 	if i.Protocol == firstReleaseGossip {
-		version = "ThunderDB 87364f8"
+		version = "ThunderDB 0.1.0"
 	}
 	return fmt.Sprintf("%s runs %s (gossip protocol %d), which cannot share a cluster with this version (protocol %d)",
 		i.Addr, version, i.Protocol, stampVersion)

@@ -1,6 +1,11 @@
 package server
 
-import "runtime/debug"
+import (
+	"cmp"
+	"runtime/debug"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/release"
+)
 
 // module is the path of this module.
 const module = "github.com/thunderdb/thunderdb"
@@ -8,19 +13,23 @@ const module = "github.com/thunderdb/thunderdb"
 // linkedVersion is set with the linker's -X flag by builds that have no git history, such as the image's.
 var linkedVersion string
 
-// Version returns the version that was set at link time, or else the ThunderDB module version from
-// the program's build information. It falls back to the commit hash, and then to "devel".
-func Version() string {
+// Version returns ThunderDB's version number. Between releases it is that of the next one, followed by the commit
+// if that is known, as in 0.7.0-dev+0123456789ab. A build of a tag returns the tag.
+func Version() string { return release.OfBuild(buildID()) }
+
+// buildID returns the version that was set at link time, or else the ThunderDB module version from
+// the program's build information. It falls back to the commit hash, and then to "".
+func buildID() string {
 	if linkedVersion != "" {
 		return linkedVersion
 	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return "devel"
+		return ""
 	}
 	for _, dep := range info.Deps {
 		if dep.Path == module { // another program has a node in it
-			return dep.Version
+			return cmp.Or(dep.Replace, dep).Version
 		}
 	}
 	if v := info.Main.Version; v != "" && v != "(devel)" {
@@ -31,5 +40,5 @@ func Version() string {
 			return s.Value[:min(len(s.Value), 12)]
 		}
 	}
-	return "devel"
+	return ""
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/fatih/color"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/release"
 )
 
 // writeStatus prints how a cluster is: what to do first, then who is in it, then what
@@ -111,9 +111,6 @@ func adviceFor(p client.Fault) string {
 	return "If this persists, check the logs of the nodes."
 }
 
-// untagged is the version of a program that was built between two releases. The commit is enough.
-var untagged = regexp.MustCompile(`^v.*[-.][0-9]{14}-([0-9a-f]{12})`)
-
 func memberRows(members []client.Member, countsHidden bool) [][]string {
 	rows := [][]string{{"NAME", "STATUS", "HTTP", "PARTITIONS", "KEYS", "BYTES", "WEIGHT", "ZONE", "VERSION", "STORE"}}
 	for _, m := range members {
@@ -124,7 +121,7 @@ func memberRows(members []client.Member, countsHidden bool) [][]string {
 		held := cmp.Or(m.Held, m.Partitions) // Earlier releases report only the partitions that a member owns.
 		rows = append(rows, []string{
 			m.Name, m.Status, dash(m.HTTP), strconv.Itoa(held), keys, bytes,
-			strconv.Itoa(m.Weight), dash(m.Zone), dash(untagged.ReplaceAllString(m.Version, "$1")), cmp.Or(m.Store, "unknown"),
+			strconv.Itoa(m.Weight), dash(m.Zone), dash(release.OfMember(m.Version)), cmp.Or(m.Store, "unknown"),
 		})
 	}
 	return rows

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/release"
 	"github.com/thunderdb/thunderdb/membership"
 )
 
@@ -27,7 +28,7 @@ func (v *View) versions() []Problem {
 			out = append(out, Problem{
 				State: Degraded, Node: node.Name, Do: "Upgrade it; see docs/upgrading.md.",
 				What: fmt.Sprintf("%s is refused: its version (%s) supports feature level %d, and the cluster requires %d",
-					node.Name, node.Software, node.Levels.Supported, self.Levels.Required),
+					node.Name, release.OfMember(node.Software), node.Levels.Supported, self.Levels.Required),
 			})
 		case node.Levels.Supported < self.Levels.Supported:
 			older = append(older, node.Name)

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	version "github.com/thunderdb/thunderdb/internal/vocab/release"
 )
 
 // Whoever gets a release gets a static program, and the names and licences of all that is in it.
@@ -61,8 +63,8 @@ func checkArchiveSource(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	// Go finds no version outside a clone.
-	if words := strings.Fields(string(out)); words[2] != "devel" && words[0] != words[2] {
+	// Go finds no commit outside a clone.
+	if words := strings.Fields(string(out)); words[2] != version.Current && version.OfBuild(words[0]) != words[2] {
 		t.Errorf("an image of the archive has version %s, and its program %s", words[0], words[2])
 	}
 }

@@ -168,8 +168,8 @@ func TestNeverBootstrapsBesideTheFirstRelease(t *testing.T) {
 		n.start()
 	}
 	for _, n := range nodes[:2] {
-		n.awaitLogged("runs ThunderDB 87364f8")
-		n.awaitStatusSays("DOWN", "runs ThunderDB 87364f8", "stop all nodes")
+		n.awaitLogged("runs ThunderDB 0.1.0")
+		n.awaitStatusSays("DOWN", "runs ThunderDB 0.1.0", "stop all nodes")
 		n.awaitLogged("will not bootstrap") // logged after the time that a bootstrap takes
 		expect(t, 503, http.MethodPut, n.key("k"), "v")
 	}
