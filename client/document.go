@@ -162,6 +162,9 @@ type Member struct {
 	// Store is memory, disk, redis or memcached. It is persistent if a member of an earlier release says only that
 	// it is not memory. It is "" if unknown, as for a member that has been down since the asked node started.
 	Store string `json:"store,omitempty"`
+	// Console is where browsers reach the member, as host:port or :port. It is "" if the member has no
+	// --console-advertise, or is Silent.
+	Console string `json:"console,omitempty"`
 	// Trouble is the reason the member cannot use its store, if any.
 	Trouble string `json:"trouble,omitempty"`
 	// Lacks is the reason the member is missing data, if any.

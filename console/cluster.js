@@ -1,6 +1,7 @@
 // The cluster, as the node that is asked sees it.
 
 import { ahead, ask, askJSON } from "./api.js";
+import { el } from "./dom.js";
 import { modelOf } from "./ring.js";
 
 // latest is what was seen last. ring is null while the node knows none.
@@ -25,3 +26,22 @@ export async function look() {
 
 // model returns the ring as it can be drawn, null where there is none.
 export const model = () => latest.ring && modelOf(latest.cluster, latest.ring);
+
+/**
+ * Returns the host and port of a member's console, or "" if the browser is not known to reach it.
+ * @param {{http: string, console?: string}} member
+ * @returns {string}
+ */
+export function consoleHost(member) {
+  if (member.console) return member.console.startsWith(":") ? location.hostname + member.console : member.console;
+  const addressesAreInternal = latest.cluster.members.some((other) => other.console);
+  return addressesAreInternal ? "" : member.http;
+}
+
+/**
+ * Returns a link to the console of a member that has a consoleHost.
+ * @param {{http: string, console?: string}} member
+ * @param {string} text
+ * @returns {HTMLElement}
+ */
+export const consoleLink = (member, text) => el("a", { href: `${location.protocol}//${consoleHost(member)}/` }, text);

@@ -85,6 +85,13 @@ async function start() {
   }
 }
 
+/** Scrolls to the keys, which a large cluster or a small screen puts below the first screen. */
+function goToKeys() {
+  byId("keys").scrollIntoView();
+  byId("keys").focus({ preventScroll: true });
+}
+
+byId("to-keys").addEventListener("click", goToKeys);
 beginSteady();
 beginCommands();
 beginTop();

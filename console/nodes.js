@@ -1,6 +1,6 @@
 // The nodes, each with what it holds and does, and the last two minutes of that.
 
-import { latest } from "./cluster.js";
+import { consoleHost, consoleLink, latest } from "./cluster.js";
 import { byId, bytes, count, duration, el, latency, put, rate, svg } from "./dom.js";
 import { history } from "./history.js";
 import { line } from "./line.js";
@@ -45,7 +45,7 @@ function showNode(member, asked) {
   const latencies = past.map((look) => look.latency);
   const { name, status, zone, http, trouble, lacks, silent } = member;
   node.parentNode.className = isUp(member) ? "" : "gone";
-  put(node, [name, status, zone, http, trouble, lacks, silent, isExecutor(name), damageOf(member)], () => nameOf(member, asked));
+  put(node, [name, status, zone, http, consoleHost(member), member.store, trouble, lacks, silent, isExecutor(name), damageOf(member)], () => nameOf(member, asked));
   const scrub = scrubOf(member);
   const shown = [
     [[member.keys, member.bytes, latest.cluster.counts_hidden], () => latest.cluster.counts_hidden ? "–" : [count(member.keys), el("small", {}, bytes(member.bytes))]],
@@ -87,12 +87,13 @@ function scrubOf({ scrubs, last_scrub: last }) {
 function nameOf(member, asked) {
   const { name, status, zone, http, trouble, lacks, silent } = member;
   const damage = damageOf(member);
+  const host = consoleHost(member);
   const state = silent && status !== "down" ? "is not responding" : status === "alive" ? "" : status;
   return [
     el("span", { class: "name" }, el("i", { class: `dot ${silent || trouble ? "down" : status}` }), name,
       state && el("em", {}, state), name === asked && el("em", { class: "here" }, "this page"),
       isExecutor(name) && el("em", { class: "here", title: "Runs the transactions, blocking commands and large collections of some keys" }, "executor")),
-    el("small", {}, http && el("a", { href: `${location.protocol}//${http}/` }, http), zone && ` · ${zone}`),
+    el("small", {}, host ? consoleLink(member, host) : http, http && " · ", `${member.store ?? "unknown"} store`, zone && ` · ${zone}`),
     (trouble || lacks) && el("small", { class: "wrong" }, trouble || lacks),
     damage && el("small", { class: "wrong damage" }, damage),
   ];

@@ -1,5 +1,6 @@
 // How the cluster is, in a word; why, and what to do.
 
+import { consoleHost, consoleLink } from "./cluster.js";
 import { byId, el, prose, put } from "./dom.js";
 
 const well = { what: "all keys are available and fully replicated" };
@@ -39,9 +40,9 @@ export function showSilence(problem, cluster, asked) {
   document.title = "No answer · ThunderDB";
   document.body.dataset.state = "silent";
   put(byId("word"), "NO ANSWER", () => "NO ANSWER");
-  const others = cluster?.members.filter((member) => member.name !== asked && member.http && member.status !== "down") ?? [];
-  put(byId("why"), [problem.message, others.map((member) => member.http)], () => el("div", { class: "first" },
+  const others = cluster?.members.filter((member) => member.name !== asked && consoleHost(member) && member.status !== "down") ?? [];
+  put(byId("why"), [problem.message, others.map(consoleHost)], () => el("div", { class: "first" },
     el("p", {}, problem.status ? problem.message : `${asked || "The node"} is not responding. The data below may be stale.`),
     el("p", { class: "todo" }, "Retrying. ", others.length > 0 && "Other nodes: ",
-      others.map(({ name, http }, i) => [i > 0 && ", ", el("a", { href: `${location.protocol}//${http}/` }, name)]))));
+      others.map((member, i) => [i > 0 && ", ", consoleLink(member, member.name)]))));
 }

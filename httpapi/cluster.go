@@ -222,7 +222,7 @@ func memberDocument(m *node.MemberState) client.Member {
 		Name: m.Name, HTTP: m.HTTP, Peer: m.Peer, Gossip: m.Gossip, Status: m.Status, Weight: m.Weight, Zone: m.Zone,
 		Partitions: m.Partitions, Held: m.Held, Keys: m.Keys, Bytes: m.Bytes, Version: m.Version,
 		Trouble: m.Trouble, Lacks: m.Lacks, Silent: m.Silent,
-		Store: m.Store, Eviction: m.Eviction, Evicted: m.Evicted,
+		Store: m.Store, Console: m.Console, Eviction: m.Eviction, Evicted: m.Evicted,
 		Requests: m.Requests, RequestMicros: m.RequestMicros, Repaired: m.Repaired,
 		StoreBytes: m.StoreBytes, StoreLimit: m.StoreLimit, Tombstones: m.Tombstones,
 		DamagedFile: m.DamagedFile, DamagedPartitions: m.DamagedPartitions, DamageFound: m.DamageFound,

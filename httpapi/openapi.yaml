@@ -1047,6 +1047,7 @@ components:
         bytes: {type: integer}
         version: {type: string, description: Software version}
         store: {type: string, description: "memory, disk, redis or memcached; persistent if an earlier release says only that it is not memory; absent if unknown"}
+        console: {type: string, description: "Its --console-advertise, as host:port or :port"}
         trouble: {type: string, description: Why it cannot use its store}
         lacks: {type: string, description: Why it is missing data}
         silent: {type: boolean, description: "It did not respond, so its statistics are unknown"}

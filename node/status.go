@@ -82,8 +82,8 @@ type MemberState struct {
 	Trouble                  string // why its store is unusable, or ""
 	Lacks                    string // why it is missing writes, or ""
 	Silent                   bool   // it did not answer, so its statistics are unknown
-	// Store is the kind of store, as in client.Member.
-	Store string
+	// Store and Console are as in client.Member.
+	Store, Console string
 	// Eviction is the eviction policy, and Evicted counts the keys evicted since the node started.
 	Eviction string
 	Evicted  int64
@@ -226,7 +226,7 @@ func (n *Node) outside(view *membership.View, held map[string]health.Stats) Stat
 func memberState(v *health.View, seen membership.Node) MemberState {
 	has, answered := v.Stats[seen.Name]
 	return MemberState{
-		Name: seen.Name, HTTP: seen.HTTP, Peer: seen.Peer, Gossip: seen.Gossip,
+		Name: seen.Name, HTTP: seen.HTTP, Peer: seen.Peer, Gossip: seen.Gossip, Console: has.Console,
 		Status: string(seen.Status), Weight: max(1, seen.Weight), Zone: seen.Zone, Store: storeOf(v, seen.Name).String(),
 		Keys: has.Keys, Bytes: has.Bytes, Version: seen.Software, Software: seen.Software, Trouble: has.Trouble, Lacks: has.Lacks,
 		Eviction: evict.Policy(seen.Eviction).String(), Evicted: has.Evicted,

@@ -103,6 +103,9 @@ type Listen struct {
 	// GossipAdvertise, PeerAdvertise and HTTPAdvertise say where others reach one listener, if that
 	// is not its port at Advertise, as behind NAT. Each is host:port, :port or a host.
 	GossipAdvertise, PeerAdvertise, HTTPAdvertise string
+	// ConsoleAdvertise is where the web consoles of all members link to for this node, if browsers cannot reach
+	// its advertised HTTP address. It is host:port, a host, or :port for the host in the browser's address bar.
+	ConsoleAdvertise string
 	// AllowHost lists additional names to accept in the Host header, such as a proxy's. To
 	// prevent DNS rebinding, a node without a Token accepts only these, Name, Advertise, the
 	// machine's host name, localhost and IP addresses.

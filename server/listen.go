@@ -67,6 +67,7 @@ func (l *Listen) advertised() []address {
 	return []address{
 		{"GossipAdvertise", l.GossipAdvertise}, {"PeerAdvertise", l.PeerAdvertise}, {"HTTPAdvertise", l.HTTPAdvertise},
 		{"RedisClusterAdvertise", l.RedisClusterAdvertise}, {"RedisStandbyAdvertise", l.RedisStandbyAdvertise},
+		{"ConsoleAdvertise", l.ConsoleAdvertise},
 	}
 }
 

@@ -37,6 +37,7 @@ var flagOf = map[string]string{
 	"Listen.GossipAdvertise":  "--gossip-advertise",
 	"Listen.PeerAdvertise":    "--peer-advertise",
 	"Listen.HTTPAdvertise":    "--http-advertise",
+	"Listen.ConsoleAdvertise": "--console-advertise",
 	"Listen.AllowHost":        "--allow-host",
 	"Cluster.Join":            "--join",
 	"Cluster.Bootstrap":       "--bootstrap",

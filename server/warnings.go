@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/thunderdb/thunderdb/internal/base/tlsconn"
@@ -10,6 +11,7 @@ import (
 // processHealth collects the input for the warnings in status that depend on the settings.
 func (i *instance) processHealth() health.Process {
 	p := health.Process{Deployment: health.Deployment(i.Deployment)}
+	p.Console = i.consoleAddr()
 	p.SharedRedisPort = i.sharesRedisPort()
 	p.CertExpiry, p.CAExpiry = i.tls.Expiry()
 	if i.BackupErr != nil {
@@ -18,6 +20,15 @@ func (i *instance) processHealth() health.Process {
 		}
 	}
 	return p
+}
+
+// consoleAddr returns Listen.ConsoleAdvertise with a port, or "" if it is not set.
+func (i *instance) consoleAddr() string {
+	if i.Listen.ConsoleAdvertise == "" {
+		return ""
+	}
+	host, port, _ := splitAdvertised(i.Listen.ConsoleAdvertise) // Listen.check has passed
+	return joinHostPort(host, cmp.Or(port, i.bound.http.Port()))
 }
 
 // certificateExpiry returns the expiry metrics, which are absent without TLS.

@@ -44,6 +44,7 @@ func (o *serveOptions) networkFlags(f *pflag.FlagSet) {
 	f.StringVar(&l.GossipAdvertise, "gossip-advertise", "", "`[HOST]:PORT` at which other nodes reach --gossip, behind NAT or a published container port")
 	f.StringVar(&l.PeerAdvertise, "peer-advertise", "", "`[HOST]:PORT` at which other nodes reach --peer, behind NAT or a published container port")
 	f.StringVar(&l.HTTPAdvertise, "http-advertise", "", "`[HOST]:PORT` at which clients reach --http, as status and the console show it")
+	f.StringVar(&l.ConsoleAdvertise, "console-advertise", "", "`[HOST]:PORT` at which browsers reach --http, for the console's links; without HOST, they keep the page's host (default: as --http-advertise)")
 }
 
 func (o *serveOptions) sentinelFlags(f *pflag.FlagSet) {

@@ -29,6 +29,8 @@ type Process struct {
 	Load *Load `json:"load,omitempty"`
 	// Deployment is how the node is run, or "" if that is unknown.
 	Deployment Deployment `json:"deployment,omitempty"`
+	// Console is the node's --console-advertise as host:port or :port, or "".
+	Console string `json:"console,omitempty"`
 	// SharedRedisPort means that the node has --redis-cluster without --redis-cluster-addr.
 	SharedRedisPort bool `json:"shared_redis_port,omitempty"`
 }
