@@ -2,6 +2,9 @@ module github.com/thunderdb/thunderdb
 
 go 1.26.0
 
+// Compose writes backups there, which only root can read.
+ignore ./backups
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/KimMachineGun/automemlimit v1.0.2

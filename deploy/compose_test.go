@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -11,6 +12,8 @@ import (
 )
 
 type composeService struct {
+	Extends                     struct{ File, Service string }
+	Build, Image                string
 	Ports, Environment, Volumes []string
 }
 
@@ -24,10 +27,38 @@ func (s composeService) getenv(name string) (value string) {
 	return value
 }
 
-// composeServices reads docker-compose.yml, and substitutes variables as docker-compose 1.29 does.
+// composeServices returns the services of docker-compose.yml, merged with those that they extend.
 func composeServices(t *testing.T, env map[string]string) map[string]composeService {
 	t.Helper()
-	text := os.Expand(readFile(t, "../docker-compose.yml"), func(reference string) string {
+	services := readServices(t, "docker-compose.yml", env)
+	for name, s := range services {
+		base, found := readServices(t, s.Extends.File, env)[s.Extends.Service]
+		if !found {
+			t.Fatalf("%s extends %v, which does not exist", name, s.Extends)
+		}
+		services[name] = composeService{
+			Build:       cmp.Or(s.Build, base.Build),
+			Image:       cmp.Or(s.Image, base.Image),
+			Ports:       slices.Concat(s.Ports, base.Ports),
+			Environment: slices.Concat(base.Environment, s.Environment),
+			Volumes:     slices.Concat(s.Volumes, base.Volumes),
+		}
+	}
+	return services
+}
+
+// composeNodes returns the services that run nodes.
+func composeNodes(t *testing.T, env map[string]string) map[string]composeService {
+	t.Helper()
+	services := composeServices(t, env)
+	delete(services, "cli")
+	return services
+}
+
+// readServices reads a Compose file, and substitutes variables as docker-compose 1.29 does.
+func readServices(t *testing.T, path string, env map[string]string) map[string]composeService {
+	t.Helper()
+	text := os.Expand(readFile(t, "../"+path), func(reference string) string {
 		name, fallback, _ := strings.Cut(reference, "-")
 		name, needsValue := strings.CutSuffix(name, ":")
 		value, set := env[name]
@@ -52,6 +83,9 @@ func TestComposeAdvertisesPublishedPorts(t *testing.T) {
 		if fmt.Sprint(s.Ports) != want {
 			t.Errorf("got the ports %s, want %s", s.Ports, want)
 		}
+		if got := s.getenv("THUNDERDB_CONSOLE_ADVERTISE"); got != fmt.Sprint(":", http) {
+			t.Errorf("the console links to %q, want port %d", got, http)
+		}
 		if got := s.getenv("THUNDERDB_SENTINEL"); got != fmt.Sprint("0.0.0.0:", sentinel) {
 			t.Errorf("Sentinel listens on %q, want port %d", got, sentinel)
 		}
@@ -59,7 +93,7 @@ func TestComposeAdvertisesPublishedPorts(t *testing.T) {
 			t.Errorf("Sentinel advertises %q, want port %d", got, redis)
 		}
 	}
-	defaults := composeServices(t, nil)
+	defaults := composeNodes(t, nil)
 	for i := range 6 {
 		name := fmt.Sprint("thunder", i+1)
 		check(defaults[name], 8080+i, 6379+i, 26379+i)
@@ -79,7 +113,7 @@ func TestComposePassesSettingsToEveryService(t *testing.T) {
 	t.Parallel()
 	for _, variable := range []string{"THUNDERDB_SENTINEL_ADVERTISE", "THUNDERDB_TOKEN"} {
 		for _, want := range []string{"", "proxy:6379"} {
-			for name, s := range composeServices(t, map[string]string{variable: want}) {
+			for name, s := range composeNodes(t, map[string]string{variable: want}) {
 				if got := s.getenv(variable); got != want {
 					t.Errorf("%s has %s=%q, want %q", name, variable, got, want)
 				}
@@ -90,7 +124,7 @@ func TestComposePassesSettingsToEveryService(t *testing.T) {
 
 func TestComposeHasOneZoneForEachVolume(t *testing.T) {
 	t.Parallel()
-	services := composeServices(t, nil)
+	services := composeNodes(t, nil)
 	for nameA, a := range services {
 		for nameB, b := range services {
 			sameZone := a.getenv("THUNDERDB_ZONE") == b.getenv("THUNDERDB_ZONE")
@@ -104,19 +138,14 @@ func TestComposeHasOneZoneForEachVolume(t *testing.T) {
 // Compose v2 builds services in parallel, and fails if two of them export the same tag.
 func TestComposeBuildsEachTagOnce(t *testing.T) {
 	t.Parallel()
-	var file struct {
-		Services map[string]struct{ Build, Image string }
-	}
-	if err := yaml.Unmarshal([]byte(readFile(t, "../docker-compose.yml")), &file); err != nil || len(file.Services) == 0 {
-		t.Fatalf("no services: %v", err)
-	}
+	services := composeServices(t, nil)
 	builds := map[string]int{}
-	for _, service := range file.Services {
+	for _, service := range services {
 		if service.Build != "" {
 			builds[service.Image]++
 		}
 	}
-	for name, service := range file.Services {
+	for name, service := range services {
 		if service.Image != "" && builds[service.Image] != 1 {
 			t.Errorf("image %s of %s is built %d times", service.Image, name, builds[service.Image])
 		}

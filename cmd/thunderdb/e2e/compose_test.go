@@ -28,6 +28,7 @@ func TestCompose(t *testing.T) {
 	c.checkMachines()
 	c.start()
 	c.awaitHealthy("thunder1", "thunder2", "thunder3")
+	c.checkConsoleLinks()
 
 	// All of it goes away but the volumes.
 	c.run("down")
@@ -57,6 +58,66 @@ func TestCompose(t *testing.T) {
 	c.checkAddedNodesReturn(fourth)
 	c.checkAddedCanFail()
 	c.checkPlainService()
+	c.checkBackupOutlivesVolumes()
+	c.checkApplicationContainer()
+}
+
+// checkConsoleLinks checks that the console gets each member's published port.
+func (c *compose) checkConsoleLinks() {
+	c.t.Helper()
+	await(c.t, time.Minute, func() error {
+		state, err := c.node(0).status()
+		if err != nil {
+			return err
+		}
+		for i, port := range c.ports[:3] {
+			if m := state.Member(c.node(i).name); m.Console != ":"+port {
+				return fmt.Errorf("the console of %s is at %q, want port %s", m.Name, m.Console, port)
+			}
+		}
+		return nil
+	})
+}
+
+// checkBackupOutlivesVolumes runs the commands of docs/compose.md, and leaves a new cluster of three.
+func (c *compose) checkBackupOutlivesVolumes() {
+	c.t.Helper()
+	dir := filepath.Join(c.t.TempDir(), "backups")
+	c.setenv("THUNDER_BACKUP_DIR", dir)
+	cli := []string{"run", "--rm", "cli"}
+	if os.Getuid() != 0 { // The test could not delete root's files.
+		c.output("mkdir", dir)
+		cli = []string{"run", "--rm", "--user", strconv.Itoa(os.Getuid()), "cli"}
+	}
+	c.run(append(cli, "backup", "/backups")...)
+
+	c.run("--profile", "six", "--profile", "more", "down", "-v", "--remove-orphans")
+	c.setenv("COMPOSE_PROFILES", "")
+	c.run("up", "-d")
+	c.run(append(cli, "status", "--wait", "--timeout=2m")...)
+	expect(c.t, http.StatusNotFound, http.MethodGet, c.url(0, "key-1"), "", c.header()...)
+	c.run(append(cli, "restore", "/backups", "--yes")...)
+	c.checkKeys()
+	c.run(append(cli, "backup", "/backups", "--whole")...)
+}
+
+// checkApplicationContainer reads a key from a service in an override file, as docs/compose.md shows.
+func (c *compose) checkApplicationContainer() {
+	c.t.Helper()
+	override := filepath.Join(c.t.TempDir(), "docker-compose.override.yml")
+	write(c.t, override, `services:
+  app:
+    image: thunderdb
+    dns: [127.0.0.1]
+    depends_on:
+      thunder1: {condition: service_healthy}
+    environment:
+      THUNDERDB_ADDR: http://thunder1:8080
+      THUNDERDB_TOKEN: ${THUNDERDB_TOKEN:-}
+`)
+	if got := c.run("-f", override, "run", "--rm", "-T", "app", "get", "key-1"); got != "value-1" {
+		c.t.Errorf("the application reads %q", got)
+	}
 }
 
 // checkAddedNodesReturn adds nodes until the first three are no majority, and removes all containers.

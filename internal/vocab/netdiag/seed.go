@@ -37,7 +37,7 @@ func (s Seed) Remedy() string {
 	case s.Outcome == Unresolved:
 		return "Correct the name in --join, or wait until DNS lists it."
 	case s.Outcome == Refused:
-		return "Start the seed node, with a --gossip address that this host can reach, or set --join to a member that is running."
+		return "Start the seed node, with a --gossip address that this host can reach, or set --join to a member that is running." + s.composeHint()
 	case s.Outcome == Silent:
 		return "Check that the seed node is not paused or overloaded, and that the network carries full-size packets (MTU)."
 	case s.Outcome == OtherKey:
