@@ -7,7 +7,7 @@ import { line } from "./line.js";
 import { isSetAside, isUp, order } from "./ring.js";
 import { updateUnprompted } from "./steady.js";
 
-const few = 6; // nodes, which have room for two lines each
+const few = 6; // nodes, which have room for their details
 
 const rows = new Map();
 const columns = ["Node", "Keys", "Store", "Requests", "Latency", "Repaired"];
@@ -93,7 +93,8 @@ function nameOf(member, asked) {
     el("span", { class: "name" }, el("i", { class: `dot ${silent || trouble ? "down" : status}` }), name,
       state && el("em", {}, state), name === asked && el("em", { class: "here" }, "this page"),
       isExecutor(name) && el("em", { class: "here", title: "Runs the transactions, blocking commands and large collections of some keys" }, "executor")),
-    el("small", {}, host ? consoleLink(member, host) : http, http && " · ", `${member.store ?? "unknown"} store`, zone && ` · ${zone}`),
+    el("small", {}, host ? consoleLink(member, host) : http, zone && ` · ${zone}`),
+    el("small", {}, `${member.store ?? "unknown"} store`),
     (trouble || lacks) && el("small", { class: "wrong" }, trouble || lacks),
     damage && el("small", { class: "wrong damage" }, damage),
   ];

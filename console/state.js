@@ -6,7 +6,7 @@ import { byId, el, prose, put } from "./dom.js";
 const well = { what: "all keys are available and fully replicated" };
 
 // sentence begins with a capital letter, but for the name of a node.
-const sentence = (text, names) => (names.includes(text.split(" ")[0]) ? text : text[0].toUpperCase() + text.slice(1)) + ".";
+const sentence = (text, names) => (names.includes(text.split(/[ ,]/)[0]) ? text : text[0].toUpperCase() + text.slice(1)) + ".";
 
 export function showState(cluster) {
   const word = cluster.state.toUpperCase();
@@ -31,7 +31,7 @@ function adviceFor({ state = "ok", do: todo = "", transient = false }) {
 function showProblem(problem, i, names) {
   const advice = adviceFor(problem);
   return el("div", { class: i ? "also" : "first" },
-    el("p", {}, prose(sentence(problem.what, names))),
+    el("p", {}, problem.warning && el("b", { class: "warning" }, "Warning: "), prose(sentence(problem.what, names))),
     advice && el("p", { class: "todo" }, prose(advice)));
 }
 

@@ -26,7 +26,7 @@ func storeOf(v *health.View, name string) storekind.Kind {
 	return kind
 }
 
-// logMixedStores logs the warning about members in memory, until ctx is cancelled.
+// logMixedStores logs the warnings about stores that do not go together, until ctx is cancelled.
 func (n *Node) logMixedStores(ctx context.Context) error {
 	newest := func() *ring.Ring { return cmp.Or(n.NextRing(), n.Ring()) }
 	durability.Log(ctx, newest, n.pool.View, n.logger)

@@ -7,13 +7,12 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/durability"
 )
 
-// mixedStores warns of members that use the memory store beside others with a persistent one.
-func (v *View) mixedStores() []Problem {
-	w, mixed := durability.Check(v.State.Ring, v.Pool)
-	if !mixed {
-		return nil
+// mixedStores warns of nodes whose stores do not go together, such as memory beside disk.
+func (v *View) mixedStores() (out []Problem) {
+	for _, w := range durability.Check(v.State.Ring, v.Pool) {
+		out = append(out, Problem{State: OK, Warning: "durability", Node: w.Node, What: w.What, Do: w.Do})
 	}
-	return []Problem{{State: OK, Warning: "durability", Node: w.Node, What: w.What, Do: w.Do}}
+	return out
 }
 
 // storeFlag returns the flag that all advice to start a new node must include, because the default store is memory.

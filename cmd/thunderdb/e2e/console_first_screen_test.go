@@ -23,7 +23,8 @@ func TestConsoleFirstScreenHasStoresLinksAndKeys(t *testing.T) {
 
 	s.do(chromedp.EmulateViewport(1280, 900), chromedp.Navigate(nodes[0].url("/")))
 	s.see("#why", "fully replicated")
-	s.see("#members", nodes[2].ip+":8080 · disk store")
+	s.see("#members", nodes[2].ip+":8080")
+	s.see("#members", "disk store")
 	s.count("#members a", 2)
 	s.count(`#members a[href="http://localhost:8080/"]`, 1)
 	s.count(`#members a[href="http://`+nodes[0].ip+`:18081/"]`, 1)

@@ -2,6 +2,7 @@ package durability
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -11,19 +12,21 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Log logs the warning of [Check] whenever the risk changes, until ctx is cancelled. newest returns nil while the
+// Log logs each warning of [Check] when it appears or changes, until ctx is cancelled. newest returns nil while the
 // node has no ring.
 func Log(ctx context.Context, newest func() *ring.Ring, view func() *membership.View, logger hclog.Logger) {
-	logged := ""
+	var logged []Warning
 	for range sleep.Ticks(ctx, time.Second) {
 		r := newest()
 		if r == nil {
 			continue
 		}
-		w, mixed := Check(r, view())
-		if mixed && w.What != logged {
-			logger.Warn("some members keep their replicas only in memory", "risk", w.What, "advice", w.Do)
+		warnings := Check(r, view())
+		for _, w := range warnings {
+			if !slices.Contains(logged, w) {
+				logger.Warn("the nodes use different kinds of store", "problem", w.What, "advice", w.Do)
+			}
 		}
-		logged = w.What
+		logged = warnings
 	}
 }

@@ -11,12 +11,24 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// Warning describes a ring that mixes the memory store with persistent ones. Its fields are as in health.Problem.
+// Warning describes nodes whose stores do not go together. Its fields are as in health.Problem.
 type Warning struct{ Node, What, Do string }
 
-// Check returns a warning if some members use the memory store and others a persistent one. A cluster that is
+// Check returns the warnings about the stores of a ring's members, and of the nodes that want to join it.
+func Check(r *ring.Ring, view *membership.View) []Warning {
+	warnings := refusedStores(r, view)
+	if r.Record().Cache { // It has no member in memory.
+		return warnings
+	}
+	if w, mixed := membersInMemory(r, view); mixed {
+		warnings = append(warnings, w)
+	}
+	return warnings
+}
+
+// membersInMemory returns a warning if some members use the memory store and others a persistent one. A cluster that is
 // entirely in memory gets none, because nobody expects it to survive a power cut.
-func Check(r *ring.Ring, view *membership.View) (w Warning, mixed bool) {
+func membersInMemory(r *ring.Ring, view *membership.View) (w Warning, mixed bool) {
 	var inMemory, persistent, unknown []string
 	for _, m := range r.Members() {
 		switch StoreOf(view, m.Name) {
@@ -36,10 +48,10 @@ func Check(r *ring.Ring, view *membership.View) (w Warning, mixed bool) {
 	if len(unknown) > 0 {
 		w.What += fmt.Sprintf("; the risk may be higher, because the store of %s is unknown", wording.List(unknown))
 	}
-	stop := "For one of them at a time: stop it"
+	stop := "While all members are up, take one at a time: stop it"
 	if len(inMemory) == 1 {
 		w.Node = inMemory[0]
-		stop = "Stop " + w.Node
+		stop = "While all members are up, stop " + w.Node
 	}
 	// A first node that has drained needs --join too.
 	w.Do = fmt.Sprintf("%s with Ctrl-C or SIGTERM, wait until it exits, start it with `%s --join %s`, and run `thunderdb status --wait` against it.",

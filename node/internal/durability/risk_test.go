@@ -23,6 +23,7 @@ func clusterOf(t *testing.T, replicas int, stores string) (*ring.Ring, *membersh
 		"memory":     {Store: uint8(storekind.Memory)},
 		"disk":       {Store: uint8(storekind.Disk), Lasts: true},
 		"redis":      {Store: uint8(storekind.Redis), Lasts: true},
+		"memcached":  {Store: uint8(storekind.Memcached), Lasts: true},
 		"old-memory": {},
 		"old-disk":   {Lasts: true},
 	}
@@ -36,6 +37,7 @@ func clusterOf(t *testing.T, replicas int, stores string) (*ring.Ring, *membersh
 		name := fmt.Sprint("s", i+1)
 		store, down := strings.CutSuffix(word, "-down")
 		n := membership.Node{Name: name, Gossip: name + ":7946", Status: membership.Alive, NodeMeta: announced[store]}
+		n.Storage = storages[i]
 		if down {
 			n.Status = membership.Down
 		}
@@ -51,16 +53,16 @@ func TestWarnsOfMixedStores(t *testing.T) {
 		"memory memory unknown": "",
 		"disk redis old-disk":   "",
 		"disk disk unknown":     "",
-		"disk disk memory":      "s3 uses the memory store, unlike s1 and s2: a power cut would leave 100% of the keys with fewer replicas. Stop s3",
+		"disk disk memory":      "s3 uses the memory store, unlike s1 and s2: a power cut would leave 100% of the keys with fewer replicas. While all members are up, stop s3",
 		"disk memory":           "with fewer replicas; the cluster would then need `thunderdb recover`",
 		"memory memory disk":    "s1 and s2 use the memory store, unlike s3: a power cut could lose recent writes to 100% of the keys;",
 		"old-disk old-memory":   "s2 uses the memory store",
 		"disk disk memory-down": "s3 uses the memory store",
 		"disk memory unknown":   "the store of s3 is unknown",
 		"memory disk-down disk": "`--store disk:DIR --join s3:7946`",
-		"redis old-disk memory": "`--store redis://HOST:PORT --join s1:7946`",
+		"redis redis memory":    "`--store redis://HOST:PORT --join s1:7946`",
 	} {
-		w, mixed := Check(clusterOf(t, 3, stores))
+		w, mixed := membersInMemory(clusterOf(t, 3, stores))
 		if mixed != (want != "") || !strings.Contains(w.What+". "+w.Do, want) {
 			t.Errorf("%s: got %+v, want %q", stores, w, want)
 		}
@@ -76,7 +78,7 @@ func TestKeysWithoutAPersistentReplicaCountAsLost(t *testing.T) {
 		if replicas == 3 { // With fewer, each write waits for all replicas.
 			want += fmt.Sprintf(", and could lose recent writes to another %d%%", 100*onDisk/r.Partitions())
 		}
-		if w, _ := Check(r, view); !strings.Contains(w.What, want+";") {
+		if w, _ := membersInMemory(r, view); !strings.Contains(w.What, want+";") {
 			t.Errorf("%d replicas: got %q, want %q", replicas, w.What, want)
 		}
 	}
@@ -92,6 +94,33 @@ func TestRecommendsMemoryOnlyIfAllMembersUseIt(t *testing.T) {
 	} {
 		if got := StoreForNewNodes(clusterOf(t, 3, stores)); got != want {
 			t.Errorf("%s: got %s, want %s", stores, got, want)
+		}
+	}
+}
+
+func TestExplainsAJoinThatWouldMixMemcached(t *testing.T) {
+	t.Parallel()
+	for stores, want := range map[string]string{
+		"memcached memory":      "Restart it with `--store memcached://HOST:PORT`.",
+		"disk memcached":        "Restart it with `--store disk:DIR`.",
+		"memcached memcached":   "",
+		"memcached old-disk":    "", // It may use Memcached too.
+		"memcached memory-down": "",
+		"disk redis":            "",
+	} {
+		_, view := clusterOf(t, 3, stores)
+		record := ringtest.New(t, 3, 1).Record()
+		record.Cache = strings.HasPrefix(stores, "memcached")
+		r, err := ring.New(record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, w := range Check(r, view) {
+			got += w.Do
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", stores, got, want)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func StoreForNewNodes(r *ring.Ring, view *membership.View) storekind.Kind {
 		return storekind.Memcached
 	case members[storekind.Memory] == len(r.Members()):
 		return storekind.Memory
-	case members[storekind.Redis] > members[storekind.Disk]:
+	case members[storekind.Redis] > members[storekind.Disk]+members[storekind.Persistent]:
 		return storekind.Redis
 	}
 	return storekind.Disk
