@@ -1,11 +1,12 @@
 // How the cluster is, in a word; why, and what to do.
 
+import { consoleHost, consoleLink } from "./cluster.js";
 import { byId, el, prose, put } from "./dom.js";
 
 const well = { what: "all keys are available and fully replicated" };
 
 // sentence begins with a capital letter, but for the name of a node.
-const sentence = (text, names) => (names.includes(text.split(" ")[0]) ? text : text[0].toUpperCase() + text.slice(1)) + ".";
+const sentence = (text, names) => (names.includes(text.split(/[ ,]/)[0]) ? text : text[0].toUpperCase() + text.slice(1)) + ".";
 
 export function showState(cluster) {
   const word = cluster.state.toUpperCase();
@@ -30,7 +31,7 @@ function adviceFor({ state = "ok", do: todo = "", transient = false }) {
 function showProblem(problem, i, names) {
   const advice = adviceFor(problem);
   return el("div", { class: i ? "also" : "first" },
-    el("p", {}, prose(sentence(problem.what, names))),
+    el("p", {}, problem.warning && el("b", { class: "warning" }, "Warning: "), prose(sentence(problem.what, names))),
     advice && el("p", { class: "todo" }, prose(advice)));
 }
 
@@ -39,9 +40,9 @@ export function showSilence(problem, cluster, asked) {
   document.title = "No answer · ThunderDB";
   document.body.dataset.state = "silent";
   put(byId("word"), "NO ANSWER", () => "NO ANSWER");
-  const others = cluster?.members.filter((member) => member.name !== asked && member.http && member.status !== "down") ?? [];
-  put(byId("why"), [problem.message, others.map((member) => member.http)], () => el("div", { class: "first" },
+  const others = cluster?.members.filter((member) => member.name !== asked && consoleHost(member) && member.status !== "down") ?? [];
+  put(byId("why"), [problem.message, others.map(consoleHost)], () => el("div", { class: "first" },
     el("p", {}, problem.status ? problem.message : `${asked || "The node"} is not responding. The data below may be stale.`),
     el("p", { class: "todo" }, "Retrying. ", others.length > 0 && "Other nodes: ",
-      others.map(({ name, http }, i) => [i > 0 && ", ", el("a", { href: `${location.protocol}//${http}/` }, name)]))));
+      others.map((member, i) => [i > 0 && ", ", consoleLink(member, member.name)]))));
 }

@@ -29,6 +29,8 @@ type Process struct {
 	Load *Load `json:"load,omitempty"`
 	// Deployment is how the node is run, or "" if that is unknown.
 	Deployment Deployment `json:"deployment,omitempty"`
+	// Console is the node's --console-advertise as host:port or :port, or "".
+	Console string `json:"console,omitempty"`
 	// SharedRedisPort means that the node has --redis-cluster without --redis-cluster-addr.
 	SharedRedisPort bool `json:"shared_redis_port,omitempty"`
 }
@@ -78,7 +80,7 @@ func (v *View) nearlyFull(nodes []string) []Problem {
 			State: OK, Warning: "store", Node: name,
 			What: fmt.Sprintf("the store of %s is nearly full: %s of %s free",
 				name, humanize.IBytes(uint64(st.StoreFree)), humanize.IBytes(uint64(st.StoreSize))),
-			Do: "Writes fail when it is full. " + st.spaceAdvice("Give it more disk space or memory, add a node, or delete unneeded keys."),
+			Do: "Writes fail when it is full. " + st.spaceAdvice("Give it more disk space or memory, add a node with "+v.storeFlag()+", or delete unneeded keys."),
 		})
 	}
 	return out
