@@ -210,7 +210,7 @@ paths:
       operationId: deleteKeys
       tags: [many keys]
       summary: Delete the keys of a prefix or range
-      description: Needs prefix, match, start or end, and the read and write permissions. Not atomic.
+      description: Needs prefix, match, start or end, and the read and write permissions without no-flush. An empty bound is no bound. Not atomic.
       parameters:
         - $ref: "#/components/parameters/w"
         - $ref: "#/components/parameters/consistency"
@@ -1015,7 +1015,7 @@ components:
       properties:
         state: {enum: [ok, degraded, down], description: The cluster state that this problem causes}
         node: {type: string}
-        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, deprecated, import, size, slow, topology, version, zone, executor or memory"}
+        warning: {type: string, description: "Set if action is needed although the state is ok: certificate, store, damage, clock, network, cluster, container, backup, deprecated, durability, import, size, slow, topology, version, zone, executor or memory"}
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}
@@ -1046,6 +1046,8 @@ components:
         keys: {type: integer, description: Live keys stored}
         bytes: {type: integer}
         version: {type: string, description: Software version}
+        store: {type: string, description: "memory, disk, redis or memcached; persistent if an earlier release says only that it is not memory; absent if unknown"}
+        console: {type: string, description: "Its --console-advertise, as host:port or :port"}
         trouble: {type: string, description: Why it cannot use its store}
         lacks: {type: string, description: Why it is missing data}
         silent: {type: boolean, description: "It did not respond, so its statistics are unknown"}
@@ -1268,6 +1270,7 @@ components:
       properties:
         client: {type: string}
         rights: {type: array, items: {enum: [read, write, admin, metrics]}}
+        no_flush: {type: boolean, description: The token may neither flush a database nor delete a range}
         prefix: {type: string, description: "Key prefix that the token is limited to, if any"}
         prefix_b64: {$ref: "#/components/schemas/Base64"}
 

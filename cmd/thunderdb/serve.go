@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -22,9 +22,19 @@ func newServeCommand() *cobra.Command {
 	cfg := &o.cfg
 	cmd := &cobra.Command{
 		Use:        "serve",
-		SuggestFor: []string{"start", "run", "server", "join"},
+		SuggestFor: []string{"start", "run", "server"},
 		Short:      "Start a node",
-		Long: `Start a node. Without --join, an empty node listens for two seconds: it rejoins a cluster
+		Long: `Start a node. Most nodes need only these flags:
+
+      --join HOST:PORT    join a cluster, through the gossip address of any member
+      --data-dir DIR      keep the data on disk; by default it is only in memory
+      --store URL         or choose any store: memory, disk:DIR, redis://... or memcached://...
+      --name NAME         name the node (default: the host name)
+      --http HOST:PORT    serve HTTP clients here (default: 127.0.0.1:8080)
+      --redis HOST:PORT   also serve Redis clients, as at 127.0.0.1:6379
+      --token @FILE       require this secret from clients and other nodes
+
+Without --join, an empty node listens for two seconds: it rejoins a cluster
 that expects its name at its address, and otherwise bootstraps a new one.
 
 With --join it joins the cluster of the seed nodes, and retries until one of them
@@ -38,30 +48,45 @@ and prints its URL. To create a cluster on several machines, give all nodes the 
 			if err := setSecrets(cmd, cfg); err != nil {
 				return err
 			}
-			cfg.Store.NoSync = !o.sync
-			useStandardPorts(cmd.Flags(), &cfg.Listen)
-			err := checkServe(cmd.Flags(), &cfg.Cluster)
-			var schedule *backup.Schedule
-			if err == nil {
-				schedule, err = o.backups.schedule()
+			if err := checkSeedsAreNotURLs(cmd.Context(), cfg.Cluster.Join); err != nil {
+				return usageError{err}
 			}
-			if err == nil {
-				err = cfg.Validate()
+			if err := o.complete(cmd.Flags()); err != nil {
+				return usageError{err}
 			}
-			if _, missing := os.Stat(o.data); o.data != "" && missing != nil && err == nil {
-				err = fmt.Errorf("--data: %w", missing)
-			}
+			schedule, err := o.backups.schedule()
 			if err != nil {
 				return usageError{err}
 			}
 			heaptune.Limit(server.HeapLimit())
 			keepPrivate()
-			cfg.Logger = o.log.logger(cmd.ErrOrStderr())
+			setLogging(cmd, cfg, o.log)
+			if originOf(cmd.Flag("addr")) == fromCommandLine {
+				cfg.Logger.Warn("serve ignores --addr; use --http for this node's address, or --join for that of a cluster")
+			}
 			return serve(cmd.Context(), *cfg, o.data, schedule, cmd.OutOrStdout())
 		},
 	}
 	o.addFlags(cmd)
 	return cmd
+}
+
+// complete derives the rest of the node's configuration from the flags, and validates it.
+func (o *serveOptions) complete(f *pflag.FlagSet) error {
+	store, err := chooseStore(f)
+	if err != nil {
+		return err
+	}
+	o.cfg.Store.URL = store
+	o.cfg.Store.NoSync = !o.sync
+	useStandardPorts(f, &o.cfg.Listen)
+	if err := checkServe(f, &o.cfg.Cluster); err != nil {
+		return err
+	}
+	if err := checkDataFile(f.Lookup("data")); err != nil {
+		return err
+	}
+	return o.cfg.Validate()
 }
 
 // useStandardPorts leaves the choice of the addresses that were not given to the server. A port that is
@@ -114,7 +139,13 @@ func orNever(flag string, after *time.Duration) error {
 // makes backups, where these are not "" and nil.
 func serve(ctx context.Context, cfg server.Config, data string, schedule *backup.Schedule, stdout io.Writer) error {
 	if schedule != nil {
-		cfg.Metrics, cfg.BackupErr = schedule.Metrics(), schedule.Err
+		metrics := prometheus.NewRegistry()
+		metrics.MustRegister(schedule.Metrics())
+		if cfg.Metrics != nil {
+			metrics.MustRegister(cfg.Metrics)
+		}
+		cfg.Metrics = metrics
+		cfg.BackupErr = schedule.Err
 	}
 	s, err := server.New(cfg)
 	if err != nil {
