@@ -26,8 +26,11 @@ func newStatusCommand() *cobra.Command {
 		Long: `Status shows the state of the cluster as one node sees it, the cause, and what to do:
 
   OK        all keys are available and fully replicated       exit code 0
-  DEGRADED  all keys are available, but replicas are missing  exit code 4
-  DOWN      some keys are unavailable                         exit code 5
+  DEGRADED  all keys are available, but something is wrong    exit code 4
+  DOWN      some keys cannot be read or written               exit code 5
+
+DEGRADED means, for example, that replicas are missing, a member is slow, or a change
+does not fit.
 
 The exit code is 6 if no node answers. With -o json, status prints the response of
 /v1/cluster.
