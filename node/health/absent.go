@@ -80,11 +80,10 @@ func (v *View) Coverage() Coverage {
 
 // coverage is Coverage without the replicas for which closed holds.
 func (v *View) coverage(closed func(m *ring.Member, partition int) bool) Coverage {
-	c := coverEach(v.State, func(m *ring.Member, p int) bool { return v.lapseOf(m) == present && !closed(m, p) })
+	holds := func(m *ring.Member) bool { return v.lapseOf(m) == present || v.waitsToExit(m) }
+	c := coverEach(v.State, func(m *ring.Member, p int) bool { return holds(m) && !closed(m, p) })
 	if c.Unserved > 0 {
-		serves := func(m *ring.Member, p int) bool {
-			return (v.lapseOf(m) == present || v.returned(m) || v.waitsToExit(m)) && !closed(m, p)
-		}
+		serves := func(m *ring.Member, p int) bool { return (holds(m) || v.returned(m)) && !closed(m, p) }
 		c.Unserved = coverEach(v.State, serves).Unserved
 	}
 	return c
@@ -117,12 +116,16 @@ func (v *View) absences() []Problem {
 	if !c.spare {
 		effect += " and cannot tolerate another failure"
 	}
-	var out []Problem
+	var out, exiting []Problem
 	for _, m := range away {
+		if v.waitsToExit(m) {
+			exiting = append(exiting, v.advise(Problem{State: Degraded, Node: m.Name, What: m.Name + " is shutting down"}, m))
+			continue
+		}
 		p := Problem{State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect)}
 		out = append(out, v.advise(p, m))
 	}
-	return out
+	return append(out, exiting...) // They may be waiting for the others.
 }
 
 // outage is that some partitions are not served.

@@ -69,8 +69,8 @@ func TestFullMemoryNodesRestartInTurn(t *testing.T) {
 			o.t.Fatalf("%q are waiting, want one or two nodes", waiting)
 		}
 		must(o.t, o.c.CheckSet())
-		if st := o.status("n1"); st.State != health.Degraded {
-			o.t.Errorf("all keys can be read, but the status is %s: %+v", st.State, st.Problems)
+		if st := o.status("n1"); st.State != health.Degraded || !o.stopped[st.Problems[0].Node] {
+			o.t.Errorf("the status is %s: %+v; want degraded, and first the node to start", st.State, st.Problems)
 		}
 		o.completeRestarts()
 		o.expectAllKeysOn(6)

@@ -116,7 +116,7 @@ func (e *exitVoter) withdraw(ctx context.Context) bool {
 // answerExchange fails once this node has withdrawn, because only a node that answers is admitted.
 func (e *exitVoter) answerExchange(ctx context.Context, in *Knowledge) (Knowledge, error) {
 	out, err := e.keeper.answerUnlessHeld(ctx, in)
-	if e.exiting.Load() && !e.isMember() {
+	if e.exiting.Load() && !e.keeper.hardState().wasMember() {
 		return Knowledge{}, errors.New("it is shutting down")
 	}
 	return out, err

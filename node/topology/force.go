@@ -34,7 +34,8 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 		return err
 	}
 	defer k.proposing.Release(1)
-	if _, there := find(k.State(), name); !there {
+	m, there := find(k.State(), name)
+	if !there || k.hasReturned(m) {
 		return nil // another call has come first, and who is left may not be met again yet
 	}
 	view, err := k.gatherKnowledge(ctx)

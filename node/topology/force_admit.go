@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
@@ -34,4 +35,21 @@ func (k *Keeper) forcedRecord(ctx context.Context, s *State, view *membership.Vi
 		}
 	}
 	return s.withRescuers(survivors, waiting), nil
+}
+
+// regroupTime is how long gossip may take to meet the members of a new generation again.
+const regroupTime = 30 * time.Second
+
+// isRegrouping reports whether gossip lacks a member only because a generation has just begun. A repeated command must
+// not take it for down: the other members are missing too, and would be removed with it.
+func (s *State) isRegrouping(view *membership.View, m ring.Member) bool {
+	_, known := view.Find(m.Name)
+	return !known && time.Since(s.forcedAt) < regroupTime
+}
+
+// hasReturned reports whether a member is up in a generation that has just begun.
+func (k *Keeper) hasReturned(m ring.Member) bool {
+	s := k.State()
+	view := k.pool.View()
+	return s.isRegrouping(view, m) || k.isUp(view, m) && time.Since(s.forcedAt) < regroupTime
 }

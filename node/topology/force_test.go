@@ -186,3 +186,31 @@ func TestForceReachesANewMember(t *testing.T) {
 		}
 	})
 }
+
+// A script may repeat the command, for a name that is a member again, before gossip has met the new generation.
+func TestRepeatedForceKeepsTheNodesThatHaveReturned(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.founded("n1", "n2", "n3", "n4", "n5")
+		for _, name := range []string{"n4", "n5"} {
+			w.kill(name)
+			w.start(name, false)
+		}
+		w.pass(5 * time.Second)
+		k := w.places["n1"].keeper
+		if err := w.places["n2"].keeper.Forget(w.t.Context(), "n4", true); err != nil {
+			t.Error(err)
+		}
+		w.mu.Lock()
+		w.gossip = func(p *place) *membership.View {
+			self, _ := p.instantView().Find(p.name)
+			return membership.NewView([]membership.Node{self})
+		}
+		w.mu.Unlock()
+		if err := k.Forget(w.t.Context(), "n5", true); !errors.Is(err, ErrMemberUp) {
+			t.Errorf("%v, want ErrMemberUp", err)
+		}
+		if s := k.State(); generationOf(s.Cluster()).number != 2 || len(s.Ring.Members()) != 5 {
+			t.Errorf("want five members in generation 2:%s", w.describe())
+		}
+	})
+}

@@ -66,7 +66,7 @@ func (k *Keeper) removal(s *State, name string, replaced, force bool) (change, e
 	switch {
 	case !ok:
 		return change{}, ErrNoMember
-	case k.isUp(view, m):
+	case k.isUp(view, m), s.isRegrouping(view, m):
 		return change{}, fmt.Errorf("run thunderdb leave on it, or stop it and wait a few seconds: %w", ErrMemberUp)
 	case replaced: // A replacement starts copying at once, even if it needs another member to finish.
 	case !k.newSurvey(s, view).removable(m.Storage):

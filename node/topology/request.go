@@ -50,9 +50,9 @@ func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) er
 	case "":
 		return fmt.Errorf("%w: no member is up", ErrTooFew)
 	}
-	_, was := find(k.State(), in.Forget)
+	target, was := find(k.State(), in.Forget)
 	err := k.askChange(ctx, name, in)
-	if _, is := find(k.State(), in.Forget); was && !is {
+	if was && !k.State().countsOn(target.Storage) {
 		return nil // who begins a new generation of the cluster for that may not answer any more
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -49,6 +50,7 @@ type State struct {
 	hardState *hardState
 	rings     []*ring.Ring // one for each of hardState.Records
 	reminder  reminder
+	forcedAt  time.Time            // when this process saw the generation begin, or zero
 	digest    string               // of the newest record
 	awaited   func() []ring.Member // hardState.awaited, computed once
 	gone      func(storage uint64) bool

@@ -174,6 +174,12 @@ func (k *Keeper) publish(h *hardState, rings []*ring.Ring) {
 		next.digest = digest(h.newest())
 		next.reminder = newReminder(h)
 	}
+	if old != nil {
+		next.forcedAt = old.forcedAt
+		if old.Cluster() != next.Cluster() {
+			next.forcedAt = time.Now()
+		}
+	}
 	if old != nil && old.Self >= 0 && next.isDismissed() {
 		k.leaving.Store(true) // The node exits, or it would join again at once.
 	}
