@@ -170,6 +170,6 @@ func OtherCluster(node string, seed Seed) (what, do string) {
 	what = fmt.Sprintf("the seed %s of %s belongs to another cluster, %s: the two clusters have separate keys and locks", seed, node, seed.Cluster)
 	do = fmt.Sprintf("If they are meant to be separate, remove that seed from --join and restart %s. "+
 		"Otherwise send all clients to one cluster, copy the keys that it lacks with `thunderdb export` and `thunderdb import`, "+
-		"and then restart the other cluster's nodes with empty stores and only --join.", node)
+		"and then restart the other cluster's nodes with empty stores of the same kind (--store), --join and no bootstrap flag.", node)
 	return what, do
 }

@@ -19,7 +19,7 @@ func (s Split) Describe() (what, do string) {
 	what = fmt.Sprintf("the cluster is split: %s restarted empty and did not rejoin, so %s (%s) belongs to another cluster, %s, with separate keys and locks",
 		s.FirstNode, s.Node, s.Addr, s.Cluster)
 	do = fmt.Sprintf("Send all clients to one cluster, and copy the keys that it lacks with `thunderdb export` and `thunderdb import`. "+
-		"Then restart the other cluster's nodes with empty stores and --join. "+
+		"Then restart the other cluster's nodes with empty stores of the same kind (--store) and --join. "+
 		"If the clusters are meant to be separate, give %s another --gossip address.", s.FirstNode)
 	return what, do
 }

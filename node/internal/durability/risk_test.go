@@ -43,7 +43,13 @@ func clusterOf(t *testing.T, replicas int, stores string) (*ring.Ring, *membersh
 		}
 		nodes = append(nodes, n)
 	}
-	return ringtest.New(t, replicas, storages...), membership.NewView(nodes)
+	record := ringtest.New(t, 1, storages...).Record()
+	record.Replicas = replicas
+	r, err := ring.New(record)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r, membership.NewView(nodes)
 }
 
 func TestWarnsOfMixedStores(t *testing.T) {
