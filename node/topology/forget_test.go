@@ -89,7 +89,7 @@ func TestKeptMemberIsLoggedOnce(t *testing.T) {
 		w.awaitThat("a change waits for n1", func() bool { return len(w.state("n3").Live) == 2 })
 		w.kill("n2")
 		w.pass(2 * time.Minute)
-		if said := logs.count("is not removed, because too few nodes are up to take over its replicas; start it or a replacement: member=n1"); said < 1 || said > 2 {
+		if said := logs.count("is not removed, because too few nodes are up to take over its replicas; start it or a replacement with the same kind of --store: member=n1"); said < 1 || said > 2 {
 			t.Errorf("the two nodes that are up have said %d times that n1 is not forgotten", said)
 		}
 	})
