@@ -188,7 +188,7 @@ cross: # the product and its tests compile for macOS and Windows
 apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
 	.ci/apidiff
 
-docs: # regenerates docs/configuration.md from the commands, and the figures of the README and the sizing guide from the benchmarks' tables
+docs: # regenerates docs/reference/configuration.md from the commands, and the figures of the README and the sizing guide from the benchmarks' tables
 	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference
 	$(GOTEST) ./internal/tool/doccheck -run 'TestReadmeHeadlines|TestSizingGuide' -update
 
@@ -214,11 +214,11 @@ bench-headlines: servers bench-build # all that the README and the sizing guide 
 	done; [ -z "$$failed" ] || { echo "to repeat the failed parts, run: make $@ PARTS='$${failed# }'"; exit 1; }
 	$(MAKE) docs
 
-bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcached and Olric, into docs/benchmarks.md: about 15 minutes, on Linux
+bench-peers: servers bench-build # the other tables beside Redis, etcd, Memcached and Olric, into docs/design/benchmarks.md: about 15 minutes, on Linux
 	@.ci/install unpack etcd:etcd-server
 	cd bench && $(GO) run . peers --tables commands,sustained,watch,memory,latency --docs ../docs
 
-bench-disk: bench-build # disk stores with more data than cache, into docs/benchmarks.md: about four minutes, on Linux
+bench-disk: bench-build # disk stores with more data than cache, into docs/design/benchmarks.md: about four minutes, on Linux
 	cd bench && $(GO) run . disk --beyond cache --docs ../docs
 
 RELEASE = cd2f5df3
@@ -231,13 +231,13 @@ bench-release: build # plain reads and writes beside those of RELEASE: about 20 
 bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux
 	cd bench && $(GO) run . cache $(ARGS)
 
-bench-keyspace: bench-build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/keyspace.md: about five minutes, on Linux
+bench-keyspace: bench-build # listing, DBSIZE and FLUSHALL at 1M and 10M keys, into docs/design/benchmarks.md: about five minutes, on Linux
 	cd bench && $(GO) run . keyspace --docs ../docs
 
 bench-share: $(if $(ARGS),build,bench-build) # the busiest node's share of the CPU on 3, 6 and 9 nodes, into docs/design/performance.md unless ARGS is set: about ten minutes, on Linux
 	cd bench && $(GO) run . share $(or $(ARGS),--docs ../docs)
 
-scale: # 5 to 100 nodes on this machine, into docs/scale.md: about five minutes, on Linux
+scale: # 5 to 100 nodes on this machine, into docs/design/scale.md: about five minutes, on Linux
 	cd bench && $(GO) run . scale --docs ../docs
 
 ringmodel: # the full model check of ring changes, promises and damaged replicas: about ten minutes

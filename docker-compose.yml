@@ -1,5 +1,5 @@
 # A three-node cluster on disk that tolerates one failure. HTTP is on localhost ports 8080-8082, the
-# Redis protocol on 6379-6381 and Sentinel on 26379-26381. The manual is docs/compose.md.
+# Redis protocol on 6379-6381 and Sentinel on 26379-26381. The manual is docs/start/compose.md.
 #
 #   docker compose up
 #   docker compose run --rm cli backup /backups    # into ./backups, which survives `down -v`

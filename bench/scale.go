@@ -15,7 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
-// docs/scale.md states these.
+// docs/design/scale.md states these.
 const (
 	// settleTime is how long work continues after a rebalance: gossip, deleting moved data, and repair.
 	settleTime = 5 * time.Second

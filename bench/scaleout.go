@@ -17,7 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
-// docs/scale.md states these.
+// docs/design/scale.md states these.
 const (
 	clientsPerNode = 64
 	keysPerNode    = 4000

@@ -312,7 +312,7 @@ async function conflict(key, request, done) {
   if (!theirs && erases) return leave("Another client already deleted this key.");
   const holds = ({ type, bytes, expires }) => // the clock offset, and so an expiry, is only known to a second
     bytes && theirs?.bytes && theirs.type === type && Math.abs(theirs.expires - expires) < 3000 && value.same(theirs.bytes, bytes);
-  if (entry.etag && holds(entry)) { // only the version is new: see If-Match in docs/api.md
+  if (entry.etag && holds(entry)) { // only the version is new: see If-Match in docs/use/http.md
     entry.etag = theirs.etag;
     return change(key, { ...request, headers: { ...request.headers, ...condition() } }, done);
   }

@@ -37,7 +37,7 @@ func TestMetricsExist(t *testing.T) {
 	for _, s := range series.FindAllStringSubmatch(text, -1) {
 		told[s[1]] += s[2]
 	}
-	for _, file := range []string{rules, dashboard, "../docs/monitoring.md"} {
+	for _, file := range []string{rules, dashboard, "../docs/operate/monitor.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -30,7 +30,7 @@ func TestUnit(t *testing.T) {
 
 func TestDocumentedBackupDirectoryIsWritable(t *testing.T) {
 	t.Parallel()
-	documented := regexp.MustCompile(`--backup (/\S+)`).FindStringSubmatch(readFile(t, "../docs/backup.md"))
+	documented := regexp.MustCompile(`--backup (/\S+)`).FindStringSubmatch(readFile(t, "../docs/operate/backup.md"))
 	if documented == nil || !strings.Contains(readFile(t, "systemd/thunderdb.service"), "\nReadWritePaths=-"+documented[1]+"\n") {
 		t.Errorf("the unit does not allow writes for %q", documented)
 	}

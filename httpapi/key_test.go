@@ -133,7 +133,7 @@ func TestKeyRequests(t *testing.T) {
 	}
 }
 
-// The headers of docs/api.md, the same whether they go the short way or net/http's.
+// The headers of docs/reference/http.md, the same whether they go the short way or net/http's.
 func TestKeyHeaders(t *testing.T) {
 	t.Parallel()
 	put := "PUT /v1/kv/k?ttl=60s HTTP/1.1\r\nHost: n\r\nContent-Type: text/x\r\nContent-Length: 1\r\n\r\nv"

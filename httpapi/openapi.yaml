@@ -1,4 +1,4 @@
-# The HTTP interface of a node, at GET /v1/openapi.yaml. docs/api.md says more of it. The tests of
+# The HTTP interface of a node, at GET /v1/openapi.yaml. docs/use/http.md says more of it. The tests of
 # this package check each request and answer against this file, and its schemas against package client.
 openapi: 3.1.0
 info:
@@ -792,7 +792,7 @@ components:
         A list or set is an array. A sorted set is an array of [member, score] pairs; infinite scores are "inf"
         and "-inf". A hash is an object, or an array of pairs if a field is not UTF-8 or its only field is b64 or error.
         In exports and writes, a third item in a hash's pair is the field's expiry time in Unix milliseconds.
-        A stream is an array of objects, whose other members depend on their kind; see docs/streams.md.
+        A stream is an array of objects, whose other members depend on their kind; see docs/reference/formats.md#streams.
       anyOf:
         - {type: object, additionalProperties: {$ref: "#/components/schemas/Scalar"}}
         - {type: array, items: {$ref: "#/components/schemas/Scalar"}}

@@ -7,7 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
 )
 
-// This file undoes what reverse proxies do to requests and responses. See docs/proxy.md.
+// This file undoes what reverse proxies do to requests and responses. See docs/reference/http.md#reverse-proxies.
 
 // viaProxy reports whether a request appears to come from a proxy. By default nginx adds no
 // header, but asks to close the connection.

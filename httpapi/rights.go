@@ -13,7 +13,7 @@ import (
 // token file. It is safe for concurrent use.
 type Clients auth.Clients
 
-// Set replaces all clients with those of a token file (see docs/security.md). If a line is invalid,
+// Set replaces all clients with those of a token file (see docs/operate/security.md). If a line is invalid,
 // nothing changes.
 func (c *Clients) Set(text []byte) error { return (*auth.Clients)(c).Set(text) }
 

@@ -37,7 +37,7 @@ func (i Incompatible) String() string {
 // Advice returns the safe upgrade procedure, as sentences without the final period.
 func (i Incompatible) Advice() string {
 	return "Do not upgrade node by node. Stop writes, run `thunderdb export` against the old nodes, stop all nodes, " +
-		"then start all on one version; with the memory store, import the export. See docs/upgrading.md"
+		"then start all on one version; with the memory store, import the export. See docs/reference/older-releases.md"
 }
 
 // protocolError is errBadStamp for a stamp of another gossip protocol.

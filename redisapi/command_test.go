@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// docs/redis.md names all commands that there are, and no others.
+// docs/reference/redis.md names all commands that there are, and no others.
 func TestDocumentedCommands(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/redis.md")
+	text, err := os.ReadFile("../docs/reference/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ type Config struct {
 	//
 	// "@FILE" names a file with one token per line, which is reloaded on change. The node accepts
 	// all of them and uses the first, so tokens can be rotated without downtime. The line "none"
-	// stands for no token. See docs/security.md.
+	// stands for no token. See docs/operate/security.md.
 	Token string
 	// Tokens is an optional file of scoped client tokens, as written by thunderdb token create.
 	// It is reloaded on change and requires Token.
@@ -150,7 +150,7 @@ type Cluster struct {
 	IgnoreSpace bool
 }
 
-// Store selects and configures the storage backend. See docs/stores.md.
+// Store selects and configures the storage backend. See docs/reference/stores.md.
 type Store struct {
 	// URL is memory, disk:DIR, redis://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...][/DB] or
 	// memcached://HOST:PORT[,HOST:PORT...]. The default is memory.
@@ -159,7 +159,7 @@ type Store struct {
 	// then loses the latest writes.
 	NoSync bool
 	// Salvage makes a node start in quarantine, instead of stopping, if its disk store may have lost writes and no
-	// other node has a replica. See docs/recovery.md.
+	// other node has a replica. See docs/operate/recover.md.
 	Salvage bool
 	// MaxMemory is the capacity of the memory store in bytes. When it is full, writes fail with
 	// client.ErrFull. The default is half of Limits.Memory.

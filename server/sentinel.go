@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
 )
 
-// Sentinel configures how a node answers Redis Sentinel clients. See docs/sentinel.md.
+// Sentinel configures how a node answers Redis Sentinel clients. See docs/reference/sentinel.md.
 type Sentinel struct {
 	// Advertise is the host:port at which clients reach Listen.Redis. The default is that listener's
 	// port at Listen.Advertise. With "none", clients are never sent to this node.

@@ -141,7 +141,7 @@ func (s *Server) AwaitReady(ctx context.Context) error {
 // gives up after 15 seconds, unless too few other nodes hold the data. Store.Discard skips this.
 //
 // If the node was removed from the cluster while it was down, or its store has lost data, it
-// tries to rejoin as a new member. See docs/recovery.md.
+// tries to rejoin as a new member. See docs/operate/recover.md.
 func (s *Server) Run(ctx context.Context) error {
 	defer close(s.ended)
 	i := s.first

@@ -11,7 +11,7 @@ import (
 // The configuration reference is generated from the real flags.
 func TestNamedFlagsExist(t *testing.T) {
 	t.Parallel()
-	reference, err := os.ReadFile("../docs/configuration.md")
+	reference, err := os.ReadFile("../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ const (
 	exitConditionFailed = 8 // of txn
 )
 
-// exitMeanings describes each exit code, for the help and docs/configuration.md.
+// exitMeanings describes each exit code, for the help and docs/reference/configuration.md.
 func exitMeanings() []string {
 	return []string{
 		exitDone:     "success",

@@ -14,7 +14,7 @@ import (
 
 // errServerTooOld is returned for a server that reports no cluster state.
 var errServerTooOld = errors.New("the server runs ThunderDB 0.1.0, which is too old for this command: " +
-	"use that version's thunderdb, or stop all nodes and upgrade them together (see docs/upgrading.md)")
+	"use that version's thunderdb, or stop all nodes and upgrade them together (see docs/reference/older-releases.md)")
 
 // blameOldServer adds errServerTooOld to a command's error if the server did not understand the
 // request and turns out to be of that version.

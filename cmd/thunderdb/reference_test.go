@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var updateReference = flag.Bool("update-reference", false, "rewrite docs/configuration.md")
+var updateReference = flag.Bool("update-reference", false, "rewrite docs/reference/configuration.md")
 
 func TestConfigurationReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
-	const path = "../../docs/configuration.md"
+	const path = "../../docs/reference/configuration.md"
 	want := []byte(reference(newRootCommand()))
 	if *updateReference {
 		if err := os.WriteFile(path, want, 0o644); err != nil {
@@ -30,7 +30,7 @@ func TestConfigurationReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if changes := diff.Diff(path, got, "generated", want); changes != nil {
-		t.Errorf("docs/configuration.md is stale; run make docs\n%s", changes)
+		t.Errorf("docs/reference/configuration.md is stale; run make docs\n%s", changes)
 	}
 }
 
@@ -53,7 +53,7 @@ var otherVariables = [][2]string{
 	{"NOTIFY_SOCKET", "set by systemd to receive readiness notifications"},
 }
 
-// reference renders docs/configuration.md.
+// reference renders docs/reference/configuration.md.
 func reference(root *cobra.Command) string {
 	var commands, flags strings.Builder
 	shared := sharedFlags(root)

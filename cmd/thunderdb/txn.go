@@ -18,7 +18,7 @@ func newTxnCommand() *cobra.Command {
 		Short:      "Run an atomic transaction and print its result as JSON",
 		Long: `Txn reads a transaction in JSON from FILE, or from standard input if FILE is - or missing.
 If all conditions in "if" hold, the operations in "then" run. Otherwise those in "else" run,
-and the exit code is 8. If an operation fails, nothing is changed. See docs/api.md.`,
+and the exit code is 8. If an operation fails, nothing is changed. See docs/use/http.md.`,
 		Example: `  thunderdb txn transfer.json
   echo '{"if":[{"key":"a","at_least":5}],"then":[{"op":"add","key":"a","by":-5}]}' | thunderdb txn`,
 		Args: cobra.MaximumNArgs(1),

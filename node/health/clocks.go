@@ -84,7 +84,7 @@ func (v *View) futureTimestamps(nodes []string) (out []Problem) {
 				State: OK, Warning: "clock", Node: name,
 				What: fmt.Sprintf("the timestamps of %s are %s its clock, which was set back", name, DescribeOffset(ahead)),
 				Do: fmt.Sprintf("Leave the clock correct: this ends in %s, and a restart does not shorten it. "+
-					"Until then, bulk loads and flushes can miss the keys that it writes. To end it sooner, replace the node (docs/operations.md).", inWords(ahead)),
+					"Until then, bulk loads and flushes can miss the keys that it writes. To end it sooner, replace the node (docs/operate/change-the-cluster.md).", inWords(ahead)),
 			})
 		}
 	}

@@ -91,7 +91,7 @@ func (v *View) sharedContainers() (out []Problem) {
 			out = append(out, Problem{
 				State: OK, Warning: "container",
 				What: list(names) + " share one container, so they fail together",
-				Do: "Add the services thunder4 to thunder6 instead (docs/compose.md). Then run " +
+				Do: "Add the services thunder4 to thunder6 instead (docs/start/compose.md). Then run " +
 					"`docker compose exec thunder1 /thunderdb leave --addr ADDRESS` with the HTTP address of each of these members.",
 			})
 		}

@@ -14,6 +14,6 @@ func (v *View) sharedRedisPorts(nodes []string) []Problem {
 	return []Problem{{
 		State: OK, Warning: "deprecated",
 		What: "with --redis-cluster on " + list(affected) + ", Redis clients can miss keys in listings and get events more than once",
-		Do:   "Give cluster clients their own port with --redis-cluster-addr (docs/redis-cluster.md).",
+		Do:   "Give cluster clients their own port with --redis-cluster-addr (docs/reference/redis-cluster.md).",
 	}}
 }

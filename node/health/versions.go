@@ -26,7 +26,7 @@ func (v *View) versions() []Problem {
 		case node.Status == membership.Down || node.Storage == 0: // it has not opened its store yet
 		case node.Levels.Supported < self.Levels.Required:
 			out = append(out, Problem{
-				State: Degraded, Node: node.Name, Do: "Upgrade it; see docs/upgrading.md.",
+				State: Degraded, Node: node.Name, Do: "Upgrade it; see docs/operate/upgrade.md.",
 				What: fmt.Sprintf("%s is refused: its version (%s) supports feature level %d, and the cluster requires %d",
 					node.Name, release.OfMember(node.Software), node.Levels.Supported, self.Levels.Required),
 			})

@@ -57,7 +57,7 @@ func (v *View) Warnings() []Problem {
 		v.damagedDisks(nodes),
 		v.nearlyFull(nodes),
 		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
-			"Rotate the CA (docs/security.md), or remove it from --tls-ca if it is no longer used."),
+			"Rotate the CA (docs/operate/security.md), or remove it from --tls-ca if it is no longer used."),
 		v.expiring(nodes, func(p Process) time.Time { return p.CertExpiry }, "the TLS certificate",
 			"Issue a new one with `thunderdb certs node` and replace the --tls-cert and --tls-key files; no restart is needed."),
 		v.futureTimestamps(nodes),

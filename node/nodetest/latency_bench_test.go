@@ -34,7 +34,7 @@ var latencyWorkloads = []struct {
 const latencyKeys = 1000
 
 // BenchmarkNetworkLatency measures Redis requests on three nodes with a delay between them, in real time.
-// Clients have no delay, and take turns at the nodes. docs/scale.md has the results.
+// Clients have no delay, and take turns at the nodes. docs/design/scale.md has the results.
 func BenchmarkNetworkLatency(b *testing.B) {
 	c := newTxnCluster(b, Options{Partitions: 256, Timeout: skew.Timeout, Transit: &Transit{}})
 	for _, name := range three {

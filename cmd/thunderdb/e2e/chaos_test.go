@@ -191,7 +191,7 @@ func TestDemoChaosDetectsAWrongTotal(t *testing.T) {
 	d.quit(7, "Bank: total 1,005 of 1,000")
 }
 
-// The cluster of docs/chaos.md starts, is hurt, and loses nothing, by the commands that stand there.
+// The cluster of docs/reference/chaos.md starts, is hurt, and loses nothing, by the commands that stand there.
 func TestTheChaosPage(t *testing.T) {
 	t.Parallel()
 	need(t, "bash")

@@ -102,7 +102,7 @@ func (c *compose) setenv(name, value string) {
 	write(c.t, c.envFile, read(c.t, c.envFile)+name+"="+value+"\n")
 }
 
-// setToken gives the cluster a new token, as docs/compose.md says.
+// setToken gives the cluster a new token, as docs/start/compose.md says.
 func (c *compose) setToken() {
 	c.t.Helper()
 	c.token = rand.Text() + rand.Text()
@@ -117,7 +117,7 @@ func (c *compose) header() []string {
 	return []string{"Authorization", "Bearer " + c.token}
 }
 
-// remove decommissions a service, as docs/compose.md says.
+// remove decommissions a service, as docs/start/compose.md says.
 func (c *compose) remove(service string) {
 	c.t.Helper()
 	c.docker("update", "--restart=no", c.run("ps", "-q", service))

@@ -79,7 +79,7 @@ func (c *compose) checkConsoleLinks() {
 	})
 }
 
-// checkBackupOutlivesVolumes runs the commands of docs/compose.md, and leaves a new cluster of three.
+// checkBackupOutlivesVolumes runs the commands of docs/start/compose.md, and leaves a new cluster of three.
 func (c *compose) checkBackupOutlivesVolumes() {
 	c.t.Helper()
 	dir := filepath.Join(c.t.TempDir(), "backups")
@@ -101,7 +101,7 @@ func (c *compose) checkBackupOutlivesVolumes() {
 	c.run(append(cli, "backup", "/backups", "--whole")...)
 }
 
-// checkApplicationContainer reads a key from a service in an override file, as docs/compose.md shows.
+// checkApplicationContainer reads a key from a service in an override file, as docs/start/compose.md shows.
 func (c *compose) checkApplicationContainer() {
 	c.t.Helper()
 	override := filepath.Join(c.t.TempDir(), "docker-compose.override.yml")

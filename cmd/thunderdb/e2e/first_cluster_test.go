@@ -95,7 +95,7 @@ func (c *firstCluster) startByBootstrapExpect() {
 }
 
 func (c *firstCluster) startByTutorial() {
-	page := strings.ReplaceAll(read(c.t, "../../../docs/tutorial.md"), "\\\n", "")
+	page := strings.ReplaceAll(read(c.t, "../../../docs/start/tutorial.md"), "\\\n", "")
 	script := c.find(page, `thunderdb (serve .*)"\$@"`, 1)[0]
 	for i, call := range c.find(page, `\$ sh node.sh (.*)`, 3)[:3] {
 		number, flags, _ := strings.Cut(call, " ")

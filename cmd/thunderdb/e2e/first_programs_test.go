@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The cluster starts as docs/production.md says. The programs of docs/clients.md work on it, also
+// The cluster starts as docs/operate/deploy.md says. The programs of docs/use/connect.md work on it, also
 // when the first node in their lists is dead.
 func TestFirstPrograms(t *testing.T) {
 	t.Parallel()
@@ -23,7 +23,7 @@ func TestFirstPrograms(t *testing.T) {
 	nodes, dir := newNodes(t, 3), t.TempDir()
 	token := deployAsDocumented(t, nodes, dir)
 
-	page := readForNodes(t, "../../../docs/clients.md", nodes)
+	page := readForNodes(t, "../../../docs/use/connect.md", nodes)
 	for language, file := range map[string]string{"go": "hello.go", "python": "hello.py", "js": "hello.js"} {
 		_, code, _ := strings.Cut(page, "```"+language+"\n")
 		code, _, _ = strings.Cut(code, "```")
@@ -48,11 +48,11 @@ func TestFirstPrograms(t *testing.T) {
 	runAll()
 }
 
-// deployAsDocumented starts three nodes by the commands of docs/production.md, and returns the
+// deployAsDocumented starts three nodes by the commands of docs/operate/deploy.md, and returns the
 // application's token.
 func deployAsDocumented(t *testing.T, nodes []*node, dir string) string {
 	t.Helper()
-	blocks := shellBlocks(readForNodes(t, "../../../docs/production.md", nodes))
+	blocks := shellBlocks(readForNodes(t, "../../../docs/operate/deploy.md", nodes))
 	if len(blocks) != 4 {
 		t.Fatalf("the page has %d shell blocks, want 4", len(blocks))
 	}

@@ -339,7 +339,7 @@ func TestImportReadsEveryMasterOfARedisCluster(t *testing.T) {
 
 // migrationSteps returns the guide's commands outside and inside its section on live migration.
 func migrationSteps(t *testing.T, source *realRedis, n *node) (offline, live []step) {
-	guide := strings.NewReplacer("old:6379", source.addr, "node1", n.ip).Replace(read(t, "../../../docs/migrating.md"))
+	guide := strings.NewReplacer("old:6379", source.addr, "node1", n.ip).Replace(read(t, "../../../docs/operate/migrate.md"))
 	before, rest, _ := strings.Cut(guide, "\n## Live migration")
 	section, after, _ := strings.Cut(rest, "\n## ")
 	return tour(before + after), tour(section)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// machine is one of those that docs/operations.md is about, with the settings of deploy/systemd.
+// machine is one of those that docs/operate/change-the-cluster.md is about, with the settings of deploy/systemd.
 type machine struct {
 	*node
 	settings string // the file

@@ -137,16 +137,16 @@ func byRedigo(t *testing.T, one, two string) {
 	}
 }
 
-// keepSessions has PHP count in a session, by what docs/redis.md says for it, while a node is killed.
+// keepSessions has PHP count in a session, by what docs/use/connect.md says for it, while a node is killed.
 func keepSessions(t *testing.T, nodes []*node) {
 	t.Helper()
-	_, code, _ := strings.Cut(read(t, "../../../docs/redis.md"), "```php\n")
+	_, code, _ := strings.Cut(read(t, "../../../docs/use/connect.md"), "```php\n")
 	code, _, found := strings.Cut(code, "```")
 	for i, n := range nodes {
 		code = strings.ReplaceAll(code, fmt.Sprintf("10.0.0.%d", i+1), n.ip)
 	}
 	if !found || !strings.Contains(code, nodes[2].ip) {
-		t.Fatalf("docs/redis.md has no code for three nodes, but %q", code)
+		t.Fatalf("docs/use/connect.md has no code for three nodes, but %q", code)
 	}
 	page := filepath.Join(t.TempDir(), "page.php")
 	write(t, page, "<?php\n"+code+`

@@ -39,7 +39,7 @@ func replaceTokens(t *testing.T, nodes []*node, tokens ...string) {
 }
 
 // A cluster without a token gets one by a restart of each node and two changes of a file, as
-// docs/security.md says. No request fails of clients that try another node while one restarts, and
+// docs/operate/security.md says. No request fails of clients that try another node while one restarts, and
 // then who has no token is served nothing.
 func TestOpenClusterGetsAToken(t *testing.T) {
 	t.Parallel()

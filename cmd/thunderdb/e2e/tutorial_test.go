@@ -14,7 +14,7 @@ import (
 func TestTutorialRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "curl")
-	page := strings.ReplaceAll(read(t, "../../../docs/tutorial.md"), "127.0.0.1", newNodes(t, 1)[0].ip)
+	page := strings.ReplaceAll(read(t, "../../../docs/start/tutorial.md"), "127.0.0.1", newNodes(t, 1)[0].ip)
 	scripts, steps := shellBlocks(page), tour(page)
 	if len(scripts) != 1 || len(steps) < 21 {
 		t.Fatalf("the tutorial has %d scripts and %d commands", len(scripts), len(steps))

@@ -10,7 +10,7 @@ func TestDocumentedTransfer(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "curl")
 	n := startCluster(t, 1)[0]
-	_, section, _ := strings.Cut(read(t, "../../../docs/api.md"), "\n## Transactions\n")
+	_, section, _ := strings.Cut(read(t, "../../../docs/use/http.md"), "\n## Transactions\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	steps := tour(strings.ReplaceAll(section, "\n    ", " ")) // joins the lines of a command
 	if len(steps) != 2 {

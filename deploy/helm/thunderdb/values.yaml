@@ -9,7 +9,7 @@ imagePullSecrets: []
 
 # An existing Secret whose `token` key holds the cluster token; see README.md.
 secret: thunderdb
-# Load scoped client tokens from that Secret's `clients` key; see docs/security.md.
+# Load scoped client tokens from that Secret's `clients` key; see docs/operate/security.md.
 clients: false
 
 tls:

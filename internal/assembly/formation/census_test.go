@@ -12,12 +12,12 @@ import (
 // The census watches which clusters exist, and applies these rules from the documentation:
 //
 //  1. A cluster has an outage if a ring of it has lost two stores, or all that a majority needs. It may then lose
-//     writes and need `thunderdb recover` (docs/design.md, docs/recovery.md).
+//     writes and need `thunderdb recover` (docs/use/guarantees.md, docs/operate/recover.md).
 //  2. A node may create a cluster if every earlier one has lost the stores of all its members.
-//  3. A node without seeds may also create one if no member could reach it while it listened (docs/networks.md).
+//  3. A node without seeds may also create one if no member could reach it while it listened (docs/reference/networks.md).
 //  4. A node with seeds may also create one during an outage, because it cannot tell the empty nodes from new ones.
 //  5. It may also create one if the earlier cluster still consists of its creator, and another node has restarted
-//     since, and so forgotten to wait for that (docs/networks.md).
+//     since, and so forgotten to wait for that (docs/reference/networks.md).
 //
 // A run ends early after a split by rules 3 to 5, because only an operator can repair that.
 

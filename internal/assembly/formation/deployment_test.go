@@ -15,11 +15,11 @@ const (
 	firstNode deployment = "first node"
 	// firstNodeChain is like firstNode, but each node joins the one before it, by its DNS name.
 	firstNodeChain deployment = "first node, chain"
-	// expectByName is as in docs/networks.md: --bootstrap-expect counts all nodes, and one DNS name lists them.
+	// expectByName is as in docs/reference/networks.md: --bootstrap-expect counts all nodes, and one DNS name lists them.
 	expectByName deployment = "expect, by name"
 	// expectMajority is like expectByName, but --bootstrap-expect counts only a majority of the nodes.
 	expectMajority deployment = "expect a majority"
-	// expectByAddress is as in docs/production.md: the first three nodes are the seeds, and have --bootstrap-expect.
+	// expectByAddress is as in docs/operate/deploy.md: the first three nodes are the seeds, and have --bootstrap-expect.
 	expectByAddress deployment = "expect, by address"
 	// helmChart has the names of the first three pods as seeds, and --bootstrap-expect 2. A pod that restarts
 	// gets a new address.

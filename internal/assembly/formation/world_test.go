@@ -207,7 +207,7 @@ func (w *world) checkReady() error {
 	return nil
 }
 
-// recoverIfNeeded follows docs/recovery.md for a cluster whose nodes have come back with empty stores.
+// recoverIfNeeded follows docs/operate/recover.md for a cluster whose nodes have come back with empty stores.
 func (w *world) recoverIfNeeded() {
 	m := w.census.survivorOfOutage()
 	if m == nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // A stream is an array with one object per stored element. Each has a "kind", and converts without
-// the others. docs/streams.md lists the kinds.
+// the others. docs/reference/formats.md#streams lists the kinds.
 
 // itemWriter appends the members of a stream's item.
 type itemWriter []byte

@@ -217,7 +217,7 @@ func (w *writer) persist(ctx context.Context, send func(context.Context, *node) 
 		err := send(context.WithoutCancel(ctx), n)
 		n.note(err, time.Now())
 		if errors.Is(err, client.ErrUnclear) {
-			lingers = sent.Add(tryFor + clocks) // docs/api.md, Errors
+			lingers = sent.Add(tryFor + clocks) // docs/reference/errors.md, Errors
 		}
 		switch {
 		case err == nil:

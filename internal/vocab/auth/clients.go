@@ -44,7 +44,7 @@ func (c *Clients) find(token string) *Grant {
 	return (*all)[sha256.Sum256(append(space[:0], token...))]
 }
 
-// Set replaces all clients with those of a token file (see docs/security.md). If a line is invalid,
+// Set replaces all clients with those of a token file (see docs/operate/security.md). If a line is invalid,
 // nothing changes. The error quotes nothing, because a misplaced field may be a token.
 func (c *Clients) Set(text []byte) error {
 	all, names := grants{}, map[string]bool{}

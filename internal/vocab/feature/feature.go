@@ -101,7 +101,7 @@ var (
 // reads. Records without a format field have format 0.
 func CheckFormat(format, newest int) error {
 	if format > newest {
-		return fmt.Errorf("%w: the record has format %d, and this build reads up to %d (see docs/upgrading.md)", ErrTooNew, format, newest)
+		return fmt.Errorf("%w: the record has format %d, and this build reads up to %d (see docs/operate/upgrade.md)", ErrTooNew, format, newest)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func load(ctx context.Context, meta kv.Metadata) (id Identity, found bool, err e
 	found, err = kv.LoadJSON(ctx, meta, identityName, "the storage identity", &id)
 	id.Node = strings.TrimSuffix(id.Node, downgradeGuard)
 	if id.Required > feature.Supported {
-		err = fmt.Errorf("%w: the store is at feature level %d, and this build supports %d (see docs/upgrading.md)",
+		err = fmt.Errorf("%w: the store is at feature level %d, and this build supports %d (see docs/operate/upgrade.md)",
 			feature.ErrTooNew, id.Required, feature.Supported)
 	}
 	return id, found, cmp.Or(feature.CheckFormat(id.Format, identityFormat), err)

@@ -159,7 +159,7 @@ func (n *Negotiator) Run(ctx context.Context) error {
 		}
 		want := next(own, n.members(), view)
 		if want.Required > own.Supported {
-			return fmt.Errorf("%w: the cluster requires feature level %d, and this build supports %d (see docs/upgrading.md)",
+			return fmt.Errorf("%w: the cluster requires feature level %d, and this build supports %d (see docs/operate/upgrade.md)",
 				feature.ErrTooNew, want.Required, own.Supported)
 		}
 		if want != own {
