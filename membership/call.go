@@ -20,9 +20,11 @@ import (
 //  2. First nodes are called even while they seem up, because a restart can be faster than the
 //     failure detector. They are also called after they have left the ring, because a node with the
 //     memory store leaves whenever it stops. Members tell later members about them.
-//  3. A node without seeds and without a cluster joins the caller's, if the name, the address and the
-//     gossip key are its own. All other calls are ignored.
-//  4. If such a node has created a cluster in the meantime, both sides record a split.
+//  3. A node may return at a new address. So members also call whatever their seeds resolve to now, and
+//     tell each other the DNS names of the nodes without seeds.
+//  4. A node without a cluster ignores a call unless the name and the gossip key are its own. Package
+//     bootstrap decides whether it joins the caller's cluster, which a node without seeds does at once.
+//  5. If a node without seeds has created a cluster in the meantime, both sides record a split.
 //
 // This file is the caller's side, and called.go the receiver's.
 
@@ -34,7 +36,7 @@ const (
 	callRounds = 4
 )
 
-// keepCalling applies rules 1 and 2 until ctx is cancelled.
+// keepCalling applies rules 1 to 3 until ctx is cancelled.
 func (p *Pool) keepCalling(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
@@ -54,6 +56,7 @@ func (p *Pool) keepCalling(ctx context.Context) {
 		if rand.IntN(len(others)+1) >= callersPerRound {
 			continue
 		}
+		p.callSeeds(ctx, others, &calling)
 		for _, callee := range p.callees() {
 			message := callMessage{From: p.identity(), To: callee}
 			if p.table.answersPackets(callee) {
@@ -79,12 +82,15 @@ func (p *Pool) othersUp() []knownPeer {
 	return others
 }
 
-// callees returns the nodes to call in one round: all first nodes, and a sample of the missing ones.
+// callees returns the nodes to call at their last addresses: the first nodes, and a sample of the missing ones.
 func (p *Pool) callees() []knownPeer {
-	callees := p.first.all()
-	missing := p.table.missing()
-	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
-	for _, n := range missing[:min(len(missing), maxDials)] {
+	var callees []knownPeer
+	for _, n := range p.first.all() {
+		if _, isSeed := seedAt(p.table.resolvedSeeds(), n.Gossip); isSeed || n.seedless {
+			callees = append(callees, n.knownPeer)
+		}
+	}
+	for _, n := range sample(p.table.missing(), maxDials) {
 		if !slices.Contains(callees, n) {
 			callees = append(callees, n)
 		}
@@ -100,12 +106,18 @@ func (p *Pool) call(message callMessage) {
 	}
 }
 
-// brief tells one of the running nodes about the first nodes that are absent, which it may never have met.
+// brief tells one of the running nodes what gossip does not show of the nodes without seeds: those that are
+// absent, and DNS names.
 func (p *Pool) brief(up []knownPeer) {
-	absent := slices.DeleteFunc(p.first.seedless(), func(n knownPeer) bool { return slices.Contains(up, n) })
-	if len(up) > 0 && len(absent) > 0 {
-		member := up[rand.IntN(len(up))]
-		p.net.exchange(member.Gossip, callMessage{From: p.identity(), To: member, Absent: absent}, p.cfg.Timing.Stream)
+	if len(up) == 0 {
+		return
+	}
+	member := up[rand.IntN(len(up))]
+	news := slices.DeleteFunc(p.first.seedless(), func(n firstNode) bool {
+		return n.knownPeer == member || n.DNSName == "" && slices.Contains(up, n.knownPeer)
+	})
+	if len(news) > 0 {
+		p.net.exchange(member.Gossip, callMessage{From: p.identity(), To: member, Absent: news}, p.cfg.Timing.Stream)
 	}
 }
 

@@ -12,7 +12,7 @@ type callMessage struct {
 	From knownPeer `json:"from"`
 	To   knownPeer `json:"to"`
 	// Absent lists nodes without seeds that the receiver should call too.
-	Absent []knownPeer `json:"absent,omitempty"`
+	Absent []firstNode `json:"absent,omitempty"`
 	// Split, in a reply, means that the node which was called is in another cluster.
 	Split bool `json:"split,omitempty"`
 }
@@ -39,7 +39,7 @@ func decodeCall(body []byte) (callMessage, bool) {
 	if err := json.Unmarshal(body[2:], &m); err != nil {
 		return callMessage{}, false
 	}
-	if m.From.invalid() || m.To.invalid() || slices.ContainsFunc(m.Absent, knownPeer.invalid) {
+	if m.From.invalid() || m.To.invalid() || slices.ContainsFunc(m.Absent, firstNode.invalid) {
 		return callMessage{}, false
 	}
 	return m, true

@@ -152,7 +152,7 @@ func TestUnrelatedNodeAtTheSameAddressIgnoresCalls(t *testing.T) {
 				nodes[0].kill()
 				other := restartEmpty(t, nodes[0], withKey(1), edit)
 				other.wantClusterAfter(t, callDeadline, "")
-				if other.View().Network().AwaitsCall {
+				if other.View().findings.signs.CallPending {
 					t.Error("the node still waits for a call")
 				}
 				other.wantClusterAfter(t, 10*time.Second, "")
@@ -256,7 +256,7 @@ func TestStateOfAnEarlierReleaseCountsAsACall(t *testing.T) {
 		first.kill()
 		first = restartEmpty(t, first)
 		time.Sleep(callDeadline)
-		first.wait(t, "the end of its wait", func(v *View) bool { return !v.Network().AwaitsCall })
+		first.wait(t, "the end of its wait", func(v *View) bool { return !v.findings.signs.CallPending })
 		first.wantClusterAfter(t, 0, Newcomer("red"))
 
 		seeAll(t, first, second)
@@ -268,7 +268,7 @@ func TestStateOfAnEarlierReleaseCountsAsACall(t *testing.T) {
 
 func FuzzDecodeCall(f *testing.F) {
 	n := knownPeer{Name: "n1", Gossip: "127.0.0.1:7946"}
-	f.Add((&callMessage{From: n, To: n, Absent: []knownPeer{n}}).encode(pingMsg))
+	f.Add((&callMessage{From: n, To: n, Absent: []firstNode{{knownPeer: n, DNSName: "db1"}}}).encode(pingMsg))
 	f.Add([]byte{nackMsg, emptyMap})
 	f.Add([]byte{pushPullMsg, emptyMap})
 	f.Fuzz(func(t *testing.T, body []byte) {

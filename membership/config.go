@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
-	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 )
 
 // DefaultPort is the gossip port of a seed that is given without one.
@@ -69,8 +68,6 @@ type Config struct {
 	Logger hclog.Logger
 	Timing Timing
 
-	// awaitedSetting passes on what the node's previous pool was waiting for.
-	awaitedSetting //nolint:unused // Package awaited reaches it through a promoted method.
 	// lose, in tests, says which packets and connections to addr are lost.
 	lose func(addr string, packet bool) bool
 	// networkSetting lets simulations replace the operating system's network.
@@ -79,13 +76,10 @@ type Config struct {
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
-// These aliases keep the embedded fields of Config unexported.
+// networkSetting keeps the embedded field of Config unexported.
 //
-//nolint:unused // See those fields.
-type (
-	networkSetting = gossipnet.Setting
-	awaitedSetting = awaited.Setting
-)
+//nolint:unused // See that field.
+type networkSetting = gossipnet.Setting
 
 // Timing is how fast things happen. The zero values are for a local network: a
 // killed node is seen to be down 2 to 4 s later in a pool of up to four, and at

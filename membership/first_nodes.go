@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -21,44 +22,64 @@ type firstNodes struct {
 // not announce NodeMeta.Seedless, or may be restarted without its own seeds.
 type firstNode struct {
 	knownPeer
+	// DNSName is the seed that has last resolved to the node, as in --join. It is empty if no DNS name has.
+	DNSName  string `json:"dns_name,omitempty"`
 	seedless bool
 }
 
-// replaces reports whether n is old after a restart with other settings. A node with seeds at another
-// address may only share the host name, so old is still called.
-func (n firstNode) replaces(old firstNode) bool {
-	sameNode := n.Name == old.Name && (n.seedless || n.Gossip == old.Gossip)
-	return sameNode && n != old
+// invalid reports whether no node could have this name, address and DNS name.
+func (n firstNode) invalid() bool {
+	return n.knownPeer.invalid() || n.DNSName != "" && CheckSeed(n.DNSName) != nil
 }
 
-// update adds the first nodes among the nodes of this cluster. It drops those that are no seeds any
-// more, and those that a running member replaces.
-func (f *firstNodes) update(nodes []Node, seeds []netdiag.Seed) {
-	isSeed := func(addr string) bool {
-		return slices.ContainsFunc(seeds, func(seed netdiag.Seed) bool { return seed.Addr == addr })
+// replaces reports whether n is the same node as old, perhaps after a restart. A node with seeds at another
+// address may only share its host name with one without seeds, which is therefore still called.
+func (n firstNode) replaces(old firstNode) bool {
+	return n.Name == old.Name && (n.seedless || !old.seedless || n.Gossip == old.Gossip)
+}
+
+// seedAt reports whether a seed resolves to an address, and returns that seed if it is a DNS name.
+func seedAt(seeds []netdiag.Seed, addr string) (dnsName string, found bool) {
+	for _, seed := range seeds {
+		if seed.Addr == addr && seed.Listed {
+			return seed.Given, true
+		}
+		found = found || seed.Addr == addr
 	}
+	return "", found
+}
+
+// update adds the first nodes among the running members, and brings the known ones up to date.
+func (f *firstNodes) update(nodes []Node, seeds []netdiag.Seed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.nodes = slices.DeleteFunc(f.nodes, func(old firstNode) bool { return !old.seedless && !isSeed(old.Gossip) })
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Status == Down || !isAdmitted(n.Cluster) {
 			continue
 		}
-		current := firstNode{knownPeer: n.identity(), seedless: n.Seedless}
-		f.nodes = slices.DeleteFunc(f.nodes, current.replaces)
-		if n.Seedless || isSeed(n.Gossip) {
+		dnsName, isSeed := seedAt(seeds, n.Gossip)
+		current := firstNode{knownPeer: n.identity(), DNSName: dnsName, seedless: n.Seedless}
+		if at := slices.IndexFunc(f.nodes, current.replaces); at >= 0 {
+			current.DNSName = cmp.Or(dnsName, f.nodes[at].DNSName) // DNS may lag behind, or fail.
+			f.nodes[at] = current
+		} else if n.Seedless || isSeed {
 			f.add(current)
 		}
 	}
 }
 
 // learn adds nodes without seeds that another member or an earlier run has known.
-func (f *firstNodes) learn(nodes []knownPeer) {
+func (f *firstNodes) learn(nodes []firstNode) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range nodes {
-		f.add(firstNode{knownPeer: n, seedless: true})
+		n.seedless = true
+		if at := slices.IndexFunc(f.nodes, n.replaces); at >= 0 {
+			f.nodes[at].DNSName = cmp.Or(f.nodes[at].DNSName, n.DNSName)
+		} else {
+			f.add(n)
+		}
 	}
 }
 
@@ -79,23 +100,13 @@ func (f *firstNodes) add(n firstNode) {
 }
 
 // all returns the first nodes in a new slice.
-func (f *firstNodes) all() []knownPeer {
-	return f.matching(func(firstNode) bool { return true })
+func (f *firstNodes) all() []firstNode {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.nodes)
 }
 
 // seedless returns the nodes without seeds in a new slice.
-func (f *firstNodes) seedless() []knownPeer {
-	return f.matching(func(n firstNode) bool { return n.seedless })
-}
-
-func (f *firstNodes) matching(wanted func(firstNode) bool) []knownPeer {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	var found []knownPeer
-	for _, n := range f.nodes {
-		if wanted(n) {
-			found = append(found, n.knownPeer)
-		}
-	}
-	return found
+func (f *firstNodes) seedless() []firstNode {
+	return slices.DeleteFunc(f.all(), func(n firstNode) bool { return !n.seedless })
 }

@@ -91,6 +91,7 @@ func (p *Pool) keepJoining(ctx context.Context, dialer *dialer) error {
 	for {
 		seeds := p.resolveAll(ctx)
 		p.table.resolve(p.describeSeeds(seeds))
+		p.answers.list(slices.Concat(seeds...), time.Now().Add(-p.cfg.Timing.overdue()))
 		targets := p.targets(slices.Concat(seeds...))
 		dialer.dial(targets)
 		dialer.wait(ctx, p.cfg.Timing.Join)

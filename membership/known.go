@@ -25,13 +25,21 @@ type knownPeer struct {
 	Gossip string `json:"gossip"`
 }
 
-// savedPeer is an element of the saved list. The first has only Format and Seedless, and releases that save
+// savedPeer is an element of the saved list. The first has only the header, and releases that save
 // no format skip it because it has no address.
 type savedPeer struct {
 	knownPeer
+	savedHeader
+}
+
+// savedHeader is what a pool saves besides addresses. Earlier releases ignore the fields that they do not know.
+type savedHeader struct {
 	Format int `json:"format,omitempty"`
 	// Seedless lists the nodes without seeds, including those that have left the ring; see call.go.
-	Seedless []knownPeer `json:"seedless,omitempty"`
+	Seedless []firstNode `json:"seedless,omitempty"`
+	// Awaited is the content of awaitedNodes, and Seeds is Config.Seeds at that time.
+	Awaited []awaitedNode `json:"awaited,omitempty"`
+	Seeds   []string      `json:"seeds,omitempty"`
 }
 
 const knownFormat = 1
@@ -42,35 +50,39 @@ func SavedAddrs(from PeerStore) ([]string, error) {
 	return slices.Sorted(maps.Values(known)), err
 }
 
-// loadKnown returns the gossip addresses of the nodes that were met in an
-// earlier life, by name, and the nodes without seeds.
-func loadKnown(from PeerStore) (addrs map[string]string, seedless []knownPeer, err error) {
+// loadKnown returns the saved gossip addresses by name, and the header.
+func loadKnown(from PeerStore) (map[string]string, savedHeader, error) {
 	data, err := from.Load()
 	if err != nil {
-		return nil, nil, fmt.Errorf("load known peers: %w", err)
+		return nil, savedHeader{}, fmt.Errorf("load known peers: %w", err)
 	}
 	if data == nil {
-		return nil, nil, nil
+		return nil, savedHeader{}, nil
 	}
 	var peers []savedPeer
 	if err := json.Unmarshal(data, &peers); err != nil {
-		return nil, nil, fmt.Errorf("load known peers: %w", err)
+		return nil, savedHeader{}, fmt.Errorf("load known peers: %w", err)
 	}
-	addrs = make(map[string]string, len(peers))
+	var header savedHeader
+	addrs := make(map[string]string, len(peers))
 	for _, p := range peers {
 		if err := feature.CheckFormat(p.Format, knownFormat); err != nil {
-			return nil, nil, fmt.Errorf("load known peers: %w", err)
+			return nil, savedHeader{}, fmt.Errorf("load known peers: %w", err)
+		}
+		if p.Format != 0 {
+			header = p.savedHeader
 		}
 		if _, _, err := splitSeed(p.Gossip); err == nil {
 			addrs[p.Name] = p.Gossip
 		}
-		seedless = append(seedless, slices.DeleteFunc(p.Seedless, knownPeer.invalid)...)
 	}
-	return addrs, seedless, nil
+	header.Seedless = slices.DeleteFunc(header.Seedless, firstNode.invalid)
+	return addrs, header, nil
 }
 
-func saveKnown(to PeerStore, peers, seedless []knownPeer) error {
-	saved := []savedPeer{{Format: knownFormat, Seedless: seedless}}
+func saveKnown(to PeerStore, peers []knownPeer, header savedHeader) error {
+	header.Format = knownFormat
+	saved := []savedPeer{{savedHeader: header}}
 	for _, p := range peers {
 		saved = append(saved, savedPeer{knownPeer: p})
 	}
@@ -84,36 +96,54 @@ func saveKnown(to PeerStore, peers, seedless []knownPeer) error {
 	return nil
 }
 
-// recall takes in the nodes that were met in an earlier life.
-func (p *Pool) recall() {
+// recall loads what an earlier pool has saved, and returns its header.
+func (p *Pool) recall() savedHeader {
 	if p.cfg.Known == nil {
-		return
+		return savedHeader{}
 	}
-	loaded, seedless, err := loadKnown(p.cfg.Known)
+	loaded, header, err := loadKnown(p.cfg.Known)
 	if err != nil { // the seeds still do, so it is no reason not to start
 		p.log.Warn("cannot load the saved peer addresses", "error", err)
 	}
 	delete(loaded, p.cfg.Name)
 	p.table.recall(loaded)
-	p.first.learn(seedless)
+	p.first.learn(header.Seedless)
+	for _, n := range header.Awaited {
+		if n.Name != p.cfg.Name && p.seeksSameCluster(header.Seeds) {
+			p.awaited.add(n)
+		}
+	}
+	p.publish()
+	return header
 }
 
-// remember saves the known peers whenever they have changed, until ctx ends.
-// One save that is missing costs nothing but a slower start.
-func (p *Pool) remember(ctx context.Context) {
+// seeksSameCluster reports whether the node still looks for its cluster where it did with the former seeds. If an operator
+// has replaced them all, it has no reason to wait for the nodes that it met there.
+func (p *Pool) seeksSameCluster(formerSeeds []string) bool {
+	if len(p.cfg.Seeds) == 0 {
+		return len(formerSeeds) == 0 && p.cfg.Facts.Seedless
+	}
+	return slices.ContainsFunc(p.cfg.Seeds, func(seed string) bool { return slices.Contains(formerSeeds, seed) })
+}
+
+// remember saves the known peers and the header whenever they have changed, until ctx is canceled. stored is
+// the result of recall.
+func (p *Pool) remember(ctx context.Context, stored savedHeader) {
 	if p.cfg.Known == nil {
 		return
 	}
-	var saved, savedSeedless []knownPeer
+	var storedPeers []knownPeer
 	for range sleep.Ticks(ctx, p.cfg.Timing.Probe) {
 		peers := p.table.known()
-		seedless := p.first.seedless()
-		if slices.Equal(peers, saved) && slices.Equal(seedless, savedSeedless) {
+		header := savedHeader{Seedless: p.first.seedless(), Awaited: p.awaited.all(), Seeds: p.cfg.Seeds}
+		sameNodes := slices.Equal(header.Seedless, stored.Seedless) && slices.Equal(header.Awaited, stored.Awaited)
+		if sameNodes && slices.Equal(peers, storedPeers) && p.awaited.isSaved() {
 			continue
 		}
-		if err := saveKnown(p.cfg.Known, peers, seedless); err == nil {
-			saved = peers
-			savedSeedless = seedless
+		if err := saveKnown(p.cfg.Known, peers, header); err == nil {
+			storedPeers = peers
+			stored = header
+			p.awaited.noteSaved(header.Awaited)
 		} else if p.logged.Allow("save") {
 			p.log.Warn("cannot save the peer addresses", "error", err)
 		}

@@ -39,7 +39,7 @@ func TestKnownPeers(t *testing.T) {
 		{{"a", "10.0.0.1:7946"}, {"b", "bad"}, {"c", "[::1]:1"}},
 		{{"a", "10.0.0.1:7946"}, {"b", "a:b:c"}},
 	} {
-		if err := saveKnown(d, peers, nil); err != nil {
+		if err := saveKnown(d, peers, savedHeader{}); err != nil {
 			t.Fatal(err)
 		}
 	}

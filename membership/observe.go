@@ -16,12 +16,6 @@ func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 	var out netdiag.Gossip
 	out.NoUDP, out.OneWay = p.table.packetFaults(&p.cfg.Timing)
 	out.Splits = p.splits.current(nodes, time.Now().Add(-p.cfg.Timing.Dead))
-	out.AwaitsCall = cluster == "" && p.unnamed.pending()
-	out.SilentCandidates = p.candidates.missing(&p.cfg.Timing, time.Now())
-	out.Unconfirmed = p.unconfirmedSeeds()
-	if caller := p.caller.Load(); caller != nil {
-		out.Caller = caller.Gossip
-	}
 	relevant := map[string]bool{}
 	present := map[string]bool{}
 	for _, n := range nodes {

@@ -17,7 +17,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
-	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 )
 
 // Pool is this node's place in the gossip pool, and its view of it. Its
@@ -33,14 +32,15 @@ type Pool struct {
 	logged  logthrottle.Throttle
 	met     logthrottle.Throttle // what was said of strangers
 
-	sightings  sightings
-	candidates candidates
+	sightings sightings
+	awaited   *awaitedNodes
 
 	// These are the state of calls; see call.go.
-	first   firstNodes
-	splits  splits
-	unnamed unnamedCaller
-	caller  atomic.Pointer[knownPeer] // the member whose call this node has followed
+	first     firstNodes
+	splits    splits
+	unnamed   unnamedCaller
+	lastCall  atomic.Pointer[receivedCall]
+	wasCalled atomic.Bool // This node has followed a call.
 
 	self     atomic.Pointer[words]  // replaced whole, by Update alone
 	gossiped atomic.Pointer[[]byte] // the metadata that memberlist has for this node
@@ -91,10 +91,10 @@ func New(cfg Config) (*Pool, error) {
 		cfg:       cfg,
 		log:       log,
 		table:     newTable(),
+		awaited:   newAwaitedNodes(),
 		changed:   make(chan struct{}, 1),
 		announced: make(chan struct{}, 1),
 	}
-	p.candidates.await(awaited.Of(&cfg), time.Now())
 	p.claims.changed = make(chan struct{}, 1)
 	p.self.Store(&words{facts: cfg.Facts, encoded: encoded})
 	p.net, err = listen(&cfg, log, gate{
@@ -102,10 +102,10 @@ func New(cfg Config) (*Pool, error) {
 			facts := &p.self.Load().facts
 			return stamp{boot: facts.Boot, cluster: facts.Cluster, member: facts.Member || p.vouchesForCluster()}
 		},
-		offersItself: func() bool { return !p.candidates.awaitsAny() },
+		offersItself: p.offersItself,
 
-		answered: p.note,
-		asked:    p.answers.ask,
+		answered: p.answers.note,
+		asked:    p.answers.noteOffer,
 		barred:   p.bar,
 		refused:  p.refuse,
 		drop:     p.drop,
@@ -194,7 +194,8 @@ func (p *Pool) publishLocked() {
 		keep:    p.cfg.Timing.Dead,
 	})
 	p.first.update(nodes, p.table.resolvedSeeds())
-	p.candidates.update(&facts, nodes, time.Now())
+	p.awaited.update(facts.Member, nodes, time.Now())
+	p.answers.setCandidate(facts.Founding)
 	self := Node{Name: p.cfg.Name, Gossip: p.Addr(), NodeMeta: facts, Status: Joining}
 	if p.joined.Load() {
 		self.Status = facts.status()
@@ -204,6 +205,7 @@ func (p *Pool) publishLocked() {
 	next := NewView(nodes, others...).WithSeeds(p.table.found())
 	next.incompatible = p.sightings.current(time.Now(), nodes)
 	next.network = p.observe(nodes, facts.Cluster)
+	next.findings = p.collectFindings(time.Now())
 	old := p.view.Load()
 	if old != nil && old.Equal(next) {
 		return
@@ -303,7 +305,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	p.recall()
+	stored := p.recall()
 	p.net.start()
 	ml, err := memberlist.Create(p.memberlistConfig())
 	if err != nil {
@@ -313,7 +315,7 @@ func (p *Pool) Run(ctx context.Context) error {
 	defer cancel()
 	var working sync.WaitGroup
 	working.Go(func() { p.follow(ctx, ml) })
-	working.Go(func() { p.remember(ctx) })
+	working.Go(func() { p.remember(ctx, stored) })
 	working.Go(func() { p.keepCalling(ctx) })
 	working.Go(func() {
 		<-ctx.Done()

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
 // How a node finds its cluster:
@@ -25,13 +25,8 @@ import (
 //     hearsay: there may be none any more. The exception is Pool.vouchesForCluster.
 //  3. Seeds of two clusters are a mistake that only people can put right: the node
 //     ends.
-//  4. Where no seed knows a cluster, View.Seeds says who was found at them, by which
-//     a founder decides. That is only who has this node for a seed, too: another one
-//     may be on its way to another cluster.
-//  5. A member that has restarted announces itself as one only once a majority has answered. If the
-//     others have lost their stores, that never happens. So a node that has found no member, and has
-//     not created a cluster, joins the one that a seed has named for Timing.Dead. A node that is not
-//     a member forgets its cluster sooner than that.
+//
+// Package bootstrap decides what follows from the answers; see evidence.go.
 
 // ErrTwoClusters is returned by Run where a newcomer's seeds belong to different
 // clusters.
@@ -43,122 +38,45 @@ type Seed struct {
 	Boot uint64 // of the node there that has this one for a seed, see NodeMeta; 0 for none
 }
 
-// answers is what a node hears that knows no cluster.
-type answers struct {
-	mu     sync.Mutex             // guards what follows
-	by     map[string]stamp       // what those have said of themselves that it has dialed, by address
-	times  map[string]answerTimes // by address
-	askers map[uint64]bool        // who has it for a seed, by boot
-}
-
-// answerTimes says when a node has first and last answered with its current boot and cluster.
-type answerTimes struct{ first, last time.Time }
-
-// maxAskers is how many are remembered: they ask again.
-const maxAskers = 1024
-
-// ask takes in that a node has this one for a seed.
-func (a *answers) ask(boot uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.askers == nil || len(a.askers) >= maxAskers {
-		a.askers = make(map[uint64]bool)
-	}
-	a.askers[boot] = true
-}
-
-// mutual returns the boot of the node at a seed that has this one for a seed, 0 where
-// there is none.
-func (a *answers) mutual(addr string) uint64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if boot := a.by[addr].boot; a.askers[boot] {
-		return boot
-	}
-	return 0
-}
-
-// note takes in what a node says that was dialed.
-func (p *Pool) note(addr string, said stamp) {
-	if !p.isNew() {
-		return
-	}
-	p.answers.mu.Lock()
-	defer p.answers.mu.Unlock()
-	if p.answers.by == nil {
-		p.answers.by = make(map[string]stamp)
-		p.answers.times = make(map[string]answerTimes)
-	}
-	times := p.answers.times[addr]
-	times.last = time.Now()
-	if before := p.answers.by[addr]; before.boot != said.boot || before.cluster != said.cluster {
-		times.first = times.last
-	}
-	p.answers.by[addr] = said
-	p.answers.times[addr] = times
-}
-
-// lastAt returns when the node at an address has last answered, or zero.
-func (a *answers) lastAt(addr string) time.Time {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.times[addr].last
-}
-
-// lastingCluster returns the first of the addresses at which a node has named one cluster for a period, and
-// that cluster. Both are empty if there is none.
-func (a *answers) lastingCluster(addrs []string, period time.Duration) (cluster, at string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, addr := range addrs {
-		times := a.times[addr]
-		if isAdmitted(a.by[addr].cluster) && times.last.Sub(times.first) >= period {
-			return a.by[addr].cluster, addr
-		}
-	}
-	return "", ""
-}
-
-func (a *answers) from(addr string) stamp {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.by[addr]
-}
-
 // seeks reports whether the node knows no cluster yet.
 func (p *Pool) seeks() bool { return p.isNew() && p.self.Load().facts.Cluster == "" }
 
-// recognize goes by what the seeds have answered, and reports whether they have led
-// the node to its cluster just now. Its error is ErrTwoClusters.
+// recognize evaluates the answers of the seeds, and reports whether the node has just found its cluster. Its
+// error is ErrTwoClusters.
 func (p *Pool) recognize(seeds [][]string) (found bool, err error) {
 	if !p.isNew() || p.cfg.Facts.Cluster != "" {
 		return false, nil
 	}
-	cluster, at := "", ""
-	for _, addr := range slices.Concat(seeds...) {
-		switch said := p.answers.from(addr); {
-		case said.cluster == "" || !said.member:
-		case cluster == "":
-			cluster, at = said.cluster, addr
-		case family(cluster) != family(said.cluster):
-			return false, fmt.Errorf("%w: %s to %s, and %s to %s", ErrTwoClusters, at, family(cluster), addr, family(said.cluster))
+	p.table.tried(p.counted(seeds))
+	p.publish()
+	evidence := p.View().Evidence(p.cfg.Name)
+	// A view has no claims once the node is joining, but a slow seed may still name a second cluster.
+	evidence.Claims = p.answers.claims(&p.cfg.Timing, time.Now())
+	decision := bootstrap.Decide(bootstrap.Self{}, evidence)
+	if decision.Reason == bootstrap.TwoClusters {
+		return false, fmt.Errorf("%w: %s", ErrTwoClusters, evidence.Conflict())
+	}
+	return decision.Action == bootstrap.Join && p.enter(decision, evidence.Call), nil
+}
+
+// enter carries out a decision to join. It reports false if the node has found or created a cluster meanwhile.
+func (p *Pool) enter(decision bootstrap.Decision, call bootstrap.Call) (entered bool) {
+	// The update cannot fail, because Config.validate has left space for any cluster ID.
+	_ = p.Update(func(f *NodeMeta) {
+		if f.Cluster != "" {
+			return
 		}
-	}
-	if cluster == "" {
-		cluster, at = p.answers.lastingCluster(slices.Concat(seeds...), p.cfg.Timing.Dead)
-	}
-	if cluster == "" || !p.seeks() {
-		p.table.tried(p.counted(seeds))
-		sleep.Wake(p.changed)
-		return false, nil
-	}
-	p.log.Info("discovered the cluster through the seeds", "cluster", family(cluster), "addr", at)
-	p.joined.Store(false) // that its name is free was said by others
-	return true, p.Update(func(f *NodeMeta) {
-		if f.Cluster == "" { // else it has founded one at this very moment
-			f.Cluster, f.Founding = Newcomer(cluster), false
+		if decision.Reason == bootstrap.Called {
+			p.followCall(call)
+		} else {
+			p.log.Info("discovered the cluster through the seeds", "cluster", decision.Cluster, "addr", decision.Through)
 		}
+		p.joined.Store(false) // The members have yet to confirm that the name is free.
+		f.Cluster = Newcomer(decision.Cluster)
+		f.Founding = false
+		entered = true
 	})
+	return entered
 }
 
 // ofOwnFamily returns the addresses of this node's IP version, or all if there are none. A machine

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestSameCluster(t *testing.T) {
@@ -139,12 +140,13 @@ func TestCountedSeeds(t *testing.T) {
 	if seeds := p.View().Seeds(); len(seeds) != 6 || slices.ContainsFunc(seeds, func(s Seed) bool { return s.Boot != 0 }) {
 		t.Errorf("before it runs, it has found %v", seeds)
 	}
-	p.note("10.0.0.2:1", stamp{boot: 2})
-	p.note("10.0.0.3:1", stamp{boot: 3}) // has other seeds
+	p.answers.list([]string{"10.0.0.2:1", "10.0.0.3:1", "[::6]:1"}, time.Now())
+	p.answers.note("10.0.0.2:1", stamp{boot: 2})
+	p.answers.note("10.0.0.3:1", stamp{boot: 3}) // has other seeds
 	for _, boot := range []uint64{1, 2, 6} {
-		p.answers.ask(boot)
+		p.answers.noteOffer(boot)
 	}
-	p.note("[::6]:1", stamp{boot: 6})
+	p.answers.note("[::6]:1", stamp{boot: 6})
 	got := p.counted([][]string{{"10.0.0.1:1", "[::1]:1"}, {"10.0.0.2:1", "10.0.0.3:1"}, {"[::6]:1"}, nil, {p.Addr()}, {"10.0.0.2:1"}})
 	want := []Seed{{"10.0.0.1:1", 0}, {"10.0.0.2:1", 2}, {"10.0.0.3:1", 0}, {p.Addr(), 1}, {"[::6]:1", 6}, {"none", 0}}
 	if !slices.Equal(got, want) {

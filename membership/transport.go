@@ -62,7 +62,7 @@ type gate struct {
 	heard    func(name string)                         // a sign of life of a node that was dialed by name
 	received func(boot uint64, now time.Time)          // a UDP packet from a node of this cluster
 
-	offersItself func() bool // see rule 3 in candidates.go
+	offersItself func() bool // see Pool.offersItself
 
 	incompatible func(addr string, dialed bool, protocol int) // contact with another gossip protocol
 

@@ -49,6 +49,7 @@ type View struct {
 
 	incompatible []Incompatible
 	network      netdiag.Gossip
+	findings     findings
 }
 
 // NewView returns a view of nodes, whose names differ, and of the identities of
@@ -89,7 +90,7 @@ func (v *View) Seeds() []Seed { return v.seeds }
 // Equal reports whether two views show the same.
 func (v *View) Equal(o *View) bool {
 	return slices.Equal(v.nodes, o.nodes) && slices.Equal(v.foreign, o.foreign) && slices.Equal(v.seeds, o.seeds) &&
-		slices.Equal(v.incompatible, o.incompatible) && v.network.Equal(&o.network)
+		slices.Equal(v.incompatible, o.incompatible) && v.network.Equal(&o.network) && v.findings.equal(&o.findings)
 }
 
 // Foreign returns the identities of the other clusters of which this node has met

@@ -8,14 +8,12 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
-	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
 
-// This file decides whether and when a node with an empty store creates a cluster. A node without
-// seeds may be the restarted first node of a cluster, so it first listens for that cluster's call; see
-// membership/call.go.
+// This file turns a node's flags into the inputs of package bootstrap. A node without seeds may be the restarted
+// first node of a cluster, so it listens for that cluster's call; see membership/call.go.
 
 const (
 	// seedWait is how long a node with seeds looks for a cluster to join, while enough of them are up.
@@ -43,9 +41,9 @@ type Join struct {
 	// Cluster is the ID of the cluster that an earlier process belonged to, or empty. The node joins no other
 	// cluster, and creates none.
 	Cluster string
-	// Awaited holds the members of a cluster that an earlier process could not join. The node creates no cluster
-	// while it waits for them; see membership/candidates.go.
-	Awaited []awaited.Node
+
+	// peers is nil until the first call of ConfigurePool.
+	peers *savedPeers
 }
 
 // MayBootstrap reports whether the node may create a cluster.
@@ -65,11 +63,16 @@ func (j *Join) DependsOnCalls(own netip.AddrPort, resolved []netip.AddrPort) boo
 	return allResolved && !hasOtherSeed
 }
 
-// ConfigurePool sets the fields of a gossip pool's configuration that follow from j.
+// ConfigurePool sets the fields of a gossip pool's configuration that follow from j. cfg.Known must be set.
+// Afterward, j carries what the pool saves to the node's next process.
 func (j *Join) ConfigurePool(cfg *membership.Config) {
 	cfg.Seeds = j.Seeds
 	j.Announce(&cfg.Facts)
-	awaited.Set(cfg, j.Awaited)
+	if j.peers == nil {
+		j.peers = new(savedPeers)
+	}
+	j.peers.store = cfg.Known
+	cfg.Known = j.peers
 }
 
 // Announce adds what the other nodes must know before they admit this one to its gossip metadata.

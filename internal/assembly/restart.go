@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
@@ -29,10 +28,6 @@ type Exit struct {
 	Unused bool
 	// Known holds the gossip addresses of the other nodes that the node knows.
 	Known []string
-	// MembersDown holds those of them that are members and down.
-	MembersDown []awaited.Node
-	// Caller is the gossip address of the member that has called this node, or empty; see membership/call.go.
-	Caller string
 }
 
 // StoreAction is what happens to the store between two processes of a node.
@@ -83,7 +78,8 @@ func Decide(join Join, exit Exit) (*Restart, error) {
 		return &Restart{Store: ReopenStore, Join: sameCluster(join, exit), Warning: warning}, nil
 	case is(node.ErrForsaken):
 		const warning = "the members of the cluster to join are unreachable or were force-removed: retrying the seeds"
-		return &Restart{Store: ReopenStore, Join: anyCluster(join, exit), Warning: warning}, nil
+		join.Cluster = "" // The next pool still waits for those members before the node creates a cluster.
+		return &Restart{Store: ReopenStore, Join: join, Warning: warning}, nil
 	}
 	return nil, exit.Err
 }
@@ -95,22 +91,6 @@ func sameCluster(join Join, exit Exit) Join {
 	}
 	join.Replace = nil                               // The node has replaced those members already.
 	join.Seeds = addSeeds(join.Seeds, exit.Known...) // The store may have lost these addresses.
-	return join
-}
-
-// anyCluster returns the Join of a node that has lost contact with the cluster that it was joining. If that cluster
-// has called the node, its members may be behind a network partition. So they become the node's seeds, and it creates
-// a cluster only if a majority of them has restarted empty too. Otherwise it waits for them, because they may
-// have only just created the cluster, and so be a minority of its seeds.
-func anyCluster(join Join, exit Exit) Join {
-	join.Awaited = exit.MembersDown
-	if exit.Caller != "" {
-		join.Awaited = nil
-		join.Bootstrap = join.MayBootstrap()
-		join.Seeds = addSeeds(join.Seeds, exit.Known...)
-		join.Seeds = addSeeds(join.Seeds, exit.Caller)
-	}
-	join.Cluster = ""
 	return join
 }
 
@@ -128,7 +108,7 @@ func addSeeds(seeds []string, addrs ...string) []string {
 // Exit returns the input of [Decide], given the result of [Process.Run]. The caller sets Requested and MayRename.
 func (p *Process) Exit(err error) Exit {
 	view := p.pool.View()
-	exit := Exit{Err: err, Caller: view.Network().Caller}
+	exit := Exit{Err: err}
 	if r := p.Node.Ring(); r != nil {
 		exit.Cluster = r.Cluster()
 	} else if errors.Is(err, membership.ErrDuplicateName) { // Counting may wait for the store, and no other reason needs it.
@@ -137,9 +117,6 @@ func (p *Process) Exit(err error) Exit {
 	for _, n := range view.Nodes() {
 		if n.Name != p.Node.Name() && n.Gossip != "" {
 			exit.Known = append(exit.Known, n.Gossip)
-		}
-		if n.Member && n.Status == membership.Down {
-			exit.MembersDown = append(exit.MembersDown, awaited.Node{Name: n.Name, Durable: n.Lasts})
 		}
 	}
 	return exit

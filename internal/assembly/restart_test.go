@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/thunderdb/thunderdb/internal/vocab/awaited"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -39,26 +38,6 @@ func TestDecideRestarts(t *testing.T) {
 		"the cluster is gone": {
 			Join{Seeds: []string{"a"}, Cluster: "c1"},
 			member(node.ErrForsaken),
-			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}}},
-		},
-		"the members may return": {
-			Join{Seeds: []string{"a"}, Bootstrap: true},
-			Exit{Err: node.ErrForsaken, MembersDown: []awaited.Node{{Name: "n1"}}},
-			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}, Bootstrap: true, Awaited: []awaited.Node{{Name: "n1"}}}},
-		},
-		"the cluster that has called is unreachable": {
-			Join{Seedless: true},
-			Exit{Err: node.ErrForsaken, Known: []string{"b"}, Caller: "c"},
-			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"b", "c"}, Bootstrap: true, Seedless: true}},
-		},
-		"a call does not allow a former member to bootstrap": {
-			Join{Seeds: []string{"a"}, Bootstrap: true, Cluster: "c1"},
-			Exit{Err: node.ErrForsaken, Caller: "a"},
-			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}}},
-		},
-		"a call does not allow a joining node to bootstrap": {
-			Join{Seeds: []string{"a"}},
-			Exit{Err: node.ErrForsaken, Caller: "a"},
 			Restart{Store: ReopenStore, Join: Join{Seeds: []string{"a"}}},
 		},
 	} {

@@ -1,67 +1,118 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// A cluster must be founded only once. But the founder may lose its store, and still have
-// the setting that lets it found one. So its seeds decide. For Config.FoundingWait, a majority
-// of them and of itself has to be up, in no cluster, and to have this node for a seed. A
-// living cluster has a majority that knows it, and a node that does not answer may know one.
-// If several nodes are about to found a cluster, the first by name does. If one of them falls
-// silent, it may have done so, and the others wait for it; see membership/candidates.go.
-//
-// A majority of the seeds means little if they come from a DNS name that does not list all nodes
-// yet: each node would be a majority of what it sees. So the founder also waits until it sees
-// Config.Expect nodes. Without that setting, it waits much longer for a name with few addresses.
+// This file supplies package bootstrap with the node's settings and timers, and carries out a decision to create a cluster.
 
 // noticeAfter is how much longer than FoundingWait a node looks for a cluster before it says
 // why it has none.
 const noticeAfter = 2 * time.Second
 
-// prepare finds out whether this node is about to found a cluster, and tells the pool. If it
-// stays without a cluster, it logs why.
-func (d *driver) prepare(view *membership.View) {
-	self, _ := view.Find(d.cfg.Name)
-	if d.State() != nil || self.Cluster != "" {
-		d.founding = time.Time{}
-		return
+// Unfounded says why a node is in no cluster and will not found one, and what people can do.
+type Unfounded struct{ Why, Do string }
+
+func (u *Unfounded) Error() string { return u.Why + ". " + u.Do }
+
+// Unfounded returns an [Unfounded] if that is so, else nil.
+func (k *Keeper) Unfounded() error {
+	view := k.pool.View()
+	if self, _ := view.Find(k.cfg.Name); self.Cluster == "" || k.Leftovers() == HoldLeftovers {
+		return k.unfounded(&self, view)
 	}
-	d.noteListing(view)
-	err := d.unfounded(&self, view)
-	switch {
-	case err != nil:
-		d.founding = time.Time{}
-		if time.Since(d.began) >= d.cfg.FoundingWait+noticeAfter && d.complaints.Allow("unfounded") {
-			d.logger.Warn("this node has not joined a cluster yet", "reason", err)
-		}
-	case d.founding.IsZero():
-		d.founding = time.Now()
-	}
-	d.complain("cannot announce the bootstrap", d.pool.Update(func(f *membership.NodeMeta) {
-		f.Founding = err == nil && f.Cluster == ""
-	}))
+	return nil
 }
 
-// found writes version 1 if it is this node's turn.
-func (d *driver) found(ctx context.Context, view *membership.View) {
-	if d.founding.IsZero() || time.Since(d.founding) < d.cfg.FoundingWait {
-		return
+// unfounded explains why a node without a cluster waits. It returns nil if nothing holds it up.
+func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
+	own := k.bootstrapSelf(self, view)
+	evidence := view.Evidence(k.cfg.Name)
+	explanation := bootstrap.Explain(bootstrap.Decide(own, evidence).Reason, own, evidence)
+	if explanation.Why == "" {
+		return nil
 	}
+	return &Unfounded{Why: explanation.Why, Do: explanation.Do}
+}
+
+// bootstrapTimers holds since when the inputs of the decision have been as they are. It is immutable.
+type bootstrapTimers struct {
+	seeds      []membership.Seed
+	seedsSince time.Time
+	// candidateSince is zero unless the node is a candidate.
+	candidateSince time.Time
+}
+
+func (t *bootstrapTimers) hasSeeds(view *membership.View) bool {
+	return slices.EqualFunc(t.seeds, view.Seeds(), func(a, b membership.Seed) bool { return a.Addr == b.Addr })
+}
+
+// updateTimers restarts the timers whose subject has changed.
+func (k *Keeper) updateTimers(view *membership.View, candidate bool) {
+	last := cmp.Or(k.timers.Load(), &bootstrapTimers{seedsSince: time.Now()})
+	next := &bootstrapTimers{seeds: view.Seeds(), seedsSince: time.Now()}
+	if last.hasSeeds(view) {
+		next.seedsSince = last.seedsSince
+	}
+	if candidate {
+		next.candidateSince = cmp.Or(last.candidateSince, time.Now())
+	}
+	k.timers.Store(next)
+}
+
+// bootstrapSelf returns this node's own input to the decision.
+func (k *Keeper) bootstrapSelf(self *membership.Node, view *membership.View) bootstrap.Self {
+	own := bootstrap.Self{
+		Name:        k.cfg.Name,
+		MayCreate:   k.cfg.Founder,
+		Expect:      k.cfg.Expect,
+		Replicas:    k.cfg.Replicas,
+		Listen:      k.cfg.FoundingWait,
+		Durable:     self.Lasts,
+		Quarantined: k.Leftovers() == HoldLeftovers,
+		Recovering:  k.Leftovers() == MergeLeftovers,
+	}
+	timers := k.timers.Load()
+	if timers != nil && timers.hasSeeds(view) {
+		own.SeedsStableFor = time.Since(timers.seedsSince)
+	}
+	if timers != nil && !timers.candidateSince.IsZero() {
+		own.CandidateFor = time.Since(timers.candidateSince)
+	}
+	return own
+}
+
+// prepare tells the pool whether this node is a candidate, and reports whether it creates a cluster now. If it
+// stays without a cluster, it logs why.
+func (d *driver) prepare(view *membership.View) (creates bool) {
 	self, _ := view.Find(d.cfg.Name)
-	if !majorityConfirms(&self, view) {
-		return
+	if d.State() != nil || self.Cluster != "" {
+		return false
 	}
-	for _, n := range view.Nodes() {
-		if n.Founding && n.Name < d.cfg.Name && up(n) {
-			return
+	decision := bootstrap.Decide(d.bootstrapSelf(&self, view), view.Evidence(d.cfg.Name))
+	d.updateTimers(view, decision.Candidate)
+	waitingSince := cmp.Or(d.timers.Load().candidateSince, d.began)
+	if time.Since(waitingSince) >= d.cfg.FoundingWait+noticeAfter {
+		if err := d.unfounded(&self, view); err != nil && d.complaints.Allow(string(decision.Reason)) {
+			d.logger.Warn("this node has not joined a cluster yet", "reason", err)
 		}
 	}
+	d.complain("cannot announce the bootstrap", d.pool.Update(func(f *membership.NodeMeta) {
+		f.Founding = decision.Candidate && f.Cluster == ""
+	}))
+	return decision.Action == bootstrap.Create
+}
+
+// found writes version 1 of the ring.
+func (d *driver) found(ctx context.Context, view *membership.View) {
+	self, _ := view.Find(d.cfg.Name)
 	record := ring.Record{
 		Version:    1,
 		Cluster:    draw(8),
@@ -83,18 +134,6 @@ func (d *driver) found(ctx context.Context, view *membership.View) {
 	if err != nil {
 		d.logger.Error("cannot bootstrap a cluster", "error", err)
 	}
-}
-
-// majorityConfirms reports whether a majority of the seeds knows that this node is about to found a cluster.
-func majorityConfirms(self *membership.Node, view *membership.View) bool {
-	seeds := slices.Clone(view.Seeds())
-	for i := range seeds {
-		if slices.Contains(view.Network().Unconfirmed, seeds[i].Addr) {
-			seeds[i].Boot = 0 // The census counts it as silent.
-		}
-	}
-	confirmed, others := census(self, view.WithSeeds(seeds))
-	return confirmed > len(others)
 }
 
 // forsaken returns ErrForsaken if this node holds nothing, and has met no member for long. It

@@ -48,7 +48,7 @@ type Keeper struct {
 	leftovers atomic.Int32                               // a Leftovers
 	rejected  rejections
 	queue     atomic.Pointer[Queue]
-	listing   atomic.Pointer[listing] // of the seeds, while this node knows no cluster
+	timers    atomic.Pointer[bootstrapTimers] // used while this node knows no cluster
 
 	poke       chan struct{}        // capacity 1: look again now
 	fatal      chan error           // capacity 1: what Run is to end with

@@ -55,7 +55,6 @@ func (k *Keeper) Run(ctx context.Context) error {
 type driver struct {
 	*Keeper
 	began    time.Time
-	founding time.Time     // since when it is about to found a cluster; zero: it is not
 	lonely   time.Time     // since when it has met no member, though it is none itself; zero: it has
 	wanted   time.Time     // since when there is something to propose; zero: there is not
 	counted  time.Time     // since when there has been no outage, for absences to count
@@ -78,7 +77,7 @@ type driver struct {
 // ends Run.
 func (d *driver) step(ctx context.Context) error {
 	view := d.pool.View()
-	d.prepare(view)
+	creates := d.prepare(view)
 	if err := d.forsaken(view); err != nil {
 		return err
 	}
@@ -95,9 +94,9 @@ func (d *driver) step(ctx context.Context) error {
 		return err
 	}
 	switch s := d.State(); {
-	case s == nil:
+	case s == nil && creates:
 		d.found(ctx, view)
-	case s.Self >= 0 && s.Confirmed:
+	case s != nil && s.Self >= 0 && s.Confirmed:
 		d.reconcile(ctx, s, view)
 		d.supersede(ctx, s, view)
 	}

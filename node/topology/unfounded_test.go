@@ -64,9 +64,9 @@ func TestBootstrapWaitsAMinuteForANameWithFewAddresses(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			k := &Keeper{cfg: Config{Name: "n1", Founder: true, FoundingWait: 5 * time.Second, Replicas: replicas}}
 			self, view := freshPool(1, 1)
-			k.noteListing(view)
+			k.updateTimers(view, false)
 			time.Sleep(59 * time.Second)
-			k.noteListing(view)
+			k.updateTimers(view, false)
 			wantUnfounded(t, k.unfounded(self, view), "--join db gives only 1 address, so this node waits another 6s")
 			time.Sleep(time.Second)
 			wantUnfounded(t, k.unfounded(self, view), "")
@@ -79,7 +79,7 @@ func TestEachChangeOfAShortListRestartsTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &Keeper{cfg: Config{Name: "n1", Founder: true, FoundingWait: 5 * time.Second, Replicas: 3}}
 		_, first := freshPool(1, 1)
-		k.noteListing(first)
+		k.updateTimers(first, false)
 		time.Sleep(time.Hour)
 		self, second := freshPool(2, 2)
 		wantUnfounded(t, k.unfounded(self, second), "gives only 2 addresses")
@@ -107,27 +107,6 @@ func TestAFailedSeedIsNamedWithoutAdviceToBootstrap(t *testing.T) {
 			if advice := why.Do; strings.Contains(advice, "bootstrap") || strings.Contains(advice, "omit") {
 				t.Errorf("%s: the advice %q could create a second cluster", outcome, advice)
 			}
-		}
-	}
-}
-
-func TestBootstrapWaitsForASilentCandidate(t *testing.T) {
-	t.Parallel()
-	self, view := freshPool(3, 3)
-	network := *view.Network()
-	network.SilentCandidates = []string{"n0"}
-	k := &Keeper{cfg: Config{Name: "n1", Founder: true, Expect: 3}}
-	wantUnfounded(t, k.unfounded(self, view.WithNetwork(network)), "is unreachable; missing: n0")
-}
-
-func TestBootstrapNeedsAMajorityOfConfirmedSeeds(t *testing.T) {
-	t.Parallel()
-	self, view := freshPool(3, 3)
-	for unconfirmed, want := range []bool{true, true, false} {
-		network := *view.Network()
-		network.Unconfirmed = []string{"10.0.0.2:7946", "10.0.0.3:7946"}[:unconfirmed]
-		if got := majorityConfirms(self, view.WithNetwork(network)); got != want {
-			t.Errorf("with %d of 3 seeds unconfirmed: %t, want %t", unconfirmed, got, want)
 		}
 	}
 }

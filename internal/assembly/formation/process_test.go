@@ -69,7 +69,7 @@ func (p *process) run(ctx context.Context, join assembly.Join) error {
 
 		exit := i.Exit(cause)
 		exit.Requested = ctx.Err() != nil
-		restart, err := assembly.Decide(join, exit)
+		restart, err := assembly.Decide(i.join, exit)
 		if restart == nil {
 			return err
 		}

@@ -1,0 +1,169 @@
+package membership
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
+)
+
+// maxOffers bounds the offers that are remembered. Nodes repeat them.
+const maxOffers = 1024
+
+// answers holds what the seeds have told a node that has no ring. It is safe for concurrent use.
+type answers struct {
+	mu sync.Mutex // guards the fields below
+	// by has an element for each address that a seed resolves to, or recently did.
+	by map[string]*answer
+	// offers says, by boot, when each node that has this one as a seed has last offered itself.
+	offers map[uint64]time.Time
+	// candidate says that this node announces NodeMeta.Founding.
+	candidate bool
+}
+
+// answer is the latest answer from one address.
+type answer struct {
+	stamp
+	// listed says that a seed still resolves to the address.
+	listed bool
+	// first and last are when the node has answered with this boot and cluster.
+	first, last time.Time
+	// informed is when it first answered this node as a candidate, or zero. Each exchange carries this node's metadata.
+	informed time.Time
+}
+
+// list sets the addresses of the seeds. It forgets the other addresses that have not answered since a given time.
+func (a *answers) list(addrs []string, since time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.by == nil {
+		a.by = make(map[string]*answer)
+	}
+	for _, old := range a.by {
+		old.listed = false
+	}
+	for _, addr := range addrs {
+		if a.by[addr] == nil {
+			a.by[addr] = new(answer)
+		}
+		a.by[addr].listed = true
+	}
+	maps.DeleteFunc(a.by, func(_ string, old *answer) bool { return !old.listed && old.last.Before(since) })
+}
+
+// note records the answer of a node that was dialed, if it is a seed.
+func (a *answers) note(addr string, said stamp) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	latest := a.by[addr]
+	if latest == nil {
+		return
+	}
+	latest.last = time.Now()
+	if latest.boot != said.boot || latest.cluster != said.cluster {
+		latest.first = latest.last
+		latest.informed = time.Time{}
+	}
+	if a.candidate && latest.informed.IsZero() {
+		latest.informed = latest.last
+	}
+	latest.stamp = said
+}
+
+// noteOffer records that a node has this one as a seed, and sees no sign of a cluster.
+func (a *answers) noteOffer(boot uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.offers == nil || len(a.offers) >= maxOffers {
+		a.offers = make(map[uint64]time.Time)
+	}
+	a.offers[boot] = time.Now()
+}
+
+// setCandidate records whether this node is a candidate. Each candidacy needs its own confirmations.
+func (a *answers) setCandidate(candidate bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.candidate == candidate {
+		return
+	}
+	a.candidate = candidate
+	for _, latest := range a.by {
+		latest.informed = time.Time{}
+	}
+}
+
+// mutual returns the boot of the node at a seed's address if it has offered itself, and otherwise 0.
+func (a *answers) mutual(addr string) uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if latest := a.by[addr]; latest != nil && !a.offers[latest.boot].IsZero() {
+		return latest.boot
+	}
+	return 0
+}
+
+// replies returns the replies of the seeds that have answered, by address. A seed merges this node's metadata
+// only after it has answered, so only an offer that comes well after that is a confirmation.
+func (a *answers) replies(timing *Timing) map[string]seedReply {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	replies := make(map[string]seedReply)
+	for addr, latest := range a.by {
+		reply := seedReply{boot: latest.boot}
+		switch offered := a.offers[latest.boot]; {
+		case latest.last.IsZero():
+			continue
+		case latest.cluster != "":
+			reply.support = bootstrap.Silent
+		case offered.IsZero():
+			reply.support = bootstrap.Empty
+		case latest.informed.IsZero() || offered.Sub(latest.informed) < timing.Silence:
+			reply.support = bootstrap.Offering
+		default:
+			reply.support = bootstrap.Confirming
+		}
+		replies[addr] = reply
+	}
+	return replies
+}
+
+// claims returns the recent answers that name a cluster, sorted by address.
+func (a *answers) claims(timing *Timing, now time.Time) []bootstrap.Claim {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var claims []bootstrap.Claim
+	for _, addr := range slices.Sorted(maps.Keys(a.by)) {
+		latest := a.by[addr]
+		if latest.cluster != "" && now.Sub(latest.last) < latest.validity(timing) {
+			claims = append(claims, bootstrap.Claim{Addr: addr, Cluster: family(latest.cluster), Standing: latest.standing(timing)})
+		}
+	}
+	return claims
+}
+
+// validity returns how long a claim counts. That of a node with data outlasts its restart, or a gap in DNS. That
+// of a joining node only has to last until the next answer.
+func (a *answer) validity(timing *Timing) time.Duration {
+	nextAnswer := timing.Stream + timing.Silence + 2*timing.Join
+	if isAdmitted(a.cluster) {
+		return max(nextAnswer, timing.overdue())
+	}
+	return nextAnswer
+}
+
+// standing classifies an answer that names a cluster. An address that is no longer a seed is not dialed, so it
+// cannot lead this node into a cluster.
+func (a *answer) standing(timing *Timing) bootstrap.Standing {
+	switch {
+	case a.listed && a.member:
+		return bootstrap.Member
+	case !isAdmitted(a.cluster):
+		return bootstrap.Joining
+	case a.listed && a.last.Sub(a.first) >= timing.Dead:
+		return bootstrap.Stranded
+	}
+	return bootstrap.Unconfirmed
+}
