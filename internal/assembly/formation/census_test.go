@@ -2,10 +2,13 @@ package formation
 
 import (
 	"errors"
+	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -14,15 +17,8 @@ import (
 //  1. A cluster has an outage if a ring of it has lost two stores, or all that a majority needs. It may then lose
 //     writes and need `thunderdb recover` (docs/design.md, docs/recovery.md).
 //  2. A node may create a cluster if every earlier one has lost the stores of all its members.
-//  3. A node without seeds may also create one if no member could reach it while it listened (docs/networks.md).
-//  4. A node with seeds may also create one during an outage, because it cannot tell the empty nodes from new ones.
-//  5. It may also create one if the earlier cluster still consists of its creator, and another node has restarted
-//     since, and so forgotten to wait for that (docs/networks.md).
-//
-// A run ends early after a split by rules 3 to 5, because only an operator can repair that.
-
-// listenTime is how long a node without seeds listens for its cluster.
-const listenTime = 2 * time.Second
+//  3. Any other new cluster is a split, which fails the test unless excuse_test.go excuses it. The run then ends
+//     early, because only an operator can repair a split.
 
 type census struct {
 	w        *world
@@ -33,6 +29,13 @@ type census struct {
 	drained map[uint64]bool
 	// callingSince says, by node name, since when it has been a running member without a network fault.
 	callingSince map[string]time.Time
+	// metAt holds the addresses at which each store has had other members.
+	metAt map[meeting]bool
+}
+
+type meeting struct {
+	storage uint64
+	addr    netip.Addr
 }
 
 type cluster struct {
@@ -57,6 +60,7 @@ func newCensus(w *world) *census {
 		clusters:     make(map[string]*cluster),
 		memberships:  make(map[uint64]membershipOf),
 		drained:      make(map[uint64]bool),
+		metAt:        make(map[meeting]bool),
 		callingSince: make(map[string]time.Time),
 	}
 }
@@ -96,6 +100,7 @@ func (c *census) observeNode(m *machine) {
 		current.cluster = c.clusters[clusterID(r)]
 		current.cluster.grown = current.cluster.grown || len(r.Members()) > 1
 		current.member = current.member || r.IndexOf(m.storage) >= 0
+		c.noteMeetings(m, r)
 		if c.lacksStores(r) {
 			current.cluster.inOutage = true
 			current.cluster.lastOutage = time.Now()
@@ -112,6 +117,15 @@ func (c *census) observeNode(m *machine) {
 	}
 	if c.disturbed(m) {
 		m.lastDisturbed = time.Now()
+	}
+}
+
+// noteMeetings records the addresses of a ring's members that a running node has seen.
+func (c *census) noteMeetings(m *machine, r *ring.Ring) {
+	for _, seen := range m.instance().pool.View().Nodes() {
+		if r.IndexOf(seen.Storage) >= 0 {
+			c.metAt[meeting{m.storage, netip.MustParseAddrPort(seen.Gossip).Addr()}] = true
+		}
 	}
 }
 
@@ -132,45 +146,38 @@ func (c *census) lacksStores(r *ring.Ring) bool {
 	return lost >= 2 || 2*lost >= len(r.Members())
 }
 
-// noteCreation applies rules 2 to 5 to a new cluster, given its first ring.
+// noteCreation applies rules 2 and 3 to a new cluster, given its first ring.
 func (c *census) noteCreation(r *ring.Ring) {
 	id := clusterID(r)
 	c.clusters[id] = &cluster{id: id, created: time.Now()}
 	creator := c.firstMember(r)
 	c.w.event("%s has created the cluster %s", creator.name, id)
 
-	split := false
+	var members []*machine
 	for _, other := range c.w.machines {
 		earlier := c.memberships[other.storage]
-		if other.storage == 0 || !earlier.member || earlier.cluster.id == id {
-			continue
-		}
-		split = true
-		if c.w.plan.forbidsAnySplit || !c.mayMiss(creator, other) {
-			c.w.t.Fatalf("%s has created the cluster %s, although %s is a member of %s", creator.name, id, other.name, earlier.cluster.id)
+		if other.storage != 0 && earlier.member && earlier.cluster.id != id {
+			members = append(members, other)
 		}
 	}
-	if split {
-		c.w.t.Skipf("%s has created a second cluster, as the documentation warns", creator.name)
+	if len(members) == 0 {
+		return
 	}
+	why := c.excuseFor(creator, members)
+	if why == noExcuse || c.w.plan.forbidsAnySplit {
+		c.w.t.Fatalf("%s has created the cluster %s, although %s is a member of another", creator.name, id, members[0].name)
+	}
+	kind := "without"
+	if len(creator.join().Seeds) > 0 {
+		kind = "with"
+	}
+	replay.Excuse(c.w.t, fmt.Sprintf("a second cluster from a node %s seeds: %s", kind, why))
 }
 
 // firstMember returns the machine of a ring's first member.
 func (c *census) firstMember(r *ring.Ring) *machine {
 	at := slices.IndexFunc(c.w.machines, func(m *machine) bool { return m.name == r.Members()[0].Name })
 	return c.w.machines[at]
-}
-
-// mayMiss reports whether rules 3 to 5 let a node create a cluster although another machine has a member of one.
-func (c *census) mayMiss(creator, member *machine) bool {
-	if i := creator.instance(); i == nil || len(i.join.Seeds) > 0 {
-		earlier := c.memberships[member.storage].cluster
-		hasForgotten := func(m *machine) bool { return m != member && m.restarted.After(earlier.created) }
-		return earlier.inOutage || !earlier.grown && slices.ContainsFunc(c.w.machines, hasForgotten)
-	}
-	listenedSince := time.Now().Add(-listenTime - observeEvery)
-	since, calls := c.callingSince[member.name]
-	return !calls || since.After(listenedSince) || creator.lastDisturbed.After(listenedSince)
 }
 
 // noteExit records whether a process that has exited had left its cluster.

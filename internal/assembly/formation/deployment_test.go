@@ -13,6 +13,8 @@ type deployment string
 const (
 	// firstNode is as in the README: n1 has no flags, and the others join it.
 	firstNode deployment = "first node"
+	// firstNodeByName is like firstNode, but the others join n1 by its DNS name, as containers do.
+	firstNodeByName deployment = "first node, by name"
 	// firstNodeChain is like firstNode, but each node joins the one before it, by its DNS name.
 	firstNodeChain deployment = "first node, chain"
 	// expectByName is as in docs/networks.md: --bootstrap-expect counts all nodes, and one DNS name lists them.
@@ -42,7 +44,9 @@ func nodeIP(node, changes int) netip.Addr {
 }
 
 // hasFirstNode reports whether n1 has no seeds.
-func (d deployment) hasFirstNode() bool { return d == firstNode || d == firstNodeChain }
+func (d deployment) hasFirstNode() bool {
+	return d == firstNode || d == firstNodeByName || d == firstNodeChain
+}
 
 // join returns the flags of a node in a cluster of the given size.
 func (d deployment) join(node, size int) assembly.Join {
@@ -57,6 +61,8 @@ func (d deployment) join(node, size int) assembly.Join {
 		return assembly.Join{}
 	case d == firstNode:
 		return assembly.Join{Seeds: seedIPs[:1]}
+	case d == firstNodeByName:
+		return assembly.Join{Seeds: seedNames[:1]}
 	case d == firstNodeChain:
 		return assembly.Join{Seeds: []string{nodeName(node - 1)}}
 	case d == expectByName:

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/assembly"
 	"github.com/thunderdb/thunderdb/internal/base/simnet"
 )
 
@@ -14,16 +15,17 @@ const stopTimeout = 30 * time.Second
 // machine runs the processes of one node, as a supervisor does. Only the test's goroutine uses it.
 type machine struct {
 	nodePlan
-	w         *world
-	number    int
-	name      string
-	ip        netip.Addr
-	starts    int
-	restarted time.Time // is when the latest process started, unless it is the first
-	disk      *disk     // is nil for the memory store
+	w       *world
+	number  int
+	name    string
+	ip      netip.Addr
+	starts  int
+	emptied time.Time // is when the node last restarted with an empty store
+	disk    *disk     // is nil for the memory store
 	// storage is the ID of the node's store, or 0 if it has none.
-	storage uint64
-	listed  bool // DNS has its address.
+	storage  uint64
+	listed   bool // DNS has its address.
+	listedAt time.Time
 	// lastDisturbed is when the process was last seen cut off or paused.
 	lastDisturbed time.Time
 
@@ -49,13 +51,16 @@ func (m *machine) instance() *instance {
 	return m.running.current.Load()
 }
 
+// join returns the node's flags.
+func (m *machine) join() assembly.Join { return m.w.plan.deployment.join(m.number, len(m.w.machines)) }
+
 func (m *machine) start() {
 	w := m.w
-	if w.plan.deployment == helmChart && m.starts > 0 {
+	if m.starts > 0 && w.plan.changesAddress(m.number) {
 		m.changeAddress()
 	}
-	if m.starts > 0 {
-		m.restarted = time.Now()
+	if m.starts > 0 && m.disk == nil {
+		m.emptied = time.Now()
 	}
 	m.starts++
 	if m.durable && m.disk == nil {
@@ -69,12 +74,13 @@ func (m *machine) start() {
 	p := &process{name: m.name, ip: m.ip, host: w.net.Host(m.ip.String()), disk: m.disk, logger: w.logger(alive, m.name), alive: alive}
 	running := &supervised{process: p, terminate: terminate, kill: kill, exited: make(chan error, 1)}
 	m.running = running
-	join := w.plan.deployment.join(m.number, len(w.machines))
+	join := m.join()
 	w.goroutines.Go(func() { running.exited <- p.run(ctx, join) })
 
 	w.after(m.listedAfter, func() {
 		if m.running == running {
 			m.listed = true
+			m.listedAt = time.Now()
 			w.publishRecords()
 		}
 	})

@@ -2,6 +2,7 @@ package formation
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/simnet"
@@ -13,6 +14,8 @@ const ms = time.Millisecond
 type plan struct {
 	deployment deployment
 	nodes      []nodePlan
+	// newAddresses gives a node another IP address at each restart; see changesAddress.
+	newAddresses bool
 	// datagramLoss is the share of all datagrams that is lost throughout the run.
 	datagramLoss float64
 	// whileStarting holds faults whose times count from the start of the run.
@@ -23,6 +26,13 @@ type plan struct {
 	rounds [][]fault
 	// forbidsAnySplit makes the splits that the documentation warns of fail the test too.
 	forbidsAnySplit bool
+}
+
+// changesAddress reports whether a node gets another IP address at each restart. An address in --join is static.
+func (p *plan) changesAddress(node int) bool {
+	seeds := p.deployment.join(len(p.nodes), len(p.nodes)).Seeds
+	isStatic := slices.Contains(seeds, nodeIP(node, 0).String())
+	return p.deployment == helmChart || p.newAddresses && !isStatic
 }
 
 // nodePlan describes one node and its machine.
@@ -49,7 +59,7 @@ func upTo(random *rand.Rand, limits ...time.Duration) time.Duration {
 func drawPlan(seed uint64) plan {
 	random := rand.New(rand.NewPCG(seed, 2))
 	p := plan{
-		deployment:   oneOf(random, firstNode, firstNode, firstNode, firstNodeChain, expectByName, expectByName, expectMajority, expectByAddress, helmChart, composeFile, bootstrapByName),
+		deployment:   oneOf(random, firstNode, firstNode, firstNodeByName, firstNodeChain, expectByName, expectByName, expectMajority, expectByAddress, helmChart, composeFile, bootstrapByName),
 		nodes:        drawNodes(random, oneOf(random, 2, 3, 3, 3, 3, 4, 5)),
 		datagramLoss: oneOf(random, 0, 0, 0, 0.1, 0.3, 1),
 	}
@@ -66,7 +76,29 @@ func drawPlan(seed uint64) plan {
 		restart := fault{kind: oneOf(random, diskLoss, terminate), node: 1, at: upTo(random, 3*time.Second), lasts: upTo(random, time.Second, 15*time.Second)}
 		p.rounds = append(p.rounds, []fault{restart})
 	}
+	p.newAddresses = oneOf(random, false, true)
+	switch random.IntN(8) {
+	case 0:
+		p.afterCreation = drawMassRestart(random, len(p.nodes))
+	case 1, 2:
+		p.rounds[0] = drawMassRestart(random, len(p.nodes))
+	}
 	return p
+}
+
+// drawMassRestart returns a restart of all nodes, or of all but the last, in which some may lose their disks.
+func drawMassRestart(random *rand.Rand, nodes int) []fault {
+	kind := oneOf(random, crash, powerCut, terminate)
+	period := oneOf(random, 0, 500*ms, 5*time.Second)
+	lostDisks := oneOf(random, 0, random.IntN(nodes))
+	faults := make([]fault, oneOf(random, nodes, nodes, nodes-1))
+	for i := range faults {
+		faults[i] = fault{kind: kind, node: i + 1, at: upTo(random, period), lasts: 10*ms + upTo(random, time.Second, 20*time.Second)}
+		if i < lostDisks {
+			faults[i].kind = diskLoss
+		}
+	}
+	return faults
 }
 
 func drawNodes(random *rand.Rand, count int) []nodePlan {

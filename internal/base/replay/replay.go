@@ -47,6 +47,7 @@ const (
 	ListPrefix         = "simulation: "
 	HashPrefix         = "packets: "
 	InconclusivePrefix = "inconclusive: "
+	ExcusedPrefix      = "excused: "
 )
 
 // hangLimit is the real time after which a bubble is considered deadlocked.
@@ -122,6 +123,12 @@ func NextSeed(t testing.TB) uint64 {
 // Inconclusive notes that a check has reached no verdict. `make sim` counts those, and the test does not fail.
 func Inconclusive(t testing.TB, why string) {
 	fmt.Printf("%s%s: %s\n", InconclusivePrefix, t.Name(), why)
+}
+
+// Excuse skips the rest of a simulation that has reached a documented limit. `make sim` counts the runs by limit.
+func Excuse(t testing.TB, limit string) {
+	fmt.Printf("%s%s\n", ExcusedPrefix, limit)
+	t.Skip(limit)
 }
 
 // Command returns the shell command that runs one simulation with a seed.

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +21,7 @@ type report struct {
 	finished     int
 	repeated     int
 	inconclusive int
+	excused      []string // the limit that each excused run has reached
 	cpu          time.Duration
 	slowest      outcome
 	failed       []string // the commands that replay the failures
@@ -37,6 +40,7 @@ func (r *report) add(o outcome) int {
 	if len(linesAfter(replay.InconclusivePrefix, o.output)) > 0 {
 		r.inconclusive++
 	}
+	r.excused = append(r.excused, linesAfter(replay.ExcusedPrefix, o.output)...)
 	if o.cpu > r.slowest.cpu {
 		r.slowest = o
 	}
@@ -63,6 +67,7 @@ func (r *report) finish() error {
 	if r.inconclusive > 0 {
 		fmt.Fprintf(r.out, "in %d runs, the checker of a history timed out without a verdict\n", r.inconclusive)
 	}
+	r.printExcused()
 	for _, command := range r.failed {
 		fmt.Fprintln(r.out, "FAIL", command)
 	}
@@ -73,4 +78,15 @@ func (r *report) finish() error {
 		return fmt.Errorf("interrupted after %d of %d runs", r.finished, r.planned)
 	}
 	return nil
+}
+
+// printExcused prints how many runs have ended at each documented limit. The caller holds mu.
+func (r *report) printExcused() {
+	counts := make(map[string]int)
+	for _, limit := range r.excused {
+		counts[limit]++
+	}
+	for _, limit := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(r.out, "%d excused: %s\n", counts[limit], limit)
+	}
 }

@@ -124,3 +124,16 @@ func TestUnreachedStatementsAreListedAndCounted(t *testing.T) {
 		t.Errorf("summary = %q, want %q", summary, want)
 	}
 }
+
+func TestExcusedRunsAreCountedByLimit(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	r := &report{out: &out, planned: 4}
+	for _, output := range []string{"excused: b\n", "excused: a\n", "PASS\n", "excused: b\n"} {
+		r.add(outcome{output: []byte(output)})
+	}
+	err := r.finish()
+	if want := "1 excused: a\n2 excused: b\n"; err != nil || !strings.HasSuffix(out.String(), want) {
+		t.Errorf("the report is %q, %v; want it to end with %q", &out, err, want)
+	}
+}
