@@ -159,8 +159,7 @@ func (p *Pool) settle(ctx context.Context, rival *Node) error {
 	yields := !p.joined.Load() || outranks(&rival.NodeMeta, &p.self.Load().facts)
 	switch {
 	case lives && yields:
-		return fmt.Errorf("%w: %q is used by this node at %s and by another at %s (peer address %s)",
-			ErrDuplicateName, p.cfg.Name, p.Addr(), rival.Gossip, rival.Peer)
+		return p.duplicateError(rival)
 	case lives && p.logged.Allow("duplicate"):
 		p.log.Error("duplicate node name: stop one of the two nodes if neither exits automatically",
 			"name", p.cfg.Name, "addr", p.Addr(), "other_addr", rival.Gossip, "other_peer", rival.Peer)

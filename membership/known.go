@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -40,6 +41,13 @@ type savedHeader struct {
 	// Awaited is the content of awaitedNodes, and Seeds is Config.Seeds at that time.
 	Awaited []awaitedNode `json:"awaited,omitempty"`
 	Seeds   []string      `json:"seeds,omitempty"`
+	// Address is where the node was last a confirmed member; see moved.go.
+	Address netip.AddrPort `json:"address,omitzero"`
+}
+
+// sameState reports whether two headers agree in what can change while a pool runs.
+func (h *savedHeader) sameState(o *savedHeader) bool {
+	return slices.Equal(h.Seedless, o.Seedless) && slices.Equal(h.Awaited, o.Awaited) && h.Address == o.Address
 }
 
 const knownFormat = 1
@@ -106,6 +114,9 @@ func (p *Pool) recall() savedHeader {
 		p.log.Warn("cannot load the saved peer addresses", "error", err)
 	}
 	delete(loaded, p.cfg.Name)
+	if len(loaded) > 0 { // The copy of a single node affects no other.
+		p.noteMove(header.Address)
+	}
 	p.table.recall(loaded)
 	p.first.learn(header.Seedless)
 	for _, n := range header.Awaited {
@@ -135,9 +146,11 @@ func (p *Pool) remember(ctx context.Context, stored savedHeader) {
 	var storedPeers []knownPeer
 	for range sleep.Ticks(ctx, p.cfg.Timing.Probe) {
 		peers := p.table.known()
-		header := savedHeader{Seedless: p.first.seedless(), Awaited: p.awaited.all(), Seeds: p.cfg.Seeds}
-		sameNodes := slices.Equal(header.Seedless, stored.Seedless) && slices.Equal(header.Awaited, stored.Awaited)
-		if sameNodes && slices.Equal(peers, storedPeers) && p.awaited.isSaved() {
+		header := savedHeader{Seedless: p.first.seedless(), Awaited: p.awaited.all(), Seeds: p.cfg.Seeds, Address: stored.Address}
+		if p.self.Load().facts.Member {
+			header.Address = p.addressToSave()
+		}
+		if header.sameState(&stored) && slices.Equal(peers, storedPeers) && p.awaited.isSaved() {
 			continue
 		}
 		if err := saveKnown(p.cfg.Known, peers, header); err == nil {

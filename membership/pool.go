@@ -34,6 +34,7 @@ type Pool struct {
 
 	sightings sightings
 	awaited   *awaitedNodes
+	move      atomic.Pointer[recordedMove] // is nil unless the store has moved
 
 	// These are the state of calls; see call.go.
 	first     firstNodes
@@ -230,6 +231,8 @@ func (p *Pool) logChanges(old, next *View) {
 				"node", n.Name, "addr", n.Gossip)
 		case n.Status == Down:
 			p.log.Info("node down", "node", n.Name, "addr", n.Gossip)
+		case known && hasMoved(&was, &n):
+			p.log.Info("node up at a new address, with the same store", "node", n.Name, "addr", n.Gossip, "old_addr", was.Gossip)
 		case !known || was.Status == Down:
 			p.log.Info("node up", "node", n.Name, "addr", n.Gossip, "status", n.Status)
 		case was.Boot != n.Boot:

@@ -13,7 +13,7 @@ import (
 // usually its symptoms. Only Self, Pool and Stats have to be set, and State if there is a ring.
 func (v *View) WithNetwork(problems []Problem) []Problem {
 	var faults []netdiag.Fault
-	var warnings []Problem
+	warnings := v.moves()
 	found, splitFrom := v.splits()
 	for i := range found {
 		found[i].State = deferToSplit(found[i], problems)

@@ -32,6 +32,12 @@ type Report struct {
 	// Seeds are those that answer for another cluster, or that are not gossip addresses.
 	Seeds  []Seed  `json:"seeds,omitempty"`
 	Splits []Split `json:"splits,omitempty"`
+	Move   Move    `json:"move,omitzero"`
+}
+
+// IsEmpty reports whether there is nothing to report.
+func (r *Report) IsEmpty() bool {
+	return len(r.Faults)+len(r.Seeds)+len(r.Splits) == 0 && r.Move == Move{}
 }
 
 // OtherClusters returns the seeds that answer for another cluster. r may be nil.

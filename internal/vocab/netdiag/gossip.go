@@ -14,6 +14,8 @@ type Gossip struct {
 	Failed []FailedDial
 	// Splits lists the nodes that were recently met on the other side of a split, sorted by address.
 	Splits []Split
+	// Move is zero unless this node's store has recently moved.
+	Move Move
 }
 
 // FailedDial is a connection to a node's gossip address that has failed.
@@ -26,5 +28,5 @@ type FailedDial struct {
 func (g *Gossip) Equal(o *Gossip) bool {
 	return slices.Equal(g.Seeds, o.Seeds) && slices.Equal(g.NoUDP, o.NoUDP) &&
 		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) &&
-		slices.Equal(g.Splits, o.Splits)
+		slices.Equal(g.Splits, o.Splits) && g.Move == o.Move
 }

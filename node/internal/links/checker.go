@@ -151,7 +151,7 @@ func (c *Checker) Contact() (reached bool, answered time.Time) {
 // Report returns what this node has found wrong with the network, or nil if nothing is.
 func (c *Checker) Report() *netdiag.Report {
 	view := c.cfg.Pool.View()
-	report := &netdiag.Report{Faults: c.faults(view, time.Now()), Splits: view.Network().Splits}
+	report := &netdiag.Report{Faults: c.faults(view, time.Now()), Splits: view.Network().Splits, Move: view.Network().Move}
 	report.Faults = report.Faults[:min(len(report.Faults), maxFaults)]
 	self, _ := view.Find(c.name)
 	for _, seed := range view.Network().Seeds {
@@ -160,7 +160,7 @@ func (c *Checker) Report() *netdiag.Report {
 			report.Seeds = append(report.Seeds, seed)
 		}
 	}
-	if len(report.Faults) == 0 && len(report.Seeds) == 0 && len(report.Splits) == 0 {
+	if report.IsEmpty() {
 		return nil
 	}
 	return report

@@ -1,0 +1,75 @@
+package membership
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+)
+
+// A store that starts at a new address rejoins its cluster, because machines and pods change addresses. A copy of a
+// store does the same, and cannot be told apart while the original is stopped. So the pool reports every such move.
+
+// moveNotice is how long a move is reported.
+const moveNotice = time.Hour
+
+// recordedMove is this node's move, and when it started at the new address.
+type recordedMove struct {
+	netdiag.Move
+	at time.Time
+}
+
+// recentMove returns the move to report, or zero.
+func (p *Pool) recentMove(now time.Time) netdiag.Move {
+	if move := p.move.Load(); move != nil && now.Sub(move.at) < moveNotice {
+		return move.Move
+	}
+	return netdiag.Move{}
+}
+
+// addressToSave returns the address that the next start compares with its own. A random port is saved as 0.
+func (p *Pool) addressToSave() netip.AddrPort {
+	if _, port, _ := net.SplitHostPort(p.cfg.Listen); port == "0" && p.cfg.AdvertisePort == 0 {
+		return netip.AddrPortFrom(p.net.advertise.Addr(), 0)
+	}
+	return p.net.advertise
+}
+
+// noteMove records and logs a move if the store was last a member at another address.
+func (p *Pool) noteMove(former netip.AddrPort) {
+	own := p.self.Load().facts
+	current := p.net.advertise
+	samePort := former.Port() == 0 || former.Port() == current.Port()
+	moved := former.IsValid() && (former.Addr() != current.Addr() || !samePort)
+	if !moved || !own.Lasts || !isAdmitted(own.Cluster) {
+		return
+	}
+	move := netdiag.Move{From: former.String(), To: current.String()}
+	if former.Port() == 0 {
+		move.From = former.Addr().String()
+	}
+	p.move.Store(&recordedMove{Move: move, at: time.Now()})
+	p.log.Warn("this node's store has moved to a new address, and rejoins its cluster from there",
+		"name", p.cfg.Name, "old_addr", move.From, "addr", move.To, "cluster", own.Cluster, "advice", netdiag.MoveAdvice)
+}
+
+// hasMoved reports whether a node runs with the same store as before, but at another address.
+func hasMoved(before, now *Node) bool {
+	return now.Lasts && now.Storage != 0 && now.Storage == before.Storage && now.Gossip != before.Gossip
+}
+
+// duplicateError returns the ErrDuplicateName of a node that yields its name to a rival.
+func (p *Pool) duplicateError(rival *Node) error {
+	err := fmt.Errorf("%w: %q is used by this node at %s and by another at %s (peer address %s)",
+		ErrDuplicateName, p.cfg.Name, p.Addr(), rival.Gossip, rival.Peer)
+	if rival.Storage == 0 || rival.Storage != p.self.Load().facts.Storage {
+		return err
+	}
+	if move := p.move.Load(); move != nil {
+		return fmt.Errorf("%w; one of the two stores is a copy of the other, and this one was last used at %s. %s", err, move.From, netdiag.CopyAdvice)
+	}
+	return fmt.Errorf("%w; the node at %s runs on a copy of this node's store, and has taken its place in the cluster. "+
+		"Unless the store was moved there on purpose, stop that node and then start this one", err, rival.Gossip)
+}
