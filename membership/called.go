@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -51,19 +50,8 @@ func (p *Pool) considerCall(call bootstrap.Call) {
 func (p *Pool) followCall(call bootstrap.Call) {
 	p.log.Info("rejoining the cluster that expects this node; for a new cluster, use another name or gossip address",
 		"cluster", call.Cluster, "caller", call.Name, "addr", call.Addr)
-	p.wasCalled.Store(true)
 	p.table.expect(knownPeer{Name: call.Name, Gossip: call.Addr})
 	if call.Name != p.cfg.Name {
 		p.awaited.add(awaitedNode{Name: call.Name})
 	}
-}
-
-// vouchesForCluster reports whether this node has followed a call and sees a running member. It then
-// answers as a seed like a member does. Without a majority it is not admitted, and the other empty nodes,
-// whose only seed it may be, could never return.
-func (p *Pool) vouchesForCluster() bool {
-	if !p.wasCalled.Load() {
-		return false
-	}
-	return slices.ContainsFunc(p.View().Nodes(), func(n Node) bool { return n.Member && n.Status != Down })
 }

@@ -37,11 +37,10 @@ type Pool struct {
 	move      atomic.Pointer[recordedMove] // is nil unless the store has moved
 
 	// These are the state of calls; see call.go.
-	first     firstNodes
-	splits    splits
-	unnamed   unnamedCaller
-	lastCall  atomic.Pointer[receivedCall]
-	wasCalled atomic.Bool // This node has followed a call.
+	first    firstNodes
+	splits   splits
+	unnamed  unnamedCaller
+	lastCall atomic.Pointer[receivedCall]
 
 	self     atomic.Pointer[words]  // replaced whole, by Update alone
 	gossiped atomic.Pointer[[]byte] // the metadata that memberlist has for this node

@@ -79,6 +79,15 @@ func (p *Pool) enter(decision bootstrap.Decision, call bootstrap.Call) (entered 
 	return entered
 }
 
+// vouchesForCluster reports whether this node sees another running node that has its cluster's ring. It then
+// answers as a seed like a member does. Without a majority it never becomes one, and the other empty nodes,
+// whose only seed it may be, could not return for a recovery.
+func (p *Pool) vouchesForCluster() bool {
+	return slices.ContainsFunc(p.View().Nodes(), func(n Node) bool {
+		return n.Name != p.cfg.Name && n.Status != Down && isAdmitted(n.Cluster)
+	})
+}
+
 // ofOwnFamily returns the addresses of this node's IP version, or all if there are none. A machine
 // often has an address of each version, and its node announces only one.
 func (p *Pool) ofOwnFamily(addrs []string) []string {

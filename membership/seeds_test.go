@@ -106,9 +106,7 @@ func TestSeedsSayWhichCluster(t *testing.T) {
 		}
 		join(a, "red.2-ab")
 		follow(b)
-		c.stays(t, "") // as long as its seed only knows of a cluster
-		join(b, "red.2-ab")
-		follow(c)
+		follow(c) // Its seed is not a member, but sees one.
 		seeAll(t, a, b, c)
 	})
 }

@@ -57,7 +57,7 @@ func clusterIsLostAfterItsCall(t *testing.T) {
 	h1.awaitLog("rejoining the cluster that expects this node")
 	h1.drop("ip saddr " + h2.ip)
 	h1.awaitLog("the members of the cluster to join are unreachable")
-	h1.awaitHeadline("DOWN", "the cluster that expects this node is unreachable; missing: "+h2.ip)
+	h1.awaitHeadline("DOWN", "the cluster that expects this node is unreachable; missing: "+h2.name)
 
 	// Once the other member has lost its data too, they start afresh.
 	h2.node.kill()

@@ -121,6 +121,20 @@ func TestMembersShareTheDNSNameOfTheFirstNode(t *testing.T) {
 	runPlan(t, p)
 }
 
+// n2 cannot confirm its ring, so n3 is not admitted. It is the only seed of n4, whose new address nobody knows.
+func TestJoiningNodeLeadsOthersToADiskSurvivor(t *testing.T) {
+	p := threeNodes(firstNodeChain, false)
+	p.nodes = []nodePlan{{}, {durable: true}, {}, {}}
+	p.newAddresses = true
+	p.rounds = [][]fault{{
+		{kind: crash, node: 1, lasts: 2 * time.Second},
+		{kind: crash, node: 2, lasts: time.Second},
+		{kind: crash, node: 3, lasts: 2 * time.Second},
+		{kind: crash, node: 4, lasts: 2 * time.Second},
+	}}
+	runPlan(t, p)
+}
+
 func TestEmptySeedsRejoinASurvivorThatIsNotASeed(t *testing.T) {
 	p := threeNodes(helmChart, false)
 	p.nodes = append(p.nodes, nodePlan{})

@@ -113,6 +113,7 @@ func TestDecide(t *testing.T) {
 		{"an incompatible seed", ready(incompatible), wait(IncompatibleSeed), "s1 is too old. Upgrade it"},
 		{"quarantined", ready(quarantined), wait(Quarantined), "thunderdb recover"},
 		{"a disk node is gone", ready(diskGone, durable, candidate("n1")), wait(NodeMissing), "waiting nodes with empty stores"},
+		{"a joining node misses a member", ready(onlyJoins, diskGone), wait(NodeMissing), "set --join to a member"},
 		{"a memory node is silent", ready(missing(Missing{Name: "n4"})), wait(NodeMissing), "missing: n4"},
 		{"a memory node is gone", ready(memoryGone), create, ""},
 		{"cut off without seeds", ready(seedless, memoryGone), wait(NodeMissing), "missing: n4"},

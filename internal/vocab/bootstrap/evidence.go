@@ -109,7 +109,7 @@ const (
 	Unconfirmed
 	// Stranded means that it has been unconfirmed for longer than a node that has left remembers its cluster.
 	Stranded
-	// Member means that it is a confirmed member, or was called by a cluster and sees one.
+	// Member means that it is a confirmed member, or sees another running node that has the ring.
 	Member
 )
 

@@ -80,10 +80,17 @@ func explainClaims(e *Evidence) Explanation {
 }
 
 func explainMissing(self Self, e *Evidence) Explanation {
-	why := "a node that may have bootstrapped or joined a cluster is unreachable; missing: " + strings.Join(e.awaited(), ", ")
-	do := "Start it, or check the network. If it is permanently gone, start an empty node with its --name, or restart the waiting nodes"
+	why := "a node that may have bootstrapped or joined a cluster is unreachable"
+	if e.Seedless {
+		why = "the cluster that expects this node is unreachable"
+	}
+	why += "; missing: " + strings.Join(e.awaited(), ", ")
+	do := "Start the missing nodes, or check the network. Only if their data is permanently lost, start empty nodes with their names, or restart the waiting nodes"
 	if self.Durable {
 		do += " with empty stores"
+	}
+	if !self.MayCreate {
+		do = "Start the missing nodes, check the network, or set --join to a member that is running"
 	}
 	if causes, _ := netdiag.Explain(e.Contacts); causes != "" {
 		why += "; " + causes
