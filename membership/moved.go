@@ -19,11 +19,13 @@ const moveNotice = time.Hour
 type recordedMove struct {
 	netdiag.Move
 	at time.Time
+	// cluster includes the generation, which changes if a forced removal separates a copy from the other members.
+	cluster string
 }
 
 // recentMove returns the move to report, or zero.
-func (p *Pool) recentMove(now time.Time) netdiag.Move {
-	if move := p.move.Load(); move != nil && now.Sub(move.at) < moveNotice {
+func (p *Pool) recentMove(cluster string, now time.Time) netdiag.Move {
+	if move := p.move.Load(); move != nil && move.cluster == cluster && now.Sub(move.at) < moveNotice {
 		return move.Move
 	}
 	return netdiag.Move{}
@@ -50,7 +52,7 @@ func (p *Pool) noteMove(former netip.AddrPort) {
 	if former.Port() == 0 {
 		move.From = former.Addr().String()
 	}
-	p.move.Store(&recordedMove{Move: move, at: time.Now()})
+	p.move.Store(&recordedMove{Move: move, at: time.Now(), cluster: own.Cluster})
 	p.log.Warn("this node's store has moved to a new address, and rejoins its cluster from there",
 		"name", p.cfg.Name, "old_addr", move.From, "addr", move.To, "cluster", own.Cluster, "advice", netdiag.MoveAdvice)
 }
@@ -70,6 +72,7 @@ func (p *Pool) duplicateError(rival *Node) error {
 	if move := p.move.Load(); move != nil {
 		return fmt.Errorf("%w; one of the two stores is a copy of the other, and this one was last used at %s. %s", err, move.From, netdiag.CopyAdvice)
 	}
-	return fmt.Errorf("%w; the node at %s runs on a copy of this node's store, and has taken its place in the cluster. "+
-		"Unless the store was moved there on purpose, stop that node and then start this one", err, rival.Gossip)
+	// A copy that has run at its address before does not know that it is one.
+	return fmt.Errorf("%w; the node at %s runs on a copy of this node's store, or on its original, and is the member now. "+
+		"Stop whichever is the copy, and then start the original. %s", err, rival.Gossip, netdiag.CopyAdvice)
 }

@@ -51,14 +51,17 @@ func TestCopyOfAStoreReportsItsMoveAndIsNamedByTheOriginal(t *testing.T) {
 	})
 }
 
-func TestMoveIsReportedForALimitedTime(t *testing.T) {
+func TestMoveIsReportedForALimitedTimeAndOnlyInItsGeneration(t *testing.T) {
 	t.Parallel()
 	var p Pool
 	began := time.Now()
 	move := netdiag.Move{From: "a:1", To: "b:1"}
-	p.move.Store(&recordedMove{Move: move, at: began})
+	p.move.Store(&recordedMove{Move: move, at: began, cluster: "red"})
+	if got := p.recentMove("red.2-ab", began); got == move {
+		t.Error("the move is reported after a forced removal")
+	}
 	for age, want := range map[time.Duration]netdiag.Move{time.Minute: move, moveNotice: {}} {
-		if got := p.recentMove(began.Add(age)); got != want {
+		if got := p.recentMove("red", began.Add(age)); got != want {
 			t.Errorf("after %v: %+v, want %+v", age, got, want)
 		}
 	}
