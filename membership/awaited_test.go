@@ -9,20 +9,10 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
-// awaitedIn returns the names of the missing nodes that keep a node from offering itself.
-func awaitedIn(v *View) (names []string) {
-	for _, n := range v.findings.signs.Missing {
-		if n.Durable || !n.Overdue {
-			names = append(names, n.Name)
-		}
-	}
-	return names
-}
-
 // awaits waits until the node awaits exactly these nodes.
 func (n *testNode) awaits(t *testing.T, names ...string) {
 	t.Helper()
-	n.wait(t, "other missing nodes", func(v *View) bool { return slices.Equal(awaitedIn(v), names) })
+	n.wait(t, "other missing nodes", func(v *View) bool { return slices.Equal(v.Network().SilentCandidates, names) })
 }
 
 func TestSilentCandidateIsAwaited(t *testing.T) {
@@ -46,11 +36,11 @@ func TestSilentCandidateIsAwaited(t *testing.T) {
 					n, _ := v.Find("a")
 					return n.Status == Suspect || n.Status == Down
 				})
-				if got := awaitedIn(b.View()); !slices.Equal(got, tc.atFirst) {
+				if got := b.View().Network().SilentCandidates; !slices.Equal(got, tc.atFirst) {
 					t.Errorf("b waits for %v, want %v", got, tc.atFirst)
 				}
 				time.Sleep(20 * fast.Dead)
-				if got := awaitedIn(b.View()); !slices.Equal(got, tc.forEver) {
+				if got := b.View().Network().SilentCandidates; !slices.Equal(got, tc.forEver) {
 					t.Errorf("much later, b waits for %v, want %v", got, tc.forEver)
 				}
 				lab.start(t, "a", at(a.Addr()))
@@ -104,8 +94,8 @@ func TestSeedIsUnconfirmedUntilItAnswersACandidateLateEnough(t *testing.T) {
 		a, seed := startCandidate(t, lab, new(drawer))
 		lab.move(seed.Addr(), 1)
 		time.Sleep(2 * fast.Silence)
-		if isConfirmed(a.View()) {
-			t.Error("a seed that is cut off has confirmed")
+		if got := a.View().Network().Unconfirmed; !slices.Equal(got, []string{seed.Addr()}) {
+			t.Errorf("the unconfirmed seeds are %v, want the one that is cut off", got)
 		}
 		lab.move(seed.Addr(), 0)
 		a.wait(t, "the confirmation", isConfirmed)
@@ -144,7 +134,7 @@ func TestRestartedSeedAwaitsACandidateUnlessItHasOtherSeeds(t *testing.T) {
 		} {
 			restarted := lab.start(t, "seed", edits(seeds(test.seeds...), known(&drawer{data: store.data})))
 			time.Sleep(10 * fast.Dead)
-			if got := awaitedIn(restarted.View()); !slices.Equal(got, test.want) {
+			if got := restarted.View().Network().SilentCandidates; !slices.Equal(got, test.want) {
 				t.Errorf("with the seeds %v it waits for %v, want %v", test.seeds, got, test.want)
 			}
 			restarted.kill()

@@ -152,7 +152,7 @@ func TestUnrelatedNodeAtTheSameAddressIgnoresCalls(t *testing.T) {
 				nodes[0].kill()
 				other := restartEmpty(t, nodes[0], withKey(1), edit)
 				other.wantClusterAfter(t, callDeadline, "")
-				if other.View().findings.signs.CallPending {
+				if other.View().Network().AwaitsCall {
 					t.Error("the node still waits for a call")
 				}
 				other.wantClusterAfter(t, 10*time.Second, "")
@@ -256,8 +256,11 @@ func TestStateOfAnEarlierReleaseCountsAsACall(t *testing.T) {
 		first.kill()
 		first = restartEmpty(t, first)
 		time.Sleep(callDeadline)
-		first.wait(t, "the end of its wait", func(v *View) bool { return !v.findings.signs.CallPending })
+		first.wait(t, "the end of its wait", func(v *View) bool { return !v.Network().AwaitsCall })
 		first.wantClusterAfter(t, 0, Newcomer("red"))
+		if got := first.View().Network().Caller; got != second.Addr() {
+			t.Errorf("the caller is %q, want %q", got, second.Addr())
+		}
 
 		seeAll(t, first, second)
 		first.kill()

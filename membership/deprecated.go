@@ -1,5 +1,7 @@
 package membership
 
+import "github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
+
 // Facts is the former name of [NodeMeta].
 //
 // Deprecated: Use [NodeMeta].
@@ -18,5 +20,21 @@ func mirrorFacts(nodes []Node) {
 			n.NodeMeta = n.Facts
 		}
 		n.Facts = n.NodeMeta
+	}
+}
+
+// mirrorEvidence fills the deprecated fields of [View.Network] in a view that is not published yet.
+func (p *Pool) mirrorEvidence(v *View) {
+	if call := p.followedCall.Load(); call != nil {
+		v.network.Caller = call.Addr
+	}
+	if !p.seeks() {
+		return
+	}
+	evidence := v.Evidence(p.cfg.Name)
+	v.network.AwaitsCall = evidence.CallPending
+	v.network.SilentCandidates = evidence.Awaited()
+	if p.self.Load().facts.Founding {
+		v.network.Unconfirmed = evidence.SeedsBelow(bootstrap.Confirming)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/gossipnet"
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
 )
 
 // Pool is this node's place in the gossip pool, and its view of it. Its
@@ -37,10 +38,11 @@ type Pool struct {
 	move      atomic.Pointer[recordedMove] // is nil unless the store has moved
 
 	// These are the state of calls; see call.go.
-	first    firstNodes
-	splits   splits
-	unnamed  unnamedCaller
-	lastCall atomic.Pointer[receivedCall]
+	first        firstNodes
+	splits       splits
+	unnamed      unnamedCaller
+	lastCall     atomic.Pointer[receivedCall]
+	followedCall atomic.Pointer[bootstrap.Call]
 
 	self     atomic.Pointer[words]  // replaced whole, by Update alone
 	gossiped atomic.Pointer[[]byte] // the metadata that memberlist has for this node
@@ -206,6 +208,7 @@ func (p *Pool) publishLocked() {
 	next.incompatible = p.sightings.current(time.Now(), nodes)
 	next.network = p.observe(nodes, facts.Cluster)
 	next.findings = p.collectFindings(time.Now())
+	p.mirrorEvidence(next)
 	old := p.view.Load()
 	if old != nil && old.Equal(next) {
 		return

@@ -85,7 +85,7 @@ func Decide(self Self, e *Evidence) Decision {
 }
 
 // MayOffer reports whether other nodes may count this one toward the majority of their seeds; see rule 4.
-func MayOffer(e *Evidence) bool { return len(e.Claims) == 0 && len(e.awaited()) == 0 }
+func MayOffer(e *Evidence) bool { return len(e.Claims) == 0 && len(e.Awaited()) == 0 }
 
 // Conflict names two seeds that are members of different clusters, and those clusters. It is empty if there are none.
 func (e *Evidence) Conflict() string {
@@ -123,16 +123,16 @@ func prohibition(self Self, e *Evidence) Reason {
 		return ""
 	case len(e.Claims) > 0:
 		return SeedNamesCluster
-	case len(e.awaited()) > 0:
+	case len(e.Awaited()) > 0:
 		return NodeMissing
 	}
 	return ""
 }
 
-// awaited returns the names of the missing nodes that still count. One without a durable store may never return
+// Awaited returns the names of the missing nodes that still count. One without a durable store may never return
 // under its name, so the wait for it ends. A node without seeds has no rule 4 to protect it during a long
 // partition, so it also needs a majority of the nodes that it has known to be back.
-func (e *Evidence) awaited() []string {
+func (e *Evidence) Awaited() []string {
 	mayBeCutOff := e.Seedless && e.EmptyNodes <= len(e.Missing)
 	var names []string
 	for _, m := range e.Missing {

@@ -129,8 +129,8 @@ type Missing struct {
 	Overdue bool
 }
 
-// seedsBelow returns the addresses of the seeds that give less support than wanted.
-func (e *Evidence) seedsBelow(wanted Support) []string {
+// SeedsBelow returns the addresses of the seeds that give less support than wanted.
+func (e *Evidence) SeedsBelow(wanted Support) []string {
 	var addrs []string
 	for _, seed := range e.Seeds {
 		if seed.Support < wanted {
@@ -142,7 +142,7 @@ func (e *Evidence) seedsBelow(wanted Support) []string {
 
 // majority reports whether most of the seeds, with this node as one of them, give the wanted support.
 func (e *Evidence) majority(wanted Support) bool {
-	return 2*len(e.seedsBelow(wanted)) < len(e.Seeds)+1
+	return 2*len(e.SeedsBelow(wanted)) < len(e.Seeds)+1
 }
 
 // claims returns the claims of one standing.

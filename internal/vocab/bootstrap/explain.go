@@ -46,7 +46,7 @@ func Explain(reason Reason, self Self, e *Evidence) Explanation {
 			"Start the other nodes with the same --join, or with this node as their seed",
 		})
 	case TooFewSeeds:
-		missing := strings.Join(e.seedsBelow(self.needs(Offering)), ", ")
+		missing := strings.Join(e.SeedsBelow(self.needs(Offering)), ", ")
 		return withFailedSeeds(e, Explanation{
 			"--bootstrap waits until a majority of the nodes in --join are up and in no cluster; missing: " + missing,
 			"Start them with this node in their --join. If they are running, `thunderdb status` there says what they wait for",
@@ -57,7 +57,7 @@ func Explain(reason Reason, self Self, e *Evidence) Explanation {
 		return Explanation{e.Candidates[0] + " is about to bootstrap one", waitBriefly + ". If nothing happens, run `thunderdb status` on that node"}
 	case NotConfirmed:
 		return Explanation{
-			"too few seeds have agreed that this node bootstraps a cluster; missing: " + strings.Join(e.seedsBelow(Confirming), ", "),
+			"too few seeds have agreed that this node bootstraps a cluster; missing: " + strings.Join(e.SeedsBelow(Confirming), ", "),
 			waitBriefly + ". If nothing happens, check `thunderdb status` and the log on those nodes",
 		}
 	}
@@ -84,7 +84,7 @@ func explainMissing(self Self, e *Evidence) Explanation {
 	if e.Seedless {
 		why = "the cluster that expects this node is unreachable"
 	}
-	why += "; missing: " + strings.Join(e.awaited(), ", ")
+	why += "; missing: " + strings.Join(e.Awaited(), ", ")
 	do := "Start the missing nodes, or check the network. Only if their data is permanently lost, start empty nodes with their names, or restart the waiting nodes"
 	if self.Durable {
 		do += " with empty stores"
@@ -104,7 +104,7 @@ func explainNoMember(e *Evidence) Explanation {
 		return Explanation{causes, strings.TrimSuffix(remedies, ".")}
 	}
 	untried := len(e.Contacts) == 0 || slices.ContainsFunc(e.Contacts, func(s netdiag.Seed) bool { return s.Outcome == netdiag.Untried })
-	if untried && len(e.seedsBelow(Empty)) > 0 {
+	if untried && len(e.SeedsBelow(Empty)) > 0 {
 		return Explanation{"no member of a cluster has answered at --join yet", "Check that the nodes in --join are running"}
 	}
 	return Explanation{
