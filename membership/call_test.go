@@ -258,6 +258,9 @@ func TestStateOfAnEarlierReleaseCountsAsACall(t *testing.T) {
 		time.Sleep(callDeadline)
 		first.wait(t, "the end of its wait", func(v *View) bool { return !v.Network().AwaitsCall })
 		first.wantClusterAfter(t, 0, Newcomer("red"))
+		if got := first.View().Network().Caller; got != second.Addr() {
+			t.Errorf("the caller is %q, want %q", got, second.Addr())
+		}
 
 		seeAll(t, first, second)
 		first.kill()
@@ -268,7 +271,7 @@ func TestStateOfAnEarlierReleaseCountsAsACall(t *testing.T) {
 
 func FuzzDecodeCall(f *testing.F) {
 	n := knownPeer{Name: "n1", Gossip: "127.0.0.1:7946"}
-	f.Add((&callMessage{From: n, To: n, Absent: []knownPeer{n}}).encode(pingMsg))
+	f.Add((&callMessage{From: n, To: n, Absent: []firstNode{{knownPeer: n, DNSName: "db1"}}}).encode(pingMsg))
 	f.Add([]byte{nackMsg, emptyMap})
 	f.Add([]byte{pushPullMsg, emptyMap})
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -49,7 +49,7 @@ type Keeper struct {
 	rejected  rejections
 	exits     exitVoter
 	queue     atomic.Pointer[Queue]
-	listing   atomic.Pointer[listing] // of the seeds, while this node knows no cluster
+	timers    atomic.Pointer[bootstrapTimers] // used while this node knows no cluster
 
 	poke       chan struct{}        // capacity 1: look again now
 	fatal      chan error           // capacity 1: what Run is to end with

@@ -14,6 +14,12 @@ type Gossip struct {
 	Failed []FailedDial
 	// Splits lists the nodes that were recently met on the other side of a split, sorted by address.
 	Splits []Split
+	// Move is zero unless this node's store has recently moved.
+	Move Move
+
+	// The remaining fields are deprecated in favor of bootstrap.Evidence. They exist only for programs that
+	// read them through package membership.
+
 	// AwaitsCall says that a cluster has contacted this node's address, and may yet call it by name.
 	AwaitsCall bool
 	// Caller is the gossip address of the member whose call this node has followed, or "".
@@ -34,6 +40,6 @@ type FailedDial struct {
 func (g *Gossip) Equal(o *Gossip) bool {
 	return slices.Equal(g.Seeds, o.Seeds) && slices.Equal(g.NoUDP, o.NoUDP) &&
 		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) &&
-		slices.Equal(g.Splits, o.Splits) && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller &&
+		slices.Equal(g.Splits, o.Splits) && g.Move == o.Move && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller &&
 		slices.Equal(g.SilentCandidates, o.SilentCandidates) && slices.Equal(g.Unconfirmed, o.Unconfirmed)
 }
