@@ -6,7 +6,7 @@ import (
 )
 
 // A second cluster is excused only if no node that remembers the first one was reachable while the creator
-// listened (docs/networks.md). A node with seeds also needs a seed that has lost its store, because the seeds save
+// listened (docs/reference/networks.md). A node with seeds also needs a seed that has lost its store, because the seeds save
 // what they know. The rules use the state of the machines and of DNS, not what the nodes believe.
 
 // excuse is why a creator could not have known of a cluster. `make sim` counts each.
