@@ -65,8 +65,11 @@ func scriptOp(verb kv.Verb, name string) kv.Op {
 	return kv.Op{Verb: verb, Entry: kv.Entry{Key: namespace.Internal.Key([]byte(name))}}
 }
 
+// indexOf returns the name of the index for a record.
+func indexOf(record []byte) string { return "scripts/" + string(record[1:2]) }
+
 func indexUpdate(action string, records []byte) kv.Op {
-	op := scriptOp(kv.Update, "scripts/"+string(records[1:2]))
+	op := scriptOp(kv.Update, indexOf(records))
 	op.Change = &kv.Change{Func: IndexFunction, Args: [][]byte{[]byte(action), records}}
 	return op
 }
@@ -190,7 +193,7 @@ func (s *Store) Offer(c Cluster, p *script.Program) {
 	}
 }
 
-// Save updates the index first, so that a failure leaves no script that SCRIPT FLUSH cannot find. It does so again
+// Save updates the index first, so that a failure leaves no script that SCRIPT FLUSH cannot find. It checks the index
 // afterward, because a concurrent removal may have dropped the record.
 func (s *Store) Save(c Cluster, p *script.Program, class Class) error {
 	record := append([]byte{byte(newScriptTag(class, len(p.Source)))}, p.SHA...)
@@ -203,7 +206,7 @@ func (s *Store) Save(c Cluster, p *script.Program, class Class) error {
 	_, err := c.Perform(put)
 	if err == nil {
 		s.remember(p.SHA, p.Source)
-		_ = addRecord(c, record) // The script is stored and usable even if this fails.
+		_ = restoreRecord(c, record) // The script is stored and usable even if this fails.
 	}
 	if trimErr != nil {
 		s.mu.Lock()
@@ -223,6 +226,18 @@ func addRecord(c Cluster, record []byte) error {
 		_, err = c.Perform(scriptOp(kv.Delete, "script/"+string(evicted)))
 	}
 	return err
+}
+
+// restoreRecord adds a record again if its index lacks the script. Usually that takes only a read.
+func restoreRecord(c Cluster, record []byte) error {
+	replies, err := c.Perform(scriptOp(kv.Get, indexOf(record)))
+	if err != nil {
+		return err
+	}
+	if replies[0].Err == nil && bytes.Contains(replies[0].Entry.Value, record[1:]) {
+		return nil
+	}
+	return addRecord(c, record)
 }
 
 // indexedScripts returns the records of all indexes.
