@@ -88,7 +88,7 @@ func (s *seedSearch) callees(seed string, addrs []string) []knownPeer {
 }
 
 // sample shuffles nodes, and returns at most limit of them.
-func sample(nodes []knownPeer, limit int) []knownPeer {
+func sample[T any](nodes []T, limit int) []T {
 	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	return nodes[:min(len(nodes), limit)]
 }

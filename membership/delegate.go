@@ -135,6 +135,9 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 	met := false
 	for _, n := range peers {
+		if n.State == memberlist.StateSuspect || n.State == memberlist.StateDead {
+			d.table.suspect(n.Name, time.Now())
+		}
 		switch {
 		case n.State != memberlist.StateAlive && n.State != memberlist.StateSuspect:
 		case n.Name != d.cfg.Name:

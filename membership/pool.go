@@ -326,7 +326,9 @@ func (p *Pool) Run(ctx context.Context) error {
 		<-ctx.Done()
 		p.net.hangUp() // so that nobody need wait for a dial
 	})
-	err = p.keepJoining(ctx, newDialer(ml, p.net, &working))
+	dialer := newDialer(ml, p.net, &working)
+	working.Go(func() { p.keepRefuting(ctx, dialer) })
+	err = p.keepJoining(ctx, dialer)
 	cancel()
 	working.Wait()
 	if err == nil && p.joined.Load() {

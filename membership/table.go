@@ -38,8 +38,10 @@ type record struct {
 	since time.Time // when up last changed
 	// doubt is when a probe of the node's went unanswered; zero since it was
 	// last heard of.
-	doubt   time.Time
-	packets packets
+	doubt time.Time
+	// suspected is when this node or another was last known to suspect it; see refute.go.
+	suspected time.Time
+	packets   packets
 }
 
 func newTable() *table {
@@ -99,6 +101,8 @@ func (t *table) doubt(name string, now time.Time) {
 	r.packets.misses++
 	if r.doubt.IsZero() {
 		r.doubt = now
+	} else { // The previous probe has failed over TCP too.
+		r.suspected = now
 	}
 }
 
@@ -205,6 +209,7 @@ func (t *table) snapshot(now time.Time, by rules) []Node {
 			n.Status = Down
 		case !r.doubt.IsZero() && now.Sub(r.doubt) > by.grace:
 			n.Status = Suspect
+			r.suspected = now
 		default:
 			n.Status = n.status()
 		}
