@@ -52,6 +52,9 @@ type cluster struct {
 type membershipOf struct {
 	cluster *cluster
 	member  bool
+	// rings holds the node's rings. During a rebalance it starts with the last settled one, which stays live after
+	// reads have moved.
+	rings []*ring.Ring
 }
 
 func newCensus(w *world) *census {
@@ -102,12 +105,19 @@ func (c *census) observeNode(m *machine) {
 		current.member = current.member || r.IndexOf(m.storage) >= 0
 		c.noteMeetings(m, r)
 		if c.lacksStores(r) {
-			current.cluster.inOutage = true
 			current.cluster.lastOutage = time.Now()
 		}
 	}
 	if m.instance() != nil {
+		current.rings = liveRings(m.instance())
+		if earlier := c.memberships[m.storage].rings; len(current.rings) > 1 && len(earlier) > 0 {
+			current.rings = slices.Insert(current.rings, 0, earlier[0])
+		}
 		c.memberships[m.storage] = current
+	}
+	// A stopped member counts too, because stores can be lost while no member runs.
+	if known := c.memberships[m.storage]; m.storage != 0 && slices.ContainsFunc(known.rings, c.lacksStores) {
+		known.cluster.inOutage = true
 	}
 	switch {
 	case !current.member || m.stopping() || c.disturbed(m):
