@@ -21,13 +21,15 @@ func TestTransactionOnManyKeysDelaysNoOther(t *testing.T) {
 	for want, commands := range map[string][][]string{"[1]": {exists}, "[1 OK]": {exists, {"SET", "mark", "1"}}} {
 		txnRounds(t, want, Options{}, func(t *testing.T, c *txnCluster) {
 			executor, _ := c.someExecutor()
+			const script = "return redis.call('SET', KEYS[1], 1)"
+			c.do(executor, "SCRIPT", "LOAD", script) // Storing it takes several round trips, with or without other transactions.
 			c.Network().TransitAll(Transit{Delay: 30 * time.Millisecond})
 			reply := c.start(func() string {
 				return c.runLarge(executor, largeTransaction{run: func(r *redisConn) string { return r.multi(commands...) }})
 			})
 			for len(reply) == 0 {
 				began := time.Now()
-				if c.expect("OK", executor, "EVAL", "return redis.call('SET', KEYS[1], 1)", "2", "a", "b"); time.Since(began) > time.Second {
+				if c.expect("OK", executor, "EVAL", script, "2", "a", "b"); time.Since(began) > time.Second {
 					t.Errorf("another transaction took %v", time.Since(began))
 				}
 			}
