@@ -226,9 +226,9 @@ func (s *txnSession) plain(commands ...[]string) []string {
 	replies := s.conn.pipeline(commands...)
 	for i, reply := range replies {
 		in := txnInput{commands: commands[i : i+1], bare: true, from: from, id: s.tick(), after: after}
-		if name := commands[i][0]; (name == "DEL" || name == "UNLINK") && s.c.mayFill && changedSomeKeys(reply) {
-			for _, key := range commands[i][1:] { // Each key has its own unknown outcome.
-				in.commands = [][]string{{name, key}}
+		if parts := s.c.perKeyFallback(commands[i]); parts != nil && changedSomeKeys(reply) {
+			for _, part := range parts { // Each key has its own unknown outcome.
+				in.commands = [][]string{part}
 				s.record(in, call, reply)
 			}
 			continue
@@ -238,6 +238,22 @@ func (s *txnSession) plain(commands ...[]string) []string {
 		}
 	}
 	return replies
+}
+
+// perKeyFallback returns one command for each key if full stores may run a command that way, and otherwise nil.
+func (c *txnCluster) perKeyFallback(command []string) (parts [][]string) {
+	switch name := command[0]; {
+	case !c.mayFill:
+	case name == "DEL", name == "UNLINK":
+		for _, key := range command[1:] {
+			parts = append(parts, []string{name, key})
+		}
+	case name == "MSET" && len(c.opts.Eviction) > 0:
+		for pair := range slices.Chunk(command[1:], 2) {
+			parts = append(parts, []string{name, pair[0], pair[1]})
+		}
+	}
+	return parts
 }
 
 func changedSomeKeys(reply string) bool {

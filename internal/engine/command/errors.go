@@ -125,7 +125,7 @@ func Failure(ops []kv.Op, replies []node.Reply) (err error) {
 	switch {
 	case !wrote || err == nil:
 		return err
-	case ops[0].Verb == kv.Delete: // Any other error would suggest that the keys still exist.
+	case ops[0].Verb == kv.Delete, ops[0].Verb == kv.Put: // Any other error would suggest that no key has changed.
 		return partlyApplied(err)
 	}
 	return Partial(err)
