@@ -19,10 +19,11 @@ import (
 //  1. The node marks itself as exiting before it asks, and a marked node never answers that it stays. So of two
 //     nodes, at least one sees the other. The mark is removed if the vote fails.
 //  2. The members that stay must be a majority, and have a read quorum of every partition in every live version.
-//     A silent member counts only if its store is persistent.
+//     A silent member counts only if its store is persistent. With three replicas or more, an exit must also leave
+//     a majority of them.
 //  3. The vote fails if a member knows a newer version, or is proposing one.
-//  4. Before it proposes a version, a member asks those that it knows to be shutting down. The version must satisfy
-//     rule 2 without the ones that no longer stay.
+//  4. Before it proposes a version, a member asks those that it knows to be shutting down. The version must keep
+//     its majority and read quorums without the ones that no longer stay.
 //  5. A marked node acknowledges no version. So reads never move to one that its vote did not cover.
 //  6. If no node keeps running, the cluster is stopping and all may exit. That must be known of a majority: a node
 //     in a network partition hears no other either.

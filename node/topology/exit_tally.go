@@ -65,7 +65,7 @@ func (t exitTally) objection() error {
 		}
 	}
 	switch {
-	case t.state.Intact(func(m *ring.Member) bool { return kept[m.Storage] }):
+	case t.state.Intact(func(m *ring.Member) bool { return kept[m.Storage] }) && staysAvailable(t.state.Live, kept):
 		return nil
 	case len(awaited) > 0:
 		return fmt.Errorf("%w: waiting for %s", ErrTooFew, names(awaited))
@@ -73,6 +73,25 @@ func (t exitTally) objection() error {
 		return fmt.Errorf("%w: waiting for the rebalance to finish", ErrTooFew)
 	}
 	return fmt.Errorf("%w: this node is not drained yet", ErrTooFew)
+}
+
+// staysAvailable reports whether the kept stores are a majority of each partition's replicas. Half of them would have
+// every write, but could not serve. Rings with two replicas are exempt, because no member of theirs could ever exit.
+func staysAvailable(live []*ring.Ring, kept map[uint64]bool) bool {
+	for _, r := range live {
+		for p := range r.Partitions() {
+			count := 0
+			for _, at := range r.Replicas(p) {
+				if kept[r.Members()[at].Storage] {
+					count++
+				}
+			}
+			if r.Copies() > 2 && count < r.Majority(p) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // changingRing returns a member that makes the vote fail under rule 3.

@@ -119,3 +119,13 @@ func TestNodeIsNotAdmittedAsItExits(t *testing.T) {
 		})
 	}
 }
+
+func TestExitsLeaveAMajorityOfFourReplicas(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.replicas = 4
+		w.founded("n1", "n2", "n3", "n4", "n5")
+		w.withoutQuestion(askRemoval)
+		w.expectExit("n5", nil)
+		w.expectExit("n4", ErrTooFew)
+	})
+}
