@@ -2,9 +2,8 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -15,7 +14,7 @@ import (
 type release struct {
 	commit string
 	level  feature.Level          // the highest that it supports
-	build  func() (string, error) // builds it from the git history on first use
+	build  func() (string, error) // returns its binary, from the cache or the git history
 }
 
 var (
@@ -34,14 +33,14 @@ var (
 
 func newRelease(commit string, level feature.Level) *release {
 	return &release{commit: commit, level: level, build: sync.OnceValues(func() (string, error) {
-		dir := filepath.Join(filepath.Dir(binary), commit)
-		build := exec.Command("sh", "-ec", `mkdir "$2"; git -C ../../.. archive -o "$2/src.tar" "$1"; cd "$2"; tar xf src.tar
-			go build -trimpath -ldflags='-s -w' -o thunderdb ./cmd/thunderdb`, "sh", commit, dir)
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("build %s: %w\n%s", commit, err, out)
+		var log strings.Builder
+		build := exec.Command("../../../.ci/release-binary", commit)
+		build.Stderr = &log
+		path, err := build.Output()
+		if err != nil {
+			return "", fmt.Errorf("build %s: %w\n%s", commit, err, &log)
 		}
-		return filepath.Join(dir, "thunderdb"), nil
+		return strings.TrimSpace(string(path)), nil
 	})}
 }
 
