@@ -14,7 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// privateNetworkVar is set for a test process in its own network namespace. It holds the path of the program under test.
+// privateNetworkVar is set for a test process in its own network namespace.
 const privateNetworkVar = "E2E_PRIVATE_NETWORK"
 
 // ranInPrivateNetwork runs a browser test again in a new network namespace, and reports whether it did. Chromium
@@ -27,7 +27,7 @@ func ranInPrivateNetwork(t *testing.T) bool {
 		return false
 	}
 	test := exec.Command("unshare", "--net", "sh", "-ec", `ip link set lo up; exec "$@"`, "sh", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
-	test.Env = append(os.Environ(), privateNetworkVar+"="+binary)
+	test.Env = append(os.Environ(), privateNetworkVar+"=1", programVar+"="+binary)
 	out, err := test.CombinedOutput()
 	if err == nil && strings.Contains(string(out), "--- SKIP: "+t.Name()) {
 		lack(t, "in a private network:\n%s", out)

@@ -16,6 +16,9 @@ import (
 // binary is the program under test.
 var binary string
 
+// programVar names the program if another process has already built it.
+const programVar = "E2E_PROGRAM"
+
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
@@ -28,7 +31,7 @@ func run(m *testing.M) int {
 	}
 	// go-redis logs every failed dial to a killed node, which would bury the failures of tests.
 	logging.Disable()
-	if built := os.Getenv(privateNetworkVar); built != "" {
+	if built := os.Getenv(programVar); built != "" {
 		binary = built
 		return m.Run()
 	}

@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -57,23 +56,9 @@ func startCluster(t testing.TB, count int, args ...string) []*node {
 	return nodes
 }
 
-// usedSubnets holds the subnets that tests have taken.
-var usedSubnets sync.Map
-
-// unusedSubnet returns a subnet that no other test of this process has.
-func unusedSubnet() launch.Subnet {
-	for {
-		subnet := launch.NewSubnet()
-		_, used := usedSubnets.LoadOrStore(subnet, true)
-		if !used {
-			return subnet
-		}
-	}
-}
-
 // newNodes returns nodes n1 to n<count> that are not started.
 func newNodes(t testing.TB, count int) []*node {
-	subnet := unusedSubnet()
+	subnet := unusedSubnet(t)
 	var nodes []*node
 	for i := range count {
 		nodes = append(nodes, newNode(t, fmt.Sprintf("n%d", i+1), subnet.Host(i)))

@@ -38,6 +38,3 @@ const cutTime = 75 * time.Second
 
 // upgradeStores returns the stores on which a release is upgraded node by node: memory and disk.
 func upgradeStores(*release) []backing { return backings()[:2] }
-
-// firstPort differs from that of the short tests, which make e2e runs at the same time.
-const firstPort = 25_000

@@ -32,6 +32,3 @@ func upgradeStores(r *release) []backing {
 	}
 	return backings()[:1]
 }
-
-// firstPort differs from that of the long tests, which make e2e runs at the same time.
-const firstPort = 20_000

@@ -2,13 +2,10 @@ package e2e
 
 import (
 	"io"
-	"math/rand/v2"
 	"net"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -95,29 +92,4 @@ func ping(addr string, kind serverKind) error {
 		err = io.ErrUnexpectedEOF
 	}
 	return err
-}
-
-// portCount is how many ports, from firstPort, the tests may use.
-const portCount = 5000
-
-var (
-	portOffset = rand.Int64N(portCount) // It keeps concurrent runs apart.
-	portsTried atomic.Int64
-)
-
-// freePort returns a free port of localhost that no other test has. It is below the ephemeral
-// range, so the kernel does not give it to another socket before the caller's server listens.
-func freePort(t testing.TB) string {
-	t.Helper()
-	for range portCount {
-		tried := portsTried.Add(1)
-		port := strconv.FormatInt(firstPort+(portOffset+tried)%portCount, 10)
-		l, err := net.Listen("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			l.Close()
-			return port
-		}
-	}
-	t.Fatalf("none of the %d ports from %d is free", portCount, firstPort)
-	return ""
 }
