@@ -62,7 +62,7 @@ type departure struct {
 	patience time.Duration // how long the node's end may take, and the others to see it gone
 
 	node   string
-	others []string  // addresses
+	others witnesses
 	said   string    // the last message
 	began  bool      // whether the node has been seen leaving
 	handed time.Time // since when the node says that it is out of the ring; zero: it does not
@@ -166,7 +166,7 @@ func (d *departure) lookElsewhere(ctx context.Context, silence error) (bool, err
 		d.silent = time.Now()
 	}
 	handed, heard := !d.handed.IsZero(), false
-	for _, addr := range d.others {
+	for _, addr := range d.others.addrs {
 		state := d.ask(ctx, addr)
 		if state == nil {
 			continue
@@ -201,8 +201,8 @@ func isLeaving(state *client.Cluster, node string) bool {
 	return m != nil && m.Status == "leaving"
 }
 
-// ask returns the state of the cluster as another node sees it, nil where it
-// does not answer.
+// ask returns the state of the cluster as another node sees it, or nil if that node
+// does not answer, is not in this cluster, or has an outdated ring.
 func (d *departure) ask(ctx context.Context, addr string) *client.Cluster {
 	c, err := d.opts.New(addr)
 	if err != nil {
@@ -210,20 +210,33 @@ func (d *departure) ask(ctx context.Context, addr string) *client.Cluster {
 	}
 	defer c.Close()
 	state, err := c.Cluster(ctx)
-	if err != nil {
+	if err != nil || state.Name != d.others.cluster || state.RingVersion < d.others.ring {
 		return nil
 	}
 	return state
 }
 
-// remember notes who can tell of the node when it has ended.
+// witnesses are the members that can confirm a removal once the node has exited.
+type witnesses struct {
+	addrs   []string // Those that the node saw alive come first.
+	cluster string
+	ring    uint64 // It is the node's last ring version.
+}
+
+// remember takes the witnesses from the node's report. It keeps members that are not alive in it, because a busy
+// node suspects healthy ones.
 func (d *departure) remember(state *client.Cluster) {
-	d.others = d.others[:0]
+	var alive, doubtful []string
 	for _, m := range state.Members {
-		if m.Name != d.node && m.Status == "alive" && m.HTTP != "" {
-			d.others = append(d.others, m.HTTP)
+		switch {
+		case m.Name == d.node || m.HTTP == "":
+		case m.Status == "alive":
+			alive = append(alive, m.HTTP)
+		default:
+			doubtful = append(doubtful, m.HTTP)
 		}
 	}
+	d.others = witnesses{addrs: append(alive, doubtful...), cluster: state.Name, ring: state.RingVersion}
 }
 
 // say prints a message that was not printed last.

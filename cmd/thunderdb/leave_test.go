@@ -186,3 +186,41 @@ func TestLeaveEndsAtOnceWhenItIsCancelled(t *testing.T) {
 		}
 	}
 }
+
+// A node with little data exits before the command sees it outside the ring. On a busy machine, its last
+// report may also be wrong about the members that can confirm the removal.
+func TestLeaveAsksMembersThatTheNodeDidNotSeeAlive(t *testing.T) {
+	t.Parallel()
+	for _, status := range []string{"suspect", "down", "joining", "leaving"} {
+		other := newClusterNode(t, state(nil, client.Member{Name: "n2", Status: "alive", Partitions: 9}))
+		n := newClusterNode(t, state(nil,
+			client.Member{Name: "n1", Status: "alive", Partitions: 9},
+			client.Member{Name: "n2", Status: status, Partitions: 9, HTTP: other.addr()}))
+		n.ends = true
+		n.patience = 0
+		if said, err := n.depart(t.Context(), t); err != nil || said != "n1 has left\n" {
+			t.Errorf("n2 was %s: said %q, %v", status, said, err)
+		}
+	}
+}
+
+// A node without a ring, or of another cluster, does not list the leaving node either.
+func TestLeaveBelievesOnlyItsOwnCluster(t *testing.T) {
+	t.Parallel()
+	for name, seen := range map[string]client.Cluster{
+		"no ring":         {},
+		"another cluster": {Name: "theirs", RingVersion: 9},
+		"an older ring":   {Name: "ours", RingVersion: 2},
+	} {
+		other := newClusterNode(t, seen)
+		n := newClusterNode(t, client.Cluster{Name: "ours", RingVersion: 3, Members: []client.Member{
+			{Name: "n1", Status: "alive", Partitions: 9},
+			{Name: "n2", Status: "alive", Partitions: 9, HTTP: other.addr()},
+		}})
+		n.ends = true
+		n.patience = 0
+		if said, err := n.depart(t.Context(), t); err == nil || !strings.Contains(err.Error(), "is not responding") {
+			t.Errorf("%s: said %q, %v", name, said, err)
+		}
+	}
+}
