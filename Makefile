@@ -2,6 +2,8 @@
 # no daemon; see .ci/install. What cannot be had is skipped, but with CI=true that is a failure.
 GO ?= go
 LINT = github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0
 E2E = ./cmd/thunderdb/e2e
 UNITS = $$($(GO) list ./... | grep -vE '/(e2e|nodetest)$$')
 # The model checks and the tests of the stores' test suite are left to test-full.
@@ -13,7 +15,8 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 
 # A busy machine may take long; lint vets.
-GOTEST = $(GO) test -vet=off -timeout 30m
+TEST_FLAGS = -vet=off -timeout 30m $(if $(CHECK_TIMES),-exec '"$(CURDIR)/.ci/timed" test -')
+GOTEST = $(GO) test $(TEST_FLAGS)
 
 # CONTRIBUTING.md says why on one processor. By the tag Pebble has the zstd of the
 # static binary; to compile the one in C takes a minute. Without GORACE, each package's tests
@@ -23,7 +26,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e e2e-short e2e-long heavy soak check fmt lint apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -36,7 +39,7 @@ release: # an archive for each of PLATFORMS in dist/, and their checksums
 
 DEPLOY_CHECKS = ^TestPromtool$$|^TestUnit$$
 # The tag makes the product check its invariants.
-unit_tests = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions' .ci/test "$(1)" -vet=off -timeout 30m -skip '$(DEPLOY_CHECKS)'
+unit_tests = GO=$(GO) GOFLAGS='$(GOFLAGS) -tags=assertions' .ci/test "$(1)" $(TEST_FLAGS) -skip '$(DEPLOY_CHECKS)'
 # These simulations cover each layer. They run on the standard runtime in test and race, and sim runs all.
 SIMULATIONS = TestHistories/(kill|partition)|TestRedisHistories/kill|ExactlyOnceWithout|TestFlushSurvives|TestHotKeysStay
 SIMULATIONS := $(SIMULATIONS)|TestQueue|TestWaiter|TestWrongGuess|TestFrozenKey|TestLongTransaction(Runs|CommitsOnABusy)
@@ -91,16 +94,12 @@ race-units: servers
 race-build: # compiles the packages for race, and runs no test
 	CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd $(RACE_PACKAGES) ./node/nodetest
 
-e2e: tools # processes, a network cut for longer than gossip remembers, the image and the compose file
-	$(MAKE) --no-print-directory -j2 e2e-short e2e-long
-
-# -count 1, because Go's cache does not know what the program under test was built from.
-# The tests mostly wait, so more of them run at a time than there are CPUs.
-e2e-short: tools
-	$(GOTEST) -count 1 -parallel 5 -skip '$(RUN_ALONE)' $(E2E)
-
-e2e-long: tools
-	$(GOTEST) -count 1 -parallel 2 -tags long -run 'Partition|Compose' $(E2E)
+# These take longest, so they start first.
+E2E_FIRST = TestCompose TestRealNetworks TestPartition TestFirstClusterSurvivesRestarts TestRollingUpgradeLosesNoWrite TestConsole
+# TEST is a regular expression. With the tag long, a network stays cut for longer than gossip remembers.
+e2e: tools # real processes, the image and the compose file
+	$(GO) run ./internal/tool/e2erun -run $(call quoted,$(call given,TEST)) -skip '$(RUN_ALONE)' \
+		-long '^Test(Partition|Compose)$$' -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody
@@ -109,7 +108,7 @@ heavy: tools # heavy clients on small nodes, and counters through failures, one 
 	$(GOTEST) -count 1 -run '$(RUN_ALONE)' $(E2E)
 
 # Each part is sized for less than an hour on two CPUs. SOAK_TIME (3m) is how long a fault is repeated.
-SOAK_E2E = soak-damage soak-faults soak-topology soak-upgrades soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-compose
+SOAK_E2E = soak-damage soak-faults soak-topology soak-upgrades soak-releases soak-churn soak-outage soak-queues soak-clients soak-data soak-heavy soak-compose
 SOAK_PARTS = soak-search soak-replay soak-race soak-race-sim soak-sizes $(SOAK_E2E) thousand cross
 .PHONY: $(SOAK_PARTS)
 
@@ -118,6 +117,10 @@ soak $(filter soak-%,$(SOAK_PARTS)) txnmodel: export NODETEST_SEED ?= random
 
 soak: # all of SOAK_PARTS, one after the other, even if one fails
 	$(MAKE) --no-print-directory -j1 -k $(SOAK_PARTS)
+
+.PHONY: list-soak
+list-soak: # prints SOAK_PARTS, of which the nightly workflow makes one job each
+	@echo $(SOAK_PARTS)
 
 SOAK_LIMIT = -count 1 -timeout 55m
 soak-search: # new seeds of the searches
@@ -147,6 +150,7 @@ soak-damage: SOAK_TESTS = DamagedFilesAtLength
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
 soak-upgrades: SOAK_TESTS = RollingUpgrade
+soak-releases: SOAK_TESTS = SameAsReleasesAtLength
 soak-churn: SOAK_TESTS = ^TestChurn$$
 soak-outage: SOAK_TESTS = ChurnWhileAMemberIsDown
 soak-queues: SOAK_TESTS = JobQueuesAtLength
@@ -160,16 +164,27 @@ $(SOAK_E2E): tools # the long end-to-end tests, one at a time and under full loa
 thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: 5 minutes of CPU and 2 GiB
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
 
-# Tests that depend on real time run one target after the other. Work that cannot fail by being slow
-# uses the CPU that they leave, and prints its output last, so that a failure is always at the end.
+# Tests that depend on real time run one stage after the other. Work that cannot fail by being slow
+# uses the CPU that they leave, and prints its output last.
 CHECK_TIMED = test-full deploycheck e2e heavy race
-CHECK_UNTIMED = apidiff race-build lint sim
-# That work is a process group (set -m), so that a failure ends its compilers too.
-check: SHELL = bash
-check: fmt build tools # what CI runs
-	@set -m; nice -n 19 $(MAKE) --no-print-directory -j1 $(CHECK_UNTIMED) >bin/check.log 2>&1 </dev/null & untimed=$$!; set +m; \
+CHECK_UNTIMED = apidiff race-build lint workflows sim
+SUBMAKE = $(MAKE) --no-print-directory -j1
+
+check: export CHECK_TIMES = $(CURDIR)/bin/check.times
+check: # what CI runs; it ends with the time of each stage and of the slowest tests
+	@mkdir -p bin && : >"$$CHECK_TIMES"
+	@.ci/timed stage total $(SUBMAKE) check-stages
+	@.ci/timed report
+
+stage-%:
+	@.ci/timed stage $* $(SUBMAKE) $*
+
+# The untimed work is a process group (set -m), so that a failure ends its compilers too.
+check-stages: SHELL = bash
+check-stages: stage-fmt stage-build stage-tools
+	@set -m; nice -n 19 $(SUBMAKE) $(CHECK_UNTIMED:%=stage-%) >bin/check.log 2>&1 </dev/null & untimed=$$!; set +m; \
 	trap 'kill -- -$$untimed 2>/dev/null; exit 1' INT TERM; \
-	$(MAKE) --no-print-directory -j1 $(CHECK_TIMED) || { kill -- -$$untimed 2>/dev/null; exit 1; }; \
+	$(SUBMAKE) $(CHECK_TIMED:%=stage-%) || { kill -- -$$untimed 2>/dev/null; exit 1; }; \
 	wait $$untimed; status=$$?; cat bin/check.log; exit $$status
 
 fmt:
@@ -180,6 +195,12 @@ lint:
 	$(GO) vet -tags long ./...
 	$(GO) run $(LINT) run --build-tags long ./...
 	cd bench && $(GO) run $(LINT) run ./... # a separate module; this also compiles and vets it
+
+workflows: # lints the hosted workflows
+	$(GO) run $(ACTIONLINT) -shellcheck= -pyflakes= .github/workflows/*.yml
+
+vuln: # looks for known vulnerabilities in the code that ThunderDB calls; it downloads Go's database
+	$(GO) run $(GOVULNCHECK) ./...
 
 cross: # the product and its tests compile for macOS and Windows
 	GOOS=darwin $(GO) vet -tags long ./...
@@ -223,9 +244,7 @@ bench-disk: bench-build # disk stores with more data than cache, into docs/desig
 
 RELEASE = cd2f5df3
 bench-release: build # plain reads and writes beside those of RELEASE: about 20 minutes, on Linux, as root
-	rm -rf bin/release && mkdir bin/release && git archive $(RELEASE) | tar -x -C bin/release
-	cd bin/release && $(GO) build -buildvcs=false -ldflags='-s -w' -o ../thunderdb-release ./cmd/thunderdb
-	rm -rf bin/release
+	cp "$$(.ci/release-binary $(RELEASE))" bin/thunderdb-release
 	cd bench && $(GO) run . release --before ../bin/thunderdb-release $(ARGS)
 
 bench-cache: servers build # the cache hit rate beside Redis: about a minute, on Linux

@@ -14,11 +14,18 @@ import (
 	"time"
 )
 
-// Keys put through alternating nodes are read back, byte for byte, through the
-// two others, and each of three replicas comes to hold all.
+// These scenarios inject no fault, so they share a cluster. The first one needs it empty.
 func TestThreeProcesses(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3)
+	t.Run("replication", func(t *testing.T) { keysAreReplicated(t, nodes) })
+	t.Run("odd keys", func(t *testing.T) { oddKeys(t, nodes) })
+	t.Run("import", func(t *testing.T) { importTextFile(t, nodes) })
+}
+
+// Keys put through alternating nodes are read back, byte for byte, through the
+// two others, and each of three replicas comes to hold all.
+func keysAreReplicated(t *testing.T, nodes []*node) {
 	const keys, workers = replicatedKeys, 16
 	var wg sync.WaitGroup
 	var bad atomic.Int64
@@ -48,11 +55,6 @@ func TestThreeProcesses(t *testing.T) {
 		return nil
 	})
 	balanced(t, nodes[0])
-}
-
-func TestOddKeys(t *testing.T) {
-	t.Parallel()
-	oddKeys(t, startCluster(t, 3))
 }
 
 func oddKeys(t *testing.T, nodes []*node) {
@@ -248,9 +250,8 @@ func TestJoinUnderLoad(t *testing.T) {
 
 // A file of many lines goes in through the command line; bad lines are named
 // and the rest is stored, all of it.
-func TestImport(t *testing.T) {
-	t.Parallel()
-	nodes := startCluster(t, 3)
+func importTextFile(t *testing.T, nodes []*node) {
+	before, _, _ := nodes[2].try("keys")
 	const records = 100_000
 	file := filepath.Join(t.TempDir(), "data.txt")
 	var lines strings.Builder
@@ -268,8 +269,8 @@ func TestImport(t *testing.T) {
 		t.Errorf("exit code %d, want 1; messages, which should name line 43:\n%s", code, stderr)
 	}
 	stdout, stderr, code := nodes[2].try("keys")
-	if n := strings.Count(stdout, "\n"); code != 0 || n != records {
-		t.Errorf("%d keys are listed, want %d (exit code %d): %s", n, records, code, stderr)
+	if n := strings.Count(stdout, "\n") - strings.Count(before, "\n"); code != 0 || n != records {
+		t.Errorf("%d new keys are listed, want %d (exit code %d): %s", n, records, code, stderr)
 	}
 	for i := 0; i < records; i += 9973 {
 		stdout, _, _ := nodes[i%3].try("get", fmt.Sprintf("%08d-key", i))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -156,7 +157,7 @@ func (c *firstCluster) keepWriting(ctx context.Context) {
 		writers.Go(func() {
 			for now := range sleep.Ticks(ctx, 500*time.Millisecond) {
 				key := fmt.Sprintf("%d-%d", port, now.UnixNano())
-				if _, err := c.try("curl -sf -m 30 -X PUT -d %s 127.0.0.1:%d/v1/kv/%[1]s", key, port); err != nil {
+				if r := c.send(http.MethodPut, port, "/v1/kv/"+key, key); r.status/100 != 2 {
 					continue
 				}
 				c.mu.Lock()
@@ -203,7 +204,7 @@ func (c *firstCluster) readAll() {
 func (c *firstCluster) awaitOneCluster() {
 	awaitEvery(c.t, 2*statusInterval, 3*time.Minute, func() error {
 		for _, port := range c.ports {
-			out, _ := c.try("curl -sS 127.0.0.1:%d/v1/cluster", port)
+			out := c.send(http.MethodGet, port, "/v1/cluster", "").body
 			var status client.Cluster
 			if err := json.Unmarshal([]byte(out), &status); err != nil || status.Name == "" {
 				return fmt.Errorf("port %d answers %s", port, out)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -98,6 +99,13 @@ func (h *host) sh(format string, args ...any) string {
 		h.t.Fatalf("%s: %s: %v\n%s", h.name, fmt.Sprintf(format, args...), err, out)
 	}
 	return out
+}
+
+// send makes a request from the host to one of its own ports, on a new connection. Loops use it, because starting
+// curl costs far more than the request.
+func (h *host) send(method string, port int, path, body string) reply {
+	transport := &http.Transport{DialContext: h.dial, DisableKeepAlives: true}
+	return sendBy(&http.Client{Transport: transport, Timeout: 30 * time.Second}, method, fmt.Sprintf("http://127.0.0.1:%d%s", port, path), body)
 }
 
 // setHosts replaces the lines of the host's hosts file.
@@ -210,7 +218,7 @@ func (h *host) awaitHeadline(texts ...string) string {
 // awaitLog waits until the node's log has all of the texts.
 func (h *host) awaitLog(texts ...string) {
 	h.t.Helper()
-	h.awaitText("cat "+h.node.log, texts...)
+	awaitEvery(h.t, statusInterval, 2*time.Minute, func() error { return mentions(h.node.logText(), texts...) })
 }
 
 // awaitFailure waits until the node has logged all of the texts, and has exited with an error.

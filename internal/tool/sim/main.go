@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"runtime"
 	"strconv"
+	"strings"
 )
 
 // packages are those that contain simulations.
@@ -23,6 +24,11 @@ const (
 	searchTest          = "TestSearch"
 	formationSearchTest = "TestFormationSearch"
 )
+
+// isSearch reports whether a simulation is a search. The variants of searchTest begin with its name and "With".
+func isSearch(test string) bool {
+	return test == searchTest || test == formationSearchTest || strings.HasPrefix(test, searchTest+"With")
+}
 
 // options are the command's flags.
 type options struct {
@@ -42,7 +48,7 @@ func main() {
 	flag.StringVar(&o.test, "test", "", "run only the simulation with this `name`, and those below it")
 	flag.StringVar(&o.seed, "seed", "", "the first seed: a `number` or random (default: each simulation's fixed seed)")
 	flag.IntVar(&o.seeds, "seeds", 1, "how many consecutive seeds each simulation runs")
-	flag.IntVar(&o.search, "search", 0, "without -test, how many more seeds "+searchTest+" and "+formationSearchTest+" run")
+	flag.IntVar(&o.search, "search", 0, "without -test, how many more seeds each search runs")
 	flag.IntVar(&o.recheck, "recheck", 20, "repeat every `n`th run, and fail unless it sends the same packets")
 	flag.IntVar(&o.parallel, "parallel", runtime.NumCPU(), "how many simulations run at once")
 	flag.IntVar(&o.failures, "failures", 10, "stop after this many failures")
@@ -118,8 +124,7 @@ func plan(found []run, o options) []run {
 			r.seed, _ = strconv.ParseUint(o.seed, 10, 64) // validate has checked it
 		}
 		count := o.seeds
-		isSearch := r.test == searchTest || r.test == formationSearchTest
-		if o.test == "" && isSearch {
+		if o.test == "" && isSearch(r.test) {
 			count += o.search
 		}
 		for range count {

@@ -57,8 +57,10 @@ func TestPlanAddsSeedsOfTheSearchAndRepeatsSomeRuns(t *testing.T) {
 
 func TestPlanAddsSeedsOfTheFormationSearch(t *testing.T) {
 	t.Parallel()
-	if got := plan([]run{{test: formationSearchTest}}, options{seeds: 1, search: 2, recheck: 9}); len(got) != 3 {
-		t.Errorf("got %+v, want three runs", got)
+	for _, search := range []string{formationSearchTest, "TestSearchWithDamage", "TestSearchWithCancellations"} {
+		if got := plan([]run{{test: search}}, options{seeds: 1, search: 2, recheck: 9}); len(got) != 3 {
+			t.Errorf("%s has %d runs, want 3", search, len(got))
+		}
 	}
 }
 
