@@ -3,7 +3,8 @@
 //
 // A claim names its journal, and a tree's header names the tree's. A request that meets another
 // journal's claim or tree either asks for a handoff or moves between its home and journal 0. Waiters
-// follow their keys. A backup pauses all journals but 0.
+// follow their keys. A backup pauses all journals but 0. A request that cannot have committed may take a
+// detour to any journal, as it does when its own is down.
 //
 // [Check] visits every reachable state of a [Scenario] and looks for each [Violation]. Each
 // [Weakness] disables one rule, and the tests require a counterexample for each.

@@ -14,6 +14,8 @@ func (m *model) stepRequest(s *state, r int) {
 		return
 	case q.status >= accepted:
 		m.giveUp(s, r)
+	case op.Kind == Txn, op.Kind == Get:
+		m.detour(s, r)
 	}
 	for i := range s.executors {
 		x := &s.executors[i]
@@ -30,9 +32,28 @@ func (m *model) stepRequest(s *state, r int) {
 		case m.runnable(s, i, r) && !m.yields(s, i, r):
 			n := *s
 			n.requests[r].status, n.requests[r].executor = accepted, uint8(i)
+			n.requests[r].received = m.Detours > 0
 			n.executors[i].phase, n.executors[i].batch = executing, batch{request: uint8(r)}
 			m.emit(&n, "executor %d runs request %d", i, r)
 		}
+	}
+}
+
+// detour sends a request to each other journal. Its node may be wrong in thinking that the present one is down.
+func (m *model) detour(s *state, r int) {
+	q := &s.requests[r]
+	mayHaveCommitted := q.received && m.Ops[r].Writes != 0
+	if s.detours == m.Detours || mayHaveCommitted && m.Weakness != DetourAfterSending {
+		return
+	}
+	for j := range m.Journals {
+		if j == q.journal {
+			continue
+		}
+		n := *s
+		n.detours++
+		n.requests[r].send(j)
+		m.emit(&n, "request %d takes a detour to journal %d", r, int(j))
 	}
 }
 
@@ -113,6 +134,7 @@ func (m *model) conflict(s *state, i int, needed ask) {
 		q.journal = m.Ops[r].Home
 	}
 	if q.journal != x.journal && (m.Weakness == MoveWithoutEpoch || !m.deposed(s, i)) {
+		q.received = false
 		m.emit(&n, "request %d moves to journal %d", r, int(q.journal))
 	}
 }

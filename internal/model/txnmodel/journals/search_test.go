@@ -38,6 +38,12 @@ var cases = []testCase{
 	{"key handoff and takeover", Scenario{Journals: 2, Moves: 2, Takeovers: []uint8{1}, Timeouts: 1, LateWrites: 1,
 		Ops: []Op{update(1, X), update(0, X)},
 	}, fails{MoveWithoutEpoch: CommittedTwice, RetryElsewhere: CommittedTwice}},
+	{"detours", Scenario{Journals: 2, Moves: 1, Detours: 2, Timeouts: 1, Releases: true,
+		Ops: []Op{put(0, X|Y), read(0, X|Y)},
+	}, fails{DetourAfterSending: CommittedTwice}},
+	{"detour and backup", Scenario{Journals: 2, Moves: 1, Detours: 1,
+		Ops: []Op{put(0, X|Y), backUp(X | Y)},
+	}, fails{NoPause: NotSerializable}},
 	{"opposite handoffs", Scenario{Journals: 3, Moves: 3,
 		Ops: []Op{update(1, X|Y), update(2, X|Y)},
 	}, nil},
@@ -85,7 +91,7 @@ var cases = []testCase{
 	}, fails{RegisterBeforeFence: NotSerializable, PauseWithoutEpoch: NotSerializable}},
 	{"backup and a new journal", Scenario{Journals: 2, Moves: 1, Takeovers: []uint8{2},
 		Ops: []Op{put(2, X|Y), backUp(X | Y)},
-	}, fails{NoPause: NotSerializable}},
+	}, fails{NoPause: NotSerializable, SkipRegister: NotSerializable}},
 }
 
 func (c testCase) run(t *testing.T) {

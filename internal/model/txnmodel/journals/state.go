@@ -22,7 +22,7 @@ type state struct {
 	late      write
 	backup    backup
 
-	takeovers, timeouts, lateWrites, expiries uint8 // used so far
+	takeovers, timeouts, detours, lateWrites, expiries uint8 // used so far
 
 	duplicate, overtaken bool // seen only by the checker
 }
@@ -137,6 +137,7 @@ type request struct {
 	journal, executor uint8
 	moves, ticket     uint8
 	listed            Objects // of the handoff whose answer lists its ticket, until it arrives
+	received bool // by an executor of its journal; only tracked in scenarios with detours
 
 	// Only the checker and the logs use these.
 	committed bool

@@ -19,7 +19,7 @@ func (m *model) start(s state, i int) {
 	x := &s.executors[i]
 	if x.phase = replaying; m.Weakness == RegisterBeforeFence {
 		s.fence(x)
-	} else {
+	} else if m.Weakness != SkipRegister {
 		s.register(x)
 	}
 	m.emit(&s, "executor %d has fenced journal %d and read the register", i, int(x.journal))
