@@ -42,6 +42,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Transient: p.Transient, Warning: p.Warning}
 	}
 	doc.Problems = append(doc.Problems, importWarnings()...)
+	doc.Problems = append(doc.Problems, s.service.Transactions.OutageWarnings()...)
 	if c := status.Change; c != nil {
 		change := client.Change(*c)
 		change.WaitingFor = append([]string{}, c.WaitingFor...) // [] and not null

@@ -17,8 +17,10 @@ import (
 // keyspace events, client tracking and statistics need not know the difference.
 //
 //  1. Reads are validated, and go to the executor only after a conflict. Writes always go there.
-//  2. Consecutive commands of a pipeline run as one group. If a group is too large, its commands run one by one.
+//  2. Consecutive commands of a pipeline run as one group. If a group is too large or meets an outage, its commands
+//     run one by one.
 //  3. A command that is too large by itself runs per key, but only if its transaction has certainly changed nothing.
+//  4. So does a command whose keys are available while no journal can run it.
 
 const (
 	// maxAtomicKeys is the most keys that the executor locks after a conflict. A larger transaction could starve.
@@ -55,7 +57,7 @@ type AtomicResults struct {
 	replies []node.Reply
 	// counts has the number of operations of each command in ops.
 	counts []int
-	// ungrouped is set once a group has been too large.
+	// ungrouped is set once a group has been too large, or has met an outage.
 	ungrouped bool
 }
 
@@ -91,22 +93,33 @@ func (r *AtomicResults) performGroup() []node.Reply {
 		replies, err = r.attempt(ops)
 		return err
 	})
-	switch {
-	case err == nil:
+	if err == nil {
 		s.Transactions.CountRequests(len(replies), began)
 		s.report(ops[:len(replies)], replies)
 		return replies
-	case !exceedsTransaction(err):
+	}
+	switch obstacle := r.findObstacle(ops, err); {
+	case obstacle == txn.NoObstacle && !exceedsTransaction(err):
 		return failed(ops, err)
 	case len(ops) > r.counts[0]:
 		r.ungrouped = true
 		return r.performGroup()
+	case obstacle == txn.KeyDown:
+		return failed(ops, err)
+	case obstacle == txn.JournalDown:
+		s.Transactions.CountPerKey()
 	case errors.Is(err, kv.ErrFull) && ops[0].Verb == kv.Put && !s.Transactions.Evicts():
 		return failed(ops, err) // Per key, it would store only some of its values.
 	}
 	perKey := s.Start(ops)
 	_, replies = perKey.Next(len(ops))
 	return replies
+}
+
+func (r *AtomicResults) findObstacle(ops []kv.Op, err error) txn.Obstacle {
+	ctx := r.s.begin(false)
+	defer r.s.end(ctx)
+	return r.s.Transactions.FindObstacle(ctx, ops, err)
 }
 
 // exceedsTransaction reports whether a transaction has changed nothing because of its size, or for lack of space.

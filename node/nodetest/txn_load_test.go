@@ -223,9 +223,16 @@ func (s *txnSession) atomically(commands ...[]string) string {
 // plain sends commands as a pipeline.
 func (s *txnSession) plain(commands ...[]string) []string {
 	from, call, after := time.Now().UnixMilli(), s.tick(), int64(0)
+	perKeyBefore := s.conn.p.layer.Stats().PerKey
 	replies := s.conn.pipeline(commands...)
+	journalDown := s.conn.p.layer.Stats().PerKey > perKeyBefore
 	for i, reply := range replies {
 		in := txnInput{commands: commands[i : i+1], bare: true, from: from, id: s.tick(), after: after}
+		if parts := splitByKey(commands[i]); journalDown && len(parts) > 1 {
+			s.recordPerKey(in, call, parts, reply)
+			after = 0
+			continue
+		}
 		if parts := s.c.perKeyFallback(commands[i]); parts != nil && changedSomeKeys(reply) {
 			for _, part := range parts { // Each key has its own unknown outcome.
 				in.commands = [][]string{part}
@@ -241,14 +248,41 @@ func (s *txnSession) plain(commands ...[]string) []string {
 }
 
 // perKeyFallback returns one command for each key if full stores may run a command that way, and otherwise nil.
-func (c *txnCluster) perKeyFallback(command []string) (parts [][]string) {
-	switch name := command[0]; {
-	case !c.mayFill:
-	case name == "DEL", name == "UNLINK":
+func (c *txnCluster) perKeyFallback(command []string) [][]string {
+	name := command[0]
+	fallsBack := name == "DEL" || name == "UNLINK" || name == "MSET" && len(c.opts.Eviction) > 0
+	if c.mayFill && fallsBack {
+		return splitByKey(command)
+	}
+	return nil
+}
+
+// recordPerKey records the parts of a command that its node may have run per key, because its journal was down.
+func (s *txnSession) recordPerKey(in txnInput, call int64, parts [][]string, reply string) {
+	in.after = 0
+	for i, part := range parts {
+		in.commands = [][]string{part}
+		switch {
+		case failed(reply), reply == "OK", reply == "0":
+			s.record(in, call, reply)
+		case part[0] == "MGET":
+			s.record(in, call, array(elements(reply)[i]))
+		case reply == strconv.Itoa(len(parts)):
+			s.record(in, call, "1")
+		default:
+			s.record(in, call, replyEither)
+		}
+	}
+}
+
+// splitByKey returns one command for each key of a plain command on several keys, and nil for any other command.
+func splitByKey(command []string) (parts [][]string) {
+	switch name := command[0]; name {
+	case "DEL", "UNLINK", "MGET", "EXISTS", "TOUCH":
 		for _, key := range command[1:] {
 			parts = append(parts, []string{name, key})
 		}
-	case name == "MSET" && len(c.opts.Eviction) > 0:
+	case "MSET":
 		for pair := range slices.Chunk(command[1:], 2) {
 			parts = append(parts, []string{name, pair[0], pair[1]})
 		}

@@ -17,6 +17,9 @@ import (
 // its history the same as strict serializability.
 const groupKeys = "abcde"
 
+// replyEither stands for one key's share in a count that does not show which keys existed.
+const replyEither = "0 or 1"
+
 // txnInput is commands that take effect atomically. "EXPECT key value" stands for a WATCH.
 type txnInput struct {
 	commands [][]string
@@ -52,7 +55,7 @@ var txnModel = (&porcupine.NondeterministicModel{
 				next = append(next, before)
 			case output == replyLost:
 				next = append(next, s)
-			case held && output == reply:
+			case held && (output == reply || output == replyEither):
 				s.last[in.client] = in.id
 				next = append(next, s)
 			}

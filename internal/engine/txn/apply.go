@@ -56,6 +56,7 @@ func (b *batch) apply(ctx context.Context) {
 		b.applyOutcome(o, 0, unasked)
 	}
 
+	b.writeThrough(ctx)
 	for s, results := range unasked {
 		member := s.Member
 		reply := &format.Reply{Token: s.Token, Results: results}

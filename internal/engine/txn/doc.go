@@ -24,6 +24,7 @@
 //   - background.go runs a request that is too long for a batch, with background_read.go, background_commit.go,
 //     merge.go and locks.go.
 //   - foreign.go, pull.go and handoff.go move keys between journals.
+//   - writethrough.go stores keys before the reply if there are few replicas, and degraded.go handles a journal that is down.
 //   - system.go and system_trees.go have the programs that serve the packages below.
 //
 // # The other packages
@@ -31,6 +32,7 @@
 //   - format has the stored and sent bytes. storage reaches the stores, and message reaches the members.
 //   - journal appends to the log and reads it, and replay rebuilds a cache from it.
 //   - divert sends plain operations to the executor if transactions are using their keys.
+//   - outage finds the keys and journals that have no quorum.
 //   - limit bounds a transaction, space refuses growth in a full cluster, and sweep frees space.
 //   - export, importer and keyspace work on many keys, for which pause stops the other journals.
 package txn

@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/limit"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/message"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/pause"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/sweep"
@@ -47,6 +48,7 @@ func New(cfg Config) *Layer {
 	l := &Layer{cfg: cfg, systemPrograms: systemPrograms()}
 	l.endpoints.l = l
 	l.store = &storage.Store{Node: &l.node, Memory: cfg.Memory, MaxValue: cfg.MaxValue, OnStep: cfg.Step}
+	l.store.Outages = outage.NewDetector(&l.node)
 	l.members = &message.Sender{Node: &l.node, Receive: l.Receive}
 	l.limits = &limit.Limits{Memory: cfg.Memory, Members: l.members, Upgraded: cfg.Upgraded}
 	l.homes = &home.Homes{
@@ -61,6 +63,7 @@ func New(cfg Config) *Layer {
 		Limits: l.limits,
 		At:     func(j claim.Journal) *origin.Origin { return l.endpoints.of(j).origin },
 	}
+	l.client.Outages = l.store.Outages
 	l.journals = &pause.Journals{Store: l.store, Client: l.client, Upgraded: cfg.Upgraded}
 	l.diverter = divert.New(divert.Config{
 		Node:    &l.node,
@@ -177,6 +180,7 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		free, total := l.node.Room()
 		answer.Int(int(free))
 		answer.Int(int(total))
+		answer.Bool(true)
 	case format.CapacityMessage:
 		answer.Int(l.cfg.Memory.Capacity())
 	case format.OrphansMessage:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -31,13 +32,15 @@ const (
 // and atomically. It ignores their conditions, and needs feature.AtomicCommands.
 func MultiKeyRequest(ops []kv.Op) Request {
 	var groups Groups
+	detour := origin.Detour{Substitute: true, FailFast: true, ReadOnly: true}
 	args := make([][]byte, 0, argsPerOperation*len(ops))
 	for i := range ops {
 		op := &ops[i]
+		detour.ReadOnly = detour.ReadOnly && !op.Verb.IsWrite()
 		groups.Add(format.GroupOfStored(op.Key))
 		args = append(args, []byte(multiKindOf(op)), op.Key, op.Value)
 	}
-	return Request{Program: format.MultiKeyProgram, Args: args, Keys: len(ops), Group: groups.Common()}
+	return Request{Program: format.MultiKeyProgram, Args: args, Keys: len(ops), Group: groups.Common(), Detour: detour}
 }
 
 func multiKindOf(op *kv.Op) string {

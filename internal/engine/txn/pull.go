@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -136,7 +137,7 @@ func (e *executor) askHolder(ctx context.Context, p *pull, a *handoffAnswer) err
 		for _, item := range items {
 			args = append(args, []byte(item))
 		}
-		data, err := e.l.client.At(p.holder).Do(ctx, Request{Program: format.HandOffProgram, Args: args})
+		data, err := e.l.client.At(p.holder).Do(ctx, Request{Program: format.HandOffProgram, Args: args, Detour: origin.Detour{FailFast: true}})
 		if err != nil {
 			return err
 		}

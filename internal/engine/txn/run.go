@@ -81,6 +81,9 @@ func (b *batch) carryOut(ctx context.Context, r *session.Request, ev *evaluation
 	case actDetach:
 		return b.e.detach(ctx, r)
 	case actPull:
+		if err := b.checkHolder(r, foreignItemOf(ev.tx.err)); err != nil {
+			return err
+		}
 		b.startPulls(ctx, r, ev.tx.scope.group, foreignItemOf(ev.tx.err))
 		return errArriving
 	case actPark:
@@ -247,6 +250,7 @@ func (b *batch) include(ev *evaluation, r *session.Request) {
 		return
 	}
 
+	b.noteWritten(tx)
 	b.growth += ev.growth
 	if !r.Waits() && (b.deadline.IsZero() || r.Deadline.Before(b.deadline)) {
 		b.deadline = r.Deadline

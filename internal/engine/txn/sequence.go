@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 )
 
@@ -19,6 +20,7 @@ import (
 // Its first argument has the name of the parts' program and their argument counts. All their arguments follow.
 
 // Sequence returns the request that runs a program once for each list of arguments. Its answer is for Answers.
+// It does not wait for a journal that is down, because its parts may have other routes.
 func Sequence(program string, parts [][][]byte) Request {
 	var header Encoder
 	header.Text(program)
@@ -28,7 +30,7 @@ func Sequence(program string, parts [][][]byte) Request {
 		args = append(args, part...)
 	}
 	args[0] = header
-	return Request{Program: format.SequenceProgram, Args: args}
+	return Request{Program: format.SequenceProgram, Args: args, Detour: origin.Detour{FailFast: true}}
 }
 
 // Answers returns the answers of the parts of a sequence that have run, which may be none. The others have

@@ -15,6 +15,8 @@ type Stats struct {
 	// Moves counts this node's requests that were sent on to another journal, and Handoffs the keys and large
 	// collections that its executors have given to one.
 	Moves, Handoffs int64
+	// PerKey counts this node's commands that ran per key because no journal could run them.
+	PerKey int64
 	// These count since the node started. A retry executes a batch again after a conflict.
 	Requests, Commits, Retries, Takeovers int64
 	// Background counts the requests that were too long for a batch, and Runs all runs of programs in batches.
@@ -35,6 +37,7 @@ type Stats struct {
 type counters struct {
 	requests, commits, retries, takeovers atomic.Int64
 	background, runs, executing, handoffs atomic.Int64
+	perKey                                atomic.Int64
 	// These are durations.
 	busy, waited, running atomic.Int64
 }
@@ -57,6 +60,7 @@ func (l *Layer) Stats() Stats {
 	s := Stats{
 		Moves:      l.client.Moves(),
 		Handoffs:   c.handoffs.Load(),
+		PerKey:     c.perKey.Load(),
 		Requests:   c.requests.Load(),
 		Commits:    c.commits.Load(),
 		Retries:    c.retries.Load(),

@@ -32,6 +32,8 @@ type Key struct {
 	WantRenewal bool
 	// Waker is the last run whose write of the key may serve a waiter.
 	Waker uint64
+	// WriteThrough is the last attempt that must store the key before it replies.
+	WriteThrough uint64
 
 	// Private is zero unless the key is in the cache of a background run.
 	Private PrivateKey

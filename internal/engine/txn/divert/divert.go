@@ -180,11 +180,13 @@ func (d *Diverter) send(ctx context.Context, ops []kv.Op, results []kv.Result, d
 
 func newRequest(ops []kv.Op, indexes []int) origin.Request {
 	var encoded format.Encoder
+	detour := origin.Detour{Substitute: true, ReadOnly: true} // The key's claim may belong to the substitute.
 	for _, i := range indexes {
 		encoded.Op(&ops[i])
+		detour.ReadOnly = detour.ReadOnly && !ops[i].Verb.IsWrite()
 	}
 	key := ops[indexes[0]].Key
-	return origin.Request{Program: format.OperationsProgram, Args: [][]byte{key, encoded}, Group: format.GroupOfStored(key)}
+	return origin.Request{Program: format.OperationsProgram, Args: [][]byte{key, encoded}, Group: format.GroupOfStored(key), Detour: detour}
 }
 
 // collect waits for a request, and replaces the results of its operations.

@@ -20,7 +20,8 @@ const (
 	// JournalMessage precedes one of the four messages above with the number of a journal other than 0.
 	// It needs feature.Journals.
 	JournalMessage = 'j'
-	// RoomMessage asks for the free and the total bytes of a member's store.
+	// RoomMessage asks for the free and the total bytes of a member's store. Releases after 0.6.0 add a flag,
+	// which says that they use substitute journals.
 	RoomMessage = 's'
 	// OrphansMessage brings trees and their keys to a replica, which answers with the trees that those do not refer to.
 	OrphansMessage = 'o'

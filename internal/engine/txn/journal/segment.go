@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
@@ -14,9 +15,12 @@ const (
 	segmentBytes = 128 << 10
 	// segmentsAtOnce is how many segments are written or read together.
 	segmentsAtOnce = 16
+	// maxSkipped bounds the search for consecutive segments that are available.
+	maxSkipped = 4096
 )
 
 // NewSpan returns segments for some bytes. Segments are never reused, because a failed write may still arrive.
+// During an outage it skips the numbers whose keys have no quorum, unless the span is too long for that.
 func (j *Journal) NewSpan(bytes int) format.Span {
 	s := format.Span{
 		Epoch: j.Epoch,
@@ -24,8 +28,22 @@ func (j *Journal) NewSpan(bytes int) format.Span {
 		Count: uint64((bytes + segmentBytes - 1) / segmentBytes),
 		Bytes: bytes,
 	}
+	view := j.store.Outages.Suspected()
+	for skipped := 0; skipped < maxSkipped && !available(view, s); skipped++ {
+		j.lastSegment++
+		s.First = j.number.Mark(j.lastSegment + 1)
+	}
 	j.lastSegment += s.Count
 	return s
+}
+
+func available(view outage.View, s format.Span) bool {
+	for i := range s.Count {
+		if !view.Available(s.Key(i)) {
+			return false
+		}
+	}
+	return true
 }
 
 // StoreSpan writes the segments of a span, and consumes their contents. It builds a few at a time, so that the
@@ -41,6 +59,9 @@ func StoreSpan(ctx context.Context, store *storage.Store, s format.Span, content
 			ops = append(ops, opkind.NewBlind(kv.Put, segment))
 		}
 		if err := storage.FirstError(store.DoAll(ctx, ops)); err != nil {
+			if storage.MayPass(err) {
+				store.Outages.Probe(ctx) // The next span avoids the members that do not answer.
+			}
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/home"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/limit"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 )
 
@@ -31,6 +32,8 @@ type Request struct {
 	Extensible bool
 	// Waiter is the caller of a program that may block. Without it, blocking fails with ErrUnblocked.
 	Waiter Waiter
+	// Detour applies while its journal is down.
+	Detour Detour
 }
 
 // Timeout returns how long the request may take, not counting the time for which it is blocked.
@@ -62,6 +65,8 @@ type Client struct {
 	Memory *work.Pool
 	Homes  *home.Homes
 	Limits *limit.Limits
+	// Outages may be nil.
+	Outages *outage.Detector
 	// At returns the origin of a journal. On first use, it creates one with NewOrigin and runs it.
 	At func(claim.Journal) *Origin
 

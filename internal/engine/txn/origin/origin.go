@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -30,6 +31,8 @@ type Origin struct {
 	// wake tells Run that there is something to send.
 	wake     chan struct{}
 	takeover atomic.Pointer[takeover]
+	// down is the outage that keeps the journal down, or nil; see detour.go.
+	down atomic.Pointer[outage.View]
 	// route belongs to the goroutine in Run.
 	route route
 	// waiting counts the downloads that wait for memory.
@@ -139,6 +142,7 @@ func (o *Origin) Run(ctx context.Context) {
 		for ctx.Err() == nil && o.exchange(ctx, due) {
 			due = false
 		}
+		o.route.failingSince = time.Time{}
 	}
 	o.close()
 	o.waiting.Wait()
@@ -185,9 +189,11 @@ func (o *Origin) exchange(ctx context.Context, heartbeatDue bool) bool {
 	o.conclude(&out, began, reply, err)
 
 	if err != nil {
+		o.diagnose(ctx)
 		sleep.For(ctx, o.route.backOff())
 		return true
 	}
+	o.down.Store(nil)
 	if reply.More {
 		return o.exchange(ctx, true)
 	}
@@ -235,7 +241,7 @@ func (o *Origin) nextFrame(now time.Time, heartbeatDue bool) (*format.Frame, []*
 		o.postponed = nil
 	}
 	parts := o.wantedParts()
-	urgent := o.frees || len(o.queue)+len(o.cancels)+len(o.abandoned)+len(parts) > 0
+	urgent := o.frees || o.Down() || len(o.queue)+len(o.cancels)+len(o.abandoned)+len(parts) > 0
 	needsHeartbeat := len(o.calls)+len(o.acks) > 0
 	if !urgent && (!heartbeatDue || !needsHeartbeat) {
 		return nil, nil

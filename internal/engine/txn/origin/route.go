@@ -30,6 +30,8 @@ type route struct {
 	failed map[string]time.Time
 	// failures counts the failures in a row.
 	failures int
+	// failingSince is when the first of them ended. It is zero once the origin has had nothing to send.
+	failingSince time.Time
 }
 
 // backOff returns how long to wait after a failure.
@@ -72,6 +74,9 @@ func (o *Origin) send(ctx context.Context, message []byte) (reply *format.Reply,
 			r.failed = map[string]time.Time{}
 		}
 		r.failed[to] = time.Now()
+		if r.failures == 0 || r.failingSince.IsZero() {
+			r.failingSince = time.Now()
+		}
 		r.failures++
 		r.executor = ""
 		return nil, err

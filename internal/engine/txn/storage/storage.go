@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -47,6 +48,8 @@ type Store struct {
 	// Memory and MaxValue bound how much one round trip may read.
 	Memory   *work.Pool
 	MaxValue int
+	// Outages may be nil.
+	Outages *outage.Detector
 	// OnStep may be nil; see Before.
 	OnStep func(Step)
 }
@@ -94,10 +97,14 @@ func (s *Store) doChunk(ctx context.Context, ops []kv.Op) []kv.Result {
 	defer cancel()
 	results := s.Node.DoAll(ctx, ops)
 	for retry := range retries {
+		if !slices.ContainsFunc(results, func(r kv.Result) bool { return MayPass(r.Err) }) {
+			break
+		}
+		view := s.Outages.Known() // Retries of a key without a quorum would only hold up the other keys.
 		var again []kv.Op
 		var earlier []*kv.Result
 		for i := range results {
-			if MayPass(results[i].Err) {
+			if MayPass(results[i].Err) && view.Available(ops[i].Key) {
 				again = append(again, ops[i])
 				earlier = append(earlier, &results[i])
 			}

@@ -85,8 +85,7 @@ func (w *Writer) plan(withPages bool, release func(*cache.Key) bool) *WriteBack 
 			k.Release()
 		}
 		if k.Leaving() || k.Dirty {
-			wb.keys = append(wb.keys, keyWrite{key: k, seq: k.Seq, releases: k.Leaving()})
-			wb.ops = append(wb.ops, k.WriteBackOp(false))
+			wb.addKey(k)
 		}
 		k.Uses = 0
 		k.Pinned = false
@@ -127,6 +126,11 @@ func (w *Writer) addPages(wb *WriteBack, selected func(*cache.Page) bool) {
 		wb.addPage(p)
 	}
 	wb.leaving = len(headers)
+}
+
+func (wb *WriteBack) addKey(k *cache.Key) {
+	wb.keys = append(wb.keys, keyWrite{key: k, seq: k.Seq, releases: k.Leaving()})
+	wb.ops = append(wb.ops, k.WriteBackOp(false))
 }
 
 func (wb *WriteBack) addPage(p *cache.Page) {

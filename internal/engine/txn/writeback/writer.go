@@ -164,11 +164,11 @@ func (w *Writer) checkpointDue() bool {
 }
 
 // unused reports whether a key's claim can be released.
-func (w *Writer) unused(k *cache.Key) bool {
-	if k.Uses > 1 || k.Pinned {
-		return false
-	}
-	return !w.cfg.Sessions.Awaited(k.Entry.Key) && !w.cfg.Pinned(k.Name())
+func (w *Writer) unused(k *cache.Key) bool { return k.Uses <= 1 && !w.reliedOn(k) }
+
+// reliedOn reports whether a WATCH, a blocked request or a background run needs a key's claim.
+func (w *Writer) reliedOn(k *cache.Key) bool {
+	return k.Pinned || w.cfg.Sessions.Awaited(k.Entry.Key) || w.cfg.Pinned(k.Name())
 }
 
 func (w *Writer) start(ctx context.Context, wb *WriteBack) {

@@ -10,7 +10,7 @@ type Scenario struct {
 
 	Moves      uint8 // moves and handoff requests after which a request stays at journal 0
 	Timeouts   uint8 // after which a request is sent again
-	Detours uint8 // to any journal, by a request that no executor has received since its last move
+	Detours    uint8 // to any journal, by a request that no executor has received since its last move
 	LateWrites uint8 // copies of write-backs that arrive at any later time
 	Expiries   uint8 // of a backup's pause
 	Releases   bool  // executors may release keys without being asked
@@ -102,8 +102,8 @@ const (
 	HeaderDuringReplay Weakness = "store a handoff's header before the replay has ended"
 	KeepReplayedPages  Weakness = "keep replayed pages although their handoff is stored"
 
-	MoveWithoutEpoch Weakness = "move a request without checking the epoch"
-	RetryElsewhere   Weakness = "retry at another journal after a timeout"
+	MoveWithoutEpoch   Weakness = "move a request without checking the epoch"
+	RetryElsewhere     Weakness = "retry at another journal after a timeout"
 	DetourAfterSending Weakness = "take a detour although an executor has received the request"
 
 	LeaveWaiters      Weakness = "hand off a key without its waiters"
@@ -119,7 +119,7 @@ const (
 	NoPause             Weakness = "back up without a pause"
 	NoFinalCheck        Weakness = "finish a backup without checking its pause"
 	RegisterBeforeFence Weakness = "read the register before the fence"
-	SkipRegister Weakness = "start an executor while the register is unavailable"
+	SkipRegister        Weakness = "start an executor while the register is unavailable"
 	PauseWithoutEpoch   Weakness = "pause without checking the epoch"
 	PauseWithDirtyKeys  Weakness = "confirm a pause before keys are written back"
 	PauseDuringRelease  Weakness = "confirm a pause while a release or handoff is in flight"

@@ -137,7 +137,7 @@ type request struct {
 	journal, executor uint8
 	moves, ticket     uint8
 	listed            Objects // of the handoff whose answer lists its ticket, until it arrives
-	received bool // by an executor of its journal; only tracked in scenarios with detours
+	received          bool    // by an executor of its journal; only tracked in scenarios with detours
 
 	// Only the checker and the logs use these.
 	committed bool

@@ -1,0 +1,93 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
+)
+
+// This file is for a partial outage, in which a journal may be down although the keys of its requests are available.
+
+// Obstacle says how a partial outage has stopped a request.
+type Obstacle uint8
+
+const (
+	// NoObstacle means that the request has failed for another reason, or may have committed.
+	NoObstacle Obstacle = iota
+	// KeyDown means that it has changed nothing, and that one of its keys has no quorum.
+	KeyDown
+	// JournalDown means that it has changed nothing, and that all its keys have a quorum.
+	JournalDown
+)
+
+// FindObstacle explains the error of a MultiKeyRequest. It may ask the members.
+func (l *Layer) FindObstacle(ctx context.Context, ops []kv.Op, err error) Obstacle {
+	if !errors.Is(err, peer.ErrNotSent) {
+		return NoObstacle
+	}
+	var view outage.View
+	if down, ok := errors.AsType[*origin.DownError](err); ok {
+		view = down.View
+	} else {
+		view = l.store.Outages.Probe(ctx)
+	}
+	switch {
+	case !view.Partial():
+		return NoObstacle
+	case slices.ContainsFunc(ops, func(op kv.Op) bool { return !view.Available(op.Key) }):
+		return KeyDown
+	case journalRefused(err):
+		return JournalDown
+	}
+	return NoObstacle
+}
+
+// CountPerKey records that a command runs per key after JournalDown.
+func (l *Layer) CountPerKey() {
+	l.stats.perKey.Add(1)
+	if l.logged.Allow("per key") {
+		l.cfg.Logger.Warn("commands on several keys are atomic only per key while their transaction journal has no quorum")
+	}
+}
+
+// journalRefused reports whether a request was refused because a journal cannot store a segment, cannot be truncated,
+// or is down. Only the text of an executor's error reaches the origin. That of the first two is the same in 0.6.0.
+func journalRefused(err error) bool {
+	causes := []string{"write the transaction journal:", "write back committed transactions:", origin.ErrJournalDown.Error()}
+	return slices.ContainsFunc(causes, func(cause string) bool { return strings.HasPrefix(err.Error(), cause) })
+}
+
+// checkHolder fails a plain command instead of letting it wait for a handoff from a journal that is down.
+func (b *batch) checkHolder(r *session.Request, item *foreignItem) error {
+	if r.Owner().Program == format.MultiKeyProgram && b.l.client.At(item.holder).Down() {
+		return origin.ErrJournalDown
+	}
+	return nil
+}
+
+// OutageWarnings says which transactions fail although their keys may be available. A nil Layer has no warnings.
+func (l *Layer) OutageWarnings() []client.Fault {
+	if !l.running() {
+		return nil
+	}
+	what := l.homes.Affected(l.store.Outages.Known())
+	if what == "" {
+		return nil
+	}
+	return []client.Fault{{
+		State:   client.StateOK,
+		Warning: "executor",
+		What:    what,
+		Do: "Start the members that are down. Meanwhile MSET, MGET and DEL work on available keys, " +
+			"but are atomic only per key if no other journal can run them.",
+	}}
+}
