@@ -28,6 +28,8 @@ const (
 	// A group of several commands stays within what the executor runs in a batch.
 	maxGroupKeys  = 512
 	maxGroupBytes = 256 << 10
+	// maxSegmentTries is how often a group is sent if the journal cannot store its record.
+	maxSegmentTries = 6
 )
 
 // needsAllKeys reports whether a command takes the route AllKeys.
@@ -174,7 +176,7 @@ func (r *AtomicResults) attempt(ops []kv.Op) ([]node.Reply, error) {
 		}
 		s.Release()
 	}
-	answer, err := s.sendTransaction(txn.MultiKeyRequest(ops))
+	answer, err := r.send(ops)
 	if writes && command.MayHaveCommitted(err) {
 		s.Unrepeatable = true
 	}
@@ -182,6 +184,19 @@ func (r *AtomicResults) attempt(ops []kv.Op) ([]node.Reply, error) {
 		return nil, err
 	}
 	return txn.MultiKeyReplies(ops, answer), nil
+}
+
+// send runs a group as a transaction.
+func (r *AtomicResults) send(ops []kv.Op) (txn.Answer, error) {
+	req := txn.MultiKeyRequest(ops)
+	began := time.Now()
+	for tries := 1; ; tries++ {
+		answer, err := r.s.sendTransaction(req)
+		mayRetry := tries < maxSegmentTries && time.Since(began) < r.s.timeout/4 // Rule 4 needs time too.
+		if !mayRetry || !txn.SegmentFailed(err) {
+			return answer, err
+		}
+	}
 }
 
 // readStored reads the keys of a group's first command, and of the following ones whose values arrive with those.

@@ -195,7 +195,7 @@ func TestJournalAvoidsSegmentsOnANodeThatIsDown(t *testing.T) {
 		for pair := range slices.Chunk(keys, 2) {
 			c.expect("OK", through, msetAll(pair, strings.Repeat("v", 5000))...)
 		}
-		if n := c.ranPerKey(); n > 1 { // The first failure reveals the outage.
+		if n := c.ranPerKey(); n > 0 {
 			t.Errorf("%d commands ran per key", n)
 		}
 		c.expect("OK", through, msetAll(keys, strings.Repeat("w", 80_000))...) // It has too many segments to avoid the node.
@@ -241,5 +241,27 @@ func TestCommandsAvoidAJournalThatCannotBeReplayed(t *testing.T) {
 		c.Start(executor[0])
 		c.Pass(gossipNotices)
 		c.expectPlainCommands(c.Live(), keys[:2], 6*time.Second)
+	})
+}
+
+// After a conflict, nodes send a key's plain operations to the executor for a while, even once it is released.
+func TestDivertedOperationsReturnToTheirKeyWhileNoJournalRuns(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(_ *testing.T, c *txnCluster) {
+		c.atLevel1.Store(true) // There is no substitute.
+		victims := c.majorityOf(format.HeadKey(0))
+		through := namesExcept(three, victims)[0]
+		keys := c.survivingKeys("k", 2, victims)
+		c.accept(through, incrAll(keys...)...)
+		c.stall.Store(int64(100 * time.Millisecond))
+		var client sync.WaitGroup
+		client.Go(func() { c.accept(through, incrAll(keys...)...) })
+		c.Pass(50 * time.Millisecond)
+		c.expect("3", through, "INCR", keys[0])
+		client.Wait()
+		c.Kill(victims[0])
+		c.Pass(10 * time.Millisecond)
+		c.expect("3", through, "GET", keys[0])
+		c.expect("4", through, "INCR", keys[0])
 	})
 }

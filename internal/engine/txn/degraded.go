@@ -59,11 +59,23 @@ func (l *Layer) CountPerKey() {
 	}
 }
 
+// Only the text of an executor's error reaches the origin. These prefixes are the same in 0.6.0.
+const (
+	segmentFailed  = "write the transaction journal:"
+	writeBackStuck = "write back committed transactions:"
+)
+
 // journalRefused reports whether a request was refused because a journal cannot store a segment, cannot be truncated,
-// or is down. Only the text of an executor's error reaches the origin. That of the first two is the same in 0.6.0.
+// or is down.
 func journalRefused(err error) bool {
-	causes := []string{"write the transaction journal:", "write back committed transactions:", origin.ErrJournalDown.Error()}
+	causes := []string{segmentFailed, writeBackStuck, origin.ErrJournalDown.Error()}
 	return slices.ContainsFunc(causes, func(cause string) bool { return strings.HasPrefix(err.Error(), cause) })
+}
+
+// SegmentFailed reports whether a request has changed nothing because a segment of the journal could not be stored.
+// Another try uses other segments, which may be on other nodes.
+func SegmentFailed(err error) bool {
+	return errors.Is(err, peer.ErrNotSent) && strings.HasPrefix(err.Error(), segmentFailed)
 }
 
 // checkHolder fails a plain command instead of letting it wait for a handoff from a journal that is down.

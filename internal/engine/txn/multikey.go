@@ -32,15 +32,22 @@ const (
 // and atomically. It ignores their conditions, and needs feature.AtomicCommands.
 func MultiKeyRequest(ops []kv.Op) Request {
 	var groups Groups
-	detour := origin.Detour{Substitute: true, FailFast: true, ReadOnly: true}
+	readOnly := true
 	args := make([][]byte, 0, argsPerOperation*len(ops))
 	for i := range ops {
 		op := &ops[i]
-		detour.ReadOnly = detour.ReadOnly && !op.Verb.IsWrite()
+		readOnly = readOnly && !op.Verb.IsWrite()
 		groups.Add(format.GroupOfStored(op.Key))
 		args = append(args, []byte(multiKindOf(op)), op.Key, op.Value)
 	}
-	return Request{Program: format.MultiKeyProgram, Args: args, Keys: len(ops), Group: groups.Common(), Detour: detour}
+	return Request{
+		Program:  format.MultiKeyProgram,
+		Args:     args,
+		Keys:     len(ops),
+		Group:    groups.Common(),
+		Detour:   origin.Substitute,
+		ReadOnly: readOnly,
+	}
 }
 
 func multiKindOf(op *kv.Op) string {

@@ -137,7 +137,7 @@ func (e *executor) askHolder(ctx context.Context, p *pull, a *handoffAnswer) err
 		for _, item := range items {
 			args = append(args, []byte(item))
 		}
-		data, err := e.l.client.At(p.holder).Do(ctx, Request{Program: format.HandOffProgram, Args: args, Detour: origin.Detour{FailFast: true}})
+		data, err := e.l.client.At(p.holder).Do(ctx, Request{Program: format.HandOffProgram, Args: args, Detour: origin.Fail})
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func Sequence(program string, parts [][][]byte) Request {
 		args = append(args, part...)
 	}
 	args[0] = header
-	return Request{Program: format.SequenceProgram, Args: args, Detour: origin.Detour{FailFast: true}}
+	return Request{Program: format.SequenceProgram, Args: args, Detour: origin.Fail}
 }
 
 // Answers returns the answers of the parts of a sequence that have run, which may be none. The others have

@@ -5,9 +5,11 @@ package divert
 import (
 	"context"
 	"errors"
+	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -123,6 +125,47 @@ type keyOps struct {
 
 // Complete replaces those results, among the ones with the given indexes, that need the executor.
 func (d *Diverter) Complete(ctx context.Context, ops []kv.Op, results []kv.Result, which []int) {
+	diverted := d.choose(ops, results, which)
+	if diverted == nil {
+		return
+	}
+	ctx, cancel := origin.WithDeadline(ctx, timelimit.Of(format.RequestTimeout))
+	defer cancel()
+	backoff := sleep.Backoff{First: 10 * time.Millisecond, Max: format.Period}
+	for try := 0; diverted != nil; try++ {
+		d.send(ctx, ops, results, diverted)
+		stranded := withJournalDown(diverted)
+		if stranded == nil || !sleep.For(ctx, backoff.Delay(try)) {
+			return
+		}
+		d.repeatAtReplicas(ctx, ops, results, stranded)
+		diverted = d.choose(ops, results, stranded)
+	}
+}
+
+// withJournalDown returns the indexes of the operations that have not run because their journal is down.
+func withJournalDown(diverted []*keyOps) (indexes []int) {
+	for _, k := range diverted {
+		if errors.Is(k.err, origin.ErrJournalDown) {
+			indexes = append(indexes, k.indexes...)
+		}
+	}
+	return indexes
+}
+
+// repeatAtReplicas performs operations without an executor. Their keys may have been released meanwhile.
+func (d *Diverter) repeatAtReplicas(ctx context.Context, ops []kv.Op, results []kv.Result, which []int) {
+	again := make([]kv.Op, len(which))
+	for n, i := range which {
+		again[n] = ops[i]
+	}
+	for n, r := range d.cfg.Store.Node.DoAll(ctx, again) { // The Store would repeat writes whose outcome is unknown.
+		results[which[n]] = r
+	}
+}
+
+// choose returns the operations, among the ones with the given indexes, whose results need the executor.
+func (d *Diverter) choose(ops []kv.Op, results []kv.Result, which []int) []*keyOps {
 	var diverted []*keyOps
 	var byKey map[string]*keyOps
 	for _, i := range which {
@@ -154,15 +197,11 @@ func (d *Diverter) Complete(ctx context.Context, ops []kv.Op, results []kv.Resul
 			k.indexes = nil
 		}
 	}
-	if diverted != nil {
-		d.send(ctx, ops, results, diverted)
-	}
+	return diverted
 }
 
 // send starts all requests, and then collects their results.
 func (d *Diverter) send(ctx context.Context, ops []kv.Op, results []kv.Result, diverted []*keyOps) {
-	ctx, cancel := origin.WithDeadline(ctx, timelimit.Of(format.RequestTimeout))
-	defer cancel()
 	disabled := d.cfg.Node.Enabled(true)
 	for _, k := range diverted {
 		k.err = disabled
@@ -180,13 +219,19 @@ func (d *Diverter) send(ctx context.Context, ops []kv.Op, results []kv.Result, d
 
 func newRequest(ops []kv.Op, indexes []int) origin.Request {
 	var encoded format.Encoder
-	detour := origin.Detour{Substitute: true, ReadOnly: true} // The key's claim may belong to the substitute.
+	readOnly := true
 	for _, i := range indexes {
 		encoded.Op(&ops[i])
-		detour.ReadOnly = detour.ReadOnly && !ops[i].Verb.IsWrite()
+		readOnly = readOnly && !ops[i].Verb.IsWrite()
 	}
 	key := ops[indexes[0]].Key
-	return origin.Request{Program: format.OperationsProgram, Args: [][]byte{key, encoded}, Group: format.GroupOfStored(key), Detour: detour}
+	return origin.Request{
+		Program:  format.OperationsProgram,
+		Args:     [][]byte{key, encoded},
+		Group:    format.GroupOfStored(key),
+		Detour:   origin.Substitute, // The key's claim may belong to the substitute.
+		ReadOnly: readOnly,
+	}
 }
 
 // collect waits for a request, and replaces the results of its operations.

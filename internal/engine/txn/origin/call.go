@@ -24,10 +24,9 @@ type Call struct {
 	deadline time.Time
 	// moves counts the moves between journals since the call last blocked.
 	moves int
-	// detour and group are those of its Request. substituted is set once it has gone to a substitute journal.
-	detour      Detour
-	group       format.Group
-	substituted bool
+	// detour and readOnly come from its Request.
+	detour   Detour
+	readOnly bool
 	// sends counts the frames that may have brought the call to an executor under its present ID.
 	sends int
 	// exposed is the earliest time at which the call may have run without a report; see resend.go.
@@ -89,10 +88,10 @@ func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 			Watched:    req.Waiter != nil,
 			Extensible: req.Extensible,
 		},
-		client: o.client,
-		detour: req.Detour,
-		group:  req.Group,
-		events: make(chan format.Result, 2),
+		client:   o.client,
+		detour:   req.Detour,
+		readOnly: req.ReadOnly,
+		events:   make(chan format.Result, 2),
 	}
 	c.deadline, _ = ctx.Deadline()
 	if h := work.HolderOf(ctx); h != nil {
@@ -117,7 +116,6 @@ func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 		return nil, format.NotApplied(format.ErrStopped)
 	}
 	o.enqueue(c)
-	o.detourLast()
 	return c, nil
 }
 

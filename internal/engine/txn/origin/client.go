@@ -34,6 +34,8 @@ type Request struct {
 	Waiter Waiter
 	// Detour applies while its journal is down.
 	Detour Detour
+	// ReadOnly lets it take the detour even if an executor may have received it.
+	ReadOnly bool
 }
 
 // Timeout returns how long the request may take, not counting the time for which it is blocked.

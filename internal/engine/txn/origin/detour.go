@@ -28,16 +28,17 @@ const stalledAfter = 2 * time.Second
 // ErrJournalDown is returned for a request that has changed nothing, because a journal that it needs is down.
 var ErrJournalDown = format.NotApplied(errors.New("the transaction journal has no quorum"))
 
-// Detour says what a request does while its journal is down. With the zero value, it waits until its deadline. A
-// request that can block must have the zero value.
-type Detour struct {
-	// Substitute lets the request run at another journal.
-	Substitute bool
-	// FailFast makes it fail with ErrJournalDown instead of waiting.
-	FailFast bool
-	// ReadOnly lets it take the detour even if an executor may have received it.
-	ReadOnly bool
-}
+// Detour says what a request does while its journal is down.
+type Detour uint8
+
+const (
+	// Wait waits until the deadline. A request that can block has no other choice.
+	Wait Detour = iota
+	// Fail returns ErrJournalDown.
+	Fail
+	// Substitute tries another journal once, and otherwise returns ErrJournalDown.
+	Substitute
+)
 
 // Down reports whether the journal is down by rule 1.
 func (o *Origin) Down() bool { return o.down.Load() != nil }
@@ -49,13 +50,6 @@ func (o *Origin) diagnose(ctx context.Context) {
 	defer o.client.mu.Unlock()
 	o.down.Store(view)
 	o.queue = slices.DeleteFunc(o.queue, o.detour)
-}
-
-// detourLast starts the detour of the call that was just queued, if it takes one. The caller holds the mutex.
-func (o *Origin) detourLast() {
-	if last := len(o.queue) - 1; o.detour(o.queue[last]) {
-		o.queue = slices.Delete(o.queue, last, last+1)
-	}
 }
 
 // findOutage returns the outage that keeps the journal down, or nil.
@@ -77,7 +71,8 @@ func (o *Origin) findOutage(ctx context.Context) *outage.View {
 
 // canRead reports whether the keys that an executor needs to start can be read, through any of their replicas.
 func (o *Origin) canRead(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(stalledAfter))
+	const timeout = 500 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timelimit.Of(timeout))
 	defer cancel()
 	var reads []kv.Op
 	for _, key := range outage.StartKeys(o.journal) {
@@ -95,17 +90,16 @@ func (o *Origin) canRead(ctx context.Context) bool {
 // whether the call has left. The caller holds the mutex.
 func (o *Origin) detour(c *Call) (left bool) {
 	view := o.down.Load()
-	mayHaveCommitted := c.sends > 0 && !c.detour.ReadOnly
-	if view == nil || mayHaveCommitted || o.calls[c.request.ID] != c {
+	if view == nil || c.detour == Wait {
+		return false
+	}
+	mayHaveCommitted := c.sends > 0 && !c.readOnly
+	if mayHaveCommitted || o.calls[c.request.ID] != c {
 		return false
 	}
 	var next *Origin
-	hadItsTry := c.detour.FailFast && c.substituted
-	if c.detour.Substitute && !hadItsTry {
+	if c.detour == Substitute {
 		next = o.client.substitute(view)
-	}
-	if next == nil && !c.detour.FailFast {
-		return false
 	}
 	if c.sends > 0 {
 		o.abandoned = append(o.abandoned, c.request.ID)
@@ -117,8 +111,7 @@ func (o *Origin) detour(c *Call) (left bool) {
 	}
 	o.endDownload(c)
 	delete(o.calls, c.request.ID)
-	c.substituted = true
-	c.request.Group = c.group
+	c.detour = Fail
 	next.enqueue(c)
 	return true
 }

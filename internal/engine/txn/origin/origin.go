@@ -111,9 +111,12 @@ func (o *Origin) register(c *Call) {
 	o.calls[o.lastID] = c
 }
 
-// enqueue registers a call for the next frame. The caller holds the mutex.
+// enqueue registers a call for the next frame, unless it takes a detour. The caller holds the mutex.
 func (o *Origin) enqueue(c *Call) {
 	o.register(c)
+	if !o.closed && o.detour(c) {
+		return
+	}
 	o.queue = append(o.queue, c)
 	if !o.gathering || len(o.queue) >= o.linger.expected {
 		o.signal()

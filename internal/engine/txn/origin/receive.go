@@ -116,8 +116,6 @@ func (o *Origin) move(c *Call, data []byte) {
 	next.enqueue(c)
 	if next.closed {
 		next.fail(c, format.ErrStopped)
-	} else if c.detour.FailFast { // Other calls wait for a failed frame, so that they do not circle without a pause.
-		next.detourLast()
 	}
 }
 
