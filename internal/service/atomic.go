@@ -17,8 +17,10 @@ import (
 // keyspace events, client tracking and statistics need not know the difference.
 //
 //  1. Reads are validated, and go to the executor only after a conflict. Writes always go there.
-//  2. Consecutive commands of a pipeline run as one group. If a group is too large, its commands run one by one.
+//  2. Consecutive commands of a pipeline run as one group. If a group is too large or meets an outage, its commands
+//     run one by one.
 //  3. A command that is too large by itself runs per key, but only if its transaction has certainly changed nothing.
+//  4. So does a command whose keys are available while no journal can run it.
 
 const (
 	// maxAtomicKeys is the most keys that the executor locks after a conflict. A larger transaction could starve.
@@ -26,6 +28,8 @@ const (
 	// A group of several commands stays within what the executor runs in a batch.
 	maxGroupKeys  = 512
 	maxGroupBytes = 256 << 10
+	// maxSegmentTries is how often a group is sent if the journal cannot store its record.
+	maxSegmentTries = 6
 )
 
 // needsAllKeys reports whether a command takes the route AllKeys.
@@ -55,7 +59,7 @@ type AtomicResults struct {
 	replies []node.Reply
 	// counts has the number of operations of each command in ops.
 	counts []int
-	// ungrouped is set once a group has been too large.
+	// ungrouped is set once a group has been too large, or has met an outage.
 	ungrouped bool
 }
 
@@ -91,22 +95,33 @@ func (r *AtomicResults) performGroup() []node.Reply {
 		replies, err = r.attempt(ops)
 		return err
 	})
-	switch {
-	case err == nil:
+	if err == nil {
 		s.Transactions.CountRequests(len(replies), began)
 		s.report(ops[:len(replies)], replies)
 		return replies
-	case !exceedsTransaction(err):
+	}
+	switch obstacle := r.findObstacle(ops, err); {
+	case obstacle == txn.NoObstacle && !exceedsTransaction(err):
 		return failed(ops, err)
 	case len(ops) > r.counts[0]:
 		r.ungrouped = true
 		return r.performGroup()
+	case obstacle == txn.KeyDown:
+		return failed(ops, err)
+	case obstacle == txn.JournalDown:
+		s.Transactions.CountPerKey()
 	case errors.Is(err, kv.ErrFull) && ops[0].Verb == kv.Put && !s.Transactions.Evicts():
 		return failed(ops, err) // Per key, it would store only some of its values.
 	}
 	perKey := s.Start(ops)
 	_, replies = perKey.Next(len(ops))
 	return replies
+}
+
+func (r *AtomicResults) findObstacle(ops []kv.Op, err error) txn.Obstacle {
+	ctx := r.s.begin(false)
+	defer r.s.end(ctx)
+	return r.s.Transactions.FindObstacle(ctx, ops, err)
 }
 
 // exceedsTransaction reports whether a transaction has changed nothing because of its size, or for lack of space.
@@ -161,7 +176,7 @@ func (r *AtomicResults) attempt(ops []kv.Op) ([]node.Reply, error) {
 		}
 		s.Release()
 	}
-	answer, err := s.sendTransaction(txn.MultiKeyRequest(ops))
+	answer, err := r.send(ops)
 	if writes && command.MayHaveCommitted(err) {
 		s.Unrepeatable = true
 	}
@@ -169,6 +184,19 @@ func (r *AtomicResults) attempt(ops []kv.Op) ([]node.Reply, error) {
 		return nil, err
 	}
 	return txn.MultiKeyReplies(ops, answer), nil
+}
+
+// send runs a group as a transaction.
+func (r *AtomicResults) send(ops []kv.Op) (txn.Answer, error) {
+	req := txn.MultiKeyRequest(ops)
+	began := time.Now()
+	for tries := 1; ; tries++ {
+		answer, err := r.s.sendTransaction(req)
+		mayRetry := tries < maxSegmentTries && time.Since(began) < r.s.timeout/4 // Rule 4 needs time too.
+		if !mayRetry || !txn.SegmentFailed(err) {
+			return answer, err
+		}
+	}
 }
 
 // readStored reads the keys of a group's first command, and of the following ones whose values arrive with those.
