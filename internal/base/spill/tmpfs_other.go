@@ -1,0 +1,5 @@
+//go:build !linux && !windows
+
+package spill
+
+func inMemory(string) bool { return false }
