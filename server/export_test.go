@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -148,24 +149,29 @@ func TestSnapshotHidesLaterTransactions(t *testing.T) {
 	changes.want(t, want)
 }
 
-func TestExportFailsAboveTheSnapshotMemoryLimit(t *testing.T) {
+func TestExportSpillsAboveTheSnapshotMemoryLimit(t *testing.T) {
 	t.Parallel()
 	const buffered = 16 << 20 // more than the sockets hold while the client does not read
 	s := run(t, Config{Limits: Limits{Memory: 192 << 20}})
 	value := strings.Repeat("v", 900<<10)
-	keys := numbered("k", (int(s.first.memory.Requests)+buffered)/len(value))
+	keys := numbered("k", (int(s.first.memory.Requests)*5/4+buffered)/len(value))
 	for _, key := range keys {
 		mustCommand(t, s, "SET", key, value)
 	}
+	exported := 0
 	err := httpClient(t, s.HTTPAddr()).Changes(t.Context(), time.Time{}, func(_ time.Time, records io.Reader) error {
 		for _, key := range keys {
 			mustTxn(t, s.Client(), client.TxnDelete(key))
 		}
-		_, err := io.Copy(io.Discard, records)
-		return err
+		lines := bufio.NewScanner(records)
+		lines.Buffer(nil, 2*len(value))
+		for lines.Scan() {
+			exported += strings.Count(lines.Text(), value)
+		}
+		return lines.Err()
 	})
-	if !errors.Is(err, client.ErrSnapshotLost) || !strings.Contains(err.Error(), "KiB") {
-		t.Errorf("got %v, want a snapshot that is lost for lack of memory", err)
+	if err != nil || exported != len(keys) {
+		t.Errorf("exported %d of %d values: %v", exported, len(keys), err)
 	}
 }
 
@@ -197,7 +203,7 @@ func runWithExecutor(t *testing.T) (other *Server, stopExecutor func()) {
 	return nodes[(at+1)%3], stops[at]
 }
 
-func TestSnapshotSurvivesTakeoverOnlyWithoutWrites(t *testing.T) {
+func TestSnapshotSurvivesTakeoverUnlessPagesHaveChanged(t *testing.T) {
 	t.Parallel()
 	s, stopExecutor := runWithExecutor(t)
 	outdated := openExport(t, s, 0)

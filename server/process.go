@@ -47,7 +47,7 @@ func (i *instance) processConfig() assembly.Config {
 	return assembly.Config{
 		Join:         i.join,
 		Node:         i.nodeConfig(),
-		Transactions: txn.Config{Cache: int(min(128*mib, i.memory.Requests/2)), Memory: measureCPU(i.workMemory())},
+		Transactions: txn.Config{Cache: int(min(128*mib, i.memory.Requests/2)), Memory: measureCPU(i.workMemory()), SpillDirs: i.spillDirs()},
 		HTTP:         httpCfg,
 		Redis:        redisCfg,
 		Sentinel: sentinel.Config{

@@ -13,6 +13,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/assembly"
+	"github.com/thunderdb/thunderdb/internal/base/spill"
+	"github.com/thunderdb/thunderdb/internal/base/spill/spilltest"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
@@ -36,6 +38,7 @@ type process struct {
 	redis, http *clientPort
 	requests    *budget.Budget // of both client protocols
 	pool        *work.Pool
+	spill       *spilltest.Disk
 	memory      atomic.Int64 // unless it is 0, replaces that of the cluster
 	atLevel1    atomic.Bool  // like that of the cluster, for this process only
 
@@ -57,6 +60,7 @@ func (c *txnCluster) newProcess(ctx context.Context, l *life, nodeCfg node.Confi
 		redis:    newClientPort(l.clients),
 		http:     newClientPort(l.clients),
 		requests: budget.New(1 << 30),
+		spill:    spilltest.NewDisk(1 << 30),
 	}
 	p.pool = work.NewPool(func() int { return int(cmp.Or(p.memory.Load(), c.memory.Load())) })
 	err := l.pool.Update(func(meta *membership.NodeMeta) {
@@ -101,6 +105,7 @@ func (p *process) config(nodeCfg node.Config) assembly.Config {
 			Programs:   map[string]txn.Program{"gated": c.gatedProgram},
 			Inline:     collection.Limits{Soft: inlineBytes, Hard: inlineBytes},
 			Cache:      256 << 10,
+			SpillDirs:  []*spill.Dir{&p.spill.Dir},
 			StageBytes: 2 * elementBytes,
 			Retain:     c.opts.retain,
 			Memory:     p.pool,
@@ -166,6 +171,9 @@ func (c *txnCluster) checkMemoryReturned(t *testing.T) {
 	for _, p := range c.processes {
 		if used := p.pool.Stats().Used; used != 0 {
 			t.Errorf("%s (boot %d) has ended with %d bytes leased from its pool", p.life.name, p.life.boot, used)
+		}
+		if used := p.spill.Used(); used != 0 {
+			t.Errorf("%s (boot %d) has ended with %d bytes of temporary files", p.life.name, p.life.boot, used)
 		}
 		if used := p.requests.Used(); used != 0 {
 			t.Errorf("%s (boot %d) has ended with %d bytes of request memory taken", p.life.name, p.life.boot, used)

@@ -15,10 +15,15 @@ var transferKey = regexp.MustCompile(`^(\{t\d+\})?x/(list|account)\d$`)
 
 // startExport moves money and list elements within and across homes. Every export must be one cut, so its total is constant.
 func (s *search) startExport() workload {
-	const length = 6 // enough for a tree
+	length := 6 // enough for a tree
+	if s.Seed()%2 == 0 {
+		length = 0 // without changes to trees, an export outlives the executor
+	}
 	prefixes := []string{s.hashTags[0] + "x/", s.hashTags[1] + "x/", "x/"}
 	for _, prefix := range prefixes {
-		s.accept(s.Live()[0], pushes(prefix+"list0", 0, length)...)
+		if length > 0 {
+			s.accept(s.Live()[0], pushes(prefix+"list0", 0, length)...)
+		}
 	}
 	audit := func(dice *rand.Rand, through string) error {
 		var found map[string]int

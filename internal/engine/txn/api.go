@@ -153,7 +153,7 @@ func (l *Layer) Snapshot(ctx context.Context, req *node.ListRequest, partitions 
 	if errors.Is(l.Enabled(), feature.ErrDisabled) {
 		return export.WithoutTransactions(l.running), nil
 	}
-	return export.Open(ctx, l.journals, l.node.Now, req, partitions)
+	return l.inboxes.Open(ctx, l.journals, l.node.Now, req, partitions)
 }
 
 // Outgrown reports whether an entry is an inline collection that belongs in pages.

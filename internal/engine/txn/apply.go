@@ -69,7 +69,6 @@ func (b *batch) apply(ctx context.Context) {
 // applyWrites makes the attempt's writes the cache's committed state.
 func (b *batch) applyWrites() {
 	e := b.e
-	e.exports.SaveKeys(b.keys)
 	for _, k := range b.keys {
 		k.WantClaim = false
 		k.WantRenewal = false

@@ -154,6 +154,7 @@ func (b *batch) try(ctx context.Context) (succeeded bool, err error) {
 
 	// 4. Commit to the journal. A batch that has written nothing has checked the epoch in step 3 instead.
 	if pending != nil {
+		e.exports.SaveKeys(b.keys)
 		if err := e.commit(ctx, pending); err != nil {
 			return false, err
 		}

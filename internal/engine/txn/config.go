@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/spill"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
@@ -46,8 +47,10 @@ type Config struct {
 	ValueLimit func() int
 	// Inline says when collections move into pages. The zero value means 8 KiB, MaxValue and 32 KiB.
 	Inline collection.Limits
-	// Cache is the memory for pages in bytes; 0 means 64 MiB. A node's executors share it. Snapshots may take twice as much.
+	// Cache is the memory for pages in bytes; 0 means 64 MiB. A node's executors share it.
 	Cache int
+	// SpillDirs take the saved state of snapshots. If they cannot, that may take 2.5 times Cache in memory.
+	SpillDirs []*spill.Dir
 	// Memory is the node's pool for what requests hold; nil means one of 512 MiB.
 	Memory *work.Pool
 	// ShortBytes returns how much memory a request may use in a batch; nil means Memory.SmallBytes.

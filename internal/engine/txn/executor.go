@@ -129,7 +129,14 @@ func newExecutor(at *endpoint, replaced *format.Head) *executor {
 		PagesFreed: e.sweeper.PagesFreed,
 		TreeLeft:   e.treeLeft,
 	})
-	e.exports = &export.Saved{Store: l.store, Cache: e.cache, Owner: e.sweeper.Trees.Owner, Limit: 2 * l.cfg.Cache}
+	e.exports = &export.Saved{
+		Store:   l.store,
+		Cache:   e.cache,
+		Members: l.members,
+		Head:    &e.journal.Head,
+		Owner:   e.sweeper.Trees.Owner,
+		Storage: l.inboxes.Storage,
+	}
 	return e
 }
 
@@ -184,6 +191,9 @@ func (e *executor) run(ctx context.Context) {
 		err = e.serve(working)
 	}
 
+	if ctx.Err() != nil || errors.Is(err, errHandOver) {
+		e.exports.Drain() // first, because failed frames can start a successor
+	}
 	e.sessions.FailFrames(err, e.journal.Doubtful)
 	stop()
 	close(e.stopped)
@@ -211,6 +221,7 @@ func (e *executor) run(ctx context.Context) {
 
 func (e *executor) end(cause error) {
 	e.cause = cause
+	e.exports.Close()
 	e.overflow.Release()
 	e.sessions.Close()
 	e.at.gauges.reset()
@@ -320,6 +331,7 @@ func (e *executor) maintain(ctx context.Context) error {
 	}
 	e.periods++
 	e.sessions.Expire()
+	e.exports.Maintain()
 	e.wakeExpired()
 	e.space.Refresh(ctx, e.periods, e.helpers.Go)
 	e.writer.Start(ctx)

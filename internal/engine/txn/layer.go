@@ -9,6 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/divert"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/export"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/home"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/limit"
@@ -39,6 +40,7 @@ type Layer struct {
 	client   *origin.Client
 	journals *pause.Journals
 	diverter *divert.Diverter
+	inboxes  *export.Inboxes
 }
 
 // New returns a layer. Its node needs Functions, and must be attached before Run.
@@ -62,6 +64,7 @@ func New(cfg Config) *Layer {
 		At:     func(j claim.Journal) *origin.Origin { return l.endpoints.of(j).origin },
 	}
 	l.journals = &pause.Journals{Store: l.store, Client: l.client, Upgraded: cfg.Upgraded}
+	l.inboxes = &export.Inboxes{Storage: export.Storage{Dirs: cfg.SpillDirs, Limit: 2 * cfg.Cache}, Memory: cfg.Memory}
 	l.diverter = divert.New(divert.Config{
 		Node:    &l.node,
 		Store:   l.store,
@@ -183,6 +186,10 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		answer = sweep.FindOrphans(ctx, &l.node, Decode(body))
 	case format.ColdnessMessage:
 		answer = sweep.RankTrees(ctx, &l.node, Decode(body))
+	case format.SavedMessage:
+		answer.Bool(l.inboxes.Receive(Decode(body)))
+	case format.SnapshotsMessage:
+		answer = l.inboxes.Attach(Decode(body), l.node.Name())
 	case format.InterruptMessage:
 		answer.Bool(l.endpoints.executors.Load() > 0 && l.cfg.Memory.Interrupt())
 	default:

@@ -150,7 +150,7 @@ func covers(header *kv.Entry, id collection.PageID) bool {
 }
 
 func (s system) serveSnapshot(args [][]byte) ([]byte, error) {
-	return s.e.exports.Serve(s, s.e.journal.LastWrite, args)
+	return s.e.exports.Serve(s, args)
 }
 
 // Prefetch implements [export.Source].

@@ -46,10 +46,13 @@ func (e *executor) takeOver(ctx context.Context) error {
 		return err
 	}
 
-	var measuring sync.WaitGroup
-	measuring.Go(func() { e.space.Measure(ctx, 0) })
+	var asking sync.WaitGroup
+	asking.Go(func() { e.space.Measure(ctx, 0) })
+	if e.at.number == 0 {
+		asking.Go(func() { e.exports.Resume(ctx) })
+	}
 	e.collectWaiters(ctx, replaced)
-	measuring.Wait()
+	asking.Wait()
 	e.l.store.Before(StepServe)
 	e.sessions.AnswerFrames()
 	return nil

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -37,6 +37,11 @@ type Snapshot struct {
 	// at is where the next page starts.
 	at     position
 	paused *pause.Pause
+
+	inboxes *Inboxes
+	inbox   *inbox
+	// dropped says why the inbox was removed early, or is nil.
+	dropped atomic.Pointer[error]
 	// stopRenewing returns once the snapshot is no longer kept open.
 	stopRenewing func()
 }
@@ -46,38 +51,69 @@ func WithoutTransactions(enabled func() bool) *Snapshot { return &Snapshot{enabl
 
 // Open opens a snapshot for a listing of all databases with values, in the order of partitions. The caller must
 // close it, and must list nothing before. now returns the node's time in Unix milliseconds.
-func Open(ctx context.Context, journals *pause.Journals, now func() int64, req *node.ListRequest, partitions int) (*Snapshot, error) {
+func (all *Inboxes) Open(ctx context.Context, journals *pause.Journals, now func() int64, req *node.ListRequest, partitions int) (*Snapshot, error) {
 	s := &Snapshot{
 		snapshotID:    snapshotID{id: rand.Uint64(), partitions: partitions, prefix: req.Prefix},
 		client:        journals.Client,
 		now:           now,
 		withDeletions: req.Since != 0,
+		at:            newPosition(0, nil),
+		inboxes:       all,
 	}
 	paused, err := journals.Pause(ctx, true)
 	if err != nil {
 		return nil, fmt.Errorf("open the export's snapshot: %w", err)
 	}
-	d, err := s.do(ctx, s.request(openRequest))
+	var reader format.Encoder
+	reader.Text(s.client.Node.Name())
+	d, err := s.send(ctx, openRequest, 0, reader)
 	if err != nil {
 		paused.End(ctx)
 		return nil, err
 	}
 	s.lastWrite = d.Uint()
+	epoch := d.Uint() // it is 0 from a release that does not forward
+	s.inbox = all.add(s.snapshotID, epoch)
 	s.paused = paused
 
 	alive, stop := context.WithCancel(ctx)
 	var renewing sync.WaitGroup
-	renewing.Go(func() {
-		for sleep.For(alive, format.SnapshotTimeout/6) {
-			_, _ = s.do(alive, s.request(touchRequest)) // the reader's next request shows a loss
-			_ = paused.Renew(alive)                     // the check after the last page shows a loss
-		}
-	})
+	renewing.Go(func() { s.renew(alive) })
+	renewing.Go(func() { s.watchSpace(alive) })
 	s.stopRenewing = func() {
 		stop()
 		renewing.Wait()
 	}
 	return s, nil
+}
+
+// renew keeps the snapshot open, however slow the export's client is.
+func (s *Snapshot) renew(ctx context.Context) {
+	for sleep.For(ctx, format.SnapshotTimeout/6) && s.dropped.Load() == nil {
+		if _, err := s.do(ctx, touchRequest, nil); errors.Is(err, ErrSnapshotLost) {
+			s.drop(ctx, err)
+		}
+		_ = s.paused.Renew(ctx) // the check after the last page shows a loss
+	}
+}
+
+// watchSpace gives up the snapshot if the disk space of its inbox is needed.
+func (s *Snapshot) watchSpace(ctx context.Context) {
+	for sleep.For(ctx, format.Period) {
+		if err := s.inbox.keys.CheckSpace(); err != nil {
+			s.drop(ctx, lost(err))
+		}
+	}
+}
+
+// drop frees the saved state without waiting for the export's client, which later gets err.
+func (s *Snapshot) drop(ctx context.Context, err error) {
+	s.dropped.CompareAndSwap(nil, &err)
+	s.release(ctx)
+}
+
+func lost(cause error) error {
+	return fmt.Errorf("%w: %w; start the export again", ErrSnapshotLost, cause)
 }
 
 // Close releases the snapshot, even if ctx has ended.
@@ -86,20 +122,48 @@ func (s *Snapshot) Close(ctx context.Context) {
 		return
 	}
 	s.stopRenewing()
-	defer s.paused.End(ctx)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	_, _ = s.do(ctx, s.request(closeRequest)) // otherwise it expires
+	s.release(ctx)
+	s.paused.End(ctx)
 }
 
-func (s *Snapshot) do(ctx context.Context, request format.Encoder) (*format.Decoder, error) {
+func (s *Snapshot) release(ctx context.Context) {
+	s.inboxes.remove(s.inbox)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_, _ = s.send(ctx, closeRequest, noReopening, nil) // otherwise it expires
+}
+
+// do sends a request. If the executor lacks the snapshot, do tries to reopen it there, without forwarding.
+func (s *Snapshot) do(ctx context.Context, kind requestKind, body []byte) (*format.Decoder, error) {
+	if err := s.dropped.Load(); err != nil {
+		return nil, *err
+	}
+	d, err := s.send(ctx, kind, noReopening, body)
+	if !errors.Is(err, ErrSnapshotLost) {
+		return d, err
+	}
+	covers := s.inboxes.seal(s.inbox)
+	d, err = s.send(ctx, kind, covers.attempted, body)
+	if errors.Is(err, ErrSnapshotLost) && covers.committed != covers.attempted {
+		return s.send(ctx, kind, covers.committed, body)
+	}
+	return d, err
+}
+
+func (s *Snapshot) send(ctx context.Context, kind requestKind, lastWrite uint64, body []byte) (*format.Decoder, error) {
+	id := s.snapshotID
+	id.lastWrite = lastWrite
+	var request format.Encoder
+	request.Int(int(kind))
+	id.encode(&request)
+	request = append(request, body...)
 	answer, err := s.client.Do(ctx, origin.Request{Program: format.SnapshotProgram, Args: [][]byte{request}})
 	if err != nil {
 		return nil, fmt.Errorf("read the export's snapshot: %w", err)
 	}
 	d := format.Decode(answer)
 	if why := d.Text(); why != "" {
-		return nil, fmt.Errorf("%w: %s; start the export again", ErrSnapshotLost, why)
+		return nil, lost(errors.New(why))
 	}
 	return d, nil
 }
@@ -111,33 +175,41 @@ func (s *Snapshot) Visit(ctx context.Context, page *node.Page, visit func(*node.
 	if s.enabled != nil {
 		return s.visitUncorrected(listed, visit)
 	}
-	end := position{partition: s.partitions}
+	end := newPosition(s.partitions, nil)
 	if !page.Complete {
 		if len(listed) == 0 {
 			return nil
 		}
-		end = s.positionOf(storage.StoredKey(&listed[len(listed)-1]))
-		end.key = append(slices.Clip(end.key), 0)
+		end = s.positionOf(storage.StoredKey(&listed[len(listed)-1])).next()
 	}
 	for s.at.before(end) {
-		request := s.request(keysRequest)
-		s.at.encode(&request)
-		end.encode(&request)
-		d, err := s.do(ctx, request)
+		fetched, err := s.fetch(ctx, end)
 		if err != nil {
 			return err
 		}
-		listed, err = s.merge(listed, d, visit)
-		if err != nil {
-			return err
+		for s.at.before(fetched.end) {
+			listed, err = s.merge(listed, fetched, visit)
+			if err != nil {
+				return err
+			}
 		}
 	}
+	s.inbox.keys.DropBefore(s.at)
+	s.inboxes.account()
 	if !page.Complete {
 		return nil
 	}
+	return s.check(ctx)
+}
+
+// check returns an error unless the snapshot and its pause have lasted until now.
+func (s *Snapshot) check(ctx context.Context) error {
+	if _, err := s.do(ctx, touchRequest, nil); err != nil {
+		return err
+	}
 	err := s.paused.Check(ctx)
 	if errors.Is(err, pause.ErrLost) {
-		return fmt.Errorf("%w: %w; start the export again", ErrSnapshotLost, err)
+		return lost(err)
 	}
 	return err
 }
@@ -154,41 +226,64 @@ func (s *Snapshot) visitUncorrected(listed []node.Listed, visit func(*node.Liste
 	return nil
 }
 
-// merge visits the saved keys of an answer, and the listed ones in its range. It returns the other listed ones.
-func (s *Snapshot) merge(listed []node.Listed, d *format.Decoder, visit func(*node.Listed) error) (rest []node.Listed, err error) {
-	end := decodePosition(d)
+// fetch returns the executor's saved keys from the reader's position on. The chunk may stop before end.
+func (s *Snapshot) fetch(ctx context.Context, end position) (chunk, error) {
+	var request format.Encoder
+	s.at.encode(&request)
+	end.encode(&request)
+	d, err := s.do(ctx, keysRequest, request)
+	if err != nil {
+		return chunk{}, err
+	}
+	c := chunk{from: s.at, end: decodePosition(d)}
 	for d.More() {
-		key := d.Bytes()
-		entry := d.Entry()
-		if d.Err() != nil {
-			break
+		at := s.positionOf(d.Bytes())
+		var entry format.Encoder
+		entry.Entry(new(d.Entry()))
+		c.records = append(c.records, record{at, entry})
+	}
+	return c, d.Err()
+}
+
+// merge visits the saved and the listed keys in the next part of a fetched chunk's range, and advances the reader's
+// position. It returns the other listed keys.
+func (s *Snapshot) merge(listed []node.Listed, c chunk, visit func(*node.Listed) error) (rest []node.Listed, err error) {
+	c.from = s.at
+	if err := c.overlay(s.inbox.keys, maxChunkKeys); err != nil {
+		if cause := s.dropped.Load(); cause != nil {
+			return nil, *cause
 		}
-		listed, err = s.visitBefore(listed, s.positionOf(key), visit)
+		return nil, lost(err)
+	}
+	for _, r := range c.records {
+		listed, err = s.visitBefore(listed, r.at, visit)
 		if err != nil {
 			return nil, err
 		}
-		if len(listed) > 0 && bytes.Equal(storage.StoredKey(&listed[0]), key) {
+		if len(listed) > 0 && bytes.Equal(storage.StoredKey(&listed[0]), r.at.key()) {
 			listed = listed[1:]
 		}
-		if err := s.visitSaved(key, entry, visit); err != nil {
+		if err := s.visitSaved(r, visit); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.Err(); err != nil {
-		return nil, err
-	}
-	s.at = end.clone()
-	return s.visitBefore(listed, end, visit)
+	s.at = c.end
+	return s.visitBefore(listed, c.end, visit)
 }
 
-func (s *Snapshot) visitSaved(stored []byte, entry kv.Entry, visit func(*node.Listed) error) error {
+func (s *Snapshot) visitSaved(r record, visit func(*node.Listed) error) error {
+	d := format.Decode(r.entry)
+	entry := d.Entry()
+	if err := d.Err(); err != nil {
+		return err
+	}
 	if !entry.Live(s.now()) {
 		entry = kv.Entry{Version: entry.Version, Deleted: true}
 	}
 	if entry.Deleted && !s.withDeletions {
 		return nil
 	}
-	db, key := namespace.Split(stored)
+	db, key := namespace.Split(r.at.key())
 	entry.Key = key
 	return visit(&node.Listed{Entry: entry, DB: int(db), Size: len(entry.Value)})
 }
@@ -216,11 +311,11 @@ func (s *Snapshot) Parts(ctx context.Context, stub *kv.Entry, visit func(part []
 		return err
 	}
 	for from := 0; from < count; {
-		request := s.request(partRequest)
+		var request format.Encoder
 		request.Uint(uint64(t))
 		request.Bytes(stub.Value)
 		request.Int(from)
-		d, err := s.do(ctx, request)
+		d, err := s.do(ctx, partRequest, request)
 		if err != nil {
 			return err
 		}

@@ -3,23 +3,15 @@ package export
 import (
 	"bytes"
 	"errors"
-	"iter"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
-// One answer has at most maxSavedKeys, and about maxSavedBytes. The executor may have to fetch maxUnreadKeys of them.
-const (
-	maxSavedKeys  = 10_000
-	maxSavedBytes = 1 << 20
-	maxUnreadKeys = 256
-)
+// maxUnreadKeys is how many keys the executor may have to fetch for one answer.
+const maxUnreadKeys = 256
 
 // Source is the run of a program in a batch, as far as Serve needs it. It ignores the writes of that batch.
 type Source interface {
@@ -30,94 +22,89 @@ type Source interface {
 	CommittedPages() collection.Pages
 }
 
-// Serve is format.SnapshotProgram, for a journal with the given LastWrite. It writes nothing, and repeating it
-// changes nothing.
-func (all *Saved) Serve(src Source, lastWrite uint64, args [][]byte) ([]byte, error) {
+// Serve is format.SnapshotProgram. It writes nothing, and repeating it changes nothing.
+func (all *Saved) Serve(src Source, args [][]byte) ([]byte, error) {
 	d := format.Decode(bytes.Join(args, nil))
-	kind, id := decodeRequest(d)
-	if d.Err() != nil || id.partitions < 1 || id.partitions > ring.MaxPartitions {
+	kind := requestKind(d.Int())
+	id := decodeSnapshotID(d)
+	reader := ""
+	if kind == openRequest && d.More() {
+		reader = d.Text()
+	}
+	if d.Err() != nil || !id.valid() {
 		return nil, format.ErrMalformed
 	}
 	if kind == closeRequest {
-		delete(all.open, id.id)
+		all.closeSnapshot(id.id)
 		return nil, nil
 	}
-	var answer format.Encoder
 	s := all.open[id.id]
-	if s == nil && kind != openRequest && id.lastWrite != lastWrite {
-		answer.Text("the transaction executor has changed, or did not hear from the export for a minute")
-		return answer, nil
+	if s == nil && kind != openRequest && id.lastWrite != all.Head.LastWrite {
+		return startAnswer("the transaction executor has changed, or did not hear from the export for a minute"), nil
 	}
 	if s == nil {
-		s = all.openSnapshot(id, lastWrite)
+		s = all.openSnapshot(id, reader)
 	}
 	s.heard = time.Now()
-	answer.Text(s.failure)
-	if s.failure != "" {
-		return answer, nil
-	}
 
+	answer := startAnswer("")
 	var err error
-	switch kind {
-	case openRequest:
+	switch {
+	case s.failure != "":
+	case kind == openRequest:
 		answer.Uint(s.lastWrite)
-	case keysRequest:
+		answer.Uint(all.Head.Epoch)
+	case kind == keysRequest:
 		s.advance(decodePosition(d))
-		s.appendKeys(src, &answer, decodePosition(d))
-	case partRequest:
+		s.failOn(s.appendKeys(src, &answer, decodePosition(d)))
+	case kind == partRequest:
 		var part []byte
 		part, err = readPart(savedPages{src.CommittedPages(), s}, collection.Type(d.Uint()), d.Bytes(), d.Int())
 		answer.Bytes(part)
 	}
+	if s.failure != "" {
+		return startAnswer(s.failure), nil
+	}
 	return answer, errors.Join(err, d.Err())
 }
 
-// savedBefore yields the saved keys in order, from the reader's position up to end, which is excluded.
-func (s *snapshot) savedBefore(end position) iter.Seq[position] {
-	return func(yield func(position) bool) {
-		for partition := s.behind.partition; partition <= min(end.partition, s.partitions); partition++ {
-			for _, key := range slices.Sorted(maps.Keys(s.keys[partition])) {
-				if at := (position{partition, []byte(key)}); !at.before(end) || !yield(at) {
-					return
-				}
-			}
-		}
-	}
+func startAnswer(failure string) (answer format.Encoder) {
+	answer.Text(failure)
+	return answer
 }
 
 // appendKeys appends the saved keys from the reader's position up to end, which is excluded. Before them it
 // appends where it has stopped, which may be earlier.
-func (s *snapshot) appendKeys(src Source, answer *format.Encoder, end position) {
-	var saved []position
-	unread := 0
-	for at := range s.savedBefore(end) {
-		if len(saved) == maxSavedKeys || unread == maxUnreadKeys {
-			end = at
-			break
-		}
-		saved = append(saved, at)
-		if s.keys[at.partition][string(at.key)] == nil {
-			unread++
-			src.Prefetch(at.key)
+func (s *snapshot) appendKeys(src Source, answer *format.Encoder, end position) error {
+	c := chunk{from: s.behind, end: end}
+	if err := c.overlay(s.unwritten, maxUnreadKeys); err != nil {
+		return err
+	}
+	if err := s.keys.overlay(&c); err != nil {
+		return err
+	}
+	for _, r := range c.records {
+		if len(r.entry) == 0 {
+			src.Prefetch(r.at.key())
 		}
 	}
 	var found format.Encoder
-	for _, at := range saved {
-		if len(found) > maxSavedBytes {
-			end = at
+	for _, r := range c.records {
+		if len(found) > maxChunkBytes {
+			c.end = r.at
 			break
 		}
-		e := s.keys[at.partition][string(at.key)]
-		if e == nil {
-			e = src.CommittedKey(at.key) // reading it reveals a blind write over its claim
-		}
-		if e != nil {
-			found.Bytes(at.key)
+		if len(r.entry) > 0 {
+			found.Bytes(r.at.key())
+			found = append(found, r.entry...)
+		} else if e := src.CommittedKey(r.at.key()); e != nil { // reading it reveals a blind write over its claim
+			found.Bytes(r.at.key())
 			found.Entry(e)
 		}
 	}
-	end.encode(answer)
+	c.end.encode(answer)
 	*answer = append(*answer, found...)
+	return nil
 }
 
 // savedPages reads pages as of a snapshot.
@@ -127,8 +114,10 @@ type savedPages struct {
 }
 
 func (p savedPages) Page(tree collection.TreeID, id collection.PageID) ([]byte, error) {
-	if t := p.of.trees[tree]; t != nil && t.pages[id] != nil {
-		return t.pages[id], nil
+	saved, err := p.of.page(tree, id)
+	p.of.failOn(err)
+	if len(saved) > 0 || err != nil {
+		return saved, err
 	}
 	return p.Pages.Page(tree, id)
 }

@@ -30,6 +30,12 @@ const (
 	InterruptMessage = 'i'
 	// CapacityMessage asks for a member's work memory for one request. It needs feature.LargeTransactions.
 	CapacityMessage = 'm'
+	// SavedMessage brings the saved keys of a snapshot to the exporting node, if that has asked for them. The answer
+	// says whether it has accepted them.
+	SavedMessage = 'x'
+	// SnapshotsMessage brings the epoch and the last write of journal 0 from a new executor. A member answers with its
+	// snapshots that can resume. Releases up to 0.6.0 refuse it, which counts as an empty answer.
+	SnapshotsMessage = 'X'
 )
 
 // JournalPrefix returns what precedes a message about a journal.

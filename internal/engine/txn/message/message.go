@@ -18,6 +18,7 @@ type Node interface {
 	// Members returns those that are up.
 	Members() []string
 	Send(ctx context.Context, name string, urgent bool, message []byte) ([]byte, error)
+	SendOn(ctx context.Context, name string, channel uint8, message []byte) ([]byte, error)
 }
 
 // Sender sends messages. It is safe for concurrent use.
@@ -45,6 +46,17 @@ func (s *Sender) send(ctx context.Context, to string, urgent bool, message []byt
 		answer, _ = s.Receive(ctx, message)
 	} else {
 		answer, _ = s.Node.Send(ctx, to, urgent, message)
+	}
+	return format.Decode(answer)
+}
+
+// AskOn is like Ask for a large message. It uses a separate channel, and waits until ctx ends.
+func (s *Sender) AskOn(ctx context.Context, to string, channel uint8, message []byte) *format.Decoder {
+	var answer []byte
+	if to == s.Node.Name() {
+		answer, _ = s.Receive(ctx, message)
+	} else {
+		answer, _ = s.Node.SendOn(ctx, to, channel, message)
 	}
 	return format.Decode(answer)
 }
