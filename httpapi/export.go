@@ -24,6 +24,8 @@ const (
 	// exportPage is how many entries an export asks for at a time. It is as many as a node
 	// examines for it: where only some are wanted, what is found beyond a page is thrown away.
 	exportPage = 10_000
+	// minExportPage is the size at which a page that has timed out is not tried again.
+	minExportPage = 32
 	// sinceOverlap is how much older than what is asked for the changes of an export may be.
 	// A write is stamped before it is there: by up to the time of an operation, and by
 	// another node's clock.
@@ -102,13 +104,39 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 		return err
 	}
 	defer shot.Close(ctx)
-	return x.session.EachPage(req, func(page *node.Page) error {
-		if err := shot.Visit(ctx, page, func(e *node.Listed) error { return x.entry(ctx, shot, e) }); err != nil || page.Complete {
+	for {
+		page, err := x.list(ctx, &req)
+		if err != nil {
+			return err
+		}
+		if err := shot.Visit(ctx, &page, func(e *node.Listed) error { return x.entry(ctx, shot, e) }); err != nil || page.Complete {
 			return err
 		}
 		x.begun = true
-		return x.heartbeat()
-	})
+		if err := x.heartbeat(); err != nil {
+			return err
+		}
+		req.Cursor = page.Cursor
+	}
+}
+
+// list returns the next page, and adapts the size of pages to how long they take. Each key that transactions are
+// writing must be read at the executor, so a full page of such keys can time out.
+func (x *exporter) list(ctx context.Context, req *node.ListRequest) (node.Page, error) {
+	const shrinkBy = 8
+	for {
+		began := time.Now()
+		page, err := x.session.List(*req)
+		slow := time.Since(began) > x.server.timeouts.Request/4
+		if !slow {
+			req.Limit = min(2*req.Limit, exportPage)
+		}
+		mayShrink := slow && req.Limit > minExportPage && ctx.Err() == nil
+		if err == nil || !mayShrink {
+			return page, err
+		}
+		req.Limit = max(req.Limit/shrinkBy, minExportPage)
+	}
 }
 
 // entry writes the record of an entry, or the parts of a large collection.

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	api "github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/kv"
@@ -195,7 +198,7 @@ func TestWritersDoNotWaitForAHungExportingNode(t *testing.T) {
 			x := c.stallExport(others[0], 0)
 			c.Pause(others[0])
 			c.msetRange(executor, 0, 8, "b")
-			c.Pass(10 * time.Second) // until no write waits for it as a replica
+			c.Pass(4 * time.Second) // until no write waits for it as a replica
 			began := time.Now()
 			c.msetRange(executor, 0, exportedKeys, "c")
 			if took := time.Since(began); took > 200*time.Millisecond {
@@ -243,4 +246,26 @@ func TestExportFailsWithoutItsTemporaryFiles(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A listing asks the executor about each claimed key, which for a full page takes longer than a request may.
+func TestExportOfManyClaimedKeysDoesNotTimeOut(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		executor, others := c.someExecutor()
+		keys := numberedKeys(1000)
+		popped := c.block(executor, slices.Concat([]string{"BLPOP"}, keys, []string{"0"})...) // it keeps them claimed
+		c.Network().TransitAll(Transit{Delay: 80 * time.Millisecond})
+		transport := &http.Transport{DialContext: c.dialHTTP}
+		defer transport.CloseIdleConnections()
+		client, err := api.Options{HTTP: &http.Client{Transport: transport}}.New(others[0])
+		must(t, err)
+		var records strings.Builder
+		if err := client.ExportTo(t.Context(), "", &records); err != nil || strings.Count(records.String(), "\n") != 2 {
+			t.Errorf("exported %.200q: %v", records.String(), err)
+		}
+		c.Network().TransitAll(Transit{})
+		c.expect("1", executor, "RPUSH", keys[0], "job")
+		popped()
+	})
 }
