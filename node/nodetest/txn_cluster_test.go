@@ -33,6 +33,7 @@ type txnCluster struct {
 	handOffStall        atomic.Int64           // how long the writes that complete the next handoff wait
 	spilled             atomic.Int64           // bytes written to segments
 	claimSteps, fetches atomic.Int64           // round trips of executors that claim keys, and that read their values
+	repeats             atomic.Int64           // attempts of background runs that have ended in a conflict
 	gate                chan string            // see gatedProgram
 	whileFrozen         atomic.Pointer[func()] // called by the next run that validates beside the batches
 	mayFill             bool                   // stores or memory may run out, so commands may be refused with OOM

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -77,6 +78,9 @@ func (p *process) step(step txn.Step) {
 	}
 	if step == txn.StepClaim {
 		p.c.claimSteps.Add(1)
+	}
+	if step == storage.StepRepeat {
+		p.c.repeats.Add(1)
 	}
 	if step == txn.StepValidate {
 		time.Sleep(time.Duration(p.c.stall.Swap(0)))

@@ -19,8 +19,8 @@ import (
 // a private workspace (background_read.go). Then it claims the keys that it has written, a few per batch
 // (background_commit.go), and a last batch merges its writes if what it has read is unchanged (merge.go).
 //
-// Otherwise it runs again. If it has only read a few keys, it gets them all from one batch. If not, it locks them
-// (locks.go), for at most about twice as long as it has just run.
+// Otherwise it runs again (background_retry.go). If it has only read a few keys, it gets them all from one batch. If
+// not, it locks them all (background_locked.go, locks.go), for at most about twice as long as it has just run.
 
 const (
 	// ErrNoCPU is returned for a transaction that has spent most of its time waiting for a CPU.
@@ -45,9 +45,10 @@ type background struct {
 	// owner is the request. Only the executor's goroutine may look inside, so template has a copy.
 	owner    *session.Request
 	template session.Request
-	// ctx is the executor's context. stop ends the run's own.
-	ctx  context.Context
-	stop context.CancelFunc
+	// ctx is the executor's context. stop ends the run's own, and expired is closed once that has ended.
+	ctx     context.Context
+	stop    context.CancelFunc
+	expired <-chan struct{}
 	// lastReceipt and epoch are the journal's when the run was detached.
 	lastReceipt kv.Receipt
 	epoch       uint64
@@ -61,20 +62,11 @@ type background struct {
 // runState belongs to the run's goroutine, and to the executor's while the run waits for a call or a step.
 type runState struct {
 	task *work.Task
-	// w and view are those of the current attempt.
-	w    *workspace
-	view *cache.View
-	// tombstonesSince is the time from which tombstones are kept during the attempt, space permitting.
-	tombstonesSince int64
-	// wanted has the keys to lock before the next attempt. It is nil before the first conflict. If reread is set,
-	// the next attempt gets those keys from one batch instead.
-	wanted map[string]bool
-	reread []string
-	// lockedUntil is zero unless the program runs under locks.
-	lockedUntil time.Time
+	attemptState
+	contention
 	// took is the time of the last attempt's program, and running that of all attempts without their fetches.
 	took, running time.Duration
-	// longestStep is the longest wait for a step to pass through a batch.
+	// longestStep is the longest wait for a step to pass through a batch, or for other runs.
 	longestStep time.Duration
 	// announced counts the keys and pages that all attempts have asked to be fetched.
 	announced int
@@ -82,10 +74,31 @@ type runState struct {
 	fetches, guessAfter int
 }
 
+// attemptState is the part of runState that each attempt starts afresh.
+type attemptState struct {
+	w    *workspace
+	view *cache.View
+	// tombstonesSince is the time from which tombstones are kept during the attempt, space permitting.
+	tombstonesSince int64
+	// requested has the keys that the program has fetched, and changed those that have caused a conflict.
+	requested, changed []string
+	// completed is set once the program has run to its end.
+	completed bool
+	// locked is set once the attempt has locked the wanted keys, and frozenEarly if it took effect at that moment.
+	locked, frozenEarly bool
+	// lockedUntil is zero unless the program runs under locks.
+	lockedUntil time.Time
+	// claimsFreshUntil is zero unless the attempt has claimed its keys before the program ran.
+	claimsFreshUntil time.Time
+}
+
 // holdings is what the executor keeps for a background run. Only the executor's goroutine changes it.
 type holdings struct {
-	locks    []string
-	lockMode lockMode
+	locks []string
+	// frozenAt is the time at which the run has frozen its keys, or 0.
+	frozenAt int64
+	// place is nil unless the run is in the queue of runs on many keys.
+	place *queuePlace
 	// pins has the keys that stay cached and claimed.
 	pins map[string]bool
 	// openView is nil unless the executor saves pages for the run.
@@ -98,7 +111,11 @@ type holdings struct {
 
 // backgrounds is the executor's state of all background runs.
 type backgrounds struct {
-	locks map[string]*background
+	locks map[string]keyLock
+	// awaitingLocks has the runs that wait for many locks, oldest first.
+	awaitingLocks []*background
+	// lastInQueue has the last place in the queue for each key.
+	lastInQueue map[string]*queuePlace
 	// pins counts the runs that have pinned each key.
 	pins  map[string]int
 	views cache.Views
@@ -107,7 +124,12 @@ type backgrounds struct {
 }
 
 func newBackgrounds() backgrounds {
-	return backgrounds{locks: map[string]*background{}, pins: map[string]int{}, views: cache.Views{}}
+	return backgrounds{
+		locks:       map[string]keyLock{},
+		lastInQueue: map[string]*queuePlace{},
+		pins:        map[string]int{},
+		views:       cache.Views{},
+	}
 }
 
 func (all *backgrounds) pinned(key string) bool { return all.pins[key] > 0 }
@@ -136,10 +158,12 @@ func (e *executor) detach(ctx context.Context, r *session.Request) error {
 	}
 	limited, stop := context.WithDeadline(work.WithHolder(ctx, &g.times), deadline.Add(-deadlineMargin(time.Until(deadline))))
 	g.stop = stop
+	g.expired = limited.Done()
 	e.sessions.Detach(r, g)
 	e.l.stats.background.Add(1)
 	e.helpers.Go(func() {
 		defer stop()
+		g.wanted = declaredKeys(&g.template.Request)
 		began := time.Now()
 		lease, err := e.l.cfg.Memory.Run(limited, argBytes, g.attempts)
 		lease.Release()
@@ -159,7 +183,7 @@ func (g *background) explain(err error, ran time.Duration) error {
 		return format.NotApplied(err) // it keeps waiting
 	case errors.Is(err, work.ErrNoCPU):
 		return ErrNoCPU
-	case g.wanted != nil:
+	case g.conflicts > 0:
 		return errConflict
 	case g.ownTime(ran) < fairRun:
 		return errDelayed
@@ -181,13 +205,12 @@ func (g *background) extensible() bool { return g.template.Extensible && !g.temp
 // attempts runs the request until it has a result, or needs more memory.
 func (g *background) attempts(task *work.Task) error {
 	g.task = task
+	defer func() { g.attemptState = attemptState{} }()
 	for {
 		err := g.attempt()
-		g.w = nil
 		if err == nil {
 			return nil
 		}
-		g.lockedUntil = time.Time{}
 		task.SetUrgent(false)
 		again := endingOf(err) == endConflict
 		stopped := g.call(func(context.Context) {
@@ -195,13 +218,18 @@ func (g *background) attempts(task *work.Task) error {
 			g.closeView()
 			if !again {
 				g.unpin()
+				g.leaveQueue()
 			}
 			g.unstage(true)
 		})
 		if stopped != nil || !again {
 			return err
 		}
+		g.e.l.store.Before(storage.StepRepeat)
+		g.planRetry()
+		g.attemptState = attemptState{}
 		if _, err := task.Yield(); err != nil {
+			_ = g.callIfActive(g.leaveQueue) // It may wait for memory next. Finish has left the queue otherwise.
 			return err
 		}
 	}
@@ -217,22 +245,25 @@ func (g *background) attempt() error {
 	g.w = new(g.e.newWorkspace(private, g.epoch))
 	g.view = cache.NewView()
 	g.tombstonesSince = since
-	if err := g.prepare(); err != nil {
+	ctx, cancel := context.WithCancel(g.ctx)
+	defer cancel()
+	if err := g.prepare(ctx); err != nil {
 		return err
 	}
 
 	tx, answer := g.timedExecute()
-	// A full store may purge the pages of a deleted tree without a commit, so a missing page gets a second try.
-	mayBePurged := errors.Is(tx.err, errDamaged) && g.wanted == nil
+	g.mayDiscard = tx.reply.mayDiscard
 	switch end := tx.ending(); {
-	case end == endConflict, mayBePurged:
-		g.want(nil)
+	case end == endConflict, end == endLocked:
 		return errConflict
-	case end == endLocked: // the next attempt waits for the lock, which share has asked for
+	case errors.Is(tx.err, errDamaged) && !g.sawDamage:
+		// A full store may purge the pages of a deleted tree without a commit, so a missing page gets a second try.
+		g.sawDamage = true
 		return errConflict
 	case tx.err != nil:
 		return tx.err
 	}
+	g.completed = true
 	if tx.blockedAgain() {
 		tx.rollBack()
 	}
@@ -241,18 +272,22 @@ func (g *background) attempt() error {
 }
 
 // prepare gives an attempt its time, and what keeps it from repeating a conflict.
-func (g *background) prepare() error {
-	if g.reread != nil {
+func (g *background) prepare(ctx context.Context) error {
+	switch {
+	case g.reread != nil:
 		return g.shareInBatch(g.reread)
+	case len(g.wanted) > 0:
+		return g.prepareLocked(ctx)
 	}
-	if err := g.lockWanted(); err != nil {
-		return err
-	}
-	var err error
-	stopped := g.task.Idle(func() {
-		err = g.call(func(context.Context) { g.w.now = g.e.now() })
+	return g.idle(func() error {
+		return g.call(func(context.Context) { g.w.now = g.e.now() })
 	})
-	return cmp.Or(err, stopped)
+}
+
+// idle calls f without holding a CPU.
+func (g *background) idle(f func() error) (err error) {
+	stopped := g.task.Idle(func() { err = f() })
+	return cmp.Or(stopped, err)
 }
 
 // timedExecute is execute with the statistics.
@@ -330,6 +365,19 @@ func (g *background) call(f func(context.Context)) error {
 	return nil
 }
 
+// callIfActive is like call, but fails without running f if the executor has finished the run.
+func (g *background) callIfActive(f func()) error {
+	var refused error
+	err := g.call(func(context.Context) {
+		if g.finished {
+			refused = ErrUnblocked
+			return
+		}
+		f()
+	})
+	return cmp.Or(err, refused)
+}
+
 // backgroundStep is the part of a background run that needs a batch. A request of its own carries it there.
 type backgroundStep struct {
 	run *background
@@ -339,9 +387,19 @@ type backgroundStep struct {
 	shares []string
 	// locks has the keys to lock once the batch has succeeded.
 	locks []string
+	// waitsForLocks parks the step if it meets another run's lock. Its own run must hold neither a lock nor a CPU.
+	waitsForLocks bool
 	// final makes the step's outcome that of the run's request, unless that is a conflict.
 	final bool
 	done  chan error
+}
+
+// newStep returns a step without an answer.
+func newStep(body func(*Tx)) *backgroundStep {
+	return &backgroundStep{body: func(tx *Tx) []byte {
+		body(tx)
+		return nil
+	}}
 }
 
 // Owner implements [session.Step].
@@ -359,8 +417,7 @@ func (s *backgroundStep) program(tx *Tx, _ [][]byte) ([]byte, error) {
 		return nil, nil
 	}
 	answer := s.body(tx)
-	if tx.ending() == endLocked { // the run must not wait: it holds a CPU and memory, which the lock's holder may need
-		s.run.want(nil)
+	if tx.ending() == endLocked && !s.waitsForLocks { // The lock's holder may need the run's CPU or its locks.
 		tx.err = errConflict
 	}
 	return answer, nil
@@ -368,11 +425,20 @@ func (s *backgroundStep) program(tx *Tx, _ [][]byte) ([]byte, error) {
 
 // submit passes a step through a batch, and waits for that.
 func (g *background) submit(s *backgroundStep) error {
-	began := time.Now()
-	err := g.submitWithError(s, nil)
-	g.longestStep = max(g.longestStep, time.Since(began))
+	defer g.noteWait(time.Now())
+	return g.submitWithError(s, nil)
+}
+
+// await is like submit, but frees the run's CPU meanwhile.
+func (g *background) await(s *backgroundStep) error {
+	if err := g.idle(func() error { return g.submit(s) }); err != nil {
+		return err
+	}
+	_, err := g.task.Yield()
 	return err
 }
+
+func (g *background) noteWait(began time.Time) { g.longestStep = max(g.longestStep, time.Since(began)) }
 
 // submitWithError is like submit. Unless failure is nil, that is the step's outcome.
 func (g *background) submitWithError(s *backgroundStep, failure error) error {
@@ -402,6 +468,7 @@ func (g *background) Finish() {
 	g.unlock()
 	g.closeView()
 	g.unpin()
+	g.leaveQueue()
 }
 
 func (g *background) closeView() {

@@ -39,6 +39,8 @@ type runSummary struct {
 	simultaneous bool
 	// discarded is set if it no longer has all the values that it has read.
 	discarded bool
+	// frozen is set if it froze its keys before its program ran.
+	frozen bool
 }
 
 // commitPlan says which steps a run takes to commit, in the order of the fields.
@@ -57,7 +59,7 @@ type commitPlan struct {
 
 // planCommit returns the cheapest safe way to commit a run. stageBytes is Config.StageBytes.
 func planCommit(s runSummary, stageBytes int) commitPlan {
-	unmergeable := s.keys > maxKeys || s.discarded
+	unmergeable := s.keys > maxKeys || s.discarded || s.frozen
 	if s.readOnly && s.simultaneous {
 		return commitPlan{}
 	}
@@ -86,7 +88,7 @@ func (g *background) summarize(run *Tx, answer Answer) runSummary {
 		writtenBytes: run.used.written,
 		totalBytes:   run.used.read + run.used.written + answer.Len(),
 		readOnly:     !run.wrote() && run.block == nil && !pinned,
-		simultaneous: len(keys) <= 1 || onlyReread,
+		simultaneous: len(keys) <= 1 && !g.locked || onlyReread,
 		discarded:    run.reply.discarded,
 	}
 }
@@ -96,6 +98,12 @@ func (g *background) commit(run *Tx, answer Answer) error {
 	summary := g.summarize(run, answer)
 	if summary.discarded && !summary.readOnly {
 		return errDiscarded
+	}
+	if g.frozenEarly {
+		if err := g.confirmFreeze(run, summary.readOnly); err != nil {
+			return err
+		}
+		summary.frozen = g.frozenEarly
 	}
 	plan := planCommit(summary, g.e.l.cfg.StageBytes)
 	var m *merge
@@ -125,7 +133,7 @@ func (g *background) commit(run *Tx, answer Answer) error {
 
 // prepareMerge takes the steps of a plan that precede the merge.
 func (g *background) prepareMerge(run *Tx, plan commitPlan) (*merge, error) {
-	if err := g.awaitWriteBack(run); err != nil {
+	if err := g.awaitWriteBack(run.used.written); err != nil {
 		return nil, err
 	}
 	m := &merge{run: run, keys: g.w.keys, began: g.e.l.node.Now()}
@@ -136,6 +144,13 @@ func (g *background) prepareMerge(run *Tx, plan commitPlan) (*merge, error) {
 		if err := g.reserveTrees(m.keys); err != nil {
 			return nil, err
 		}
+	}
+	if g.claimsAreFresh() {
+		m.began = g.w.began
+		toClaim = selectKeys(toClaim, func(k *cache.Key) bool { return !k.Claimed() || k.Aging(m.began) })
+	}
+	if g.locked && len(selectKeys(toClaim, g.expectedOnlyRead)) > maxKeys {
+		return nil, errConflict // The next attempt claims them before it makes their writers wait.
 	}
 	if err := g.claimAll(toClaim, plan.unclaimed); err != nil {
 		return nil, err
@@ -153,6 +168,12 @@ func (g *background) prepareMerge(run *Tx, plan commitPlan) (*merge, error) {
 	return m, nil
 }
 
+// expectedOnlyRead reports whether the attempt has locked a key without claiming it.
+func (g *background) expectedOnlyRead(k *cache.Key) bool {
+	use, wanted := g.wanted[string(k.Entry.Key)]
+	return wanted && !use.written && !k.Claimed()
+}
+
 func selectKeys(keys []*cache.Key, selected func(*cache.Key) bool) []*cache.Key {
 	return slices.DeleteFunc(slices.Clone(keys), func(k *cache.Key) bool { return !selected(k) })
 }
@@ -164,8 +185,8 @@ func needsClaim(k *cache.Key) bool { return k.Next != nil || k.WantClaim || k.Pi
 func needsFreezing(k *cache.Key) bool { return needsClaim(k) || collection.TreeOf(&k.Entry) != 0 }
 
 // awaitWriteBack holds a large commit back while the journal is long.
-func (g *background) awaitWriteBack(run *Tx) error {
-	for busy := run.used.written > storage.ChunkBytes; busy; {
+func (g *background) awaitWriteBack(writtenBytes int) error {
+	for busy := writtenBytes > storage.ChunkBytes; busy; {
 		if err := g.call(func(context.Context) { busy = g.e.writer.Busy() }); err != nil {
 			return err
 		}
@@ -183,20 +204,29 @@ func (g *background) awaitWriteBack(run *Tx) error {
 
 // claimAll claims keys in steps, until at most a number of them are left.
 func (g *background) claimAll(keys []*cache.Key, left int) error {
+	return inSteps(keys, left, func(part []*cache.Key) error {
+		if err := g.submit(newStep(func(tx *Tx) { g.claim(tx, part) })); err != nil {
+			return err
+		}
+		_, err := g.task.Yield()
+		return err
+	})
+}
+
+// inSteps passes keys to step, in parts that suit a batch, until at most a number of them are left.
+func inSteps(keys []*cache.Key, left int, step func(part []*cache.Key) error) error {
 	p := newPace()
 	for len(keys) > left {
 		n := 0
 		for size := 0; n < min(len(keys), p.keys) && size < storage.ChunkBytes; n++ {
 			size += len(keys[n].Entry.Value)
 		}
-		part := keys[:n]
+		began := time.Now()
+		if err := step(keys[:n]); err != nil {
+			return err
+		}
+		p.observe(time.Since(began))
 		keys = keys[n:]
-		if err := g.submitPaced(&p, func(tx *Tx) { g.claim(tx, part) }); err != nil {
-			return err
-		}
-		if _, err := g.task.Yield(); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -219,16 +249,6 @@ func (p *pace) observe(took time.Duration) {
 	case took <= p.shortest+p.shortest/2:
 		p.keys = min(2*p.keys, maxKeys)
 	}
-}
-
-func (g *background) submitPaced(p *pace, body func(*Tx)) error {
-	began := time.Now()
-	err := g.submit(&backgroundStep{body: func(tx *Tx) []byte {
-		body(tx)
-		return nil
-	}})
-	p.observe(time.Since(began))
-	return err
 }
 
 // stage stores the run's changes in segments of the journal, so that the batch which commits them does not have to.
@@ -269,10 +289,18 @@ func (g *background) validateAside(run *Tx, toFreeze []*cache.Key) error {
 	if refused != nil {
 		return refused
 	}
-	g.task.SetUrgent(len(toFreeze) > 0)
+	g.task.SetUrgent(g.locked || len(toFreeze) > 0)
 	store := g.w.l.store
+	began := time.Now()
+	locksReads := g.locked
 	var changed []string
 	for part := range slices.Chunk(g.w.keys, storage.RoundTripOps) {
+		if locksReads && time.Since(began) > maxLockedValidation {
+			locksReads = false
+			if err := g.callIfActive(func() { g.unlockUpTo(lockWrites) }); err != nil {
+				return err
+			}
+		}
 		var results []kv.Result
 		err := g.task.Idle(func() {
 			store.Before(StepValidateAside)
@@ -291,6 +319,9 @@ func (g *background) validateAside(run *Tx, toFreeze []*cache.Key) error {
 			if !unchanged(k, &results[i]) && !g.stayedMissing(k, &results[i]) {
 				changed = append(changed, k.Name())
 			}
+		}
+		if len(changed) > 0 {
+			break
 		}
 	}
 	return g.conflictOn(changed)

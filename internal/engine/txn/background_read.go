@@ -63,6 +63,7 @@ func (g *background) checkTime() error {
 func (g *background) fetchKeys(tx *Tx, needed string) (err error) {
 	w := g.w
 	keys := w.missed.Take(needed, keysPerFetch)
+	g.requested = append(g.requested, keys.All()...)
 	w.l.store.ReadInSteps(g.ctx, &keys, needed, w.failed, func(ops []kv.Op, results []kv.Result) bool {
 		err = g.fetchedKeys(tx, ops, results)
 		tx.Abort(err)
@@ -130,7 +131,7 @@ func (g *background) share(ctx context.Context, names []string, claims map[strin
 			g.w.fail([]byte(name), b.failed[name])
 		case e.backgrounds.excludes(lockReserved, []byte(name), g):
 			g.w.fail([]byte(name), errLocked)
-			g.want([]string{name})
+			g.changed = append(g.changed, name)
 		case held != nil:
 			shared = append(shared, held)
 		default:
@@ -175,11 +176,9 @@ func (e *executor) keyWithClaim(name string, id claim.ID) *cache.Key {
 
 // shareInBatch gives the run keys as one batch leaves them.
 func (g *background) shareInBatch(names []string) error {
-	body := func(tx *Tx) []byte {
-		g.touch(tx, names)
-		return nil
-	}
-	return g.submit(&backgroundStep{shares: names, body: body})
+	step := newStep(func(tx *Tx) { g.touch(tx, names) })
+	step.shares = names
+	return g.submit(step)
 }
 
 // receiveShared completes shareInBatch after its batch has succeeded.

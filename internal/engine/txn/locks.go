@@ -2,25 +2,20 @@ package txn
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 )
 
-// lockMode says whom the locks of a background run exclude. Each mode also excludes what the lower ones do. All
-// locks of a run have one mode, which only rises until they are released together.
+// lockMode says whom a lock of a background run excludes. Each mode also excludes what the lower ones do.
 type lockMode uint8
 
 const (
-	unlocked lockMode = iota
 	// lockWrites parks the requests that write a key. It keeps a run from repeating a conflict, but only gives it
 	// priority: the merge still checks what the run has read.
-	lockWrites
+	lockWrites lockMode = iota + 1
 	// lockReserved also makes other background runs wait before they read a key.
 	lockReserved
 	// lockFrozen also parks the requests that read a key. The run has taken effect, and is about to be merged.
@@ -28,121 +23,110 @@ const (
 	lockFrozen
 )
 
-// lockGrace allows for a second attempt that has more to do than the first.
-const lockGrace = 250 * time.Millisecond
+const (
+	// lockGrace allows for a second attempt that has more to do than the first.
+	lockGrace = 250 * time.Millisecond
+	// maxLockedValidation is how long a validation may hold up the writers of keys that the run has only read.
+	maxLockedValidation = 2 * time.Second
+)
+
+// keyLock is the lock on a key. The zero value means that there is none.
+type keyLock struct {
+	holder *background
+	mode   lockMode
+}
 
 // excludes reports whether a run other than g, which may be nil, has locked a key in at least the given mode.
 func (all *backgrounds) excludes(mode lockMode, key []byte, g *background) bool {
 	if len(all.locks) == 0 {
 		return false
 	}
-	holder := all.locks[string(key)]
-	return holder != nil && holder != g && holder.lockMode >= mode
+	l := all.locks[string(key)]
+	return l.holder != g && l.mode >= mode
 }
 
 // lock gives the run the lock on a key that no other run has. It runs on the executor's goroutine.
 func (g *background) lock(key string, mode lockMode) {
-	g.e.backgrounds.locks[key] = g
-	g.locks = append(g.locks, key)
-	g.lockMode = max(g.lockMode, mode)
+	locks := g.e.backgrounds.locks
+	before := locks[key]
+	if before.holder == nil {
+		g.locks = append(g.locks, key)
+	}
+	locks[key] = keyLock{g, max(before.mode, mode)}
 }
 
 // unlock releases all locks of the run, and lets the parked requests try again. It runs on the executor's goroutine.
 func (g *background) unlock() {
-	if g.lockMode == unlocked {
-		return
-	}
+	g.frozenAt = 0
+	g.stopAwaitingLocks()
+	g.unlockUpTo(lockFrozen)
+}
+
+// unlockUpTo releases the run's locks of a mode and of the lower ones. It runs on the executor's goroutine.
+func (g *background) unlockUpTo(mode lockMode) {
+	locks := g.e.backgrounds.locks
+	var kept []string
 	for _, key := range g.locks {
-		delete(g.e.backgrounds.locks, key)
+		if locks[key].mode > mode {
+			kept = append(kept, key)
+		} else {
+			delete(locks, key)
+		}
 	}
-	g.locks = nil
-	g.lockMode = unlocked
+	if len(kept) < len(g.locks) {
+		g.e.sessions.Unpark()
+	}
+	g.locks = kept
+}
+
+// thaw lets others read the run's frozen keys again. It runs on the executor's goroutine.
+func (g *background) thaw() {
+	g.frozenAt = 0
+	for _, key := range g.locks {
+		g.e.backgrounds.locks[key] = keyLock{g, lockWrites}
+	}
 	g.e.sessions.Unpark()
 }
 
-// takeLocks locks all keys against writes, or none. It runs on the executor's goroutine.
+// takeLocks locks all keys against writes, or none. Many keys might never be free together, so later runs cannot
+// take those that such a run is waiting for. It runs on the executor's goroutine.
 func (g *background) takeLocks(keys []string) bool {
-	if slices.ContainsFunc(keys, func(key string) bool { return g.e.backgrounds.locks[key] != nil }) {
+	if len(keys) == 0 {
+		return true
+	}
+	all := &g.e.backgrounds
+	if slices.ContainsFunc(keys, g.mustAwaitLock) {
+		if len(keys) > claimsPerStep && !slices.Contains(all.awaitingLocks, g) {
+			all.awaitingLocks = append(all.awaitingLocks, g)
+		}
 		return false
 	}
+	g.stopAwaitingLocks()
 	for _, key := range keys {
 		g.lock(key, lockWrites)
 	}
 	return true
 }
 
-// lockWanted locks and claims the keys that earlier attempts have found changed.
-func (g *background) lockWanted() error {
-	if len(g.wanted) == 0 {
-		return nil
-	}
-	if time.Until(g.template.Deadline) < g.took { // it would hold up others in vain
-		return work.ErrDeadline
-	}
-	keys := slices.Collect(maps.Keys(g.wanted))
-	var err error
-	stopped := g.task.Idle(func() {
-		err = g.submit(&backgroundStep{locks: keys})
-		g.task.SetUrgent(true)
-	})
-	if err := errors.Join(stopped, err); err != nil {
-		return err
-	}
-	p := newPace()
-	for len(keys) > 0 {
-		part := keys[:min(len(keys), p.keys)]
-		keys = keys[len(part):]
-		if err := g.submitPaced(&p, func(tx *Tx) { g.claimContended(tx, part) }); err != nil {
-			return err
+// mustAwaitLock reports whether another run has the lock on a key, or comes first for it.
+func (g *background) mustAwaitLock(key string) bool {
+	all := &g.e.backgrounds
+	for _, earlier := range all.awaitingLocks {
+		if earlier == g {
+			break
+		}
+		if _, wanted := earlier.wanted[key]; wanted {
+			return true
 		}
 	}
-	g.lockedUntil = time.Now().Add(2*g.took + lockGrace)
-	return nil
+	return all.locks[key].holder != nil
 }
 
-// conflictOn returns errConflict if any keys have changed, and makes the next attempt lock them.
-func (g *background) conflictOn(changed []string) error {
-	if len(changed) == 0 {
-		return nil
-	}
-	g.want(changed)
-	return errConflict
-}
-
-// want adds to the keys to lock: those that have changed, or all that the run has used if they are few
-// or the cause is not known. If the changes are scattered, the next ones will be elsewhere, so it adds all
-// that the run writes, unless locking so many would make their writers time out.
-func (g *background) want(changed []string) {
-	const (
-		scattered = 8
-		maxLocked = 8 * maxKeys
-	)
-	used := g.w.keys
-	g.reread = nil
-	if g.wanted == nil {
-		g.wanted = map[string]bool{}
-		g.planReread()
-	}
-	all := len(changed) == 0 || len(used) <= claimsPerStep
-	written := len(g.wanted)+len(changed) >= scattered && len(used) <= maxLocked
-	for _, name := range changed {
-		g.wanted[name] = true
-	}
-	for _, k := range used {
-		if all || written && k.Next != nil {
-			g.wanted[k.Name()] = true
-		}
-	}
-}
-
-// planReread makes the next attempt get the keys from one batch, if the run has only read and they fit into one.
-func (g *background) planReread() {
-	used := g.w.keys
-	if len(used) > maxKeys || g.w.cache.KeyBytes > batchBytes || slices.ContainsFunc(used, needsClaim) {
-		return
-	}
-	for _, k := range used {
-		g.reread = append(g.reread, k.Name())
+func (g *background) stopAwaitingLocks() {
+	all := &g.e.backgrounds
+	if at := slices.Index(all.awaitingLocks, g); at >= 0 {
+		all.awaitingLocks = slices.Delete(all.awaitingLocks, at, at+1)
+		g.e.sessions.Unpark()
 	}
 }
 

@@ -1,6 +1,8 @@
 package txn
 
 import (
+	"slices"
+
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 	"github.com/thunderdb/thunderdb/kv"
@@ -34,31 +36,41 @@ func (g *background) install(tx *Tx, keys []*cache.Key) {
 	}
 }
 
-// claim makes a batch claim keys.
+// claim makes a batch claim keys. It aborts tx if the run can no longer commit.
 func (g *background) claim(tx *Tx, keys []*cache.Key) {
+	if slices.ContainsFunc(keys, func(k *cache.Key) bool { return g.overtakesQueue(k.Entry.Key) }) {
+		tx.Abort(errConflict)
+		return
+	}
 	g.install(tx, keys)
+	var changed []string
 	for _, private := range keys {
-		shared := tx.key(private.Entry.Key)
+		shared := g.claimKey(tx, private.Entry.Key)
 		if shared == nil {
 			continue
 		}
-		shared.WantClaim = true
-		shared.WantRenewal = true
-		if name := private.Name(); g.wanted[name] {
-			tx.batch().contend(name)
+		// An older copy in the cache is no conflict, because the batch replaces it.
+		isNewer := shared.Current().Version.Compare(private.Entry.Version) > 0
+		if isNewer && !private.SameAs(cache.VisibleAt(shared.Current(), g.w.now), g.w.now) {
+			changed = append(changed, private.Name())
 		}
 	}
+	tx.Abort(g.conflictOn(changed))
 }
 
-// claimContended makes a batch claim keys so that all writes to them come to the executor, where they meet the lock.
-func (g *background) claimContended(tx *Tx, names []string) {
-	g.touch(tx, names)
-	for _, name := range names {
-		if shared := tx.w.cache.Keys[name]; shared != nil {
-			shared.WantRenewal = true // an earlier attempt may have claimed it
-		}
-		tx.batch().contend(name)
+// claimKey makes a batch claim a key, or renew its claim. It returns nil if it has aborted tx instead.
+func (g *background) claimKey(tx *Tx, name []byte) *cache.Key {
+	// The holder of the lock validates an unclaimed key by its stored version, which a claim would change.
+	if g.e.backgrounds.excludes(lockWrites, name, g) && g.e.heldKey(name) == nil {
+		tx.Abort(errLocked)
+		return nil
 	}
+	shared := tx.key(name)
+	if shared != nil {
+		shared.WantClaim = true
+		shared.WantRenewal = true
+	}
+	return shared
 }
 
 // touch makes a batch read and validate keys, and get their trees.
@@ -66,16 +78,25 @@ func (g *background) touch(tx *Tx, names []string) {
 	for _, name := range names {
 		tx.Prefetch([]byte(name))
 	}
+	var keys []*cache.Key
 	for _, name := range names {
 		tx.Get([]byte(name))
 		if tx.err == nil {
 			g.pin([]byte(name))
 		}
+		if k := tx.w.cache.Keys[name]; k != nil {
+			keys = append(keys, k)
+		}
 	}
+	loadTrees(tx, keys)
+}
+
+// loadTrees makes a batch read the headers of the keys' trees, and pull the foreign ones.
+func loadTrees(tx *Tx, keys []*cache.Key) {
 	var trees []collection.TreeID
-	for _, name := range names {
-		if k := tx.w.cache.Keys[name]; k != nil && collection.TreeOf(k.Current()) != 0 {
-			trees = append(trees, collection.TreeOf(k.Current()))
+	for _, k := range keys {
+		if tree := collection.TreeOf(k.Current()); tree != 0 {
+			trees = append(trees, tree)
 		}
 	}
 	for _, tree := range trees {
@@ -97,7 +118,8 @@ func (g *background) fixWrites(run *Tx, began int64) error {
 			continue
 		}
 		shared := e.heldKey(private.Entry.Key)
-		if shared == nil || !private.SameAs(cache.VisibleAt(&shared.Entry, now), g.w.now) {
+		lost := shared == nil || g.frozenEarly && !sameCommit(private, shared)
+		if lost || !private.SameAs(cache.VisibleAt(&shared.Entry, g.effectiveTime(now)), g.w.now) {
 			changed = append(changed, private.Name())
 			continue
 		}
@@ -109,7 +131,7 @@ func (g *background) fixWrites(run *Tx, began int64) error {
 	}
 	run.versionsFixed = true
 	if len(changed) > 0 || g.view.Changed() {
-		g.want(changed)
+		g.changed = append(g.changed, changed...)
 		return errConflict
 	}
 	_, err := e.checkWrites(run, 0)
@@ -143,6 +165,9 @@ func (g *background) freeze(run *Tx, toFreeze []*cache.Key) error {
 	if g.finished {
 		return ErrUnblocked
 	}
+	if g.frozenEarly {
+		return nil
+	}
 	now := g.e.now()
 	var changed []string
 	for _, private := range g.w.keys {
@@ -161,6 +186,7 @@ func (g *background) freeze(run *Tx, toFreeze []*cache.Key) error {
 	for _, private := range toFreeze {
 		g.lock(private.Name(), lockFrozen)
 	}
+	g.frozenAt = now
 	return nil
 }
 
@@ -190,11 +216,22 @@ func (g *background) stale(run *Tx, private, shared *cache.Key, visible *kv.Entr
 	if written && run.versionsFixed && private.Next.Version.Compare(shared.Current().Version) <= 0 {
 		return true
 	}
-	boundToClaim := g.lockMode == lockFrozen || written && g.staged != nil
-	if boundToClaim && (shared.Claim() != private.Claim() || shared.Seq != private.Seq) {
+	boundToClaim := g.frozenAt != 0 || written && g.staged != nil
+	if boundToClaim && !sameCommit(private, shared) {
 		return true
 	}
 	return !private.SameAs(visible, g.w.now)
+}
+
+// sameCommit reports whether two copies of a key have the same claim, and the same last commit under it.
+func sameCommit(a, b *cache.Key) bool { return a.Claim() == b.Claim() && a.Seq == b.Seq }
+
+// visibleToMerge returns a shared key's entry at the moment when the run takes effect.
+func (g *background) visibleToMerge(tx *Tx, shared *cache.Key) *kv.Entry {
+	if g.frozenAt != 0 {
+		return cache.VisibleAt(shared.Current(), g.frozenAt)
+	}
+	return tx.visible(shared)
 }
 
 // merge makes a run's writes those of a batch if its keys and trees are unchanged, and otherwise aborts tx.
@@ -207,12 +244,12 @@ func (g *background) merge(tx *Tx, m *merge) {
 			return
 		}
 		unwritable := m.run.versionsFixed && shared.StaysBelow(private.Next, tx.w.began)
-		if g.stale(m.run, private, shared, tx.visible(shared)) || unwritable {
+		if g.stale(m.run, private, shared, g.visibleToMerge(tx, shared)) || unwritable {
 			changed = append(changed, private.Name())
 		}
 	}
 	if len(changed) > 0 || g.view.Changed() {
-		g.want(changed)
+		g.changed = append(g.changed, changed...)
 		tx.Abort(errConflict)
 		return
 	}

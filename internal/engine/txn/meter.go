@@ -241,16 +241,17 @@ func (m backgroundMeter) fetching() (func(), error) {
 	}, nil
 }
 
+// The cache's count leaves out the maps and lists that also hold each key, and the key's validation.
+const (
+	missBytes       = 256
+	privateKeyBytes = 512
+)
+
 func (m backgroundMeter) data(c *counts) error {
-	const (
-		// The cache's count leaves out the maps and lists that also hold each key, and the key's validation.
-		missBytes = 256
-		keyBytes  = 512
-		// Claims and write-backs copy each value on its way to the stores, a few values at a time.
-		storeCopies = 2
-	)
+	// Claims and write-backs copy each value on its way to the stores, a few values at a time.
+	const storeCopies = 2
 	w := m.g.w
 	m.SetHeadroom(storeCopies * sizegate.Weight(min(c.written, w.l.cfg.MaxValue)))
-	overhead := w.missed.Len()*missBytes + len(w.cache.Keys)*keyBytes
+	overhead := w.missed.Len()*missBytes + len(w.cache.Keys)*privateKeyBytes
 	return m.Use(work.Data, w.cache.Bytes()+c.written+overhead+m.g.view.Bytes())
 }

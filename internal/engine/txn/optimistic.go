@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -33,13 +34,22 @@ func (l *Layer) ReadStored(ctx context.Context, ops []kv.Op) []node.Reply {
 // ValidateReads is the second round. It reports whether the successful replies of ReadStored form a snapshot. If so,
 // it has converted them to what clients see. A reply whose key cannot be read again gets that error.
 func (l *Layer) ValidateReads(ctx context.Context, ops []kv.Op, replies []node.Reply) bool {
+	if slices.ContainsFunc(replies, func(r node.Reply) bool { return claim.Is(&r.Entry) }) {
+		return false
+	}
+	sample := 0
+	if len(ops) > maxKeys { // If many keys are changing, a sample shows that sooner.
+		sample = len(ops) / 8
+	}
+	return l.validateReads(ctx, ops[:sample], replies[:sample]) && l.validateReads(ctx, ops[sample:], replies[sample:])
+}
+
+// validateReads is ValidateReads for some replies without claims.
+func (l *Layer) validateReads(ctx context.Context, ops []kv.Op, replies []node.Reply) bool {
 	reads := make([]kv.Op, 0, len(ops))
 	firsts := make([]*kv.Result, 0, len(ops))
 	for i := range replies {
 		first := &replies[i].Result
-		if claim.Is(&first.Entry) {
-			return false
-		}
 		if storage.ReadError(first) == nil {
 			read := storage.ReadOp(ops[i].Key)
 			opkind.OmitValue(&read)

@@ -22,6 +22,7 @@ import (
 // claim reports whether the executor holds claims on all keys that need one, each stored above the version that
 // the attempt gives its key.
 func (b *batch) claim(ctx context.Context) bool {
+	b.divertIfScattered(ctx)
 	var keys []*cache.Key
 	var ops []kv.Op
 	for _, k := range b.keys {
@@ -51,8 +52,6 @@ func (b *batch) claimOp(k *cache.Key) (op kv.Op, needed bool) {
 		b.e.lastClaim++
 		id := claim.ID{Epoch: b.epoch, Number: b.journal.Mark(b.e.lastClaim)}
 		return k.ClaimOp(id, contended, b.now), true
-	case contended && k.WantRenewal:
-		return k.WriteBackOp(true), true
 	case !k.BelowCeiling(), k.WantRenewal && k.Aging(b.began):
 		return k.WriteBackOp(false), true
 	}

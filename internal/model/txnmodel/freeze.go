@@ -41,6 +41,7 @@ func (m *model) freeze(s state, i int, op Op) {
 		}
 		return
 	}
+	m.freezeBeforeRunning(s, i, op)
 	changed := g.changed
 	for k, c := range x.keys {
 		read := &g.keys[k]
@@ -62,6 +63,30 @@ func (m *model) freeze(s state, i int, op Op) {
 	}
 	g.frozen, g.unchecked = true, op.Reads|op.Writes
 	m.emit(&s, step{"executor %d freezes the keys of client %d", i, int(g.client)})
+}
+
+// freezeBeforeRunning is the alternative for a run whose program has yet to start. It takes the present time and the
+// executor's copies of the claimed keys, so it has nothing to compare.
+func (m *model) freezeBeforeRunning(s state, i int, op Op) {
+	x := &s.executors[i]
+	g := &x.background
+	used := op.Reads | op.Writes
+	for k, c := range x.keys {
+		switch {
+		case !used.has(k):
+		case c.held:
+			g.keys[k] = c.entry
+		case g.keys[k].claim.exists(), g.keys[k].value.Type == Tree:
+			return
+		}
+	}
+	if g.changed { // The model reads the pages before this step.
+		return
+	}
+	g.now = s.clock
+	g.frozen = true
+	g.unchecked = used
+	m.emit(&s, step{"executor %d freezes the keys of client %d before its program runs", i, int(g.client)})
 }
 
 // waitsForMerge reports whether a request uses a frozen key.

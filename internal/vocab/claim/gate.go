@@ -35,7 +35,7 @@ func (g *Gate) Admit(op *kv.Op, stored *kv.Entry, now int64) (*kv.Entry, error) 
 		return stored, nil
 	case Is(&op.Entry):
 		if isContended(op.ContentType) {
-			g.diverted.Add(op.Key, now, afterContention)
+			g.diverted.Add(op.Key, now, divertedMillis(op))
 		}
 	case op.Verb == kv.Barrier:
 	case Is(stored):
@@ -92,7 +92,7 @@ func (r *Recent) Has(key []byte, now int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	until := r.until[string(key)]
-	return now < until && until <= now+afterContention // not if the clock was set back
+	return now < until && until <= now+MaxDiversion.Milliseconds() // not if the clock was set back
 }
 
 // Empty reports whether the set is empty. It only calls now if it is unsure.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/caspaxos"
@@ -70,6 +71,9 @@ func (c *Coordinator) lockAndPropose(ctx context.Context, a *admission, ops []kv
 		return 0, err
 	}
 	defer unlock()
+	if count := c.runDiversions(ops, results); count > 0 {
+		return count, nil
+	}
 	localCopy, count, largeBytes := c.localCopies(ctx, ops)
 	if err := c.checkEstimate(expected, largeBytes); err != nil {
 		return 0, err
@@ -87,6 +91,16 @@ func (c *Coordinator) lockAndPropose(ctx context.Context, a *admission, ops []kv
 		redactFailure(&ops[i], &results[i])
 	}
 	return count, nil
+}
+
+// runDiversions runs the [claim.Diversions] at the start of ops, and returns their number. They need no replica.
+// Their keys are locked, so the writes that were admitted before them have finished.
+func (c *Coordinator) runDiversions(ops []kv.Op, results []kv.Result) (count int) {
+	for count < len(ops) && claim.IsDiversion(&ops[count]) {
+		_, results[count], _ = c.evaluator.evaluate(&ops[count], new(kv.Entry), kv.Version{}, c.Clock.Now())
+		count++
+	}
+	return count
 }
 
 // localCopies reads this node's copies of the keys that need Paxos. It also returns how many of ops fit into

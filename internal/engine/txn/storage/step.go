@@ -21,6 +21,8 @@ const (
 	StepHandOff Step = "hand off"
 	// StepValidateAside is reached by a background run, not by the executor's goroutine.
 	StepValidateAside Step = "validate aside"
+	// StepRepeat is reached by a background run after a conflict.
+	StepRepeat Step = "repeat"
 )
 
 // Before announces that a step is about to begin.

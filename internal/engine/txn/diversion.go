@@ -1,0 +1,69 @@
+package txn
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+)
+
+// Plain writes bypass the executor, so they could invalidate a transaction on many keys again and again. This file
+// diverts them to the executor for a while. That can fail, for example if a key gets another coordinator, so the
+// transaction is validated as usual, and the errors of a diversion are ignored.
+
+const (
+	// scatteredChanges is how many keys must change under a batch before it expects changes to its other keys.
+	scatteredChanges = 4
+	// diversionPerKey lengthens the diversion of many keys, whose renewal takes longer.
+	diversionPerKey = 100 * time.Microsecond
+	// diversionRenewals is how often a diversion is renewed within its duration.
+	diversionRenewals = 3
+)
+
+// divertIfScattered diverts the writes of all keys of the attempt once several have changed.
+func (b *batch) divertIfScattered(ctx context.Context) {
+	if len(b.contended) < scatteredChanges {
+		return
+	}
+	names := make([]string, len(b.keys))
+	for i, k := range b.keys {
+		names[i] = k.Name()
+		if !b.e.isHome(k.Entry.Key) {
+			b.contend(names[i])
+		}
+	}
+	b.l.store.DoAll(ctx, claim.Diversions(names, claim.MinDiversion))
+}
+
+// isHome reports whether the diverted writes of a key come to this executor even if it has no claim on the key.
+func (e *executor) isHome(key []byte) bool {
+	return e.l.homes.Of(format.GroupOfStored(key)) == e.at.number
+}
+
+// divert diverts the writes of some keys, and keeps renewing that until ctx ends.
+func (g *background) divert(ctx context.Context, names []string) {
+	duration := claim.MinDiversion + time.Duration(len(names))*diversionPerKey
+	if g.bypassed {
+		duration *= 2
+	}
+	renew := func() (next time.Duration) {
+		duration = min(duration, claim.MaxDiversion)
+		began := time.Now()
+		g.e.l.store.DoAll(ctx, claim.Diversions(names, duration))
+		took := time.Since(began)
+		next = duration/diversionRenewals - took
+		duration = max(duration, 2*diversionRenewals*took)
+		return next
+	}
+	next := renew()
+	if next < 0 { // The diversion of the first keys could end before its renewal.
+		next = renew()
+	}
+	g.e.helpers.Go(func() {
+		for ctx.Err() == nil && sleep.For(ctx, next) {
+			next = renew()
+		}
+	})
+}

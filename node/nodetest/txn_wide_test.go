@@ -1,0 +1,270 @@
+package nodetest
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+)
+
+// These tests run commands on many keys while other clients keep writing those keys.
+
+// busyWriters is the number of those clients. Writer w has the keys whose index is w modulo busyStride, so only the
+// wide commands write the remaining keys.
+const (
+	busyWriters = 8
+	busyStride  = busyWriters + 1
+)
+
+// busyKeys is many keys with their writers.
+type busyKeys struct {
+	*txnCluster
+	keys []string
+	// skewed sends half of each writer's writes to one key.
+	skewed bool
+	// padding lengthens the values of the wide commands.
+	padding string
+
+	mu sync.Mutex // guards written
+	// written has the index of the key of each write, by writer.
+	written [busyWriters][]int
+}
+
+// startWriters runs the writers until stop is called.
+func (b *busyKeys) startWriters() (stop func()) {
+	var stopped atomic.Bool
+	var writers sync.WaitGroup
+	for w := range busyWriters {
+		conn := b.dial(b.through(w))
+		dice := rand.New(rand.NewPCG(b.Seed(), uint64(w)))
+		writers.Go(func() {
+			defer conn.close()
+			for !stopped.Load() {
+				b.write(conn, w, dice)
+				time.Sleep(within(dice, 10*time.Millisecond))
+			}
+		})
+	}
+	b.Pass(50 * time.Millisecond)
+	return func() {
+		stopped.Store(true)
+		writers.Wait()
+	}
+}
+
+func (b *busyKeys) through(client int) string {
+	live := b.Live()
+	return live[client%len(live)]
+}
+
+// write makes a writer's next write. Writer 0 uses small transactions, and writer 1 also reads.
+func (b *busyKeys) write(conn *redisConn, w int, dice *rand.Rand) {
+	index := w + busyStride*dice.IntN(len(b.keys)/busyStride)
+	if b.skewed && dice.IntN(2) == 0 {
+		index = w
+	}
+	b.mu.Lock()
+	value := fmt.Sprint("w", len(b.written[w]))
+	b.written[w] = append(b.written[w], index)
+	b.mu.Unlock()
+
+	key := b.keys[index]
+	commands := [][]string{{"SET", key, value}}
+	switch w {
+	case 0:
+		commands = [][]string{{"MSET", key, value, "side", value}}
+	case 1:
+		commands = append(commands, []string{"GET", key})
+	}
+	began := time.Now()
+	replies := conn.pipeline(commands...)
+	if took := time.Since(began); slices.ContainsFunc(replies, failed) || took > 2*time.Second {
+		b.t.Errorf("%q got %.200q after %v", commands, replies, took)
+	}
+}
+
+// checkSnapshot checks that the values of all keys are those of one wide write, followed by consecutive writes of
+// each writer.
+func (b *busyKeys) checkSnapshot(values []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	numbers := slices.Repeat([]int{-1}, len(values))
+	var seen [busyWriters][]int
+	for i, value := range values {
+		if digits, ok := strings.CutPrefix(value, "w"); ok {
+			numbers[i], _ = strconv.Atoi(digits)
+			seen[i%busyStride] = append(seen[i%busyStride], numbers[i])
+		} else if value != values[busyWriters] {
+			b.t.Errorf("one read has seen the wide writes %q and %q", value, values[busyWriters])
+			return
+		}
+	}
+	for w, own := range seen {
+		if len(own) == 0 {
+			continue
+		}
+		first := slices.Min(own)
+		last := slices.Max(own)
+		for n := first; n < last; n++ {
+			if numbers[b.written[w][n]] < n {
+				b.t.Errorf("one read has seen the writes %d and %d of writer %d, but not write %d", first, last, w, n)
+				return
+			}
+		}
+	}
+}
+
+// swapAll returns the values of its keys, and gives them all a new one.
+const swapAll = "local old = {} for i, key in ipairs(KEYS) do old[i] = redis.call('GETSET', key, ARGV[1]) end return old"
+
+// run runs a wide command as a client with a unique number, and checks its reply.
+func (b *busyKeys) run(client int, name string) {
+	conn := b.dial(b.through(client))
+	defer conn.close()
+	value := fmt.Sprint("all", client, b.padding)
+	var reply string
+	switch name {
+	case "MSET", "MSETNX":
+		reply = conn.pipeline(onKeys(name, msetAll(b.keys, value)[1:]))[0]
+	case "MULTI":
+		reply = conn.multi(onKeys("MGET", b.keys), []string{"INCR", "audits"})
+	case "EVAL":
+		reply = conn.pipeline(slices.Concat([]string{name, swapAll, strconv.Itoa(len(b.keys))}, b.keys, []string{value}))[0]
+	default:
+		reply = conn.pipeline(onKeys(name, b.keys))[0]
+	}
+	switch {
+	case failed(reply):
+		b.t.Errorf("%s: %.200s", name, reply)
+	case name == "MGET", name == "MULTI", name == "EVAL":
+		b.checkSnapshot(leaves(reply)[:len(b.keys)])
+	}
+}
+
+// expectRepeats runs commands one by one, and checks how often each starts again. Those that do not know their keys
+// in advance get one more attempt.
+func (b *busyKeys) expectRepeats(most int64, names ...string) {
+	for i, name := range names {
+		before := b.repeats.Load()
+		b.run(i, name)
+		limit := most
+		if name == "MULTI" || name == "EVAL" || name == "MSETNX" {
+			limit++
+		}
+		if repeats := b.repeats.Load() - before; repeats > limit {
+			b.t.Errorf("%s started again %d times, want at most %d", name, repeats, limit)
+		}
+	}
+}
+
+// tag spreads the keys over hash tags.
+func (b *busyKeys) tag(tags []string) {
+	for i := range b.keys {
+		b.keys[i] = tags[i%len(tags)] + b.keys[i]
+	}
+}
+
+// newBusyKeys returns missing keys on a network whose delay lets writes fall into each step of a command.
+func newBusyKeys(c *txnCluster, count int) *busyKeys {
+	c.someExecutor()
+	c.Network().TransitAll(Transit{Delay: 2 * time.Millisecond})
+	return &busyKeys{txnCluster: c, keys: numberedKeys(count)}
+}
+
+func TestWideCommandsNeedFewAttemptsOnBusyKeys(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		prepare  func(*busyKeys)
+		commands string
+		repeats  int64
+	}{
+		"all commands":  {commands: "MSETNX MGET MSET EXISTS EVAL MULTI DEL TOUCH UNLINK MGET"},
+		"read in MULTI": {commands: "MULTI"},
+		"skewed":        {prepare: func(b *busyKeys) { b.skewed = true }},
+		"larger values": {prepare: func(b *busyKeys) { b.padding = strings.Repeat(".", 4000) }},
+		"slow links":    {prepare: func(b *busyKeys) { b.Network().TransitAll(Transit{Delay: 15 * time.Millisecond}) }},
+		"several tags":  {prepare: func(b *busyKeys) { b.tag(b.tags(2)) }, repeats: 1},
+		"one tag":       {prepare: func(b *busyKeys) { b.tag(b.tags(1)) }, repeats: 2},
+		"member down": {prepare: func(b *busyKeys) {
+			b.Kill(b.through(slices.Index(b.Live(), b.executor()) + 1))
+		}},
+	} {
+		txnRounds(t, name, Options{}, func(_ *testing.T, c *txnCluster) {
+			b := newBusyKeys(c, wideKeys)
+			if test.prepare != nil {
+				test.prepare(b)
+			}
+			stop := b.startWriters()
+			b.expectRepeats(test.repeats, strings.Fields(cmp.Or(test.commands, "MGET MSET EVAL MGET"))...)
+			stop()
+			c.awaitNoClaims()
+			c.awaitFreeMemory()
+		})
+	}
+}
+
+func TestWideCommandsOnTheSameKeysTakeTurns(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		b := newBusyKeys(c, wideKeys)
+		defer b.startWriters()()
+		var clients sync.WaitGroup
+		for i, name := range strings.Fields("MGET MSET MULTI DEL MGET EVAL MSET MGET") {
+			clients.Go(func() { b.run(i, name) })
+		}
+		clients.Wait()
+		if repeats := c.repeats.Load(); repeats > 4 {
+			t.Errorf("the commands started again %d times, want at most twice each for MULTI and EVAL", repeats)
+		}
+	})
+}
+
+func TestWideCommandsWithinABatchNeedFewAttempts(t *testing.T) {
+	t.Parallel()
+	for _, tags := range []int{0, 2} {
+		txnRounds(t, fmt.Sprint(tags, " tags"), Options{}, func(t *testing.T, c *txnCluster) {
+			b := newBusyKeys(c, 900)
+			b.tag(append(c.tags(tags), ""))
+			defer b.startWriters()()
+			retries := func() int64 { return c.total(func(s txn.Stats) int64 { return s.Retries }) }
+			for i, name := range []string{"MGET", "MSET", "MGET"} {
+				before := retries()
+				b.run(i, name)
+				if count := retries() - before; count > 12 {
+					t.Errorf("batches started again %d times during %s", count, name)
+				}
+			}
+		})
+	}
+}
+
+// expireInOrder makes one key expire in each millisecond.
+const expireInOrder = "for i, key in ipairs(KEYS) do redis.call('SET', key, 'v', 'PX', i) end return 1"
+
+func TestWideCommandsNeedFewAttemptsOnExpiringKeys(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"MGET", "MSET", "EVAL"} {
+		txnRounds(t, name, Options{}, func(t *testing.T, c *txnCluster) {
+			keys := newBusyKeys(c, 1500).keys
+			count := strconv.Itoa(len(keys))
+			c.expect("1", "n1", slices.Concat([]string{"EVAL", expireInOrder, count}, keys)...)
+			commands := map[string][]string{
+				"MGET": onKeys(name, keys),
+				"MSET": msetAll(keys, "new"),
+				"EVAL": slices.Concat([]string{name, swapAll, count}, keys, []string{"new"}),
+			}
+			got := strings.Join(slices.Compact(leaves(c.do("n2", commands[name]...))), " ")
+			if repeats := c.repeats.Load(); got != "OK" && got != "nil v" || repeats > 1 {
+				t.Errorf("got %.200q after %d repetitions", got, repeats)
+			}
+		})
+	}
+}
