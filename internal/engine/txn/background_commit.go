@@ -204,31 +204,29 @@ func (g *background) awaitWriteBack(writtenBytes int) error {
 
 // claimAll claims keys in steps, until at most a number of them are left.
 func (g *background) claimAll(keys []*cache.Key, left int) error {
-	return inSteps(keys, left, func(part []*cache.Key) error {
+	p := newPace()
+	for len(keys) > left {
+		part := nextPart(keys, p.keys)
+		keys = keys[len(part):]
+		began := time.Now()
 		if err := g.submit(newStep(func(tx *Tx) { g.claim(tx, part) })); err != nil {
 			return err
 		}
-		_, err := g.task.Yield()
-		return err
-	})
-}
-
-// inSteps passes keys to step, in parts that suit a batch, until at most a number of them are left.
-func inSteps(keys []*cache.Key, left int, step func(part []*cache.Key) error) error {
-	p := newPace()
-	for len(keys) > left {
-		n := 0
-		for size := 0; n < min(len(keys), p.keys) && size < storage.ChunkBytes; n++ {
-			size += len(keys[n].Entry.Value)
-		}
-		began := time.Now()
-		if err := step(keys[:n]); err != nil {
+		p.observe(time.Since(began))
+		if _, err := g.task.Yield(); err != nil {
 			return err
 		}
-		p.observe(time.Since(began))
-		keys = keys[n:]
 	}
 	return nil
+}
+
+// nextPart returns the first keys, up to a number, whose values are few enough for one step.
+func nextPart(keys []*cache.Key, most int) []*cache.Key {
+	n := 0
+	for size := 0; n < min(len(keys), most) && size < storage.ChunkBytes; n++ {
+		size += len(keys[n].Entry.Value)
+	}
+	return keys[:n]
 }
 
 // pace sizes the steps in which a background run claims its keys. Other requests wait for each step. So

@@ -52,7 +52,7 @@ func (g *background) prepareLocked(ctx context.Context) error {
 	if err := p.claim(); err != nil {
 		return err
 	}
-	if err := p.lock(); err != nil {
+	if err := g.idle(p.lock); err != nil {
 		return err
 	}
 	g.lockedUntil = time.Now().Add(2*expected + lockGrace)
@@ -159,14 +159,19 @@ func (p *preparation) claim() error {
 	if err != nil {
 		return err
 	}
-	err = inSteps(pending, 0, func(part []*cache.Key) error {
+	for len(pending) > 0 {
+		// The steps are large, because each also waits for a batch of diverted writes.
+		part := nextPart(pending, storage.RoundTripOps)
+		pending = pending[len(part):]
 		step := newStep(func(tx *Tx) { p.claimInBatch(tx, part) })
 		step.waitsForLocks = true
-		return g.await(step)
-	})
+		if err := g.await(step); err != nil {
+			return err
+		}
+	}
 	// A renewal of the claims would leave the first of them as old as this.
 	g.claimsFreshUntil = time.Now().Add(max(time.Since(began), skew.ClaimAge/2))
-	return err
+	return nil
 }
 
 // dropIfStale drops the executor's copy of a key if the read has shown that a plain write has replaced it.
@@ -237,22 +242,33 @@ func (p *preparation) claimInBatch(tx *Tx, keys []*cache.Key) {
 // lock locks the keys, and brings the workspace up to date.
 func (p *preparation) lock() error {
 	g := p.g
-	err := g.idle(func() error {
-		defer g.task.SetUrgent(true)
-		return g.submit(&backgroundStep{locks: p.names})
-	})
-	if err != nil {
+	defer g.task.SetUrgent(true)
+	if isQueued(len(p.names)) { // It overtakes no writers: those that the previous run had parked have run by now.
+		err := g.callIfActive(func() {
+			if g.takeLocks(p.names) {
+				p.start()
+			}
+		})
+		if err != nil || g.locked {
+			return err
+		}
+	}
+	if err := g.submit(&backgroundStep{locks: p.names}); err != nil {
 		return err
 	}
+	return g.callIfActive(p.start)
+}
+
+// start completes the preparation once the keys are locked. It runs on the executor's goroutine.
+func (p *preparation) start() {
+	g := p.g
 	g.locked = true
+	g.w.now = g.e.now()
 	if !g.claimsAreFresh() {
 		g.w.began = g.w.l.node.Now()
 	}
-	return g.callIfActive(func() {
-		g.w.now = g.e.now()
-		p.refresh()
-		p.freezeIfExpiring()
-	})
+	p.refresh()
+	p.freezeIfExpiring()
 }
 
 // claimsAreFresh reports whether the attempt may commit under the claims of its preparation without renewing them.

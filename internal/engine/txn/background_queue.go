@@ -13,6 +13,9 @@ import (
 // maxQueuedKeys keeps larger runs out of the queue, because those behind them could time out.
 const maxQueuedKeys = 16 * maxKeys
 
+// isQueued reports whether a locked attempt on so many keys waits in the queue.
+func isQueued(keys int) bool { return keys > maxKeys && keys <= maxQueuedKeys }
+
 // queuePlace is a run's place in the queue.
 type queuePlace struct {
 	keys []string
@@ -22,7 +25,7 @@ type queuePlace struct {
 
 // awaitEarlierRuns joins the queue, and waits for the runs ahead. A run keeps its place after a conflict.
 func (g *background) awaitEarlierRuns(keys []string) error {
-	if len(keys) <= maxKeys || len(keys) > maxQueuedKeys {
+	if !isQueued(len(keys)) {
 		return nil
 	}
 	defer g.noteWait(time.Now())
