@@ -9,6 +9,9 @@ import (
 // wideKeys is more keys than an executor validates within a batch.
 const wideKeys = 1100
 
+// wideExpiring is a key with a short TTL, which makes a repeated transaction freeze its keys before it runs.
+const wideExpiring = "wide/expiring"
+
 // wideLoad moves money between accounts whose total is 0. Some of its transactions also read so many other keys
 // that they are validated beside the batches, while small ones keep changing the accounts.
 type wideLoad struct {
@@ -25,6 +28,10 @@ func (s *search) startWideTransactions() workload {
 	cs.repeat(0, func(dice *rand.Rand, through string) {
 		reply := l.multi(through, l.transfer(dice))
 		l.expectOutcome("a small transfer", reply)
+		if dice.IntN(4) == 0 {
+			reply = l.do(through, "SET", wideExpiring, "1", "PX", strconv.Itoa(1+dice.IntN(500)))
+			l.expectOutcome("a write with a TTL", reply)
+		}
 	})
 	cs.repeat(1, func(dice *rand.Rand, through string) {
 		switch dice.IntN(6) {
@@ -55,7 +62,7 @@ func (l *wideLoad) transfer(dice *rand.Rand) [][]string {
 
 // audit runs some writes in a wide transaction that then reads the accounts. It checks their total, and returns the reply.
 func (l *wideLoad) audit(through string, writes [][]string) string {
-	commands := append([][]string{append([]string{"EXISTS"}, numberedKeys(wideKeys)...)}, writes...)
+	commands := append([][]string{append([]string{"EXISTS", wideExpiring}, numberedKeys(wideKeys)...)}, writes...)
 	for _, account := range l.accounts {
 		commands = append(commands, []string{"GET", account})
 	}

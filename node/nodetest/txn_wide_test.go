@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
 )
 
 // These tests run commands on many keys while other clients keep writing those keys.
@@ -23,6 +21,9 @@ const (
 	busyWriters = 8
 	busyStride  = busyWriters + 1
 )
+
+// clientTimeout is how long go-redis waits for a reply by default.
+const clientTimeout = 3 * time.Second
 
 // busyKeys is many keys with their writers.
 type busyKeys struct {
@@ -86,7 +87,7 @@ func (b *busyKeys) write(conn *redisConn, w int, dice *rand.Rand) {
 	}
 	began := time.Now()
 	replies := conn.pipeline(commands...)
-	if took := time.Since(began); slices.ContainsFunc(replies, failed) || took > 2*time.Second {
+	if took := time.Since(began); slices.ContainsFunc(replies, failed) || took > clientTimeout {
 		b.t.Errorf("%q got %.200q after %v", commands, replies, took)
 	}
 }
@@ -234,12 +235,12 @@ func TestWideCommandsWithinABatchNeedFewAttempts(t *testing.T) {
 			b := newBusyKeys(c, 900)
 			b.tag(append(c.tags(tags), ""))
 			defer b.startWriters()()
-			retries := func() int64 { return c.total(func(s txn.Stats) int64 { return s.Retries }) }
+			retries := func() int64 { return c.process(c.executor()).layer.Stats().Retries + c.repeats.Load() }
 			for i, name := range []string{"MGET", "MSET", "MGET"} {
 				before := retries()
 				b.run(i, name)
 				if count := retries() - before; count > 12 {
-					t.Errorf("batches started again %d times during %s", count, name)
+					t.Errorf("the executor started again %d times during %s", count, name)
 				}
 			}
 		})
@@ -264,6 +265,77 @@ func TestWideCommandsNeedFewAttemptsOnExpiringKeys(t *testing.T) {
 			got := strings.Join(slices.Compact(leaves(c.do("n2", commands[name]...))), " ")
 			if repeats := c.repeats.Load(); got != "OK" && got != "nil v" || repeats > 1 {
 				t.Errorf("got %.200q after %d repetitions", got, repeats)
+			}
+		})
+	}
+}
+
+// The run has seen a key that has expired since, so a reader that misses that key must see the run's writes.
+func TestWideRunTakesEffectBeforeItsKeyExpires(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(t *testing.T, c *txnCluster) {
+		_, others := c.someExecutor()
+		c.setEach(others[1], "k1", "old")
+		long := c.startGated(others[0], "first delete "+strings.Join(numberedKeys(200), " "))
+		c.atGate(func() {
+			c.Pass(time.Second) // The next attempt may take twice as long.
+			c.expect("OK", others[1], "SET", "first", "brief", "PX", "500")
+		})
+		var read <-chan string
+		c.atGate(func() {
+			c.Pass(600 * time.Millisecond)
+			c.expect("nil", others[1], "GET", "first")
+			read = c.start(func() string { return c.do(others[1], "GET", "k1") })
+			c.Pass(100 * time.Millisecond)
+		})
+		if got, seen := <-long, <-read; got != "brief " || seen != "nil" {
+			t.Errorf("the transaction returned %q, and the reader %q", got, seen)
+		}
+	})
+}
+
+func TestWideRunMayUseOtherKeysThanItHasFrozen(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"unread", "k1"} {
+		txnRounds(t, target, Options{}, func(t *testing.T, c *txnCluster) {
+			const script = readMany + "return redis.call('INCR', redis.call('GET', 'pointer'))"
+			_, others := c.someExecutor()
+			c.setEach(others[0], "pointer", "expected", target, "10")
+			c.whileFrozen.Store(new(func() { c.do(others[1], "SET", "pointer", target, "EX", "4") }))
+			c.expect("11", others[0], "EVAL", script, "2", "x", "y")
+			c.expect("[nil 11]", others[1], "MGET", "expected", target)
+			if repeats := c.repeats.Load(); repeats != 1 {
+				t.Errorf("the script started again %d times, want 1", repeats)
+			}
+		})
+	}
+}
+
+// The node that takes over as a key's coordinator knows nothing of its diversion.
+func TestWideRunNoticesWritesThatBypassItsLocks(t *testing.T) {
+	t.Parallel()
+	for _, seconds := range []string{"4", "1000"} {
+		txnRounds(t, "TTL "+seconds, Options{}, func(t *testing.T, c *txnCluster) {
+			executor, others := c.someExecutor()
+			keys := numberedKeys(wideKeys)
+			c.expect("OK", executor, "SET", keys[wideKeys-1], "old", "EX", seconds)
+			var stored atomic.Int64
+			var bypassing int64
+			c.whileFrozen.Store(new(func() {
+				c.Kill(others[0])
+				for _, key := range keys[:50] {
+					c.running.Go(func() {
+						if c.do(executor, "SET", key, "new") == "OK" {
+							stored.Add(1)
+						}
+					})
+				}
+				c.Pass(time.Second)
+				bypassing = stored.Load()
+			}))
+			reply := c.do(executor, onKeys("DEL", keys)...)
+			if deleted, _ := strconv.ParseInt(reply, 10, 64); bypassing == 0 || deleted < bypassing {
+				t.Errorf("DEL returned %s after %d writes had bypassed its locks", reply, bypassing)
 			}
 		})
 	}

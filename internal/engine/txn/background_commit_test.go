@@ -39,6 +39,7 @@ func TestCommitPlan(t *testing.T) {
 		"a read of few keys is merged":          {runSummary{keys: 2, readOnly: true}, commitPlan{merge: true, unclaimed: some}},
 		"a read of many keys is validated":      {runSummary{keys: maxKeys + 1, readOnly: true}, commitPlan{validateAside: true}},
 		"a read without its values too":         {runSummary{keys: 2, readOnly: true, discarded: true}, commitPlan{validateAside: true}},
+		"a frozen run too":                      {runSummary{keys: 200, readOnly: true, frozen: true}, commitPlan{validateAside: true}},
 		"a write of one key is merged":          {runSummary{keys: 1, writes: 1, simultaneous: true}, commitPlan{merge: true, unclaimed: some}},
 		"more keys keep the CPU":                {runSummary{keys: maxKeys, writes: 1}, commitPlan{merge: true, keepCPU: true, unclaimed: some}},
 		"more bytes keep the CPU":               {runSummary{keys: 1, writes: 1, totalBytes: work.Free + 1}, commitPlan{merge: true, keepCPU: true, unclaimed: some}},

@@ -133,7 +133,7 @@ func (p *preparation) add(ops []kv.Op, results []kv.Result) error {
 func (p *preparation) claim() error {
 	g := p.g
 	if g.template.Program == format.MultiKeyProgram && p.replacedBytes > maxReplacedBytes {
-		return format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
+		return errReplacesTooMuch
 	}
 	if g.bypassed && p.foreign && g.w.journal != 0 { // Journal 0 takes even locked keys away.
 		return format.ErrSpans

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 )
 
@@ -96,5 +97,7 @@ func (g *background) planRetry() {
 func (g *background) mayReread() bool {
 	metLock := !g.completed && len(g.changed) > 0
 	fits := len(g.wanted) <= maxKeys && g.w.cache.KeyBytes <= batchBytes
-	return fits && !metLock && !slices.ContainsFunc(g.w.keys, needsClaim)
+	livesElsewhere := func(k *cache.Key) bool { return !g.e.isHome(k.Entry.Key) }
+	mayKeepPulling := len(g.w.keys) > minKeys && slices.ContainsFunc(g.w.keys, livesElsewhere)
+	return fits && !metLock && !mayKeepPulling && !slices.ContainsFunc(g.w.keys, needsClaim)
 }

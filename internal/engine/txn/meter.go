@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/limit"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 )
 
 // Every other request waits while one runs in a batch. So each gets an allowance, and the requests in
@@ -161,6 +162,17 @@ func (b *batch) newAllowance() allowance {
 		keys:  min(max(queueKeys/queued, minKeys), maxKeys),
 		bytes: b.l.cfg.ShortBytes(),
 	}
+}
+
+// of returns the allowance of a request. Other journals may take many keys faster than a batch can pull them, whereas
+// a background run keeps those that it has got.
+func (a *allowance) of(r *session.Request) allowance {
+	const maxPullsInBatches = 2
+	own := *a
+	if r.Pulls >= maxPullsInBatches && !r.Brief {
+		own.keys = minKeys
+	}
+	return own
 }
 
 func longIf(exceeded bool) error {

@@ -72,6 +72,8 @@ func (l *Layer) CountRequests(ops int, began time.Time) {
 	}
 }
 
+var errReplacesTooMuch = format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
+
 // runMultiKey is format.MultiKeyProgram.
 func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
 	if len(args)%argsPerOperation != 0 {
@@ -102,7 +104,7 @@ func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
 			replaced += len(old.Value)
 		}
 		if replaced > maxReplacedBytes {
-			return nil, format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
+			return nil, errReplacesTooMuch
 		}
 		if tx.Use(work.Reply, results.Len()+len(r.Entry.Value)) == nil {
 			results.OpResult(&r)

@@ -145,7 +145,7 @@ func (b *batch) newRun(ctx context.Context, r *session.Request, mode guessMode, 
 	run := &struct { // one allocation for both
 		tx      Tx
 		allowed allowance
-	}{allowed: b.allowance}
+	}{allowed: b.allowance.of(r)}
 	tx := &run.tx
 	*tx = Tx{
 		ctx:     ctx,
