@@ -19,11 +19,11 @@ func TestTransactionOnManyKeysDelaysNoOther(t *testing.T) {
 	t.Parallel()
 	exists := append([]string{"EXISTS", "first"}, numberedKeys(15_000)...)
 	for want, commands := range map[string][][]string{"[1]": {exists}, "[1 OK]": {exists, {"SET", "mark", "1"}}} {
-		txnRounds(t, want, Options{}, func(t *testing.T, c *txnCluster) {
+		// The links are slow from the start. After a sudden rise, the executor's node may find itself slow, and resign.
+		txnRounds(t, want, Options{Transit: &Transit{Delay: 30 * time.Millisecond}}, func(t *testing.T, c *txnCluster) {
 			executor, _ := c.someExecutor()
 			const script = "return redis.call('SET', KEYS[1], 1)"
 			c.do(executor, "SCRIPT", "LOAD", script) // Storing it takes several round trips, with or without other transactions.
-			c.Network().TransitAll(Transit{Delay: 30 * time.Millisecond})
 			reply := c.start(func() string {
 				return c.runLarge(executor, largeTransaction{run: func(r *redisConn) string { return r.multi(commands...) }})
 			})
