@@ -31,7 +31,9 @@ type invalidations struct {
 	// While a NOLOOP connection waits for the versions of its writes, changes are held.
 	writing bool
 	held    []tracking.Change
-	written []tracking.Change // the latest of them
+	written ownWrites
+	// bypassed is set if a message was sent while changes were being held.
+	bypassed bool
 }
 
 // configure changes the options. Only the goroutine that serves the connection calls it.
@@ -39,6 +41,7 @@ func (v *invalidations) configure(target *redirection, noLoop bool) {
 	v.mu.Lock()
 	old := v.target
 	v.target, v.noLoop = target, noLoop
+	v.written.missChanges()
 	v.mu.Unlock()
 	old.stop()
 	v.broken.Store(false)
@@ -52,6 +55,7 @@ func (v *invalidations) Invalidate(changes ...tracking.Change) {
 	if v.writing && len(v.held) < maxOwnWrites {
 		v.held = append(v.held, changes...)
 	} else {
+		v.bypassed = v.writing
 		v.invalidate(changes)
 	}
 }
@@ -61,7 +65,8 @@ func (v *invalidations) invalidate(changes []tracking.Change) {
 	grant := v.own.grant()
 	for _, change := range changes {
 		_, key := namespace.Split([]byte(change.Key))
-		if grant != nil && grant.CheckKey(key) == nil && (!v.noLoop || !slices.Contains(v.written, change)) {
+		own := v.noLoop && v.written.observe(change)
+		if !own && grant != nil && grant.CheckKey(key) == nil {
 			keys = append(keys, key)
 		}
 	}
@@ -74,6 +79,8 @@ func (v *invalidations) invalidate(changes []tracking.Change) {
 func (v *invalidations) Flush() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.written.missChanges()
+	v.bypassed = v.writing
 	v.send(tracking.Batch{Flush: true})
 }
 
@@ -139,7 +146,8 @@ func (t *tracked) wrote(ops []kv.Op, replies []node.Reply) {
 	defer v.mu.Unlock()
 	for i := range ops {
 		if r := &replies[i]; (ops[i].Verb == kv.Put || ops[i].Verb == kv.Delete) && r.Err == nil && r.Entry.Version.Written() {
-			v.written = append(v.written[max(0, len(v.written)+1-maxOwnWrites):], tracking.Change{Key: string(ops[i].Key), Version: r.Entry.Version})
+			missing := ops[i].Verb == kv.Delete && !v.bypassed
+			v.written.add(ownWrite{key: string(ops[i].Key), version: r.Entry.Version, missing: missing})
 		}
 	}
 }
@@ -157,7 +165,9 @@ func (t *tracked) releaseInvalidations() {
 		defer v.mu.Unlock()
 		if v.writing {
 			v.invalidate(v.held)
-			v.writing, v.held = false, nil
+			v.writing = false
+			v.held = nil
+			v.bypassed = false
 		}
 	}
 }

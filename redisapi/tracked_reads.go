@@ -34,6 +34,7 @@ func (k *keyTracking) keysToTrack(keys [][]byte, r *row, db namespace.ID, args [
 func (k *keyTracking) noteReads(r *row, args [][]byte) {
 	t := k.active
 	if t.tracksNext() && r.script == nil {
+		k.finishOwnWrites(r)
 		t.pending = k.keysToTrack(t.pending, r, k.c.session.DB, args)
 	}
 	if q := k.c.tx.queue; r.Name == "exec" && q != nil {
@@ -46,6 +47,17 @@ func (k *keyTracking) noteReads(r *row, args [][]byte) {
 		t.reading = t.tracksNext()
 	}
 	t.caching = t.caching && (r.Name == "multi" || strings.HasPrefix(r.Name, "client|"))
+}
+
+// finishOwnWrites runs the batched writes of a NOLOOP client before its next read is tracked. Otherwise they would
+// end that tracking without a message.
+func (k *keyTracking) finishOwnWrites(next *row) {
+	ops := k.c.batch.ops
+	reads := next.data != nil && next.data.Access == command.Read
+	followsWrite := len(ops) > 0 && ops[len(ops)-1].Verb.IsWrite()
+	if k.active.noLoop && reads && followsWrite {
+		k.c.barrier()
+	}
 }
 
 // trackPending must precede the reads of the noted keys.

@@ -16,7 +16,7 @@ const (
 	broadcastBytes = 2 << 10
 	// maxRecentBytes bounds the changes that a Tracker remembers, to broadcast each once.
 	maxRecentBytes = 1 << 20
-	recentOverhead = 96
+	recentOverhead = 112
 	// linger is how long a change waits for others of its transaction, to share their message.
 	linger = 5 * time.Millisecond
 	// retryEvery is how often clients flush while a subscription cannot be restarted.
@@ -38,8 +38,9 @@ type broadcast struct {
 
 // sent is a change that the clients of a broadcast have got.
 type sent struct {
-	to *broadcast
-	Change
+	to      *broadcast
+	key     string
+	version kv.Version
 }
 
 func prefixBytes(prefix string) int { return broadcastBytes + 2*len(prefix) }
@@ -130,10 +131,19 @@ func (b *broadcast) follow(ctx context.Context) bool {
 
 // Changed implements watch.Follower.
 func (f *follower) Changed(key string, version kv.Version) {
+	f.queue(Change{Key: key, Version: version})
+}
+
+// Deleted implements watch.Follower.
+func (f *follower) Deleted(key string, version, lastValue kv.Version) {
+	f.queue(Change{Key: key, Version: version, Missing: true, LastValue: lastValue})
+}
+
+func (f *follower) queue(change Change) {
 	f.t.mu.Lock()
 	defer f.t.mu.Unlock()
 	idle := len(f.pending) == 0
-	f.add(Change{key, version})
+	f.add(change)
 	if idle && len(f.pending) > 0 {
 		time.AfterFunc(linger, func() {
 			f.t.mu.Lock()
@@ -160,7 +170,8 @@ func (f *follower) Lost(ended bool) {
 // add queues a committed change, unless it has been queued before.
 func (b *broadcast) add(change Change) {
 	t := b.t
-	if _, known := t.recent[sent{b, change}]; known {
+	id := sent{b, change.Key, change.Version}
+	if reported, known := t.recent[id]; known && change.LastValue.Compare(reported) <= 0 {
 		return
 	}
 	b.pending = append(b.pending, change)
@@ -168,10 +179,13 @@ func (b *broadcast) add(change Change) {
 		return
 	}
 	if t.recent == nil || t.recentBytes > maxRecentBytes {
-		t.recent = map[sent]struct{}{}
+		t.recent = map[sent]kv.Version{}
 		t.recentBytes = 0
 	}
-	t.recent[sent{b, change}] = struct{}{}
+	t.recent[id] = change.Version
+	if change.Missing {
+		t.recent[id] = change.LastValue
+	}
 	t.recentBytes += recentOverhead + len(change.Key)
 }
 

@@ -36,6 +36,7 @@ type entry struct {
 	expires  int64 // 0 unless it is in Tracker.expiring
 	position int32 // its index there
 	settled  bool
+	missing  bool // The key had no value at the settled version.
 }
 
 // Track makes the client hear of the next change of some stored keys. The client must read them only afterwards,
@@ -65,7 +66,10 @@ func (c *Client) Track(ctx context.Context, keys [][]byte) {
 		case r.Err != nil && !errors.Is(r.Err, kv.ErrNotFound), e.version.Compare(r.Entry.Version) > 0:
 			t.invalidate(e, kv.Version{})
 		default:
-			if e.version, e.settled = r.Entry.Version, true; r.Err == nil && r.Entry.Expires != 0 {
+			e.version = r.Entry.Version
+			e.settled = true
+			e.missing = r.Err != nil
+			if r.Err == nil && r.Entry.Expires != 0 {
 				t.expireAt(e, r.Entry.Expires)
 			}
 		}
@@ -139,7 +143,7 @@ func (c *Client) insert(key string) bool {
 func (t *Tracker) invalidate(e *entry, version kv.Version) {
 	for _, c := range e.clients {
 		delete(c.keys, e)
-		c.to.Invalidate(Change{e.key, version})
+		c.to.Invalidate(Change{Key: e.key, Version: version})
 	}
 	t.drop(e)
 }
@@ -231,10 +235,14 @@ func (s *subscription) end() {
 }
 
 // Hinted implements watch.Tap.
-func (s *subscription) Hinted(key []byte, version kv.Version) {
+func (s *subscription) Hinted(key []byte, version, lastValue kv.Version) {
 	s.t.mu.Lock()
 	defer s.t.mu.Unlock()
-	s.t.hinted(s.t.keys[string(key)], version)
+	e := s.t.keys[string(key)]
+	staysMissing := e != nil && e.missing && lastValue.Compare(e.version) <= 0
+	if !staysMissing {
+		s.t.hinted(e, version)
+	}
 }
 
 func (t *Tracker) hinted(e *entry, version kv.Version) {

@@ -27,6 +27,9 @@ type Receiver interface {
 type Change struct {
 	Key     string
 	Version kv.Version
+	// Missing means that Version is a tombstone, and that no value newer than LastValue is known.
+	Missing   bool
+	LastValue kv.Version
 }
 
 // Config describes a Tracker.
@@ -54,7 +57,7 @@ type Tracker struct {
 
 	broadcasts    map[string]*broadcast // by prefix
 	prefixLengths map[int]int           // the number of broadcasts for each length of a prefix
-	recent        map[sent]struct{}
+	recent        map[sent]kv.Version   // Each change has reported the values up to this version.
 	recentBytes   int
 }
 
@@ -135,7 +138,7 @@ func (t *Tracker) Wrote(ops []kv.Op, replies []node.Reply) {
 	var changes []Change
 	for i := range ops {
 		if r := &replies[i]; ops[i].Verb.IsWrite() && r.Err == nil && r.Entry.Version.Written() {
-			changes = append(changes, Change{string(ops[i].Key), r.Entry.Version})
+			changes = append(changes, Change{Key: string(ops[i].Key), Version: r.Entry.Version})
 		}
 	}
 	if len(changes) == 0 {

@@ -147,12 +147,12 @@ func (s *session) catchUp(ctx context.Context, gap bool) {
 		}
 	}
 	s.hub.mu.Unlock()
-	s.markAll(ctx, keys)
+	s.markAll(ctx, keys, gap)
 	for db, prefix := range prefixes {
 		if gap && s.node.Evicts() { // an eviction leaves no tombstone to list
 			s.resync(db)
 		} else {
-			s.catchUpPrefix(ctx, Scope{DB: db, Key: prefix, Prefix: true}, since)
+			s.catchUpPrefix(ctx, Scope{DB: db, Key: prefix, Prefix: true}, since, gap)
 		}
 	}
 	s.hub.mu.Lock()
@@ -160,7 +160,7 @@ func (s *session) catchUp(ctx context.Context, gap bool) {
 	s.hub.mu.Unlock()
 }
 
-func (s *session) catchUpPrefix(ctx context.Context, scope Scope, since int64) {
+func (s *session) catchUpPrefix(ctx context.Context, scope Scope, since int64, gap bool) {
 	req := node.ListRequest{DB: int(scope.DB), Prefix: []byte(scope.Key), Since: since}
 	if scope.DB == anyDB {
 		req.DB = node.AllDatabases
@@ -176,7 +176,7 @@ func (s *session) catchUpPrefix(ctx context.Context, scope Scope, since int64) {
 		case err != nil:
 			sleep.For(ctx, redialPause)
 		default:
-			if s.markAll(ctx, keys); complete {
+			if s.markAll(ctx, keys, gap); complete {
 				return
 			}
 		}
@@ -194,13 +194,17 @@ func (s *session) resync(db namespace.ID) {
 	})
 }
 
-// markAll marks keys as the dirty set has capacity for them.
-func (s *session) markAll(ctx context.Context, keys []string) {
+// markAll marks keys as the dirty set has capacity for them. gap says that their hints may have been lost.
+func (s *session) markAll(ctx context.Context, keys []string, gap bool) {
+	var lastValue kv.Version
+	if gap {
+		lastValue = anyValue
+	}
 	for {
 		now := s.node.Now()
 		s.hub.mu.Lock()
 		for ; len(keys) > 0 && s.dirtyBytes < maxDirtyBytes/2; keys = keys[1:] {
-			s.mark(&dirty{key: keys[0], since: now, force: true})
+			s.mark(&dirty{key: keys[0], since: now, force: true, lastValue: lastValue})
 		}
 		s.hub.mu.Unlock()
 		if len(keys) == 0 || !sleep.For(ctx, tickEvery) {

@@ -77,8 +77,9 @@ func (n *paired) hints(db namespace.ID, key string) bool {
 
 type ignoring struct{}
 
-func (ignoring) Changed(string, kv.Version) {}
-func (ignoring) Lost(bool)                  {}
+func (ignoring) Changed(string, kv.Version)             {}
+func (ignoring) Deleted(string, kv.Version, kv.Version) {}
+func (ignoring) Lost(bool)                              {}
 
 func TestOneMoreWatchSendsOneScope(t *testing.T) {
 	t.Parallel()

@@ -18,6 +18,9 @@ const scanRest = 1000
 type Follower interface {
 	// Changed reports a committed write of a stored key. The version is zero for an expiry or an eviction.
 	Changed(key string, version kv.Version)
+	// Deleted replaces Changed for a tombstone. As far as is known, the key has had no value newer than lastValue.
+	// If one turns up, the call is repeated.
+	Deleted(key string, version, lastValue kv.Version)
 	// Lost reports that any key may have changed. If ended is set, no more calls follow.
 	Lost(ended bool)
 }
@@ -85,7 +88,7 @@ func (s *session) scanTTLs(ctx context.Context, prefix string, since int64, page
 	for ; pages > 0 && !complete && err == nil; pages-- {
 		var keys []string
 		keys, complete, err = s.list(ctx, &req, isGone)
-		s.markAll(ctx, keys)
+		s.markAll(ctx, keys, false)
 	}
 	return complete, err
 }

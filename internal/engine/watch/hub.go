@@ -295,6 +295,6 @@ func (s *session) checkFlushes() {
 	clear(s.shared)
 	s.flushes, s.seen = flushes, recent{}
 	for _, d := range s.reading { // these reads may return flushed values
-		s.mark(&dirty{key: d.key, since: d.since, force: true})
+		s.mark(&dirty{key: d.key, since: d.since, force: true, lastValue: d.lastValue})
 	}
 }

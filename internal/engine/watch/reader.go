@@ -49,6 +49,8 @@ type dirty struct {
 	silent  bool     // that watcher needs no event
 	// reserved is the memory that the watcher has charged for the value, in bytes.
 	reserved int
+	// lastValue is the highest of its hints; see last_value.go.
+	lastValue kv.Version
 }
 
 // reader is the state of a session's only reading goroutine. Its reads are linearizable and
@@ -72,6 +74,8 @@ type state struct {
 	digest  uint64 // of the value and content type; 0 if unknown
 	expires int64
 	joined  uint64 // session.joined at the time
+	// lastValue is what followers were told with a deletion.
+	lastValue kv.Version
 }
 
 // recent holds the states of the most recently changed keys.
@@ -104,7 +108,7 @@ func (s *session) hinted(h *hint, now int64) {
 	if h.FieldExpired {
 		s.fieldExpired(h.Key)
 	}
-	d := &dirty{key: string(h.Key), since: now, version: h.Version, deleted: h.Deleted, force: h.Version.IsZero()}
+	d := &dirty{key: string(h.Key), since: now, version: h.Version, deleted: h.Deleted, force: h.Version.IsZero(), lastValue: h.lastValue()}
 	if h.Evicted {
 		d.cause = causeEvicted
 	}
@@ -139,6 +143,7 @@ func (s *session) mark(d *dirty) {
 		}
 	default:
 		old.since, old.force = min(old.since, d.since), old.force || d.force || old.version != d.version
+		old.lastValue = newer(old.lastValue, d.lastValue)
 		if d.version.Compare(old.version) > 0 {
 			old.version, old.deleted, old.cause, old.tries = d.version, d.deleted, d.cause, d.tries
 		}
@@ -173,7 +178,7 @@ func (s *session) nextBatch(limit int) []*dirty {
 		d := s.queue[0]
 		delete(s.dirty, d.key)
 		s.dirtyBytes -= len(d.key) + hintOverhead
-		if last, known := s.seen.get(d.key); d.force || !known || last.version != d.version || last.deleted != d.deleted {
+		if last, known := s.seen.get(d.key); d.force || !known || !last.explains(d) {
 			batch = append(batch, d)
 		}
 	}
@@ -257,7 +262,7 @@ func (s *session) postpone(d *dirty) {
 // settle handles the result of a read. c is nil if it failed.
 func (s *session) settle(d *dirty, c *Change, err error, now int64) {
 	if c != nil {
-		s.publish(c, d.fetch)
+		s.publish(c, d)
 		s.expiries.set(d.key, &c.Entry, now)
 	}
 	switch {
@@ -275,10 +280,19 @@ func (s *session) settle(d *dirty, c *Change, err error, now int64) {
 	}
 }
 
-// publish queues a key's state for the watchers that lack it. asker is the watcher that fetched it, if any.
-func (s *session) publish(c *Change, asker *Watcher) {
+// publish queues a key's state for the watchers that lack it. d is the reason why it was read.
+func (s *session) publish(c *Change, d *dirty) {
+	asker := d.fetch
 	last, known := s.seen.get(c.stored)
-	if known && last.deleted == c.Deleted && last.version == c.Version && c.Version.Written() {
+	var lastValue kv.Version
+	if c.Deleted {
+		lastValue = last.lastValueAt(c.Version, d.lastValue)
+	}
+	deletion := c.Deleted && c.writeVersion().Written()
+	missedValue := deletion && lastValue != last.lastValue
+	stayedMissing := deletion && last.deleted && !missedValue
+	repeated := known && last.deleted == c.Deleted && last.version == c.Version && c.Version.Written()
+	if repeated && !missedValue {
 		return
 	}
 	groups := slices.Collect(s.watchers.match([]byte(c.stored)))
@@ -294,14 +308,21 @@ func (s *session) publish(c *Change, asker *Watcher) {
 	case sameValue:
 		c.ttlEvent = "persist"
 	}
-	s.seen.set(c.stored, state{c.Version, c.Deleted, c.digest, c.Expires, s.joined})
+	next := state{c.Version, c.Deleted, c.digest, c.Expires, s.joined, lastValue}
+	if repeated { // Only followers are told.
+		next.joined = last.joined
+	}
+	s.seen.set(c.stored, next)
 	for _, same := range groups {
 		for w := range same {
+			isNew := w.number > last.joined
 			switch {
-			case w == asker, w.tap != nil:
+			case w == asker, w.tap != nil, stayedMissing && !isNew:
+			case w.follower != nil && deletion:
+				w.follower.Deleted(c.stored, c.Version, lastValue)
 			case w.follower != nil:
 				w.follower.Changed(c.stored, c.writeVersion())
-			case !equal || w.number > last.joined:
+			case !repeated && (!equal || isNew):
 				w.push(c, 0)
 			}
 		}

@@ -38,6 +38,10 @@ type hint struct {
 	Unchanged bool `json:"unchanged,omitempty"`
 	// FieldExpired is set for a hash that has an expired field, which no write has removed.
 	FieldExpired bool `json:"field_expired,omitempty"`
+	// LastValue is that of the hints that this one has replaced; see last_value.go. Bounded says that the
+	// sender maintains it, which releases up to 0.6.0 do not.
+	LastValue kv.Version `json:"last_value,omitzero"`
+	Bounded   bool       `json:"bounded,omitempty"`
 }
 
 // request sets or edits the scopes of a feed if it has any, and otherwise polls the feed.
@@ -178,12 +182,14 @@ func (f *feed) add(h hint, backup bool) {
 	case len(f.queue) == 0:
 		f.delay.Reset(backupDelay)
 	}
+	h.Bounded = h.Deleted
 	switch old := f.hints[string(h.Key)]; {
 	case old != nil && h.FieldExpired:
 		old.FieldExpired = true
 	case old != nil:
 		if !h.Unchanged || h.Version != old.Version {
 			h.FieldExpired = old.FieldExpired
+			h.LastValue = old.lastValue()
 			h.Key, h.Unchanged = old.Key, false
 			*old = h
 		}

@@ -9,8 +9,9 @@ import (
 // Tap receives the hints of a scope as they arrive: with repetitions, possibly ahead of their commit, and
 // without the expiries of keys. Its methods run under the hub's lock, so they must neither block nor call the hub.
 type Tap interface {
-	// Hinted reports that a stored key may have got a version, which is zero if it is unknown.
-	Hinted(key []byte, version kv.Version)
+	// Hinted reports that a stored key may have got a version, which is zero if it is unknown. The hint
+	// stands for no value newer than lastValue.
+	Hinted(key []byte, version, lastValue kv.Version)
 	// Lost reports that hints may be missing. If ended is set, no more will follow.
 	Lost(ended bool)
 }
@@ -35,9 +36,9 @@ func (s *session) passToTaps(h *hint) (watched bool) {
 			case w.tap == nil:
 				watched = true
 			case h.FieldExpired:
-				w.tap.Hinted(h.Key, kv.Version{})
+				w.tap.Hinted(h.Key, kv.Version{}, anyValue)
 			case !h.Unchanged || !h.Version.IsZero():
-				w.tap.Hinted(h.Key, h.Version)
+				w.tap.Hinted(h.Key, h.Version, h.lastValue())
 			}
 		}
 	}
