@@ -35,7 +35,7 @@ func newMetrics(registry *prometheus.Registry, software string, inFlight func() 
 	return &metrics{
 		requests: to.NewCounterVec(prometheus.CounterOpts{
 			Name: "thunderdb_http_requests_total",
-			Help: "Requests answered.",
+			Help: "Requests answered. Code 499 counts those that their clients cancelled.",
 		}, []string{"route", "method", "code"}),
 		seconds: to.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "thunderdb_http_request_duration_seconds",

@@ -1,8 +1,12 @@
 package httpapi
 
 import (
+	"context"
+	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/thunderdb/thunderdb/node"
 )
 
 // Requests are counted by route, method and code; no client makes up labels.
@@ -42,5 +46,24 @@ func TestHeaderLines(t *testing.T) {
 	t.Parallel()
 	if got := string(appendLine(nil, "A", "b\r\nC: d\x7f\té")); got != "A: b  C: d  é\r\n" {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestAbandonedRequestIsNoServerError(t *testing.T) {
+	t.Parallel()
+	for code, cause := range map[string]error{"499": context.Canceled, "503": node.ErrNotReady} {
+		ctx, leave := context.WithCancel(t.Context())
+		defer leave()
+		f := newFake(t)
+		f.list = func(node.ListRequest) error {
+			leave()
+			return cause
+		}
+		s := f.serve(t, Config{})
+		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/v1/export", nil))
+		want := `{code="` + code + `",method="GET",route="/v1/export"} 1`
+		if !strings.Contains(ask(s, "GET", "/metrics", "").Body.String(), want) {
+			t.Errorf("%v: no line %s", cause, want)
+		}
 	}
 }

@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"net/http"
 	"runtime/debug"
 	"strings"
@@ -26,7 +28,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if conn.Age(now) > s.timeouts.Age {
 		w.Header()["Connection"] = []string{"close"}
 	}
-	switch err := s.serve(to, r); {
+	err := s.serve(to, r)
+	to.abandoned = to.status == 0 && clientLeft(r, err)
+	switch {
 	case err != nil && to.status != 0:
 		s.logger.Debug("response aborted", "path", r.URL.Path, "error", err)
 		if !r.ProtoAtLeast(1, 1) {
@@ -38,6 +42,18 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		s.fail(to, r, err)
 	}
+}
+
+// statusClientLeft is nginx's code for a request that its client has abandoned. It appears only in metrics and logs.
+const statusClientLeft = 499
+
+// clientLeft reports whether a request has failed because its client closed the connection.
+func clientLeft(r *http.Request, err error) bool {
+	if err == nil || r.Context().Err() == nil {
+		return false
+	}
+	closedByServer := httpconn.Of(r) != nil && httpconn.Context(r).Err() != nil
+	return errors.Is(err, context.Canceled) && !closedByServer
 }
 
 // serve calls the handler that a request is for, where it may.
@@ -71,7 +87,7 @@ func (s *Server) serve(w *response, r *http.Request) error {
 		return methodError(w.route, r)
 	}
 	err = cmp.Or(checkRequest(w.grant, w.route, do.needs, r), checkNoDatabase(w.route, r.URL))
-	writes := r.Method != http.MethodGet && r.Method != http.MethodHead
+	writes := !isRead(r.Method)
 	if err == nil && writes {
 		err = checkWriteParams(r, w.route, do.params)
 	}
@@ -143,6 +159,8 @@ type response struct {
 	route  *route
 	grant  *auth.Grant // nil before the client is known
 	status int         // 0 before
+	// abandoned is set if the request has failed because its client left.
+	abandoned bool
 }
 
 // WriteHeader passes the status on.
@@ -169,6 +187,9 @@ func (s *Server) finish(w *response, r *http.Request, start time.Time) {
 		w.status = cmp.Or(w.status, http.StatusInternalServerError)
 	}
 	status := cmp.Or(w.status, http.StatusOK) // what net/http sends for a handler that wrote nothing
+	if w.abandoned {
+		status = statusClientLeft
+	}
 	took := time.Since(start)
 	pick(w.route.endpoints, r.Method).observe(status, took)
 	if s.logger.IsDebug() {

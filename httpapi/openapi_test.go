@@ -96,13 +96,13 @@ func withoutRepeatedNames(object string) string {
 	return string(unique)
 }
 
-// Each method of each route is described, and nothing else. HEAD goes with GET.
+// Each method of each route is described, and nothing else. HEAD and OPTIONS go with GET.
 func TestRoutesAreDescribed(t *testing.T) {
 	t.Parallel()
 	var routed, described []string
 	for _, rt := range newFake(t).serve(t, Config{}).routes {
 		for method := range rt.methods {
-			if method != http.MethodHead {
+			if method != http.MethodHead && method != http.MethodOptions {
 				routed = append(routed, method+" "+rt.path)
 			}
 		}

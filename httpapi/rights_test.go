@@ -88,7 +88,7 @@ func TestRights(t *testing.T) {
 		"GET /v1/imports": "", "POST /v1/imports": "", // need both read and write, as an import does
 		"GET /metrics": all, "HEAD /metrics": all, "POST /v1/cluster/cancel": "admin",
 		"GET /get/{key}": "read", "HEAD /get/{key}": "read", "POST /put": "write", "DELETE /delete/{key}": "write",
-		"POST /batch": "write", "GET /snapshot": "read", "GET /ping": all, "HEAD /ping": all,
+		"POST /batch": "write", "GET /snapshot": "read", "GET /ping": all, "HEAD /ping": all, "OPTIONS /ping": all,
 	}
 	s := obedient(t).serve(t, Config{
 		Accepts: only(clusterToken), Clients: clientsOf(t, "read read", "write write", "admin admin", "metrics metrics"),

@@ -45,6 +45,18 @@ func get(needs auth.Permission, h handler) methods {
 	return methods{http.MethodGet: read(needs, h), http.MethodHead: read(needs, h)}
 }
 
+// probe also accepts OPTIONS, which is the default method of HAProxy's health checks.
+func probe(h handler) methods {
+	m := get(auth.Metrics, h)
+	m[http.MethodOptions] = m[http.MethodGet]
+	return m
+}
+
+// isRead reports whether the handlers of a method change nothing.
+func isRead(method string) bool {
+	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions
+}
+
 func post(needs auth.Permission, h handler, params ...string) methods {
 	return methods{http.MethodPost: write(needs, h, params...)}
 }
@@ -110,9 +122,9 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/", methods: get(auth.Metrics, s.showConsole), public: true},
 		{path: "/console/{file}", methods: get(auth.Metrics, s.showConsole), public: true},
 		{path: "/v1/openapi.yaml", methods: get(auth.Metrics, s.describe), public: true},
-		{path: "/livez", methods: get(auth.Metrics, s.live), public: true, urgent: true},
-		{path: "/readyz", methods: get(auth.Metrics, s.ready), public: true, urgent: true},
-		{path: "/startupz", methods: get(auth.Metrics, s.started), public: true, urgent: true},
+		{path: "/livez", methods: probe(s.live), public: true, urgent: true},
+		{path: "/readyz", methods: probe(s.ready), public: true, urgent: true},
+		{path: "/startupz", methods: probe(s.started), public: true, urgent: true},
 		{path: "/metrics", methods: get(auth.Metrics, serveMetrics(registry)), urgent: true},
 
 		{path: "/get/{key}", methods: get(auth.Read, s.legacyGet)},
@@ -120,7 +132,7 @@ func (s *Server) newRoutes(registry *prometheus.Registry) []route {
 		{path: "/delete/{key}", methods: methods{http.MethodDelete: write(auth.Write, s.legacyDelete, "r", "w", "consistency")}},
 		{path: "/batch", methods: post(auth.Write, s.legacyBatch, "r", "w", "consistency"), judges: true},
 		{path: "/snapshot", methods: methods{http.MethodGet: read(auth.Read, resetIfKilled(s.legacySnapshot))}},
-		{path: "/ping", methods: get(auth.Metrics, s.legacyPing)},
+		{path: "/ping", methods: probe(s.legacyPing)},
 
 		{path: noRoute},
 	}

@@ -40,7 +40,7 @@ func TestEveryWriteRouteRefusesForeignParameters(t *testing.T) {
 	t.Parallel()
 	for _, rt := range newFake(t).serve(t, Config{}).routes {
 		for method := range rt.methods {
-			if method == http.MethodGet || method == http.MethodHead {
+			if method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions {
 				continue
 			}
 			request := method + " " + strings.NewReplacer("{key}", "k", "{name}", "n2", "{n}", "2").Replace(rt.path)

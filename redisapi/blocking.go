@@ -2,6 +2,7 @@ package redisapi
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -10,6 +11,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 )
+
+// errLeft ends a blocked command whose connection is closing. Nothing has failed, so it is not counted as an error.
+var errLeft = fmt.Errorf("%w, which was waiting", errHangUp)
 
 // runCommand runs a command on keys that cannot be batched.
 func (c *conn) runCommand(cmd *command.Command, args [][]byte) (err error) {
@@ -35,7 +39,7 @@ func (c *conn) block(job *service.Job) (resp.Value, error) {
 	case !errors.Is(err, txn.ErrUnblocked):
 		return reply, err
 	case w.left && w.reason == nil:
-		return reply, errHangUp
+		return reply, errLeft
 	}
 	return resp.NullArray(), w.reason
 }

@@ -92,3 +92,19 @@ func TestBlockedStreamReadersAllWake(t *testing.T) {
 		}
 	}
 }
+
+func TestWaiterThatLeavesIsNoError(t *testing.T) {
+	t.Parallel()
+	addr := start(t, newTransactional(t, 0), Config{})
+	c := dialRaw(t, "tcp", addr)
+	for _, line := range []string{"BLPOP q 0", "BLMOVE q r LEFT LEFT 0", "BZPOPMIN q 0", "XREAD BLOCK 0 STREAMS q $"} {
+		leaving := dialRaw(t, "tcp", addr)
+		leaving.send(t, strings.Fields(line)...)
+		c.awaitBlocked(t, 1)
+		leaving.Close()
+		c.awaitClients(t, "connected_clients", 1)
+		if got := c.do(t, "INFO", "errorstats"); strings.Contains(got, "errorstat_") {
+			t.Fatalf("after %s: %q", line, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package redisapi
 
 import (
+	"errors"
 	"math/bits"
 	"sync/atomic"
 	"time"
@@ -77,7 +78,7 @@ func (s *Server) count(r *row, took time.Duration, err error) {
 	r.tally.took[min(buckets, bits.Len64(uint64(took)>>shortest))].Add(1)
 	r.tally.nanoseconds.Add(uint64(took))
 	s.stats.latency.observe(took)
-	if err == nil {
+	if err == nil || errors.Is(err, errLeft) {
 		return
 	}
 	code := resp.Error(err.Error()).Code()
