@@ -49,7 +49,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	server.Answer(clock.Question, n.clock.Answer)
 	n.ticketExtensions().Register(server)
 	for _, part := range []interface{ Register(*peer.Server) }{
-		n.counter, &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space, n.admin,
+		n.counter, slotCounterOf(n), &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space, n.admin,
 	} {
 		part.Register(server)
 	}

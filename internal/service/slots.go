@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -14,7 +16,17 @@ import (
 )
 
 // This file counts and deletes the keys in a range of hash slots, for Redis Cluster clients. Stores have
-// no index by slot, so both list database 0.
+// no index by slot, so both may have to list database 0.
+
+// slotCountPatience leaves INFO the time for a listing.
+const slotCountPatience = 500 * time.Millisecond
+
+// slotCounter is an optional method of Node.
+type slotCounter interface {
+	CountSlots(ctx context.Context, slots hashslot.Range) (node.KeyCount, error)
+}
+
+var _ slotCounter = (*node.Node)(nil)
 
 // CountSlots returns the number of keys in a range. If the database has more than command.MaxRecount keys, it
 // returns the range's equal share of them. It stops between two pages if ctx has ended.
@@ -28,6 +40,13 @@ func (s *Session) CountSlots(ctx context.Context, slots hashslot.Range) (count n
 	}
 	if counts != nil && counts[0].Keys > command.MaxRecount {
 		return node.KeyCount{Keys: slots.Share(counts[0].Keys), Expiring: slots.Share(counts[0].Expiring)}, nil
+	}
+	if counter, ok := s.node.(slotCounter); ok && counts != nil {
+		brief, cancel := context.WithTimeout(ctx, timelimit.Of(slotCountPatience))
+		defer cancel()
+		if exact, err := counter.CountSlots(brief, slots); err == nil { // The listing reports any lasting failure.
+			return exact, nil
+		}
 	}
 	err = s.eachPageOfSlots(slots, func(page *node.Page) error {
 		for i := range page.Entries {

@@ -80,6 +80,25 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	return out, err
 }
 
+// CountSlots counts the keys of a range of hash slots in this node's store. It is for package node.
+func (r *Replica) CountSlots(ctx context.Context, req census.SlotRequest) (census.SlotCounts, error) {
+	if r.census == nil {
+		return census.SlotCounts{}, kv.ErrNoScan
+	}
+	s, err := r.admit(ctx, req.Ring, req.Read, 0)
+	if err != nil {
+		return census.SlotCounts{}, err
+	}
+	defer s.Release()
+	flushed := r.FlushTimes()[0]
+	counts, err := r.census.CountSlots(ctx, req.Slots, r.clock.Now())
+	if len(r.gate.Closed()) > 0 {
+		return census.SlotCounts{}, damage.Errorf("%s cannot count its damaged partitions", r.name)
+	}
+	counts.Flushed = flushed
+	return counts, err
+}
+
 // Each calls visit for the answer's tallies.
 func (a *CountAnswer) Each(visit func(partition, db int, t census.Tally)) {
 	var r countRecord

@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -389,6 +390,9 @@ func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Appli
 		}
 		r.trees.End(p)
 		r.census.WrittenKey(p, entries[i].Key)
+		if claim.Is(&entries[i]) {
+			r.census.Claimed(p)
+		}
 	}
 	return err
 }

@@ -63,6 +63,8 @@ type partition struct {
 
 	internal      int32 // entries of namespace.Internal
 	internalKnown bool  // only used if the store is not observable
+
+	slots *slotIndex // nil unless CountSlots has scanned the partition
 }
 
 // Census is safe for concurrent use.
