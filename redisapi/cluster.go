@@ -23,6 +23,7 @@ type clusterState struct {
 	readOnly   bool      // The client has sent READONLY.
 	informed   time.Time // The client last got a map or errResharded at this time.
 	reload     reloadPrompt
+	loop       redirectLoop
 	fetchedMap atomic.Bool // This is set only on a shared port; see cluster_clients.go.
 }
 

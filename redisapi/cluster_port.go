@@ -140,7 +140,7 @@ func (c *conn) flushShard() error {
 	if err != nil {
 		return err
 	}
-	if _, isReplica := c.master(); isReplica {
+	if !c.s.shardMap.Current().AcceptsWrites(c.port.inShard()) {
 		return errReadOnly
 	}
 	if err := c.session.FlushSlots(slots); err != nil {

@@ -58,10 +58,11 @@ func (c *conn) route(r *row, args [][]byte) error {
 	m := c.s.shardMap.Current()
 	if keys.hasKey && len(m.Shards) > 0 {
 		if shard := m.ShardOf(keys.slot); shard.Confirmed && !c.serves(m, shard, r) {
-			host, port := endpoint(shard.Master.Addr)
+			host, port := endpoint(c.redirectTarget(shard, keys.slot))
 			return resp.Error(fmt.Sprintf("MOVED %d %s:%d", keys.slot, host, port))
 		}
 	}
+	c.cluster.loop = redirectLoop{}
 	switch {
 	case r.data != nil:
 		return r.data.CheckInCluster(args)
@@ -71,14 +72,37 @@ func (c *conn) route(r *row, args [][]byte) error {
 	return nil
 }
 
+// maxRepeats is how many redirections of one slot in a row show that a client does not follow them.
+const maxRepeats = 100
+
+// redirectLoop counts a connection's consecutive redirections of one slot.
+type redirectLoop struct{ slot, repeats int }
+
+// redirectTarget returns the address for MOVED, which is normally the master's. phpredis never reconnects to a master
+// that has failed, and keeps asking another instead. It recovers when it is sent to a replica.
+func (c *conn) redirectTarget(shard *shardmap.Shard, slot int) string {
+	loop := &c.cluster.loop
+	if loop.slot != slot {
+		*loop = redirectLoop{slot: slot}
+	}
+	if c.exchange.commands == 1 { // The rest of a pipeline was sent before the client knew.
+		loop.repeats++
+	}
+	hasReplica := len(shard.Replicas) > 0 && shard.Replicas[0].Serving
+	if loop.repeats <= maxRepeats || !hasReplica {
+		return shard.Master.Addr
+	}
+	loop.repeats = 0
+	return shard.Replicas[0].Addr
+}
+
 // serves reports whether the connection's port is the right one for a command on a shard.
 func (c *conn) serves(m *shardmap.Map, shard *shardmap.Shard, r *row) bool {
 	if shard.Slots != m.Slots[c.port.inShard()] {
 		return false
 	}
-	_, isReplica := m.MasterOf(c.port.inShard())
 	replicaRead := c.cluster.readOnly && r.flags&write == 0
-	return !isReplica || replicaRead || r.Name == "ssubscribe"
+	return m.AcceptsWrites(c.port.inShard()) || replicaRead || r.Name == "ssubscribe"
 }
 
 // limitScripts makes the session's scripts list only the port's slots.

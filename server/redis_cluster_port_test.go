@@ -158,6 +158,19 @@ func TestClusterPortRoutesCommands(t *testing.T) {
 	expectPipeline(t, nodes[0].RedisAddr(), "MSET a 1 b 1;CLUSTER SLOTS", "+OK -ERR This instance has cluster support disabled")
 }
 
+func TestClientThatIgnoresRedirectionsIsSentToTheReplica(t *testing.T) {
+	t.Parallel()
+	nodes := runShards(t, Config{})
+	c := dialPort(t, nodes[0].RedisClusterAddr())
+	awaitReply(t, c, "0", "dbsize") // The masters agree.
+	for range 1000 {
+		if fmt.Sprint(c.Get(t.Context(), "a").Err()) == "MOVED 15495 "+nodes[0].standbyAddr() {
+			return
+		}
+	}
+	t.Error("every redirection named the master")
+}
+
 func TestClusterPortsReportEachEventAndSubscriberOnce(t *testing.T) {
 	t.Parallel()
 	nodes := runShards(t, Config{NotifyKeyspaceEvents: "KA"})

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -59,6 +60,7 @@ func TestClusterClientsSurviveARollingRestart(t *testing.T) {
 		n.start()
 		awaitHealthyShards(t, seeds)
 	}
+	awaitShardsAtClusterPorts(t, seeds)
 	awaitSteadyWrites(t, loads)
 	stop()
 	writing.Wait()
@@ -76,6 +78,22 @@ func TestClusterClientsSurviveARollingRestart(t *testing.T) {
 			t.Errorf("%s with an old map: %v", client.name, err)
 		}
 	}
+}
+
+// awaitShardsAtClusterPorts waits until no standby port is a master.
+func awaitShardsAtClusterPorts(t *testing.T, addrs []string) {
+	t.Helper()
+	c := redis.NewClient(&redis.Options{Addr: addrs[0]})
+	defer c.Close()
+	await(t, clusterPatience, func() error {
+		shards, err := c.ClusterSlots(t.Context()).Result()
+		for _, shard := range shards {
+			if master := shard.Nodes[0].Addr; !slices.Contains(addrs, master) {
+				return fmt.Errorf("%s is a master", master)
+			}
+		}
+		return err
+	})
 }
 
 // awaitHealthyShards waits until each node lists a healthy replica for every shard.

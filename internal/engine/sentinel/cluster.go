@@ -37,6 +37,7 @@ type ClusterNode struct {
 	Name    string
 	Boot    uint64
 	Serving bool
+	Slow    bool
 	Heard   time.Time
 }
 
@@ -70,7 +71,7 @@ func (s *Sentinel) ClusterView() ClusterView {
 		}
 		v.Nodes = append(v.Nodes, ClusterNode{
 			ClusterAddrs: b.Cluster.ClusterAddrs, ClusterReport: b.Cluster.ClusterReport,
-			Name: name, Boot: b.Boot, Serving: b.Serving && silence < s.timeout(), Heard: b.heard,
+			Name: name, Boot: b.Boot, Serving: b.Serving && silence < s.timeout(), Slow: b.Slow, Heard: b.heard,
 		})
 	}
 	return v

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -23,4 +24,27 @@ func TestClusterPortsSurviveARelayByAnOlderRelease(t *testing.T) {
 			t.Errorf("step %d: got %+v, want %+v", i, got, step.want)
 		}
 	}
+}
+
+func TestFirstNodeKeepsServingWhenOthersJoin(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		members := []Member{{Name: "a", Up: true}}
+		s := New(Config{Name: "a", Members: func() []Member { return members }})
+		servesAfter := func(d time.Duration) bool {
+			for range d / interval {
+				time.Sleep(interval)
+				s.beat(true)
+			}
+			return s.beats["a"].Serving
+		}
+		servesAfter(2 * s.timeout())
+		members = append(members, Member{Name: "b", Up: true}, Member{Name: "c", Up: true})
+		if !servesAfter(interval) {
+			t.Error("it is isolated before it has called the new members")
+		}
+		if servesAfter(2 * s.timeout()) {
+			t.Error("it still serves although they never answer")
+		}
+	})
 }

@@ -120,7 +120,7 @@ func (s *Sentinel) beat(available bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	s.members = members
+	s.setMembers(members, now)
 	s.checkPause(now)
 	s.checkTransfers(now)
 	s.checkMajority(now)

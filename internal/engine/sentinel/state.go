@@ -72,7 +72,7 @@ type state struct {
 	transfers map[string]time.Time
 
 	lastBeat   time.Time // zero while idle
-	began      time.Time // of the first heartbeat, or the first after a pause of the process
+	began      time.Time // of the first heartbeat, or the first after a pause or a join (see setMembers)
 	answered   time.Time // when a call to another member last succeeded, or a transfer made progress
 	majorityAt time.Time // since when it has heard a majority; zero if it does not
 	isolatedAt time.Time // zero unless it is isolated
@@ -122,6 +122,15 @@ func (s *state) checkPause(now time.Time) {
 		s.began, s.majorityAt = now, time.Time{}
 	}
 	s.lastBeat = now
+}
+
+// setMembers starts over if new members cost this node its majority, because it has not called them yet.
+func (s *state) setMembers(members []Member, now time.Time) {
+	grown := len(members) > len(s.members)
+	s.members = members
+	if grown && !s.majorityAt.IsZero() && !s.hearsMajority(now.Add(-s.timeout())) {
+		s.began = now
+	}
 }
 
 func (s *state) checkMajority(now time.Time) {

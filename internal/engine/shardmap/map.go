@@ -53,6 +53,8 @@ type Map struct {
 	Resharded time.Time
 	// Changed is when any slot last got another master, or zero if they all have their first.
 	Changed time.Time
+	// Promoted means that this node's standby port has been a master, other than for a moment during a join.
+	Promoted bool
 }
 
 // ShardOf returns the shard of a slot. The map must have shards.
@@ -67,6 +69,13 @@ func (m *Map) MasterOf(p Port) (master Endpoint, isReplica bool) {
 	}
 	master = m.Shards[m.Slots[p].Index].Master
 	return master, master.Node != m.Self || master.Port != p
+}
+
+// AcceptsWrites reports whether a port of this node serves its shard like a master. A former master still does,
+// because some clients fail if they are redirected, for example in a transaction.
+func (m *Map) AcceptsWrites(p Port) bool {
+	_, isReplica := m.MasterOf(p)
+	return !isReplica || p == Main || m.Promoted
 }
 
 // Agreed reports whether there are shards, and all their masters have this map.

@@ -2,7 +2,8 @@
 //
 //  1. Each node has a shard, with an equal range of slots. Its servers are the node's main port and the next
 //     node's standby port. A failure changes which of them is the master, but not the slots of any port.
-//  2. The standby takes over when the node fails or restarts, and remains the master while it serves.
+//  2. The standby takes over when the node fails or restarts, and returns the shard once the node has been
+//     healthy for a while (takeover.go). Only the standby decides that; the others follow its heartbeats.
 //  3. A node redirects a client only to a master that has reported the same map since the node adopted it.
 //     If that master redirects again, its map is newer, so redirections form no loop.
 //
@@ -26,6 +27,8 @@ const (
 	pollInterval = 100 * time.Millisecond
 	// agreementTimeout is how long a client waits for the masters to agree.
 	agreementTimeout = time.Second
+	// startupLag is how long the heartbeats may show a joining node as not serving.
+	startupLag = time.Second
 )
 
 // Config connects a Tracker to the heartbeats. Its functions must not block.
@@ -93,7 +96,7 @@ func (t *Tracker) next(v sentinel.ClusterView, now time.Time) (*Map, sentinel.Cl
 		return &m, sentinel.ClusterReport{}
 	}
 	previous := (self + len(owners) - 1) % len(owners)
-	owners[self].TookOver = t.takeover.observe(&owners[previous])
+	owners[self].TookOver = t.takeover.observe(&owners[previous], owners[self].Slow, now)
 	m.Shards = assign(owners, now)
 
 	hadMap := !t.adopted.IsZero()
@@ -109,6 +112,10 @@ func (t *Tracker) next(v sentinel.ClusterView, now time.Time) (*Map, sentinel.Cl
 			m.Changed = now
 		}
 	}
+	lasting := t.takeover.active || now.Sub(t.adopted) >= timelimit.Of(startupLag)
+	if lasting && m.Shards[previous].Master.Port == Standby {
+		m.Promoted = true
+	}
 	t.confirm(&m, owners)
 	return &m, sentinel.ClusterReport{TookOver: owners[self].TookOver, Digest: t.digest}
 }
@@ -123,28 +130,4 @@ func (t *Tracker) confirm(m *Map, owners []sentinel.ClusterNode) {
 		agrees := master.Digest == t.digest && master.Heard.After(t.adopted)
 		m.Shards[i].Confirmed = agrees || master.Name == m.Self
 	}
-}
-
-// takeover applies rule 2. Its zero value has not seen the previous node serve: a node that is still
-// starting has had no clients, and gets its shard when it is ready.
-type takeover struct {
-	node   string
-	boot   uint64
-	failed bool
-}
-
-// observe returns the name of the previous node if this one keeps its shard, and otherwise "".
-func (t *takeover) observe(previous *sentinel.ClusterNode) string {
-	switch {
-	case previous.Name == t.node:
-		t.failed = t.failed || !previous.Serving || previous.Boot != t.boot
-	case previous.Serving:
-		*t = takeover{node: previous.Name, boot: previous.Boot}
-	default:
-		*t = takeover{}
-	}
-	if t.failed {
-		return t.node
-	}
-	return ""
 }
