@@ -200,7 +200,7 @@ type Member struct {
 // The states of a cluster.
 const (
 	StateOK       = "ok"       // all keys are available and fully replicated
-	StateDegraded = "degraded" // replicas are missing, or no further failure is tolerated
+	StateDegraded = "degraded" // replicas are missing, a member is slow, or no further failure is tolerated
 	StateDown     = "down"     // some keys cannot be read, or cannot be written
 )
 
@@ -218,6 +218,9 @@ type Fault struct {
 	// size, slow, store, topology, version and zone.
 	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
+	// Slow means that the problem is a slow member, which still holds and serves all its replicas. A caller that
+	// waits for full replication can ignore it. Releases up to 0.6.0 never set it.
+	Slow bool `json:"slow,omitempty"`
 }
 
 // Identity is the name and permissions of a token, as returned by [Client.WhoAmI].

@@ -1019,6 +1019,7 @@ components:
         what: {type: string, description: Description of the problem}
         do: {type: string, description: "Suggested action, with the remedies that lose no data first"}
         transient: {type: boolean, description: True if the problem is known to end without any action}
+        slow: {type: boolean, description: "True if the problem is a slow member, which still holds and serves all its replicas"}
     Change:
       description: A rebalance in progress
       type: object

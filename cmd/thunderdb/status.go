@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
 )
 
 // errNoAnswer is returned by status where no node at --addr answers.
@@ -42,14 +43,15 @@ import, memory, network, size, slow, store, topology, version and zone.
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
 it before you restart, replace or remove the next node. It also waits for a new --weight
 or --zone to take effect. To change several nodes in one rebalance, add --allow-pending
-for all but the last.`,
+for all but the last. If slow members are the only problem, --wait prints a warning and
+exits with 0, because all keys are fully replicated.`,
 		Example: `  thunderdb status
   thunderdb status -o json | jq .problems
   systemctl restart thunderdb && thunderdb status --wait --timeout 10m`,
 		Args: cobra.NoArgs,
 	}
 	asJSON := addOutput(cmd)
-	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK and no rebalance or repair is pending")
+	wait := cmd.Flags().Bool("wait", false, "wait until the state is OK, apart from slow members, and no rebalance or repair is pending")
 	allowPending := cmd.Flags().Bool("allow-pending", false, "with --wait, do not wait for a new --weight or --zone whose rebalance has not started")
 	var timeout time.Duration
 	cmd.Flags().Var((*duration)(&timeout), "timeout", "time limit for --wait; on timeout, exit with the state's code, or 4 if it is OK but still rebalancing (default: no limit)")
@@ -79,6 +81,9 @@ for all but the last.`,
 				_, err = cmd.OutOrStdout().Write(seen.doc)
 			} else {
 				err = writeStatus(cmd.OutOrStdout(), &seen.state, time.Now())
+			}
+			if *wait && seen.well() {
+				warnOfSlowMembers(cmd.ErrOrStderr(), &seen.state)
 			}
 			if code := seen.exit(*wait); err == nil && code != exitDone {
 				err = exitCode(code)
@@ -122,7 +127,7 @@ func fromGateway(p *client.Problem) bool {
 // exit returns the exit code. Who has waited in vain must not go on to the next node.
 func (l *look) exit(waited bool) int {
 	switch {
-	case l.state.State == client.StateOK && (!waited || l.well()):
+	case waited && l.well(), !waited && l.state.State == client.StateOK:
 		return exitDone
 	case l.state.State == client.StateOK, l.state.State == client.StateDegraded:
 		return exitDegraded
@@ -130,9 +135,18 @@ func (l *look) exit(waited bool) int {
 	return exitDown
 }
 
-// well reports whether nobody has to do anything, nor to wait.
+// well reports whether all keys are fully replicated and no change is pending, so that a member may be stopped.
 func (l *look) well() bool {
-	return l.state.State == client.StateOK && l.state.Settled && len(l.state.Pending) == 0
+	return clusterstate.OKOrSlow(&l.state) && l.state.Settled && len(l.state.Pending) == 0
+}
+
+// warnOfSlowMembers explains why a wait has succeeded although the state is not OK.
+func warnOfSlowMembers(w io.Writer, state *client.Cluster) {
+	for _, p := range state.Problems {
+		if p.Slow {
+			_, _ = fmt.Fprintf(w, "warning: all keys are fully replicated, but %s is slow; requests may wait for it while another member is stopped\n", p.Node)
+		}
+	}
 }
 
 // lookEvery is how often a cluster is looked at that is waited for. It is more than an
@@ -177,11 +191,13 @@ func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(
 
 // waitsFor returns what keeps a look from being well.
 func waitsFor(seen *look, err error) client.Fault {
-	switch {
-	case err != nil:
+	if err != nil {
 		return client.Fault{What: "no node answers"}
-	case len(seen.state.Problems) > 0 && seen.state.Problems[0].Warning == "":
-		return seen.state.Problems[0]
+	}
+	for _, p := range seen.state.Problems {
+		if p.Warning == "" && !p.Slow {
+			return p
+		}
 	}
 	return client.Fault{What: "a rebalance is in progress"}
 }

@@ -48,6 +48,8 @@ type Problem struct {
 	// Warning is "certificate", "store", "clock" or the like for a problem that needs action but does
 	// not affect availability yet, and "" otherwise. Warnings have State OK and come last.
 	Warning string
+	// Slow means that the problem is a slow member, which still holds and serves all its replicas.
+	Slow bool
 
 	// undiagnosed means that Do only says where to look, so another problem's remedy takes precedence.
 	undiagnosed bool

@@ -20,7 +20,7 @@ func (v *View) slowMembers() (out []Problem) {
 			effect = "Some requests wait for it, because their quorums need it."
 		}
 		out = append(out, Problem{
-			State: Degraded, Node: m.Name, What: verdict.Describe(m.Name),
+			State: Degraded, Slow: true, Node: m.Name, What: verdict.Describe(m.Name),
 			Do: slownessAdvice(verdict.Cause, m.Name) + " " + effect,
 		})
 	}

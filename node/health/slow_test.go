@@ -38,6 +38,11 @@ func TestSlowMemberIsReportedWithItsEvidence(t *testing.T) {
 			if got.State != test.state || got.What != test.what || !advised {
 				t.Errorf("got %+v, want %+v", got, test)
 			}
+			for _, p := range problems {
+				if want := p.What == evidence; p.Slow != want {
+					t.Errorf("Slow is not %v in %+v", want, p)
+				}
+			}
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/tool/bitrot"
+	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
 )
 
 // Damage cannot be undone, and the replicas can repair only so much of it. So a store is damaged only if
@@ -196,7 +197,7 @@ func (n *node) cluster(ctx context.Context) (*client.Cluster, error) {
 
 // checkHealthy returns an error unless all keys are fully replicated and no member has damage.
 func checkHealthy(state *client.Cluster) error {
-	if state.State != client.StateOK {
+	if !clusterstate.OKOrSlow(state) {
 		return fmt.Errorf("the cluster is %s", state.State)
 	}
 	if !state.Settled {
