@@ -34,7 +34,7 @@ const (
 
 	formatVersion = 1
 	formatTitle   = "ThunderDB disk store"
-	// repairLine follows the title while an incident is open. Earlier releases expect the version there.
+	// repairLine follows the title during a repair. Earlier releases expect the version there.
 	repairLine = "under repair\n"
 )
 
@@ -130,11 +130,11 @@ func (c *config) restoreFormat(refusal error) (dirState, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := c.writeFormat(h.anyOpen()); err != nil {
+	if err := c.writeFormat(h.repairing()); err != nil {
 		return 0, err
 	}
 	c.log.Warn("a file of the store was damaged, and is written again", "path", c.path(formatName))
-	if h.anyOpen() {
+	if h.repairing() {
 		return underRepair, nil
 	}
 	return sound, nil

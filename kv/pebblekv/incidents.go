@@ -21,8 +21,8 @@ import (
 // The file DAMAGE records what the store has found damaged, and how far each repair is. It is outside the database
 // because that may be what is damaged. It holds a line of JSON and a line with the CRC-32 of that.
 //
-// While an incident is open, FORMAT says so too. Earlier releases then refuse the store, instead of serving its
-// emptied partitions, and the loss of DAMAGE cannot go unnoticed.
+// While an incident is open or a recount is due, FORMAT says so too. Earlier releases then refuse the store, instead of
+// serving its emptied partitions and wrong counts, and the loss of DAMAGE cannot go unnoticed.
 
 const (
 	incidentsFormat = 1
@@ -103,7 +103,8 @@ func (h *history) tableIncidents() []*incident {
 	return h.where(func(in *incident) bool { return in.awaitsEmptying() && !in.Whole })
 }
 
-func (h *history) anyOpen() bool { return len(h.where((*incident).open)) > 0 }
+// repairing reports whether a release that ignores DAMAGE would misread the store.
+func (h *history) repairing() bool { return h.Recount || len(h.where((*incident).open)) > 0 }
 
 // emptied returns the closed partitions that no incident has yet to empty.
 func (h *history) emptied() []int {
@@ -135,7 +136,7 @@ type incidentLog struct {
 	current atomic.Pointer[history] // It is never modified.
 
 	mu     sync.Mutex // guards marked, and changes of current and of the gate
-	marked bool       // FORMAT says that an incident is open.
+	marked bool       // FORMAT says that a repair is in progress.
 }
 
 // loadIncidents reads DAMAGE and closes its partitions. intact is false if open incidents may have been lost with it.
@@ -153,6 +154,11 @@ func loadIncidents(cfg *config, marked bool) (l *incidentLog, intact bool, err e
 		cfg.gate.Close(in.Closed, in.File)
 	}
 	cfg.gate.MarkEmptied(h.emptied())
+	if found && marked != h.repairing() { // A crash came between the updates of DAMAGE and FORMAT.
+		if err := l.update(func(*history) {}); err != nil {
+			cfg.log.Warn("cannot update "+formatName+"; the next start will", "error", err)
+		}
+	}
 	return l, found || !marked, nil
 }
 
@@ -214,7 +220,7 @@ func (l *incidentLog) updateLocked(change func(*history)) error {
 	if err := l.cfg.replaceFile(historyName, string(line)+"\n"+checksumLine(string(line))); err != nil {
 		return err
 	}
-	if marked := next.anyOpen(); marked != l.marked {
+	if marked := next.repairing(); marked != l.marked {
 		if err := l.cfg.writeFormat(marked); err != nil {
 			return err
 		}

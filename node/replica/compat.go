@@ -60,3 +60,12 @@ func clearPages(ctx context.Context, meta kv.Metadata) (err error) {
 func (r *Replica) UsesMarks() bool {
 	return r.thresholds != nil && (r.marks.highest.Load() > 0 || r.enabled(feature.MajorityCollection))
 }
+
+// coverRefillFloor raises the ceiling to the floor of refilled partitions, while the node may return to 0.4.0 or 0.5.0.
+// Those releases load only the ceiling. It stays within maxCeilingLead of passed, which is in Unix milliseconds.
+func (r *Replica) coverRefillFloor(ctx context.Context, floor uint64, passed int64) error {
+	if r.enabled(feature.RefillFloors) || !r.enabled(feature.PromiseCeiling) {
+		return nil
+	}
+	return r.Promises.save(ctx, min(floor, kv.Reading(passed+maxCeilingLead.Milliseconds())), false)
+}

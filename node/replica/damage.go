@@ -23,6 +23,9 @@ func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 	if err != nil {
 		return err
 	}
+	if err := r.coverRefillFloor(ctx, floor, r.clock.Passed()); err != nil {
+		return err
+	}
 	r.flushes.hlc.Observe(floor)
 	r.floor.raise(partitions, floor)
 	// Unlike the floor, a promise also refuses the entry that the sources agree on. With two replicas, no round could

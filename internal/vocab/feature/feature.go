@@ -3,6 +3,7 @@
 //
 // To add a feature, give it a level above that of the last release, raise [Supported] to it,
 // and check the level before writing or sending anything that an older build would misread.
+// An operator can hold the level and roll back, so that also applies to what a node saves only for itself.
 package feature
 
 import (
@@ -87,6 +88,8 @@ const (
 	Cancellation Level = 3
 	// SlowNodes adds timed probes to the peer protocol, and lets a reply say that its sender is slow.
 	SlowNodes Level = 3
+	// RefillFloors guarantees that a restarted replica loads the promise floor of its repaired partitions.
+	RefillFloors Level = 3
 )
 
 var (
