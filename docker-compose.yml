@@ -10,6 +10,7 @@
 #   echo COMPOSE_PROFILES=thunder4 >>.env                  # adds a node; `six` adds thunder4 to thunder6
 #   echo THUNDER1_REDIS_PORT=16379 >>.env                  # if a local Redis has port 6379
 #   echo THUNDERDB_TOKEN=$(openssl rand -hex 32) >>.env    # otherwise anyone who reaches a port can write
+#   echo THUNDERDB_HOLD_FEATURE_LEVEL=true >>.env          # before an upgrade, to allow a rollback
 #
 # Containers on the cluster's network connect to http://thunder1:8080 or redis://thunder1:6379.
 

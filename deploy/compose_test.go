@@ -151,3 +151,15 @@ func TestComposeBuildsEachTagOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestComposePassesTheHoldToEveryNode(t *testing.T) {
+	t.Parallel()
+	const hold = "THUNDERDB_HOLD_FEATURE_LEVEL"
+	for _, env := range []map[string]string{nil, {hold: "true"}} {
+		for name, s := range composeNodes(t, env) {
+			if got := s.getenv(hold); got != env[hold] {
+				t.Errorf("%s has %q, want %q", name, got, env[hold])
+			}
+		}
+	}
+}

@@ -72,6 +72,9 @@ type Levels struct {
 	Supported uint32 // the highest that its build implements
 	Required  uint32 // it refuses peers that support less
 	Enabled   uint32 // all members require it, so its features may be used
+	// Held says that the node keeps the cluster from rising above Required. Releases up to 0.6.0 never set it, and
+	// see a node that supports only Required.
+	Held bool
 }
 
 // bootRandom is how many of the lower bits of a boot are random. The others
@@ -96,6 +99,7 @@ const (
 	flagLeaving
 	flagLasts
 	flagSeedless
+	flagHeld
 )
 
 // encode returns f as: the format's version, boot (8 bytes, big endian), ring
@@ -123,6 +127,11 @@ func (f *NodeMeta) encode() ([]byte, error) {
 	if f.Seedless {
 		flags |= flagSeedless
 	}
+	offered := f.Levels.Supported
+	if f.Levels.Held {
+		flags |= flagHeld
+		offered = f.Levels.Required // This makes earlier releases respect the hold.
+	}
 	buf := []byte{factsVersion}
 	buf = binary.BigEndian.AppendUint64(buf, f.Boot)
 	buf = binary.AppendUvarint(buf, f.Ring)
@@ -136,11 +145,14 @@ func (f *NodeMeta) encode() ([]byte, error) {
 	for _, n := range []uint64{f.Ack, f.Sync, f.Done} {
 		buf = binary.AppendUvarint(buf, n)
 	}
-	for _, level := range []uint32{f.Levels.Supported, f.Levels.Required, f.Levels.Enabled} {
+	for _, level := range []uint32{offered, f.Levels.Required, f.Levels.Enabled} {
 		buf = binary.AppendUvarint(buf, uint64(level))
 	}
 	buf = binary.AppendUvarint(buf, uint64(f.Eviction))
 	buf = append(buf, f.ValueMiB, f.Store)
+	if f.Levels.Held {
+		buf = binary.AppendUvarint(buf, uint64(f.Levels.Supported))
+	}
 	if len(buf) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("%d bytes: %w", len(buf), ErrTooLong)
 	}
@@ -209,6 +221,10 @@ func decodeFacts(buf []byte) (NodeMeta, error) {
 	}
 	if len(r.Rest) > 0 { // release 0.6.0 ends here
 		f.Store = r.Byte()
+	}
+	if flags&flagHeld != 0 && len(r.Rest) > 0 {
+		f.Levels.Held = true
+		f.Levels.Supported = uint32(r.Uvarint())
 	}
 	if r.Failed || weight < math.MinInt32 || weight > math.MaxInt32 || len(f.Cluster) > MaxCluster {
 		return NodeMeta{}, fmt.Errorf("%d bytes: %w", len(buf), errBadFacts)

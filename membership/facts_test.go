@@ -186,3 +186,20 @@ func FuzzStamp(f *testing.F) {
 		}
 	})
 }
+
+func TestEarlierReleasesSeeAHeldLevelAsTheSupportedOne(t *testing.T) {
+	t.Parallel()
+	meta := NodeMeta{Levels: Levels{Supported: 3, Required: 2, Enabled: 2, Held: true}}
+	buf, err := meta.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := decodeFacts(buf); err != nil || got != meta {
+		t.Errorf("this release decodes %+v, %v", got.Levels, err)
+	}
+	const unread = 2 // Release 0.6.0 skips the kind of store and the supported level.
+	got, err := decodeFacts(buf[:len(buf)-unread])
+	if want := (Levels{Supported: 2, Required: 2, Enabled: 2}); err != nil || got.Levels != want {
+		t.Errorf("got %+v, %v, want %+v", got.Levels, err, want)
+	}
+}

@@ -77,6 +77,9 @@ type Config struct {
 	Quarantine bool
 	// IgnoreSpace lets the node join, or change its weight or zone, even if that does not fit.
 	IgnoreSpace bool
+	// HoldFeatureLevel keeps the cluster at its feature level, so that an upgrade can be rolled back. A new cluster
+	// still starts at the highest level.
+	HoldFeatureLevel bool
 	// TransferRate limits the bytes per second fetched for rebalancing and repair. 0 means no limit.
 	TransferRate int64
 	// RepairEvery is the approximate duration of an anti-entropy round: 1 min by default.
@@ -237,7 +240,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		Name: cfg.Name, ID: n.id, Started: time.Now(), Timeout: cfg.Timeout,
 		Keeper: n.keeper, Pool: pool, Peers: n.peers, Logger: logger, Background: &n.background,
 	}
-	if n.levels, err = identity.NewNegotiator(ctx, meta, upgrade.Config{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Logger: logger}); err != nil {
+	negotiation := upgrade.Config{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Hold: cfg.HoldFeatureLevel, Logger: logger}
+	if n.levels, err = identity.NewNegotiator(ctx, meta, negotiation); err != nil {
 		return nil, err
 	}
 	n.self.Levels = n.levels

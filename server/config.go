@@ -148,6 +148,9 @@ type Cluster struct {
 	Replace []string
 	// IgnoreSpace lets the node join, or change its weight or zone, even if a store lacks the space for that.
 	IgnoreSpace bool
+	// HoldFeatureLevel keeps the cluster at its feature level, so that an upgrade can be rolled back. A new cluster
+	// still starts at the highest level.
+	HoldFeatureLevel bool
 }
 
 // Store selects and configures the storage backend. See docs/reference/stores.md.

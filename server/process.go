@@ -67,17 +67,18 @@ func (i *instance) processConfig() assembly.Config {
 
 func (i *instance) nodeConfig() node.Config {
 	return node.Config{
-		Name:         i.Name,
-		Boot:         i.boot,
-		Ring:         topology.Config{ForgetAfter: max(0, i.Cluster.ForgetAfter), ReplaceAfter: max(0, i.Cluster.ReplaceAfter)},
-		IgnoreSpace:  i.Cluster.IgnoreSpace,
-		TransferRate: i.Limits.Transfer,
-		HintDir:      i.Store.hintDir(),
-		Secrets:      i.secret.peerSecrets,
-		Dial:         i.dialPeer,
-		KnownHost:    i.knownHost(i.secret.open),
-		Memory:       budgetOf(i.memory.Peers),
-		Process:      i.processHealth,
+		Name:             i.Name,
+		Boot:             i.boot,
+		Ring:             topology.Config{ForgetAfter: max(0, i.Cluster.ForgetAfter), ReplaceAfter: max(0, i.Cluster.ReplaceAfter)},
+		IgnoreSpace:      i.Cluster.IgnoreSpace,
+		HoldFeatureLevel: i.Cluster.HoldFeatureLevel,
+		TransferRate:     i.Limits.Transfer,
+		HintDir:          i.Store.hintDir(),
+		Secrets:          i.secret.peerSecrets,
+		Dial:             i.dialPeer,
+		KnownHost:        i.knownHost(i.secret.open),
+		Memory:           budgetOf(i.memory.Peers),
+		Process:          i.processHealth,
 	}
 }
 

@@ -4,6 +4,7 @@ x-container: &container
   environment:
     - &token THUNDERDB_TOKEN=${THUNDERDB_TOKEN:-}
     - &deployment THUNDERDB_DEPLOYMENT=compose
+    - &hold THUNDERDB_HOLD_FEATURE_LEVEL=${THUNDERDB_HOLD_FEATURE_LEVEL:-}
     - &advertise THUNDERDB_SENTINEL_ADVERTISE=${THUNDERDB_SENTINEL_ADVERTISE-none}
   stop_grace_period: 30s # draining takes up to 10 s; a memory store also needs time to move its data
   restart: unless-stopped
@@ -31,6 +32,7 @@ services:
     environment:
       - *token
       - *deployment
+      - *hold
       - *advertise
       # This overrides the line above unless you set that variable, which changes the name here to
       # an unused one. docker-compose 1.29 cannot nest one variable in the default of another.
@@ -46,6 +48,7 @@ services:
     environment:
       - *token
       - *deployment
+      - *hold
       - *advertise
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER2_REDIS_PORT:-6380}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER2_SENTINEL_PORT:-26380}
@@ -59,6 +62,7 @@ services:
     environment:
       - *token
       - *deployment
+      - *hold
       - *advertise
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER3_REDIS_PORT:-6381}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER3_SENTINEL_PORT:-26381}
@@ -72,6 +76,7 @@ services:
     environment:
       - *token
       - *deployment
+      - *hold
       - *advertise
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER4_REDIS_PORT:-6382}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER4_SENTINEL_PORT:-26382}
@@ -85,6 +90,7 @@ services:
     environment:
       - *token
       - *deployment
+      - *hold
       - *advertise
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER5_REDIS_PORT:-6383}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER5_SENTINEL_PORT:-26383}
@@ -98,6 +104,7 @@ services:
     environment:
       - *token
       - *deployment
+      - *hold
       - *advertise
       - THUNDERDB${THUNDERDB_SENTINEL_ADVERTISE-_SENTINEL_ADVERTISE}=127.0.0.1:${THUNDER6_REDIS_PORT:-6384}
       - THUNDERDB_SENTINEL=0.0.0.0:${THUNDER6_SENTINEL_PORT:-26384}
@@ -122,7 +129,7 @@ services:
   node:
     <<: *node
     image: thunderdb # built for thunder1
-    environment: [*token, *deployment, *advertise, THUNDERDB_SCALED_SERVICE=node]
+    environment: [*token, *deployment, *hold, *advertise, THUNDERDB_SCALED_SERVICE=node]
     command:
       - serve-added
       - &seeds --addr=thunder1:8080,thunder2:8080,thunder3:8080

@@ -69,7 +69,7 @@ func clusterValue(self string, view *membership.View, r *ring.Ring) int {
 	for _, n := range view.Nodes() {
 		isMember := r != nil && r.Index(n.Name) >= 0
 		if isMember || n.Status != membership.Down {
-			least = min(least, int(n.ValueMiB)*mib)
+			least = min(least, valueLimitOf(&n))
 		}
 	}
 	own, _ := view.Find(self)
@@ -81,6 +81,14 @@ func clusterValue(self string, view *membership.View, r *ring.Ring) int {
 		}
 	}
 	return max(MinAutomaticValue, least)
+}
+
+// valueLimitOf returns a node's limit. If it holds the feature level, that is the limit of the release to which it may return.
+func valueLimitOf(n *membership.Node) int {
+	if n.Levels.Held && n.Levels.Required < feature.LargeValues {
+		return MinAutomaticValue
+	}
+	return int(n.ValueMiB) * mib
 }
 
 // newSizes returns the record of requests that were refused for their size.

@@ -14,6 +14,8 @@ func TestClusterValueLimitIsTheSmallest(t *testing.T) {
 		return membership.Node{Name: name, Status: status, NodeMeta: membership.NodeMeta{ValueMiB: valueMiB, Levels: membership.Levels{Enabled: level}}}
 	}
 	self, upgrading := node("s1", membership.Alive, 16, 2), node("s1", membership.Alive, 16, 1)
+	holding := upgrading
+	holding.Levels = membership.Levels{Required: 1, Enabled: 1, Held: true}
 	for name, test := range map[string]struct {
 		nodes []membership.Node
 		want  int
@@ -23,6 +25,7 @@ func TestClusterValueLimitIsTheSmallest(t *testing.T) {
 		"a small joining node":         {[]membership.Node{self, node("new", membership.Joining, 3, 0)}, 3},
 		"a small node that has left":   {[]membership.Node{self, node("old", membership.Down, 3, 2)}, 16},
 		"an earlier release":           {[]membership.Node{upgrading, node("s2", membership.Alive, 0, 1)}, 1},
+		"level 1 is held":              {[]membership.Node{holding, node("s2", membership.Alive, 16, 1)}, 1},
 		"an unknown member, upgrading": {[]membership.Node{upgrading}, 1},
 	} {
 		if got := clusterValue("s1", membership.NewView(test.nodes), r); got != test.want*mib {

@@ -88,7 +88,8 @@ func (v *View) Problems() []Problem {
 	} {
 		out = append(out, find(v)...)
 	}
-	return slices.Concat(withAdvice(worstFirst(out)), v.mixedStores(), v.superseded(), v.sharedContainers(), v.zoneWarnings(), v.Warnings())
+	return slices.Concat(withAdvice(worstFirst(out)), v.mixedStores(), v.superseded(), v.sharedContainers(), v.zoneWarnings(),
+		v.deferredZones(), v.heldLevel(), v.Warnings())
 }
 
 func worstFirst(problems []Problem) []Problem {

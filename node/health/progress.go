@@ -169,18 +169,6 @@ func (v *View) isDraining(name string) bool {
 	return at >= 0 && v.lapseOf(&v.State.Read.Members()[at]) == present
 }
 
-// Pending returns the members that run with another weight or zone than the ring has.
-func (v *View) Pending() (names []string) {
-	for _, m := range v.State.Ring.Members() {
-		seen, known := v.Pool.Find(m.Name)
-		running := known && seen.Status != membership.Down && seen.Storage == m.Storage
-		if running && (max(1, seen.Weight) != m.Weight || seen.Zone != m.Zone) {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
 // altered reports the pending weights and zones.
 func (v *View) altered() []Problem {
 	names := v.Pending()

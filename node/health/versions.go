@@ -3,8 +3,12 @@ package health
 import (
 	"fmt"
 
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/release"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/levelhold"
 )
 
 // versions reports nodes that run an incompatible version, and an unfinished rolling upgrade.
@@ -41,4 +45,22 @@ func (v *View) versions() []Problem {
 		})
 	}
 	return out
+}
+
+// heldLevel warns that an operator holds the feature level.
+func (v *View) heldLevel() []Problem {
+	holders := levelhold.Holders(v.State.Ring.Members(), v.Pool)
+	if len(holders) == 0 {
+		return nil
+	}
+	self, _ := v.Pool.Find(v.Self)
+	effect := "this version has no higher level, so no feature is disabled"
+	if disabled := feature.Above(self.Levels.Required); len(disabled) > 0 {
+		effect = "that disables " + english.OxfordWordSeries(disabled, "and")
+	}
+	return []Problem{{
+		State: OK, Warning: "version",
+		What: fmt.Sprintf("the feature level is held at %d to allow a rollback; %s", self.Levels.Required, effect),
+		Do:   fmt.Sprintf("To end the hold, %s; see docs/operate/upgrade.md.", levelhold.Remedy(holders)),
+	}}
 }

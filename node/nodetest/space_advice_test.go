@@ -60,7 +60,12 @@ var oversizedChanges = []struct {
 }{
 	{"join", func(o *operator) { o.startAs(o.newName(), machine{capacity: tinyStore}) }, "n5 cannot join for lack of space: n5 would receive"},
 	{"weight", func(o *operator) { o.startAs("n2", machine{capacity: snugStore * 5 / 6, weight: 9}) }, "--zone of n2 does not fit"},
-	{"zone", func(o *operator) { o.startAs("n2", machine{capacity: snugStore, zone: "a"}) }, "--zone of n2 does not fit"},
+	{"zone", func(o *operator) {
+		for _, name := range []string{"n1", "n3", "n4"} {
+			o.startAs(name, machine{capacity: snugStore, zone: "b"})
+		}
+		o.startAs("n2", machine{capacity: snugStore, zone: "a"})
+	}, "--zone of n1, n2, n3 and n4 does not fit"},
 	{"automatic removal", func(o *operator) { o.kill("n4", true) }, "start a replacement"},
 	{"smaller disk", func(o *operator) {
 		o.resize("n4", tinyStore)

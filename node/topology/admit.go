@@ -81,14 +81,19 @@ func (a *admission) propose(c change) (proposal, error) {
 
 // smallestJoiner returns the joining node that lacks the most space, among those that do not ignore space.
 func (a *admission) smallestJoiner(p *proposal, c change) (ring.Member, bool) {
+	joiners := map[uint64]ring.Member{} // The proposal lacks a joiner's zone if that is deferred.
+	for _, m := range c.join {
+		joiners[m.Storage] = m
+	}
 	short := slices.DeleteFunc(p.With(forecast.Short), func(n forecast.Node) bool {
-		return !slices.Contains(c.join, n.Member) || a.stores[n.Name].IgnoreSpace
+		_, joins := joiners[n.Storage]
+		return !joins || a.stores[n.Name].IgnoreSpace
 	})
 	if len(short) == 0 {
 		return ring.Member{}, false
 	}
 	byDeficit := func(x, y forecast.Node) int { return cmp.Compare(x.Needs-x.Available, y.Needs-y.Available) }
-	return slices.MaxFunc(short, byDeficit).Member, true
+	return joiners[slices.MaxFunc(short, byDeficit).Storage], true
 }
 
 // withoutJoiner returns c without a joining node. If a member that is down then keeps its place, new nodes have to wait

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node/internal/levelhold"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -57,7 +58,7 @@ func (k *Keeper) checkCancellable(s *State) error {
 	case s.hasOrphans():
 		return errCompletesForce
 	case self.Levels.Enabled < feature.Cancellation:
-		return fmt.Errorf("%w: cancelling a rebalance needs feature level %d on every member", feature.ErrDisabled, feature.Cancellation)
+		return levelhold.Disabled("cancelling a rebalance", feature.Cancellation, levelhold.Holders(s.Ring.Members(), k.pool.View()))
 	}
 	return nil
 }

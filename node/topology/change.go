@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/thunderdb/thunderdb/node/internal/zoning"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -70,6 +71,7 @@ func next(live []*ring.Ring, c change) (ring.Record, error) {
 	if len(r.Members) == 0 {
 		return r, fmt.Errorf("%w: all %d members would be removed", ErrLastMember, before)
 	}
+	r.Members = zoning.Effective(live[len(live)-1], r.Members, r.Replicas)
 	sortMembers(r.Members) // in this order they propose
 	prune(&r, live)
 	pruneUngrouped(&r)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/levelhold"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -78,7 +79,7 @@ func (k *Keeper) withLayout(s *State, layout ring.Layout) (ring.Record, error) {
 		return ring.Record{}, errNothing
 	}
 	if self, _ := k.pool.View().Find(k.cfg.Name); self.Levels.Enabled < feature.Layouts {
-		return ring.Record{}, fmt.Errorf("%w: changing the layout needs feature level %d on every member", feature.ErrDisabled, feature.Layouts)
+		return ring.Record{}, levelhold.Disabled("changing the layout", feature.Layouts, levelhold.Holders(s.Ring.Members(), k.pool.View()))
 	}
 	if err := k.free(s); err != nil {
 		return ring.Record{}, err

@@ -56,7 +56,19 @@ func (k *Keeper) Preview(ctx context.Context, in Intent) (forecast.Forecast, err
 		}
 	}
 	p, err := k.bestPlacement(s, record, stores)
+	p.Warnings = append(p.Warnings, deferredZones(&record, in.Nodes)...)
 	return p.Forecast, err
+}
+
+// deferredZones returns a warning for each node whose intended zone is not in the record.
+func deferredZones(record *ring.Record, nodes []NodeIntent) (warnings []string) {
+	for _, n := range nodes {
+		lacksZone := func(m ring.Member) bool { return m.Name == n.Name && m.Zone != *n.Zone }
+		if n.Zone != nil && slices.ContainsFunc(record.Members, lacksZone) {
+			warnings = append(warnings, fmt.Sprintf("the zone of %s takes effect only when more members have a zone", n.Name))
+		}
+	}
+	return warnings
 }
 
 // intended returns the record that a change would propose.

@@ -215,7 +215,7 @@ func (d *driver) altered(s *State, v *survey) []ring.Member {
 	if !s.Settled() || v.leaving || !v.routine() || !slices.Equal(v.altered, d.altering) {
 		d.altering, d.steady = v.altered, time.Now()
 	}
-	if time.Since(d.steady) < steadyAfter {
+	if !v.altersRing || time.Since(d.steady) < steadyAfter {
 		return nil
 	}
 	return v.altered

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/zoning"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -89,7 +90,7 @@ func (d *driver) admitInstead(ctx context.Context, s *State, waiting []ring.Memb
 // withRescuers returns a record with new members. They are ungrouped, so that the others need not receive their
 // partitions. The exception is a node with the name of a forgotten member, which gets exactly that member's place.
 func (s *State) withRescuers(record ring.Record, joining []ring.Member) ring.Record {
-	record.Members = slices.Concat(record.Members, joining)
+	record.Members = zoning.Effective(s.Ring, slices.Concat(record.Members, joining), record.Replicas)
 	sortMembers(record.Members)
 	record.Ungrouped = slices.Clone(record.Ungrouped)
 	for _, m := range joining {

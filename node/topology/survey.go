@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/churn"
+	"github.com/thunderdb/thunderdb/node/internal/zoning"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -22,6 +23,7 @@ type survey struct {
 	ahead      []string          // the nodes that gossip a newer version
 	candidates []membership.Node // the nodes that should become members
 	altered    []ring.Member     // the members that gossip another weight or zone, with those values
+	altersRing bool              // altered has more than deferred zones
 	leaving    bool              // a member of the newest version is leaving
 }
 
@@ -67,8 +69,18 @@ func (k *Keeper) newSurvey(s *State, view *membership.View) *survey {
 		for i := range s.Live {
 			k.surveyRing(v, s, i)
 		}
+		v.altersRing = len(v.altered) > 0 && alters(s.Ring, v.altered)
 	}
 	return v
+}
+
+// alters reports whether any of the members' new weights and zones can take effect.
+func alters(r *ring.Ring, altered []ring.Member) bool {
+	record := r.Record()
+	for _, m := range altered {
+		record.Members[r.Index(m.Name)] = m
+	}
+	return !slices.Equal(zoning.Effective(r, record.Members, record.Replicas), r.Members())
 }
 
 // surveyRing adds s.Live[i] to a survey. A member counts under the newest version that has it.

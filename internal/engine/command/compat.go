@@ -24,7 +24,7 @@ var legacyLimit = limit{bytes: 256 << 20, reply: 48 << 20, err: errTooMany}
 // The client's node checks all other calls.
 func (e *Engine) checkLevel(cmd *Command, args [][]byte) error {
 	if level, what := cmd.Needs(args); level > feature.Scripts && e.Upgraded != nil && !e.Upgraded() {
-		return resp.Error(fmt.Sprintf("ERR %v: %s needs feature level %d on every member", feature.ErrDisabled, what, level))
+		return resp.Error(fmt.Sprintf("ERR %v: %s needs feature level %d on every member; `thunderdb status` says how to finish the upgrade or end a hold", feature.ErrDisabled, what, level))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
 	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // ErrForeignStore is documented in package node.
@@ -73,7 +74,11 @@ func NewNegotiator(ctx context.Context, meta kv.Metadata, cfg upgrade.Config) (*
 		id.Required, id.Enabled = levels.Required, levels.Enabled
 		return Save(ctx, meta, id)
 	}
-	return upgrade.New(cfg, membership.Levels{Supported: feature.Supported, Required: id.Required, Enabled: id.Enabled})
+	saved := membership.Levels{Supported: feature.Supported, Required: id.Required, Enabled: id.Enabled}
+	if cfg.Hold && meta != nil {
+		saved.Held = id.Enabled > 0 || topology.SavedCluster(ctx, meta) != ""
+	}
+	return upgrade.New(cfg, saved)
 }
 
 // Open returns the store's storage ID, and assigns one to a new store. A store without metadata gets a

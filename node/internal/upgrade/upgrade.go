@@ -9,6 +9,7 @@
 //  2. When every member requires the level, the node enables it, and may use its features.
 //
 // Levels never fall. A node adopts those of any member, so it catches up while others are down.
+// An operator can keep them from rising; see hold.go.
 package upgrade
 
 import (
@@ -28,6 +29,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/churn"
+	"github.com/thunderdb/thunderdb/node/internal/levelhold"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -42,7 +44,9 @@ type Config struct {
 	// Convert, if set, converts the data of older builds. While [Negotiator.Upgrading], a member
 	// requires a level that is not enabled yet only after Convert has succeeded.
 	Convert func(context.Context) error
-	Logger  hclog.Logger
+	// Hold keeps the cluster at its level.
+	Hold   bool
+	Logger hclog.Logger
 }
 
 // Negotiator holds one node's levels. It is safe for concurrent use.
@@ -107,7 +111,7 @@ func (n *Negotiator) Pending() error {
 var ErrUnsettled = errors.New("this node has not adopted the cluster's feature level yet")
 
 // Check returns nil if a level is enabled. If the cluster is known to lack it, the error is feature.ErrDisabled, and
-// names the operation, what, and the members to upgrade. Otherwise the error is ErrUnsettled.
+// names the operation, what, and the members to upgrade or the hold. Otherwise the error is ErrUnsettled.
 func (n *Negotiator) Check(level feature.Level, what string) error {
 	if n.Enabled(level) {
 		return nil
@@ -119,11 +123,14 @@ func (n *Negotiator) Check(level feature.Level, what string) error {
 	if !n.clusterLacks(level) {
 		return ErrUnsettled
 	}
+	if holders := levelhold.Holders(n.members(), n.cfg.Pool.View()); len(holders) > 0 && len(old) > 0 {
+		return levelhold.Disabled(what, level, holders)
+	}
 	advice := "it is enabled as soon as all members are up and have agreed; try again"
 	if len(old) > 0 {
 		advice = "upgrade " + strings.Join(old, ", ")
 	}
-	return fmt.Errorf("%w: %s needs feature level %d on every member: %s", feature.ErrDisabled, what, level, advice)
+	return fmt.Errorf("%w: %s", levelhold.Disabled(what, level, nil), advice)
 }
 
 // clusterLacks reports whether this node knows the levels of some member, which may be itself, and no member has enabled a level.
@@ -157,7 +164,7 @@ func (n *Negotiator) Run(ctx context.Context) error {
 		if len(behind(own.Supported, nil, view)) > 0 {
 			n.AssumeOlderData()
 		}
-		want := next(own, n.members(), view)
+		want := n.wanted(own, view)
 		if want.Required > own.Supported {
 			return fmt.Errorf("%w: the cluster requires feature level %d, and this build supports %d (see docs/operate/upgrade.md)",
 				feature.ErrTooNew, want.Required, own.Supported)
@@ -211,6 +218,7 @@ func (n *Negotiator) raise(ctx context.Context, to membership.Levels) error {
 	defer n.raising.Release(1)
 	to.Required = max(to.Required, n.Levels().Required)
 	to.Enabled = max(to.Enabled, n.Levels().Enabled)
+	to.Held = to.Held || n.Levels().Held
 	if err := n.cfg.Save(ctx, to); err != nil {
 		return err
 	}
@@ -224,7 +232,10 @@ func (n *Negotiator) publish(levels membership.Levels) error {
 	if invariant.Enabled {
 		n.checkChange(levels)
 	}
-	n.levels.Store(&levels)
+	was := n.levels.Swap(&levels)
+	if levels.Held && (was == nil || !was.Held) {
+		n.cfg.Logger.Info("holding the feature level", "level", levels.Required, "supported", levels.Supported)
+	}
 	return n.cfg.Pool.Update(func(meta *membership.NodeMeta) { meta.Levels = levels })
 }
 
@@ -276,10 +287,10 @@ func highestLevels(members []ring.Member, view *membership.View) (highest member
 
 // next returns the levels that a node should have, by the rules in the package comment.
 func next(own membership.Levels, members []ring.Member, view *membership.View) membership.Levels {
-	supported, required := own.Supported, own.Required // by all
+	supported, required := ceiling(own), own.Required // by all
 	for _, node := range view.Nodes() {
 		if node.Status != membership.Down {
-			supported = min(supported, node.Levels.Supported)
+			supported = min(supported, ceiling(node.Levels))
 		}
 	}
 	highest, _ := highestLevels(members, view)
@@ -292,7 +303,9 @@ func next(own membership.Levels, members []ring.Member, view *membership.View) m
 			return own
 		}
 		if node.Status == membership.Down {
-			down, supported, pledged = down+1, min(supported, node.Levels.Supported), min(pledged, node.Levels.Required)
+			down++
+			supported = min(supported, ceiling(node.Levels))
+			pledged = min(pledged, node.Levels.Required)
 		}
 		required = min(required, node.Levels.Required)
 	}
@@ -306,16 +319,16 @@ func next(own membership.Levels, members []ring.Member, view *membership.View) m
 }
 
 // behind returns the sorted names of the members and running nodes that are not known to
-// support a level.
+// support a level, or that hold a lower one.
 func behind(level feature.Level, members []ring.Member, view *membership.View) []string {
 	var names []string
 	for _, m := range members {
-		if node, _ := view.Find(m.Name); node.Levels.Supported < level {
+		if node, _ := view.Find(m.Name); ceiling(node.Levels) < level {
 			names = append(names, m.Name)
 		}
 	}
 	for _, node := range view.Nodes() {
-		if node.Status != membership.Down && node.Levels.Supported < level {
+		if node.Status != membership.Down && ceiling(node.Levels) < level {
 			names = append(names, node.Name)
 		}
 	}
