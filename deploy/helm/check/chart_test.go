@@ -125,7 +125,7 @@ func TestHealth(t *testing.T) {
 			t.Errorf("%s: %+v", path, probe)
 		}
 	}
-	if node.Lifecycle == nil || !slices.Equal(node.Lifecycle.PreStop.Exec.Command, []string{"/thunderdb", "status", "--wait", "--timeout=2m"}) ||
+	if node.Lifecycle == nil || !slices.Equal(node.Lifecycle.PreStop.Exec.Command, []string{"/thunderdb", "status", "--wait", "--allow-pending", "--timeout=2m"}) ||
 		*o.set.Spec.Template.Spec.TerminationGracePeriodSeconds < 120+10 {
 		t.Errorf("a node is restarted while another lacks copies: %+v", node.Lifecycle)
 	}

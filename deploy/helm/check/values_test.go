@@ -94,3 +94,12 @@ func TestHostSpreadingNeedsNoZoneLabels(t *testing.T) {
 		t.Errorf("affinity: %+v", pod.Affinity)
 	}
 }
+
+func TestFeatureLevelIsHeldOnlyOnRequest(t *testing.T) {
+	hold := corev1.EnvVar{Name: "THUNDERDB_HOLD_FEATURE_LEVEL", Value: "true"}
+	for values, want := range map[string]bool{"": false, "holdFeatureLevel: null": false, "holdFeatureLevel: true": true} {
+		if o := read(t, values); slices.Contains(o.node().Env, hold) != want {
+			t.Errorf("%q: the variables are %v", values, o.node().Env)
+		}
+	}
+}

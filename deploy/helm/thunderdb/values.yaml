@@ -1,11 +1,15 @@
 # Number of nodes. Three is the minimum that tolerates a failure.
 replicaCount: 3
+# Lower replicaCount without checking that the data fits on the other nodes; see README.md.
+skipScaleDownCheck: false
 
 image:
   repository: thunderdb # where you pushed the result of `docker build .`
   tag: latest # quote tags such as "1.0"
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# Keep the cluster at its feature level, so that a new image can be rolled back; see README.md.
+holdFeatureLevel: false
 
 # An existing Secret whose `token` key holds the cluster token; see README.md.
 secret: thunderdb

@@ -92,6 +92,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: THUNDERDB_TOKEN
               value: "@/etc/thunderdb/secret/token"
+            {{- if .Values.holdFeatureLevel }}
+            - name: THUNDERDB_HOLD_FEATURE_LEVEL # not a flag, which older images would reject
+              value: "true"
+            {{- end }}
             {{- if or .Values.redis .Values.redisClusterPorts }}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -149,9 +153,9 @@ spec:
             timeoutSeconds: 3
           {{- if ge (int .Values.replicaCount) 3 }}
           # A rolling update checks only the pod it has just restarted, so each pod waits for full
-          # replication before it stops.
+          # replication before it stops. New zones and weights do not delay it, so they can share a rebalance.
           lifecycle:
-            preStop: {exec: {command: [/thunderdb, status, --wait, --timeout=2m]}}
+            preStop: {exec: {command: [/thunderdb, status, --wait, --allow-pending, --timeout=2m]}}
           {{- end }}
           securityContext:
             readOnlyRootFilesystem: true # except /data
