@@ -51,6 +51,7 @@ func (r *rollback) run() {
 	if r.from.has(feature.Transactions) {
 		r.orders = startOrders(r.t, r.nodes)
 	}
+	r.awaitOrders()
 	r.write()
 
 	r.switchTo(binary, true)
@@ -97,11 +98,19 @@ func (r *rollback) switchTo(program string, hold bool) {
 			n.awaitLevel()
 		}
 	}
+	r.awaitOrders()
 	checkMarked(r.t, r.nodes[0], markedKeys, fmt.Sprint(r.rounds, "-"))
 	r.write()
 }
 
-// write changes data in each way that the release supports.
+// awaitOrders waits until more transactions have committed, which shows that the executors run.
+func (r *rollback) awaitOrders() {
+	if r.orders != nil {
+		r.orders.more()
+	}
+}
+
+// write changes plain keys, a counter, and two keys at once.
 func (r *rollback) write() {
 	r.rounds++
 	n := r.nodes[r.rounds%len(r.nodes)]
@@ -112,9 +121,6 @@ func (r *rollback) write() {
 	c := redisOf(r.t, n, 0)
 	if got := fmt.Sprint(doRedis(r.t, c, "MGET", "left", "right")); r.rounds > 1 && got != fmt.Sprintf("[%d %[1]d]", r.rounds-1) {
 		r.t.Fatalf("MGET returns %s in round %d", got, r.rounds)
-	}
-	if r.orders != nil {
-		r.orders.more()
 	}
 	doRedis(r.t, c, "MSET", "left", r.rounds, "right", r.rounds)
 }
