@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/writeback"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -62,7 +63,7 @@ func (l *Layer) CountPerKey() {
 // Only the text of an executor's error reaches the origin. These prefixes are the same in 0.6.0.
 const (
 	segmentFailed  = "write the transaction journal:"
-	writeBackStuck = "write back committed transactions:"
+	writeBackStuck = writeback.ErrorPrefix
 )
 
 // journalRefused reports whether a request was refused because a journal cannot store a segment, cannot be truncated,

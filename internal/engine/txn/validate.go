@@ -254,5 +254,5 @@ func (b *batch) failWriters(err error) {
 }
 
 func journalFailure(err error) error {
-	return format.NotApplied(fmt.Errorf("write the transaction journal: %w", err))
+	return format.NotApplied(fmt.Errorf("%s %w", segmentFailed, err))
 }
