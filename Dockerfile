@@ -11,13 +11,13 @@ RUN sed -i 's/\r$//' .ci/version .ci/licenses \
  && CGO_ENABLED=0 go build -trimpath -gcflags=all=-dwarf=false -buildvcs=false -o /out/thunderdb \
     -ldflags="-s -w -X github.com/thunderdb/thunderdb/server.linkedVersion=$version" ./cmd/thunderdb \
  && .ci/licenses >/out/LICENSES \
- && mkdir -p /out/data /out/root && mkdir -m 1777 /out/root/tmp
+ && mkdir /out/data /out/tmp
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/thunderdb /out/LICENSES /
 # Without a disk store, exports keep their temporary files in /tmp.
-COPY --from=build /out/root/ /
+COPY --from=build --chown=65532:65532 /out/tmp /tmp
 # A named volume that is mounted here takes over this owner.
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532

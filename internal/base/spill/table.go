@@ -2,6 +2,9 @@
 //
 // The files are encrypted and authenticated with a key that exists only in memory. The operating system removes them
 // when they are closed, or when the process dies.
+//
+// Pebble does not fit here: it needs named files, which outlast a crash, spare space for compactions, and background
+// goroutines, and it treats some write errors as fatal.
 package spill
 
 import (

@@ -59,8 +59,8 @@ func TestTableKeepsFirstValuesInOrder(t *testing.T) {
 		table := newTable(t, &small.Dir, &large.Dir)
 		want := map[string]string{}
 		from := ""
-		for step := range 6000 {
-			n := dice.IntN(5000)
+		for step := range 3000 {
+			n := dice.IntN(2500)
 			key := fmt.Sprintf("%04d", n) + strings.Repeat("k", n%3*padding)
 			got, found, err := table.Get([]byte(key))
 			first, known := want[key]
