@@ -183,12 +183,14 @@ func newBusyKeys(c *txnCluster, count int) *busyKeys {
 func TestWideCommandsNeedFewAttemptsOnBusyKeys(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
+		replicas int
 		prepare  func(*busyKeys)
 		commands string
 		repeats  int64
 	}{
 		"all commands":  {commands: "MSETNX MGET MSET EXISTS EVAL MULTI DEL TOUCH UNLINK MGET"},
 		"read in MULTI": {commands: "MULTI"},
+		"one replica":   {replicas: 1},
 		"skewed":        {prepare: func(b *busyKeys) { b.skewed = true }},
 		"larger values": {prepare: func(b *busyKeys) { b.padding = strings.Repeat(".", 4000) }},
 		"slow links":    {prepare: func(b *busyKeys) { b.Network().TransitAll(Transit{Delay: 15 * time.Millisecond}) }},
@@ -198,7 +200,7 @@ func TestWideCommandsNeedFewAttemptsOnBusyKeys(t *testing.T) {
 			b.Kill(b.through(slices.Index(b.Live(), b.executor()) + 1))
 		}},
 	} {
-		txnRounds(t, name, Options{}, func(_ *testing.T, c *txnCluster) {
+		txnRounds(t, name, Options{Replicas: test.replicas}, func(_ *testing.T, c *txnCluster) {
 			b := newBusyKeys(c, wideKeys)
 			if test.prepare != nil {
 				test.prepare(b)

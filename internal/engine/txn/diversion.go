@@ -14,17 +14,32 @@ import (
 // transaction is validated as usual, and the errors of a diversion are ignored.
 
 const (
-	// scatteredChanges is how many keys must change under a batch before it expects changes to its other keys.
-	scatteredChanges = 4
+	// A batch diverts the writes of its keys once they have invalidated maxInvalidated attempts. With up to fewKeys
+	// keys, it suffices that the batch claims each one that changes.
+	maxInvalidated = 2
+	fewKeys        = 4
 	// diversionPerKey lengthens the diversion of many keys, whose renewal takes longer.
 	diversionPerKey = 100 * time.Microsecond
 	// diversionRenewals is how often a diversion is renewed within its duration.
 	diversionRenewals = 3
 )
 
-// divertIfScattered diverts the writes of all keys of the attempt once several have changed.
-func (b *batch) divertIfScattered(ctx context.Context) {
-	if len(b.contended) < scatteredChanges {
+// attemptCounter counts distinct attempts.
+type attemptCounter struct {
+	count int
+	last  uint64
+}
+
+func (c *attemptCounter) add(attempt uint64) {
+	if attempt != c.last {
+		c.last = attempt
+		c.count++
+	}
+}
+
+// divertIfStarving diverts the writes of all keys of the attempt if plain writes keep invalidating the batch.
+func (b *batch) divertIfStarving(ctx context.Context) {
+	if b.invalidated.count < maxInvalidated || len(b.keys) <= fewKeys {
 		return
 	}
 	names := make([]string, len(b.keys))

@@ -240,6 +240,9 @@ func (g *background) merge(tx *Tx, m *merge) {
 	var changed []string
 	for _, private := range m.keys {
 		shared := tx.key(private.Entry.Key)
+		if tx.ending() == endForeign && len(m.keys) > minKeys { // More keys could leave during each pull.
+			tx.err = g.conflictOn([]string{private.Name()})
+		}
 		if tx.err != nil {
 			return
 		}

@@ -35,6 +35,8 @@ type workspace struct {
 	// keys has the keys that the current attempt has used, and pages the pages that it has written.
 	keys  []*cache.Key
 	pages []*cache.Page
+	// invalidated counts the attempts of a batch that have found a key changed.
+	invalidated attemptCounter
 }
 
 func (e *executor) newWorkspace(c *cache.Cache, epoch uint64) workspace {

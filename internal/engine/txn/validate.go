@@ -22,7 +22,7 @@ import (
 // claim reports whether the executor holds claims on all keys that need one, each stored above the version that
 // the attempt gives its key.
 func (b *batch) claim(ctx context.Context) bool {
-	b.divertIfScattered(ctx)
+	b.divertIfStarving(ctx)
 	var keys []*cache.Key
 	var ops []kv.Op
 	for _, k := range b.keys {
@@ -86,6 +86,7 @@ func (b *batch) claimed(k *cache.Key, op *kv.Op, r *kv.Result) bool {
 
 // forget drops a key that another writer has changed.
 func (b *batch) forget(k *cache.Key) {
+	b.invalidated.add(b.cache.Attempt)
 	if k.Fetched == b.cache.Batch {
 		b.contend(k.Name())
 	}

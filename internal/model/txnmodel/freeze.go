@@ -74,6 +74,8 @@ func (m *model) freezeBeforeRunning(s state, i int, op Op) {
 	for k, c := range x.keys {
 		switch {
 		case !used.has(k):
+		case c.held && m.Weakness == FreezeWithOldValues:
+			g.keys[k].claim = c.claim
 		case c.held:
 			g.keys[k] = c.entry
 		case g.keys[k].claim.exists(), g.keys[k].value.Type == Tree:
@@ -83,7 +85,9 @@ func (m *model) freezeBeforeRunning(s state, i int, op Op) {
 	if g.changed { // The model reads the pages before this step.
 		return
 	}
-	g.now = s.clock
+	if m.Weakness != FreezeWithOldTime {
+		g.now = s.clock
+	}
 	g.frozen = true
 	g.unchecked = used
 	m.emit(&s, step{"executor %d freezes the keys of client %d before its program runs", i, int(g.client)})

@@ -57,6 +57,8 @@ const (
 	NoPageSnapshot       Weakness = "change pages that a background run has yet to read"
 
 	FreezeChangedKeys   Weakness = "freeze keys that have changed or expired"
+	FreezeWithOldValues Weakness = "freeze before the program runs, and keep the values that were read"
+	FreezeWithOldTime   Weakness = "freeze before the program runs, and keep the time at which the run began"
 	ReadFrozenKeys      Weakness = "read the keys that a background run has frozen"
 	TrustFrozenClaims   Weakness = "skip validation of a frozen run's claims"
 	MergeUnderNewClaims Weakness = "merge a frozen run after losing a claim"
