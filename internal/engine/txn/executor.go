@@ -261,13 +261,15 @@ func (e *executor) serve(ctx context.Context) error {
 			err = e.runBatch(ctx)
 		case call := <-e.calls:
 			call(ctx)
-			e.runWaitingCalls(ctx)
 		case wb := <-e.writer.Finished():
 			e.writer.Finish(wb)
 		case <-tick.C:
 			err = e.maintain(ctx)
 		}
 
+		if err == nil {
+			e.runWaitingCalls(ctx) // The select could prefer several more batches to them.
+		}
 		e.writer.StartIfUrgent(ctx)
 		e.account()
 		if err != nil {
