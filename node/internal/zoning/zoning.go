@@ -19,35 +19,56 @@ import (
 // maxOverload is the multiple of their share by weight that incomplete zones may force on members.
 const maxOverload = 1.5
 
-// group is the size of a set of members.
-type group struct{ members, weight int }
+// group is a set of members.
+type group struct {
+	members int
+	share   int64 // It is what they would hold without zones; see census.whole.
+}
 
 func (g group) plus(other group) group {
-	return group{members: g.members + other.members, weight: g.weight + other.weight}
+	return group{members: g.members + other.members, share: g.share + other.share}
 }
 
-// census is the size of each zone, and of all zones together.
+// census describes the zones of a ring.
 type census struct {
 	zones map[string]group
-	all   group
+	whole int64 // It is the share that amounts to one replica of every key.
 }
 
-func count(members []ring.Member) census {
+func count(members []ring.Member, replicas int) census {
 	c := census{zones: map[string]group{}}
 	for _, m := range members {
-		one := group{members: 1, weight: m.Weight}
-		c.zones[m.Zone] = c.zones[m.Zone].plus(one)
-		c.all = c.all.plus(one)
+		c.whole += int64(m.Weight)
+	}
+	// A member holds at most one replica of a key, whatever its weight. The others share the rest.
+	rest := int64(min(replicas, len(members)))
+	for _, m := range slices.SortedFunc(slices.Values(members), func(a, b ring.Member) int { return b.Weight - a.Weight }) {
+		if int64(m.Weight)*rest > c.whole {
+			c.whole -= int64(m.Weight)
+			rest--
+		}
+	}
+	for _, m := range members {
+		c.zones[m.Zone] = c.zones[m.Zone].plus(group{members: 1, share: min(c.whole, int64(m.Weight)*rest)})
 	}
 	return c
+}
+
+// tooMuch reports whether a group is too small to hold that many replicas of each key.
+func (c census) tooMuch(g group, held int) bool {
+	share := float64(g.share) / float64(c.whole)
+	if held >= g.members { // Each of its members gets every key.
+		return share < float64(g.members)
+	}
+	return float64(held) > maxOverload*share
 }
 
 // Effective returns a copy of the members that are wanted for the ring after current, without the zones that are deferred.
 // A member that has a zone in current is never affected, nor is a node that joins an existing zone.
 func Effective(current *ring.Ring, wanted []ring.Member, replicas int) []ring.Member {
 	members := slices.Clone(wanted)
-	before := count(current.Members())
-	if !overloads(before, count(wanted), replicas) {
+	before := count(current.Members(), replicas)
+	if !overloads(before, count(wanted, replicas), replicas) {
 		return members
 	}
 	for i, m := range members {
@@ -63,22 +84,14 @@ func Effective(current *ring.Ring, wanted []ring.Member, replicas int) []ring.Me
 
 // overloads reports whether a change leaves members without a zone, and forces too much data on some members.
 func overloads(before, after census, replicas int) bool {
-	if before.zones[""].members == 0 || after.zones[""].members == 0 || after.all.members <= replicas {
+	if before.zones[""].members == 0 || after.zones[""].members == 0 {
 		return false
-	}
-	// tooMuch reports whether a group is too small to hold that many replicas of each key.
-	tooMuch := func(g group, held int) bool {
-		share := float64(replicas) * float64(g.weight) / float64(after.all.weight)
-		if held >= g.members { // Each of its members gets every key.
-			return share < float64(g.members)
-		}
-		return float64(held) > maxOverload*share
 	}
 	fewest := replicas / len(after.zones)
 	for name, zone := range after.zones {
 		isNew := before.zones[name].members == 0
 		shrinks := zone.members < before.zones[name].members
-		if (isNew || shrinks) && tooMuch(zone, fewest) {
+		if (isNew || shrinks) && after.tooMuch(zone, fewest) {
 			return true
 		}
 	}
@@ -87,12 +100,12 @@ func overloads(before, after census, replicas int) bool {
 		return false
 	}
 	// The smaller zones share the replicas that the larger ones may no longer hold.
-	zones := slices.SortedFunc(maps.Values(after.zones), func(a, b group) int { return cmp.Or(a.weight-b.weight, a.members-b.members) })
+	zones := slices.SortedFunc(maps.Values(after.zones), func(a, b group) int { return cmp.Or(cmp.Compare(a.share, b.share), a.members-b.members) })
 	var smaller group
 	for i, zone := range zones {
 		smaller = smaller.plus(zone)
 		larger := len(zones) - 1 - i
-		if tooMuch(smaller, replicas-most*larger) {
+		if after.tooMuch(smaller, replicas-most*larger) {
 			return true
 		}
 	}
