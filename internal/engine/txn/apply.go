@@ -56,6 +56,7 @@ func (b *batch) apply(ctx context.Context) {
 		b.applyOutcome(o, 0, unasked)
 	}
 
+	b.writeThrough(ctx)
 	for s, results := range unasked {
 		member := s.Member
 		reply := &format.Reply{Token: s.Token, Results: results}
@@ -69,7 +70,6 @@ func (b *batch) apply(ctx context.Context) {
 // applyWrites makes the attempt's writes the cache's committed state.
 func (b *batch) applyWrites() {
 	e := b.e
-	e.exports.SaveKeys(b.keys)
 	for _, k := range b.keys {
 		k.WantClaim = false
 		k.WantRenewal = false

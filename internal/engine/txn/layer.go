@@ -9,11 +9,13 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/divert"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/export"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/home"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/limit"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/message"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/pause"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/sweep"
@@ -39,6 +41,7 @@ type Layer struct {
 	client   *origin.Client
 	journals *pause.Journals
 	diverter *divert.Diverter
+	inboxes  *export.Inboxes
 }
 
 // New returns a layer. Its node needs Functions, and must be attached before Run.
@@ -47,6 +50,7 @@ func New(cfg Config) *Layer {
 	l := &Layer{cfg: cfg, systemPrograms: systemPrograms()}
 	l.endpoints.l = l
 	l.store = &storage.Store{Node: &l.node, Memory: cfg.Memory, MaxValue: cfg.MaxValue, OnStep: cfg.Step}
+	l.store.Outages = outage.NewDetector(&l.node)
 	l.members = &message.Sender{Node: &l.node, Receive: l.Receive}
 	l.limits = &limit.Limits{Memory: cfg.Memory, Members: l.members, Upgraded: cfg.Upgraded}
 	l.homes = &home.Homes{
@@ -61,7 +65,9 @@ func New(cfg Config) *Layer {
 		Limits: l.limits,
 		At:     func(j claim.Journal) *origin.Origin { return l.endpoints.of(j).origin },
 	}
+	l.client.Outages = l.store.Outages
 	l.journals = &pause.Journals{Store: l.store, Client: l.client, Upgraded: cfg.Upgraded}
+	l.inboxes = &export.Inboxes{Storage: export.Storage{Dirs: cfg.SpillDirs, Limit: 2 * cfg.Cache}, Memory: cfg.Memory}
 	l.diverter = divert.New(divert.Config{
 		Node:    &l.node,
 		Store:   l.store,
@@ -177,12 +183,17 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		free, total := l.node.Room()
 		answer.Int(int(free))
 		answer.Int(int(total))
+		answer.Bool(true)
 	case format.CapacityMessage:
 		answer.Int(l.cfg.Memory.Capacity())
 	case format.OrphansMessage:
 		answer = sweep.FindOrphans(ctx, &l.node, Decode(body))
 	case format.ColdnessMessage:
 		answer = sweep.RankTrees(ctx, &l.node, Decode(body))
+	case format.SavedMessage:
+		answer.Bool(l.inboxes.Receive(Decode(body)))
+	case format.SnapshotsMessage:
+		answer = l.inboxes.Attach(Decode(body), l.node.Name())
 	case format.InterruptMessage:
 		answer.Bool(l.endpoints.executors.Load() > 0 && l.cfg.Memory.Interrupt())
 	default:

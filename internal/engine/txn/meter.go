@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/limit"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 )
 
 // Every other request waits while one runs in a batch. So each gets an allowance, and the requests in
@@ -163,6 +164,17 @@ func (b *batch) newAllowance() allowance {
 	}
 }
 
+// of returns the allowance of a request. Other journals may take many keys faster than a batch can pull them, whereas
+// a background run keeps those that it has got.
+func (a *allowance) of(r *session.Request) allowance {
+	const maxPullsInBatches = 2
+	own := *a
+	if r.Pulls >= maxPullsInBatches && !r.Brief {
+		own.keys = minKeys
+	}
+	return own
+}
+
 func longIf(exceeded bool) error {
 	if exceeded {
 		return errLong
@@ -241,16 +253,17 @@ func (m backgroundMeter) fetching() (func(), error) {
 	}, nil
 }
 
+// The cache's count leaves out the maps and lists that also hold each key, and the key's validation.
+const (
+	missBytes       = 256
+	privateKeyBytes = 512
+)
+
 func (m backgroundMeter) data(c *counts) error {
-	const (
-		// The cache's count leaves out the maps and lists that also hold each key, and the key's validation.
-		missBytes = 256
-		keyBytes  = 512
-		// Claims and write-backs copy each value on its way to the stores, a few values at a time.
-		storeCopies = 2
-	)
+	// Claims and write-backs copy each value on its way to the stores, a few values at a time.
+	const storeCopies = 2
 	w := m.g.w
 	m.SetHeadroom(storeCopies * sizegate.Weight(min(c.written, w.l.cfg.MaxValue)))
-	overhead := w.missed.Len()*missBytes + len(w.cache.Keys)*keyBytes
+	overhead := w.missed.Len()*missBytes + len(w.cache.Keys)*privateKeyBytes
 	return m.Use(work.Data, w.cache.Bytes()+c.written+overhead+m.g.view.Bytes())
 }

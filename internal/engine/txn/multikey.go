@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -31,13 +32,22 @@ const (
 // and atomically. It ignores their conditions, and needs feature.AtomicCommands.
 func MultiKeyRequest(ops []kv.Op) Request {
 	var groups Groups
+	readOnly := true
 	args := make([][]byte, 0, argsPerOperation*len(ops))
 	for i := range ops {
 		op := &ops[i]
+		readOnly = readOnly && !op.Verb.IsWrite()
 		groups.Add(format.GroupOfStored(op.Key))
 		args = append(args, []byte(multiKindOf(op)), op.Key, op.Value)
 	}
-	return Request{Program: format.MultiKeyProgram, Args: args, Keys: len(ops), Group: groups.Common()}
+	return Request{
+		Program:  format.MultiKeyProgram,
+		Args:     args,
+		Keys:     len(ops),
+		Group:    groups.Common(),
+		Detour:   origin.Substitute,
+		ReadOnly: readOnly,
+	}
 }
 
 func multiKindOf(op *kv.Op) string {
@@ -72,6 +82,8 @@ func (l *Layer) CountRequests(ops int, began time.Time) {
 	}
 }
 
+var errReplacesTooMuch = format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
+
 // runMultiKey is format.MultiKeyProgram.
 func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
 	if len(args)%argsPerOperation != 0 {
@@ -102,7 +114,7 @@ func runMultiKey(tx *Tx, args [][]byte) ([]byte, error) {
 			replaced += len(old.Value)
 		}
 		if replaced > maxReplacedBytes {
-			return nil, format.TooLarge("it replaces more than %d MiB", maxReplacedBytes>>20)
+			return nil, errReplacesTooMuch
 		}
 		if tx.Use(work.Reply, results.Len()+len(r.Entry.Value)) == nil {
 			results.OpResult(&r)

@@ -24,6 +24,9 @@ type Call struct {
 	deadline time.Time
 	// moves counts the moves between journals since the call last blocked.
 	moves int
+	// detour and readOnly come from its Request.
+	detour   Detour
+	readOnly bool
 	// sends counts the frames that may have brought the call to an executor under its present ID.
 	sends int
 	// exposed is the earliest time at which the call may have run without a report; see resend.go.
@@ -85,8 +88,10 @@ func (o *Origin) Start(ctx context.Context, req *Request) (*Call, error) {
 			Watched:    req.Waiter != nil,
 			Extensible: req.Extensible,
 		},
-		client: o.client,
-		events: make(chan format.Result, 2),
+		client:   o.client,
+		detour:   req.Detour,
+		readOnly: req.ReadOnly,
+		events:   make(chan format.Result, 2),
 	}
 	c.deadline, _ = ctx.Deadline()
 	if h := work.HolderOf(ctx); h != nil {

@@ -11,6 +11,9 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
+// ErrorPrefix begins the error of a failed write-back. Other nodes recognize it, so it must not change.
+const ErrorPrefix = "write back committed transactions:"
+
 // pagesAtOnce keeps the steps small, because a commit waits behind whatever its replicas are writing.
 const pagesAtOnce = 64
 
@@ -85,8 +88,7 @@ func (w *Writer) plan(withPages bool, release func(*cache.Key) bool) *WriteBack 
 			k.Release()
 		}
 		if k.Leaving() || k.Dirty {
-			wb.keys = append(wb.keys, keyWrite{key: k, seq: k.Seq, releases: k.Leaving()})
-			wb.ops = append(wb.ops, k.WriteBackOp(false))
+			wb.addKey(k)
 		}
 		k.Uses = 0
 		k.Pinned = false
@@ -129,6 +131,11 @@ func (w *Writer) addPages(wb *WriteBack, selected func(*cache.Page) bool) {
 	wb.leaving = len(headers)
 }
 
+func (wb *WriteBack) addKey(k *cache.Key) {
+	wb.keys = append(wb.keys, keyWrite{key: k, seq: k.Seq, releases: k.Leaving()})
+	wb.ops = append(wb.ops, k.WriteBackOp(false))
+}
+
 func (wb *WriteBack) addPage(p *cache.Page) {
 	wb.pages = append(wb.pages, pageWrite{page: p, seq: p.Seq})
 	wb.ops = append(wb.ops, storage.PageOp(&p.Entry, p.Seq))
@@ -147,7 +154,7 @@ func (wb *WriteBack) run(ctx context.Context, store *storage.Store) {
 	}
 	if err != nil {
 		wb.skipUpTo(len(wb.ops), err)
-		wb.err = fmt.Errorf("write back committed transactions: %w", err)
+		wb.err = fmt.Errorf("%s %w", ErrorPrefix, err)
 	}
 }
 
