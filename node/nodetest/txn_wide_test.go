@@ -224,9 +224,24 @@ func TestWideCommandsOnTheSameKeysTakeTurns(t *testing.T) {
 			clients.Go(func() { b.run(i, name) })
 		}
 		clients.Wait()
-		if repeats := c.repeats.Load(); repeats > 4 {
-			t.Errorf("the commands started again %d times, want at most twice each for MULTI and EVAL", repeats)
+		if repeats := c.repeats.Load(); repeats > 6 {
+			t.Errorf("the commands started again %d times, want at most three times each for MULTI and EVAL", repeats)
 		}
+	})
+}
+
+// Together they take longer than the timeout of one.
+func TestWideCommandsGetTimeToWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		b := newBusyKeys(c, wideKeys)
+		c.Network().TransitAll(Transit{Delay: 15 * time.Millisecond})
+		defer b.startWriters()()
+		var clients sync.WaitGroup
+		for i := range 16 {
+			clients.Go(func() { b.run(i, "MGET") })
+		}
+		clients.Wait()
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
@@ -116,6 +117,8 @@ type backgrounds struct {
 	awaitingLocks []*background
 	// lastInQueue has the last place in the queue for each key.
 	lastInQueue map[string]*queuePlace
+	// backlog is the work of the runs in the queue, as a number of keys.
+	backlog atomic.Int64
 	// pins counts the runs that have pinned each key.
 	pins  map[string]int
 	views cache.Views

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/work"
@@ -10,8 +11,14 @@ import (
 // one would wait for the locks of the next, and so would the other writers of those keys. Safety does not depend on
 // this queue.
 
-// maxQueuedKeys keeps larger runs out of the queue, because those behind them could time out.
-const maxQueuedKeys = 16 * maxKeys
+const (
+	// maxQueuedKeys keeps larger runs out of the queue, because those behind them could time out.
+	maxQueuedKeys = 16 * maxKeys
+	// runOverhead is how many keys take as long as the round trips that every queued run makes.
+	runOverhead = 3 * maxKeys
+	// maxBacklog limits the keys of other runs for which a run asks for more time.
+	maxBacklog = 32 * maxKeys
+)
 
 // isQueued reports whether a locked attempt on so many keys waits in the queue.
 func isQueued(keys int) bool { return keys > maxKeys && keys <= maxQueuedKeys }
@@ -30,7 +37,17 @@ func (g *background) awaitEarlierRuns(keys []string) error {
 	}
 	defer g.noteWait(time.Now())
 	var ahead []*queuePlace
-	if err := g.callIfActive(func() { ahead = g.joinQueue(keys) }); err != nil {
+	var needsTime error
+	stopped := g.callIfActive(func() {
+		if g.place != nil {
+			return
+		}
+		needsTime = g.checkTime(len(keys) + g.backlog())
+		if needsTime == nil {
+			ahead = g.joinQueue(keys)
+		}
+	})
+	if err := cmp.Or(stopped, needsTime); err != nil {
 		return err
 	}
 	for _, earlier := range ahead {
@@ -40,14 +57,16 @@ func (g *background) awaitEarlierRuns(keys []string) error {
 			return work.ErrDeadline
 		}
 	}
+	g.task.SetUrgent(true) // The runs behind it are waiting.
 	return nil
 }
 
+// backlog returns how much work is in the queue, as a number of keys. Any goroutine may call it.
+func (g *background) backlog() int { return min(int(g.e.backgrounds.backlog.Load()), maxBacklog) }
+
 // joinQueue returns the places that the run must wait for. It runs on the executor's goroutine.
 func (g *background) joinQueue(keys []string) (ahead []*queuePlace) {
-	if g.place != nil {
-		return nil
-	}
+	g.e.backgrounds.backlog.Add(int64(len(keys) + runOverhead))
 	g.place = &queuePlace{keys: keys, left: make(chan struct{})}
 	last := g.e.backgrounds.lastInQueue
 	seen := map[*queuePlace]bool{}
@@ -72,6 +91,7 @@ func (g *background) leaveQueue() {
 			delete(last, key)
 		}
 	}
+	g.e.backgrounds.backlog.Add(-int64(len(g.place.keys) + runOverhead))
 	close(g.place.left)
 	g.place = nil
 }

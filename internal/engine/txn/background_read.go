@@ -37,7 +37,11 @@ func (g *background) fetch(tx *Tx, needed string) error {
 	if g.w.missed.Kind(needed) == storage.Page {
 		return g.fetchPages(needed, tx.scanning)
 	}
-	if err := g.checkTime(); err != nil {
+	keys := len(g.w.cache.Keys) + g.w.missed.Len()
+	if isQueued(keys) && !g.locked { // Asking only after a conflict would waste this attempt.
+		keys += g.backlog()
+	}
+	if err := g.checkTime(keys); err != nil {
 		return err
 	}
 	err := g.fetchKeys(tx, needed)
@@ -48,10 +52,9 @@ func (g *background) fetch(tx *Tx, needed string) error {
 	return err
 }
 
-// checkTime asks the request's caller for more time, if that may be needed for the keys found so far.
-func (g *background) checkTime() error {
+// checkTime asks the request's caller for more time, if that may be needed for a number of keys.
+func (g *background) checkTime(keys int) error {
 	r := &g.template
-	keys := len(g.w.cache.Keys) + g.w.missed.Len()
 	need := time.Duration(keys) * format.TimePerKey
 	granted := r.Left - format.RequestTimeout
 	if g.extensible() && need > granted && need > time.Until(r.Deadline) {
