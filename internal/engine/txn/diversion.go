@@ -63,22 +63,29 @@ func (g *background) divert(ctx context.Context, names []string) {
 	if g.bypassed {
 		duration *= 2
 	}
-	renew := func() (next time.Duration) {
-		duration = min(duration, claim.MaxDiversion)
+	var took time.Duration
+	renew := func() {
+		duration = min(max(duration, 2*diversionRenewals*took), claim.MaxDiversion)
 		began := time.Now()
 		g.e.l.store.DoAll(ctx, claim.Diversions(names, duration))
-		took := time.Since(began)
-		next = duration/diversionRenewals - took
-		duration = max(duration, 2*diversionRenewals*took)
-		return next
+		took = time.Since(began)
 	}
-	next := renew()
-	if next < 0 { // The diversion of the first keys could end before its renewal.
-		next = renew()
+	renew()
+	if took > duration/diversionRenewals { // The diversion of the first keys could end before its renewal.
+		renew()
 	}
 	g.e.helpers.Go(func() {
-		for ctx.Err() == nil && sleep.For(ctx, next) {
-			next = renew()
+		for ctx.Err() == nil && sleep.For(ctx, renewalPeriod(len(names), duration)-took) {
+			renew()
 		}
 	})
+}
+
+// renewalPeriod returns how often a diversion is renewed. Coordinators of releases up to 0.6.0 ignore its duration,
+// so that counts only if the keys are too many to renew so often.
+func renewalPeriod(keys int, duration time.Duration) time.Duration {
+	if keys <= maxQueuedKeys {
+		duration = claim.MinDiversion
+	}
+	return duration / diversionRenewals
 }
