@@ -1,0 +1,187 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+)
+
+// The compat files check that what succeeds in an earlier release succeeds in this build, with the same result.
+// Requests are the rows of a table (compat_rows_test.go), and conditions are its columns (compat_columns_test.go).
+//
+// A busy machine can fail any request. So a row that differs is repeated on both builds in turn, and is a regression
+// if it differs every time while the release keeps its result. Wrong data after a crash is one at once.
+
+const (
+	compatAttempts = 3
+	// A row is reported if it takes slowdownFactor times as long as in the release, and at least slowdownFloor.
+	slowdownFactor = 3
+	slowdownFloor  = 50 * time.Millisecond
+)
+
+// TestSameAsRelease is a selection from TestSameAsReleasesAtLength.
+func TestSameAsRelease(t *testing.T) {
+	t.Parallel()
+	for _, column := range compatColumns() {
+		if column.inCI == 0 {
+			continue
+		}
+		t.Run(column.name, func(t *testing.T) {
+			t.Parallel()
+			rows := slices.DeleteFunc(column.rows(), func(r *compatRow) bool { return !r.is(column.inCI) })
+			compareWithReleases(t, column, rows)
+		})
+	}
+}
+
+// compareWithReleases runs rows of a column on this build and on the last two releases.
+func compareWithReleases(t *testing.T, column *compatColumn, rows []*compatRow) {
+	current := &compatBuild{t: t, column: column, program: binary}
+	results := rowResults{}
+	compared := 0
+	for _, r := range releases[len(releases)-2:] {
+		earlier := &compatBuild{t: t, column: column, program: r.program(t), release: r}
+		c := &releaseComparison{t: t, earlier: earlier, current: current, got: results}
+		compared += c.run(rows)
+		earlier.stop()
+	}
+	if compared == 0 {
+		t.Error("no row was compared")
+	}
+}
+
+// rowResult is the outcome of a row on one build.
+type rowResult struct {
+	transcript string // It has one line for each step, without what differs between runs.
+	err        error
+	took       time.Duration
+}
+
+type rowResults map[*compatRow]rowResult
+
+// releaseComparison compares this build with one release in one column.
+type releaseComparison struct {
+	t                *testing.T
+	earlier, current *compatBuild
+	// want has the release's results, and got those of this build, which are kept for the next release.
+	want, got rowResults
+}
+
+// run returns how many rows it has compared.
+func (c *releaseComparison) run(all []*compatRow) int {
+	rows := rowsWhere(all, func(r *compatRow) bool { return c.earlier.release.has(r.level) })
+	c.runRelease(rows)
+	rows = rowsWhere(rows, c.worked)
+	maps.Copy(c.got, c.current.run(rowsWhere(rows, func(r *compatRow) bool { return c.got[r] == rowResult{} })))
+	for range compatAttempts - 1 {
+		c.repeat(rowsWhere(rows, c.inDoubt))
+	}
+
+	rows = rowsWhere(rows, c.worked)
+	regressions := rowsWhere(rows, c.differs)
+	name := c.earlier.release.commit
+	for _, r := range regressions {
+		c.t.Errorf("REGRESSION since %s: %s: %v", name, r.name, c.difference(r))
+	}
+	c.reportSlowdowns(rows)
+	c.reportSkipped(all)
+	c.t.Logf("%s: %d rows compared, %d skipped, %d regressions", name, len(rows), len(all)-len(rows), len(regressions))
+	return len(rows)
+}
+
+// runRelease fills c.want. In the baseline column every row must succeed, or it would check nothing anywhere.
+func (c *releaseComparison) runRelease(rows []*compatRow) {
+	c.want = c.earlier.run(rows)
+	if !c.earlier.column.baseline {
+		return
+	}
+	failed := func(r *compatRow) bool { return !c.worked(r) }
+	for range compatAttempts - 1 {
+		maps.Copy(c.want, c.earlier.run(rowsWhere(rows, failed)))
+	}
+	for _, r := range rowsWhere(rows, failed) {
+		c.t.Errorf("%s does not work in %s: %v", r.name, c.earlier.release.commit, c.want[r].err)
+	}
+}
+
+// repeat runs rows again on both builds. A row is skipped if the release does not keep its result.
+func (c *releaseComparison) repeat(rows []*compatRow) {
+	for r, again := range c.earlier.run(rows) {
+		c.t.Logf("repeating %s: %v", r.name, c.difference(r))
+		if again.err == nil {
+			again.err = firstDifference(c.want[r].transcript, again.transcript)
+		}
+		if again.err != nil {
+			c.want[r] = rowResult{err: fmt.Errorf("not reproducible: %w", again.err)}
+		}
+	}
+	maps.Copy(c.got, c.current.run(rowsWhere(rows, c.worked)))
+}
+
+func (c *releaseComparison) worked(r *compatRow) bool { return c.want[r].err == nil }
+
+func (c *releaseComparison) differs(r *compatRow) bool { return c.difference(r) != nil }
+
+// inDoubt reports whether a row has a difference that a busy machine could explain.
+func (c *releaseComparison) inDoubt(r *compatRow) bool {
+	lostData := c.current.column.only == crashRow && errors.Is(c.got[r].err, errWrongResult)
+	return c.worked(r) && c.differs(r) && !lostData
+}
+
+// difference returns how this build departs from the release, or nil if it does so only as intended.
+func (c *releaseComparison) difference(r *compatRow) error {
+	if err := c.got[r].err; err != nil {
+		return err
+	}
+	return firstDifference(r.intendedResult(c.earlier.release, c.want[r].transcript), c.got[r].transcript)
+}
+
+func (c *releaseComparison) reportSkipped(rows []*compatRow) {
+	for _, r := range rows {
+		if !c.worked(r) {
+			c.t.Logf("skipped, because it fails in %s: %s: %.200v", c.earlier.release.commit, r.name, c.want[r].err)
+		}
+	}
+}
+
+// reportSlowdowns times the rows that seem slower again, one at a time, and logs those that still are.
+func (c *releaseComparison) reportSlowdowns(rows []*compatRow) {
+	if !c.current.column.timed() {
+		return
+	}
+	for _, r := range rows {
+		if c.differs(r) || !muchSlower(c.want[r], c.got[r]) {
+			continue
+		}
+		before := c.earlier.run([]*compatRow{r})[r]
+		now := c.current.run([]*compatRow{r})[r]
+		if muchSlower(before, now) {
+			c.t.Logf("SLOWER than %s: %s: %d ms, was %d ms",
+				c.earlier.release.commit, r.name, now.took.Milliseconds(), before.took.Milliseconds())
+		}
+	}
+}
+
+func muchSlower(before, now rowResult) bool {
+	return before.err == nil && now.took >= max(slowdownFactor*before.took, slowdownFloor)
+}
+
+func rowsWhere(rows []*compatRow, keep func(*compatRow) bool) []*compatRow {
+	return slices.DeleteFunc(slices.Clone(rows), func(r *compatRow) bool { return !keep(r) })
+}
+
+// firstDifference quotes two transcripts around their first difference. It returns nil if they are equal.
+func firstDifference(want, got string) error {
+	if want == got {
+		return nil
+	}
+	common := 0
+	for common < min(len(want), len(got)) && want[common] == got[common] {
+		common++
+	}
+	from := max(0, common-60)
+	return fmt.Errorf("got %.200q, want %.200q", got[from:], want[from:])
+}
