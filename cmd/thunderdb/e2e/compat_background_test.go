@@ -13,7 +13,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -87,6 +86,8 @@ func (c *compatCluster) during(command string, do func()) error {
 	switch {
 	case out.failed:
 		return fmt.Errorf("the %s failed: %s", command, out.stderr)
+	case proxy.exports.Load() > 1: // On a large cluster, the next attempt would be aborted too.
+		return fmt.Errorf("the %s had to start again", command)
 	case proxy.bytesAfterRelease.Load() < socketBuffers:
 		return errors.New("the export may have ended before the requests")
 	case command == "backup":
@@ -104,20 +105,22 @@ type exportProxy struct {
 	began             chan struct{}
 	holding           context.Context
 	release           func()
+	exports           atomic.Int64
 	bytesAfterRelease atomic.Int64
 }
 
 func startExportProxy(n *node) *exportProxy {
 	p := &exportProxy{began: make(chan struct{})}
 	p.holding, p.release = context.WithCancel(context.Background())
-	begin := sync.OnceFunc(func() { close(p.began) })
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.ip + ":8080"})
 	forward.Transport = browser.Transport
 	forward.ErrorLog = log.New(io.Discard, "", 0)
 	forward.ModifyResponse = func(r *http.Response) error {
 		if r.Request.URL.Path == "/v1/export" {
 			r.Body = heldExport{r.Body, p}
-			begin()
+			if p.exports.Add(1) == 1 {
+				close(p.began)
+			}
 		}
 		return nil
 	}

@@ -87,7 +87,7 @@ func startCompatCluster(b *compatBuild) *compatCluster {
 	t := b.t
 	column := b.column
 	c := &compatCluster{t: t, build: b, nodes: newNodes(t, cmp.Or(column.nodes, 3))}
-	replicas := cmp.Or(column.replicas, 3)
+	replicas := cmp.Or(column.replicas, min(3, len(c.nodes)))
 	for i, n := range c.nodes {
 		n.program = b.program
 		n.args = append(n.args, "--redis", n.ip+":6379", "--replicas", strconv.Itoa(replicas), "--log-level", "info")

@@ -14,7 +14,16 @@ type intendedDifference struct {
 	reason   string
 }
 
-var intendedDifferences = []intendedDifference{}
+var intendedDifferences = []intendedDifference{
+	{
+		row: "CLI status table", releases: []string{"d0a25a59", "cd2f5df3"}, was: "STATUS VERSION", now: "STATUS STORE VERSION",
+		reason: "status shows each member's store, so that a memory node among disk nodes is noticed",
+	},
+	{
+		row: "BCAST NOLOOP with DEL", releases: []string{"cd2f5df3"}, was: "$a $b $end", now: "$end",
+		reason: "0.6.0 wrongly sent a client the invalidations of its own DEL",
+	},
+}
 
 // intendedResult returns the transcript that this build must have, given that of a release.
 func (r *compatRow) intendedResult(of *release, transcript string) string {

@@ -120,16 +120,16 @@ func messageRows() []*compatRow {
 	const (
 		resp3 = `HELLO 3 ~ "proto" :3`
 		keys  = ` ~ $P\w+`
+		// Invalidations have no order, so unwanted ones get time to arrive before the wanted one.
+		marker = `other BLPOP $none 1.2 ; other SET $end 1 ; sorted receive $end` + keys
 	)
 	return []*compatRow{
 		newRow("Pub/Sub", smallRow, `SUBSCRIBE $a ; PSUBSCRIBE $b* ; other PUBLISH $a one ; receive one ; other PUBLISH $b two ; receive two`),
 		newRow("tracking", smallRow|anyKeyRow, resp3, `SET $c 1 ; CLIENT TRACKING ON ; MGET $a $b $c`,
 			`other MSET $a 1 $b 2 ; other DEL $c $d ; sorted receive $a $b $c`+keys),
 		newRow("tracking a prefix", smallRow|anyKeyRow, resp3, `CLIENT TRACKING ON BCAST PREFIX $P ; other MSET $a 1 $b 2 ; sorted receive $a $b`+keys),
-		newRow("NOLOOP with MSET", smallRow|anyKeyRow, resp3, `CLIENT TRACKING ON NOLOOP ; MGET $a $b $end ; MSET $a 1 $b 2`,
-			`other SET $end 1 ; sorted receive $end`+keys),
-		newRow("BCAST NOLOOP with DEL", smallRow|anyKeyRow, resp3, `CLIENT TRACKING ON BCAST PREFIX $P NOLOOP ; SET $a 1 ; SET $b 2 ; DEL $a $b`,
-			`other GET $a | GET $b ; other SET $end 1 ; sorted receive $end`+keys),
+		newRow("NOLOOP with MSET", smallRow|anyKeyRow, resp3, `CLIENT TRACKING ON NOLOOP ; MGET $a $b $end ; MSET $a 1 $b 2`, marker),
+		newRow("BCAST NOLOOP with DEL", smallRow|anyKeyRow, resp3, `CLIENT TRACKING ON BCAST PREFIX $P NOLOOP ; MSET $a 1 $b 2 ; DEL $a $b`, marker),
 		newRow("keyspace events", smallRow|anyKeyRow|aloneRow, `other CONFIG SET notify-keyspace-events KA ; PSUBSCRIBE __keyspace@0__:$P*`,
 			`other MSET $a 1 $b 2 ; sorted receive $a $b ; other DEL $a $none $b ; sorted receive $a $b ; other CONFIG SET notify-keyspace-events ''`),
 	}
