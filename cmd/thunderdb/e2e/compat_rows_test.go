@@ -121,7 +121,7 @@ func messageRows() []*compatRow {
 		resp3 = `HELLO 3 ~ "proto" :3`
 		keys  = ` ~ $P\w+`
 		// Invalidations have no order, so unwanted ones get time to arrive before the wanted one.
-		marker = `other BLPOP $none 1.2 ; other SET $end 1 ; sorted receive $end` + keys
+		marker = `other BLPOP untracked 1.2 ; other SET $end 1 ; sorted receive $end` + keys
 	)
 	return []*compatRow{
 		newRow("Pub/Sub", smallRow, `SUBSCRIBE $a ; PSUBSCRIBE $b* ; other PUBLISH $a one ; receive one ; other PUBLISH $b two ; receive two`),
