@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -22,6 +23,7 @@ import (
 
 var (
 	compatHTTP     = &http.Client{Transport: browser.Transport, Timeout: compatPatience}
+	outageReply    = regexp.MustCompile(`^-(CLUSTERDOWN|UNAVAILABLE|UNCERTAIN) `)
 	headerArgument = regexp.MustCompile(`^([A-Z][\w-]+):(.*)`)
 )
 
@@ -139,6 +141,9 @@ func (c *compatConn) exchange(commands []question) (string, error) {
 		switch {
 		case err != nil:
 			return "", err
+		case outageReply.MatchString(text): // Each further command might wait for its own timeout.
+			c.Close()
+			return "", errors.New(text)
 		case text[0] == '>':
 			c.pushes += text
 		default:

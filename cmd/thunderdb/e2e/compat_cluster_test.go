@@ -37,6 +37,13 @@ func (b *compatBuild) level() feature.Level {
 
 // run runs each row once, on new keys.
 func (b *compatBuild) run(rows []*compatRow) rowResults {
+	return b.runAtOnce(rows, max(1, b.column.concurrency))
+}
+
+// rerun runs rows one at a time, so that they do not delay each other.
+func (b *compatBuild) rerun(rows []*compatRow) rowResults { return b.runAtOnce(rows, 1) }
+
+func (b *compatBuild) runAtOnce(rows []*compatRow, concurrency int) rowResults {
 	results := rowResults{}
 	if len(rows) == 0 {
 		return results
@@ -54,9 +61,9 @@ func (b *compatBuild) run(rows []*compatRow) rowResults {
 		b.cluster.runAroundEvents(runs)
 		b.stop() // The events cannot be undone.
 	case b.column.during != "":
-		err = b.cluster.during(b.column.during, func() { b.cluster.each(runs, (*rowRun).whole) })
+		err = b.cluster.during(b.column.during, func() { forEachRun(runs, concurrency, (*rowRun).whole) })
 	default:
-		b.cluster.each(runs, (*rowRun).whole)
+		forEachRun(runs, concurrency, (*rowRun).whole)
 	}
 	for _, r := range runs {
 		results[r.row] = rowResult{transcript: r.transcript.String(), err: cmp.Or(r.err, err), took: r.took}
@@ -171,10 +178,10 @@ func (c *compatCluster) availableKey(name string) string {
 	}
 }
 
-// each calls do for every run, as concurrently as the column and the rows allow.
-func (c *compatCluster) each(runs []*rowRun, do func(*rowRun)) {
+// forEachRun calls do for every run. Rows that must be alone come last.
+func forEachRun(runs []*rowRun, concurrency int, do func(*rowRun)) {
 	var group errgroup.Group
-	group.SetLimit(max(1, c.build.column.concurrency))
+	group.SetLimit(concurrency)
 	for _, r := range runs {
 		if !r.row.is(aloneRow) {
 			group.Go(func() error {
@@ -193,10 +200,11 @@ func (c *compatCluster) each(runs []*rowRun, do func(*rowRun)) {
 
 // runAroundEvents runs the first part of each row, and its second part after each of the column's events.
 func (c *compatCluster) runAroundEvents(runs []*rowRun) {
-	c.each(runs, func(r *rowRun) { r.play(r.before) })
+	concurrency := max(1, c.build.column.concurrency)
+	forEachRun(runs, concurrency, func(r *rowRun) { r.play(r.before) })
 	for _, event := range c.build.column.events {
 		event(c)
-		c.each(runs, func(r *rowRun) { r.play(r.after) })
+		forEachRun(runs, concurrency, func(r *rowRun) { r.play(r.after) })
 	}
 }
 

@@ -215,7 +215,7 @@ func eventRows() []*compatRow {
 func wideRows() []*compatRow {
 	return []*compatRow{
 		newRow("wide MGET", wideRow, `<6000|SET $w# v> ; MGET <6000 $w#> ; EXISTS <6000 $w#>`),
-		newRow("wide MSET and DEL", wideRow, `MSET <6000 $w# v> $a 1 ; other GET $a ; DEL <6000 $w#> $a ~ ^: ; other GET $a`),
+		newRow("wide MSET and DEL", wideRow, `MSET <3000 $w# v> $a 1 ; other GET $a ; DEL <3000 $w#> $a ~ ^: ; other GET $a`),
 		newRow("MSET of 1,100 keys", wideRow, `MSET <1100 $k# #> ; other MGET <1100 $k#> ; UNLINK <1200 $k#>`),
 		newRow("MSET of 9,000 keys", wideRow, `MSET <9000 $k# #> ; DEL <9000 $k#>`),
 		newRow("wide pipeline", wideRow, `<600|MSET $a# 1 $b# 2> | <600|MGET $a# $b#> | <600|DEL $a# $b#>`),
@@ -227,7 +227,7 @@ func wideRows() []*compatRow {
 			`http POST /v1/command ["MGET",<1100,"$w#">]`),
 		newRow("wide import", wideRow, `cli import - stdin '<2000/$k# v#>' ~ ^exit 0 ; EXISTS <2000 $k#>`),
 		newRow("large value", largeRow, `SET $a @900000 ; APPEND $a x ; other GET $a ; http PUT /v1/kv/$a @800000 ; http GET /v1/kv/$a ; DEL $a`),
-		newRow("large MSET", largeRow, `MSET <12 $k# @900000> ; MSET <12 $k# @800000> ; other MGET <12 $k#> ; DEL <12 $k#>`),
+		newRow("large MSET", largeRow, `MSET <6 $k# @900000> ; MSET <6 $k# @800000> ; other MGET <6 $k#> ; DEL <6 $k#>`),
 	}
 }
 

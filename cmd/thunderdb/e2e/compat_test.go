@@ -109,7 +109,7 @@ func (c *releaseComparison) runRelease(rows []*compatRow) {
 
 // repeat runs rows again on both builds. A row is skipped if the release does not keep its result.
 func (c *releaseComparison) repeat(rows []*compatRow) {
-	for r, again := range c.earlier.run(rows) {
+	for r, again := range c.earlier.rerun(rows) {
 		c.t.Logf("repeating %s: %v", r.name, c.difference(r))
 		if again.err == nil {
 			again.err = firstDifference(c.want[r].transcript, again.transcript)
@@ -118,7 +118,7 @@ func (c *releaseComparison) repeat(rows []*compatRow) {
 			c.want[r] = rowResult{err: fmt.Errorf("not reproducible: %w", again.err)}
 		}
 	}
-	maps.Copy(c.got, c.current.run(rowsWhere(rows, c.worked)))
+	maps.Copy(c.got, c.current.rerun(rowsWhere(rows, c.worked)))
 }
 
 func (c *releaseComparison) worked(r *compatRow) bool { return c.want[r].err == nil }
@@ -152,21 +152,19 @@ func (c *releaseComparison) reportSlowdowns(rows []*compatRow) {
 	if !c.current.column.timed() {
 		return
 	}
+	rows = rowsWhere(rows, func(r *compatRow) bool { return muchSlower(c.want[r], c.got[r]) })
+	before := c.earlier.rerun(rows)
+	now := c.current.rerun(rows)
 	for _, r := range rows {
-		if c.differs(r) || !muchSlower(c.want[r], c.got[r]) {
-			continue
-		}
-		before := c.earlier.run([]*compatRow{r})[r]
-		now := c.current.run([]*compatRow{r})[r]
-		if muchSlower(before, now) {
+		if muchSlower(before[r], now[r]) {
 			c.t.Logf("SLOWER than %s: %s: %d ms, was %d ms",
-				c.earlier.release.commit, r.name, now.took.Milliseconds(), before.took.Milliseconds())
+				c.earlier.release.commit, r.name, now[r].took.Milliseconds(), before[r].took.Milliseconds())
 		}
 	}
 }
 
 func muchSlower(before, now rowResult) bool {
-	return before.err == nil && now.took >= max(slowdownFactor*before.took, slowdownFloor)
+	return before.err == nil && now.err == nil && now.took >= max(slowdownFactor*before.took, slowdownFloor)
 }
 
 func rowsWhere(rows []*compatRow, keep func(*compatRow) bool) []*compatRow {
