@@ -73,7 +73,7 @@ func (c *compatCluster) during(command string, do func()) error {
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
-		out = c.runCommand(proxy.URL, "", args...)
+		out = c.runCommand(5*compatPatience, proxy.URL, "", args...)
 	}()
 	select {
 	case <-proxy.began:

@@ -55,8 +55,8 @@ func (c *compatCluster) request(method, path string, args []string) stepOutput {
 }
 
 // runCommand runs the command line of the cluster's own build.
-func (c *compatCluster) runCommand(addr, stdin string, args ...string) stepOutput {
-	ctx, cancel := context.WithTimeout(c.t.Context(), 5*compatPatience)
+func (c *compatCluster) runCommand(limit time.Duration, addr, stdin string, args ...string) stepOutput {
+	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, c.build.program, args...)

@@ -51,6 +51,9 @@ func healthyColumns() []*compatColumn {
 	}
 	for _, b := range backings() {
 		column := &compatColumn{name: "one " + b.name + " node", nodes: 1, store: b.flags, prepare: compatActions{hasStore(b.name)}}
+		if !b.lists {
+			column.except = listingRow
+		}
 		columns = append(columns, column)
 	}
 	return append(columns, &compatColumn{name: "disk", store: diskStore, prepare: compatActions{hasStore("disk")}})

@@ -28,6 +28,7 @@ const (
 	anyKeyRow                         // It needs keys that it cannot choose, so it survives a partial outage only by luck.
 	allNodesRow                       // It needs every member.
 	aloneRow                          // It would disturb concurrent rows.
+	listingRow                        // It needs a store that can list its keys.
 	flushRow                          // It flushes a database.
 	crashRow                          // Its steps after "then" assert what must be readable after a crash.
 	fullRow                           // Its steps after "then" need no free space.
@@ -93,10 +94,10 @@ func multiKeyRows() []*compatRow {
 		newRow("MSET with hash tags", smallRow|anyKeyRow, `<4;MSET {#}$a 1 {#}$b 2> ; MGET <4 {#}$a> ; DEL <4 {#}$a {#}$b>`),
 		newRow("MSET and HTTP", smallRow, `http PUT /v1/kv/$a Content-Type:text/x old ; MSET $a 1 $b 2 ; http GET /v1/kv/$a`,
 			`http PUT /v1/kv/$b?w=1 If-Match:* 3 ; DEL $a $c ; http PUT /v1/kv/$a If-None-Match:* new`),
-		newRow("MSET and listings", smallRow|anyKeyRow, `MSET <9 $k# v> ; DEL $k0 $k1 ; sorted other KEYS $P* ; sorted http GET /v1/export?prefix=$P`),
+		newRow("MSET and listings", smallRow|anyKeyRow|listingRow, `MSET <9 $k# v> ; DEL $k0 $k1 ; sorted other KEYS $P* ; sorted http GET /v1/export?prefix=$P`),
 		newRow("MSET and WATCH", smallRow, `WATCH $a ; other MSET $a 1 $b 2 ; MULTI | SET $a 3 | EXEC ; WATCH $a ; MGET $a $b ; MULTI | INCR $a | EXEC`),
 		newRow("databases", smallRow|anyKeyRow, `SELECT 3 ; MSET $a 1 $b 2 ; other MGET $a $b ; MOVE $a 0 ; other GET $a ; DEL $a $b`),
-		newRow("flush", smallRow|anyKeyRow|flushRow, `SELECT 9 ; FLUSHDB ; MSET $a 1 $b 2 $c 3 ; DEL $b $c ; RANDOMKEY ; FLUSHDB ; MGET $a $b ; DBSIZE`),
+		newRow("flush", smallRow|anyKeyRow|listingRow|flushRow, `SELECT 9 ; FLUSHDB ; MSET $a 1 $b 2 $c 3 ; DEL $b $c ; RANDOMKEY ; FLUSHDB ; MGET $a $b ; DBSIZE`),
 	}
 }
 
@@ -150,7 +151,7 @@ func httpRows() []*compatRow {
 		newRow("HTTP command", smallRow|coreRow, `http POST /v1/command ["MSET","$a","1","$b","2"] ; http POST /v1/command ["MGET","$a","$c"]`,
 			`http POST /v1/command/check ["DEL","$a","$b"] ; http POST /v1/command ["DEL","$a","$b"]`),
 		newRow("HTTP bulk", smallRow, `http POST /v1/bulk Content-Type:text/plain '<5/$k# v#>' => "failed":0,"done" ~ \{[^{]*"done".* ; GET $k4`),
-		newRow("HTTP listing", smallRow|anyKeyRow, `<5|SET $k# v> ; sorted http GET /v1/keys?prefix=$P ; http DELETE /v1/keys?prefix=$P ; GET $k0`),
+		newRow("HTTP listing", smallRow|anyKeyRow|listingRow, `<5|SET $k# v> ; sorted http GET /v1/keys?prefix=$P ; http DELETE /v1/keys?prefix=$P ; GET $k0`),
 		newRow("HTTP legacy routes", smallRow, `http POST /put {"$a":[1]} ; http POST /batch {"$b":"1","$c":"2"} ; http GET /get/$a ; http DELETE /delete/$b`),
 		newRow("HTTP probes", smallRow, `http GET /livez ; http GET /startupz ; http GET /readyz ; http GET /ping ; http GET /v1/whoami`),
 		newRow("HTTP monitoring", smallRow, `http GET /v1/cluster ~ "name":"n\d" ; http GET /v1/ring ~ "(partitions|replicas)":\d+`,
@@ -165,8 +166,8 @@ func cliRows() []*compatRow {
 		newRow("CLI command", smallRow, `cli command MSET $a 1 $b 2 ; cli command DEL $a $b`),
 		newRow("CLI txn", smallRow, `cli txn stdin {"if":[{"key":"$a","exists":true}],"else":[{"op":"put","key":"$b","value":"v"}]} => ^exit 8`),
 		newRow("CLI import", smallRow, `cli import - --format csv stdin '<5/$k#,v#>' ~ ^exit 0 ; MGET <5 $k#>`),
-		newRow("CLI listing", smallRow|anyKeyRow, `MSET $a 1 $b 2 ; RPUSH $c x ; cli keys $P --sort ; sorted cli export $P ; cli delete --prefix $P`),
-		newRow("CLI watch", smallRow|anyKeyRow, `MSET $a 1 $b 2 ; sorted cli watch $P --initial --limit 2 ~ $P\w+`),
+		newRow("CLI listing", smallRow|anyKeyRow|listingRow, `MSET $a 1 $b 2 ; RPUSH $c x ; cli keys $P --sort ; sorted cli export $P ; cli delete --prefix $P`),
+		newRow("CLI watch", smallRow|anyKeyRow|listingRow, `MSET $a 1 $b 2 ; sorted cli watch $P --initial --limit 2 ~ $P\w+`),
 		newRow("CLI health", smallRow, `cli health ; cli explain $a ~ ^exit 0`),
 		newRow("CLI status --wait", smallRow|allNodesRow, `cli status --wait --timeout 20s ~ ^exit 0`),
 	}

@@ -209,7 +209,7 @@ func (r *rowRun) perform(args []string) stepOutput {
 			stdin = args[i+1]
 			args = args[:i]
 		}
-		return r.cluster.runCommand(r.cluster.others[0].url(""), stdin, args[1:]...)
+		return r.cluster.runCommand(time.Minute, r.cluster.others[0].url(""), stdin, args[1:]...)
 	case "other":
 		return r.redis(1, args[1:])
 	}
