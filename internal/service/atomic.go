@@ -23,7 +23,7 @@ import (
 //  4. So does a command whose keys are available while no journal can run it.
 
 const (
-	// maxAtomicKeys is the most keys that the executor locks after a conflict. A larger transaction could starve.
+	// maxAtomicKeys limits how long a command holds up the other writers of its keys.
 	maxAtomicKeys = 8192
 	// A group of several commands stays within what the executor runs in a batch.
 	maxGroupKeys  = 512
@@ -110,7 +110,7 @@ func (r *AtomicResults) performGroup() []node.Reply {
 		return failed(ops, err)
 	case obstacle == txn.JournalDown:
 		s.Transactions.CountPerKey()
-	case errors.Is(err, kv.ErrFull) && ops[0].Verb == kv.Put && !s.Transactions.Evicts():
+	case errors.Is(err, kv.ErrFull) && ops[0].Verb == kv.Put && !r.fitsPerKey(ops):
 		return failed(ops, err) // Per key, it would store only some of its values.
 	}
 	perKey := s.Start(ops)
@@ -122,6 +122,13 @@ func (r *AtomicResults) findObstacle(ops []kv.Op, err error) txn.Obstacle {
 	ctx := r.s.begin(false)
 	defer r.s.end(ctx)
 	return r.s.Transactions.FindObstacle(ctx, ops, err)
+}
+
+// fitsPerKey reports whether the stores have space for plain Puts, or can make it.
+func (r *AtomicResults) fitsPerKey(puts []kv.Op) bool {
+	ctx := r.s.begin(false)
+	defer r.s.end(ctx)
+	return r.s.Transactions.Evicts() || r.s.Transactions.FitsPerKey(ctx, puts)
 }
 
 // exceedsTransaction reports whether a transaction has changed nothing because of its size, or for lack of space.
