@@ -109,7 +109,7 @@ func (b *batch) finishReleases(ctx context.Context, names []string) {
 	var ops []kv.Op
 	for _, name := range names {
 		if k := b.cache.Keys[name]; k != nil && k.Leaving() {
-			ops = append(ops, k.WriteBackOp(false))
+			ops = append(ops, k.WriteBackOp())
 		}
 	}
 	for i, r := range b.l.store.DoAll(ctx, ops) {

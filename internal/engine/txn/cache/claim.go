@@ -106,9 +106,9 @@ func (k *Key) ClaimOp(id claim.ID, contended bool, now int64) kv.Op {
 }
 
 // WriteBackOp returns the write that stores a claimed key's committed state, and does with the claim what its
-// state says. contended is as for ClaimOp.
-func (k *Key) WriteBackOp(contended bool) kv.Op {
-	c := &claim.Claim{ID: k.claim, Seq: k.Seq, Contended: contended, Entry: k.Entry}
+// state says.
+func (k *Key) WriteBackOp() kv.Op {
+	c := &claim.Claim{ID: k.claim, Seq: k.Seq, Entry: k.Entry}
 	switch k.state {
 	case Releasing:
 		return storage.ReleaseOp(c)

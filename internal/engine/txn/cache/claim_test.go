@@ -23,7 +23,7 @@ func TestWriteBackDoesWhatTheClaimsStateSays(t *testing.T) {
 		k := &Key{Slot: Slot{Entry: kv.Entry{Key: []byte("k"), Value: []byte("new")}}}
 		k.Hold(id, 9)
 		c.change(k)
-		change := k.WriteBackOp(false).Change
+		change := k.WriteBackOp().Change
 		old := (&claim.Claim{ID: id}).Stored()
 		next, _, err := storage.Functions()[change.Func](&old, change.Args, 0)
 		if err != nil {

@@ -133,7 +133,7 @@ func (w *Writer) addPages(wb *WriteBack, selected func(*cache.Page) bool) {
 
 func (wb *WriteBack) addKey(k *cache.Key) {
 	wb.keys = append(wb.keys, keyWrite{key: k, seq: k.Seq, releases: k.Leaving()})
-	wb.ops = append(wb.ops, k.WriteBackOp(false))
+	wb.ops = append(wb.ops, k.WriteBackOp())
 }
 
 func (wb *WriteBack) addPage(p *cache.Page) {
