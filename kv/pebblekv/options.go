@@ -77,6 +77,8 @@ type config struct {
 	log          hclog.Logger
 	observer     *atomic.Pointer[kv.Observer]
 	setAside     bool
+	// manualCompactions turns off those that Pebble starts itself. Only tests set it.
+	manualCompactions bool
 	// Each opening of the store gets its own gate and suspects, which its engines share.
 	gate     *damage.Gate
 	suspects *suspects
@@ -177,6 +179,7 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 		MaxOpenFiles:                c.openTables,
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       4,
+		DisableAutomaticCompactions: c.manualCompactions,
 		// Pebble is not to stop writes, for a full disk would make that last.
 		// Apply reads before it writes, so it becomes slower by itself where
 		// compactions do not keep up.

@@ -171,7 +171,9 @@ func TestIdleStoreFreesSpace(t *testing.T) {
 		for _, restart := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/restart=%v", name, restart), func(t *testing.T) {
 				t.Parallel()
-				s := openIdle(t, idleConfig(vfs.NewMem()))
+				cfg := idleConfig(vfs.NewMem())
+				cfg.manualCompactions = true // Pebble could free just enough to make the rest not worth a pass.
+				s := openIdle(t, cfg)
 				full := s.fill(c.entries)
 				c.remove(s, c.entries)
 				if restart {
