@@ -26,3 +26,14 @@ func TestMSETNeedsOnlyTheSpaceOfItsValues(t *testing.T) {
 		c.expect(strconv.Itoa(len(keys)), "n3", onKeys("EXISTS", keys)...)
 	})
 }
+
+func TestDELFreesScarceSpaceBeforeItReplies(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", fullStores, func(_ *testing.T, c *txnCluster) {
+		value := strings.Repeat("v", 10_000)
+		keys := numberedKeys(2000)
+		c.untilFull(func(n int) []string { return []string{"SET", keys[n], value} })
+		c.expect("10", "n2", onKeys("DEL", keys[:10])...)
+		c.expect("OK", "n2", "SET", "new", value)
+	})
+}

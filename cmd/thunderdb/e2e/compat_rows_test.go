@@ -237,6 +237,7 @@ func nearlyFullRows() []*compatRow {
 	return []*compatRow{
 		newRow("MSET into the last space", largeRow, `MSET <30 $k# @100000> ; MGET <30 $k#> ; DEL <30 $k#>`),
 		newRow("MSET over the last space", largeRow, `<30;SET $k# @100000> ; MSET <30 $k# @99999> ; MGET <30 $k#>`),
+		newRow("SET into the space of a DEL", largeRow, `<30;SET $k# @100000> ; DEL <30 $k#> ; <30|SET $x# @100000>`),
 		newRow("MSET again and again", largeRow, `<40;MSET $a #@100000 $b #@100000> ; MGET $a $b`),
 	}
 }

@@ -2,9 +2,11 @@ package txn
 
 import (
 	"context"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 )
 
 // With one or two replicas, one failed node can take a journal down while keys on other nodes survive. Its claims would
@@ -25,9 +27,18 @@ func (b *batch) noteWritten(tx *Tx) {
 	}
 }
 
+// freesScarceSpace reports whether the attempt has a DEL or MSET, and frees space that the next plain write may need.
+// A claim keeps its key's old value in the stores.
+func (b *batch) freesScarceSpace() bool {
+	if b.growth >= 0 || !b.e.space.Scarce() {
+		return false
+	}
+	return slices.ContainsFunc(b.outcomes, func(o outcome) bool { return o.request.Owner().Program == format.MultiKeyProgram })
+}
+
 // writeThrough stores and releases the keys that an applied attempt has written, or has claimed after a conflict.
 func (b *batch) writeThrough(ctx context.Context) {
-	if b.l.store.Outages.MinFailures() != 1 {
+	if b.l.store.Outages.MinFailures() != 1 && !b.freesScarceSpace() {
 		return
 	}
 	var keys []*cache.Key

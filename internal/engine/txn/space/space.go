@@ -141,6 +141,12 @@ func (e *Estimate) Pressure() float64 {
 	return max(0, float64(e.Grown-e.Settled)/float64(max(m.free/4, m.total/64, 1)))
 }
 
+// Scarce reports whether the stores are nearly full.
+func (e *Estimate) Scarce() bool {
+	m := e.last.Load()
+	return m != nil && m.free < min(m.total/4, maxMargin)
+}
+
 // Admit returns an error if a request may not grow the stores by some bytes. pending is the growth of its batch so
 // far, and shrinks says that the request also removes something.
 func (e *Estimate) Admit(growth, pending int, shrinks bool) error {
