@@ -43,12 +43,14 @@ func (p *Process) Run(ctx context.Context, listeners Listeners, users ...Part) e
 	}
 
 	unexpected := false
+	left := false
 	select {
 	case <-ctx.Done():
 		p.cfg.Logger.Info("stopping")
 		p.drainBeforeShutdown(partExited)
 	case <-p.Node.Left():
 		p.cfg.Logger.Info("stopping: this node has left the cluster")
+		left = true
 	case <-partExited.Done():
 		p.cfg.Logger.Info("stopping")
 		unexpected = true
@@ -57,7 +59,12 @@ func (p *Process) Run(ctx context.Context, listeners Listeners, users ...Part) e
 	p.Node.Stopping()
 	var errs []error
 	for _, part := range slices.Backward(running) {
-		errs = append(errs, part.stop())
+		err := part.stop()
+		if left && errors.Is(err, context.DeadlineExceeded) { // After a failure, a supervisor would make the node join again.
+			p.cfg.Logger.Warn("some requests did not finish before the node stopped", "error", err)
+			continue
+		}
+		errs = append(errs, err)
 	}
 	p.Node.Close()
 	err := errors.Join(errs...)
