@@ -265,3 +265,28 @@ func TestDivertedOperationsReturnToTheirKeyWhileNoJournalRuns(t *testing.T) {
 		c.expect("4", through, "INCR", keys[0])
 	})
 }
+
+func TestSmallTransactionsSurviveABatchWhoseSegmentsAreDown(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{Replicas: 1}, func(t *testing.T, c *txnCluster) {
+		victims := namesExcept(three, c.majorityOf(format.HeadKey(0)))[:1]
+		keys := c.survivingKeys("k", 50, victims)
+		c.Kill(victims[0])
+		c.Pass(gossipNotices)
+		through := c.Live()[0]
+		c.stall.Store(int64(20 * time.Millisecond)) // Requests gather while a batch runs.
+		var clients sync.WaitGroup
+		for pair := range slices.Chunk(keys[:4], 2) {
+			clients.Go(func() {
+				for range 30 {
+					c.accept(through, incrAll(pair...)...)
+				}
+			})
+		}
+		c.expect("OK", through, msetAll(keys[4:], strings.Repeat("w", 80_000))...)
+		clients.Wait()
+		if c.ranPerKey() == 0 {
+			t.Error("the large command has found segments, so no batch has failed")
+		}
+	})
+}

@@ -75,6 +75,8 @@ type outcome struct {
 	wrote   bool
 	block   *Block
 	handoff *handoff
+	// writtenBytes is the size of the keys and pages that it wrote.
+	writtenBytes int
 }
 
 // runBatch runs the requests that have arrived, and answers their frames. After an error the executor must stop.

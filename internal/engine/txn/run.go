@@ -69,6 +69,7 @@ func (b *batch) carryOut(ctx context.Context, r *session.Request, ev *evaluation
 	switch d.action {
 	case actCommit, actBlock:
 		o := outcome{request: r, result: ev.result, wrote: ev.tx.wrote(), block: ev.tx.block, handoff: ev.tx.scope.handoff}
+		o.writtenBytes = ev.tx.used.written
 		b.include(ev, r)
 		b.addOutcome(o)
 	case actMove:

@@ -184,5 +184,6 @@ func (b *batch) includePart(q *sequence, ev *evaluation) {
 	whole.result.Data = answers
 	if ev.tx.wrote() {
 		whole.wrote = true
+		whole.writtenBytes += ev.tx.used.written
 	}
 }

@@ -244,10 +244,20 @@ func (b *batch) callersPresent(s *session.Session, p format.Presence) bool {
 	return all
 }
 
-// failWriters fails the requests that needed a commit, and postpones the waiters.
+// failWriters fails the requests that needed a commit, and postpones the waiters. If a smaller commit could succeed,
+// it fails only the larger requests, and the others are in the next attempt.
 func (b *batch) failWriters(err error) {
+	var writers []*outcome
+	largest := 0
 	for i := range b.outcomes {
 		if o := &b.outcomes[i]; o.wrote && !o.request.Waits() {
+			writers = append(writers, o)
+			largest = max(largest, o.writtenBytes)
+		}
+	}
+	sparesSmall := errors.Is(err, journal.ErrSegmentsDown)
+	for _, o := range writers {
+		if !sparesSmall || o.writtenBytes >= largest/2 {
 			o.request.Err = journalFailure(err)
 		}
 	}

@@ -100,13 +100,14 @@ func (c *Commit) dropWrittenBack() {
 // Spills reports whether the commit has new segments.
 func (c *Commit) Spills() bool { return c.spilled.Count > 0 }
 
-var errSegmentsDown = errors.New("some of its segments have no quorum")
+// ErrSegmentsDown means that a commit is too large to avoid the members that are down. Nothing was sent.
+var ErrSegmentsDown = errors.New("some of its segments have no quorum")
 
 // Spill stores the commit's new segments. Any goroutine may call it.
 func (c *Commit) Spill(ctx context.Context, store *storage.Store) error {
 	if !available(store.Outages.Known(), c.spilled) {
 		c.spilled = format.Span{} // As garbage, they could not be deleted until the outage ends.
-		return errSegmentsDown
+		return ErrSegmentsDown
 	}
 	return StoreSpan(ctx, store, c.spilled, c.contents)
 }
