@@ -146,6 +146,8 @@ soak-sizes: servers # large backups, full disks and large requests
 	CHARGES_SCALE=large $(GOTEST) $(SOAK_LIMIT) -run $(HEAP_CHARGES) ./server
 	TEST_SCALE=large $(GOTEST) $(SOAK_LIMIT) ./redisapi ./kv/pebblekv
 
+SOAK_PARALLEL = 1
+soak-releases: SOAK_PARALLEL = 3
 soak-damage: SOAK_TESTS = DamagedFilesAtLength
 soak-faults: SOAK_TESTS = Kill|Paused|Hang|RollingRestart|Partition|PacketsLost|CountsExactly
 soak-topology: SOAK_TESTS = JoinAndLeave|EmptyDisk|Forgotten|TwoJoin|JoinerDies|ThreeProcesses
@@ -159,8 +161,8 @@ soak-clients: SOAK_TESTS = (SentinelFailover|WatchMirror|BankBackups)AtLength
 soak-data: SOAK_TESTS = (LargeList|RoundTrip)AtLength
 soak-compose: SOAK_TESTS = ContainersAtLength
 soak-heavy: SOAK_TESTS = $(HEAVY)
-$(SOAK_E2E): tools # the long end-to-end tests, one at a time and under full load
-	E2E_FULL_LOAD=1 $(GOTEST) $(SOAK_LIMIT) -tags long -parallel 1 -run '$(SOAK_TESTS)' -v $(E2E)
+$(SOAK_E2E): tools # the long end-to-end tests, under full load
+	E2E_FULL_LOAD=1 $(GOTEST) $(SOAK_LIMIT) -tags long -parallel $(SOAK_PARALLEL) -run '$(SOAK_TESTS)' -v $(E2E)
 
 thousand: # simulates the topology of 1,000 nodes, of which 1 % are always down: 5 minutes of CPU and 2 GiB
 	$(GO) test -tags long -count 1 -run ThousandNodes -timeout 1h -v ./node/topology
