@@ -86,7 +86,7 @@ func awaitShardsAtClusterPorts(t *testing.T, addrs []string) {
 	c := redis.NewClient(&redis.Options{Addr: addrs[0]})
 	defer c.Close()
 	await(t, clusterPatience, func() error {
-		shards, err := c.ClusterSlots(t.Context()).Result()
+		shards, err := c.ClusterSlots(t.Context()).Result() //nolint:staticcheck // Cluster clients use this command.
 		for _, shard := range shards {
 			if master := shard.Nodes[0].Addr; !slices.Contains(addrs, master) {
 				return fmt.Errorf("%s is a master", master)
