@@ -26,7 +26,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -95,11 +95,17 @@ race-build: # compiles the packages for race, and runs no test
 	CGO_ENABLED=1 $(GO) build -race -tags assertions,pebblegozstd $(RACE_PACKAGES) ./node/nodetest
 
 # These take longest, so they start first.
-E2E_FIRST = TestCompose TestRealNetworks TestPartition TestFirstClusterSurvivesRestarts TestRollingUpgradeLosesNoWrite TestConsole
+E2E_FIRST = TestCompose TestPartition TestRealNetworks TestRollingUpgradeLosesNoWrite TestConsole TestMarksOfEachReleaseKeepKeysDeleted
+E2E_FIRST += TestOpensTheStoresOfEachRelease TestSentinelFailover TestClusterClientsSurviveARollingRestart TestFirstClusterSurvivesRestarts
 # TEST is a regular expression. With the tag long, a network stays cut for longer than gossip remembers.
-e2e: tools # real processes, the image and the compose file
+e2e: tools release-binaries # real processes, the image and the compose file
 	$(GO) run ./internal/tool/e2erun -run $(call quoted,$(call given,TEST)) -skip '$(RUN_ALONE)' \
 		-long '^Test(Partition|Compose)$$' -first '$(E2E_FIRST)' -times '$(CHECK_TIMES)'
+
+# A test would build them itself, but the compiler could then starve other tests.
+release-binaries: # builds the releases in the changelog, unless they are cached or missing from a shallow clone
+	@for commit in $$(sed -n 's/^## .*commit \([0-9a-f]*\))$$/\1/p' CHANGELOG.md); do \
+		! git cat-file -e $$commit 2>/dev/null || .ci/release-binary $$commit >/dev/null || exit; done
 
 # These accept no timeout of a client or a node. Beside other tests or a compiler, they would measure the machine.
 HEAVY = TestHeavyClientsHarmNobody

@@ -220,10 +220,6 @@ func writeSamples(t *testing.T, n *node, r *release) func(*node) {
 }
 
 func TestOpensTheStoresOfEachRelease(t *testing.T) {
-	// Build the releases before any parallel test runs, so that no compiler starves one.
-	for _, r := range releases {
-		r.program(t)
-	}
 	t.Parallel()
 	for _, r := range releases {
 		for _, store := range backings()[1:] {

@@ -11,10 +11,11 @@ import (
 const (
 	// sampleInterval is long enough for a new test to show its load before the next one starts.
 	sampleInterval = time.Second
-	// minSpareCPUs is how much CPU time must be left over for another test to start.
-	minSpareCPUs = 0.3
+	// minSpareCPUs is how much CPU time must be left over for another test to start. A lower value saves nothing:
+	// a test that is slowed down keeps its nodes and its load running for longer.
+	minSpareCPUs = 0.5
 	// maxTestsPerCPU limits the load if waiting tests become busy together.
-	maxTestsPerCPU = 6
+	maxTestsPerCPU = 4
 )
 
 // scheduler decides how many tests run at once.

@@ -129,9 +129,9 @@ type result struct {
 	err          error
 }
 
-// runInProcess runs a test, with at most three of its subtests at once.
+// runInProcess runs a test, with at most two of its subtests at once.
 func runInProcess(ctx context.Context, t test) result {
-	cmd := t.command(ctx, "-test.run=^"+t.name+"$", "-test.v", "-test.parallel=3", "-test.timeout=20m", "-test.paniconexit0")
+	cmd := t.command(ctx, "-test.run=^"+t.name+"$", "-test.v", "-test.parallel=2", "-test.timeout=20m", "-test.paniconexit0")
 	began := time.Now()
 	r := result{test: t}
 	r.output, r.err = cmd.CombinedOutput()
