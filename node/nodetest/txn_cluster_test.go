@@ -31,6 +31,7 @@ type txnCluster struct {
 	noTakeovers         atomic.Bool            // a node that tries to become an executor hangs before its first step
 	stall               atomic.Int64           // how long the executor's next validation takes
 	handOffStall        atomic.Int64           // how long the writes that complete the next handoff wait
+	truncateStall       atomic.Int64           // how long each deletion of segments waits
 	spilled             atomic.Int64           // bytes written to segments
 	claimSteps, fetches atomic.Int64           // round trips of executors that claim keys, and that read their values
 	repeats             atomic.Int64           // attempts of background runs that have ended in a conflict

@@ -85,6 +85,7 @@ func TestQueueDrainsInAFullStore(t *testing.T) {
 		c.expect("2", through, "LMOVE", "inline", "taken", "LEFT", "RIGHT")
 		c.expect("[paged 0]", through, "BLPOP", "paged", "0")
 		c.expect("1", through, "BLMOVE", "paged", "taken", "LEFT", "RIGHT", "0")
+		c.truncateStall.Store(int64(200 * time.Millisecond)) // Old segments still take space when new ones are written.
 		for at := 2; at < length; at += step {
 			c.expect(numbers(at, min(at+step, length)), through, "LPOP", "paged", strconv.Itoa(step))
 		}

@@ -85,6 +85,9 @@ func (p *process) step(step txn.Step) {
 	if step == txn.StepValidate {
 		time.Sleep(time.Duration(p.c.stall.Swap(0)))
 	}
+	if step == txn.StepTruncate {
+		time.Sleep(time.Duration(p.c.truncateStall.Load()))
+	}
 	if step == txn.StepHandOff {
 		time.Sleep(time.Duration(p.c.handOffStall.Swap(0)))
 	}

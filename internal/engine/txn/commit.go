@@ -2,6 +2,8 @@ package txn
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
@@ -71,9 +73,12 @@ func (e *executor) deleteSegments(ctx context.Context) {
 	if len(garbage) == 0 {
 		return
 	}
+	tried := e.deletions.add()
 	e.helpers.Go(func() {
+		defer tried()
 		e.l.store.Before(StepTruncate)
 		for storage.FirstError(e.l.store.DoAll(ctx, garbage)) != nil {
+			tried()
 			if !sleep.For(ctx, format.Period) {
 				e.sweeper.Leftovers.RequestScan() // the next executor's scan finds them
 				return
@@ -81,3 +86,23 @@ func (e *executor) deleteSegments(ctx context.Context) {
 		}
 	})
 }
+
+// segmentDeletions counts the deletions that may soon free space. Only the executor's goroutine may call its methods.
+type segmentDeletions struct {
+	count   atomic.Int64
+	running sync.WaitGroup
+}
+
+// add counts a deletion until the first call of done, which any goroutine may make.
+func (d *segmentDeletions) add() (done func()) {
+	d.count.Add(1)
+	d.running.Add(1)
+	return sync.OnceFunc(func() {
+		d.count.Add(-1)
+		d.running.Done()
+	})
+}
+
+func (d *segmentDeletions) pending() bool { return d.count.Load() > 0 }
+
+func (d *segmentDeletions) wait() { d.running.Wait() }

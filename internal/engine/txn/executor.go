@@ -65,6 +65,8 @@ type executor struct {
 
 	// helpers has the goroutines that must end before the executor does.
 	helpers sync.WaitGroup
+	// deletions has the helpers that are making their first try to delete segments.
+	deletions segmentDeletions
 	mailbox
 }
 

@@ -106,6 +106,7 @@ func (b *batch) contend(key string) {
 func (b *batch) validate(ctx context.Context, pending *journal.Commit) (valid bool, err error) {
 	var beside sync.WaitGroup
 	var spillErr error
+	wasDeleting := b.e.deletions.pending()
 	if pending != nil && pending.Spills() {
 		beside.Go(func() { spillErr = pending.Spill(ctx, b.l.store) })
 	}
@@ -124,11 +125,15 @@ func (b *batch) validate(ctx context.Context, pending *journal.Commit) (valid bo
 			valid = false
 		}
 	}
-	if spillErr != nil {
+	switch {
+	case spillErr == nil:
+		return valid, err
+	case wasDeleting && errors.Is(spillErr, kv.ErrFull): // The next attempt gets the space of the old segments.
+		b.e.deletions.wait()
+	default:
 		b.failWriters(spillErr)
-		valid = false
 	}
-	return valid, err
+	return false, err
 }
 
 // validateKeys reports whether the claims that the attempt has used are intact, and its other keys unchanged.
