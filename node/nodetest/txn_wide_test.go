@@ -357,3 +357,16 @@ func TestWideRunNoticesWritesThatBypassItsLocks(t *testing.T) {
 		})
 	}
 }
+
+// Per key, the command would have got a timeout for each part.
+func TestDelayedWideCommandGetsMoreTime(t *testing.T) {
+	t.Parallel()
+	txnRounds(t, "", Options{}, func(_ *testing.T, c *txnCluster) {
+		executor, _ := c.someExecutor()
+		keys := numberedKeys(1100)
+		delay := func() { time.Sleep(10 * time.Second) }
+		c.whileFrozen.Store(&delay)
+		c.expect("OK", executor, msetAll(keys, "v")...)
+		c.expect("1100", executor, onKeys("EXISTS", keys)...)
+	})
+}

@@ -30,6 +30,8 @@ const (
 
 	// fairRun is how much time a transaction must have used itself before it is blamed for missing its deadline.
 	fairRun = format.RequestTimeout / 2
+	// secondTry is the additional time of a command such as MSET that has missed its deadline.
+	secondTry = 2 * format.RequestTimeout
 	// argBytesPerKey is how many bytes of arguments explain as much waiting as one key.
 	argBytesPerKey = 1 << 10
 	// loggedRun is the duration from which a run appears in the log.
@@ -184,6 +186,8 @@ func (g *background) explain(err error, ran time.Duration) error {
 		return err
 	case g.template.Woken():
 		return format.NotApplied(err) // it keeps waiting
+	case g.deservesSecondTry():
+		return NeedsTimeError(secondTry / format.TimePerKey)
 	case errors.Is(err, work.ErrNoCPU):
 		return ErrNoCPU
 	case g.conflicts > 0:
@@ -192,6 +196,13 @@ func (g *background) explain(err error, ran time.Duration) error {
 		return errDelayed
 	}
 	return errTooSlow
+}
+
+// deservesSecondTry reports whether a run that has missed its deadline should be sent again. Unlike a script, a
+// command such as MSET has a bounded amount of work, so it is late only because the cluster is busy.
+func (g *background) deservesSecondTry() bool {
+	hadMoreTime := g.template.Left > format.RequestTimeout+secondTry/2
+	return g.template.Program == format.MultiKeyProgram && g.extensible() && !hadMoreTime
 }
 
 // ownTime returns how much of a run's time was due to the transaction. That includes its waits as far as its size
