@@ -1,0 +1,65 @@
+package task
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// The default pauses between failed attempts. The longest also bounds how long a failure outlasts its cause.
+const (
+	firstRetry = time.Second
+	maxRetry   = 4 * time.Second
+)
+
+// Schedule says when a task runs.
+type Schedule struct {
+	// Every is the time from the start of a successful attempt to the start of the next. With 0, the task waits
+	// for Wake.
+	Every time.Duration
+	// Wake, if set, starts the next attempt at once, even during a backoff.
+	Wake <-chan struct{}
+	// Retry gives the pauses after failed attempts. By default they start at one second, or at Every if that is
+	// shorter, and double up to four seconds.
+	Retry sleep.Backoff
+	// NoBackoff keeps to Every after a failure. It is for tasks on which availability depends.
+	NoBackoff bool
+}
+
+// Run calls step at once and then on the schedule, and reports each outcome. It returns when the task ends.
+func (t *Task) Run(schedule Schedule, step func(context.Context) error) {
+	failures := 0
+	for t.life.Err() == nil {
+		began := time.Now()
+		err := step(t.life)
+		t.Report(err)
+		if err == nil {
+			failures = 0
+		} else {
+			failures++
+		}
+		select {
+		case <-t.life.Done():
+		case <-schedule.Wake:
+		case <-schedule.next(began, failures):
+		}
+	}
+}
+
+// next returns a channel that receives when the next attempt is due, or nil if only Wake starts it.
+func (s Schedule) next(began time.Time, failures int) <-chan time.Time {
+	switch {
+	case failures > 0 && !s.NoBackoff:
+		return time.After(s.backoff().Delay(failures - 1))
+	case s.Every > 0:
+		return time.After(s.Every - time.Since(began))
+	}
+	return nil
+}
+
+func (s Schedule) backoff() sleep.Backoff {
+	first := cmp.Or(s.Retry.First, min(s.Every, firstRetry), firstRetry)
+	return sleep.Backoff{First: first, Max: cmp.Or(s.Retry.Max, max(first, maxRetry))}
+}
