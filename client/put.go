@@ -6,7 +6,8 @@ import (
 	"net/http"
 )
 
-// PutResult describes a successful Put.
+// PutResult describes a successful Put. During a failover, Created can be wrong for a Put without
+// a condition. Only IfNoneMatch("*") proves that a Put created the key.
 type PutResult struct {
 	ETag    string // quotes included, ready for IfMatch
 	Created bool   // the key had no value before

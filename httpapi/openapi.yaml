@@ -44,6 +44,9 @@ paths:
       operationId: putValue
       tags: [keys]
       summary: Store a value
+      description: >-
+        During a failover, a plain PUT's choice between 201 and 204 can be wrong.
+        Only a 201 in reply to `If-None-Match: *` proves that this request created the key.
       parameters:
         - name: type
           in: query
