@@ -151,7 +151,7 @@ func TestFilesAreEncryptedAndHaveNoName(t *testing.T) {
 	t.Parallel()
 	dir := spill.NewDir(t.TempDir(), func() int64 { return 1 << 30 })
 	file, err := dir.Create()
-	if err != nil && strings.Contains(err.Error(), "in memory") {
+	if err != nil && strings.Contains(err.Error(), "in memory") && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
 	must(t, err)
