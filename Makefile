@@ -26,7 +26,7 @@ RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" $(GOTEST) -race -cpu 1 
 # What somebody has set for a cluster of his own is not meant for tests.
 unexport $(filter THUNDERDB_%,$(.VARIABLES))
 
-.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
+.PHONY: build release release-binaries test test-full sim sim-cover cross race race-sim race-units race-build e2e heavy soak check check-stages vuln workflows fmt lint api apidiff docs chart bench bench-build bench-headlines bench-cache bench-peers bench-disk bench-release bench-keyspace bench-share scale thousand ringmodel txnmodel fuzz deploycheck servers tools
 
 build: # the static binary, bin/thunderdb, and the licences that go with it
 	$(GO) build -ldflags='-s -w' -o bin/thunderdb ./cmd/thunderdb
@@ -215,8 +215,13 @@ cross: # the product and its tests compile for macOS and Windows
 	GOOS=darwin $(GO) vet -tags long ./...
 	GOOS=windows $(GO) vet -tags long ./...
 
-apidiff: # fails on an incompatible change to the Go API since the last release; needs the git history
+apidiff: # fails on an incompatible change to the Go API since the last release, or on an unlisted name; needs the git history
 	.ci/apidiff
+	@$(GO) run ./internal/tool/apilist | diff -u .ci/api.txt - || \
+		{ echo 'exported names are permanent: move new ones under internal/, or run make api'; exit 1; }
+
+api: # regenerates .ci/api.txt, the list of exported names
+	$(GO) run ./internal/tool/apilist >.ci/api.txt
 
 docs: # regenerates docs/reference/configuration.md from the commands, and the figures of the README and the sizing guide from the benchmarks' tables
 	$(GOTEST) ./cmd/thunderdb -run TestConfigurationReference -update-reference

@@ -1,0 +1,71 @@
+// Command apilist prints the exported names of the module in the current directory, one per line.
+// The output is committed as .ci/api.txt, so that a new name shows in review.
+package main
+
+import (
+	"context"
+	"fmt"
+	"go/importer"
+	"go/token"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+func main() {
+	if err := run(context.Background(), ".", os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "apilist:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, dir string, out io.Writer) error {
+	libraries, err := compilePublic(ctx, dir)
+	if err != nil {
+		return err
+	}
+	var lines []string
+	for _, lib := range libraries {
+		open := func(string) (io.ReadCloser, error) { return os.Open(lib.exportFile) }
+		pkg, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(lib.path)
+		if err != nil {
+			return fmt.Errorf("read package %s: %w", lib.path, err)
+		}
+		for _, name := range exportedNames(pkg) {
+			lines = append(lines, strings.TrimPrefix(lib.path, lib.module+"/")+"."+name)
+		}
+	}
+	slices.Sort(lines)
+	_, err = fmt.Fprintln(out, strings.Join(lines, "\n"))
+	return err
+}
+
+// library is a compiled package.
+type library struct {
+	module     string
+	path       string
+	exportFile string
+}
+
+// compilePublic compiles the module in dir, and returns the packages that other modules can import.
+func compilePublic(ctx context.Context, dir string) ([]library, error) {
+	const format = `{{if and .GoFiles (ne .Name "main")}}{{.Module.Path}} {{.ImportPath}} {{.Export}}{{end}}`
+	list := exec.CommandContext(ctx, "go", "list", "-export", "-f", format, "./...")
+	list.Dir = dir
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		return nil, fmt.Errorf("go list: %w", err)
+	}
+	var libraries []library
+	for line := range strings.Lines(string(out)) {
+		module, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		path, exportFile, _ := strings.Cut(rest, " ")
+		if !strings.Contains(path+"/", "/internal/") {
+			libraries = append(libraries, library{module: module, path: path, exportFile: exportFile})
+		}
+	}
+	return libraries, nil
+}
