@@ -222,7 +222,8 @@ func reportHistory(t *testing.T, name string, verdict error) {
 	t.Helper()
 	switch {
 	case errors.Is(verdict, errInconclusive):
-		replay.Inconclusive(t, fmt.Sprintf("the history of %s: %v", name, verdict))
+		t.Logf("the history of %s: %v", name, verdict)
+		replay.Inconclusive(t, errInconclusive.Error())
 	case verdict != nil:
 		t.Fatalf("the history of %s: %v", name, verdict)
 	}

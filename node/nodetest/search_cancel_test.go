@@ -2,8 +2,6 @@ package nodetest
 
 import (
 	"context"
-	"slices"
-	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -18,23 +16,9 @@ func fillsStore(fault string) bool {
 	return fault == "full store" || fault == stuckFault || fault == fullStopFault
 }
 
-// TestSearchWithCancellations is TestSearch with topology changes that are cancelled or superseded in every plan.
-func TestSearchWithCancellations(t *testing.T) {
-	t.Parallel()
-	runSearch(t, func(seed uint64) searchPlan {
-		plan := drawPlan(seed)
-		plan.faults = append(plan.faults, slices.Repeat([]string{cancelFault, cancelFault, stuckFault}, 1+len(plan.faults)/4)...)
-		return plan
-	})
-}
-
 // startChange asks for a topology change, and waits a moment for it to begin.
 func (n *nemesis) startChange(victim string) {
-	changes := []func(string) repair{n.join, n.changeReplicas, n.changeLayout}
-	if !n.mayDestroy() {
-		changes = append(changes, n.leave)
-	}
-	oneOf(n.dice, changes...)(victim)
+	oneOf(n.dice, n.join, n.leave, n.changeReplicas, n.changeLayout)(victim)
 	for end := time.Now().Add(time.Second); time.Now().Before(end) && n.Node(victim).NextRing() == nil; {
 		n.Pass(2 * time.Millisecond)
 	}

@@ -49,7 +49,9 @@ func (s *search) startExpiry() workload {
 // checkExpiry checks the reply to a read that has just ended.
 func (s *search) checkExpiry(v expiringValue, began time.Time, reply string) {
 	slack := s.plan.skew + time.Millisecond
-	mustExist := v.acknowledged && time.Until(v.expires) > slack && !s.plan.runs("eviction")
+	isField := v.read[0] == "HGET"
+	mayBeLost := s.plan.runs("eviction") || s.mayHaveLost(v.read[1]) || isField && s.mayHaveLostTransactions()
+	mustExist := v.acknowledged && time.Until(v.expires) > slack && !mayBeLost
 	mustBeGone := began.Sub(v.expires) > slack
 	switch {
 	case reply == "nil" && mustExist:

@@ -38,7 +38,7 @@ func (s *search) startExport() workload {
 			total += n
 		}
 		s.event("client of %s: an export has found %v", through, found)
-		if want := length * len(prefixes); total != want {
+		if want := length * len(prefixes); total != want && !s.mayHaveLostTransactions() {
 			s.t.Errorf("an export through %s has a total of %d, want %d: %v", through, total, want, found)
 		}
 		return nil
@@ -52,5 +52,14 @@ func (s *search) startExport() workload {
 			_ = audit(dice, through) // faults make some fail
 		}
 	})
-	return workload{clients: cs, verify: func() { must(s.t, audit(s.operator.dice, s.Live()[0])) }}
+	remains := func() {
+		for _, prefix := range prefixes {
+			s.checkListRemains(0, prefix+"list0", below(length))
+			s.checkListRemains(0, prefix+"list1", below(length))
+		}
+		if err := audit(s.operator.dice, s.Live()[0]); err != nil && !reportsMissingPage(err.Error()) {
+			s.t.Errorf("the cluster is OK, but an export fails: %v", err)
+		}
+	}
+	return workload{clients: cs, verifyRemains: remains, verify: func() { must(s.t, audit(s.operator.dice, s.Live()[0])) }}
 }

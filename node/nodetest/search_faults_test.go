@@ -1,14 +1,13 @@
 package nodetest
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/ring"
@@ -19,11 +18,13 @@ type nemesis struct {
 	*search
 	dice   *rand.Rand
 	active []*activeFault
-	// destroyed says that a store is gone. The guarantees do not cover the loss of a second one.
-	destroyed bool
+	// injected has the kinds of fault that have struck.
+	injected map[string]bool
 	// trapped handles the node that has reached the step of the armed trap. It is nil while none is armed.
 	trapped func(name string) repair
-	caught  chan string
+	// trapKind is the kind of fault that has armed the trap.
+	trapKind string
+	caught   chan string
 }
 
 // A repair ends a fault. The zero value belongs to a fault that needs none.
@@ -31,7 +32,12 @@ type repair struct {
 	do func()
 	// advised says that status must lead the operator to the repair, so it may be left out at the end.
 	advised bool
+	// skipped says that the fault was impossible, and armed that it waits for the trap.
+	skipped, armed bool
 }
+
+// notInjected is the result of a fault that is impossible at the moment.
+var notInjected = repair{skipped: true}
 
 // activeFault is a fault that has not been repaired yet.
 type activeFault struct {
@@ -65,27 +71,29 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"layout":                (*nemesis).changeLayout,
 	cancelFault:             (*nemesis).cancelChange,
 	stuckFault:              (*nemesis).starveChange,
-	"wipe":                  (*nemesis).wipe,
-	"replacement":           (*nemesis).replace,
+	wipeFault:               (*nemesis).wipe,
+	replacementFault:        (*nemesis).replace,
+	stopFault:               (*nemesis).stopTogether,
+	fullStopFault:           (*nemesis).stopWithFullStores,
 }
-
-const damageFault = "damaged partitions"
-
-func destroysStore(fault string) bool { return fault == "wipe" || fault == "replacement" }
 
 // nemesisTick is how often faults are started and repaired.
 const nemesisTick = 25 * time.Millisecond
 
 func newNemesis(s *search) *nemesis {
-	return &nemesis{search: s, dice: rand.New(rand.NewPCG(s.Seed(), 46)), caught: make(chan string, 1)}
+	return &nemesis{search: s, dice: rand.New(rand.NewPCG(s.Seed(), 46)), injected: map[string]bool{}, caught: make(chan string, 1)}
 }
 
 // run starts and repairs faults for a while.
 func (n *nemesis) run(d time.Duration) {
 	next := time.Now().Add(within(n.dice, n.plan.faultEvery))
+	damageDue := time.Now().Add(within(n.dice, d*2/3)) // A plan with damage must not end without any.
 	outageBegun := false
 	for end := time.Now().Add(d); time.Now().Before(end); n.operator.pass(nemesisTick) {
 		n.handleTrap()
+		if n.opts.damages && !n.injected[damageFault] && time.Now().After(damageDue) {
+			n.inject(damageFault)
+		}
 		if !outageBegun && n.plan.outage > 0 && time.Until(end) < d/3 {
 			outageBegun = true
 			n.inject(oneOf(n.dice, "pause in a request", "pause at a write-back", "partition", "crash"))
@@ -105,12 +113,26 @@ func (n *nemesis) run(d time.Duration) {
 
 // inject starts a fault, unless every node suffers one already.
 func (n *nemesis) inject(kind string) {
-	fault, forAnyStore := searchFaults[kind]
-	if !forAnyStore {
-		fault = memoryFaults[kind]
+	victim, ok := n.pickVictim()
+	if !ok {
+		return
 	}
-	if victim, ok := n.pickVictim(); ok {
-		n.track(fault(n, victim), victim)
+	r := searchFaults[kind](n, victim)
+	switch {
+	case r.armed:
+		n.trapKind = kind
+	case !r.skipped:
+		n.noteInjected(kind)
+		n.track(r, victim)
+	case kind == wipeFault, kind == replacementFault:
+		n.inject("crash")
+	}
+}
+
+func (n *nemesis) noteInjected(kind string) {
+	if !n.injected[kind] {
+		n.injected[kind] = true
+		replay.Count("injected: " + kind)
 	}
 }
 
@@ -176,6 +198,9 @@ func (n *nemesis) otherMachines(but string) []string {
 }
 
 func (n *nemesis) crash(victim string) repair {
+	if n.opts.Forgetful {
+		return n.crashMemoryNode(victim)
+	}
 	n.operator.kill(victim, false)
 	return repair{do: func() { n.operator.start(victim) }, advised: true}
 }
@@ -236,14 +261,20 @@ func (n *nemesis) atStep(steps []txn.Step, fault func(victim string) repair) rep
 		n.Pause(name)
 		n.caught <- name
 	})
-	return repair{}
+	return repair{armed: true}
 }
 
 func (n *nemesis) handleTrap() {
 	select {
 	case victim := <-n.caught:
 		if n.operator.running[victim] {
-			n.track(n.trapped(victim), victim)
+			r := n.trapped(victim)
+			if r.skipped {
+				n.Resume(victim)
+			} else {
+				n.noteInjected(n.trapKind)
+				n.track(r, victim)
+			}
 		}
 		n.trapped = nil
 	default:
@@ -324,32 +355,6 @@ func (n *nemesis) slowMetadata(victim string) repair {
 	return repair{do: func() { store.saveDelay.Store(0) }}
 }
 
-// damagePartitions removes some partitions from a store, without a chance of salvage. The guarantees cover one damaged
-// replica of a partition at a time, if there is another. The repair can begin at once, or after a while.
-func (n *nemesis) damagePartitions(victim string) repair {
-	node := n.Node(victim)
-	for _, r := range []*ring.Ring{node.Ring(), cmp.Or(node.NextRing(), node.Ring())} {
-		if !n.opts.damages || r == nil || r.Copies() < 2 {
-			return repair{}
-		}
-	}
-	partitions := n.dice.Perm(n.opts.Partitions)[:1+n.dice.IntN(n.opts.Partitions/2)]
-	for number := range n.operator.machines {
-		if other := fmt.Sprint("n", number+1); other != victim {
-			partitions = slices.DeleteFunc(partitions, n.diskOf(other).gate.IsClosed)
-		}
-	}
-	if len(partitions) == 0 {
-		return repair{}
-	}
-	emptied := n.damage(victim, partitions, nil)
-	if n.dice.IntN(3) == 0 {
-		return repair{do: emptied}
-	}
-	emptied()
-	return repair{}
-}
-
 func (n *nemesis) skewClock(victim string) repair {
 	n.Clock(victim).Set(within(n.dice, 2*n.plan.skew) - n.plan.skew)
 	return repair{do: func() { n.Clock(victim).Set(0) }}
@@ -359,9 +364,10 @@ func (n *nemesis) skewClock(victim string) repair {
 const maxMachines = 9
 
 func (n *nemesis) join(string) repair {
-	if n.operator.machines < maxMachines {
-		n.operator.start(n.operator.newName())
+	if n.operator.machines >= maxMachines {
+		return notInjected
 	}
+	n.operator.start(n.operator.newName())
 	return repair{}
 }
 
@@ -382,21 +388,15 @@ func (n *nemesis) command(through, what string, run func(ctx context.Context, l 
 }
 
 func (n *nemesis) leave(victim string) repair {
+	if n.mustStay(victim) {
+		return notInjected
+	}
 	n.command(victim, "leave", func(ctx context.Context, l *life) error { return l.node.Leave(ctx) })
 	return repair{}
 }
 
-// safeReplicas is the lowest replication factor at which a write survives the loss of one store.
-const safeReplicas = 3
-
 func (n *nemesis) changeReplicas(victim string) repair {
 	replicas := 1 + n.dice.IntN(5)
-	if n.mayDestroy() {
-		replicas = max(replicas, safeReplicas)
-	}
-	if n.opts.damages {
-		replicas = max(replicas, 2)
-	}
 	n.command(victim, "change the replication factor", func(ctx context.Context, l *life) error { return l.node.SetReplicas(ctx, replicas) })
 	return repair{}
 }
@@ -409,28 +409,4 @@ func (n *nemesis) changeLayout(victim string) repair {
 	}
 	n.command(victim, "change the layout to "+layout.String(), func(ctx context.Context, l *life) error { return l.node.SetLayout(ctx, layout) })
 	return repair{}
-}
-
-// mayDestroy reports whether the plan includes the loss of a store. A cluster that shrinks may have too few replicas for that.
-func (n *nemesis) mayDestroy() bool {
-	planned := slices.ContainsFunc(n.plan.faults, destroysStore)
-	return planned && n.opts.Replicas >= safeReplicas && !slices.Contains(n.plan.faults, "leave")
-}
-
-func (n *nemesis) wipe(victim string) repair {
-	if n.destroyed || !n.mayDestroy() {
-		return n.crash(victim)
-	}
-	n.destroyed = true
-	n.operator.wipe(victim)
-	return repair{}
-}
-
-func (n *nemesis) replace(victim string) repair {
-	if n.destroyed || !n.mayDestroy() {
-		return n.crash(victim)
-	}
-	n.destroyed = true
-	n.operator.kill(victim, true)
-	return repair{do: func() { must(n.t, n.operator.run("", []string{"serve", "--replace", victim})) }, advised: true}
 }

@@ -37,7 +37,12 @@ func (s *search) startFlush() workload {
 			l.audit(through)
 		}
 	})
-	return workload{clients: cs, verify: func() {
+	remains := func() {
+		for _, list := range l.lists {
+			s.checkListRemains(1, list, below(len(l.pushes)))
+		}
+	}
+	return workload{clients: cs, verifyRemains: remains, verify: func() {
 		if reply := l.audit(s.Live()[0]); failed(reply) {
 			s.t.Errorf("the cluster is OK, but the lists cannot be read: %s", reply)
 		}

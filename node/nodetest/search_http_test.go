@@ -230,7 +230,12 @@ func (l *httpLoad) verify() {
 	client := l.client(oneOf(l.operator.dice, l.Live()...))
 	reader := &httpUser{load: l, seen: map[string]*api.Item{}}
 	for _, ops := range byKey(l.history.ops) {
-		must(l.t, reader.read(client, ops[0].Input.(input).key))
+		key := ops[0].Input.(input).key
+		if l.mayHaveLost(key) {
+			l.checkRegisterRemains(key, ops)
+		} else {
+			must(l.t, reader.read(client, key))
+		}
 	}
 
 	_, err := client.Put(l.t.Context(), "http/last", []byte("value"))
@@ -239,11 +244,15 @@ func (l *httpLoad) verify() {
 	count, err := client.Add(l.t.Context(), httpCounter, 1)
 	must(l.t, err)
 	acknowledged := int64(len(l.sums)) + 1
-	if count < acknowledged || count > acknowledged+l.unclear {
+	least := acknowledged
+	if l.mayHaveLost(httpCounter) {
+		least = 1
+	}
+	if count < least || count > acknowledged+l.unclear {
 		l.t.Errorf("%s is %d after %d acknowledged additions and %d with an unknown outcome", httpCounter, count, acknowledged, l.unclear)
 	}
 	for sum := range l.sums {
-		if sum >= count {
+		if sum >= count && !l.mayHaveLost(httpCounter) {
 			l.t.Errorf("the last addition to %s has returned %d, but an earlier one %d", httpCounter, count, sum)
 		}
 	}

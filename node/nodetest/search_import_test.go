@@ -28,7 +28,13 @@ func (s *search) startImport() workload {
 			l.expect(s.do(through, "LRANGE", l.key, "0", "-1"))
 		})
 	}
-	return workload{clients: cs, verify: func() {
+	remains := func() {
+		for _, l := range lists {
+			s.checkListRemains(0, l.key, below(l.nextElement))
+			l.discardUnfinished()
+		}
+	}
+	return workload{clients: cs, verifyRemains: remains, verify: func() {
 		for _, l := range lists {
 			l.expect(s.mustAnswer("LRANGE", l.key, "0", "-1"))
 			l.discardUnfinished()

@@ -53,7 +53,12 @@ func (s *search) startCachedLists() workload {
 			earlier.expectUnlessAbsent(elements(reply))
 		}
 	})
-	return workload{clients: cs, verify: func() {
+	remains := func() {
+		for _, l := range lists {
+			s.checkListRemains(0, l.key, below(l.length))
+		}
+	}
+	return workload{clients: cs, verifyRemains: remains, verify: func() {
 		for _, l := range lists {
 			l.expectUnlessAbsent(elements(s.mustAnswer("LRANGE", l.key, "0", "-1")))
 		}

@@ -3,12 +3,12 @@ package nodetest
 import (
 	"cmp"
 	"maps"
-	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
-// A cluster with the memory store loses a store with every process. So its nodes never crash in a search. They
+// A cluster with the memory store loses a store with every process. So a crash counts as a lost store. Nodes also
 // get SIGTERM, several at once, and must exit in an order that needs no recovery.
 
 const (
@@ -16,44 +16,33 @@ const (
 	fullStopFault = "stop together with full stores"
 )
 
-// memoryFaults are the kinds of fault that only clusters with the memory store get.
-var memoryFaults = map[string]func(n *nemesis, victim string) repair{
-	stopFault:     (*nemesis).stopTogether,
-	fullStopFault: (*nemesis).stopWithFullStores,
-}
+// mustStay reports whether a node is the first one of a memory cluster. It stays, so that the data has a place to be.
+func (n *nemesis) mustStay(name string) bool { return n.opts.Forgetful && name == n.founder }
 
-// drawPlanWithAnyStore is drawPlan, but gives some clusters the memory store.
-func drawPlanWithAnyStore(seed uint64) searchPlan {
-	if rand.New(rand.NewPCG(seed, 47)).IntN(8) == 0 {
-		return drawMemoryPlan(seed)
+func (n *nemesis) crashMemoryNode(victim string) repair {
+	if !n.mayDestroy(victim) {
+		return notInjected
 	}
-	return drawPlan(seed)
+	n.noteDestroyed(victim)
+	n.operator.kill(victim, false)
+	return repair{do: n.operator.startExited}
 }
 
-func drawMemoryPlan(seed uint64) searchPlan {
-	dice := rand.New(rand.NewPCG(seed, 48))
-	p := drawPlan(seed)
-	p.nodes = max(p.nodes, 3+dice.IntN(4))
-	p.options.Forgetful = true
-	p.options.damages = false
-	p.outage = 0
-	p.faults = []string{oneOf(dice, stopFault, fullStopFault), oneOf(dice, stopFault, fullStopFault)}
-	for range dice.IntN(3) {
-		p.faults = append(p.faults, oneOf(dice, "join", "layout", "replicas", "slow links", "full store", "pause", "partition"))
-	}
-	return p
+// mayHideNodes reports whether a kind of fault can keep a running node from answering.
+func mayHideNodes(fault string) bool {
+	return strings.HasPrefix(fault, "pause") || fault == "partition" || fault == "one-way cut"
 }
 
-// stopTogether sends SIGTERM to several nodes. The first node stays, so that the data has a place to be.
+// stopTogether sends SIGTERM to several nodes.
 func (n *nemesis) stopTogether(string) repair {
 	n.operator.startExited()
 	if len(n.operator.stillTerminating()) > 0 {
-		return repair{}
+		return notInjected
 	}
-	victims := slices.DeleteFunc(n.healthy(), func(name string) bool { return name == n.founder })
+	victims := slices.DeleteFunc(n.healthy(), n.mustStay)
 	n.dice.Shuffle(len(victims), func(i, j int) { victims[i], victims[j] = victims[j], victims[i] })
 	count := min(2+n.dice.IntN(3), len(victims))
-	if slices.Contains(n.plan.faults, "partition") || slices.Contains(n.plan.faults, "pause") {
+	if slices.ContainsFunc(n.plan.faults, mayHideNodes) {
 		// A majority that stops while it hears no other member is a cluster that stops.
 		count = min(count, n.fewestMembers()/2)
 	}
@@ -83,5 +72,22 @@ func (n *nemesis) finishStops() {
 	n.operator.pass(oneOf(n.dice, time.Second, afterDrainTimeout))
 	n.operator.startExited()
 	n.operator.addSpace(slices.Sorted(maps.Keys(n.operator.running)))
+	if len(n.destroyed) > 0 {
+		n.killAfterGracePeriod()
+	}
 	n.operator.completeRestarts()
+}
+
+// killAfterGracePeriod kills the nodes that do not exit, as a supervisor would. After a crash, they may rightly
+// wait for an operator.
+func (n *nemesis) killAfterGracePeriod() {
+	deadline := time.Now().Add(2 * afterDrainTimeout)
+	for len(n.operator.stillTerminating()) > 0 && time.Now().Before(deadline) {
+		n.operator.startExited()
+		n.operator.pass(time.Second)
+	}
+	for _, name := range n.operator.stillTerminating() {
+		n.noteDestroyed(name)
+		n.operator.kill(name, false)
+	}
 }

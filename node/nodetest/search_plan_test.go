@@ -6,12 +6,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// searchPlan is what a run of the search draws from its seed before it starts. Each run enables only some
+// searchPlan is what a run of the search draws from its seed before it starts. Most runs enable only some
 // workloads and faults, because a bug that needs many events of one kind hides in a mixture of all kinds
 // (Groce et al., Swarm Testing, 2012).
 type searchPlan struct {
@@ -38,6 +40,10 @@ type searchPlan struct {
 	skew time.Duration
 	// saveTime is how long all stores take to save metadata, from the first fault until the cluster is OK again.
 	saveTime time.Duration
+	// lostStores is how many stores the faults may destroy.
+	lostStores int
+	// exceedsGuarantees lets the faults take a majority of a partition's copies.
+	exceedsGuarantees bool
 }
 
 // toleratedSkew keeps any two clocks within the difference that the guarantees allow.
@@ -45,9 +51,8 @@ const toleratedSkew = 200 * time.Millisecond
 
 func oneOf[T any](dice *rand.Rand, choices ...T) T { return choices[dice.IntN(len(choices))] }
 
-// someOf returns between 1 and most of a map's keys.
-func someOf[V any](dice *rand.Rand, most int, choices map[string]V) []string {
-	names := slices.Sorted(maps.Keys(choices))
+// someOf shuffles names, and returns between 1 and most of them.
+func someOf(dice *rand.Rand, most int, names []string) []string {
 	dice.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	return names[:1+dice.IntN(most)]
 }
@@ -60,7 +65,8 @@ func drawPlan(seed uint64) searchPlan {
 		workMemory:  oneOf[int64](dice, 4<<20, 32<<20, 512<<20),
 		longEvery:   oneOf[int64](dice, 0, 0, 2, 3, 10),
 		pace:        oneOf(dice, 60*ms, 150*ms, 300*ms),
-		workloads:   someOf(dice, 3, searchWorkloads),
+		layout:      oneOf(dice, ring.Grouped, ring.Grouped, ring.Scattered),
+		saveTime:    oneOf(dice, 0, 0, 0, 0, 0, 0, 50*ms, 400*ms),
 		faultEvery:  oneOf(dice, 300*ms, 700*ms, 1500*ms),
 		faultLength: oneOf(dice, 200*ms, 2*time.Second, 2*time.Second, 5*time.Second),
 		outage:      oneOf(dice, 0, 0, 0, 0, 0, 0, 0, 12*time.Second, promiseLife+time.Second, promiseLife+time.Second),
@@ -68,7 +74,7 @@ func drawPlan(seed uint64) searchPlan {
 	p.duration = 30 * p.pace
 	p.options = Options{
 		Seed:        seed,
-		Replicas:    min(oneOf(dice, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5), p.nodes),
+		Replicas:    min(oneOf(dice, 1, 2, 3, 3, 3, 3, 3, 3, 4, 4, 5), p.nodes),
 		Partitions:  oneOf(dice, 8, 8, 16),
 		Timeout:     oneOf(dice, 2*time.Second, 5*time.Second),
 		RepairEvery: 5 * time.Second,
@@ -79,30 +85,107 @@ func drawPlan(seed uint64) searchPlan {
 		syncTime:    oneOf(dice, 0, 0, ms, 10*ms),
 		retain:      oneOf(dice, 0, brief),
 	}
-	for _, name := range someOf(dice, 4, searchFaults) {
-		p.faults = append(p.faults, slices.Repeat([]string{name}, 1+dice.IntN(3))...)
-	}
-	if slices.Contains(p.faults, "clock skew") {
-		p.skew = oneOf(dice, toleratedSkew, toleratedSkew, 3*time.Second)
-	}
-	p.saveTime = oneOf(dice, 0, 0, 0, 0, 0, 0, 50*ms, 400*ms)
+	p.drawStore(dice)
+	p.drawWorkloads(dice)
+	p.drawFaults(dice)
 	if !p.storesMayWait() {
 		p.options.nonBlocking = dice.IntN(4) > 0
 	}
-	if p.runs("cached lists") && !p.runs("eviction") {
-		p.workloads = append(p.workloads, "eviction")
+	return p
+}
+
+// drawStore chooses a disk that gets damaged, a memory store, or a durable store without damage.
+func (p *searchPlan) drawStore(dice *rand.Rand) {
+	switch percentile := dice.IntN(100); {
+	case percentile < 71:
+		p.options.damages = true
+	case percentile < 84:
+		p.options.Forgetful = true
+		p.nodes = max(p.nodes, 3+dice.IntN(4))
+		p.outage = 0
 	}
-	if p.runs("eviction") {
-		p.options.MaxMemory = 4 * cacheBytes
-		p.options.Eviction = map[string]string{"": oneOf(dice, "volatile-lru", "volatile-ttl", "allkeys-lru", "allkeys-lfu")}
+}
+
+func needsEviction(workload string) bool { return workload == "eviction" || workload == "cached lists" }
+
+// drawWorkloads never combines eviction with damage, because the only store that detects damage does not evict.
+func (p *searchPlan) drawWorkloads(dice *rand.Rand) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(searchWorkloads)), needsEviction)
+	if p.options.damages || dice.IntN(2) == 0 {
+		p.workloads = someOf(dice, 3, names)
+		return
 	}
-	// Damage needs stores that last and do not evict, and it must be the only loss of data.
-	p.options.damages = slices.Contains(p.faults, damageFault) && !slices.ContainsFunc(p.faults, destroysStore) && !p.runs("eviction")
+	p.options.MaxMemory = 4 * cacheBytes
+	p.options.Eviction = map[string]string{"": oneOf(dice, "volatile-lru", "volatile-ttl", "allkeys-lru", "allkeys-lfu")}
 	if p.evictsAnyKey() { // the other workloads cannot tell an eviction from a lost write
 		p.workloads = []string{"eviction", "registers"}
+		return
 	}
-	p.layout = oneOf(dice, ring.Grouped, ring.Grouped, ring.Scattered)
-	return p
+	p.workloads = append(someOf(dice, 2, names), "eviction")
+	if dice.IntN(2) == 0 {
+		p.workloads = append(p.workloads, "cached lists")
+	}
+}
+
+// excludes reports whether the plan's store cannot suffer a kind of fault.
+func (p *searchPlan) excludes(fault string) bool {
+	switch fault {
+	case damageFault:
+		return !p.options.damages
+	case stopFault, fullStopFault:
+		return !p.options.Forgetful
+	case "crash of all", "shutdown":
+		return p.options.Forgetful
+	}
+	return false
+}
+
+// drawFaults enables a few kinds of fault, or sometimes all. It then favors those that move or destroy data.
+func (p *searchPlan) drawFaults(dice *rand.Rand) {
+	kinds := slices.DeleteFunc(slices.Sorted(maps.Keys(searchFaults)), p.excludes)
+	if dice.IntN(8) == 0 {
+		p.faultEvery = p.duration / oneOf[time.Duration](dice, 10, 20)
+	} else {
+		kinds = someOf(dice, 4, kinds)
+	}
+	for _, kind := range kinds {
+		p.faults = append(p.faults, slices.Repeat([]string{kind}, 1+dice.IntN(3))...)
+	}
+
+	var favored []string
+	if p.options.damages {
+		favored = append(favored, damageFault, damageFault)
+	}
+	if p.options.Forgetful {
+		favored = append(favored, stopFault, fullStopFault, oneOf(dice, stopFault, fullStopFault))
+	}
+	if dice.IntN(3) == 0 {
+		favored = append(favored, cancelFault, cancelFault, stuckFault)
+	}
+	if dice.IntN(5) == 0 {
+		favored = append(favored, "replicas", oneOf(dice, "join", "leave", "layout"))
+	}
+	if dice.IntN(5) == 0 {
+		favored = append(favored, wipeFault, replacementFault)
+	}
+	p.faults = append(p.faults, slices.Repeat(favored, 1+len(p.faults)/6)...)
+
+	if slices.Contains(p.faults, "clock skew") {
+		p.skew = oneOf(dice, toleratedSkew, toleratedSkew, 3*time.Second)
+	}
+	p.lostStores = oneOf(dice, 1, 2, 2, 3)
+	p.exceedsGuarantees = p.options.Replicas == 1 || dice.IntN(5) == 0
+}
+
+// count adds the kind of cluster to the summary of `make sim`.
+func (p *searchPlan) count() {
+	replay.Count(fmt.Sprint("began with a replication factor of ", p.options.Replicas))
+	if p.options.Forgetful {
+		replay.Count("had memory stores")
+	}
+	if p.runs("eviction") {
+		replay.Count("had an eviction policy")
+	}
 }
 
 func (p *searchPlan) runs(workload string) bool { return slices.Contains(p.workloads, workload) }
@@ -124,7 +207,36 @@ func (p *searchPlan) evictsAnyKey() bool { return strings.HasPrefix(p.options.Ev
 func (p *searchPlan) String() string {
 	o := &p.options
 	return fmt.Sprintf("%d nodes, %d replicas, %d partitions, %v, %d MiB of work memory, eviction %q, timeout %v, links %+v, "+
-		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v",
+		"sync %v, metadata saves %v, non-blocking %t, one batch in %d runs in the background\nworkloads %q every %v for %v\nfaults %q every %v for up to %v, skew %v, final outage %v\n"+
+		"memory stores %t, up to %d lost stores, exceeds the guarantees %t",
 		p.nodes, o.Replicas, o.Partitions, p.layout, p.workMemory>>20, o.Eviction[""], o.Timeout, *o.Transit,
-		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage)
+		o.syncTime, p.saveTime, o.nonBlocking, p.longEvery, p.workloads, p.pace, p.duration, p.faults, p.faultEvery, p.faultLength, p.skew, p.outage,
+		o.Forgetful, p.lostStores, p.exceedsGuarantees)
+}
+
+func TestPlansCombineAllFaultsThatAStoreCanSuffer(t *testing.T) {
+	t.Parallel()
+	const plans = 1000
+	drawn := map[[2]string]int{}
+	for seed := range uint64(plans) {
+		kinds := slices.Compact(slices.Sorted(slices.Values(drawPlan(seed).faults)))
+		for _, a := range kinds {
+			for _, b := range kinds {
+				drawn[[2]string{a, b}]++
+			}
+		}
+	}
+	for _, store := range []searchPlan{{options: Options{damages: true}}, {options: Options{Forgetful: true}}} {
+		kinds := slices.DeleteFunc(slices.Sorted(maps.Keys(searchFaults)), store.excludes)
+		for _, a := range kinds {
+			for _, b := range kinds {
+				if drawn[[2]string{a, b}] == 0 {
+					t.Errorf("no plan has both %q and %q", a, b)
+				}
+			}
+		}
+	}
+	if got := drawn[[2]string{damageFault, damageFault}]; got < plans*2/3 {
+		t.Errorf("%d of %d plans have damage, want two thirds", got, plans)
+	}
 }

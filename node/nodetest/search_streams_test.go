@@ -46,7 +46,7 @@ func (s *search) startStreams() workload {
 	cs.repeat(1, l.read)
 	cs.repeat(2, l.consume)
 	cs.repeat(3, l.consume)
-	return workload{clients: cs, verify: l.verify}
+	return workload{clients: cs, verify: l.verify, verifyRemains: l.verifyRemains}
 }
 
 func (l *streamLoad) last() int {
@@ -96,13 +96,7 @@ func (l *streamLoad) verify() {
 			l.t.Errorf("the reply to entry %d was %s, and the stream has %v", i+1, reply, stored)
 		}
 	}
-	for _, r := range l.reads {
-		first, _ := slices.BinarySearch(stored, r.after+1)
-		want := stored[first:min(first+len(r.entries), len(stored))]
-		if !slices.Equal(r.entries, want) {
-			l.t.Errorf("XREAD after %d returned %v of the stream %v", r.after, r.entries, stored)
-		}
-	}
+	l.checkReads(stored)
 	pending := streamEntries(l.mustAnswer("XPENDING", l.key, "group", "-", "+", "1000"))
 	slices.Sort(l.delivered)
 	for i, entry := range l.delivered {
@@ -110,6 +104,43 @@ func (l *streamLoad) verify() {
 		if repeated || !slices.Contains(pending, entry) {
 			l.t.Errorf("the group has received %v, and %v are pending", l.delivered, pending)
 			break
+		}
+	}
+}
+
+// verifyRemains checks that all entries were added, that no read has skipped one, and that none was delivered twice.
+func (l *streamLoad) verifyRemains() {
+	for _, reply := range l.adds {
+		l.expectOutcome("XADD", reply)
+	}
+	seen := slices.Concat(l.delivered, streamEntries(l.collectionRemains(0, "XRANGE", l.key, "-", "+")))
+	for _, r := range l.reads {
+		seen = append(seen, r.entries...)
+	}
+	for _, entry := range seen {
+		if entry > len(l.adds) || l.refused(l.adds[entry-1]) {
+			l.t.Fatalf("the stream has had entry %d, which was not added", entry)
+		}
+	}
+	var added []int
+	for i, reply := range l.adds {
+		if !failed(reply) || slices.Contains(seen, i+1) {
+			added = append(added, i+1)
+		}
+	}
+	l.checkReads(added)
+	if distinct := slices.Compact(slices.Sorted(slices.Values(l.delivered))); len(distinct) != len(l.delivered) {
+		l.t.Errorf("the group has received %v", l.delivered)
+	}
+}
+
+// checkReads checks that each XREAD has returned consecutive entries of the stream.
+func (l *streamLoad) checkReads(stored []int) {
+	for _, r := range l.reads {
+		first, _ := slices.BinarySearch(stored, r.after+1)
+		want := stored[first:min(first+len(r.entries), len(stored))]
+		if !slices.Equal(r.entries, want) {
+			l.t.Errorf("XREAD after %d returned %v of the stream %v", r.after, r.entries, stored)
 		}
 	}
 }

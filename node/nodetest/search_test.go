@@ -24,6 +24,10 @@ type search struct {
 	plan     searchPlan
 	// hashTags have different homes, as far as the cluster has enough of them.
 	hashTags []string
+	// destroyed has the storage IDs of the stores that faults have destroyed.
+	destroyed map[uint64]bool
+	// lossy has the partitions that may have lost writes; see search_loss_test.go. It is empty while clients run.
+	lossy []int
 }
 
 // TestSearch draws a cluster, workloads and faults from its seed. The clients must see only what the
@@ -31,27 +35,10 @@ type search struct {
 // key, and free all space once the keys are deleted.
 func TestSearch(t *testing.T) {
 	t.Parallel()
-	runSearch(t, drawPlanWithAnyStore)
-}
-
-// TestSearchWithDamage is TestSearch with frequent damage, which few of its own plans have.
-func TestSearchWithDamage(t *testing.T) {
-	t.Parallel()
-	runSearch(t, func(seed uint64) searchPlan {
-		plan := drawPlan(seed)
-		plan.faults = slices.DeleteFunc(plan.faults, destroysStore)
-		plan.faults = append(plan.faults, slices.Repeat([]string{damageFault}, 1+len(plan.faults)/2)...)
-		plan.options.Replicas = max(plan.options.Replicas, 2)
-		plan.options.damages = !plan.runs("eviction")
-		return plan
-	})
-}
-
-func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 	needSlowStores(t)
 	var workloads []workload
 	Bubble(t, func(t *testing.T) {
-		s := newSearch(t, draw(NextSeed(t)))
+		s := newSearch(t, drawPlan(NextSeed(t)))
 		faults := newNemesis(s)
 		faults.slowNodeBeforeLoad()
 		for _, name := range s.plan.workloads {
@@ -68,12 +55,13 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 		}
 		lastWrite := time.Now()
 		faults.finish(s.plan.outage)
-		s.event("the faults are over")
-		s.operator.acted = time.Now()
-		s.operator.repair()
-		if s.opts.Forgetful && s.operator.forced {
-			t.Fatal("no node has crashed, but the cluster needed a recovery")
+		if len(s.exposedWithout("")) > 0 { // The manual says to keep clients away from a recovery.
+			for _, w := range workloads {
+				w.stop()
+			}
 		}
+		s.operator.acted = time.Now()
+		s.repairCluster()
 		s.speedUpSaves()
 		for _, w := range workloads {
 			w.stop()
@@ -84,7 +72,11 @@ func runSearch(t *testing.T, draw func(seed uint64) searchPlan) {
 		s.awaitPromisesEnded(lastWrite)
 		s.awaitAgreement()
 		for _, w := range workloads {
-			w.verify()
+			if w.verifyRemains != nil && s.mayHaveLostTransactions() {
+				w.verifyRemains()
+			} else {
+				w.verify()
+			}
 		}
 		s.event("all keys are deleted")
 		s.deleteAll()
@@ -121,6 +113,7 @@ func needSlowStores(t *testing.T) {
 func newSearch(t *testing.T, plan searchPlan) *search {
 	t.Helper()
 	t.Log(&plan)
+	plan.count()
 	o := prepareOperator(t, plan.options)
 	c := o.c
 	c.mayFill = slices.ContainsFunc(plan.faults, fillsStore) || plan.runs("eviction")
@@ -136,7 +129,7 @@ func newSearch(t *testing.T, plan searchPlan) *search {
 		c.Await("the layout", func() error { return c.Node(c.Live()[0]).SetLayout(t.Context(), plan.layout) })
 		c.AwaitSettled()
 	}
-	s := &search{txnCluster: c, operator: o, plan: plan}
+	s := &search{txnCluster: c, operator: o, plan: plan, destroyed: map[uint64]bool{}}
 	s.hashTags = s.spreadTags()
 	c.longEvery.Store(plan.longEvery)
 	return s

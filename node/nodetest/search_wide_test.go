@@ -83,7 +83,7 @@ func (l *wideLoad) audit(through string, writes [][]string) string {
 		}
 		total += amount
 	}
-	if total != 0 {
+	if total != 0 && !l.mayHaveLostTransactions() {
 		l.t.Errorf("a wide transaction has seen a total of %d, want 0: %s", total, reply)
 	}
 	return reply

@@ -19,6 +19,8 @@ type workload struct {
 	*clients
 	// verify runs once the clients have stopped and the cluster is OK. Every key must answer then.
 	verify func()
+	// verifyRemains, unless it is nil, replaces verify if transactions may have been lost.
+	verifyRemains func()
 	// check runs after the bubble, where a checker's timeout works. It may be nil.
 	check func(t *testing.T)
 }
@@ -70,6 +72,10 @@ func (s *search) startRegisters() workload {
 		reader := &client{Recorder: r, seen: map[string]kv.Entry{}}
 		for _, ops := range byKey(r.ops) {
 			key := ops[0].Input.(input).key
+			if s.mayHaveLost(key) {
+				s.checkRegisterRemains(key, ops)
+				continue
+			}
 			before := r.Len()
 			reader.run(s.t.Context(), oneOf(s.operator.dice, s.Live()...), input{key: key, do: reading}, kv.Op{Verb: kv.Get})
 			if r.Len() == before {
@@ -90,6 +96,7 @@ func (s *search) startUniqueKeys() workload {
 	return workload{clients: load.clients, verify: func() {
 		through := []string{oneOf(s.operator.dice, s.Live()...)}
 		must(s.t, errors.Join(load.Stop().Wrong...))
+		s.noteLedgerRemains()
 		must(s.t, s.checkFates(Present, through))
 		must(s.t, s.checkGone(through))
 	}}
@@ -102,7 +109,8 @@ func (s *search) startTransactions(tags []string) workload {
 	load.skew = s.plan.skew
 	load.evicts = s.plan.runs("eviction")
 	load.run()
-	return workload{clients: load.clients, verify: load.deleteLists, check: load.check}
+	remains := func() { s.checkTransactionRemains(load) }
+	return workload{clients: load.clients, verify: load.deleteLists, verifyRemains: remains, check: load.check}
 }
 
 // startEviction keeps the stores overflowing with values that have a TTL.

@@ -48,6 +48,7 @@ const (
 	HashPrefix         = "packets: "
 	InconclusivePrefix = "inconclusive: "
 	ExcusedPrefix      = "excused: "
+	CountPrefix        = "counted: "
 )
 
 // hangLimit is the real time after which a bubble is considered deadlocked.
@@ -120,7 +121,7 @@ func NextSeed(t testing.TB) uint64 {
 	}
 }
 
-// Inconclusive notes that a check has reached no verdict. `make sim` counts those, and the test does not fail.
+// Inconclusive notes that a check has reached no verdict. `make sim` counts the runs by test and reason, and the test does not fail.
 func Inconclusive(t testing.TB, why string) {
 	fmt.Printf("%s%s: %s\n", InconclusivePrefix, t.Name(), why)
 }
@@ -129,6 +130,11 @@ func Inconclusive(t testing.TB, why string) {
 func Excuse(t testing.TB, limit string) {
 	fmt.Printf("%s%s\n", ExcusedPrefix, limit)
 	t.Skip(limit)
+}
+
+// Count notes a fact about this run, such as "lost several stores". `make sim` prints how many runs have noted each.
+func Count(fact string) {
+	fmt.Printf("%s%s\n", CountPrefix, fact)
 }
 
 // Command returns the shell command that runs one simulation with a seed.

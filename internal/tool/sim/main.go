@@ -13,7 +13,6 @@ import (
 	"os/signal"
 	"runtime"
 	"strconv"
-	"strings"
 )
 
 // packages are those that contain simulations.
@@ -25,10 +24,8 @@ const (
 	formationSearchTest = "TestFormationSearch"
 )
 
-// isSearch reports whether a simulation is a search. The variants of searchTest begin with its name and "With".
-func isSearch(test string) bool {
-	return test == searchTest || test == formationSearchTest || strings.HasPrefix(test, searchTest+"With")
-}
+// searchShares says how many times the requested seeds each search runs, unless a test is named.
+var searchShares = map[string]int{searchTest: 3, formationSearchTest: 1}
 
 // options are the command's flags.
 type options struct {
@@ -48,7 +45,7 @@ func main() {
 	flag.StringVar(&o.test, "test", "", "run only the simulation with this `name`, and those below it")
 	flag.StringVar(&o.seed, "seed", "", "the first seed: a `number` or random (default: each simulation's fixed seed)")
 	flag.IntVar(&o.seeds, "seeds", 1, "how many consecutive seeds each simulation runs")
-	flag.IntVar(&o.search, "search", 0, "without -test, how many more seeds each search runs")
+	flag.IntVar(&o.search, "search", 0, "without -test, how many more seeds each search runs; "+searchTest+" runs three times as many")
 	flag.IntVar(&o.recheck, "recheck", 20, "repeat every `n`th run, and fail unless it sends the same packets")
 	flag.IntVar(&o.parallel, "parallel", runtime.NumCPU(), "how many simulations run at once")
 	flag.IntVar(&o.failures, "failures", 10, "stop after this many failures")
@@ -124,8 +121,8 @@ func plan(found []run, o options) []run {
 			r.seed, _ = strconv.ParseUint(o.seed, 10, 64) // validate has checked it
 		}
 		count := o.seeds
-		if o.test == "" && isSearch(r.test) {
-			count += o.search
+		if share, isSearch := searchShares[r.test]; isSearch && o.test == "" {
+			count = share * (o.seeds + o.search)
 		}
 		for range count {
 			r.twice = (len(runs)+1)%o.recheck == 0

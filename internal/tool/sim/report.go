@@ -17,15 +17,14 @@ type report struct {
 	planned int
 	verbose bool // the output of runs that pass is printed too
 
-	mu           sync.Mutex // guards what follows
-	finished     int
-	repeated     int
-	inconclusive int
-	excused      []string // the limit that each excused run has reached
-	cpu          time.Duration
-	slowest      outcome
-	failed       []string // the commands that replay the failures
-	lastProgress time.Time
+	mu                           sync.Mutex // guards what follows
+	finished                     int
+	repeated                     int
+	facts, skipped, inconclusive tally
+	cpu                          time.Duration
+	slowest                      outcome
+	failed                       []string // the commands that replay the failures
+	lastProgress                 time.Time
 }
 
 // add records an outcome, and returns the number of failures so far.
@@ -37,10 +36,9 @@ func (r *report) add(o outcome) int {
 	if o.twice {
 		r.repeated++
 	}
-	if len(linesAfter(replay.InconclusivePrefix, o.output)) > 0 {
-		r.inconclusive++
-	}
-	r.excused = append(r.excused, linesAfter(replay.ExcusedPrefix, o.output)...)
+	r.facts.add(linesAfter(replay.CountPrefix, o.output))
+	r.skipped.add(linesAfter(replay.ExcusedPrefix, o.output))
+	r.inconclusive.add(linesAfter(replay.InconclusivePrefix, o.output))
 	if o.cpu > r.slowest.cpu {
 		r.slowest = o
 	}
@@ -64,10 +62,11 @@ func (r *report) finish() error {
 	defer r.mu.Unlock()
 	fmt.Fprintf(r.out, "%d of %d runs, %d of them twice, in %.1f s of CPU; the slowest was %s with %.1f s\n",
 		r.finished, r.planned, r.repeated, r.cpu.Seconds(), r.slowest.test, r.slowest.cpu.Seconds())
-	if r.inconclusive > 0 {
-		fmt.Fprintf(r.out, "in %d runs, the checker of a history timed out without a verdict\n", r.inconclusive)
+	if r.facts.runs > 0 {
+		r.facts.print(r.out, "have reported their plans and faults")
 	}
-	r.printExcused()
+	r.skipped.print(r.out, "were skipped at a documented limit")
+	r.inconclusive.print(r.out, "were inconclusive")
 	for _, command := range r.failed {
 		fmt.Fprintln(r.out, "FAIL", command)
 	}
@@ -80,13 +79,30 @@ func (r *report) finish() error {
 	return nil
 }
 
-// printExcused prints how many runs have ended at each documented limit. The caller holds mu.
-func (r *report) printExcused() {
-	counts := make(map[string]int)
-	for _, limit := range r.excused {
-		counts[limit]++
+// tally counts runs by the lines of one kind that they have printed.
+type tally struct {
+	runs   int // Those without such a line do not count.
+	byLine map[string]int
+}
+
+// add counts one run. A line that it has repeated counts once.
+func (t *tally) add(lines []string) {
+	if len(lines) == 0 {
+		return
 	}
-	for _, limit := range slices.Sorted(maps.Keys(counts)) {
-		fmt.Fprintf(r.out, "%d excused: %s\n", counts[limit], limit)
+	if t.byLine == nil {
+		t.byLine = make(map[string]int)
+	}
+	t.runs++
+	slices.Sort(lines)
+	for _, line := range slices.Compact(lines) {
+		t.byLine[line]++
+	}
+}
+
+func (t *tally) print(out io.Writer, predicate string) {
+	fmt.Fprintf(out, "%d runs %s\n", t.runs, predicate)
+	for _, line := range slices.Sorted(maps.Keys(t.byLine)) {
+		fmt.Fprintf(out, "%7d %s\n", t.byLine[line], line)
 	}
 }

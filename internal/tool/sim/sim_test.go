@@ -35,18 +35,18 @@ func TestPatternMatchesOnlyItsTest(t *testing.T) {
 
 func TestPlanAddsSeedsOfTheSearchAndRepeatsSomeRuns(t *testing.T) {
 	t.Parallel()
-	found := []run{{test: "TestOther", seed: 50}, {test: searchTest, seed: 70}}
+	found := []run{{test: "TestOther", seed: 50}, {test: formationSearchTest, seed: 70}}
 	for name, c := range map[string]struct {
 		options options
 		want    []run
 	}{
 		"fixed seeds": {
 			options{seeds: 1, search: 2, recheck: 3},
-			[]run{{test: "TestOther", seed: 50}, {test: searchTest, seed: 70}, {test: searchTest, seed: 71, twice: true}, {test: searchTest, seed: 72}},
+			[]run{{test: "TestOther", seed: 50}, {test: formationSearchTest, seed: 70}, {test: formationSearchTest, seed: 71, twice: true}, {test: formationSearchTest, seed: 72}},
 		},
 		"given seeds": {
 			options{test: "Test", seed: "7", seeds: 2, search: 2, recheck: 9},
-			[]run{{test: "TestOther", seed: 7}, {test: "TestOther", seed: 8}, {test: searchTest, seed: 7}, {test: searchTest, seed: 8}},
+			[]run{{test: "TestOther", seed: 7}, {test: "TestOther", seed: 8}, {test: formationSearchTest, seed: 7}, {test: formationSearchTest, seed: 8}},
 		},
 	} {
 		if got := plan(found, c.options); !slices.Equal(got, c.want) {
@@ -55,12 +55,10 @@ func TestPlanAddsSeedsOfTheSearchAndRepeatsSomeRuns(t *testing.T) {
 	}
 }
 
-func TestPlanAddsSeedsOfTheFormationSearch(t *testing.T) {
+func TestPlanTriplesTheSeedsOfTheMainSearch(t *testing.T) {
 	t.Parallel()
-	for _, search := range []string{formationSearchTest, "TestSearchWithDamage", "TestSearchWithCancellations"} {
-		if got := plan([]run{{test: search}}, options{seeds: 1, search: 2, recheck: 9}); len(got) != 3 {
-			t.Errorf("%s has %d runs, want 3", search, len(got))
-		}
+	if got := plan([]run{{test: searchTest}}, options{seeds: 1, search: 100, recheck: 9}); len(got) != 303 {
+		t.Errorf("it has %d runs, want 303", len(got))
 	}
 }
 
@@ -127,15 +125,24 @@ func TestUnreachedStatementsAreListedAndCounted(t *testing.T) {
 	}
 }
 
-func TestExcusedRunsAreCountedByLimit(t *testing.T) {
+func TestRunsAreCountedByFactAndReason(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	r := &report{out: &out, planned: 4}
-	for _, output := range []string{"excused: b\n", "excused: a\n", "PASS\n", "excused: b\n"} {
+	for _, output := range []string{"excused: b\n", "counted: x\nexcused: a\n", "counted: x\ncounted: y\ninconclusive: c\ninconclusive: c\n", "excused: b\n"} {
 		r.add(outcome{output: []byte(output)})
 	}
 	err := r.finish()
-	if want := "1 excused: a\n2 excused: b\n"; err != nil || !strings.HasSuffix(out.String(), want) {
+	want := `2 runs have reported their plans and faults
+      2 x
+      1 y
+3 runs were skipped at a documented limit
+      1 a
+      2 b
+1 runs were inconclusive
+      1 c
+`
+	if err != nil || !strings.HasSuffix(out.String(), want) {
 		t.Errorf("the report is %q, %v; want it to end with %q", &out, err, want)
 	}
 }

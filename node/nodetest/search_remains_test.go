@@ -1,0 +1,144 @@
+package nodetest
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// These checks replace the final reads of keys that may have lost writes. Such a key must still answer, and may
+// hold only what a client has written to it.
+
+// readRemains reads a plain key through every node. They must agree.
+func (s *search) readRemains(key string) register {
+	s.t.Helper()
+	var found []register
+	for _, name := range s.Live() {
+		value, err := s.Get(name, key, "")
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			s.t.Fatalf("the cluster is OK, but %s cannot be read through %s: %v", key, name, err)
+		}
+		found = append(found, register{exists: err == nil, value: value})
+	}
+	if slices.ContainsFunc(found, func(r register) bool { return r != found[0] }) {
+		s.t.Errorf("after the recovery, %v read %s as %v", s.Live(), key, found)
+	}
+	return found[0]
+}
+
+// checkRegisterRemains checks that each part of a register's value is from another write that was not refused.
+func (s *search) checkRegisterRemains(key string, ops []porcupine.Operation) {
+	s.t.Helper()
+	unused := map[string]bool{}
+	for _, op := range ops {
+		if out := op.Output.(output); out.swapped || out.unknown {
+			unused[strings.TrimSpace(op.Input.(input).new.value)] = true
+		}
+	}
+	held := s.readRemains(key)
+	for part := range strings.FieldsSeq(held.value) {
+		if !unused[part] {
+			s.t.Errorf("%s holds %s, which its writes do not explain:%s", key, held, describe(ops))
+		}
+		delete(unused, part)
+	}
+}
+
+// noteLedgerRemains updates the ledger with the outcome of each key that may have lost its write or its deletion.
+// The ledger keeps the written value, so its checks still reject any other.
+func (s *search) noteLedgerRemains() {
+	s.t.Helper()
+	for _, key := range slices.Concat(s.ledger.Keys(Present), s.ledger.Keys(Absent)) {
+		if !s.mayHaveLost(key) {
+			continue
+		}
+		_, value := s.ledger.Fate(key)
+		if s.readRemains(key).exists {
+			s.ledger.note(key, value, Present)
+		} else {
+			s.ledger.note(key, value, Absent)
+		}
+	}
+}
+
+// reportsMissingPage reports whether an error is that of a large collection which has lost a page.
+func reportsMissingPage(message string) bool {
+	return strings.Contains(message, "the collection is damaged")
+}
+
+// collectionRemains returns the reply to a read of a collection, or an empty array if that has lost a page.
+func (s *search) collectionRemains(db int, args ...string) string {
+	s.t.Helper()
+	conn := s.dial(oneOf(s.operator.dice, s.Live()...))
+	defer conn.close()
+	reply := conn.pipeline([]string{"SELECT", strconv.Itoa(db)}, args)[1]
+	if reportsMissingPage(reply) {
+		return array()
+	}
+	if failed(reply) {
+		s.t.Fatalf("the cluster is OK, but %q fails: %s", args, reply)
+	}
+	return reply
+}
+
+// checkListRemains checks that a list holds only numbers that were pushed.
+func (s *search) checkListRemains(db int, key string, pushed func(int) bool) {
+	s.t.Helper()
+	for _, element := range elements(s.collectionRemains(db, "LRANGE", key, "0", "-1")) {
+		if n, err := strconv.Atoi(element); err != nil || !pushed(n) {
+			s.t.Errorf("%s holds %.40q, which no client has pushed", key, element)
+		}
+	}
+}
+
+func below(limit int) func(int) bool {
+	return func(n int) bool { return 0 <= n && n < limit }
+}
+
+// checkIntegerRemains checks that a transaction can still add to some keys.
+func (s *search) checkIntegerRemains(keys ...string) {
+	s.t.Helper()
+	s.mustAnswer(incrAll(keys...)...)
+}
+
+// checkTransactionRemains checks the lists, integers and jobs of a txnLoad.
+func (s *search) checkTransactionRemains(l *txnLoad) {
+	s.t.Helper()
+	for _, group := range slices.Sorted(maps.Keys(l.groups)) {
+		session := &txnSession{txnLoad: l, group: group}
+		s.checkIntegerRemains(session.key("a"), session.key("b"), session.key("c"))
+		for _, list := range []string{session.key("d"), session.key("e")} {
+			s.checkListRemains(0, list, func(n int) bool { return hasPush(l.groups[group], list, n) })
+		}
+	}
+	if l.jobs == nil {
+		return
+	}
+	replies := l.jobs.pushes
+	for _, list := range l.jobs.lists {
+		s.checkListRemains(0, list, func(job int) bool { return job < len(replies) && !s.refused(replies[job]) })
+	}
+	returned := slices.Sorted(slices.Values(l.jobs.returned))
+	if len(slices.Compact(returned)) != len(l.jobs.returned) {
+		s.t.Errorf("a job was returned twice: %v", l.jobs.returned)
+	}
+}
+
+// hasPush reports whether a history of transactions pushes a number to a list.
+func hasPush(ops []porcupine.Operation, list string, n int) bool {
+	element := pad(strconv.Itoa(n))
+	for _, op := range ops {
+		for _, args := range op.Input.(txnInput).commands {
+			if args[0] == "RPUSH" && args[1] == list && slices.Contains(args[2:], element) {
+				return true
+			}
+		}
+	}
+	return false
+}
