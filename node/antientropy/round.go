@@ -3,6 +3,7 @@ package antientropy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -25,6 +27,7 @@ import (
 //     have been a write under way as a lost one; only what is alike then counts
 //     as found without a difference.
 //   - Partitions that somebody poked come before the rest of the round.
+//   - Partitions that failed are retried with backoff until the next round; see retry.go.
 const (
 	defaultInterval = time.Minute
 	defaultScrub    = 16
@@ -101,7 +104,8 @@ type Repairer struct {
 	local  Local
 	logger hclog.Logger
 
-	turn       int // of the scrub; Run's, as is withheld
+	turn       int // of the scrub; Run's, as are the next three fields
+	failed     failures
 	complaints logthrottle.Throttle
 	withheld   int // errors that were not logged since the last one that was
 
@@ -152,11 +156,12 @@ func (r *Repairer) Stats() Stats {
 }
 
 // Run does rounds until ctx ends, and then returns nil. The first one begins at
-// once. What fails is logged, at most once a minute, and done again by the next
-// round.
+// once. What fails is logged, at most once a minute, and retried.
 func (r *Repairer) Run(ctx context.Context) error {
+	r.failed.task = task.New(ctx, r.logger, task.Spec{Name: "anti-entropy repair"})
 	for ctx.Err() == nil {
 		r.round(ctx)
+		r.failed.report()
 		r.rest(ctx)
 	}
 	return nil
@@ -175,6 +180,8 @@ func (r *Repairer) rest(ctx context.Context) {
 		case <-timer.C:
 			return
 		case <-r.wake:
+		case <-r.failed.due():
+			r.retry(ctx)
 		}
 	}
 }
@@ -183,7 +190,8 @@ func (r *Repairer) rest(ctx context.Context) {
 func (r *Repairer) round(ctx context.Context) {
 	r.takeAgain() // this is the one
 	began := time.Now()
-	sound := r.scrub(ctx)
+	unreadable, _ := r.failed.take() // The round exchanges all partitions anyway.
+	sound := r.scrub(ctx, unreadable)
 	pairs := r.work.Pairs()
 	alike := len(pairs) > 0
 	met := map[int]bool{} // by partition, whether it was compared with another replica
@@ -221,21 +229,28 @@ func (r *Repairer) round(ctx context.Context) {
 	}
 }
 
-// scrub sums up the partitions that are unknown and those whose turn it is, and
+// scrub sums up the partitions that are unknown or were unreadable, and those whose turn it is, and
 // reports whether it could read them.
-func (r *Repairer) scrub(ctx context.Context) bool {
+func (r *Repairer) scrub(ctx context.Context, unreadable map[int]bool) bool {
 	var unknown, due []int
 	for _, p := range r.work.Partitions() {
 		switch {
-		case !r.local.Trees.Known(p):
+		case !r.local.Trees.Known(p), unreadable[p]:
 			unknown = append(unknown, p)
 		case p%r.cfg.Scrub == r.turn%r.cfg.Scrub:
 			due = append(due, p)
 		}
 	}
+	r.turn++
+	return r.rebuildAll(ctx, append(unknown, due...))
+}
+
+// rebuildAll computes the digests of partitions, and reports whether it could read them.
+func (r *Repairer) rebuildAll(ctx context.Context, partitions []int) bool {
 	sound := true
-	rest, err := r.local.Trees.RebuildEmpty(ctx, r.local.Store, append(unknown, due...))
+	rest, err := r.local.Trees.RebuildEmpty(ctx, r.local.Store, partitions)
 	if err != nil {
+		r.failed.addUnreadable(err, partitions...)
 		r.complain(ctx, "anti-entropy cannot compute partition digests; will retry", err)
 		return false
 	}
@@ -245,7 +260,6 @@ func (r *Repairer) scrub(ctx context.Context) bool {
 		}
 		sound = r.rebuild(ctx, p) && sound
 	}
-	r.turn++
 	return sound
 }
 
@@ -259,26 +273,29 @@ func (r *Repairer) rebuild(ctx context.Context, partition int) bool {
 		return true
 	}
 	if err != nil {
+		r.failed.addUnreadable(err, partition)
 		r.complain(ctx, "anti-entropy cannot compute a partition's digest; will retry", err, "partition", partition)
 	}
 	return err == nil
 }
 
 // urgent exchanges the partitions that were poked.
-func (r *Repairer) urgent(ctx context.Context) {
-	poked := r.takePoked()
-	if len(poked) == 0 {
+func (r *Repairer) urgent(ctx context.Context) { r.exchange(ctx, r.takePoked()) }
+
+// exchange exchanges partitions with all their other replicas.
+func (r *Repairer) exchange(ctx context.Context, partitions map[int]bool) {
+	if len(partitions) == 0 {
 		return
 	}
 	for _, pair := range r.work.Pairs() {
 		var both []int
 		for _, p := range pair.Partitions {
-			if poked[p] {
+			if partitions[p] {
 				both = append(both, p)
 			}
 		}
 		if len(both) > 0 && ctx.Err() == nil {
-			_, _ = r.repair(ctx, pair, both) // an error was logged, and the next round does it again
+			_, _ = r.repair(ctx, pair, both) // An error was logged, and will be retried.
 		}
 	}
 }
@@ -303,6 +320,7 @@ func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int) (ali
 		})
 		if err != nil {
 			if !r.cfg.Down(remote.Name()) {
+				r.failed.addUnexchanged(fmt.Errorf("exchange with %s: %w", remote.Name(), err), partitions)
 				r.complain(ctx, "anti-entropy repair failed; will retry", err, "peer", remote.Name())
 			}
 			return false, err

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -115,5 +115,10 @@ func (b *upperBound) checkIssued(first uint64, n int) {
 
 // run raises the bound as time goes on, until ctx ends.
 func (b *upperBound) run(ctx context.Context, logger hclog.Logger) error {
-	return logthrottle.Every(ctx, logger, boundEvery, "cannot save the clock's upper bound: this node cannot coordinate writes until its store recovers", b.beat)
+	spec := task.Spec{
+		Name:    "saving the clock's upper bound",
+		Warning: "cannot save the clock's upper bound: this node cannot coordinate writes until its store recovers",
+	}
+	task.New(ctx, logger, spec).Run(task.Schedule{Every: boundEvery, NoBackoff: true}, b.beat)
+	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/ask"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -200,7 +200,12 @@ func (m *majority) run(ctx context.Context, self string, ring *topology.Keeper, 
 	poll := func(ctx context.Context) error { return m.ask(ctx, self, ring.State(), peers) }
 	_ = poll(ctx) // the next one says what is wrong
 	close(m.asked)
-	return logthrottle.Every(ctx, logger, clockEvery, "clock skew: replicas reject writes from nodes whose clocks are ahead of theirs", poll)
+	spec := task.Spec{
+		Name: "comparing clocks", Impact: task.HasOwnRule,
+		Warning: "clock skew: replicas reject writes from nodes whose clocks are ahead of theirs",
+	}
+	task.New(ctx, logger, spec).Run(task.Schedule{Every: clockEvery, NoBackoff: true}, poll)
+	return nil
 }
 
 // ask asks other members for the time. Its error is that of [Clock.Skew].

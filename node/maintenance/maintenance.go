@@ -11,10 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -132,50 +130,6 @@ func (m *Maintenance) Wake() {
 	case m.woken <- struct{}{}:
 	default:
 	}
-}
-
-// Run does what there is to do until ctx ends.
-func (m *Maintenance) Run(ctx context.Context) error {
-	group, ctx := errgroup.WithContext(ctx)
-	every := func(interval time.Duration, complaint string, do func(context.Context) error) {
-		group.Go(func() error { return logthrottle.Every(ctx, m.Logger, interval, complaint, do) })
-	}
-	if m.repairer != nil {
-		group.Go(func() error { return m.repair(ctx) })
-		strays := &strayCheck{m: m}
-		every(straysEvery, "cannot look for entries of partitions that have moved; will retry", strays.step)
-	}
-	every(hintsEvery, "cannot resolve interrupted conditional writes; will retry", m.settlePromises)
-	const collectionFailed = "tombstone collection failed; will retry"
-	switch policy := m.Retention; {
-	case !m.Replica.DropsTombstones():
-	case policy == nil:
-		every(m.cfg.TombstoneGrace/graceParts, collectionFailed, func(ctx context.Context) error {
-			now, grace := m.Clock.Passed(), m.cfg.TombstoneGrace
-			_, err := m.collect(ctx, retention.Plan{Cutoff: now - grace.Milliseconds(), PartialCutoff: now - max(grace, m.cfg.OutageGrace).Milliseconds()})
-			return err
-		})
-	default:
-		every(retention.Interval, collectionFailed, func(ctx context.Context) error { return policy.Step(ctx, m.collect) })
-		measureEvery := time.Second
-		if store, ok := m.Store.(kv.NonBlocker); ok && store.NonBlocking() {
-			measureEvery = retention.Interval // it fills fastest, and is cheap to count
-		}
-		every(measureEvery, "cannot save the time of the last export; will retry", func(ctx context.Context) error {
-			policy.Measure()
-			return policy.Save(ctx)
-		})
-	}
-	if expirer, ok := m.Store.(kv.Expirer); ok { // whether an entry is live does not depend on it
-		every(sweepEvery, "cannot remove expired entries; will retry", func(ctx context.Context) error {
-			removed, err := expirer.Expire(ctx, m.Clock.Passed(), sweepBudget)
-			m.expired.Add(int64(removed))
-			return err
-		})
-	}
-	every(saveHintsEvery, "cannot save the pending-hints flag", m.saveHints)
-	group.Go(func() error { return m.replayHints(ctx) })
-	return group.Wait()
 }
 
 // Expired returns how many expired entries have been removed from the store.

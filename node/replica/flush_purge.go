@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -17,24 +17,22 @@ import (
 const (
 	// purgeBatch is about how many flushed entries are purged at once.
 	purgeBatch = 2048
-	// purgeRetry is the pause before a failed purge or an inexact count is repeated.
-	purgeRetry = 5 * time.Second
+	// recountPause is the pause before an inexact count is repeated.
+	recountPause = 5 * time.Second
 )
 
 // PurgeFlushed frees the space of flushed entries and then recounts the store, until ctx ends.
 func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
-	var warned logthrottle.Throttle
-	for r.census != nil && ctx.Err() == nil {
-		if err := r.completeFlush(ctx); err != nil && ctx.Err() == nil && warned.Allow("") {
-			logger.Warn("cannot free the space of flushed keys; retrying", "error", err)
-		}
-		_ = r.census.Refresh(ctx) // Count scans what is left, and reports the error
-		select {
-		case <-ctx.Done():
-		case <-r.flushes.wake:
-		case <-time.After(purgeRetry):
-		}
+	if r.census == nil {
+		return nil
 	}
+	purge := task.New(ctx, logger, task.Spec{Name: "purging flushed keys", Warning: "cannot free the space of flushed keys; retrying"})
+	count := task.New(ctx, logger, task.Spec{Name: "counting keys", Warning: "cannot count the keys of the store; retrying"})
+	purge.Run(task.Schedule{Pause: recountPause, Wake: r.flushes.wake}, func(ctx context.Context) error {
+		err := r.completeFlush(ctx)
+		count.Report(r.census.Refresh(ctx))
+		return err
+	})
 	return nil
 }
 

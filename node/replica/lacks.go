@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -101,7 +101,8 @@ func (l *Lacks) load(ctx context.Context) error {
 // until ctx ends. lacking says why it lacks something now; nil: it does not.
 func (l *Lacks) Watch(ctx context.Context, logger hclog.Logger, lacking func() error) error {
 	known, saved := false, lacking() != nil
-	return logthrottle.Every(ctx, logger, time.Second, "cannot save the missing-writes flag", func(ctx context.Context) error {
+	spec := task.Spec{Name: "saving the missing-writes flag", Warning: "cannot save the missing-writes flag"}
+	task.New(ctx, logger, spec).Run(task.Schedule{Every: time.Second, NoBackoff: true}, func(ctx context.Context) error {
 		why := lacking()
 		switch {
 		case why != nil && !known:
@@ -125,4 +126,5 @@ func (l *Lacks) Watch(ctx context.Context, logger hclog.Logger, lacking func() e
 		}
 		return err
 	})
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/node/internal/levelhold"
 	"github.com/thunderdb/thunderdb/ring"
@@ -184,7 +185,7 @@ func (s *State) isDismissed() bool {
 // keepVetoing proposes this node's veto until the next version is decided. It returns when ctx ends.
 func (k *Keeper) keepVetoing(ctx context.Context) {
 	hasVeto := func(s *State) bool { return s.Confirmed && s.hardState.Veto != nil }
-	k.retry(ctx, "cannot cancel the rebalance yet", hasVeto, func(ctx context.Context, _ *State) error {
+	k.retry(ctx, task.Spec{Name: "cancelling the rebalance"}, "cannot cancel the rebalance yet", hasVeto, func(ctx context.Context, _ *State) error {
 		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) {
 			if !hasVeto(s) {
 				return ring.Record{}, errNothing

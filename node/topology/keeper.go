@@ -13,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
@@ -131,13 +132,19 @@ const (
 
 // retry does something whenever a state asks for it, until ctx ends. After a failure it
 // pauses, but only until there is a newer ring version.
-func (k *Keeper) retry(ctx context.Context, what string, asked func(*State) bool, do func(context.Context, *State) error) {
+func (k *Keeper) retry(ctx context.Context, spec task.Spec, what string, asked func(*State) bool, do func(context.Context, *State) error) {
+	outcomes := task.New(ctx, k.logger, spec)
 	for failures := 0; ctx.Err() == nil; {
+		if failures > 0 && !asked(k.State()) {
+			outcomes.Report(nil)
+		}
 		s, err := k.Wait(ctx, asked)
 		if err != nil {
 			return
 		}
-		if err = do(ctx, s); err == nil {
+		err = do(ctx, s)
+		outcomes.Report(err)
+		if err == nil {
 			failures = 0
 		} else if ctx.Err() == nil {
 			k.complain(what, err)

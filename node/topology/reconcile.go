@@ -37,6 +37,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 	c := d.wants(s, v)
 	if c.empty() || d.rejected.defers(s, &c) {
 		d.wanted = time.Time{}
+		d.proposals.Report(nil)
 		return
 	}
 	if d.wanted.IsZero() {
@@ -61,6 +62,7 @@ func (d *driver) reconcile(ctx context.Context, s *State, view *membership.View)
 		d.wanted = time.Now() // the delay must not overlap the lost attempt
 		return
 	}
+	d.proposals.Report(err)
 	d.complain("cannot change the topology yet", err)
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -21,6 +22,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 	defer ticks.Stop()
 	ctx, cancel := context.WithCancel(ctx)
 	d := &driver{Keeper: k, began: time.Now(), contacts: contacts{}, talked: make(chan talkResult, maxTalks)}
+	d.acks = task.New(ctx, k.logger, task.Spec{Name: "acknowledging the ring version"})
+	d.proposals = task.New(ctx, k.logger, task.Spec{Name: "changing the topology", Impact: task.Warns})
 	d.working.Go(func() { k.keepSyncing(ctx) })
 	d.working.Go(func() { k.keepCleaning(ctx) })
 	d.working.Go(func() { k.keepVetoing(ctx) })
@@ -65,6 +68,8 @@ type driver struct {
 	contention contention // delays proposals after others have interrupted them
 	shortage   shortage
 
+	acks, proposals *task.Task
+
 	surveyed *survey        // the latest
 	working  sync.WaitGroup // what Run has started
 	contacts contacts
@@ -84,7 +89,7 @@ func (d *driver) step(ctx context.Context) error {
 	if !d.pool.Joined() {
 		return nil // the name may be another's, and with it the place in the ring
 	}
-	d.ack(ctx)
+	d.acks.Report(d.ack(ctx))
 	if err := d.review(ctx); err != nil {
 		return err
 	}
@@ -99,24 +104,27 @@ func (d *driver) step(ctx context.Context) error {
 	case s != nil && s.Self >= 0 && s.Confirmed:
 		d.reconcile(ctx, s, view)
 		d.supersede(ctx, s, view)
+	default:
+		d.proposals.Report(nil)
 	}
 	return nil
 }
 
 // ack acknowledges the newest version that it can, and reports the one that this node is done with.
-func (d *driver) ack(ctx context.Context) {
+func (d *driver) ack(ctx context.Context) error {
 	reached := Progress{Ack: d.ackable(), Done: d.finished()}
 	if d.exits.exiting.Load() { // This comes second, so that a vote covers what was reached; see exit.go.
-		return
+		return nil
 	}
 	if h := d.hardState(); h.own().merge(reached) == h.own() || !h.takesPart() {
-		return
+		return nil
 	}
 	err := d.update(ctx, func(h *hardState) error {
 		h.raise(reached)
 		return nil
 	})
 	d.complain("cannot acknowledge the ring version", err)
+	return err
 }
 
 // out finds out whether this node is out of the ring, and nobody needs it any more.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -13,7 +14,8 @@ import (
 // keepSyncing synchronizes each version when it is due, until ctx ends.
 func (k *Keeper) keepSyncing(ctx context.Context) {
 	asked := func(s *State) bool { return s.hardState.toSync() > 0 }
-	k.retry(ctx, "cannot copy partitions for the rebalance yet", asked, func(ctx context.Context, s *State) error {
+	spec := task.Spec{Name: "copying partitions", Impact: task.HasOwnRule} // See Hindrance.
+	k.retry(ctx, spec, "cannot copy partitions for the rebalance yet", asked, func(ctx context.Context, s *State) error {
 		err := k.sync(ctx, s)
 		k.syncing.Store(&syncResult{version: s.Version(), err: err})
 		return err
@@ -80,7 +82,7 @@ func (k *Keeper) sync(ctx context.Context, s *State) error {
 
 // keepCleaning deletes partitions that this node does not hold any more, until ctx ends.
 func (k *Keeper) keepCleaning(ctx context.Context) {
-	k.retry(ctx, "cannot clean up after the rebalance yet", (*State).toClean, k.clean)
+	k.retry(ctx, task.Spec{Name: "cleanup after the rebalance"}, "cannot clean up after the rebalance yet", (*State).toClean, k.clean)
 }
 
 // CleanAgain schedules another cleanup of partitions, except for those that this node holds by now.

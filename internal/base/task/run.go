@@ -16,15 +16,16 @@ const (
 
 // Schedule says when a task runs.
 type Schedule struct {
-	// Every is the time from the start of a successful attempt to the start of the next. With 0, the task waits
-	// for Wake.
+	// Every is the time from the start of a successful attempt to the start of the next.
 	Every time.Duration
+	// Pause is like Every, but counts from the end of the attempt. If both are 0, the task waits for Wake.
+	Pause time.Duration
 	// Wake, if set, starts the next attempt at once, even during a backoff.
 	Wake <-chan struct{}
-	// Retry gives the pauses after failed attempts. By default they start at one second, or at Every if that is
-	// shorter, and double up to four seconds.
+	// Retry gives the pauses after failed attempts. By default they start at one second, or at the regular interval
+	// if that is shorter, and double up to four seconds.
 	Retry sleep.Backoff
-	// NoBackoff keeps to Every after a failure. It is for tasks on which availability depends.
+	// NoBackoff keeps the regular interval after a failure. It is for tasks on which availability depends.
 	NoBackoff bool
 }
 
@@ -53,13 +54,15 @@ func (s Schedule) next(began time.Time, failures int) <-chan time.Time {
 	switch {
 	case failures > 0 && !s.NoBackoff:
 		return time.After(s.backoff().Delay(failures - 1))
-	case s.Every > 0:
-		return time.After(s.Every - time.Since(began))
+	case s.interval() > 0:
+		return time.After(max(s.Pause, s.Every-time.Since(began)))
 	}
 	return nil
 }
 
+func (s Schedule) interval() time.Duration { return max(s.Every, s.Pause) }
+
 func (s Schedule) backoff() sleep.Backoff {
-	first := cmp.Or(s.Retry.First, min(s.Every, firstRetry), firstRetry)
+	first := cmp.Or(s.Retry.First, min(s.interval(), firstRetry), firstRetry)
 	return sleep.Backoff{First: first, Max: cmp.Or(s.Retry.Max, max(first, maxRetry))}
 }

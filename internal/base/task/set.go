@@ -14,6 +14,7 @@ const Grace = 10 * time.Second
 // Failure is an unbroken series of failed attempts.
 type Failure struct {
 	Task        string
+	Impact      Impact
 	Since, Last time.Time // These are the ends of the first and the latest attempt.
 	Err         error     // It is the error of the latest attempt.
 }

@@ -23,7 +23,20 @@ type Spec struct {
 	// Warning is logged with the error when the task starts to fail, at most once a minute. If it is empty,
 	// nothing is logged.
 	Warning string
+	Impact  Impact
 }
+
+// Impact says what a persistent failure means for the status of the cluster.
+type Impact int
+
+const (
+	// Degrades is the default. The node may not be a sound replica, so no other node should be stopped.
+	Degrades Impact = iota
+	// Warns is for tasks on which replication does not depend. The state stays OK.
+	Warns
+	// HasOwnRule is for tasks whose errors another health rule reports, with more specific advice.
+	HasOwnRule
+)
 
 // Task records the outcomes of one background job. It is safe for concurrent use.
 type Task struct {
@@ -64,7 +77,7 @@ func (t *Task) Report(err error) {
 func (t *Task) noteFailure(err error) {
 	now := time.Now()
 	if t.failure.Err == nil {
-		t.failure = Failure{Task: t.spec.Name, Since: now}
+		t.failure = Failure{Task: t.spec.Name, Impact: t.spec.Impact, Since: now}
 	}
 	t.failure.Err = err
 	t.failure.Last = now

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -131,18 +131,21 @@ const flushGossip = 2 * time.Second
 
 // Run fetches missed flushes until ctx is cancelled. Quorum operations do not depend on it.
 func (f *Flusher) Run(ctx context.Context) error {
-	for {
-		s, err := f.Self.Keeper.Wait(ctx, func(s *topology.State) bool { return s.Confirmed })
-		if err == nil && f.Self.Levels.Enabled(feature.Flush) {
-			others := slices.DeleteFunc(member.Active(s), func(m ring.Member) bool { return m.Storage == f.Self.ID || !f.Self.Up(&m) })
-			if len(others) > 0 {
-				short, cancel := context.WithTimeout(ctx, flushGossip)
-				_ = f.Replica.FetchFlushes(short, f.Self.Peers, &others[rand.N(len(others))]) // the next round makes up for it
-				cancel()
-			}
-		}
-		if !sleep.For(ctx, flushGossip) {
-			return nil
-		}
+	task.New(ctx, nil, task.Spec{Name: "fetching missed flushes"}).Run(task.Schedule{Pause: flushGossip, NoBackoff: true}, f.fetchMissed)
+	return nil
+}
+
+// fetchMissed asks a random member for its flushes.
+func (f *Flusher) fetchMissed(ctx context.Context) error {
+	s, err := f.Self.Keeper.Wait(ctx, func(s *topology.State) bool { return s.Confirmed })
+	if err != nil || !f.Self.Levels.Enabled(feature.Flush) {
+		return err
 	}
+	others := slices.DeleteFunc(member.Active(s), func(m ring.Member) bool { return m.Storage == f.Self.ID || !f.Self.Up(&m) })
+	if len(others) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushGossip)
+	defer cancel()
+	return f.Replica.FetchFlushes(ctx, f.Self.Peers, &others[rand.N(len(others))])
 }

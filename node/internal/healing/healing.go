@@ -21,8 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/healplan"
@@ -36,8 +35,6 @@ import (
 const (
 	// checkEvery is how often the store is asked for damage, and the first pause after a failed attempt.
 	checkEvery = 250 * time.Millisecond
-	// maxPause is the longest pause between attempts.
-	maxPause = 4 * time.Second
 	// batchPartitions is how many partitions are copied before they are reopened.
 	batchPartitions = 64
 )
@@ -63,19 +60,29 @@ func (h *Healer) Run(ctx context.Context) error {
 	if h.Control == nil {
 		return nil
 	}
-	var warned logthrottle.Throttle
-	backoff := sleep.Backoff{First: checkEvery, Max: maxPause}
-	for failures := 0; sleep.For(ctx, backoff.Delay(failures)); {
+	marker := task.New(ctx, h.Self.Logger, task.Spec{
+		Name:    "recording whether the store is replicated",
+		Warning: "cannot record whether the store has other replicas; will retry",
+	})
+	repair := task.New(ctx, h.Self.Logger, task.Spec{
+		Name: "repairing damaged partitions", Impact: task.HasOwnRule,
+		Warning: "cannot repair the damaged partitions yet: see thunderdb status",
+	})
+	repair.Run(task.Schedule{Pause: checkEvery}, func(ctx context.Context) error {
+		marker.Report(h.recordReplication())
 		err := h.step(ctx)
 		h.noteOutcome(err)
-		if err == nil {
-			failures = 0
-			continue
-		}
-		failures++
-		if failures > 2 && ctx.Err() == nil && warned.Allow("") {
-			h.Self.Logger.Warn("cannot repair the damaged partitions yet: see thunderdb status", "error", err)
-		}
+		return err
+	})
+	return nil
+}
+
+// recordReplication tells the store of a member whether other nodes hold replicas of its keys.
+func (h *Healer) recordReplication() error {
+	s := h.Self.Keeper.State()
+	isMember := s != nil && s.Confirmed && s.Member(h.Self.ID) != nil
+	if loss, ok := h.Control.(damage.LossControl); ok && isMember {
+		return loss.SetReplicated(s.Read.Copies() > 1)
 	}
 	return nil
 }
@@ -85,9 +92,6 @@ func (h *Healer) step(ctx context.Context) error {
 	s := h.Self.Keeper.State()
 	if s == nil || !s.Confirmed || s.Member(h.Self.ID) == nil {
 		return nil
-	}
-	if loss, ok := h.Control.(damage.LossControl); ok {
-		_ = loss.SetReplicated(s.Read.Copies() > 1) // The next step tries again, and a full disk is reported anyway.
 	}
 	emptied, epoch := h.Control.Gate().Emptied()
 	if len(emptied) == 0 {

@@ -97,6 +97,9 @@ type Report struct {
 	Scanning   time.Duration
 }
 
+// retryPause is the longest pause after a failed pass, whose error stays in the status until the next one.
+const retryPause = 4 * time.Second
+
 // Step calls collect if a pass is due, and returns the error of the latest pass.
 func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (Report, error)) error {
 	p.mu.Lock()
@@ -106,11 +109,16 @@ func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (
 		grace = p.pressure.grace()
 	}
 	rest := time.Duration(float64(restPerScan*p.wasted) * min(1, grace.Seconds()/normalGrace.Seconds()))
-	if time.Since(p.lastPass) < max(grace/passesPerGrace, rest) {
+	pause := max(grace/passesPerGrace, rest)
+	if p.failure != nil {
+		pause = min(pause, retryPause)
+	}
+	if time.Since(p.lastPass) < pause {
 		return p.failure
 	}
 	defer func() { p.lastPass = time.Now() }()
-	if p.failure = nil; p.cfg.Counter != nil && p.deadAt(p.cfg.Now()) == 0 {
+	p.failure = nil
+	if p.cfg.Counter != nil && p.deadAt(p.cfg.Now()) == 0 {
 		return nil
 	}
 	plan := Plan{Cutoff: p.cfg.Passed() - grace.Milliseconds()}

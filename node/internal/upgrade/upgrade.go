@@ -25,7 +25,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/churn"
@@ -158,7 +158,7 @@ func (n *Negotiator) Run(ctx context.Context) error {
 	defer stop()
 	tick := time.NewTicker(time.Second) // for failed saves, and ring changes that gossip does not show
 	defer tick.Stop()
-	var warned logthrottle.Throttle
+	raising := task.New(ctx, n.cfg.Logger, task.Spec{Name: "raising the feature level", Warning: "cannot raise the feature level; retrying"})
 	for {
 		own, view := n.Levels(), n.cfg.Pool.View()
 		if len(behind(own.Supported, nil, view)) > 0 {
@@ -169,11 +169,11 @@ func (n *Negotiator) Run(ctx context.Context) error {
 			return fmt.Errorf("%w: the cluster requires feature level %d, and this build supports %d (see docs/operate/upgrade.md)",
 				feature.ErrTooNew, want.Required, own.Supported)
 		}
+		var err error
 		if want != own {
-			if err := n.advance(ctx, own, want); err != nil && ctx.Err() == nil && warned.Allow("") {
-				n.cfg.Logger.Warn("cannot raise the feature level; retrying", "error", err)
-			}
+			err = n.advance(ctx, own, want)
 		}
+		raising.Report(err)
 		select {
 		case <-ctx.Done():
 			return nil
