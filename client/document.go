@@ -207,20 +207,20 @@ const (
 // Fault is a problem found in the cluster. One with [StateOK] does not affect the cluster's
 // state.
 type Fault struct {
+	// Kind identifies the problem for programs, such as "member_down". docs/reference/errors.md lists the kinds,
+	// and later releases may add more. Releases up to 0.6.0 never set it.
+	Kind  string `json:"kind,omitempty"`
 	State string `json:"state"`          // the cluster state it causes
 	Node  string `json:"node,omitempty"` // the affected node; empty if several
 	What  string `json:"what"`           // description
 	Do    string `json:"do,omitempty"`   // suggested action, if any
 	// Transient means that the problem is known to end without any action. Earlier releases never set it.
 	Transient bool `json:"transient,omitempty"`
-	// Warning is the kind of a problem that needs action although its State is ok, and "" otherwise. The kinds are
+	// Warning is the category of a problem that needs action although its State is ok, and "" otherwise. The categories are
 	// backup, certificate, clock, cluster, container, damage, deprecated, durability, executor, import, memory, network,
 	// size, slow, store, topology, version and zone.
 	// Warnings come after all other problems.
 	Warning string `json:"warning,omitempty"`
-	// Slow means that the problem is a slow member, which still holds and serves all its replicas. A caller that
-	// waits for full replication can ignore it. Releases up to 0.6.0 never set it.
-	Slow bool `json:"slow,omitempty"`
 }
 
 // Identity is the name and permissions of a token, as returned by [Client.WhoAmI].

@@ -39,7 +39,7 @@ func (s *Server) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	first, executors := locate()
 	doc.Executor, doc.ExecutorState, doc.Executors = first.Node, first.State, executors
 	for i, p := range status.Problems {
-		doc.Problems[i] = client.Fault{State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Transient: p.Transient, Warning: p.Warning, Slow: p.Slow}
+		doc.Problems[i] = client.Fault{Kind: p.Kind, State: string(p.State), Node: p.Node, What: p.What, Do: p.Do, Transient: p.Transient, Warning: p.Warning}
 	}
 	doc.Problems = append(doc.Problems, importWarnings()...)
 	doc.Problems = append(doc.Problems, s.service.Transactions.OutageWarnings()...)

@@ -219,7 +219,8 @@ func TestClusterDocuments(t *testing.T) {
 	ask(s, "PUT", "/v1/kv/a%2F%FF", "1")
 	f.status = node.Status{
 		State: health.Degraded, Problems: []health.Problem{
-			{State: health.Degraded, Node: "n2", What: "n2 is down", Do: "Start it."}, {State: health.OK, What: "n3 is joining", Transient: true},
+			{Kind: "member_down", State: health.Degraded, Node: "n2", What: "n2 is down", Do: "Start it."},
+			{State: health.OK, What: "n3 is joining", Transient: true},
 		},
 		Cluster: "c1", Ring: 17, Change: &health.Change{To: 18, WaitingFor: []string{"n2"}, Reasons: map[string]string{"n2": "no disk"}, BytesToMove: 9, BytesMoved: 2}, UnderReplicated: 3, Unserved: 1, Hints: 8,
 		Members: []node.MemberState{{
@@ -228,7 +229,7 @@ func TestClusterDocuments(t *testing.T) {
 			Requests: 8, RequestMicros: 9, Repaired: 10, StoreBytes: 11, StoreLimit: 12,
 		}},
 	}
-	const degraded = `{"state":"degraded","problems":[{"state":"degraded","node":"n2","what":"n2 is down","do":"Start it."},` +
+	const degraded = `{"state":"degraded","problems":[{"kind":"member_down","state":"degraded","node":"n2","what":"n2 is down","do":"Start it."},` +
 		`{"state":"ok","what":"n3 is joining","transient":true}],`
 	const well = `{"state":"ok","problems":[],`
 	const member = `"members":[{"name":"n1","http":"h:1","peer":"h:2","gossip":"h:3","status":"alive","weight":1,` +

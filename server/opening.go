@@ -15,6 +15,8 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -142,10 +144,11 @@ func (o opening) Snapshot(context.Context, func(*kv.Entry) bool) error { return 
 
 // Status says what the node waits for.
 func (o opening) Status(context.Context) (node.Status, error) {
+	advice := remedy.Manual(remedy.Wait, "Wait, or check the disk or storage server: recovering a large store after a crash takes minutes.")
 	return node.Status{State: health.Down, Problems: []health.Problem{{
-		State: health.Down, Node: o.name,
-		What: fmt.Sprintf("%s has been opening its store, %s, for %s", o.name, o.store, time.Since(o.since).Round(time.Second)),
-		Do:   "Wait, or check the disk or storage server: recovering a large store after a crash takes minutes.",
+		Kind: problemkind.StoreOpening, State: health.Down, Node: o.name,
+		What:   fmt.Sprintf("%s has been opening its store, %s, for %s", o.name, o.store, time.Since(o.since).Round(time.Second)),
+		Advice: advice, Do: advice.Render(remedy.Unknown),
 	}}}, nil
 }
 func (o opening) Explain(context.Context, []byte) (node.Explanation, error) {

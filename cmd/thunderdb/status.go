@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/tool/clusterstate"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
 // errNoAnswer is returned by status where no node at --addr answers.
@@ -143,7 +143,7 @@ func (l *look) well() bool {
 // warnOfSlowMembers explains why a wait has succeeded although the state is not OK.
 func warnOfSlowMembers(w io.Writer, state *client.Cluster) {
 	for _, p := range state.Problems {
-		if p.Slow {
+		if p.Kind == problemkind.MemberSlow {
 			_, _ = fmt.Fprintf(w, "warning: all keys are fully replicated, but %s is slow; requests may wait for it while another member is stopped\n", p.Node)
 		}
 	}
@@ -195,27 +195,28 @@ func waitsFor(seen *look, err error) client.Fault {
 		return client.Fault{What: "no node answers"}
 	}
 	for _, p := range seen.state.Problems {
-		if p.Warning == "" && !p.Slow {
+		if p.Warning == "" && p.Kind != problemkind.MemberSlow {
 			return p
 		}
 	}
-	return client.Fault{What: "a rebalance is in progress"}
+	return client.Fault{Kind: problemkind.Rebalance, What: "a rebalance is in progress"}
 }
 
 // reasons is what was said to be waited for. Something new is said at once. What has lasted
 // for a while is said again, with what to do about it, but not for each second that it counts.
 type reasons struct {
-	line  string // the last
-	kind  string // that, without its numbers
-	looks int    // how often it was seen
+	line    string       // It was printed last.
+	problem client.Fault // It identifies the current problem, without the text, in which durations and counts change.
+	looks   int          // It counts how often that problem was seen.
 }
 
 // looksUntilAdvice is how often the same is seen before it is said again: half a minute.
 const looksUntilAdvice = 15
 
 func (r *reasons) tell(w io.Writer, p client.Fault) {
-	if kind := numbers.ReplaceAllString(p.What, ""); kind != r.kind {
-		r.kind, r.looks = kind, 0
+	if problem := (client.Fault{Kind: p.Kind, State: p.State, Node: p.Node}); problem != r.problem {
+		r.problem = problem
+		r.looks = 0
 	}
 	line := p.What
 	if r.looks > 0 && p.Do != "" {
@@ -227,6 +228,3 @@ func (r *reasons) tell(w io.Writer, p client.Fault) {
 	}
 	r.looks++
 }
-
-// numbers are what changes in a reason that stays, such as 59 seconds. The 3 of n3 is none.
-var numbers = regexp.MustCompile(`\b\d+ ?(%|s\b|seconds?|minutes?|hours?|days?|entry|entries|missed writes?)`)

@@ -120,9 +120,9 @@ func TestWaitsForLong(t *testing.T) {
 	var out strings.Builder
 	var said reasons
 	for look := range 20 {
-		said.tell(&out, client.Fault{What: fmt.Sprintf("n3 has been down for %d seconds", 2*look+1), Do: "Start it."})
+		said.tell(&out, client.Fault{Node: "n3", What: fmt.Sprintf("n3 has been down for %d seconds", 2*look+1), Do: "Start it."})
 	}
-	said.tell(&out, client.Fault{What: "n4 has been down for 1 second", Do: "Start it."})
+	said.tell(&out, client.Fault{Node: "n4", What: "n4 has been down for 1 second", Do: "Start it."})
 	want := "waiting: n3 has been down for 1 seconds\nwaiting: n3 has been down for 31 seconds. Start it.\nwaiting: n4 has been down for 1 second\n"
 	if out.String() != want {
 		t.Errorf("said\n%swant\n%s", &out, want)

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
 func TestWaitAcceptsSlowMembersButNoOtherProblem(t *testing.T) {
 	t.Parallel()
 	const wait = "status --wait --timeout 1ms"
-	slow := client.Fault{State: client.StateDegraded, Node: "n3", What: "n3 lags", Slow: true}
+	slow := client.Fault{State: client.StateDegraded, Node: "n3", What: "n3 lags", Kind: problemkind.MemberSlow}
 	other := client.Fault{State: client.StateDegraded, Node: "n2", What: "the clock of n2 is slow"}
 	warning := client.Fault{State: client.StateOK, Warning: "backup", What: "backups fail"}
 	for name, test := range map[string]struct {

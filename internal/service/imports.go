@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/importstate"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -92,7 +93,7 @@ func (s *Service) ImportWarnings(ctx context.Context) []client.Fault {
 		return nil
 	}
 	warning := client.Fault{
-		State: client.StateOK, Warning: "import",
+		Kind: problemkind.ImportUnfinished, State: client.StateOK, Warning: "import",
 		Do: "If `import --follow` is no longer running, start it again to continue, or run " + importstate.FinishCommand +
 			", which restores the TTLs and changes no value.",
 	}

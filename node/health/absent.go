@@ -7,6 +7,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -23,6 +25,23 @@ const (
 	hanging         // its store does not
 	starting        // it does not serve yet, or no more
 )
+
+// kind returns the kind of problem for a member that is not present.
+func (l lapse) kind() string {
+	switch l {
+	case gone:
+		return problemkind.MemberDown
+	case emptied:
+		return problemkind.MemberEmptied
+	case forgotten:
+		return problemkind.MemberRemoved
+	case silent:
+		return problemkind.MemberSilent
+	case hanging:
+		return problemkind.StoreFailing
+	}
+	return problemkind.MemberStarting
+}
 
 // lapseOf returns how a member does not do its part.
 func (v *View) lapseOf(m *ring.Member) lapse {
@@ -119,10 +138,11 @@ func (v *View) absences() []Problem {
 	var out, exiting []Problem
 	for _, m := range away {
 		if v.waitsToExit(m) {
-			exiting = append(exiting, v.advise(Problem{State: Degraded, Node: m.Name, What: m.Name + " is shutting down"}, m))
+			p := Problem{Kind: problemkind.MemberStopping, State: Degraded, Node: m.Name, What: m.Name + " is shutting down"}
+			exiting = append(exiting, v.advise(p, m))
 			continue
 		}
-		p := Problem{State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect)}
+		p := Problem{Kind: v.lapseOf(m).kind(), State: Degraded, Node: m.Name, What: fmt.Sprintf("%s %s; %s", m.Name, v.how(m), effect)}
 		out = append(out, v.advise(p, m))
 	}
 	return append(out, exiting...) // They may be waiting for the others.
@@ -150,17 +170,20 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 			how = append(how, m.Name+" "+v.how(m))
 		}
 	}
-	p := Problem{State: Down, What: fmt.Sprintf("%s: %s; %s sees %d of %d members", share, strings.Join(how, ", "), v.Self, there, len(members))}
+	p := Problem{
+		Kind: problemkind.Outage, State: Down,
+		What: fmt.Sprintf("%s: %s; %s sees %d of %d members", share, strings.Join(how, ", "), v.Self, there, len(members)),
+	}
 	if len(lost) == 0 {
 		return v.advise(p, away...)
 	}
 	slices.Sort(stopped)
 	stopped = slices.Compact(stopped)
-	p.Do = fmt.Sprintf("Start %s%s. No data is lost if %s, so look for the disks or volumes. If %s, %s is in a network partition: ask another node with --addr. ",
-		list(stopped), deploymentOf(v.Stats).withStartCommand(stopped...),
+	start := remedy.Advise("%v. No data is lost if %v, so look for the disks or volumes. If %v, %v is in a network partition: ask another node with --addr.",
+		remedy.Start(stopped...),
 		english.PluralWord(len(stopped), "it returns with its store", "they return with their stores"),
 		english.PluralWord(len(stopped), "it is running", "they are running"), v.Self)
-	p.Do += v.forceAdvice(lost[0])
+	p.Advice = start.Then(v.forceAdvice(lost[0]))
 	return p
 }
 
@@ -195,8 +218,8 @@ func (v *View) how(m *ring.Member) string {
 func (v *View) advise(p Problem, away ...*ring.Member) Problem {
 	var tasks []task
 	for _, m := range away {
-		p.Do = v.remedy(m)
-		if p.Do != "" {
+		p.Advice = v.adviceFor(m)
+		if !p.Advice.IsZero() {
 			return p
 		}
 		if v.lapseOf(m) == forgotten {
@@ -208,52 +231,54 @@ func (v *View) advise(p Problem, away ...*ring.Member) Problem {
 	return p.endedBy(tasks...)
 }
 
-// remedy says what to do about a member that does not do its part, or returns "" if a background
+// adviceFor says what to do about a member that does not do its part. There is no advice if a background
 // task deals with it.
-func (v *View) remedy(m *ring.Member) string {
+func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 	switch v.lapseOf(m) {
 	case gone:
 		return v.revive(m)
 	case silent:
 		return reach(v.Self, m.Name)
 	case hanging:
-		return fmt.Sprintf("Check the disk or storage server of %s.", m.Name)
+		return checkDisk(m.Name)
 	case starting:
 		if v.Stats[m.Name].Stopping {
-			return fmt.Sprintf("Start %s again when it has stopped. If it does not stop, its log says why.", m.Name)
+			text := fmt.Sprintf("Start %s again when it has stopped. If it does not stop, its log says why.", m.Name)
+			return remedy.Manual(remedy.StartNodes, text, m.Name)
 		}
 	}
-	return ""
+	return remedy.Advice{}
 }
 
 // revive says what to do about a member that is down.
-func (v *View) revive(m *ring.Member) string {
-	start := "Start it" + deploymentOf(v.Stats).withStartCommand(m.Name)
+func (v *View) revive(m *ring.Member) remedy.Advice {
+	start := remedy.StartIt(m.Name)
 	if damaged := v.damagedMembers(); len(damaged) > 0 {
-		return fmt.Sprintf("%s. Do not remove or replace it before %s has repaired its damaged partitions.", start, damaged[0].Name)
+		return remedy.Advise("%v. Do not remove or replace it before %v has repaired its damaged partitions.", start, damaged[0].Name)
 	}
 	if !v.State.Intact(UpIn(v.Pool)) {
-		return start + ". " + v.forceAdvice(m.Name)
+		return remedy.Advise("%v.", start).Then(v.forceAdvice(m.Name))
 	}
-	forget := fmt.Sprintf("`thunderdb forget %s`", m.Name)
+	forget := remedy.Forget(m.Name)
 	if q := v.Queue; q != nil && len(q.New) > 0 && slices.Contains(q.Down, m.Name) && len(v.rejectedJoins()) == 0 {
 		if q.Why == nil {
-			return fmt.Sprintf("%s, or wait: %s it in %s.", start, replaces(q.New), inWords(q.Ends.Sub(v.Now)))
+			wait := remedy.Manual(remedy.Wait, "wait")
+			return remedy.Advise("%v, or %v: %v it in %v.", start, wait, replaces(q.New), inWords(q.Ends.Sub(v.Now)))
 		}
-		return fmt.Sprintf("%s, or if it is permanently lost, run %s: %s cannot join until then.", start, forget, list(q.New))
+		return remedy.Advise("%v, or if it is permanently lost, run %v: %v cannot join until then.", start, forget, list(q.New))
 	}
 	joining := v.joining()
 	if slices.Contains(joining, m.Name) {
-		return fmt.Sprintf("%s, or cancel its join with %s.", start, forget)
+		return remedy.Advise("%v, or cancel its join with %v.", start, forget)
 	}
 	if len(joining) > 0 {
-		return fmt.Sprintf("%s, or run %s: %s cannot finish joining until then.", start, forget, list(joining))
+		return remedy.Advise("%v, or run %v: %v cannot finish joining until then.", start, forget, list(joining))
 	}
 	a := v.Down[m.Storage]
 	if a.Forgotten.IsZero() || !v.removalFits(m) {
-		return fmt.Sprintf("%s. If it is permanently lost, start a replacement: %s", start, v.replaceCommand(m.Name))
+		return remedy.Advise("%v. If it is permanently lost, start a replacement: %v", start, v.replacement(m.Name))
 	}
-	return fmt.Sprintf("%s, or run %s. It will be removed automatically in %s.", start, forget, inWords(a.Forgotten.Sub(v.Now)))
+	return remedy.Advise("%v, or run %v. It will be removed automatically in %v.", start, forget, inWords(a.Forgotten.Sub(v.Now)))
 }
 
 // replaces names the candidates for replacing a member, followed by the verb.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -53,20 +55,24 @@ func (v *View) skewedClocks() (out []Problem) {
 		}
 		j := slices.MinFunc(conflicts[i], func(a, b int) int { return len(conflicts[a]) - len(conflicts[b]) })
 		offset := clocks[i].Beyond(clocks[j])
-		p := Problem{State: Degraded, Node: name, What: fmt.Sprintf("the clock of %s is %s that of %s", name, DescribeOffset(offset), names[j])}
-		wrong := name
+		p := Problem{
+			Kind: problemkind.ClockSkew, State: Degraded, Node: name,
+			What: fmt.Sprintf("the clock of %s is %s that of %s", name, DescribeOffset(offset), names[j]),
+		}
+		wrong := []string{name}
 		switch margin := len(conflicts[i]) - len(conflicts[j]); {
 		case margin > 0:
 			p.What = fmt.Sprintf("the clock of %s is %s the majority", name, DescribeOffset(offset))
 		case margin == 0 && offset > 0:
 			p.Node = ""
 			p.What += ", and no majority shows which is right"
-			wrong += " and " + names[j]
+			wrong = append(wrong, names[j])
 		default: // it is reported for the other node
 			continue
 		}
-		p.Do = fmt.Sprintf("Synchronize the clock on %s with NTP, or if that changes nothing, on all nodes. "+
-			"No restart is needed. Replicas reject writes across a skew of more than %v.", wrong, kv.MaxAhead)
+		p.Advice = remedy.Advise("%v, or if that changes nothing, %v. No restart is needed. Replicas reject writes across a skew of more than %v.",
+			remedy.Manual(remedy.SynchronizeClocks, "Synchronize the clock on "+list(wrong)+" with NTP", wrong...),
+			remedy.Manual(remedy.SynchronizeClocks, "on all nodes", slices.Sorted(maps.Keys(v.Stats))...), kv.MaxAhead)
 		out = append(out, p)
 	}
 	return out
@@ -81,10 +87,11 @@ func (v *View) futureTimestamps(nodes []string) (out []Problem) {
 	for _, name := range nodes {
 		if ahead := v.Stats[name].Future; ahead > 0 {
 			out = append(out, Problem{
-				State: OK, Warning: "clock", Node: name,
+				Kind: problemkind.FutureTimestamps, State: OK, Warning: "clock", Node: name,
 				What: fmt.Sprintf("the timestamps of %s are %s its clock, which was set back", name, DescribeOffset(ahead)),
-				Do: fmt.Sprintf("Leave the clock correct: this ends in %s, and a restart does not shorten it. "+
-					"Until then, bulk loads and flushes can miss the keys that it writes. To end it sooner, replace the node (docs/operate/change-the-cluster.md).", inWords(ahead)),
+				Advice: remedy.Manual(remedy.Wait,
+					fmt.Sprintf("Leave the clock correct: this ends in %s, and a restart does not shorten it. "+
+						"Until then, bulk loads and flushes can miss the keys that it writes. To end it sooner, replace the node (docs/operate/change-the-cluster.md).", inWords(ahead))),
 			})
 		}
 	}

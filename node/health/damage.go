@@ -8,6 +8,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/healplan"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -133,7 +135,7 @@ func (v *View) damages() (out []Problem) {
 		d := v.Stats[m.Name].Damage
 		prospect := v.prospectOf(m)
 		p := Problem{
-			State: Degraded, Node: m.Name,
+			Kind: problemkind.Damage, State: Degraded, Node: m.Name,
 			What: fmt.Sprintf("%s has a damaged file, %s, and does not serve %s", m.Name, d.File(), exactShare(len(d.Partitions), all)),
 		}
 		if prospect.unavailable > 0 {
@@ -149,7 +151,7 @@ func (v *View) damages() (out []Problem) {
 			p = v.adviseWaiting(p, prospect.obstacles)
 		case healplan.Lost:
 			p.What += fmt.Sprintf("; too few other replicas are left to repair %s", exactShare(prospect.partitions, all))
-			p.Do = adviseLost(prospect.obstacles)
+			p.Advice = adviseLost(prospect.obstacles)
 		}
 		out = append(out, p)
 	}
@@ -160,7 +162,8 @@ func (v *View) damages() (out []Problem) {
 func (v *View) repairing(p Problem, d *Damage) Problem {
 	p = p.endedBy(task{node: p.Node, reported: true, idle: d.Stalled, limit: damageStallAfter})
 	if !p.Transient && d.Hindrance != "" {
-		p.Do = fmt.Sprintf("Remove what keeps the repair from completing, and keep all stores until it has: %s.", d.Hindrance)
+		text := fmt.Sprintf("Remove what keeps the repair from completing, and keep all stores until it has: %s.", d.Hindrance)
+		p.Advice = remedy.Manual(remedy.Unblock, text, p.Node)
 	}
 	return p
 }
@@ -170,23 +173,21 @@ func (v *View) repairing(p Problem, d *Damage) Problem {
 func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
 	stopped := slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return !isDown(v.Pool, name) })
 	if len(stopped) == 0 {
-		p.Do = "Keep all stores until the repair has completed. " + investigate(awaited[0])
-		p.undiagnosed = true
+		p.Advice = remedy.Advise("Keep all stores until the repair has completed. %v", investigate(awaited[0]))
 		return p
 	}
-	p.Do = fmt.Sprintf("Start %s%s; the repair then needs no action. Do not empty the store of %s or of any other member. "+
-		"%s, if that is impossible, run `thunderdb recover --force`. That can lose writes to these keys.",
-		list(stopped), deploymentOf(v.Stats).withStartCommand(stopped...), p.Node, lastResort)
+	start := remedy.Advise("%v; the repair then needs no action. Do not empty the store of %v or of any other member.", remedy.Start(stopped...), p.Node)
+	p.Advice = start.Then(remedy.LastResort("if that is impossible, run %v. That can lose writes to these keys.", remedy.ForceRecover()))
 	return p
 }
 
-func adviseLost(obstacles []string) string {
-	const command = "`thunderdb recover` to continue with what is left of these keys. " +
-		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost."
+func adviseLost(obstacles []string) remedy.Advice {
+	run := remedy.Advise("Run %v to continue with what is left of these keys. "+
+		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost.", remedy.Recover())
 	if len(obstacles) == 0 {
-		return "Run " + command + " Then restore a backup if you have one."
+		return remedy.Advise("%v Then restore a backup if you have one.", run)
 	}
-	return "Do not empty any store. Run " + command
+	return remedy.Advise("Do not empty any store. %v", run)
 }
 
 // exactShare is shareOfKeys with enough digits for one partition.
@@ -224,9 +225,10 @@ func (v *View) damagedDisks(nodes []string) (out []Problem) {
 		}
 		last := recent[len(recent)-1]
 		p := Problem{
-			State: OK, Node: name, Warning: "damage",
+			Kind: problemkind.RecentDamage, State: OK, Node: name, Warning: "damage",
 			What: fmt.Sprintf("%s found a damaged file %s ago, %s, which affected %s", name, v.since(last.Found), last.File, v.affected(&last)),
-			Do:   "Check its disk, for example with dmesg and smartctl. If damage recurs, replace the disk while the state is OK.",
+			Advice: remedy.Manual(remedy.CheckDisk,
+				"Check its disk, for example with dmesg and smartctl. If damage recurs, replace the disk while the state is OK.", name),
 		}
 		if len(recent) > 1 {
 			p.What += fmt.Sprintf(", and %s before", english.Plural(len(recent)-1, "other", ""))
@@ -235,7 +237,7 @@ func (v *View) damagedDisks(nodes []string) (out []Problem) {
 			p.What += "; it is repaired"
 		}
 		if !last.Repaired.IsZero() && last.Kept != "" {
-			p.Do += fmt.Sprintf(" Delete %s when you no longer need the damaged files.", last.Kept)
+			p.Advice = p.Advice.Then(remedy.Advise("Delete %v when you no longer need the damaged files.", last.Kept))
 		}
 		out = append(out, p)
 	}

@@ -2,14 +2,12 @@ package health
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"net"
-	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/dustin/go-humanize/english"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Deployment is how the nodes of a cluster are run. The zero value means that this is unknown.
@@ -17,9 +15,9 @@ type Deployment string
 
 const (
 	// Compose is docker-compose.yml, which runs all nodes on one machine.
-	Compose Deployment = "compose"
+	Compose = Deployment(remedy.Compose)
 	// ComposeMachines is deploy/compose/docker-compose.yml, which runs one node on each machine.
-	ComposeMachines Deployment = "compose-machines"
+	ComposeMachines = Deployment(remedy.ComposeMachines)
 )
 
 // Validate returns an error unless d is empty or one of the constants.
@@ -41,37 +39,6 @@ func deploymentOf(stats map[string]Stats) Deployment {
 	return ""
 }
 
-// composeService matches the members that have a service of the same name in docker-compose.yml.
-// The service "added" can run all others.
-var composeService = regexp.MustCompile(`^thunder[0-9]+$`)
-
-// withStartCommand returns the phrase that follows "Start NAME" in advice, or "" if the command is unknown.
-func (d Deployment) withStartCommand(members ...string) string {
-	switch d {
-	case Compose:
-		return " with " + list(composeStartCommands(members))
-	case ComposeMachines:
-		return " with `docker compose up -d` on " + english.PluralWord(len(members), "its machine", "their machines")
-	}
-	return ""
-}
-
-func composeStartCommands(members []string) (commands []string) {
-	var services []string
-	for _, name := range members {
-		if composeService.MatchString(name) {
-			services = append(services, name)
-		}
-	}
-	if len(services) > 0 {
-		commands = append(commands, fmt.Sprintf("`docker compose up -d %s`", strings.Join(services, " ")))
-	}
-	if len(services) < len(members) {
-		commands = append(commands, "`docker compose restart added`")
-	}
-	return commands
-}
-
 // sharedContainers warns of members that run in one container. Compose gives each container its own
 // IP address, so this also finds nodes of earlier releases.
 func (v *View) sharedContainers() (out []Problem) {
@@ -89,10 +56,10 @@ func (v *View) sharedContainers() (out []Problem) {
 	for _, host := range slices.Sorted(maps.Keys(byHost)) {
 		if names := byHost[host]; len(names) > 1 {
 			out = append(out, Problem{
-				State: OK, Warning: "container",
+				Kind: problemkind.SharedContainer, State: OK, Warning: "container",
 				What: list(names) + " share one container, so they fail together",
-				Do: "Add the services thunder4 to thunder6 instead (docs/start/compose.md). Then run " +
-					"`docker compose exec thunder1 /thunderdb leave --addr ADDRESS` with the HTTP address of each of these members.",
+				Advice: remedy.Manual(remedy.AddNodes, "Add the services thunder4 to thunder6 instead (docs/start/compose.md). Then run "+
+					"`docker compose exec thunder1 /thunderdb leave --addr ADDRESS` with the HTTP address of each of these members."),
 			})
 		}
 	}

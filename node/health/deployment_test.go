@@ -15,19 +15,6 @@ func (v *View) deploy(d Deployment) {
 	v.Stats["s1"] = stats
 }
 
-func TestComposeStartCommands(t *testing.T) {
-	t.Parallel()
-	for members, want := range map[string]string{
-		"thunder2":                 " with `docker compose up -d thunder2`",
-		"node-1 0a1b2c thunder4x":  " with `docker compose restart added`",
-		"thunder4 node-1 thunder5": " with `docker compose up -d thunder4 thunder5` and `docker compose restart added`",
-	} {
-		if got := Compose.withStartCommand(strings.Fields(members)...); got != want {
-			t.Errorf("%s: got %q, want %q", members, got, want)
-		}
-	}
-}
-
 func TestAdviceNamesTheStartCommand(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

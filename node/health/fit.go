@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dustin/go-humanize/english"
-
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
@@ -49,43 +49,49 @@ func (v *View) rejectedJoins() (out []Problem) {
 			continue
 		}
 		name := r.Member.Name
-		advice := moreSpace(r.Shortage.Nodes)
-		switch {
-		case !slices.Contains(r.Shortage.Nodes, name):
-			advice += ", or delete unneeded keys"
-			if away := v.away(); len(away) > 0 && v.State.Ring.Index(name) < 0 { // Only the same name gets the same partitions.
-				advice += fmt.Sprintf(", or give the new node an empty store (%s) and the name, weight and zone of %s, "+
-					"so that the others receive nothing", v.storeFlag(), away[0].Name)
-			}
-		case r.Member.Weight > 1:
-			advice += fmt.Sprintf(", or restart %s with a lower --weight", name)
-		default:
-			advice += fmt.Sprintf(", or add more nodes with %s so that each holds less", v.storeFlag())
-		}
+		advice := remedy.Advise("%v, or %v", remedy.MoreSpace(r.Shortage.Nodes...), v.otherWaysToFit(r))
 		if v.State.Ring.Index(name) < 0 {
-			advice += ", or stop " + name
+			advice = remedy.Advise("%v, or %v", advice, remedy.Stop(name))
 		}
 		out = append(out, Problem{
-			State: Degraded, Node: name,
-			What: fmt.Sprintf("%s cannot join for lack of space: %s", name, r.Shortage.Figures),
-			Do:   fmt.Sprintf("%s. To join anyway, restart %s with --ignore-space.", advice, name),
+			Kind: problemkind.JoinRejected, State: Degraded, Node: name,
+			What:   fmt.Sprintf("%s cannot join for lack of space: %s", name, r.Shortage.Figures),
+			Advice: remedy.Advise("%v. To join anyway, %v.", advice, restartWith("--ignore-space", name)),
 		})
 	}
 	return out
 }
 
+// otherWaysToFit returns the remedies for a rejected join that need no larger stores, as part of a sentence.
+func (v *View) otherWaysToFit(r topology.Rejection) remedy.Advice {
+	name := r.Member.Name
+	isTooSmall := slices.Contains(r.Shortage.Nodes, name)
+	away := v.away()
+	switch {
+	case isTooSmall && r.Member.Weight > 1:
+		return restartWith("a lower --weight", name)
+	case isTooSmall:
+		return remedy.Manual(remedy.AddNodes, fmt.Sprintf("add more nodes with %s so that each holds less", v.storeFlag()))
+	case len(away) > 0 && v.State.Ring.Index(name) < 0: // Only the same name gets the same partitions.
+		rename := fmt.Sprintf("give the new node an empty store (%s) and the name, weight and zone of %s, "+
+			"so that the others receive nothing", v.storeFlag(), away[0].Name)
+		return remedy.Advise("%v, or %v", deleteKeys(), remedy.Manual(remedy.ChangeSettings, rename, name))
+	}
+	return deleteKeys()
+}
+
 // rejectedSettings is the problem of members whose new weights or zones do not fit.
 func rejectedSettings(names []string, short *forecast.Shortage) Problem {
 	return Problem{
-		State: Degraded,
-		What:  fmt.Sprintf("the new --weight or --zone of %s does not fit: %s", list(names), short.Figures),
-		Do: fmt.Sprintf("%s, or restart %s with the previous settings, or change the other members too if that evens out the shares. "+
-			"To rebalance anyway, restart %s with --ignore-space.", moreSpace(short.Nodes), list(names), names[0]),
+		Kind: problemkind.SettingsRejected, State: Degraded,
+		What: fmt.Sprintf("the new --weight or --zone of %s does not fit: %s", list(names), short.Figures),
+		Advice: remedy.Advise("%v, or %v, or change the other members too if that evens out the shares. To rebalance anyway, %v.",
+			remedy.MoreSpace(short.Nodes...), restartWith("the previous settings", names...), restartWith("--ignore-space", names[0])),
 	}
 }
 
-func moreSpace(names []string) string {
-	return fmt.Sprintf("Give the %s of %s more space", english.PluralWord(len(names), "store", ""), list(names))
+func restartWith(settings string, names ...string) remedy.Advice {
+	return remedy.Manual(remedy.ChangeSettings, fmt.Sprintf("restart %s with %s", list(names), settings), names...)
 }
 
 // removalFits reports whether the other members can probably take over the replicas of one that is down.
@@ -134,7 +140,11 @@ func Incomplete(r *ring.Ring, stats map[string]Stats) (names []string) {
 // zoneWarnings finds zones that are too few, badly uneven or misspelled.
 func (v *View) zoneWarnings() (out []Problem) {
 	for _, flaw := range forecast.ZoneFlaws(v.State.Ring) {
-		out = append(out, Problem{State: OK, Warning: "zone", What: flaw.What, Do: flaw.Do})
+		out = append(out, Problem{
+			Kind: problemkind.WeakZones, State: OK, Warning: "zone",
+			What:   flaw.What,
+			Advice: remedy.Manual(remedy.ChangeSettings, flaw.Do),
+		})
 	}
 	return out
 }

@@ -3,16 +3,13 @@ package health
 import (
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// lastResort begins the part of any advice that can lose data. That part comes last, and states the loss.
-const lastResort = "As a last resort"
-
 // forceAdvice is the advice to force-remove a member, with what that loses.
-func (v *View) forceAdvice(name string) string {
-	return fmt.Sprintf("%s, if the stores of all members that are down are gone for good, run `thunderdb forget %s --force`. %s",
-		lastResort, name, v.forceLoss())
+func (v *View) forceAdvice(name string) remedy.Advice {
+	return remedy.LastResort("if the stores of all members that are down are gone for good, run %v. %v", remedy.ForceForget(name), v.forceLoss())
 }
 
 // forceLoss says what is lost if all members that are down are removed.

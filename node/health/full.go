@@ -6,6 +6,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -39,24 +41,24 @@ func (v *View) fullStores() []Problem {
 	full = slices.Compact(full)
 	stores := fmt.Sprintf("the %s of %s", english.PluralWord(len(full), "store", ""), list(full))
 	p := Problem{
-		State: Down, asksForSpace: true,
+		Kind: problemkind.StoresFull, State: Down,
 		What: fmt.Sprintf("writes to %s fail: %s %s full",
 			shareOfKeys(unwritable, v.State.Ring.Partitions()), stores, english.PluralWord(len(full), "is", "are")),
 	}
 	if len(full) == 1 {
 		p.Node = full[0]
 	}
-	remedies := fmt.Sprintf("Give %s more space", stores)
+	remedies := remedy.Advise("%v", remedy.MoreSpace(full...))
 	for _, m := range v.away() {
 		p.What += fmt.Sprintf(", and %s %s", m.Name, v.how(m))
 		if v.lapseOf(m) == gone {
-			remedies += ", or start " + m.Name + deploymentOf(v.Stats).withStartCommand(m.Name)
+			remedies = remedy.Advise("%v, or %v", remedies, remedy.Start(m.Name))
 		}
 	}
 	if slices.ContainsFunc(full, func(name string) bool { return v.Stats[name].Unwritable }) {
-		p.Do = remedies + ". Deletes need some space too, so remove other files or enlarge the disk."
+		p.Advice = remedy.Advise("%v. Deletes need some space too, so remove other files or enlarge the disk.", remedies)
 	} else {
-		p.Do = v.Stats[full[0]].spaceAdvice(remedies+", or delete unneeded keys.") + v.waysOut()
+		p.Advice = v.spaceAdvice(remedy.Advise("%v, or %v.", remedies, deleteKeys()), full...).Then(v.waysOut())
 	}
 	return []Problem{p}
 }
@@ -65,7 +67,10 @@ func (v *View) fullStores() []Problem {
 func (v *View) catchingUp() (out []Problem) {
 	for _, m := range v.State.Ring.Members() {
 		if v.Stats[m.Name].CatchingUp {
-			p := Problem{State: Degraded, Node: m.Name, What: m.Name + " has space again and is catching up on missed writes"}
+			p := Problem{
+				Kind: problemkind.CatchingUp, State: Degraded, Node: m.Name,
+				What: m.Name + " has space again and is catching up on missed writes",
+			}
 			out = append(out, p.endedBy(v.repair(m.Name)))
 		}
 	}

@@ -12,8 +12,10 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/wording"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -37,6 +39,8 @@ func (s State) Severity() int { return max(0, slices.Index([]State{OK, Degraded,
 // Problem is one reason why the state is not OK. One whose own State is OK needs no action,
 // unless it is a warning.
 type Problem struct {
+	// Kind identifies the problem for programs, such as "member_down". docs/reference/errors.md lists the kinds.
+	Kind  string
 	State State  // what it makes of the cluster
 	Node  string // that it is about; "" where it is about none, or several
 	What  string // is wrong, in a sentence
@@ -48,13 +52,8 @@ type Problem struct {
 	// Warning is "certificate", "store", "clock" or the like for a problem that needs action but does
 	// not affect availability yet, and "" otherwise. Warnings have State OK and come last.
 	Warning string
-	// Slow means that the problem is a slow member, which still holds and serves all its replicas.
-	Slow bool
-
-	// undiagnosed means that Do only says where to look, so another problem's remedy takes precedence.
-	undiagnosed bool
-	// asksForSpace means that Do already names all full stores.
-	asksForSpace bool
+	// Advice holds the remedies from which Do is rendered. It is for the packages of this module.
+	Advice remedy.Advice `json:"-"`
 }
 
 // View is what a node sees of its cluster at one moment. What is wrong with that, its
@@ -88,8 +87,9 @@ func (v *View) Problems() []Problem {
 	} {
 		out = append(out, find(v)...)
 	}
-	return slices.Concat(withAdvice(worstFirst(out)), v.mixedStores(), v.superseded(), v.sharedContainers(), v.zoneWarnings(),
+	out = slices.Concat(withAdvice(worstFirst(out)), v.mixedStores(), v.superseded(), v.sharedContainers(), v.zoneWarnings(),
 		v.deferredZones(), v.heldLevel(), v.Warnings())
+	return render(out, v.Stats)
 }
 
 func worstFirst(problems []Problem) []Problem {
@@ -111,10 +111,11 @@ func (v *View) overtaken() []Problem {
 		return nil
 	}
 	return []Problem{{
-		State: Down, Node: v.Self,
+		Kind: problemkind.ForceRemoved, State: Down, Node: v.Self,
 		What: fmt.Sprintf("%s was force-removed from the cluster and has stopped serving", v.Self),
-		Do: "Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. " +
-			fmt.Sprintf("To rejoin, restart this node with an empty store (%s).", v.storeFlag()),
+		Advice: remedy.Manual(remedy.EmptyStore,
+			"Ask another node with --addr. Keep a copy of this node's store, which may hold writes that the cluster lost. "+
+				fmt.Sprintf("To rejoin, restart this node with an empty store (%s).", v.storeFlag()), v.Self),
 	}}
 }
 
@@ -127,22 +128,25 @@ func (v *View) tooFew() []Problem {
 		if wanted > 2 || members == 1 {
 			return nil
 		}
-		return []Problem{{State: OK, What: fmt.Sprintf("the replication factor is %d: some keys are unavailable whenever a member is down",
-			wanted)}}
+		return []Problem{{
+			Kind: problemkind.LowRedundancy, State: OK,
+			What: fmt.Sprintf("the replication factor is %d: some keys are unavailable whenever a member is down", wanted),
+		}}
 	}
 	self, _ := v.Pool.Find(v.Self)
-	more := fmt.Sprintf("%s with --join %s %s.", english.Plural(wanted-members, "more node", ""), self.Gossip, v.storeFlag())
+	add := remedy.Add(wanted-members, fmt.Sprintf("--join %s %s", self.Gossip, v.storeFlag()))
 	if members > 1 || v.Expects || len(record.Removed) > 0 {
 		return []Problem{{
-			State: Degraded,
+			Kind: problemkind.TooFewMembers, State: Degraded,
 			What: fmt.Sprintf("the cluster has only %s for a replication factor of %d",
 				english.Plural(members, "member", ""), wanted),
-			Do: fmt.Sprintf("Start %s To stay at this size, run `thunderdb replicas %d`.", more, members),
+			Advice: remedy.Advise("%v. To stay at this size, run %v.", add, remedy.SetReplicas(members)),
 		}}
 	}
 	return []Problem{{
-		State: OK, Node: v.Self, What: fmt.Sprintf("%s is a single node, with the only copy of each key", v.Self),
-		Do: fmt.Sprintf("For %d replicas, start %s", wanted, more),
+		Kind: problemkind.LowRedundancy, State: OK, Node: v.Self,
+		What:   fmt.Sprintf("%s is a single node, with the only copy of each key", v.Self),
+		Advice: remedy.Advise("For %v replicas, %v.", wanted, add),
 	}}
 }
 
@@ -155,8 +159,9 @@ func (v *View) lacks() []Problem {
 	for _, m := range v.State.Ring.Members() {
 		if why := v.Stats[m.Name].Lacks; why != "" && !v.Stats[m.Name].CatchingUp {
 			out = append(out, Problem{
-				State: Degraded, Node: m.Name, What: fmt.Sprintf("%s is missing some of its data: %s", m.Name, why),
-				Do: v.Stats[m.Name].spaceAdvice(fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", m.Name)),
+				Kind: problemkind.MissingData, State: Degraded, Node: m.Name,
+				What:   fmt.Sprintf("%s is missing some of its data: %s", m.Name, why),
+				Advice: v.spaceAdvice(freeSpace(m.Name), m.Name),
 			})
 		}
 	}
@@ -174,7 +179,7 @@ func (v *View) lacks() []Problem {
 		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
 	if len(out) == 1 && len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0 {
-		out[0].Do += " Or stop it and start a larger replacement: " + v.replaceCommand(out[0].Node)
+		out[0].Advice = out[0].Advice.Then(remedy.Advise("Or stop it and start a larger replacement: %v", v.replacement(out[0].Node)))
 	}
 	return out
 }
@@ -218,24 +223,22 @@ func (v *View) Settled() bool {
 // [topology.Keeper.Unfounded]. If none of the nodes that it sees answers it, silent is their
 // names.
 func Outside(node string, since time.Duration, unfounded error, silent []string) Problem {
-	p := Problem{State: Down, Node: node, What: fmt.Sprintf("%s has been waiting for a cluster for %s", node, inWords(since))}
+	p := Problem{
+		Kind: problemkind.NoCluster, State: Down, Node: node,
+		What: fmt.Sprintf("%s has been waiting for a cluster for %s", node, inWords(since)),
+	}
 	if why := (*topology.Unfounded)(nil); errors.As(unfounded, &why) {
 		p.What += ": " + why.Why
-		p.Do = why.Do + "."
+		p.Advice = remedy.Manual(cmp.Or(why.Action, remedy.CorrectSeeds), why.Do+".")
 	} else if len(silent) > 0 {
 		p.What += fmt.Sprintf(": %s %s not answer it", list(silent), english.PluralWord(len(silent), "does", "do"))
-		p.Do = reach(node, silent[0])
+		p.Advice = reach(node, silent[0])
 	} else if since < stallAfter {
 		p.What += " and is about to join or bootstrap one"
 		p.Transient = true
 	} else {
-		p.Do = investigate(node)
+		p.Advice = investigate(node)
 	}
+	p.Do = p.Advice.Render(remedy.Unknown)
 	return p
-}
-
-// reach says what to do if a node gets no answer from another one.
-func reach(from, to string) string {
-	return fmt.Sprintf("Check that %s is not overloaded and that %s can reach its --peer address. "+
-		"If either uses TLS, both need valid certificates from the same CA (--tls-ca).", to, from)
 }

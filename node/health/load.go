@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Load describes the last five to ten seconds of a node. Commands are named without their keys.
@@ -75,20 +78,22 @@ func (all Loads) Warnings() (out []Problem) {
 				what += leading(running, ", mostly by ")
 			}
 			out = append(out, Problem{
-				State: OK, Warning: "executor", Node: name, What: what + inProgress,
-				Do: "Its transactions, scripts and queues are delayed. Spread independent keys over the nodes with hash tags or separate databases. " +
-					"`thunderdb top` shows the clients and keys, and any slow disk.",
+				Kind: problemkind.ExecutorSaturated, State: OK, Warning: "executor", Node: name, What: what + inProgress,
+				Advice: remedy.Manual(remedy.ReduceLoad,
+					"Its transactions, scripts and queues are delayed. Spread independent keys over the nodes with hash tags or separate databases. "+
+						"`thunderdb top` shows the clients and keys, and any slow disk.", name),
 			})
 		}
 		if l.MemoryWaiters >= noticedWaiters {
 			out = append(out, Problem{
-				State: OK, Warning: "memory", Node: name,
+				Kind: problemkind.MemoryPressure, State: OK, Warning: "memory", Node: name,
 				What: fmt.Sprintf("requests on %s are waiting for memory%s%s", name, leading(waiting, ", mostly "), inProgress),
-				Do:   "Read large collections in pages, send fewer large requests at once, or give the node more memory. `thunderdb top` shows the clients and keys.",
+				Advice: remedy.Manual(remedy.ReduceLoad,
+					"Read large collections in pages, send fewer large requests at once, or give the node more memory. `thunderdb top` shows the clients and keys.", name),
 			})
 		}
 	}
-	return out
+	return render(out, nil)
 }
 
 // leading lists the commands with the largest shares after intro, or returns "" if there are none.

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // missed finds writes that members have yet to receive. If a member is away, that is reported instead.
@@ -31,9 +34,9 @@ func (v *View) hints() (out []Problem) {
 		}
 		if target := v.fullTargetOf(st.Stalls); target != "" {
 			out = append(out, Problem{
-				State: Degraded, Node: target,
-				What: fmt.Sprintf("%s cannot deliver missed writes to %s, whose store is full", m.Name, target),
-				Do:   v.Stats[target].spaceAdvice(fmt.Sprintf("Give the store of %s more space, or delete unneeded keys.", target)),
+				Kind: problemkind.HintsStalled, State: Degraded, Node: target,
+				What:   fmt.Sprintf("%s cannot deliver missed writes to %s, whose store is full", m.Name, target),
+				Advice: v.spaceAdvice(freeSpace(target), target),
 			})
 			continue
 		}
@@ -41,7 +44,10 @@ func (v *View) hints() (out []Problem) {
 		deliveries = append(deliveries, delivery)
 	}
 	if count > 0 {
-		p := Problem{State: Degraded, What: "hinted handoff is delivering " + english.Plural(int(count), "missed write", "")}
+		p := Problem{
+			Kind: problemkind.HintedHandoff, State: Degraded,
+			What: "hinted handoff is delivering " + english.Plural(int(count), "missed write", ""),
+		}
 		out = append(out, p.endedBy(deliveries...))
 	}
 	return out
@@ -62,9 +68,10 @@ func (v *View) fullTargetOf(s *Stalls) string {
 // undeliverable is the problem of a member whose hinted handoff has stalled.
 func undeliverable(from string, s *Stalls) Problem {
 	p := Problem{
-		State: Degraded, Node: s.HintTarget, undiagnosed: true,
+		Kind: problemkind.HintsStalled, State: Degraded, Node: s.HintTarget,
 		What: fmt.Sprintf("%s has been unable to deliver missed writes to %s for %s", from, s.HintTarget, inWords(s.Hints)),
-		Do:   fmt.Sprintf("Check the log and the store of %s, and that %s can reach its --peer address.", s.HintTarget, from),
+		Advice: remedy.Manual(remedy.Investigate,
+			fmt.Sprintf("Check the log and the store of %s, and that %s can reach its --peer address.", s.HintTarget, from), s.HintTarget),
 	}
 	if s.HintError != "" {
 		p.What += ": " + s.HintError
@@ -85,7 +92,10 @@ func (v *View) unchecked() []Problem {
 	if len(names) == 0 {
 		return nil
 	}
-	p := Problem{State: Degraded, What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair",
-		list(names), english.PluralWord(len(names), "is", "are"))}
+	p := Problem{
+		Kind: problemkind.Repair, State: Degraded,
+		What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair",
+			list(names), english.PluralWord(len(names), "is", "are")),
+	}
 	return []Problem{p.endedBy(repairs...)}
 }

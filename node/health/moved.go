@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // moves returns one warning for all stores that have recently rejoined from a new address. It leaves the state OK,
@@ -27,5 +29,9 @@ func (v *View) moves() []Problem {
 	if others := slices.Delete(moved, at, at+1); len(others) > 0 {
 		what += "; " + list(others) + " moved too"
 	}
-	return []Problem{{State: OK, Warning: "network", Node: name, What: what, Do: netdiag.MoveAdvice + "."}}
+	return []Problem{{
+		Kind: problemkind.StoreMoved, State: OK, Warning: "network", Node: name,
+		What:   what,
+		Advice: remedy.Manual(remedy.StopNodes, netdiag.MoveAdvice+".", name),
+	}}
 }

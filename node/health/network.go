@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // WithNetwork adds what the nodes have found wrong with the network to problems, which are sorted
@@ -36,8 +38,9 @@ func (v *View) WithNetwork(problems []Problem) []Problem {
 		}
 	}
 	for _, d := range netdiag.Diagnose(faults) {
-		p := Problem{State: OK, Node: d.Node, What: d.What, Do: d.Do}
+		p := Problem{Kind: problemkind.NetworkFault, State: OK, Node: d.Node, What: d.What, Advice: d.Advice()}
 		if d.Kind == netdiag.NoUDP {
+			p.Kind = problemkind.NoUDP
 			p.Warning = "network"
 			warnings = append(warnings, p)
 			continue
@@ -49,19 +52,20 @@ func (v *View) WithNetwork(problems []Problem) []Problem {
 	if len(found) > 0 {
 		problems = withAdvice(worstFirst(append(found, problems...)))
 	}
-	return append(problems, warnings...)
+	return render(append(problems, warnings...), v.Stats)
 }
 
 // seedProblem describes a seed of a node that answers for another cluster, or is not a gossip address.
 func (v *View) seedProblem(node string, seed netdiag.Seed) Problem {
 	if seed.Cluster == "" {
 		return Problem{
-			State: OK, Warning: "network", Node: node, Do: seed.Remedy(),
-			What: fmt.Sprintf("the seed %s of %s %s", seed, node, seed.Outcome.Predicate()),
+			Kind: problemkind.WrongSeed, State: OK, Warning: "network", Node: node,
+			Advice: remedy.Manual(seed.Action(), seed.Remedy(), node),
+			What:   fmt.Sprintf("the seed %s of %s %s", seed, node, seed.Outcome.Predicate()),
 		}
 	}
-	p := Problem{State: Degraded, Node: node}
-	p.What, p.Do = netdiag.OtherCluster(node, seed)
+	what, do := netdiag.OtherCluster(node, seed)
+	p := Problem{Kind: problemkind.OtherCluster, State: Degraded, Node: node, What: what, Advice: remedy.Manual(remedy.MergeClusters, do)}
 	if node != v.Self {
 		// The remedy may be a rolling restart, which must be able to wait for OK at the restarted node.
 		p.State = OK
@@ -97,9 +101,7 @@ func (v *View) deferTo(d netdiag.Diagnosis, problems []Problem) {
 	for i := range problems {
 		p := &problems[i]
 		if p.Node == d.Node && p.Warning == "" && v.outOfReach(d.Node) {
-			p.Do = "Resolve the network fault first."
-			p.Transient = false
-			p.undiagnosed = true
+			p.replaceAdvice(remedy.Manual(remedy.ResolveOther, "Resolve the network fault first."))
 		}
 	}
 }

@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/zoning"
 	"github.com/thunderdb/thunderdb/ring"
@@ -51,8 +53,8 @@ func (v *View) deferredZones() []Problem {
 		return nil
 	}
 	return []Problem{{
-		State: OK, Warning: "zone",
-		What: fmt.Sprintf("the --zone of %s is not in effect, because the data would be spread unevenly while other members have no zone", list(deferred)),
-		Do:   fmt.Sprintf("Restart %s with --zone.", list(without)),
+		Kind: problemkind.ZoneDeferred, State: OK, Warning: "zone",
+		What:   fmt.Sprintf("the --zone of %s is not in effect, because the data would be spread unevenly while other members have no zone", list(deferred)),
+		Advice: remedy.Manual(remedy.ChangeSettings, fmt.Sprintf("Restart %s with --zone.", list(without)), without...),
 	}}
 }

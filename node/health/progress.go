@@ -6,6 +6,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -82,8 +84,9 @@ func (v *View) hindrances() []Problem {
 	for _, name := range v.Change.WaitingFor {
 		if why := v.Change.Reasons[name]; why != "" && !v.Stats[name].TransferFull {
 			out = append(out, Problem{
-				State: Degraded, Node: name, What: fmt.Sprintf("%s is blocking the rebalance: %s", name, why),
-				Do: investigate(name) + " The rebalance continues once the cause is fixed.", undiagnosed: true,
+				Kind: problemkind.RebalanceBlocked, State: Degraded, Node: name,
+				What:   fmt.Sprintf("%s is blocking the rebalance: %s", name, why),
+				Advice: remedy.Advise("%v The rebalance continues once the cause is fixed.", investigate(name)),
 			})
 		}
 	}
@@ -96,7 +99,7 @@ func (v *View) moving() []Problem {
 	if v.Change == nil || len(v.away()) > 0 {
 		return nil
 	}
-	p := Problem{State: OK, What: v.purpose() + v.Change.moved()}
+	p := Problem{Kind: problemkind.Rebalance, State: OK, What: v.purpose() + v.Change.moved()}
 	return []Problem{p.endedBy(v.rebalance())}
 }
 
@@ -142,7 +145,7 @@ func (v *View) candidates() (names []string) {
 func (v *View) newcomers() []Problem {
 	var out []Problem
 	for _, name := range v.candidates() {
-		p := Problem{State: OK, Node: name, What: name + " is up and about to join"}
+		p := Problem{Kind: problemkind.JoinPending, State: OK, Node: name, What: name + " is up and about to join"}
 		st, answered := v.Stats[name]
 		switch {
 		case v.rejection(topology.RejectedJoin, name) != nil:
@@ -153,7 +156,7 @@ func (v *View) newcomers() []Problem {
 			p.What = fmt.Sprintf("%s is waiting to join while %s %s down", name, list(v.Queue.Down), english.PluralWord(len(v.Queue.Down), "is", "are"))
 		case !answered:
 			p.What = fmt.Sprintf("%s is up but does not answer %s, so it cannot join", name, v.Self)
-			p.Do = reach(v.Self, name)
+			p.Advice = reach(v.Self, name)
 		case st.Waits != "":
 			p.What = fmt.Sprintf("%s is waiting to join: %s", name, st.Waits)
 			p = p.endedBy(v.startup(name))
@@ -179,6 +182,9 @@ func (v *View) altered() []Problem {
 	if !slices.ContainsFunc(names, unchecked) {
 		return []Problem{rejectedSettings(names, &v.rejection(topology.RejectedSettings, names[0]).Shortage)}
 	}
-	return []Problem{{State: OK, What: fmt.Sprintf("%s %s a new --weight or --zone: the rebalance starts 30 seconds after the last restart, if it fits",
-		list(names), english.PluralWord(len(names), "has", "have"))}}
+	return []Problem{{
+		Kind: problemkind.SettingsPending, State: OK,
+		What: fmt.Sprintf("%s %s a new --weight or --zone: the rebalance starts 30 seconds after the last restart, if it fits",
+			list(names), english.PluralWord(len(names), "has", "have")),
+	}}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -60,7 +62,10 @@ func holders(s *topology.State) (members []ring.Member) {
 // store failed. The worst problem comes first.
 func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, stats map[string]Stats, former []string) []Problem {
 	if s != nil && s.Ring.Record().Cache {
-		problems = append(problems, Problem{State: OK, What: "the nodes store keys in Memcached, which can evict them: replicas cannot be verified"})
+		problems = append(problems, Problem{
+			Kind: problemkind.UnverifiedReplicas, State: OK,
+			What: "the nodes store keys in Memcached, which can evict them: replicas cannot be verified",
+		})
 	}
 	state := Degraded
 	if s == nil || Worst(problems) == Down {
@@ -95,18 +100,19 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 	slices.Sort(down)
 	names, down = slices.Compact(names), slices.Compact(down)
 	p := Problem{
-		State: state,
+		Kind: problemkind.DataLoss, State: state,
 		What: fmt.Sprintf("the %s of %s lost data that no healthy majority can rebuild; the remaining keys are kept",
 			english.PluralWord(len(names), "store", ""), list(names)),
-		Do: "Run `thunderdb recover` to continue from them. It deletes nothing, but writes that no store has stay lost.",
+		Advice: remedy.Advise("Run %v to continue from them. It deletes nothing, but writes that no store has stay lost.", remedy.Recover()),
 	}
 	if len(down) > 0 {
-		p.Do = fmt.Sprintf("Start %s%s. If this problem remains, run `thunderdb recover` to continue from the remaining keys. "+
-			"Recent writes may then be missing. %s, add --force to continue without %[1]s. That loses the data that no other member holds.",
-			list(down), deploymentOf(stats).withStartCommand(down...), lastResort)
+		start := remedy.Advise("%v. If this problem remains, run %v to continue from the remaining keys. Recent writes may then be missing.",
+			remedy.Start(down...), remedy.Recover())
+		p.Advice = start.Then(remedy.LastResort("run %v to continue without %v. That loses the data that no other member holds.",
+			remedy.ForceRecover(), list(down)))
 	}
 	if s == nil {
-		return []Problem{p} // it explains why there is no ring
+		return render([]Problem{p}, stats) // it explains why there is no ring
 	}
-	return withAdvice(slices.Insert(problems, 0, p))
+	return render(withAdvice(slices.Insert(problems, 0, p)), stats)
 }

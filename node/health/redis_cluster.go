@@ -1,5 +1,10 @@
 package health
 
+import (
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+)
+
 // sharedRedisPorts reports the nodes that serve standalone and cluster clients on one port.
 func (v *View) sharedRedisPorts(nodes []string) []Problem {
 	var affected []string
@@ -12,8 +17,9 @@ func (v *View) sharedRedisPorts(nodes []string) []Problem {
 		return nil
 	}
 	return []Problem{{
-		State: OK, Warning: "deprecated",
+		Kind: problemkind.SharedRedisPort, State: OK, Warning: "deprecated",
 		What: "with --redis-cluster on " + list(affected) + ", Redis clients can miss keys in listings and get events more than once",
-		Do:   "Give cluster clients their own port with --redis-cluster-addr (docs/reference/redis-cluster.md).",
+		Advice: remedy.Manual(remedy.ChangeSettings,
+			"Give cluster clients their own port with --redis-cluster-addr (docs/reference/redis-cluster.md).", affected...),
 	}}
 }

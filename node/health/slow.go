@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -20,8 +22,8 @@ func (v *View) slowMembers() (out []Problem) {
 			effect = "Some requests wait for it, because their quorums need it."
 		}
 		out = append(out, Problem{
-			State: Degraded, Slow: true, Node: m.Name, What: verdict.Describe(m.Name),
-			Do: slownessAdvice(verdict.Cause, m.Name) + " " + effect,
+			Kind: problemkind.MemberSlow, State: Degraded, Node: m.Name, What: verdict.Describe(m.Name),
+			Advice: remedy.Advise("%v %v", slownessAdvice(verdict.Cause, m.Name), effect),
 		})
 	}
 	return out
@@ -35,14 +37,14 @@ func (v *View) quorumsNeed(member *ring.Member) bool {
 	return without.Unserved > v.Coverage().Unserved
 }
 
-func slownessAdvice(cause slowness.Cause, node string) string {
+func slownessAdvice(cause slowness.Cause, node string) remedy.Advice {
 	switch cause {
 	case slowness.CPU:
-		return fmt.Sprintf("Check the CPU limit of %s, and the load and swapping on its machine.", node)
+		return remedy.Manual(remedy.CheckCPU, fmt.Sprintf("Check the CPU limit of %s, and the load and swapping on its machine.", node), node)
 	case slowness.Store:
-		return fmt.Sprintf("Check the disk or storage server of %s.", node)
+		return checkDisk(node)
 	case slowness.Network:
-		return fmt.Sprintf("Check the network of %s for packet loss and congestion.", node)
+		return remedy.Manual(remedy.CheckNetwork, fmt.Sprintf("Check the network of %s for packet loss and congestion.", node), node)
 	}
 	return investigate(node)
 }
@@ -52,8 +54,8 @@ func (v *View) probations(nodes []string) (out []Problem) {
 	for _, name := range nodes {
 		if verdict := v.Stats[name].Slow; verdict != nil && verdict.Probation > 0 {
 			out = append(out, Problem{
-				State: OK, Warning: "slow", Node: name, What: verdict.Describe(name),
-				Do: "It may be slow again under load, unless the cause is fixed. " + slownessAdvice(verdict.Cause, name),
+				Kind: problemkind.RecentlySlow, State: OK, Warning: "slow", Node: name, What: verdict.Describe(name),
+				Advice: remedy.Advise("It may be slow again under load, unless the cause is fixed. %v", slownessAdvice(verdict.Cause, name)),
 			})
 		}
 	}

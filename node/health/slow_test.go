@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 )
 
@@ -39,8 +40,8 @@ func TestSlowMemberIsReportedWithItsEvidence(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, test)
 			}
 			for _, p := range problems {
-				if want := p.What == evidence; p.Slow != want {
-					t.Errorf("Slow is not %v in %+v", want, p)
+				if want := p.What == evidence; (p.Kind == problemkind.MemberSlow) != want {
+					t.Errorf("the kind is wrong in %+v", p)
 				}
 			}
 		})

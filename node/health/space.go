@@ -1,11 +1,11 @@
 package health
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -41,15 +41,12 @@ func SpaceFirst(problems []Problem, stats map[string]Stats) []Problem {
 	if len(full) == 0 || len(problems) == 0 || problems[0].Warning != "" {
 		return problems
 	}
-	if problems[0].asksForSpace || slices.Contains(full, problems[0].Node) && problems[0].Do != "" {
+	headline := &problems[0]
+	isAboutFullNode := slices.Contains(full, headline.Node) && !headline.advice().IsZero()
+	if headline.Kind == problemkind.StoresFull || isAboutFullNode {
 		return problems
 	}
-	safe, lossy := problems[0].Do, ""
-	if at := strings.Index(safe, lastResort); at >= 0 {
-		lossy = safe[at:]
-		safe = strings.TrimSpace(safe[:at])
-	}
-	problems[0].Do = strings.TrimSpace(fmt.Sprintf("%s Give the store of %s more space first: it cannot save a topology change. %s", safe, full[0], lossy))
-	problems[0].Transient = false
-	return problems
+	space := remedy.Advise("%v first: it cannot save a topology change.", remedy.MoreSpace(full[0]))
+	headline.replaceAdvice(headline.advice().Then(space))
+	return render(problems, stats)
 }

@@ -3,6 +3,9 @@ package health
 import (
 	"maps"
 	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // splits returns one problem for each cluster that any node has found split from this one, and the IDs
@@ -18,7 +21,11 @@ func (v *View) splits() (problems []Problem, clusters []string) {
 				continue
 			}
 			what, do := split.Describe()
-			problems = append(problems, Problem{State: Degraded, Node: split.FirstNode, What: what, Do: do})
+			problems = append(problems, Problem{
+				Kind: problemkind.Split, State: Degraded, Node: split.FirstNode,
+				What:   what,
+				Advice: remedy.Manual(remedy.MergeClusters, do),
+			})
 			clusters = append(clusters, split.Cluster)
 		}
 	}
@@ -34,9 +41,7 @@ func deferToSplit(split Problem, problems []Problem) State {
 		if p.Node != split.Node || p.Warning != "" {
 			continue
 		}
-		p.Do = "Resolve the split first."
-		p.Transient = false
-		p.undiagnosed = true
+		p.replaceAdvice(remedy.Manual(remedy.ResolveOther, "Resolve the split first."))
 		if p.State == Down {
 			state = Down
 		}

@@ -1,8 +1,8 @@
 package health
 
 import (
-	"fmt"
-
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/node/internal/durability"
 )
@@ -10,7 +10,11 @@ import (
 // mixedStores warns of nodes whose stores do not go together, such as memory beside disk.
 func (v *View) mixedStores() (out []Problem) {
 	for _, w := range durability.Check(v.State.Ring, v.Pool) {
-		out = append(out, Problem{State: OK, Warning: "durability", Node: w.Node, What: w.What, Do: w.Do})
+		out = append(out, Problem{
+			Kind: problemkind.MixedStores, State: OK, Warning: "durability", Node: w.Node,
+			What:   w.What,
+			Advice: remedy.Manual(remedy.ChangeSettings, w.Do),
+		})
 	}
 	return out
 }
@@ -23,7 +27,5 @@ func (v *View) storeFlag() string {
 	return durability.StoreForNewNodes(v.State.Ring, v.Pool).Flag()
 }
 
-// replaceCommand returns the command that starts a replacement for a member.
-func (v *View) replaceCommand(name string) string {
-	return fmt.Sprintf("`thunderdb serve --replace %s %s ...`", name, v.storeFlag())
-}
+// replacement returns the remedy that starts a new node in place of a member.
+func (v *View) replacement(name string) remedy.Remedy { return remedy.Replace(name, v.storeFlag()) }

@@ -5,9 +5,10 @@ import (
 	"slices"
 
 	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -26,25 +27,24 @@ func (v *View) stuckRebalance() []Problem {
 		return nil
 	}
 	first := v.Stats[names[0]]
-	p := Problem{State: Degraded}
+	p := Problem{Kind: problemkind.RebalanceFull, State: Degraded}
 	p.What = fmt.Sprintf("the rebalance has stopped%s for lack of space on %s", v.Change.moved(), list(names))
 	if !first.full() {
 		p.What += fmt.Sprintf(": %s keeps its last %s for clients' writes", names[0], humanize.IBytes(uint64(first.StoreFree)))
 	}
-	p.Do = fmt.Sprintf("Give the %s of %s more space, or delete unneeded keys.%s",
-		english.PluralWord(len(names), "store", ""), list(names), v.waysOut())
+	p.Advice = freeSpace(names...).Then(v.waysOut())
 	if len(names) == 1 {
 		p.Node = names[0]
 	}
 	return []Problem{p}
 }
 
-// waysOut returns the remedies for a rebalance without space that change the ring, after a blank, or "".
-func (v *View) waysOut() string {
+// waysOut returns the remedies for a rebalance without space that change the ring, if there are any.
+func (v *View) waysOut() remedy.Advice {
 	self, _ := v.Pool.Find(v.Self)
 	canChange := self.Levels.Enabled >= feature.Cancellation && v.everyPartitionSurvives() && len(Unwritable(v.Stats)) == 0
 	if !canChange || len(v.outOfSpace()) == 0 {
-		return ""
+		return remedy.Advice{}
 	}
 	rebuilds := v.State.GaveUp(v.State.Live[0])
 	before := v.State.Read
@@ -57,13 +57,18 @@ func (v *View) waysOut() string {
 		}
 		rebuilds = true
 		if v.State.Ring.Index(m.Name) < 0 {
-			return fmt.Sprintf(" Or add a node named %s with %s, which then takes over all replicas of the removed member.", m.Name, v.storeFlag())
+			add := remedy.Manual(remedy.AddNodes, fmt.Sprintf("add a node named %s with %s", m.Name, v.storeFlag()), m.Name)
+			return remedy.Advise("Or %v, which then takes over all replicas of the removed member.", add)
 		}
 	}
 	if rebuilds {
-		return fmt.Sprintf(" Or add a node with %s.", v.storeFlag())
+		return remedy.Advise("Or %v.", v.addNode())
 	}
-	return fmt.Sprintf(" Or add a node with %s, or undo the change with `thunderdb cancel`.", v.storeFlag())
+	return remedy.Advise("Or %v, or undo the change with %v.", v.addNode(), remedy.Cancel())
+}
+
+func (v *View) addNode() remedy.Advice {
+	return remedy.Manual(remedy.AddNodes, "add a node with "+v.storeFlag())
 }
 
 // everyPartitionSurvives reports whether no partition has lost all its replicas in a forced removal.
@@ -85,8 +90,8 @@ func (v *View) superseded() []Problem {
 		return nil
 	}
 	return []Problem{{
-		State: OK, Warning: "topology",
-		What: "a rebalance that lacked space was cancelled, so that a new node could join",
-		Do:   fmt.Sprintf("If you still want it, repeat %s after the join.", list(commands)),
+		Kind: problemkind.ChangeSuperseded, State: OK, Warning: "topology",
+		What:   "a rebalance that lacked space was cancelled, so that a new node could join",
+		Advice: remedy.Manual(remedy.RepeatChange, fmt.Sprintf("If you still want it, repeat %s after the join.", list(commands))),
 	}}
 }

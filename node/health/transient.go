@@ -1,10 +1,11 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // This file decides which problems are transient, and so need no action:
@@ -102,24 +103,18 @@ func (p Problem) endedBy(tasks ...task) Problem {
 	t := tasks[at]
 	switch {
 	case t.reported:
-		p.Do = fmt.Sprintf("There has been no progress for %s. %s", inWords(t.idle), investigate(t.node))
+		p.Advice = remedy.Advise("There has been no progress for %v. %v", inWords(t.idle), investigate(t.node))
 	case p.State != OK:
-		p.Do = fmt.Sprintf("If this persists, check the log of %s, which does not report its progress.", t.node)
+		text := fmt.Sprintf("If this persists, check the log of %s, which does not report its progress.", t.node)
+		p.Advice = remedy.Manual(remedy.Investigate, text, t.node)
 	}
-	p.undiagnosed = true
 	return p
-}
-
-// investigate is the advice for a fault of a node whose remedy is not known.
-func investigate(name string) string {
-	return fmt.Sprintf("Check the log of %s for the cause, and that it can reach the --peer addresses of the other members.", name)
 }
 
 // withAdvice makes the first problem, which is the headline, carry the most specific advice. It also
 // applies rule 2. The problems are sorted worst first.
 func withAdvice(problems []Problem) []Problem {
-	needsAction := func(p Problem) bool { return p.Do != "" && p.State != OK }
-	at := slices.IndexFunc(problems, func(p Problem) bool { return needsAction(p) && !p.undiagnosed })
+	at := slices.IndexFunc(problems, func(p Problem) bool { return needsAction(p) && p.isDiagnosed() })
 	if at < 0 {
 		at = slices.IndexFunc(problems, needsAction)
 	}
@@ -130,14 +125,12 @@ func withAdvice(problems []Problem) []Problem {
 		copy(problems[1:], problems[:at])
 		problems[0] = cause
 	} else {
-		problems[0].Do = cause.Do
-		problems[0].undiagnosed = cause.undiagnosed
+		problems[0].replaceAdvice(cause.advice())
 	}
 	for i := range problems {
 		p := &problems[i]
-		if p.Transient && p.State != OK {
-			p.Do = cmp.Or(p.Do, "Resolve the first problem, which may block this one.")
-			p.undiagnosed = true
+		if p.Transient && p.State != OK && p.advice().IsZero() {
+			p.replaceAdvice(remedy.Manual(remedy.ResolveOther, "Resolve the first problem, which may block this one."))
 		}
 		p.Transient = false
 	}

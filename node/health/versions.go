@@ -6,7 +6,9 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/release"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/levelhold"
 )
@@ -15,7 +17,11 @@ import (
 func (v *View) versions() []Problem {
 	var out []Problem
 	for _, other := range v.Pool.Incompatible() {
-		p := Problem{State: Degraded, What: other.String(), Do: other.Advice() + "."}
+		p := Problem{
+			Kind: problemkind.IncompatibleVersion, State: Degraded,
+			What:   other.String(),
+			Advice: remedy.Manual(remedy.Upgrade, other.Advice()+"."),
+		}
 		// Any host can contact a node. But a single node that is contacted has probably been
 		// upgraded out of that cluster.
 		if !other.Dialed && len(v.State.Ring.Members()) > 1 {
@@ -30,7 +36,8 @@ func (v *View) versions() []Problem {
 		case node.Status == membership.Down || node.Storage == 0: // it has not opened its store yet
 		case node.Levels.Supported < self.Levels.Required:
 			out = append(out, Problem{
-				State: Degraded, Node: node.Name, Do: "Upgrade it; see docs/operate/upgrade.md.",
+				Kind: problemkind.IncompatibleVersion, State: Degraded, Node: node.Name,
+				Advice: remedy.Manual(remedy.Upgrade, "Upgrade it; see docs/operate/upgrade.md.", node.Name),
 				What: fmt.Sprintf("%s is refused: its version (%s) supports feature level %d, and the cluster requires %d",
 					node.Name, release.OfMember(node.Software), node.Levels.Supported, self.Levels.Required),
 			})
@@ -40,8 +47,9 @@ func (v *View) versions() []Problem {
 	}
 	if len(older) > 0 {
 		out = append(out, Problem{
-			State: OK, Warning: "version", Do: fmt.Sprintf("Upgrade %s, one at a time.", list(older)),
-			What: fmt.Sprintf("a rolling upgrade is unfinished: feature level %d is not enabled yet", self.Levels.Supported),
+			Kind: problemkind.UpgradeUnfinished, State: OK, Warning: "version",
+			Advice: remedy.Manual(remedy.Upgrade, fmt.Sprintf("Upgrade %s, one at a time.", list(older)), older...),
+			What:   fmt.Sprintf("a rolling upgrade is unfinished: feature level %d is not enabled yet", self.Levels.Supported),
 		})
 	}
 	return out
@@ -59,8 +67,9 @@ func (v *View) heldLevel() []Problem {
 		effect = "that disables " + english.OxfordWordSeries(disabled, "and")
 	}
 	return []Problem{{
-		State: OK, Warning: "version",
+		Kind: problemkind.LevelHeld, State: OK, Warning: "version",
 		What: fmt.Sprintf("the feature level is held at %d to allow a rollback; %s", self.Levels.Required, effect),
-		Do:   fmt.Sprintf("To end the hold, %s; see docs/operate/upgrade.md.", levelhold.Remedy(holders)),
+		Advice: remedy.Manual(remedy.ChangeSettings,
+			fmt.Sprintf("To end the hold, %s; see docs/operate/upgrade.md.", levelhold.Remedy(holders))),
 	}}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 )
 
@@ -53,7 +55,7 @@ func (v *View) Warnings() []Problem {
 			loads[name] = load
 		}
 	}
-	return slices.Concat(
+	warnings := slices.Concat(
 		v.damagedDisks(nodes),
 		v.nearlyFull(nodes),
 		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
@@ -67,6 +69,7 @@ func (v *View) Warnings() []Problem {
 		v.sizeRefusals(nodes),
 		loads.Warnings(),
 	)
+	return render(warnings, v.Stats)
 }
 
 func (v *View) nearlyFull(nodes []string) []Problem {
@@ -76,23 +79,27 @@ func (v *View) nearlyFull(nodes []string) []Problem {
 		if st.Lacks != "" || float64(st.StoreFree) >= minFreeShare*float64(st.StoreSize) {
 			continue // a store that already misses data is reported as degraded
 		}
+		enlarge := remedy.Manual(remedy.AddSpace, "Give it more disk space or memory", name)
+		usual := remedy.Advise("%v, %v, or %v.", enlarge, v.addNode(), deleteKeys())
 		out = append(out, Problem{
-			State: OK, Warning: "store", Node: name,
+			Kind: problemkind.StoreNearlyFull, State: OK, Warning: "store", Node: name,
 			What: fmt.Sprintf("the store of %s is nearly full: %s of %s free",
 				name, humanize.IBytes(uint64(st.StoreFree)), humanize.IBytes(uint64(st.StoreSize))),
-			Do: "Writes fail when it is full. " + st.spaceAdvice("Give it more disk space or memory, add a node with "+v.storeFlag()+", or delete unneeded keys."),
+			Advice: remedy.Advise("Writes fail when it is full. %v", v.spaceAdvice(usual, name)),
 		})
 	}
 	return out
 }
 
-// spaceAdvice returns the usual advice for a full store, unless tombstones take much of it.
-func (st Stats) spaceAdvice(usual string) string {
+// spaceAdvice returns the usual advice for full stores, unless tombstones take much of the first.
+func (v *View) spaceAdvice(usual remedy.Advice, names ...string) remedy.Advice {
+	st := v.Stats[names[0]]
 	if st.Tombstones <= st.Keys || st.Bytes > st.StoreBytes/2 || st.StoreBytes < st.StoreSize/4 {
 		return usual
 	}
-	return fmt.Sprintf("It holds %s tombstones, which are purged within seconds if a majority of the replicas is up and no upgrade is in progress. "+
-		"If they stay, start the members that are down, or give the store more space.", humanize.Comma(st.Tombstones))
+	return remedy.Advise("It holds %v tombstones, which are purged within seconds if a majority of the replicas is up and no upgrade is in progress. "+
+		"If they stay, start the members that are down, or %v.",
+		humanize.Comma(st.Tombstones), remedy.Manual(remedy.AddSpace, "give the store more space", names...))
 }
 
 // expiring reports each expiry time once, because nodes often share a certificate.
@@ -110,8 +117,9 @@ func (v *View) expiring(nodes []string, expiry func(Process) time.Time, subject,
 			when = "expired " + v.since(at) + " ago"
 		}
 		p := Problem{
-			State: OK, Warning: "certificate", Do: advice,
-			What: fmt.Sprintf("%s of %s %s (%s)", subject, list(affected[at]), when, at.Format(time.RFC3339)),
+			Kind: problemkind.CertificateExpiry, State: OK, Warning: "certificate",
+			Advice: remedy.Manual(remedy.RenewCertificate, advice, affected[at]...),
+			What:   fmt.Sprintf("%s of %s %s (%s)", subject, list(affected[at]), when, at.Format(time.RFC3339)),
 		}
 		if len(affected[at]) == 1 {
 			p.Node = affected[at][0]
@@ -125,7 +133,11 @@ func (v *View) expiring(nodes []string, expiry func(Process) time.Time, subject,
 func (v *View) backupFailure(nodes []string) []Problem {
 	for _, name := range nodes {
 		if what := v.Stats[name].BackupError; what != "" {
-			return []Problem{{State: OK, Warning: "backup", What: what, Do: "Check the --backup target and that node's log."}}
+			return []Problem{{
+				Kind: problemkind.BackupFailing, State: OK, Warning: "backup",
+				What:   what,
+				Advice: remedy.Manual(remedy.Investigate, "Check the --backup target and that node's log."),
+			}}
 		}
 	}
 	return nil
@@ -136,10 +148,11 @@ func (v *View) sizeRefusals(nodes []string) (out []Problem) {
 	for _, name := range nodes {
 		if st := v.Stats[name]; st.SizeRefusals > 0 && v.Now.Sub(st.LastSizeRefusal) < refusalNotice {
 			out = append(out, Problem{
-				State: OK, Warning: "size", Node: name,
+				Kind: problemkind.SizeRefusals, State: OK, Warning: "size", Node: name,
 				What: fmt.Sprintf("%s has refused %s as too large, the last %s ago; its value limit is %s", name,
 					english.Plural(int(st.SizeRefusals), "request", ""), v.since(st.LastSizeRefusal), humanize.IBytes(uint64(st.MaxValue))),
-				Do: "Clients may hide this error. That node's log names the limit; for values, raise --max-value on all nodes.",
+				Advice: remedy.Manual(remedy.ChangeSettings,
+					"Clients may hide this error. That node's log names the limit; for values, raise --max-value on all nodes."),
 			})
 		}
 	}

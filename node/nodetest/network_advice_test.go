@@ -78,21 +78,20 @@ func (o *operator) observe(node string, network netdiag.Gossip) {
 
 // allowConnections follows the advice to open a firewall, which names the sources and the target.
 func (o *operator) allowConnections(a advice) bool {
-	names := a.nodes()
-	target := names[len(names)-1]
-	o.c.net.sim.AllowDials(names[:len(names)-1], target)
+	o.c.net.sim.AllowDials(a.Nodes(), a.problem.Node)
 	return true
 }
 
 // lowerMTU follows the advice to lower the MTU on the link of a node.
 func (o *operator) lowerMTU(a advice) bool {
-	o.fromOthers(a.match, func(from, to string) { o.c.net.LimitPackets(from, to, 0) })
+	o.fromOthers(a.Nodes()[0], func(from, to string) { o.c.net.LimitPackets(from, to, 0) })
 	return true
 }
 
 // fixGossip follows advice about the UDP port or the seeds of the node that a problem is about.
 func (o *operator) fixGossip(a advice) bool {
-	names := nodeName.FindAllString(a.what, -1)
-	o.observe(names[len(names)-1], netdiag.Gossip{})
-	return true
+	for _, name := range a.Nodes() {
+		o.observe(name, netdiag.Gossip{})
+	}
+	return len(a.Nodes()) > 0
 }

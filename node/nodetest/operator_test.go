@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
@@ -208,16 +207,9 @@ func (o *operator) awaitRecovery() error {
 	return nil
 }
 
-var spaceAdvice = regexp.MustCompile(`Give the stores? of (` + nodeList + `)(?: and \d+ others)? more space`)
-
 // advisesSpaceFor reports whether a problem's advice is to give one of some nodes more space.
 func advisesSpaceFor(problem health.Problem, nodes []string) bool {
-	match := spaceAdvice.FindStringSubmatch(problem.Do)
-	if match == nil {
-		return false
-	}
-	named := nodeName.FindAllString(match[1], -1)
-	return slices.ContainsFunc(named, func(name string) bool { return slices.Contains(nodes, name) })
+	return problem.Warning == "" && slices.ContainsFunc(nodes, func(name string) bool { return problem.Advice.Has(remedy.AddSpace, name) })
 }
 
 // fullNonMembers returns the running nodes that have a full store and are not in the newest ring.
@@ -259,94 +251,77 @@ func (o *operator) repair() {
 		if headline.Do == "" {
 			o.mustRecover()
 		} else {
-			o.follow(asked, headline.What, headline.Do)
+			o.follow(asked, st.Problems)
 		}
 	}
 	st := o.status(o.c.Live()[0])
 	o.t.Fatalf("not OK after following the advice %d times: %+v, %+v", steps, st.Change, st.Problems)
 }
 
-var nodeName = regexp.MustCompile(`\bn\d+\b`)
-
-// nodeList matches "n1", "n1 and n2" and so on.
-const nodeList = `n\d+(?:(?:,| and|, and) n\d+)*`
-
-// advice is a headline of status that matches a remedy.
+// advice is one remedy for the headline of a node's status.
 type advice struct {
-	asked, what, do string
-	match           string // the remedy's first group
+	remedy.Remedy
+	asked   string
+	problem health.Problem
+	all     []health.Problem // These are all problems of that status.
 }
-
-func (a advice) nodes() []string { return nodeName.FindAllString(a.match, -1) }
 
 // remedies is what the operator can do, with the safe remedies first. apply reports whether it was possible.
 var remedies = []struct {
-	pattern *regexp.Regexp // with one group
-	apply   func(*operator, advice) bool
+	action remedy.Action
+	apply  func(*operator, advice) bool
 }{
-	{regexp.MustCompile(`Allow TCP from (` + nodeList + ` to n\d+)`), (*operator).allowConnections},
-	{regexp.MustCompile(`Lower the MTU .* the link of (n\d+)`), (*operator).lowerMTU},
-	{regexp.MustCompile(`(Allow UDP|Set --join to that node's --gossip)`), (*operator).fixGossip},
-	{regexp.MustCompile(`Check the ((?:disk or storage server|network) of n\d+).*(?:do its work|wait for it)`), (*operator).checkSlowPart},
-	{regexp.MustCompile(`\b[Ss]tart (it|` + nodeList + `)`), (*operator).startStopped},
-	{regexp.MustCompile(`(Check that the nodes in --join are running|Start its members|Start them with this node in their --join)`), func(o *operator, _ advice) bool {
-		return o.startStopped(advice{match: strings.Join(slices.Sorted(maps.Keys(o.stopped)), " ")})
-	}},
-	{regexp.MustCompile(`Give the stores? of (` + nodeList + `) more space`), func(o *operator, a advice) bool {
-		return o.addSpace(a.nodes())
-	}},
-	{regexp.MustCompile(`Give the stores of (` + nodeList + `) and \d+ others more space`), func(o *operator, a advice) bool {
-		return o.addSpace(a.nodes()) // the next status names the others
-	}},
-	{regexp.MustCompile(`(or give the store more space)`), func(o *operator, a advice) bool {
-		return o.addSpace(nodeName.FindAllString(a.what, -1))
-	}},
-	{regexp.MustCompile(`Synchronize the clock on (` + nodeList + `)`), func(o *operator, a advice) bool {
-		return o.synchronize(a.nodes())
-	}},
-	{regexp.MustCompile(`(if that changes nothing, on all nodes)`), func(o *operator, _ advice) bool {
-		return o.synchronize(o.c.Live())
-	}},
-	{regexp.MustCompile(`Start (\d) more nodes? with --join`), func(o *operator, a advice) bool {
-		more, _ := strconv.Atoi(a.match)
-		for range more {
+	{remedy.AllowTraffic, (*operator).allowConnections},
+	{remedy.LowerMTU, (*operator).lowerMTU},
+	{remedy.AllowUDP, (*operator).fixGossip},
+	{remedy.CorrectSeeds, (*operator).fixGossip},
+	{remedy.CheckDisk, func(o *operator, a advice) bool { return o.checkSlowPart(a, "disk") }},
+	{remedy.CheckNetwork, func(o *operator, a advice) bool { return o.checkSlowPart(a, "network") }},
+	{remedy.StartNodes, func(o *operator, a advice) bool { return o.startStopped(a.Nodes()) }},
+	{remedy.StartSeeds, func(o *operator, _ advice) bool { return o.startStopped(slices.Sorted(maps.Keys(o.stopped))) }},
+	{remedy.AddSpace, func(o *operator, a advice) bool { return o.addSpace(a.Nodes()) }},
+	{remedy.SynchronizeClocks, func(o *operator, a advice) bool { return o.synchronize(a.Nodes()) }},
+	{remedy.AddNodes, func(o *operator, a advice) bool {
+		for range a.Count {
 			o.start(o.newName())
 		}
+		return a.Count > 0
+	}},
+	{remedy.EmptyStore, func(o *operator, a advice) bool {
+		o.wipe(a.Nodes()[0])
 		return true
 	}},
-	{regexp.MustCompile(`(restart this node with an empty store)`), func(o *operator, a advice) bool {
-		o.wipe(a.asked)
-		return true
-	}},
-	{regexp.MustCompile(`(or wait: )`), func(o *operator, _ advice) bool {
+	{remedy.Wait, func(o *operator, _ advice) bool {
 		o.pass(replaceAfter)
 		return true
 	}},
-	{regexp.MustCompile("`thunderdb ([^`]*)`"), (*operator).runAdvised},
-	{regexp.MustCompile(`(Check the log)`), func(o *operator, _ advice) bool {
+	{remedy.ForgetMember, (*operator).runAdvised},
+	{remedy.ReplaceMember, (*operator).runAdvised},
+	{remedy.ForgetByForce, (*operator).runAdvised},
+	{remedy.RecoverByForce, (*operator).runAdvised}, // A plain recovery needs the members that could not be started.
+	{remedy.RecoverData, (*operator).runAdvised},
+	{remedy.Investigate, func(o *operator, _ advice) bool {
 		o.mustRecover() // every injected fault has a remedy of its own
 		return true
 	}},
 }
 
-// follow takes the first remedy in the advice that is possible.
-func (o *operator) follow(asked, what, do string) {
-	for _, remedy := range remedies {
-		m := remedy.pattern.FindStringSubmatch(do)
-		if m != nil && remedy.apply(o, advice{asked: asked, what: what, do: do, match: m[1]}) {
-			o.acted = time.Now()
-			return
+// follow applies the safest of the first problem's remedies that is possible.
+func (o *operator) follow(asked string, problems []health.Problem) {
+	problem := problems[0]
+	for _, known := range remedies {
+		for _, advised := range problem.Advice.Remedies() {
+			if advised.Action == known.action && known.apply(o, advice{Remedy: advised, asked: asked, problem: problem, all: problems}) {
+				o.acted = time.Now()
+				return
+			}
 		}
 	}
-	o.t.Fatalf("cannot follow the advice %q", do)
+	o.t.Fatalf("cannot follow the advice %q, whose remedies are: %v", problem.Do, problem.Advice)
 }
 
-// startStopped starts the advised nodes that still have their stores.
-func (o *operator) startStopped(a advice) bool {
-	names := a.nodes()
-	if a.match == "it" {
-		names = nodeName.FindAllString(a.what, 1)
-	}
+// startStopped starts those of the nodes that are down and still have their stores.
+func (o *operator) startStopped(names []string) bool {
 	names = slices.DeleteFunc(names, func(name string) bool { return !o.stopped[name] })
 	for _, name := range names {
 		o.t.Log("starting", name)
@@ -375,11 +350,12 @@ func (o *operator) synchronize(names []string) (changed bool) {
 	return changed
 }
 
+// runAdvised runs a remedy's command as status has printed it.
 func (o *operator) runAdvised(a advice) bool {
-	args := strings.Fields(a.match)
-	if strings.Contains(a.do, "add --force") { // nobody could be started
-		args = append(args, "--force")
+	if !strings.Contains(a.problem.Do, "`"+a.Command()+"`") {
+		o.t.Fatalf("the advice %q lacks the command %q", a.problem.Do, a.Command())
 	}
+	args := strings.Fields(a.Command())[1:]
 	if err := o.run(a.asked, args); err != nil {
 		o.t.Fatalf("thunderdb %s, against %s: %v", strings.Join(args, " "), a.asked, err)
 	}

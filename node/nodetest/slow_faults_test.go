@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/node/health"
 )
 
@@ -95,8 +96,14 @@ func (o *operator) slowDown(node string, fault slowFault) {
 }
 
 // checkSlowPart follows the advice to check a disk or a network. The fault may have ended seconds ago.
-func (o *operator) checkSlowPart(a advice) bool {
-	advised := slowPart{node: a.nodes()[0], part: strings.Fields(a.match)[0]}
+func (o *operator) checkSlowPart(a advice, part string) bool {
+	isSlow := func(p health.Problem) bool {
+		return p.Kind == problemkind.MemberSlow && p.Advice.Has(a.Action, a.Nodes()...)
+	}
+	if !slices.ContainsFunc(a.all, isSlow) { // An outage may have borrowed the advice.
+		return false
+	}
+	advised := slowPart{node: a.Nodes()[0], part: part}
 	if end := o.slowed[advised]; end != nil {
 		end()
 		delete(o.slowed, advised)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/bootstrap"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -18,7 +19,11 @@ import (
 const noticeAfter = 2 * time.Second
 
 // Unfounded says why a node is in no cluster and will not found one, and what people can do.
-type Unfounded struct{ Why, Do string }
+type Unfounded struct {
+	Why, Do string
+	// Action is the first remedy in Do. It is for package health.
+	Action remedy.Action
+}
 
 func (u *Unfounded) Error() string { return u.Why + ". " + u.Do }
 
@@ -35,11 +40,12 @@ func (k *Keeper) Unfounded() error {
 func (k *Keeper) unfounded(self *membership.Node, view *membership.View) error {
 	own := k.bootstrapSelf(self, view)
 	evidence := view.Evidence(k.cfg.Name)
-	explanation := bootstrap.Explain(bootstrap.Decide(own, evidence).Reason, own, evidence)
+	reason := bootstrap.Decide(own, evidence).Reason
+	explanation := bootstrap.Explain(reason, own, evidence)
 	if explanation.Why == "" {
 		return nil
 	}
-	return &Unfounded{Why: explanation.Why, Do: explanation.Do}
+	return &Unfounded{Why: explanation.Why, Do: explanation.Do, Action: bootstrap.Remedy(reason, evidence)}
 }
 
 // bootstrapTimers holds since when the inputs of the decision have been as they are. It is immutable.

@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/outage"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/session"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/writeback"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -97,6 +98,7 @@ func (l *Layer) OutageWarnings() []client.Fault {
 		return nil
 	}
 	return []client.Fault{{
+		Kind:    problemkind.JournalUnavailable,
 		State:   client.StateOK,
 		Warning: "executor",
 		What:    what,

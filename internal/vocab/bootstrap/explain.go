@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Explanation says why a node waits, and what an operator can do. Neither part ends with a period.
@@ -64,6 +65,38 @@ func Explain(reason Reason, self Self, e *Evidence) Explanation {
 	return Explanation{}
 }
 
+// Remedy returns the action that [Explain] advises first for a reason.
+func Remedy(reason Reason, e *Evidence) remedy.Action {
+	switch reason {
+	case IncompatibleSeed:
+		return remedy.Upgrade
+	case TwoClusters, AddressExpected:
+		return remedy.CorrectSeeds
+	case ShortDNSList:
+		return remedy.ChangeSettings
+	case NodeMissing:
+		return remedy.StartSeeds
+	case OnlyJoins, TooFewNodes, TooFewSeeds:
+		for _, seed := range e.Contacts {
+			if seed.Outcome.Failed() {
+				return seed.Action()
+			}
+		}
+		if reason == OnlyJoins && !e.awaitsFirstAnswer() {
+			return remedy.CorrectSeeds
+		}
+		return remedy.StartSeeds
+	}
+	return remedy.Wait
+}
+
+// awaitsFirstAnswer reports whether some seed has neither answered nor failed.
+func (e *Evidence) awaitsFirstAnswer() bool {
+	isUntried := func(s netdiag.Seed) bool { return s.Outcome == netdiag.Untried }
+	untried := len(e.Contacts) == 0 || slices.ContainsFunc(e.Contacts, isUntried)
+	return untried && len(e.SeedsBelow(Empty)) > 0
+}
+
 func explainClaims(e *Evidence) Explanation {
 	claim := slices.MaxFunc(e.Claims, func(a, b Claim) int { return cmp.Compare(a.Standing, b.Standing) })
 	if claim.Standing == Joining {
@@ -103,8 +136,7 @@ func explainNoMember(e *Evidence) Explanation {
 	if causes, remedies := netdiag.Explain(e.Contacts); causes != "" {
 		return Explanation{causes, strings.TrimSuffix(remedies, ".")}
 	}
-	untried := len(e.Contacts) == 0 || slices.ContainsFunc(e.Contacts, func(s netdiag.Seed) bool { return s.Outcome == netdiag.Untried })
-	if untried && len(e.SeedsBelow(Empty)) > 0 {
+	if e.awaitsFirstAnswer() {
 		return Explanation{"no member of a cluster has answered at --join yet", "Check that the nodes in --join are running"}
 	}
 	return Explanation{

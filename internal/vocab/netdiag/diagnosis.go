@@ -8,15 +8,26 @@ import (
 	"slices"
 
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Diagnosis describes faults that probably have one cause.
 type Diagnosis struct {
 	Kind   Kind
-	Node   string   // the node whose network or settings are most likely at fault
-	Others []string // the nodes at the other ends of the links, sorted
-	What   string   // a sentence without the final period
-	Do     string   // sentences
+	Node   string        // the node whose network or settings are most likely at fault
+	Others []string      // the nodes at the other ends of the links, sorted
+	What   string        // a sentence without the final period
+	Do     string        // sentences
+	Action remedy.Action // the first remedy in Do
+}
+
+// Advice returns Do as a remedy.
+func (d Diagnosis) Advice() remedy.Advice {
+	if d.Action == remedy.AllowTraffic {
+		return remedy.Manual(d.Action, d.Do, d.Others...)
+	}
+	return remedy.Manual(d.Action, d.Do, d.Node)
 }
 
 // kinds lists the kinds of fault, those that explain others first.
@@ -119,19 +130,23 @@ func describe(end linkEnd, group []Fault) Diagnosis {
 		if f.Reverse {
 			d.What += ", so the link works in one direction only"
 		}
-		d.Do = peerRemedy(f, from)
+		d.Action, d.Do = peerRemedy(f, from)
 	case GossipAddress:
+		d.Action = remedy.AllowTraffic
 		d.What = fmt.Sprintf("%s is running, but counts as down for %s: its gossip address %s %s", to, from, f.Addr, f.Outcome.Predicate())
 		d.Do = fmt.Sprintf("Allow TCP and UDP from %s to %s in the firewalls. If other nodes reach %s at a different address or port, "+
 			"restart it with --advertise or --gossip-advertise.", from, f.Addr, to)
 	case OneWay:
+		d.Action = remedy.AllowTraffic
 		d.What = fmt.Sprintf("%s is running, but the link works in one direction only: its packets arrive at %s, which cannot reach it at %s", to, from, f.Addr)
 		d.Do = fmt.Sprintf("Allow traffic from %s to %s in the firewalls and routes. If other nodes reach it at a different address, "+
 			"restart it with --advertise.", from, to)
 	case LargePackets:
+		d.Action = remedy.LowerMTU
 		d.What = fmt.Sprintf("large packets from %s to %s are lost, while small ones arrive, so all but the smallest requests fail on that link", from, to)
 		d.Do = fmt.Sprintf("Lower the MTU of the network interfaces to what the link of %s carries, or allow ICMP \"fragmentation needed\" messages on it.", end.node)
 	case NoUDP:
+		d.Action = remedy.AllowUDP
 		d.What = fmt.Sprintf("UDP packets from %s do not arrive at %s, so gossip falls back to TCP and is slower", from, to)
 		d.Do = fmt.Sprintf("Allow UDP from %s to the gossip port of %s in the firewalls, and publish it as UDP too if that is a container.", from, to)
 	}
@@ -139,21 +154,21 @@ func describe(end linkEnd, group []Fault) Diagnosis {
 }
 
 // peerRemedy says what to do about a fault of the kind PeerAddress.
-func peerRemedy(f Fault, from string) string {
+func peerRemedy(f Fault, from string) (remedy.Action, string) {
 	host, port, _ := net.SplitHostPort(f.Addr)
 	ip, _ := netip.ParseAddr(host)
 	switch {
 	case f.Outcome == Silent: // the connection has opened, so loopback is not the cause
-		return fmt.Sprintf("Check that %s is not overloaded, and that its link carries full-size packets (MTU).", f.To)
+		return remedy.CheckNetwork, fmt.Sprintf("Check that %s is not overloaded, and that its link carries full-size packets (MTU).", f.To)
 	case f.Loopback:
-		return fmt.Sprintf("The --peer listener of %s is on loopback, which other machines cannot reach. Restart it with --peer 0.0.0.0:%s.", f.To, port)
+		return remedy.ChangeSettings, fmt.Sprintf("The --peer listener of %s is on loopback, which other machines cannot reach. Restart it with --peer 0.0.0.0:%s.", f.To, port)
 	case ip.IsLoopback():
-		return fmt.Sprintf("%s announces a loopback address, which other machines cannot reach. "+
+		return remedy.ChangeSettings, fmt.Sprintf("%s announces a loopback address, which other machines cannot reach. "+
 			"Restart it with --peer 0.0.0.0:%s and, if needed, --advertise set to an address that they can.", f.To, port)
 	case f.Outcome == Unresolved:
-		return fmt.Sprintf("Add %s to the DNS of %s, or restart %s with an IP address in --advertise.", host, from, f.To)
+		return remedy.ChangeSettings, fmt.Sprintf("Add %s to the DNS of %s, or restart %s with an IP address in --advertise.", host, from, f.To)
 	}
-	return fmt.Sprintf("Allow TCP from %s to %s in the firewalls and routes. If other nodes reach %s at a different address or port, "+
+	return remedy.AllowTraffic, fmt.Sprintf("Allow TCP from %s to %s in the firewalls and routes. If other nodes reach %s at a different address or port, "+
 		"restart it with --advertise or --peer-advertise.", from, f.Addr, f.To)
 }
 

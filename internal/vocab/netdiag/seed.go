@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 )
 
 // Seed is the latest contact with one address of a seed.
@@ -27,6 +29,19 @@ func (s Seed) String() string {
 		return s.Addr
 	}
 	return s.Given
+}
+
+// Action returns the action that [Seed.Remedy] advises first.
+func (s Seed) Action() remedy.Action {
+	switch {
+	case s.Outcome.WrongPort(), s.Outcome == Unresolved:
+		return remedy.CorrectSeeds
+	case s.Outcome == Refused:
+		return remedy.StartSeeds
+	case s.Outcome == OtherKey:
+		return remedy.CorrectToken
+	}
+	return remedy.CheckNetwork
 }
 
 // Remedy says in sentences what to do about a seed that has failed.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/base/wording"
 	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/wording"
 	"github.com/thunderdb/thunderdb/ring"
 )
 

@@ -13,6 +13,8 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -98,10 +100,11 @@ func (c *Controller) Warnings(view *membership.View) (out []health.Problem) {
 			continue
 		}
 		if stricter := c.stricterMembers(view, policy); stricter != "" {
+			advice := remedy.Manual(remedy.ChangeSettings, "Writes fail when it is full. Run all members with the same version and --eviction.")
 			out = append(out, health.Problem{
-				State: health.OK, Warning: "store", Node: node.Name,
-				What: fmt.Sprintf("eviction (%s) is suspended on %s because of the stricter policy of %s", policy, node.Name, stricter),
-				Do:   "Writes fail when it is full. Run all members with the same version and --eviction.",
+				Kind: problemkind.EvictionSuspended, State: health.OK, Warning: "store", Node: node.Name,
+				What:   fmt.Sprintf("eviction (%s) is suspended on %s because of the stricter policy of %s", policy, node.Name, stricter),
+				Advice: advice, Do: advice.Render(remedy.Unknown),
 			})
 		}
 	}

@@ -1,0 +1,91 @@
+package remedy
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/base/wording"
+)
+
+// Deployment is how nodes are run. Its values travel between nodes, and one of a later release counts as Unknown.
+type Deployment string
+
+const (
+	// Unknown gives advice without commands to start or stop a node.
+	Unknown Deployment = ""
+	// Compose is docker-compose.yml, which runs all nodes on one machine.
+	Compose Deployment = "compose"
+	// ComposeMachines is deploy/compose/docker-compose.yml, which runs one node on each machine.
+	ComposeMachines Deployment = "compose-machines"
+	// Kubernetes is a StatefulSet whose nodes are named after their pods.
+	Kubernetes Deployment = "kubernetes"
+	// Systemd is the system unit thunderdb.service, which runs one node on each machine.
+	Systemd Deployment = "systemd"
+)
+
+// howToStart returns the words that follow "start NODES".
+func (d Deployment) howToStart(nodes []string) string {
+	switch d {
+	case Compose:
+		services, others := composeServices(nodes)
+		var commands []string
+		if len(services) > 0 {
+			commands = append(commands, commandOn("docker compose up -d", services))
+		}
+		if len(others) > 0 {
+			commands = append(commands, "`docker compose restart added`")
+		}
+		return " with " + wording.List(commands)
+	case ComposeMachines:
+		return onMachines("docker compose up -d", nodes)
+	case Kubernetes: // It starts pods itself, unless something prevents that.
+		return fmt.Sprintf(" (%s shows what prevents that)", commandOn("kubectl describe pod", nodes))
+	case Systemd:
+		return onMachines("systemctl start thunderdb", nodes)
+	}
+	return ""
+}
+
+// howToStop returns the words that follow "stop NODES".
+func (d Deployment) howToStop(nodes []string) string {
+	switch d {
+	case Compose:
+		// Stopping the service "added" would also stop any members that it runs.
+		if services, others := composeServices(nodes); len(others) == 0 {
+			return " with " + commandOn("docker compose stop", services)
+		}
+	case ComposeMachines:
+		return onMachines("docker compose stop", nodes)
+	case Kubernetes:
+		return " by scaling the StatefulSet down (replicaCount in the Helm chart)"
+	case Systemd:
+		return onMachines("systemctl disable --now thunderdb", nodes)
+	}
+	return ""
+}
+
+var composeService = regexp.MustCompile(`^thunder[0-9]+$`)
+
+// composeServices separates the nodes that have a service of the same name in docker-compose.yml from the others,
+// which the service "added" can run.
+func composeServices(nodes []string) (services, others []string) {
+	for _, name := range nodes {
+		if composeService.MatchString(name) {
+			services = append(services, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return services, others
+}
+
+func commandOn(command string, args []string) string {
+	return fmt.Sprintf("`%s %s`", command, strings.Join(args, " "))
+}
+
+func onMachines(command string, nodes []string) string {
+	return fmt.Sprintf(" with `%s` on %s", command, english.PluralWord(len(nodes), "its machine", "their machines"))
+}

@@ -1,0 +1,50 @@
+package remedy
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/thunderdb/thunderdb/internal/base/wording"
+)
+
+// Render returns the sentences of the advice, with the commands of a deployment.
+func (a Advice) Render(d Deployment) string {
+	var out strings.Builder
+	for _, p := range a.parts() {
+		beginsSentence := out.Len() == 0 || strings.HasSuffix(out.String(), ". ")
+		switch {
+		case p.remedy.Action == "":
+			out.WriteString(p.text)
+		case p.remedy.wording != "":
+			out.WriteString(p.remedy.wording)
+		case beginsSentence:
+			phrase := p.remedy.phrase(d)
+			out.WriteString(strings.ToUpper(phrase[:1]) + phrase[1:])
+		default:
+			out.WriteString(p.remedy.phrase(d))
+		}
+	}
+	return out.String()
+}
+
+// phrase returns the standard words for a remedy. They begin with an ASCII character.
+func (r Remedy) phrase(d Deployment) string {
+	nodes := r.Nodes()
+	object := wording.List(nodes)
+	if r.pronoun {
+		object = "it"
+	}
+	switch r.Action {
+	case StartNodes:
+		return "start " + object + d.howToStart(nodes)
+	case StopNodes:
+		return "stop " + object + d.howToStop(nodes)
+	case AddNodes:
+		return fmt.Sprintf("start %s with %s", english.Plural(r.Count, "more node", ""), r.flags)
+	case AddSpace:
+		return fmt.Sprintf("give the %s of %s more space", english.PluralWord(len(nodes), "store", ""), object)
+	}
+	return "`" + r.Command() + "`"
+}
