@@ -16,12 +16,19 @@ const (
 	errorTooManyOpenFiles  syscall.Errno = 4
 	errorWriteProtect      syscall.Errno = 19
 	errorCRC               syscall.Errno = 23
+	errorSeek              syscall.Errno = 25
+	errorSectorNotFound    syscall.Errno = 27
+	errorReadFault         syscall.Errno = 30
 	errorHandleDiskFull    syscall.Errno = 39
 	errorDiskFull          syscall.Errno = 112
+	errorDataChecksum      syscall.Errno = 323
+	errorDeviceHardware    syscall.Errno = 483
 	errorIODevice          syscall.Errno = 1117
 	errorConnectionRefused syscall.Errno = 1225
 	errorConnectionAborted syscall.Errno = 1236
 	errorDiskQuotaExceeded syscall.Errno = 1295
+	errorFileCorrupt       syscall.Errno = 1392
+	errorDiskCorrupt       syscall.Errno = 1393
 	wsaEACCES              syscall.Errno = 10013
 	wsaEMFILE              syscall.Errno = 10024
 	wsaEADDRINUSE          syscall.Errno = 10048
@@ -40,13 +47,21 @@ type condition struct{ posix, windows codes }
 var (
 	diskFull           = condition{codes{syscall.ENOSPC, syscall.EDQUOT}, codes{errorDiskFull, errorHandleDiskFull, errorDiskQuotaExceeded}}
 	readOnlyDisk       = condition{codes{syscall.EROFS}, codes{errorWriteProtect}}
-	unreadableData     = condition{codes{syscall.EIO, syscall.EBADMSG}, codes{errorCRC, errorIODevice}}
 	addressInUse       = condition{codes{syscall.EADDRINUSE}, codes{wsaEADDRINUSE, wsaEACCES}}
 	addressUnavailable = condition{codes{syscall.EADDRNOTAVAIL}, codes{wsaEADDRNOTAVAIL}}
 	connectionRefused  = condition{codes{syscall.ECONNREFUSED}, codes{wsaECONNREFUSED, errorConnectionRefused}}
 	connectionAborted  = condition{codes{syscall.ECONNABORTED}, codes{wsaECONNABORTED, errorConnectionAborted}}
 	tooManyFiles       = condition{codes{syscall.EMFILE, syscall.ENFILE}, codes{wsaEMFILE, wsaENOBUFS, errorTooManyOpenFiles}}
 )
+
+// unreadableData includes EBADMSG for a wrong checksum of ext4 or XFS, and EILSEQ for one of the device or of APFS.
+var unreadableData = condition{
+	posix: append(codes{syscall.EIO, syscall.EBADMSG, syscall.EILSEQ}, nativeUnreadable...),
+	windows: codes{
+		errorCRC, errorSeek, errorSectorNotFound, errorReadFault, errorDataChecksum, errorDeviceHardware, errorIODevice,
+		errorFileCorrupt, errorDiskCorrupt,
+	},
+}
 
 // matches reports whether err has this condition on the operating system goos.
 func (c condition) matches(err error, goos string) bool {
@@ -60,8 +75,8 @@ func DiskFull(err error) bool { return diskFull.matches(err, runtime.GOOS) }
 // ReadOnlyDisk reports whether err says that a file system is read-only.
 func ReadOnlyDisk(err error) bool { return readOnlyDisk.matches(err, runtime.GOOS) }
 
-// UnreadableData reports whether an error from reading says that the disk cannot return the data, or that the file
-// system has found its checksum wrong.
+// UnreadableData reports whether err says that the disk cannot return the data of a file, or that the file system
+// has found the file corrupt.
 func UnreadableData(err error) bool { return unreadableData.matches(err, runtime.GOOS) }
 
 // AddressInUse reports whether an error from listening says that the port is taken. That includes the ports that Windows
