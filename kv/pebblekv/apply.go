@@ -112,8 +112,8 @@ func (w *work) apply(ctx context.Context) error {
 // inPieces commits the entries, sorted by key and those of a key as they came,
 // in pieces.
 func (w *work) inPieces(ctx context.Context, commit func(*work, []place) error) error {
-	if w.readOnly {
-		return w.room.refusal()
+	if err := w.writable(); err != nil {
+		return err
 	}
 	w.caller = ctx
 	w.place()

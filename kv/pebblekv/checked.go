@@ -2,52 +2,57 @@ package pebblekv
 
 import (
 	"errors"
-	"strings"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
 
-// hinderedPause delays each table that a compaction creates while damage cannot be cut out of the database, as on
-// a full disk. Pebble repeats a failed compaction at once.
-const hinderedPause = 2 * time.Second
-
-// checkedFS is a file system that makes a table a suspect when a read of it fails.
+// checkedFS is a file system that has a table inspected when a read of it fails, and delays compactions that keep failing.
 type checkedFS struct {
 	vfs.FS
-	disk     *guard
-	suspects *suspects
+	engine *engine
+	// damagedOptions is the path of an OPTIONS file that Pebble must see empty, or "".
+	damagedOptions string
 }
 
 func (fs checkedFS) Unwrap() vfs.FS { return fs.FS }
 
 func (fs checkedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
+	if path == fs.damagedOptions {
+		return vfs.NewMemFile(nil), nil
+	}
 	f, err := fs.FS.Open(path, opts...)
 	switch {
-	case !strings.HasSuffix(path, ".sst") || errors.Is(err, errBroken):
+	case !isTable(path) || errors.Is(err, errBroken):
 		return f, err
 	case err != nil:
 		failure := &table.ReadError{Path: path, Err: err}
 		fs.failed(failure)
 		return nil, failure
 	}
-	return table.Checked(f, path, fs.failed), nil
+	f = table.Checked(f, path, fs.failed)
+	if _, err := f.Stat(); err != nil { // Pebble would leave the file open.
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 func (fs checkedFS) failed(err *table.ReadError) {
-	if table.IsDamage(err.Err) {
-		fs.disk.noteDamage(err.Path)
+	if fs.engine.stopping.Err() != nil { // Pauses would delay closing.
+		return
 	}
+	if table.IsDamage(err) {
+		fs.engine.disk.noteDamage(err.Path)
+		return
+	}
+	fs.engine.unverified.add(err.Path)
+	fs.engine.disk.paceFailedRead()
 }
 
 func (fs checkedFS) Create(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == compaction && fs.suspects.hindrance.Load() != nil {
-		select {
-		case <-fs.disk.ended:
-		case <-time.After(hinderedPause):
-		}
+	if category == compaction {
+		fs.engine.backoff.wait(fs.engine.stopping)
 	}
 	return fs.FS.Create(path, category)
 }

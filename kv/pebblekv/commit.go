@@ -129,5 +129,5 @@ func (w *work) settle(sync bool) error {
 	if w.soonest != nil {
 		w.sweep.lower(w.soonest) // now that a sweep can see it
 	}
-	return w.trusted()
+	return w.writable()
 }

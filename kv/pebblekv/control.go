@@ -25,8 +25,11 @@ func (c control) Gate() *damage.Gate { return c.cfg.gate }
 // Report implements [damage.Control].
 func (c control) Report() damage.Report {
 	h := c.incidents.load()
-	report := damage.Report{Found: h.Found}
+	report := damage.Report{Found: h.Found, Missing: c.missingPath()}
 	for _, in := range h.Incidents {
+		if in.retained() {
+			in.Kept = "" // The operator must not be told to delete them.
+		}
 		report.Incidents = append(report.Incidents, in.Incident)
 	}
 	if err := c.cfg.suspects.hindrance.Load(); err != nil && len(h.tableIncidents()) > 0 {
@@ -68,8 +71,8 @@ func (c control) Repaired(partitions []int, epoch uint64) error {
 // syncEntries makes all entries durable, also in a store that does not sync them otherwise.
 func (c control) syncEntries() error {
 	return c.readOnce(context.Background(), func(e *engine) error {
-		if e.readOnly {
-			return e.room.refusal()
+		if err := e.writable(); err != nil {
+			return err
 		}
 		if err := e.db.LogData(nil, pebble.Sync); err != nil {
 			return e.mapError("sync", err)

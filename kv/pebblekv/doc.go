@@ -14,6 +14,7 @@
 //
 // Damage to a table closes the partitions that it affects: their keys fail with
 // [kv.ErrCorrupt] until the node has repaired them. Other damage fails [Open].
+// A store whose directory is deleted, moved or replaced rejects writes with [kv.ErrUnavailable].
 //
 // Large values are kept in Pebble's tables like others: its separation of
 // values into files of their own is still called experimental.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
@@ -25,14 +25,16 @@ import (
 // store is closed.
 type engine struct {
 	*config
-	db       *pebble.DB
-	disk     *guard
-	tracker  *synced.Tracker // It is nil if the engine is read-only.
-	room     *room
-	readOnly bool // it was opened while the disk had no room
-	ledger   ledger
-	garbage  garbage
-	users    users
+	db        *pebble.DB
+	disk      *guard
+	placement *placement
+	handles   *handleFS
+	tracker   *synced.Tracker // It is nil if the engine is read-only.
+	room      *room
+	readOnly  bool // it was opened while the disk had no room
+	ledger    ledger
+	garbage   garbage
+	users     users
 
 	closing  sync.Once
 	closeErr error
@@ -40,6 +42,9 @@ type engine struct {
 	stopping   context.Context // done when the goroutines in background must return
 	stop       context.CancelFunc
 	background sync.WaitGroup
+	upkeep     recurring // It has the failures of Pebble's own background work.
+	backoff    compactionBackoff
+	undeleted  *pathSet
 
 	seed    maphash.Seed
 	stripes []stripe
@@ -50,8 +55,12 @@ type engine struct {
 	// gates bound both. Only largeReads records sizes. A writer enters largeWrites before it locks its keys.
 	largeReads, largeWrites *sizegate.Gate
 
-	metaMu sync.RWMutex // guards meta; held while metadata is being saved
-	meta   map[string][]byte
+	metaMu      sync.RWMutex // guards meta; held while metadata is being saved
+	meta        map[string][]byte
+	checkpoints checkpoints
+	// estimated says that the counts could not be read when the engine was opened.
+	estimated bool
+
 	sweep  sweeper
 	groups groups
 }
@@ -63,25 +72,34 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		config: cfg, room: room, readOnly: readOnly, seed: maphash.MakeSeed(), users: newUsers(),
 		groups: newGroups(), largeReads: sizegate.New(cfg.largeBytes()), largeWrites: sizegate.New(cfg.largeBytes()),
 	}
+	e.stopping, e.stop = context.WithCancel(cfg.tasks.Context(context.Background()))
+	e.upkeep.task = task.New(e.stopping, e.log, task.Spec{Name: "flush and compaction"})
+	e.backoff.delays = e.pace.retries()
+	e.undeleted = newPathSet()
+	e.checkpoints.wanted = make(chan struct{}, 1)
 	if err := e.openDisk(known); err != nil {
+		e.stop()
 		return nil, err
 	}
 	cfg.notifyReopened()
 	e.memory = newCacheMemory(cfg.cache)
 	defer e.memory.blocks.Unref() // the database holds a reference while it is open
 	if err := e.openDB(known); err != nil {
-		e.closeTracker()
+		e.stop()
+		e.closeFiles()
 		return nil, err
 	}
-	if err = e.load(); err == nil {
+	if err = e.load(known.logged); err == nil {
+		e.checkpoint()
 		e.guessGarbage()
 	}
 	if f := e.disk.fault(); f != nil {
 		err = f
 	}
 	if err != nil {
+		e.stop()
 		_ = e.db.Close() // it was not used, and the error says why
-		e.closeTracker()
+		e.closeFiles()
 		return nil, err
 	}
 	room.ledger.Store(&e.ledger)
@@ -89,6 +107,8 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	e.startCache()
 	if e.tracker != nil {
 		e.background.Go(e.keepRecordSynced)
+		e.background.Go(e.keepCheckpointing)
+		e.background.Go(e.keepDeleting)
 	}
 	e.startReclaimer()
 	return e, nil
@@ -115,7 +135,9 @@ func (e *engine) openDisk(known verified) error {
 		}
 		fs = tracker.Wrap(fs) // beneath the guard, which only pretends syncs once it is broken
 	}
-	e.disk = newGuard(fs, e.room.noteShort, e.pace.shortPause)
+	e.placement = newPlacement(fs, e.dirs)
+	e.handles = newHandleFS(e.placement, e.openTables)
+	e.disk = newGuard(e.handles, e.room.noteShort, e.pace.shortPause)
 	e.disk.spare = e.room.spares
 	e.disk.suspect = func(path string) { e.suspects.add(path, false) }
 	return nil
@@ -126,8 +148,14 @@ const recordSyncEvery = time.Second
 
 // keepRecordSynced syncs SYNCED until the engine is closed.
 func (e *engine) keepRecordSynced() {
-	_ = logthrottle.Every(e.stopping, e.log, recordSyncEvery, "cannot save "+syncedName+", so damage to the newest writes may go unnoticed",
-		func(context.Context) error { return e.tracker.Sync() }) // It returns nil.
+	spec := task.Spec{Name: "sync of SYNCED", Warning: "cannot save " + syncedName + ", so damage to the newest writes may go unnoticed"}
+	task.New(e.stopping, e.log, spec).Run(task.Schedule{Every: recordSyncEvery}, func(context.Context) error { return e.tracker.Sync() })
+}
+
+// closeFiles closes the files that Pebble does not own.
+func (e *engine) closeFiles() {
+	e.handles.closeAll()
+	e.closeTracker()
 }
 
 func (e *engine) closeTracker() {
@@ -140,7 +168,6 @@ func (e *engine) closeTracker() {
 func (e *engine) startCache() {
 	e.cached = e.memory.newEntryCache(e.headHashMask)
 	e.limitHeads()
-	e.stopping, e.stop = context.WithCancel(context.Background())
 	e.background.Go(e.keepHeadsLimited)
 	if e.worthPreloading() {
 		e.background.Go(e.preload)
@@ -162,7 +189,9 @@ func (e *engine) openDB(known verified) (err error) {
 	}()
 	opts := e.pebble(e.disk, e.memory, e.room.total(), e.readOnly)
 	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
-	opts.FS = checkedFS{FS: opts.FS, disk: e.disk, suspects: e.suspects}
+	opts.FS = deletingFS{FS: opts.FS, failed: e.undeleted}
+	opts.FS = checkedFS{FS: opts.FS, engine: e, damagedOptions: known.damagedOptions}
+	opts.AddEventListener(e.listener())
 	e.db, err = pebble.Open(path, opts)
 	if err == nil {
 		return nil
@@ -182,8 +211,26 @@ func (e *engine) openDB(known verified) (err error) {
 	return nil
 }
 
-// load reads what is kept in memory. A node cannot vote without its metadata, so damage to that is a loss.
-func (e *engine) load() (err error) {
+// load reads what is kept in memory. It needs no table if the logs had a checkpoint.
+func (e *engine) load(logged loggedState) error {
+	if logged.meta == nil {
+		return e.loadFromTables()
+	}
+	e.meta = logged.meta
+	e.ledger.sum = logged.counts
+	e.checkpoint() // Opening has flushed the previous one.
+	saved, err := e.readCounts(e.db)
+	if err != nil {
+		e.estimated = true
+		e.ledger.sum.keys = max(1, e.ledger.sum.keys) // The store must not be taken for an unused one.
+		return e.trusted()
+	}
+	e.ledger.sum = saved
+	return nil
+}
+
+// loadFromTables is load without a checkpoint. A node cannot vote without its metadata, so damage to that is a loss.
+func (e *engine) loadFromTables() (err error) {
 	e.meta, err = e.readAllMeta()
 	if err == nil {
 		e.ledger.sum, err = e.readCounts(e.db)
@@ -213,13 +260,33 @@ func (e *engine) close() error {
 		e.stop()
 		e.users.retire()
 		e.background.Wait()
+		e.checkpoint()
 		e.closeErr = e.db.Close()
-		e.closeTracker()
+		e.closeFiles()
 		if f := e.disk.fault(); f != nil {
 			e.closeErr = f
 		}
 	})
 	return e.closeErr
+}
+
+// abandonIfMissing breaks the guard of an engine whose files are missing. That releases the writers that wait for a flush.
+func (e *engine) abandonIfMissing() {
+	if missing := e.placement.missing.Load(); missing != nil {
+		e.disk.fail(&fault{op: "use", path: e.dir, err: missing})
+	}
+}
+
+// writable returns an error if a write cannot be made durable. Writers ask before they write, and again before
+// they acknowledge.
+func (e *engine) writable() error {
+	if err := e.placement.refusal(); err != nil {
+		return err
+	}
+	if e.readOnly {
+		return e.room.refusal()
+	}
+	return e.trusted()
 }
 
 // trusted returns an error where the disk has failed, and what was got from the
@@ -251,9 +318,9 @@ func (e *engine) mapError(op string, err error) error {
 	}
 	var read *table.ReadError
 	switch {
-	case errors.As(err, &read) && table.IsDamage(read.Err):
+	case errors.As(err, &read) && table.IsDamage(read):
 		return damage.Errorf("%s: file %s is damaged: %s: see thunderdb status", op, read.Path, plain(read.Err))
-	case pebble.IsCorruptionError(err):
+	case read == nil && pebble.IsCorruptionError(err):
 		return damage.Errorf("%s: a table in %s is damaged: %s: see thunderdb status", op, e.dir, plain(err))
 	case errors.Is(err, kv.ErrCorrupt):
 		return e.corrupt(fmt.Errorf("%s: %w", op, err))

@@ -24,8 +24,8 @@ func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 	if len(pending) == 0 {
 		return nil
 	}
-	if e.readOnly {
-		return e.room.refusal()
+	if err := e.writable(); err != nil {
+		return err
 	}
 	var damaged extent
 	for _, in := range pending {
@@ -60,6 +60,9 @@ func (s *Store) setTablesAside(ctx context.Context, e *engine, in *incident) err
 	e.lockAll()() // Writes that passed the gate before it closed have ended now.
 	if err := e.flushMemTables(ctx); err != nil {
 		return e.mapError("flush", err)
+	}
+	if err := e.placement.present(); err != nil {
+		return err
 	}
 	dir := e.keptDir(in.Number)
 	if err := e.makeKeptDir(dir); err != nil {
@@ -136,8 +139,8 @@ func overlapsAny(t *pebble.SSTableInfo, spans []pebble.KeyRange) bool {
 // and the next attempt has a larger extent.
 func (e *engine) excise(ctx context.Context, x extent) error {
 	defer e.lockAll()()
-	e.metaMu.Lock()
-	defer e.metaMu.Unlock()
+	e.metaMu.RLock() // An excision can start a new log, whose checkpoint must not wait for it.
+	defer e.metaMu.RUnlock()
 	defer e.notifyUnknown(x.Closed)
 	defer e.cached.clear()
 	var failed error

@@ -155,7 +155,7 @@ func (s *Store) Expire(ctx context.Context, now int64, budget int) (int, error) 
 		return 0, err
 	}
 	defer e.users.leave()
-	if e.readOnly {
+	if e.readOnly || e.placement.refusal() != nil {
 		return 0, nil
 	}
 	e.sweep.mu.Lock()

@@ -260,7 +260,10 @@ func (c *config) lockDir() (io.Closer, error) {
 }
 
 func (c *config) unlockDir(lock io.Closer) error {
-	_ = c.fs.Remove(c.path(holderName)) // what is left of it does not matter
+	if c.dirs.check() == nil {
+		_ = c.fs.Remove(c.path(holderName)) // what is left of it does not matter
+	}
+	c.dirs.release()
 	return lock.Close()
 }
 

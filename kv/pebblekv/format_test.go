@@ -292,10 +292,10 @@ func TestCorruption(t *testing.T) {
 		change      func([]byte) []byte // nil removes the file
 		opens       bool                // it may open, and then errors must be right
 	}{
-		{"table flipped", ".sst", flip, false},
+		{"table flipped", ".sst", flip, true},
 		{"bit of a table flipped", ".sst", flipOne, true},
-		{"table removed", ".sst", nil, false},
-		{"table empty", ".sst", none, false},
+		{"table removed", ".sst", nil, true},
+		{"table empty", ".sst", none, true},
 		{"manifest flipped", "MANIFEST", flip, false},
 		{"manifest empty", "MANIFEST", none, false},
 		{"manifest removed", "MANIFEST", nil, false},

@@ -40,7 +40,9 @@ import (
 //     it tries again at once. The store takes no more values for a while. It gets
 //     it before the disk is full, so that the log has room meanwhile.
 //  5. A file that cannot be removed is none either, nor one that cannot be
-//     read: Pebble returns those errors to the reader. See suspects.go.
+//     read: Pebble returns those errors to the reader. See suspects.go and deletions.go.
+//  6. Nor is a table that cannot be created because the directory is missing. Pebble
+//     gets that error after a pause, and reads go on. See placement.go.
 //
 // Pebble's Fatalf is called for the failures above, which cannot happen with a
 // guard, and for states that it thinks impossible. It breaks the guard and
@@ -110,7 +112,9 @@ func (g *guard) change(op, path string, category vfs.DiskWriteCategory, do func(
 	if err == nil {
 		return made, nil
 	}
-	g.short()
+	if noRoom(err) {
+		g.short()
+	}
 	select {
 	case <-g.ended:
 		return false, nil
@@ -120,7 +124,7 @@ func (g *guard) change(op, path string, category vfs.DiskWriteCategory, do func(
 }
 
 // attempt makes a change unless the guard is broken. A failure breaks the guard, except that it returns the
-// error of a compaction that has found the disk full.
+// errors of rules 4 and 6.
 func (g *guard) attempt(op, path string, category vfs.DiskWriteCategory, do func() error) (made bool, err error) {
 	g.writing.RLock()
 	defer g.writing.RUnlock()
@@ -131,7 +135,7 @@ func (g *guard) attempt(op, path string, category vfs.DiskWriteCategory, do func
 	if err == nil {
 		return true, nil
 	}
-	if noRoom(err) && category == compaction {
+	if noRoom(err) && category == compaction || isMissing(err) && isTable(path) {
 		return false, err
 	}
 	g.fail(&fault{op: op, path: path, err: err, sync: op == "sync" || op == "close"})

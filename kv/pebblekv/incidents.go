@@ -55,6 +55,10 @@ type incident struct {
 	Tables []salvage.Table `json:"tables,omitempty"`
 	// Salvaged says that entries were taken from Kept. It is then left to the operator.
 	Salvaged bool `json:"salvaged,omitempty"`
+	// RebuiltBy is the ID of the cluster that is rebuilding the store, for as long as Kept is retained; see retain.go.
+	RebuiltBy string `json:"rebuilt_by,omitempty"`
+	// KeptBytes is the size of the retained tables.
+	KeptBytes int64 `json:"kept_bytes,omitempty"`
 }
 
 func (in *incident) open() bool { return in.Repaired.IsZero() }
@@ -122,7 +126,7 @@ func (h *history) emptied() []int {
 func (h *history) trim() {
 	excess := len(h.Incidents) - len(h.where((*incident).open)) - endedIncidents
 	h.Incidents = slices.DeleteFunc(h.Incidents, func(in incident) bool {
-		if in.open() {
+		if in.open() || in.retained() {
 			return false
 		}
 		excess--
@@ -204,6 +208,13 @@ func (l *incidentLog) note(in incident) {
 	l.current.Store(l.changed(func(h *history) { h.add(in) }))
 }
 
+// noteRecount makes a recount due, without saving that.
+func (l *incidentLog) noteRecount() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.current.Store(l.changed(func(h *history) { h.Recount = true }))
+}
+
 // update changes the history durably. After an error it is unchanged in memory.
 func (l *incidentLog) update(change func(*history)) error {
 	l.mu.Lock()
@@ -212,6 +223,9 @@ func (l *incidentLog) update(change func(*history)) error {
 }
 
 func (l *incidentLog) updateLocked(change func(*history)) error {
+	if err := l.cfg.dirs.check(); err != nil {
+		return unavailable(err)
+	}
 	next := l.changed(change)
 	line, err := json.Marshal(next)
 	if err != nil {
@@ -246,10 +260,16 @@ func (c *config) highestKept() (highest int64) {
 	return highest
 }
 
-// end marks an incident as repaired. It deletes the files that were set aside, unless they were salvaged.
+// end marks an incident as repaired.
 func (c *config) end(in *incident) {
 	in.Repaired = time.Now()
 	in.Tables = nil
+	c.dispose(in)
+}
+
+// dispose deletes the files of an incident, or leaves them to the operator if they were salvaged or cannot be deleted.
+func (c *config) dispose(in *incident) {
+	in.RebuiltBy = ""
 	if in.Salvaged {
 		c.log.Warn("the files that were set aside are no longer used; delete them when you do not need them", "dir", in.Kept)
 		return

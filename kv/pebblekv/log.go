@@ -37,9 +37,8 @@ func (l pebbleLog) Fatalf(format string, args ...any) {
 	l.disk.fail(&fault{op: "run", path: "pebble", err: err, sync: true})
 }
 
-// corruptPause is how long whoever meets a damaged block waits where that happens
-// more than corruptRate times a second. For Pebble tries a compaction that has
-// failed again, at once and for ever.
+// corruptPause is how long a failed read waits if more than corruptRate fail in a second. Pebble repeats the reads
+// for a compaction or for its statistics at once, and forever.
 const (
 	corruptPause = 100 * time.Millisecond
 	corruptRate  = 10
@@ -50,6 +49,10 @@ func (g *guard) noteDamage(path string) {
 	if g.suspect != nil {
 		g.suspect(path)
 	}
+	g.paceFailedRead()
+}
+
+func (g *guard) paceFailedRead() {
 	if !g.failedReads.Allow() {
 		time.Sleep(corruptPause)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// An engine keeps all metadata in memory, so that it can write it again if its table is damaged.
+// An engine keeps all metadata in memory, so that it can write it again if its table is damaged. See also checkpoint.go.
 
 var metaKeys = pebble.KeyRange{Start: []byte{prefixMeta}, End: []byte{prefixMeta + 1}}
 
@@ -40,8 +40,8 @@ func (s *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	defer e.users.leave()
-	if e.readOnly {
-		return e.room.refusal()
+	if err := e.writable(); err != nil {
+		return err
 	}
 	e.metaMu.Lock()
 	defer e.metaMu.Unlock()
@@ -49,7 +49,7 @@ func (s *Store) SaveMeta(ctx context.Context, name string, data []byte) error {
 		return e.mapError("save "+name, err)
 	}
 	e.meta[name] = bytes.Clone(data)
-	return e.trusted()
+	return e.writable()
 }
 
 // readAllMeta returns the metadata in the database, by name.

@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/directlog"
@@ -50,7 +52,8 @@ type Options struct {
 }
 
 const (
-	defaultCache = 64 << 20
+	defaultCache      = 64 << 20
+	defaultOpenTables = 1000
 	// defaultMemTable is little, for the log of it is replayed by Open after a crash.
 	defaultMemTable = 8 << 20
 	minMemTable     = 256 << 10
@@ -79,9 +82,12 @@ type config struct {
 	setAside     bool
 	// manualCompactions turns off those that Pebble starts itself. Only tests set it.
 	manualCompactions bool
-	// Each opening of the store gets its own gate and suspects, which its engines share.
-	gate     *damage.Gate
-	suspects *suspects
+	// Each opening of the store gets its own values of what follows, which its engines share.
+	gate       *damage.Gate
+	suspects   *suspects
+	unverified *pathSet // It has the tables whose reads have failed for a reason other than damage.
+	dirs       *directories
+	tasks      *task.Set
 }
 
 // pace is how long a store waits for what.
@@ -91,11 +97,18 @@ type pace struct {
 	shortPause            time.Duration // of a compaction that had no room
 	readPatience          time.Duration // of a read for a store that is being opened anew
 	reclaimCheck          time.Duration // between two checks whether an idle store has space to free
+	placementCheck        time.Duration // between two checks that the files are still at their paths
+}
+
+// retries returns the pauses between the failed attempts of a background task.
+func (p pace) retries() sleep.Backoff {
+	return sleep.Backoff{First: p.shortPause, Max: 2 * p.lastRetry}
 }
 
 var usualPace = pace{
 	firstRetry: 10 * time.Millisecond, lastRetry: 2 * time.Second, roomCheck: 100 * time.Millisecond,
 	shortPause: 100 * time.Millisecond, readPatience: 2 * time.Second, reclaimCheck: 5 * time.Second,
+	placementCheck: 250 * time.Millisecond,
 }
 
 // config fills in what the options leave out.
@@ -126,6 +139,7 @@ func (o Options) config(dir string) (config, error) {
 	c.partitions = cmp.Or(c.partitions, kv.DefaultPartitions)
 	c.cache = cmp.Or(c.cache, defaultCache)
 	c.memTable = cmp.Or(c.memTable, defaultMemTable)
+	c.openTables = cmp.Or(c.openTables, defaultOpenTables)
 	if c.log == nil {
 		c.log = hclog.NewNullLogger()
 	}

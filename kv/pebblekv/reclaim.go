@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -46,9 +46,10 @@ type garbage struct {
 	// values of the same size do not change it.
 	shrunk atomic.Int64
 
-	working  atomic.Bool   // The reclaimer is compacting.
-	trimming atomic.Bool   // The reclaimer is replacing the logs.
-	urgent   chan struct{} // It receives when the disk is nearly full and there is enough garbage.
+	working   atomic.Bool   // The reclaimer is compacting.
+	trimming  atomic.Bool   // The reclaimer is replacing the logs.
+	unblocked atomic.Bool   // Tables that could not be read are readable again.
+	urgent    chan struct{} // It receives when the disk is nearly full and there is enough garbage.
 }
 
 // replace records that one entry takes the place of another. Either may be nil, but not both.
@@ -101,6 +102,8 @@ func (e *engine) worthCompactingAll() bool {
 	return e.garbage.bytes.Load() >= max(enough, minMemTable)
 }
 
+var reclaimTask = task.Spec{Name: "disk space reclamation"}
+
 // startReclaimer starts the goroutine that frees disk space until close.
 func (e *engine) startReclaimer() {
 	if e.readOnly {
@@ -108,6 +111,7 @@ func (e *engine) startReclaimer() {
 	}
 	e.garbage.urgent = make(chan struct{}, 1)
 	idle := newIdleReclaim(e, time.Now)
+	urgent := recurring{task: task.New(e.stopping, e.log, reclaimTask)}
 	e.background.Go(func() {
 		ticker := time.NewTicker(e.pace.reclaimCheck)
 		defer ticker.Stop()
@@ -116,7 +120,7 @@ func (e *engine) startReclaimer() {
 			case <-e.stopping.Done():
 				return
 			case <-e.garbage.urgent:
-				e.reclaimAll(e.stopping)
+				e.reclaimAll(e.stopping, &urgent)
 			case <-ticker.C:
 				idle.check(e.stopping)
 			}
@@ -125,8 +129,8 @@ func (e *engine) startReclaimer() {
 }
 
 // reclaimAll compacts all keys if there is enough garbage. Every refused write asks for this again, so it
-// pauses after it has met a damaged table.
-func (e *engine) reclaimAll(ctx context.Context) {
+// pauses after any failure other than a lack of space.
+func (e *engine) reclaimAll(ctx context.Context, failures *recurring) {
 	if !e.worthCompactingAll() {
 		return
 	}
@@ -137,11 +141,13 @@ func (e *engine) reclaimAll(ctx context.Context) {
 	}
 	if err != nil {
 		e.log.Warn("cannot reclaim disk space", "dir", e.dir, "error", plain(err))
-		if errors.Is(e.mapError("compact", err), kv.ErrCorrupt) {
+		failures.note(unexplained(err))
+		if !noRoom(err) {
 			sleep.For(ctx, e.pace.reclaimCheck)
 		}
 		return
 	}
+	failures.clear()
 	e.garbage.bytes.Add(-had)
 	e.log.Info("reclaimed disk space", "dir", e.dir, "bytes", had)
 }
@@ -202,6 +208,9 @@ func (e *engine) planReclaim(ctx context.Context) (reclaimPlan, error) {
 
 // flushMemTables writes the memtables into tables and starts a new log.
 func (e *engine) flushMemTables(ctx context.Context) error {
+	if err := e.placement.present(); err != nil {
+		return err
+	}
 	flushed, err := e.db.AsyncFlush()
 	if err != nil {
 		return err

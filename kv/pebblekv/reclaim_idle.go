@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 )
 
 // How an idle store frees space:
@@ -57,6 +58,7 @@ type passProgress struct {
 // idleReclaim frees the space of an idle engine. Only one goroutine may use it.
 type idleReclaim struct {
 	engine *engine
+	task   *task.Task
 	now    func() time.Time
 	// pause waits between two steps, and reports whether the pass may continue.
 	pause func(context.Context, time.Duration) bool
@@ -69,7 +71,7 @@ type idleReclaim struct {
 }
 
 func newIdleReclaim(e *engine, now func() time.Time) *idleReclaim {
-	r := &idleReclaim{engine: e, now: now, pause: e.garbage.pause}
+	r := &idleReclaim{engine: e, task: task.New(e.stopping, e.log, reclaimTask), now: now, pause: e.garbage.pause}
 	r.load = writeLoad{since: now(), logged: e.db.Metrics().WAL.BytesIn}
 	if e.tableBytes() >= e.leastGarbage() {
 		r.backlog = sampleBacklog
@@ -115,7 +117,11 @@ func (r *idleReclaim) idle() bool {
 // check runs a pass if one is due and the store is idle.
 func (r *idleReclaim) check(ctx context.Context) {
 	e := r.engine
-	if !r.idle() {
+	if e.garbage.unblocked.Swap(false) {
+		r.task.Report(nil)
+		r.retryAt = time.Time{}
+	}
+	if !r.idle() || e.placement.refusal() != nil {
 		return
 	}
 	before := e.tableBytes()
@@ -132,6 +138,7 @@ func (r *idleReclaim) check(ctx context.Context) {
 		return
 	}
 	r.progress = passProgress{}
+	r.task.Report(unexplained(err))
 	if err != nil {
 		backoff := sleep.Backoff{First: firstReclaimRetry, Max: lastReclaimRetry}
 		delay := backoff.Delay(r.failures)

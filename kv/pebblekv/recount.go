@@ -25,8 +25,8 @@ func (s *Store) recount(ctx context.Context, e *engine) error {
 	if !due.Recount {
 		return nil
 	}
-	if e.readOnly {
-		return e.room.refusal()
+	if err := e.writable(); err != nil {
+		return err
 	}
 	unlock := e.lockAll()
 	snapshot := e.db.NewSnapshot()

@@ -1,11 +1,13 @@
 package pebblekv
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -22,22 +24,31 @@ import (
 //  3. The engine that failed is closed behind: calls that use it end by
 //     themselves, with an error.
 //  4. If the disk has lost something that was synced, the store stays closed.
+//  5. If the disk keeps failing after each reopening, the store waits longer each time.
 
 // openRoom is how many bytes opening takes beside a copy of the log.
 const openRoom = 1 << 20
 
 // openEngine verifies and opens an existing database. The error is a *damage.LossError if that cannot be trusted.
 func (s *Store) openEngine() (*engine, error) {
-	for _, in := range s.incidents.load().tableIncidents() {
-		if in.Metadata && in.Stage == stageKept {
-			return nil, lost(in.File, errors.New("the repair of its metadata was interrupted"))
-		}
+	if err := s.cfg.dirs.check(); isMissing(err) { // Another store, or an older copy, may be in its place.
+		return nil, err
 	}
 	known, err := s.cfg.verifyDatabase()
 	if err != nil {
 		return nil, err
 	}
-	return s.openVerified(known)
+	for _, in := range s.incidents.load().tableIncidents() {
+		if in.Metadata && in.Stage == stageKept && known.logged.meta == nil {
+			return nil, lost(in.File, errors.New("the repair of its metadata was interrupted"))
+		}
+	}
+	e, err := s.openVerified(known)
+	if err == nil && e.estimated {
+		s.incidents.noteRecount()
+		sleep.Wake(s.cfg.suspects.added)
+	}
+	return e, err
 }
 
 // openVerified opens the database, for reading only if there is no space for more.
@@ -61,7 +72,8 @@ func (s *Store) openVerified(known verified) (*engine, error) {
 }
 
 // watch mends the store whenever the disk fails, until it is closed.
-func (s *Store) watch() {
+func (s *Store) watch(ctx context.Context) {
+	faults := recurring{task: task.New(ctx, s.cfg.log, task.Spec{Name: "writing to disk"})}
 	for {
 		c := s.now.Load()
 		if c.engine == nil { // closed
@@ -71,11 +83,13 @@ func (s *Store) watch() {
 		case <-s.stop:
 			return
 		case <-c.engine.disk.ended:
-			s.mend(c.engine, unavailable(c.engine.disk.fault()))
+			cause := unavailable(c.engine.disk.fault())
+			earlier := faults.note(unexplained(cause))
+			s.mend(ctx, c.engine, cause, earlier)
 		case <-s.room.wanted:
 			s.reclaim(c.engine)
 		case <-s.roomAgain(c.engine):
-			s.mend(c.engine, fmt.Errorf("%w: %s is being reopened for writing", kv.ErrFull, s.cfg.dir))
+			s.mend(ctx, c.engine, fmt.Errorf("%w: %s is being reopened for writing", kv.ErrFull, s.cfg.dir), 0)
 		}
 	}
 }
@@ -99,7 +113,7 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 				return
 			case <-time.After(backoff.Delay(n)):
 			}
-			if s.room.roomy(need) {
+			if e.placement.present() == nil && s.room.roomy(need) {
 				close(again)
 				return
 			}
@@ -109,8 +123,11 @@ func (s *Store) roomAgain(e *engine) <-chan struct{} {
 }
 
 // mend puts a new engine in the place of one, which is closed. The error is
-// what calls get meanwhile.
-func (s *Store) mend(old *engine, cause error) {
+// what calls get meanwhile. earlier counts the recent faults before this one.
+func (s *Store) mend(ctx context.Context, old *engine, cause error, earlier int) {
+	if s.closed.Load() {
+		return
+	}
 	if !old.readOnly {
 		s.cfg.log.Error("the disk failed; reopening the store", "dir", s.cfg.dir, "error", cause)
 	}
@@ -122,8 +139,13 @@ func (s *Store) mend(old *engine, cause error) {
 	})
 	old.disk.settle()
 	backoff := sleep.Backoff{First: s.cfg.pace.firstRetry, Max: s.cfg.pace.lastRetry}
+	if earlier > 0 && !sleep.For(ctx, backoff.Delay(earlier)) {
+		return
+	}
+	reopening := task.New(ctx, s.cfg.log, task.Spec{Name: "reopening of the store"})
 	for n := 0; ; n++ {
 		e, err := s.openEngine()
+		reopening.Report(unexplained(err))
 		if err == nil {
 			s.install(e)
 			return

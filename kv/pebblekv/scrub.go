@@ -1,12 +1,14 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
 
@@ -22,13 +24,11 @@ const (
 	firstScrub = 5 * time.Second
 )
 
-// keepScrubbing runs passes until ctx ends.
+// keepScrubbing runs passes until ctx ends. keepReverifying retries and reports the tables that a pass cannot read.
 func (s *Store) keepScrubbing(ctx context.Context) {
 	for rest := firstScrub; sleep.For(ctx, rest); {
 		began := time.Now()
-		if err := s.scrub(ctx); err != nil && ctx.Err() == nil && s.said.Allow("scrub") {
-			s.cfg.log.Warn("cannot verify the files of the store; will retry", "dir", s.cfg.dir, "error", err)
-		}
+		_ = s.scrub(ctx) // It fails only while the store is being reopened or closed.
 		rest = max(minScrubRest, scrubRest*time.Since(began))
 	}
 }
@@ -41,19 +41,67 @@ func (s *Store) scrub(ctx context.Context) error {
 		return err
 	}
 	rand.Shuffle(len(paths), func(i, j int) { paths[i], paths[j] = paths[j], paths[i] })
+	if s.verifyTables(ctx, paths) == nil {
+		s.scrubbed.Store(new(time.Now()))
+	}
+	return ctx.Err()
+}
+
+// verifyTables makes the damaged tables suspects, and keeps those that it cannot read in the unverified set. It
+// returns the first error.
+func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error) {
 	inspector := s.cfg.inspector(true)
 	inspector.Limit = table.NewLimit(scrubRate)
 	for _, path := range paths {
-		findings, err := inspector.Inspect(ctx, path)
-		if err != nil {
+		if err := cmp.Or(ctx.Err(), s.cfg.dirs.check()); err != nil {
 			return err
 		}
+		findings, err := inspector.Inspect(ctx, path)
+		if err != nil {
+			s.cfg.unverified.add(path)
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		s.cfg.unverified.remove(path)
 		if findings.Cause != nil { // It may also have been compacted meanwhile, which the inspection finds out.
 			s.cfg.suspects.add(path, true)
 		}
 	}
-	s.scrubbed.Store(new(time.Now()))
-	return nil
+	return failed
+}
+
+// keepReverifying retries the unverified tables until ctx ends.
+func (s *Store) keepReverifying(ctx context.Context) {
+	spec := task.Spec{Name: "scrub", Warning: "cannot verify the files of the store; will retry"}
+	schedule := task.Schedule{Wake: s.cfg.unverified.added, Retry: s.cfg.pace.retries()}
+	failing := false
+	task.New(ctx, s.cfg.log, spec).Run(schedule, func(ctx context.Context) error {
+		err := s.reverify(ctx)
+		if e := s.now.Load().engine; e != nil && failing && err == nil { // What has failed on these tables may work now.
+			e.upkeep.clear()
+			e.garbage.unblocked.Store(true)
+		}
+		failing = err != nil
+		return err
+	})
+}
+
+// reverify verifies those of the unverified tables that the database still uses.
+func (s *Store) reverify(ctx context.Context) error {
+	paths := s.cfg.unverified.list()
+	if len(paths) == 0 {
+		return nil
+	}
+	live, err := s.tablePaths(ctx)
+	if err != nil {
+		return err
+	}
+	for _, path := range paths {
+		if _, used := slices.BinarySearch(live, path); !used {
+			s.cfg.unverified.remove(path)
+		}
+	}
+	return s.verifyTables(ctx, s.cfg.unverified.list())
 }
 
 // tablePaths returns the files of all tables.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -80,6 +81,9 @@ func open(cfg config) (*Store, error) {
 	cfg.openDirect()
 	cfg.gate = damage.NewGate(cfg.partitions)
 	cfg.suspects = newSuspects()
+	cfg.unverified = newPathSet()
+	cfg.dirs = new(directories)
+	cfg.tasks = new(task.Set)
 	s := &Store{
 		cfg: cfg, lock: lock, room: newRoom(cfg.fs, cfg.dir), said: new(logthrottle.Throttle),
 		lost: make(chan struct{}), stop: make(chan struct{}),
@@ -90,10 +94,15 @@ func open(cfg config) (*Store, error) {
 		return nil, errors.Join(cfg.advise(err), cfg.unlockDir(lock))
 	}
 	s.now.Store(&condition{engine: e, over: make(chan struct{})})
-	s.work.Go(s.watch)
-	ctx, cancel := context.WithCancel(context.Background())
-	s.work.Go(func() { s.containDamage(ctx) })
-	s.work.Go(func() { s.keepScrubbing(ctx) })
+	if err := cfg.dirs.hold(cfg.fs, cfg.dir, cfg.path(databaseName)); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	ctx, cancel := context.WithCancel(cfg.tasks.Context(context.Background()))
+	for _, run := range []func(context.Context){
+		s.watch, s.containDamage, s.keepScrubbing, s.keepReverifying, s.keepCheckingPlacement, s.keepRoomForRebuild,
+	} {
+		s.work.Go(func() { run(ctx) })
+	}
 	s.work.Go(func() {
 		<-s.stop
 		cancel()
@@ -209,6 +218,9 @@ func (s *Store) Close() error {
 	}
 	close(s.stop)
 	old := s.replace(&condition{err: kv.ErrClosed})
+	if old.engine != nil {
+		old.engine.abandonIfMissing()
+	}
 	s.work.Wait()
 	var err error
 	if old.engine != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
@@ -82,12 +83,22 @@ var errNewSuspect = errors.New("another table is suspect")
 // containDamage runs steps 2 to 4 whenever there is a suspect, until ctx ends. It backs off after a failure.
 func (s *Store) containDamage(ctx context.Context) {
 	backoff := sleep.Backoff{First: s.cfg.pace.roomCheck, Max: 30 * s.cfg.pace.lastRetry}
+	isolation := task.New(ctx, s.cfg.log, task.Spec{Name: "isolation of damage"})
+	recount := task.New(ctx, s.cfg.log, task.Spec{Name: "recount of keys"})
 	for failures := 0; ctx.Err() == nil; {
 		var err error
 		if s.hasDamageToContain() {
 			err = s.readOnce(ctx, func(e *engine) error { return s.containOnce(ctx, e) })
 		}
-		if err == nil || errors.Is(err, errNewSuspect) {
+		isolation.Report(unlessFull(err))
+		if err == nil && s.incidents.load().Recount {
+			err = s.readOnce(ctx, func(e *engine) error { return s.recount(ctx, e) })
+			if errors.Is(err, errNewSuspect) {
+				err = nil
+			}
+			recount.Report(unlessFull(err))
+		}
+		if err == nil {
 			failures = 0
 			s.cfg.suspects.hindrance.Store(nil)
 			select {
@@ -108,28 +119,31 @@ func (s *Store) containDamage(ctx context.Context) {
 
 func (s *Store) hasDamageToContain() bool {
 	h := s.incidents.load()
-	return len(s.cfg.suspects.list()) > 0 || len(h.tableIncidents()) > 0 || h.Recount
+	return len(s.cfg.suspects.list()) > 0 || len(h.tableIncidents()) > 0
 }
 
 func (s *Store) containOnce(ctx context.Context, e *engine) error {
 	var failed error
 	for path, uncached := range s.cfg.suspects.list() {
-		if err := s.inspect(ctx, e, path, uncached); err != nil {
+		err := s.inspect(ctx, e, path, uncached)
+		if errors.As(err, new(*table.ReadError)) { // This table must not delay the repair of others.
+			s.cfg.unverified.add(path)
+		} else if err != nil {
 			failed = err
 			continue
 		}
 		s.cfg.suspects.remove(path)
 	}
-	if err := errors.Join(failed, s.emptyDamaged(ctx, e)); err != nil {
-		return err
-	}
-	return s.recount(ctx, e)
+	return errors.Join(failed, s.emptyDamaged(ctx, e))
 }
 
 // inspect verifies a table, and opens an incident if the database uses a bad block of it.
 func (s *Store) inspect(ctx context.Context, e *engine, path string, uncached bool) error {
 	findings, err := s.cfg.findDamage(ctx, path, uncached)
 	if err != nil || findings.Cause == nil {
+		return err
+	}
+	if err := e.placement.present(); err != nil { // The open table may be intact, and the only copy.
 		return err
 	}
 	// The tables are listed afterwards, because a compaction may have deleted the file meanwhile.

@@ -22,7 +22,10 @@ import (
 type verified struct {
 	// files has the MANIFEST and the logs that it needs. It is empty for a new database, and for one that an
 	// earlier release has used last.
-	files []synced.File
+	files  []synced.File
+	logged loggedState
+	// damagedOptions is the path of Pebble's OPTIONS file if that is damaged.
+	damagedOptions string
 }
 
 // lost returns the error for a file without which the database cannot be trusted.
@@ -62,18 +65,24 @@ func (c *config) verifyOnce() (verified, error) {
 		return verified{}, lost(dir, errors.New("a marker file is missing"))
 	}
 	record, _ := synced.Load(c.fs, c.path(syncedName))
-	files, err := synced.Verify(c.fs, dir, desc.ManifestFilename, record)
+	var known verified
+	known.files, err = synced.Verify(c.fs, dir, desc.ManifestFilename, record)
+	if err == nil {
+		err = synced.Replay(c.fs, dir, desc.ManifestFilename, known.logged.replay)
+	}
 	if bad := (*synced.FileError)(nil); errors.As(err, &bad) {
 		return verified{}, c.lostUnlessTransient(bad.Path, bad.Err)
 	}
-	c.dropDamagedOptions(desc.OptionsFilename)
-	return verified{files: files}, err
+	if c.hasDamagedOptions(desc.OptionsFilename) {
+		known.damagedOptions = desc.OptionsFilename
+	}
+	return known, err
 }
 
-// dropDamagedOptions removes Pebble's OPTIONS file if Pebble would refuse it. Each opening writes a new one.
-func (c *config) dropDamagedOptions(path string) {
+// hasDamagedOptions reports whether Pebble would refuse its OPTIONS file. Each opening writes a new one.
+func (c *config) hasDamagedOptions(path string) bool {
 	if path == "" {
-		return
+		return false
 	}
 	text, err := readFile(c.fs, path)
 	if err == nil {
@@ -81,9 +90,11 @@ func (c *config) dropDamagedOptions(path string) {
 		opts.EnsureDefaults()
 		err = opts.CheckCompatibility(c.path(databaseName), text)
 	}
-	if c.isFileDamage(err) && c.fs.Remove(path) == nil {
-		c.log.Warn("a file of the store was damaged, and is written again", "path", path, "error", plain(err))
+	if !c.isFileDamage(err) {
+		return false
 	}
+	c.log.Warn("a file of the store was damaged, and is written again", "path", path, "error", plain(err))
+	return true
 }
 
 // inconsistentTable matches a table that is missing or has the wrong size, in the error of pebble.Open. Pebble has no

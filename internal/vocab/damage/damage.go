@@ -54,6 +54,9 @@ type Report struct {
 	Found int64
 	// Hindrance is why closed partitions cannot be emptied for their repair, or "".
 	Hindrance string
+	// Missing is a directory or file of the open store that was deleted, moved or replaced, or "". The store rejects
+	// all writes until it is back.
+	Missing string
 	// Scrubbed is when the store last finished verifying all its tables, or zero.
 	Scrubbed time.Time
 }
@@ -88,6 +91,13 @@ type LossControl interface {
 	SalvageSetAside(ctx context.Context, apply func([]kv.Entry) error) error
 	// ReleaseSetAside ends the incident. It deletes the files if redundant is set and they were not salvaged.
 	ReleaseSetAside(redundant bool) error
+	// BeginRebuild ends the incident because a cluster has admitted the node. The store retains the files, also
+	// across restarts, until EndRebuild or until the rebuild needs their space. Rebuilding reports whether it does.
+	BeginRebuild(cluster string) error
+	Rebuilding() bool
+	// EndRebuild deletes the retained files. If the cluster's ID has changed, members were removed by force, and
+	// the files may have the last copy of some keys. They are then left to the operator.
+	EndRebuild(cluster string) error
 }
 
 // Of returns the control of a store, or nil if it detects no damage.

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
 
 // logBlock is the unit in which a log is framed. Reading can resume at each multiple of it.
@@ -24,6 +25,8 @@ func (l *logged) peek() *write {
 	}
 	return &(*l)[0]
 }
+
+func (l *logged) err() error { return nil }
 
 func (l *logged) next() { *l = (*l)[1:] }
 
@@ -69,7 +72,7 @@ func (f Files) readLog(base string, visit func(write)) error {
 	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
-		return err
+		return unlessDamage(err)
 	}
 	for offset := int64(0); offset < info.Size(); {
 		records := synced.NewLogReader(io.NewSectionReader(file, offset, info.Size()-offset), name.Number)
@@ -79,8 +82,11 @@ func (f Files) readLog(base string, visit func(write)) error {
 			if errors.Is(err, io.EOF) {
 				return nil
 			}
-			if err != nil {
+			if table.IsDamage(err) {
 				break
+			}
+			if err != nil {
+				return err
 			}
 			visitBatch(batch, visit)
 			intact = records.Offset()

@@ -41,12 +41,14 @@ type cursor interface {
 	// peek returns the current write, or nil at the end.
 	peek() *write
 	next()
+	// err returns an error if a read has failed for a reason other than damage.
+	err() error
 }
 
 // Read calls visit for each key in the spans, which must be sorted and disjoint. values holds what was written to
 // the key since it was last deleted, newest first, and is not empty. visit may keep its arguments.
 //
-// The error is that of ctx or of visit, or says that an intact file could not be opened.
+// The error is that of ctx or of visit, or says that an intact file could not be read.
 func (f Files) Read(ctx context.Context, spans []pebble.KeyRange, visit func(key []byte, values [][]byte) error) error {
 	logged, err := f.readLogs(spans)
 	if err != nil {
@@ -70,6 +72,11 @@ func (f Files) Read(ctx context.Context, spans []pebble.KeyRange, visit func(key
 func merge(ctx context.Context, cursors []cursor, visit func(key []byte, values [][]byte) error) error {
 	for ctx.Err() == nil {
 		writes := takeSmallest(cursors)
+		for _, c := range cursors {
+			if err := c.err(); err != nil {
+				return err
+			}
+		}
 		if len(writes) == 0 {
 			return nil
 		}

@@ -2,6 +2,7 @@ package salvage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -47,7 +48,7 @@ func (f *Files) addTable(name string) error {
 		last := c.table.Blocks[len(c.table.Blocks)-1]
 		f.Tables = append(f.Tables, Table{Name: name, Smallest: first.key, Largest: last.Separator})
 	}
-	return nil
+	return c.err()
 }
 
 // open returns neither a cursor nor an error if the table is missing, or its index is damaged.
@@ -81,6 +82,15 @@ type tableCursor struct {
 	iter    sstable.Iterator
 	end     []byte // It is the first key not to yield, or nil.
 	current *write
+	failure error
+}
+
+func (c *tableCursor) err() error { return c.failure }
+
+// skips reports whether a read has met damage. It records any other error.
+func (c *tableCursor) skips(err error) bool {
+	c.failure = cmp.Or(c.failure, unlessDamage(err))
+	return table.IsDamage(err)
 }
 
 func (c *tableCursor) peek() *write { return c.current }
@@ -93,7 +103,7 @@ func (c *tableCursor) next() {
 		return
 	}
 	c.current = nil
-	if c.iter.Error() != nil {
+	if c.skips(c.iter.Error()) {
 		c.seek(c.blockAfter(position), c.end)
 	}
 }
@@ -109,7 +119,7 @@ func (c *tableCursor) seek(start, end []byte) {
 			return
 		}
 		following := c.blockAfter(start)
-		if c.iter.Error() == nil || bytes.Equal(following, start) {
+		if !c.skips(c.iter.Error()) || bytes.Equal(following, start) {
 			return
 		}
 		start = following
@@ -123,7 +133,7 @@ func (c *tableCursor) yield(key sstable.InternalKey, value []byte, unreadable er
 		return
 	}
 	c.current = &write{key: bytes.Clone(key.UserKey), value: bytes.Clone(value), seq: key.SeqNum(), kind: key.Kind()}
-	if unreadable != nil {
+	if c.skips(unreadable) {
 		c.next()
 	}
 }

@@ -19,7 +19,7 @@ type Tracker struct {
 	record  Record
 	encoded [recordSize]byte
 	dirty   bool  // out was written since its last sync.
-	failure error // It is the error of the last write.
+	failure error // It is the error of the last write or sync.
 }
 
 // NewTracker durably replaces the record at path. Its files must have been verified.
@@ -43,9 +43,12 @@ func (t *Tracker) write() {
 	t.dirty = true
 }
 
-// Sync makes the record durable. It also returns the error of the last write.
+// Sync makes the record durable. After a failed write or sync, it writes the record again.
 func (t *Tracker) Sync() error {
 	t.mu.Lock()
+	if t.failure != nil {
+		t.write()
+	}
 	dirty := t.dirty
 	failure := t.failure
 	t.dirty = false
@@ -53,7 +56,13 @@ func (t *Tracker) Sync() error {
 	if !dirty || failure != nil {
 		return failure
 	}
-	return t.out.SyncData()
+	err := t.out.SyncData()
+	if err != nil {
+		t.mu.Lock()
+		t.failure = err
+		t.mu.Unlock()
+	}
+	return err
 }
 
 // Close syncs the record. The database must be closed.

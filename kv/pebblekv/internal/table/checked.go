@@ -49,6 +49,14 @@ type checkedFile struct {
 	failed func(*ReadError)
 }
 
+func (f *checkedFile) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	if err != nil {
+		return nil, f.fail(err)
+	}
+	return info, nil
+}
+
 func (f *checkedFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
 	if n == len(p) {
@@ -57,9 +65,13 @@ func (f *checkedFile) ReadAt(p []byte, offset int64) (int, error) {
 	if err == nil {
 		return n, nil
 	}
-	failure := &ReadError{Path: f.path, Err: fmt.Errorf("block at offset %d: %w", offset, err)}
+	return 0, f.fail(fmt.Errorf("block at offset %d: %w", offset, err))
+}
+
+func (f *checkedFile) fail(err error) error {
+	failure := &ReadError{Path: f.path, Err: err}
 	f.failed(failure)
-	return 0, failure
+	return failure
 }
 
 // checkLarge verifies a block with its trailer, unless it is small.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"syscall"
 	"time"
@@ -45,7 +46,7 @@ type Inspector struct {
 func (in Inspector) Inspect(ctx context.Context, path string) (Findings, error) {
 	f, err := in.Open(path)
 	if err != nil {
-		return wholeTable(err)
+		return wholeTable(&ReadError{Path: path, Err: err})
 	}
 	t, err := Open(f, path, in.Options)
 	if err != nil {
@@ -91,29 +92,39 @@ func (t *Table) keyBefore(separator []byte) []byte {
 func (f *Findings) add(r Range, cause error) {
 	f.Ranges = append(f.Ranges, r)
 	if f.Cause == nil {
-		f.Cause = cause
+		f.Cause = withoutPath(cause)
 	}
 }
 
 // wholeTable returns the result of an inspection that has failed outside the data blocks.
 func wholeTable(err error) (Findings, error) {
-	var read *ReadError
-	if errors.As(err, &read) {
-		err = read.Err
-	}
 	if !IsDamage(err) {
 		return Findings{}, err
 	}
-	return Findings{Ranges: []Range{{}}, Cause: err}, nil
+	return Findings{Ranges: []Range{{}}, Cause: withoutPath(err)}, nil
 }
 
-// IsDamage reports whether an error of reading a file is about the file, rather than the process or the caller.
+// withoutPath returns the cause of a ReadError, and any other error unchanged.
+func withoutPath(err error) error {
+	if read, ok := errors.AsType[*ReadError](err); ok {
+		return read.Err
+	}
+	return err
+}
+
+// IsDamage reports whether an error of reading a file proves that the file is damaged or missing. That holds for
+// any error of decoding its content, but only for the known errors of the file system.
 func IsDamage(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return false
 	}
-	var errno syscall.Errno
-	return !errors.As(err, &errno) || errors.Is(err, fs.ErrNotExist) || oserr.UnreadableData(err)
+	fromFileSystem := errors.As(err, new(*ReadError)) || errors.As(err, new(*fs.PathError)) || errors.As(err, new(syscall.Errno))
+	if !fromFileSystem {
+		return true
+	}
+	err = withoutPath(err)
+	truncated := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return truncated || errors.Is(err, errChecksum) || errors.Is(err, fs.ErrNotExist) || oserr.UnreadableData(err)
 }
 
 // otherBlocks returns the blocks that hold no keys, except for those that Open has read.
@@ -131,7 +142,9 @@ func (in Inspector) verify(ctx context.Context, t *Table, handle block.Handle, b
 	if handle.Length == 0 {
 		return nil
 	}
-	failed := func(err error) error { return fmt.Errorf("block at offset %d: %w", handle.Offset, err) }
+	failed := func(err error) error {
+		return &ReadError{Path: t.path, Err: fmt.Errorf("block at offset %d: %w", handle.Offset, err)}
+	}
 	var crc uint32
 	offset := int64(handle.Offset)
 	for left := int(handle.Length) + 1; ; { // The checksum also covers the block's type.

@@ -16,6 +16,7 @@ import (
 // Table is a table that is open apart from its database, and so bypasses the block cache.
 type Table struct {
 	*sstable.Reader
+	path   string
 	file   vfs.File
 	layout *sstable.Layout
 	// Blocks lists the data blocks in the order of their keys.
@@ -38,7 +39,7 @@ func Open(f vfs.File, path string, opts sstable.ReaderOptions) (*Table, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	t := &Table{Reader: reader, file: f}
+	t := &Table{Reader: reader, path: path, file: f}
 	if err := t.readIndex(); err != nil {
 		return nil, errors.Join(err, reader.Close())
 	}

@@ -1,0 +1,106 @@
+package pebblekv
+
+import (
+	"bytes"
+	"errors"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// A node cannot vote without its metadata, and reading that needs every table that overlaps it, however old. So each
+// log starts with a checkpoint: a copy of all metadata, in a record that Pebble ignores.
+//
+// The logs that are not yet flushed hold all writes since some moment, whichever release has made them. So a
+// checkpoint in them, with the writes that follow it, is never stale. It can only be absent: after an earlier release
+// has flushed it, or after a crash between the start of a log and its checkpoint. Then the tables must be readable.
+
+// checkpointMagic starts a checkpoint. The encoding of a batch follows, which sets the counts and all metadata.
+const checkpointMagic = "TDBMETA1"
+
+// loggedState is what the logs say about the metadata and the counts.
+type loggedState struct {
+	meta map[string][]byte // It is nil if the logs have no checkpoint.
+	// counts is an estimate, because it lacks the batches that were being committed during the checkpoint.
+	counts counts
+}
+
+// replay applies a batch of a log.
+func (l *loggedState) replay(batch []byte) error {
+	for operations := batchrepr.Read(batch); ; {
+		kind, key, value, ok, err := operations.Next()
+		if !ok || err != nil {
+			return err
+		}
+		if err := l.apply(kind, key, value); err != nil {
+			return err
+		}
+	}
+}
+
+func (l *loggedState) apply(kind pebble.InternalKeyKind, key, value []byte) error {
+	switch {
+	case kind == pebble.InternalKeyKindLogData:
+		if batch, ok := bytes.CutPrefix(key, []byte(checkpointMagic)); ok {
+			*l = loggedState{meta: map[string][]byte{}}
+			return l.replay(batch)
+		}
+	case l.meta == nil, bytes.Compare(key, metaKeys.End) >= 0:
+	case bytes.Equal(key, countsKey):
+		change, err := parseCounts(value)
+		l.counts.add(change)
+		return err
+	case kind == pebble.InternalKeyKindSet && bytes.HasPrefix(key, metaKeys.Start):
+		l.meta[string(key[1:])] = bytes.Clone(value)
+	default: // No release deletes metadata. If a later one does, only the tables know the result.
+		*l = loggedState{}
+	}
+	return nil
+}
+
+// checkpoints tracks whether the newest log has a checkpoint.
+type checkpoints struct {
+	due    atomic.Bool
+	wanted chan struct{} // Its capacity is 1.
+}
+
+// request asks for a checkpoint. It does not wait.
+func (c *checkpoints) request() {
+	c.due.Store(true)
+	sleep.Wake(c.wanted)
+}
+
+// keepCheckpointing writes a checkpoint into each new log, until the engine is closed.
+func (e *engine) keepCheckpointing() {
+	for {
+		select {
+		case <-e.stopping.Done():
+			return
+		case <-e.checkpoints.wanted:
+			e.checkpoint()
+		}
+	}
+}
+
+// checkpoint writes a checkpoint if one is due. A failure breaks the guard, like that of any write to the log.
+func (e *engine) checkpoint() {
+	e.metaMu.RLock()
+	defer e.metaMu.RUnlock()
+	if !e.checkpoints.due.Swap(false) || e.trusted() != nil {
+		return
+	}
+	var state pebble.Batch
+	err := state.Merge(countsKey, e.ledger.load().encode(), nil)
+	for name, data := range e.meta {
+		err = errors.Join(err, state.Set(metaKey(name), data, nil))
+	}
+	if err == nil {
+		err = e.db.LogData(append([]byte(checkpointMagic), state.Repr()...), pebble.Sync)
+	}
+	if err != nil {
+		e.disk.fail(&fault{op: "log the metadata in", path: e.dir, err: err})
+	}
+}

@@ -1,0 +1,59 @@
+package pebblekv
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+)
+
+// compactionBackoff delays compactions after one has failed, because Pebble repeats those of level 0 at once. It is
+// safe for concurrent use.
+type compactionBackoff struct {
+	delays sleep.Backoff
+
+	mu       sync.Mutex // guards what follows
+	failures int
+	until    time.Time
+}
+
+// ended records the outcome of a compaction. The guard paces those that find the disk full.
+func (b *compactionBackoff) ended(info pebble.CompactionInfo) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case info.Err == nil:
+		b.failures = 0
+	case !noRoom(info.Err) && !errors.Is(info.Err, pebble.ErrCancelledCompaction):
+		b.until = time.Now().Add(b.delays.Delay(b.failures))
+		b.failures++
+	}
+}
+
+// wait returns when a compaction may write, or when ctx ends.
+func (b *compactionBackoff) wait(ctx context.Context) {
+	b.mu.Lock()
+	left := time.Until(b.until)
+	b.mu.Unlock()
+	if left > 0 {
+		sleep.For(ctx, left)
+	}
+}
+
+// listener returns the engine's handlers of Pebble's events. Pebble calls them under its lock, so they must not wait.
+func (e *engine) listener() pebble.EventListener {
+	return pebble.EventListener{
+		WALCreated:    func(pebble.WALCreateInfo) { e.checkpoints.request() },
+		CompactionEnd: e.backoff.ended,
+		BackgroundError: func(err error) {
+			if e.trusted() == nil && e.placement.refusal() == nil {
+				e.upkeep.note(unexplained(err))
+			}
+		},
+		DataCorruption: func(pebble.DataCorruptionInfo) {}, // The default ends the process.
+	}
+}

@@ -1,0 +1,100 @@
+package pebblekv
+
+import (
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/task"
+)
+
+// A database that was set aside is retained while other nodes rebuild the store, because they may fail before they
+// have finished. It is deleted earlier only if the rebuild needs its space.
+
+// rebuildMargin is the least space that must remain after the rebuild, for logs and compactions.
+const rebuildMargin = 64 << 20
+
+func (in *incident) retained() bool { return in.RebuiltBy != "" }
+
+// BeginRebuild implements [damage.LossControl].
+func (c control) BeginRebuild(cluster string) error {
+	err := c.incidents.update(func(h *history) {
+		for _, in := range h.wholeIncidents() {
+			if in.Salvaged {
+				c.cfg.end(in)
+				continue
+			}
+			in.Repaired = time.Now()
+			in.RebuiltBy = cluster
+			in.KeptBytes = c.cfg.keptTableBytes(in)
+		}
+	})
+	if noRoom(err) {
+		return c.ReleaseSetAside(true)
+	}
+	if err != nil {
+		return err
+	}
+	return c.makeRoomForRebuild(context.Background())
+}
+
+// Rebuilding implements [damage.LossControl].
+func (c control) Rebuilding() bool { return len(c.incidents.load().where((*incident).retained)) > 0 }
+
+// EndRebuild implements [damage.LossControl].
+func (c control) EndRebuild(cluster string) error {
+	if err := c.syncEntries(); err != nil {
+		return err
+	}
+	return c.incidents.update(func(h *history) {
+		for _, in := range h.where((*incident).retained) {
+			in.Salvaged = in.RebuiltBy != cluster
+			c.cfg.dispose(in)
+		}
+	})
+}
+
+// keepRoomForRebuild watches the free space until ctx ends.
+func (s *Store) keepRoomForRebuild(ctx context.Context) {
+	spec := task.Spec{Name: "release of quarantined files", Warning: "cannot free the space of the files that were set aside; will retry"}
+	task.New(ctx, s.cfg.log, spec).Run(task.Schedule{Every: pollAge}, s.makeRoomForRebuild)
+}
+
+// makeRoomForRebuild deletes the retained files unless the store can grow to their size beside them.
+func (s *Store) makeRoomForRebuild(ctx context.Context) error {
+	retained := s.incidents.load().where((*incident).retained)
+	if len(retained) == 0 {
+		return nil
+	}
+	return s.withEngine(ctx, func(e *engine) error {
+		var former int64
+		for _, in := range retained {
+			former = max(former, in.KeptBytes)
+		}
+		free, total := s.Room()
+		needed := max(0, former-e.tableBytes()) + max(rebuildMargin, max(former, e.tableBytes())/4)
+		if fits := total == 0 || free >= needed; fits && !e.readOnly {
+			return nil
+		}
+		err := s.incidents.update(func(h *history) {
+			for _, in := range h.where((*incident).retained) {
+				s.cfg.dispose(in)
+			}
+		})
+		if err == nil {
+			s.cfg.log.Warn("released the files that were set aside, because the rebuild needs their space", "free", free, "needed", needed)
+		}
+		return err
+	})
+}
+
+// keptTableBytes estimates the size of a database that was set aside. It omits the files that cannot be measured.
+func (c *config) keptTableBytes(in *incident) (size int64) {
+	dir := c.fs.PathJoin(c.keptDir(in.Number), databaseName)
+	names, _ := c.fs.List(dir)
+	for _, name := range names {
+		if info, err := c.fs.Stat(c.fs.PathJoin(dir, name)); err == nil && isTable(name) {
+			size += info.Size()
+		}
+	}
+	return size
+}
