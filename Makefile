@@ -58,7 +58,7 @@ given = $(if $(filter command line,$(origin $(1))),$($(1)))
 quoted = '$(subst ','\'',$(1))'
 SIM = $(GO) run ./internal/tool/sim
 SIM_SEEDS = -seed '$(call given,SEED)' -seeds $(or $(call given,SEEDS),$(1))
-sim: # all simulations and 100 more seeds of each search, on a deterministic runtime
+sim: # all simulations, 300 seeds of TestSearch and 100 of TestFormationSearch, on a deterministic runtime
 	@$(SIM) -search 100 -test $(call quoted,$(call given,TEST)) $(call SIM_SEEDS,1) $(if $(call given,TIMELINE),-timeline)
 
 sim-cover: # lists the statements of transactions, the coordinator, replicas and topology that the search never reaches
@@ -130,9 +130,7 @@ list-soak: # prints SOAK_PARTS, of which the nightly workflow makes one job each
 
 SOAK_LIMIT = -count 1 -timeout 55m
 soak-search: # new seeds of the searches
-	$(SIM) -test TestSearch -seed random -seeds 5000
-	$(SIM) -test TestSearchWithDamage -seed random -seeds 1000
-	$(SIM) -test TestSearchWithCancellations -seed random -seeds 1000
+	$(SIM) -test TestSearch -seed random -seeds 7000
 	$(SIM) -test TestFormationSearch -seed random -seeds 2000
 
 soak-replay: # new seeds of all simulations, each run twice
