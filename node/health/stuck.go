@@ -9,7 +9,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
-	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 )
 
 // outOfSpace returns the members that have no space for their part of the rebalance.
@@ -42,7 +42,8 @@ func (v *View) stuckRebalance() []Problem {
 // waysOut returns the remedies for a rebalance without space that change the ring, if there are any.
 func (v *View) waysOut() remedy.Advice {
 	self, _ := v.Pool.Find(v.Self)
-	canChange := self.Levels.Enabled >= feature.Cancellation && v.everyPartitionSurvives() && len(Unwritable(v.Stats)) == 0
+	hasOrphans := ringmath.HasOrphans(v.State.Live[0], v.State.Forgotten)
+	canChange := self.Levels.Enabled >= feature.Cancellation && !hasOrphans && len(Unwritable(v.Stats)) == 0
 	if !canChange || len(v.outOfSpace()) == 0 {
 		return remedy.Advice{}
 	}
@@ -69,18 +70,6 @@ func (v *View) waysOut() remedy.Advice {
 
 func (v *View) addNode() remedy.Advice {
 	return remedy.Manual(remedy.AddNodes, "add a node with "+v.storeFlag())
-}
-
-// everyPartitionSurvives reports whether no partition has lost all its replicas in a forced removal.
-func (v *View) everyPartitionSurvives() bool {
-	oldest := v.State.Live[0]
-	remains := func(m *ring.Member) bool { return !v.State.Forgotten(m.Storage) }
-	for p := range oldest.Partitions() {
-		if survivors(oldest, p, remains) == 0 {
-			return false
-		}
-	}
-	return true
 }
 
 // superseded warns that a command was cancelled to let a node join.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // How a change goes on while members are down (docs/design/topology.md):
@@ -42,6 +41,6 @@ func (d *driver) bypass(ctx context.Context, view *membership.View) {
 // waitsForDown reports whether this node takes part in a change that waits for no member that is
 // up. A node that is cut off from a majority does not know that.
 func (d *driver) waitsForDown(s *State, view *membership.View) bool {
-	return !s.Settled() && s.Confirmed && s.hardState.takesPart() && d.survey(s, view).majority() &&
-		!slices.ContainsFunc(s.awaited(), func(m ring.Member) bool { return d.isUp(view, m) })
+	return !s.Settled() && s.Confirmed && s.hardState.takesPart() && d.survey(s, view).Majority() &&
+		!slices.ContainsFunc(s.awaited(), d.nodes(s, view).IsUp)
 }

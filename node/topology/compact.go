@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/wire"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -55,7 +56,7 @@ func (d *delta) apply(base *ring.Record) (*ring.Record, error) {
 	r := d.Record
 	r.Members = slices.DeleteFunc(slices.Clone(base.Members), func(m ring.Member) bool { return slices.Contains(d.Drop, m.Name) })
 	r.Members = append(r.Members, d.Members...)
-	sortMembers(r.Members)
+	planner.SortMembers(r.Members)
 	if digest(&r) != d.Digest {
 		return nil, errBadDelta
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -113,8 +114,8 @@ func TestPromiseCarriesTheAcceptedRecordAsADelta(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.founded("n1", "n2", "n3")
 		s := w.state("n1")
-		accepted, _ := next(s.Live, change{replicas: 2})
-		own, _ := next(s.Live, change{replicas: 1})
+		accepted, _ := planner.Next(s.Live, planner.Change{Replicas: 2})
+		own, _ := planner.Next(s.Live, planner.Change{Replicas: 1})
 		for _, name := range []string{"n2", "n3"} {
 			if err := w.places[name].keeper.update(w.t.Context(), func(h *hardState) error {
 				h.accept(accepted.Version, Ballot{Round: 1}, &accepted)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
 // answerUnlessHeld keeps members of release 5c5d0bd from admitting a held node. They ignore
@@ -18,10 +19,10 @@ func (k *Keeper) answerUnlessHeld(ctx context.Context, in *Knowledge) (Knowledge
 	}
 	// Without a majority nobody is admitted, and a forced removal needs every node's answer.
 	s, view := k.State(), k.pool.View()
-	if (s == nil || k.majorityUp(view, s.hardState.newest())) && !slices.ContainsFunc(view.Nodes(), func(n membership.Node) bool {
+	if (s == nil || k.nodes(s, view).MajorityUp(s.hardState.newest())) && !slices.ContainsFunc(view.Nodes(), func(n membership.Node) bool {
 		return n.Storage == in.Storage && n.Levels.Supported > 0
 	}) {
-		return Knowledge{}, errHeld
+		return Knowledge{}, planner.ErrQuarantined
 	}
 	return out, err
 }

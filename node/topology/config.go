@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -26,19 +27,19 @@ var (
 	// are still needed.
 	ErrSetBack = errors.New("this node's store was rolled back to an older state")
 	// ErrMemberUp is returned by [Keeper.Forget] of a member that is up.
-	ErrMemberUp = errors.New("the member is up")
+	ErrMemberUp = planner.ErrMemberUp
 	// ErrNoMember is returned by [Keeper.Forget] of a name that no member has.
-	ErrNoMember = errors.New("no such member")
+	ErrNoMember = planner.ErrNoMember
 	// ErrTooFew is returned if a majority of the members is gone, or if too few replicas of a
 	// partition would be left to find all writes.
-	ErrTooFew = errors.New("too few replicas would be left")
+	ErrTooFew = planner.ErrTooFew
 	// ErrLastMember is returned if no member would be left.
-	ErrLastMember = errors.New("the last member cannot leave")
+	ErrLastMember = planner.ErrLastMember
 	// ErrBusy is returned while another change of the ring is under way.
-	ErrBusy = errors.New("another topology change is in progress")
+	ErrBusy = planner.ErrBusy
 	// ErrBlocked is returned if a change would wait for a member that is down, or one under
 	// way does.
-	ErrBlocked = errors.New("the topology cannot change while a member is down")
+	ErrBlocked = planner.ErrBlocked
 )
 
 // Pool is what a keeper needs of the gossip pool. It is safe for concurrent use.

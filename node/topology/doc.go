@@ -72,7 +72,7 @@
 //     enough replicas for rule 5. They must also be up, unless an operator has named a
 //     replacement. Otherwise it takes force. Then a new generation of the
 //     cluster begins, without all members that are down, and with the nodes that have returned
-//     in their places (force_admit.go). For nodes of the old generation it
+//     in their places ([planner.Force]). For nodes of the old generation it
 //     is another cluster. Reads, writes and comparisons under older versions do with the
 //     replicas that are left ([ring.Left]). These versions stay live until one of the new
 //     generation is read. A forgotten node keeps its entries until one version is live. If it
@@ -102,5 +102,6 @@
 // [Keeper.Run] (run.go) is the loop that does all this. It sees to it that the ring has the
 // members that are up (reconcile.go), and tells other nodes what it knows (talk.go).
 // Whatever changes the state goes through one function (update.go). What people ask for
-// begins in request.go.
+// begins in request.go. Package planner decides what each change means, from the inputs that
+// planning.go collects.
 package topology

@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/wording"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -142,13 +145,7 @@ func (e *exitVoter) answerRemoval(ctx context.Context, in *Knowledge) (refusal, 
 	if err := e.keeper.learn(ctx, in); err != nil {
 		return refusal{}, err
 	}
-	err := e.keeper.proposeIfFits(ctx, func(s *State) (ring.Record, error) {
-		if !s.countsOn(in.Storage) {
-			return ring.Record{}, errNothing
-		}
-		return next(s.Live, change{forget: []uint64{in.Storage}})
-	})
-	return refuse(err), nil
+	return refuse(e.keeper.carryOut(ctx, planner.Exit{Storage: in.Storage})), nil
 }
 
 // checkProposal applies rule 4. The caller holds Keeper.proposing.
@@ -178,11 +175,11 @@ func (e *exitVoter) checkProposal(ctx context.Context, record *ring.Record) erro
 	if err != nil {
 		return err
 	}
-	hasMajority := majority(record, func(m ring.Member) bool { return !lost[m.Storage] })
-	if hasMajority && enough([]*ring.Ring{proposed}, func(storage uint64) bool { return lost[storage] }) {
+	hasMajority := ringmath.Majority(record, func(m ring.Member) bool { return !lost[m.Storage] })
+	if hasMajority && ringmath.KeepsReadQuorums([]*ring.Ring{proposed}, func(storage uint64) bool { return lost[storage] }) {
 		return nil
 	}
-	return fmt.Errorf("%w: waiting for %s to restart", ErrBusy, names(lostNames))
+	return fmt.Errorf("%w: waiting for %s to restart", ErrBusy, wording.Distinct(lostNames))
 }
 
 func (e *exitVoter) isStopping(storage uint64) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/oserr"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -80,11 +81,7 @@ func (e *exitVoter) poll(ctx context.Context) exitTally {
 			nodes = append(nodes, m)
 		}
 	}
-	for _, n := range view.Nodes() {
-		if s.awaits(&n) {
-			nodes = append(nodes, asMember(&n))
-		}
-	}
+	nodes = append(nodes, planner.NewSurvey(s.Live, k.nodes(s, view)).Candidates...)
 	tally := exitTally{state: s, voters: e.askAll(ctx, view, nodes)}
 	if !tally.clusterContinues() && tally.objection() != nil {
 		e.probeUnreachable(ctx, view, tally.voters)
@@ -103,7 +100,7 @@ func (e *exitVoter) askAll(ctx context.Context, view *membership.View, nodes []r
 		switch {
 		case err != nil && e.isStopping(m.Storage):
 			v.presence = ended
-		case err != nil && up(seen):
+		case err != nil && planner.Up(seen):
 			v.presence = silent
 		case err != nil:
 			v.presence = unreachable

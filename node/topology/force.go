@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
 // forceByFirst has the first member that is up give up those that are down. Nobody votes on
@@ -35,7 +35,9 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 	}
 	defer k.proposing.Release(1)
 	m, there := find(k.State(), name)
-	if !there || k.hasReturned(m) {
+	nodes := k.nodes(k.State(), k.pool.View())
+	hasReturned := nodes.Regrouping && nodes.MayBeUp(m)
+	if !there || hasReturned {
 		return nil // another call has come first, and who is left may not be met again yet
 	}
 	view, err := k.gatherKnowledge(ctx)
@@ -43,10 +45,11 @@ func (k *Keeper) force(ctx context.Context, name string) error {
 		return err
 	}
 	s := k.State()
-	record, err := k.forcedRecord(ctx, s, view)
+	p, err := k.plan(ctx, s, view, planner.Force{Generation: nextGeneration(s.Cluster())})
 	if err != nil {
 		return err
 	}
+	record := p.Record
 	in := k.knowledge()
 	in.Records = append(slices.Clone(s.hardState.Records), record)
 	k.logger.Warn("force-removing the members that are down", "version", record.Version,
@@ -110,36 +113,11 @@ func (k *Keeper) reachable(view *membership.View) []string {
 	var out []string
 	h := k.hardState()
 	for _, n := range view.Nodes() {
-		if n.Name != k.cfg.Name && up(n) && (n.Cluster == h.newest().Cluster || h.isMember(n.Storage)) {
+		if n.Name != k.cfg.Name && planner.Up(n) && (n.Cluster == h.newest().Cluster || h.isMember(n.Storage)) {
 			out = append(out, n.Name)
 		}
 	}
 	return out
-}
-
-// forced returns the record that begins a new generation of the cluster, without a vote. Only
-// members for which keep holds are in it. If the newest version has none, members that are on
-// their way out and still have their entries come back. The error is ErrLastMember.
-func forced(live []*ring.Ring, keep func(ring.Member) bool) (ring.Record, error) {
-	r := successorOf(live[len(live)-1])
-	r.Cluster = nextGeneration(r.Cluster)
-	for _, version := range live {
-		for _, m := range version.Members() {
-			if !keep(m) {
-				remove(&r, m.Storage, true)
-			}
-		}
-	}
-	forgets := gone(&r)
-	for i := len(live) - 1; i >= 0 && len(r.Members) == 0; i-- {
-		r.Members = slices.DeleteFunc(slices.Clone(live[i].Members()), func(m ring.Member) bool { return forgets(m.Storage) })
-	}
-	r.Removed = slices.DeleteFunc(r.Removed, func(o ring.Removed) bool { return memberOf(&r, o.Storage) })
-	pruneUngrouped(&r)
-	if len(r.Members) == 0 {
-		return r, fmt.Errorf("%w: none is up", ErrLastMember)
-	}
-	return r, nil
 }
 
 // The identity of a cluster is a random text that its founder drew, such as "1f". Each time

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -79,7 +81,7 @@ func TestForced(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	for _, storage := range []uint64{1, 3, 4} {
-		if !gone(&got)(storage) {
+		if !ringmath.Forgotten(&got)(storage) {
 			t.Errorf("storage %d is not given up", storage)
 		}
 	}
@@ -213,4 +215,9 @@ func TestRepeatedForceKeepsTheNodesThatHaveReturned(t *testing.T) {
 			t.Errorf("want five members in generation 2:%s", w.describe())
 		}
 	})
+}
+
+// forced returns the first record of the next generation.
+func forced(live []*ring.Ring, keep func(ring.Member) bool) (ring.Record, error) {
+	return planner.Forced(live, nextGeneration(live[len(live)-1].Cluster()), keep)
 }

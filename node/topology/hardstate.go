@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -192,17 +193,13 @@ func (h *hardState) record(version uint64) *ring.Record {
 
 // isMember reports whether a storage identity is a member of a live version.
 func (h *hardState) isMember(storage uint64) bool {
-	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return memberOf(&r, storage) && !h.isCancelled(r.Version) })
+	return slices.ContainsFunc(h.Records, func(r ring.Record) bool { return ringmath.HasMember(&r, storage) && !h.isCancelled(r.Version) })
 }
 
 // takesPart reports whether this node has progress to report.
 func (h *hardState) takesPart() bool {
 	_, forgotten := h.removed(h.Storage)
 	return !forgotten && h.isMember(h.Storage)
-}
-
-func memberOf(r *ring.Record, storage uint64) bool {
-	return slices.ContainsFunc(r.Members, func(m ring.Member) bool { return m.Storage == storage })
 }
 
 // check returns an error unless records are consecutive versions of one cluster with one
@@ -216,7 +213,7 @@ func check(records []ring.Record) error {
 		switch {
 		case r.Version == 0 || r.Cluster == "":
 			return errors.New("a ring record without a version or a cluster")
-		case memberOf(r, 0):
+		case ringmath.HasMember(r, 0):
 			return fmt.Errorf("ring record %d has a member without a storage ID", r.Version)
 		case i == 0:
 			continue

@@ -14,7 +14,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
 	"github.com/thunderdb/thunderdb/ring"
@@ -27,12 +26,12 @@ type Keeper struct {
 	meta   kv.Metadata // of the node's store; nil if it keeps none
 	pool   Pool
 	asker  Asker
-	data   Data
 	clock  *kv.Clock
 	logger hclog.Logger
 	// newRing is ring.New. The nodes of a large simulation share their rings.
 	newRing func(ring.Record) (*ring.Ring, error)
 
+	hooks
 	states
 	deletion  deletion                   // of who deletes entries, those of partitions that are about to come here included
 	proposing *semaphore.Weighted        // of 1: of who proposes a record
@@ -41,12 +40,7 @@ type Keeper struct {
 	syncing   atomic.Pointer[syncResult] // how the last attempt to sync ended; see Hindrance
 	discarded uint64                     // the last version for which discardCancelled has run; only keepSyncing uses it
 	absent    atomic.Pointer[map[uint64]Absence]
-	verify    func(context.Context) error                // see BeforeServing; may be nil
-	mayShrink func(context.Context) error                // see BeforeShrinking; may be nil
-	require   func(context.Context, feature.Level) error // see RequireLevelWith; may be nil
-	measure   func(context.Context) forecast.Stores      // see MeasureWith
-	damaged   func(partition int) bool                   // see CheckDamageWith; may be nil
-	leftovers atomic.Int32                               // a Leftovers
+	leftovers atomic.Int32 // a Leftovers
 	rejected  rejections
 	exits     exitVoter
 	queue     atomic.Pointer[Queue]
@@ -73,17 +67,13 @@ func New(cfg Config, meta kv.Metadata, pool Pool, asker Asker, clock *kv.Clock, 
 		proposing: semaphore.NewWeighted(1),
 		poke:      make(chan struct{}, 1),
 		fatal:     make(chan error, 1),
-		measure:   func(context.Context) forecast.Stores { return forecast.Stores{} },
+		hooks:     hooks{measure: func(context.Context) forecast.Stores { return forecast.Stores{} }},
 		left:      left,
 		markLeft:  sync.OnceFunc(func() { close(left) }),
 	}
 	k.exits.keeper = k
 	return k
 }
-
-// Manage names what moves entries when the ring changes. It is called once, before Run and before
-// other nodes are answered.
-func (k *Keeper) Manage(data Data) { k.data = data }
 
 // hardState returns what the current state was made of, an empty one if there is no state. It
 // must not be changed.

@@ -2,13 +2,12 @@ package topology
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/levelhold"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -22,16 +21,11 @@ import (
 
 // firstLayout returns the layout for a cluster that is bootstrapped now.
 func firstLayout(view *membership.View) ring.Layout {
-	older := func(n membership.Node) bool { return up(n) && n.Levels.Supported < feature.Layouts }
+	older := func(n membership.Node) bool { return planner.Up(n) && n.Levels.Supported < feature.Layouts }
 	if slices.ContainsFunc(view.Nodes(), older) {
 		return ring.Scattered
 	}
 	return ring.Grouped
-}
-
-// RequireLevelWith sets the function that makes this node require a feature level, durably. It is called before Run.
-func (k *Keeper) RequireLevelWith(require func(context.Context, feature.Level) error) {
-	k.require = require
 }
 
 // excludeOlderBuilds requires the feature level that the records need.
@@ -51,15 +45,8 @@ func (k *Keeper) excludeOlderBuilds(ctx context.Context, records []ring.Record) 
 // SetLayout changes the ring's layout, and groups any ungrouped members. It returns once that is
 // decided; the data moves afterwards. The error is feature.ErrDisabled, or one of [Keeper.SetReplicas].
 func (k *Keeper) SetLayout(ctx context.Context, layout ring.Layout) error {
-	s := k.State()
-	if s == nil {
-		return ErrNoRing
-	}
 	// This checks the feature level here too, because an older member would not understand the question.
-	switch _, err := k.withLayout(s, layout); {
-	case errors.Is(err, errNothing):
-		return nil
-	case err != nil:
+	if p, err := k.draft(k.State(), planner.SetLayout{Layout: layout}); err != nil || p.Empty() {
 		return err
 	}
 	return k.request(ctx, k.maker(), changeQuestion{Layout: &layout})
@@ -67,29 +54,5 @@ func (k *Keeper) SetLayout(ctx context.Context, layout ring.Layout) error {
 
 // PlanLayout returns what SetLayout would do now. It has the same errors, but does not check the space.
 func (k *Keeper) PlanLayout(layout ring.Layout) (Plan, error) {
-	return k.planChange(func(s *State) (ring.Record, error) { return k.withLayout(s, layout) })
-}
-
-// withLayout returns the next record, with another layout. The error is errNothing if the ring has that layout.
-func (k *Keeper) withLayout(s *State, layout ring.Layout) (ring.Record, error) {
-	if _, err := ring.ParseLayout(layout.String()); err != nil {
-		return ring.Record{}, err
-	}
-	if newest := s.hardState.newest(); newest.Layout == layout && len(newest.Ungrouped) == 0 {
-		return ring.Record{}, errNothing
-	}
-	if self, _ := k.pool.View().Find(k.cfg.Name); self.Levels.Enabled < feature.Layouts {
-		return ring.Record{}, levelhold.Disabled("changing the layout", feature.Layouts, levelhold.Holders(s.Ring.Members(), k.pool.View()))
-	}
-	if err := k.free(s); err != nil {
-		return ring.Record{}, err
-	}
-	return next(s.Live, change{layout: &layout})
-}
-
-// pruneUngrouped drops the names that are no longer those of members.
-func pruneUngrouped(r *ring.Record) {
-	r.Ungrouped = slices.DeleteFunc(r.Ungrouped, func(name string) bool {
-		return !slices.ContainsFunc(r.Members, func(m ring.Member) bool { return m.Name == name })
-	})
+	return k.countMoves(planner.SetLayout{Layout: layout})
 }

@@ -3,7 +3,6 @@ package topology
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -87,28 +86,4 @@ func TestGroupedRingIsNotAdoptedBeforeItsLevelIsRequired(t *testing.T) {
 			t.Errorf("learn: %v; a ring is known: %t", err, k.State() != nil)
 		}
 	})
-}
-
-func TestUngroupedNamesFollowTheMembers(t *testing.T) {
-	t.Parallel()
-	rec := ring.Record{Version: 1, Cluster: "c", Partitions: 8, Replicas: 3, Layout: ring.Grouped, Ungrouped: []string{"d", "e"}}
-	for i, name := range []string{"a", "b", "c", "d", "e"} {
-		rec.Members = append(rec.Members, ring.Member{Name: name, Storage: uint64(i + 1), Weight: 1})
-	}
-	r, err := ring.New(rec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	live := []*ring.Ring{r}
-	expect := func(what string, want ...string) func(ring.Record, error) {
-		return func(got ring.Record, err error) {
-			if err != nil || got.Layout != ring.Grouped || !slices.Equal(got.Ungrouped, want) {
-				t.Errorf("%s: %v with %q ungrouped, want %q: %v", what, got.Layout, got.Ungrouped, want, err)
-			}
-		}
-	}
-	expect("leave", "e")(next(live, change{leave: []uint64{4}}))
-	expect("new store", "d", "e")(next(live, change{join: []ring.Member{{Name: "d", Storage: 9, Weight: 1}}}))
-	expect("forced removal", "d")(forced(live, func(m ring.Member) bool { return m.Name != "e" }))
-	expect("layout")(next(live, change{layout: new(ring.Grouped)}))
 }

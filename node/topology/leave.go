@@ -7,7 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/ring"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 )
 
 // Leave hands over what this node holds and takes it out of the ring. It returns nil when the
@@ -43,10 +43,10 @@ func (k *Keeper) Leave(ctx context.Context) error {
 				return fmt.Errorf("leave: ring %d is not settled: %w", s.Version(), ctx.Err())
 			}
 		}
-		err := ErrLastMember
-		if record, ok := k.withdrawal(s); ok {
-			err = k.propose(ctx, s, record)
-		} else if len(s.Ring.Members()) > 1 {
+		p, err := k.draft(s, planner.Leave{Storage: k.cfg.Storage})
+		if p.Record.Cancels != 0 { // It withdraws this node's join, which needs this node's veto.
+			err = k.propose(ctx, s, p.Record)
+		} else if !errors.Is(err, ErrLastMember) { // The proposer may know better than this node.
 			err = k.request(ctx, k.firstUp(), changeQuestion{Leave: k.cfg.Storage})
 		}
 		if err == nil {
@@ -64,15 +64,6 @@ func (k *Keeper) Leave(ctx context.Context) error {
 
 var errLeaveCancelled = errors.New("the rebalance was cancelled")
 
-// withdrawal returns the record that cancels this node's own join, if it lacks the space to complete that.
-func (k *Keeper) withdrawal(s *State) (record ring.Record, ok bool) {
-	if !k.lacksSpace() || s.Merging() {
-		return ring.Record{}, false
-	}
-	record, err := k.cancelling(s, func(m ring.Member) bool { return m.Storage != k.cfg.Storage })
-	return record, err == nil && !memberOf(&record, k.cfg.Storage)
-}
-
 // stay takes back that this node leaves.
 func (k *Keeper) stay(err, ended error) error {
 	if ended != nil && !errors.Is(err, ended) {
@@ -86,35 +77,22 @@ func (k *Keeper) stay(err, ended error) error {
 // errors are ErrNoRing, and those of the change: ErrLastMember, ErrBusy, ErrBlocked and
 // ErrTooFew.
 func (k *Keeper) MayLeave() error {
-	s := k.State()
-	if s == nil {
-		return ErrNoRing
-	}
-	if _, withdraws := k.withdrawal(s); withdraws || k.leaving.Load() {
+	if k.leaving.Load() {
 		return nil
 	}
-	_, err := k.without(s, k.cfg.Storage)
-	if errors.Is(err, errNothing) {
-		return nil
-	}
+	_, err := k.draft(k.State(), planner.Leave{Storage: k.cfg.Storage})
 	return err
 }
 
-// without returns the next record without a member that hands over its entries. The error is
-// errNothing if it is no member, ErrLastMember, ErrBusy, ErrBlocked or ErrTooFew.
-func (k *Keeper) without(s *State, storage uint64) (ring.Record, error) {
-	switch {
-	case s.Ring.IndexOf(storage) < 0:
-		return ring.Record{}, errNothing
-	case len(s.Ring.Members()) == 1:
-		return ring.Record{}, ErrLastMember
+// CheckLeave is [Keeper.MayLeave] with the space check, which fails with kv.ErrFull.
+func (k *Keeper) CheckLeave(ctx context.Context) error {
+	s := k.State()
+	if s == nil || k.leaving.Load() || IgnoresSpace(ctx) {
+		return k.MayLeave()
 	}
-	if err := k.free(s); err != nil {
-		return ring.Record{}, err
+	p, err := k.plan(ctx, s, k.pool.View(), planner.Leave{Storage: k.cfg.Storage})
+	if p.Refusal != nil {
+		return p.Refusal
 	}
-	record, err := next(s.Live, change{leave: []uint64{storage}})
-	if err == nil && !k.majorityUp(k.pool.View(), &record) {
-		err = fmt.Errorf("%w: a majority of the remaining members is down", ErrTooFew)
-	}
-	return record, err
+	return err
 }

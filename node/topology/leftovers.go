@@ -3,11 +3,11 @@ package topology
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -44,8 +44,6 @@ func (k *Keeper) Leftovers() Leftovers {
 // returning ErrForsaken or bootstrapping. It is called before Run.
 func (k *Keeper) AwaitCluster() { k.cfg.Founder, k.cfg.FoundingWait = false, 0 }
 
-var errHeld = errors.New("its store is quarantined: see thunderdb status")
-
 // toEmpty returns the partitions to empty before next takes effect, given those that this node
 // gains. It schedules a merge in next if the node is admitted with entries that it must keep.
 func (k *Keeper) toEmpty(next *hardState, rings []*ring.Ring, gained []int) []int {
@@ -56,7 +54,7 @@ func (k *Keeper) toEmpty(next *hardState, rings []*ring.Ring, gained []int) []in
 	default:
 		next.Merge, next.Clean = true, allPartitions(k.cfg.Partitions)
 	}
-	forgotten := gone(next.newest())
+	forgotten := ringmath.Forgotten(next.newest())
 	return slices.DeleteFunc(gained, func(p int) bool {
 		_, present := slices.BinarySearch(next.Clean, p)
 		return present && (next.Merge || abandoned(p, rings, forgotten))
@@ -95,8 +93,8 @@ func (s *State) Intact(healthy func(*ring.Member) bool) bool {
 			usable[m.Storage] = healthy(&m) && !s.Forgotten(m.Storage)
 		}
 	}
-	return majority(&ring.Record{Members: s.Ring.Members()}, func(m ring.Member) bool { return usable[m.Storage] }) &&
-		enough(s.Live, func(storage uint64) bool { return !usable[storage] })
+	return ringmath.Majority(&ring.Record{Members: s.Ring.Members()}, func(m ring.Member) bool { return usable[m.Storage] }) &&
+		ringmath.KeepsReadQuorums(s.Live, func(storage uint64) bool { return !usable[storage] })
 }
 
 // Checkpoint encodes this node's ring state, including its votes and progress, for [Resume].

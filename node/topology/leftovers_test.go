@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -26,8 +27,8 @@ func TestHeldNodeNeitherBootstrapsNorJoins(t *testing.T) {
 			t.Fatal("it was admitted")
 		}
 		// Members at level 0 admit any node that answers.
-		if _, err := held.Answers()[askExchange](context.Background(), json.RawMessage(`{}`)); !errors.Is(err, errHeld) {
-			t.Errorf("answer to an older member: %v, want errHeld", err)
+		if _, err := held.Answers()[askExchange](context.Background(), json.RawMessage(`{}`)); !errors.Is(err, planner.ErrQuarantined) {
+			t.Errorf("answer to an older member: %v, want planner.ErrQuarantined", err)
 		}
 		if s := held.State(); s == nil || !s.Confirmed {
 			t.Error("it has not learned the ring")

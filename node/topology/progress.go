@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -160,7 +161,7 @@ func (h *hardState) advance() {
 // memberBefore reports whether this node is a member of a live version below v.
 func (h *hardState) memberBefore(v uint64) bool {
 	for older := h.lo(); older < v; older++ {
-		if memberOf(h.record(older), h.Storage) {
+		if ringmath.HasMember(h.record(older), h.Storage) {
 			return true
 		}
 	}
@@ -179,12 +180,13 @@ func (k *Keeper) Waiting(view *membership.View) []string {
 		return nil
 	}
 	if s.Settled() {
-		if k.majorityUp(view, s.hardState.newest()) {
+		nodes := k.nodes(s, view)
+		if nodes.MajorityUp(s.hardState.newest()) {
 			return nil
 		}
 		var down []string
 		for _, m := range s.Ring.Members() {
-			if !k.isUp(view, m) {
+			if !nodes.IsUp(m) {
 				down = append(down, m.Name)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -86,9 +87,9 @@ func (k *Keeper) introduce(ctx context.Context, p *proposer) {
 	if told.version() < p.version { // else somebody has told this node already
 		told.Records = append(slices.Clone(told.Records), *p.record)
 	}
-	view := k.pool.View()
+	nodes := k.nodes(k.State(), k.pool.View())
 	err := errors.Join(each(ctx, p.record.Members, func(ctx context.Context, m ring.Member) error {
-		if memberOf(p.base, m.Storage) || !k.isUp(view, m) {
+		if ringmath.HasMember(p.base, m.Storage) || !nodes.IsUp(m) {
 			return nil
 		}
 		return k.ask(ctx, m.Name, askExchange, &told, nil)
@@ -147,10 +148,10 @@ func (k *Keeper) gather(ctx context.Context, question string, p *proposer, take 
 	}
 	asking, stop := context.WithCancel(ctx)
 	defer stop()
-	view := k.pool.View()
+	nodes := k.nodes(k.State(), k.pool.View())
 	var taking sync.Mutex
 	each(asking, p.base.Members, func(asking context.Context, m ring.Member) error {
-		if m.Storage == k.cfg.Storage || !k.isUp(view, m) {
+		if m.Storage == k.cfg.Storage || !nodes.IsUp(m) {
 			return nil
 		}
 		out, err := k.askVote(asking, m, question, in)

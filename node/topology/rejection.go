@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/internal/forecast"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -28,9 +29,9 @@ type RejectionKind string
 
 // The kinds of changes that the cluster starts itself.
 const (
-	RejectedJoin     RejectionKind = "join"
-	RejectedRemoval  RejectionKind = "removal"
-	RejectedSettings RejectionKind = "weight or zone"
+	RejectedJoin     = RejectionKind(planner.RejectedJoin)
+	RejectedRemoval  = RejectionKind(planner.RejectedRemoval)
+	RejectedSettings = RejectionKind(planner.RejectedSettings)
 )
 
 // Rejection is a change that has not begun because it does not fit.
@@ -44,21 +45,13 @@ type Rejection struct {
 	received time.Time
 }
 
-func reject(kind RejectionKind, short *forecast.Shortage, members ...ring.Member) []Rejection {
-	out := make([]Rejection, len(members))
-	for i, m := range members {
-		out[i] = Rejection{Kind: kind, Member: m, Shortage: *short}
-	}
-	return out
-}
-
 // applies reports whether the rejected change is still wanted.
 func (r *Rejection) applies(view *membership.View) bool {
 	n, _ := view.Find(r.Member.Name)
 	if r.Kind == RejectedRemoval {
-		return !up(n) || n.Storage != r.Member.Storage
+		return !planner.Up(n) || n.Storage != r.Member.Storage
 	}
-	return up(n) && asMember(&n) == r.Member
+	return planner.Up(n) && planner.AsMember(&n) == r.Member
 }
 
 // rejectionNotice is the message between nodes.
@@ -69,9 +62,18 @@ type rejectionNotice struct {
 	Wanted string `json:"wanted,omitempty"`
 }
 
+// newRejectionNotice returns the notice of what a proposal for the version after s has rejected.
+func newRejectionNotice(s *State, p *planner.Proposal) rejectionNotice {
+	notice := rejectionNotice{Version: s.Version()}
+	for _, r := range p.Rejections {
+		notice.Rejections = append(notice.Rejections, Rejection{Kind: RejectionKind(r.Kind), Member: r.Member, Shortage: *r.Shortage})
+	}
+	return notice
+}
+
 // fingerprint identifies a change that the cluster starts itself.
-func (c *change) fingerprint(s *State) string {
-	return fmt.Sprint(s.Version(), c.join, c.forget, c.alter)
+func fingerprint(s *State, c *planner.Reconcile) string {
+	return fmt.Sprint(s.Version(), c.Join, c.Forget, c.Alter)
 }
 
 // rejections holds the notices that a node has received. It is safe for concurrent use.
@@ -101,10 +103,10 @@ func (rs *rejections) add(notice *rejectionNotice) {
 }
 
 // defers reports whether a change was rejected too recently to check it again.
-func (rs *rejections) defers(s *State, c *change) bool {
+func (rs *rejections) defers(s *State, c *planner.Reconcile) bool {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	return time.Since(rs.checked) < recheckAfter && rs.wanted == c.fingerprint(s)
+	return time.Since(rs.checked) < recheckAfter && rs.wanted == fingerprint(s, c)
 }
 
 // Rejections returns the joins, automatic removals, weights and zones that wait because they do not fit.
@@ -128,7 +130,7 @@ func (k *Keeper) publishRejections(ctx context.Context, notice rejectionNotice) 
 		k.logRejection(&r)
 	}
 	errs := each(ctx, k.pool.View().Nodes(), func(ctx context.Context, n membership.Node) error {
-		if n.Name == k.cfg.Name || !up(n) {
+		if n.Name == k.cfg.Name || !planner.Up(n) {
 			return nil
 		}
 		return k.ask(ctx, n.Name, askRejected, &notice, nil)

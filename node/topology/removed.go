@@ -3,6 +3,7 @@ package topology
 import (
 	"slices"
 
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -12,28 +13,10 @@ import (
 //  1. A node saves progress of its own with the first version that it takes part in, and keeps
 //     it. So it knows that it was a member, and sees that newer records do not name it.
 //  2. A proposer tells a new node the ring before it takes it in, and refuses one that answers
-//     with progress of its own (Keeper.fits).
+//     with progress of its own (Keeper.askJoiners).
 //
 // A node that was taken in and forgotten before it knew has neither voted nor synchronized. It may
 // join as it is.
-
-// prune takes the identities out of the next record that are members of no live version. A node
-// that gets the record learns with it which versions were dropped.
-//
-// A ring of one member keeps them. They tell what is left of a cluster from a single node.
-func prune(next *ring.Record, live []*ring.Ring) {
-	if len(next.Members) == 1 {
-		return
-	}
-	next.Removed = slices.DeleteFunc(next.Removed, func(o ring.Removed) bool {
-		return !slices.ContainsFunc(live, func(r *ring.Ring) bool { return r.IndexOf(o.Storage) >= 0 })
-	})
-}
-
-// mentions reports whether a record has a storage identity, as a member or as a removed one.
-func mentions(r *ring.Record, storage uint64) bool {
-	return memberOf(r, storage) || slices.ContainsFunc(r.Removed, func(o ring.Removed) bool { return o.Storage == storage })
-}
 
 // removed reports whether the newest record names an identity as removed, and whether it was
 // forgotten: it is out before it has handed over its entries.
@@ -56,7 +39,7 @@ func (h *hardState) wasMember() bool { return h.own() != Progress{} }
 func (in *Knowledge) wasMember() bool { return in.Progress[in.Storage] != Progress{} }
 
 // pruned reports whether this node was removed, and the newest record does not name it any more.
-func (h *hardState) pruned() bool { return h.wasMember() && !mentions(h.newest(), h.Storage) }
+func (h *hardState) pruned() bool { return h.wasMember() && !ringmath.Mentions(h.newest(), h.Storage) }
 
 // givenUp reports whether records forget this node, which holds partitions, in a later
 // generation of the cluster. It must not take them over then: a forgotten node empties its
@@ -67,7 +50,7 @@ func (h *hardState) givenUp(records []ring.Record) bool {
 		return false
 	}
 	at := slices.IndexFunc(records, func(r ring.Record) bool {
-		return gone(&r)(h.Storage) || r.Version > h.hi() && !mentions(&r, h.Storage)
+		return ringmath.Forgotten(&r)(h.Storage) || r.Version > h.hi() && !ringmath.Mentions(&r, h.Storage)
 	})
 	return at >= 0 && records[at].Cluster != h.newest().Cluster
 }
@@ -76,5 +59,5 @@ func (h *hardState) givenUp(records []ring.Record) bool {
 // without it. That waits for all members. So its store is an old copy.
 func (h *hardState) missed(records []ring.Record) bool {
 	return h.wasMember() && records[0].Version > h.hi() &&
-		slices.ContainsFunc(records, func(r ring.Record) bool { return memberOf(&r, h.Storage) })
+		slices.ContainsFunc(records, func(r ring.Record) bool { return ringmath.HasMember(&r, h.Storage) })
 }

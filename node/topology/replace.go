@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -46,13 +47,13 @@ func (k *Keeper) Queue() *Queue { return k.queue.Load() }
 // line finds out who waits for members that are down, and when those lose their places.
 func (d *driver) line(s *State, v *survey, absent map[uint64]Absence) {
 	q := &Queue{}
-	for _, n := range v.candidates {
+	for _, n := range v.Candidates {
 		if s.Ring.Index(n.Name) < 0 {
 			q.New = append(q.New, n.Name)
 		}
 	}
 	away := v.away()
-	if v.routine() {
+	if v.Routine() {
 		away = slices.DeleteFunc(away, func(m ring.Member) bool { return time.Since(absent[m.Storage].Since) < d.cfg.ReplaceAfter })
 	}
 	if d.cfg.ReplaceAfter == 0 || len(away) == 0 || s.Settled() && len(q.New) == 0 {
@@ -102,9 +103,9 @@ func keepsPlaces(s *State, v *survey, away []ring.Member, come int) error {
 		}
 	}
 	switch {
-	case !v.majority():
-		return fmt.Errorf("%w: a majority of the members is down", ErrTooFew)
-	case slices.ContainsFunc(away, func(m ring.Member) bool { return !v.removable(m.Storage) }):
+	case !v.Majority():
+		return planner.ErrNoMajority
+	case slices.ContainsFunc(away, func(m ring.Member) bool { return !v.Removable(m.Storage) }):
 		return fmt.Errorf("%w: the members that are up may lack acknowledged writes", ErrTooFew)
 	case come < len(away):
 		return errFewCome
@@ -115,18 +116,18 @@ func keepsPlaces(s *State, v *survey, away []ring.Member, come int) error {
 // away returns the members that are down, by name, without those that are back with another
 // store.
 func (v *survey) away() []ring.Member {
-	out := slices.DeleteFunc(slices.Clone(v.down), func(m ring.Member) bool {
+	out := slices.DeleteFunc(slices.Clone(v.Down), func(m ring.Member) bool {
 		n, _ := v.view.Find(m.Name)
-		return up(n) && n.Storage != 0
+		return planner.Up(n) && n.Storage != 0
 	})
-	sortMembers(out)
+	planner.SortMembers(out)
 	return out
 }
 
 // opens reports whether new nodes may join now: no change is under way, and the next one
 // would have to wait for nobody but members that it forgets, or whose absence is routine.
 func (d *driver) opens(s *State, v *survey, forget []uint64) bool {
-	return s.Settled() && (d.cfg.ReplaceAfter == 0 || v.routine() || !slices.ContainsFunc(v.away(), func(m ring.Member) bool {
+	return s.Settled() && (d.cfg.ReplaceAfter == 0 || v.Routine() || !slices.ContainsFunc(v.away(), func(m ring.Member) bool {
 		return !slices.Contains(forget, m.Storage)
 	}))
 }
@@ -174,19 +175,4 @@ func (k *Keeper) takePlace(ctx context.Context, name string) {
 			k.complain("cannot replace "+name, fmt.Errorf("%w; thunderdb forget %s --force removes it anyway, and may lose writes", err, name))
 		}
 	}
-}
-
-// heir returns the new node that joins in the place of another. There is none if none was
-// asked for, while a change is under way, or if it is a member already.
-func (k *Keeper) heir(ctx context.Context, s *State, storage uint64) ([]ring.Member, error) {
-	if storage == 0 || !s.Settled() || s.Ring.IndexOf(storage) >= 0 {
-		return nil, nil
-	}
-	for _, n := range k.pool.View().Nodes() {
-		if n.Storage == storage && s.awaits(&n) {
-			m := asMember(&n)
-			return []ring.Member{m}, k.fits(ctx, s, m)
-		}
-	}
-	return nil, fmt.Errorf("%w: the replacement node is not known to gossip yet", ErrBusy)
 }

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/churn"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -41,12 +40,27 @@ type changeQuestion struct {
 	Cancel uint64 `json:"cancel,omitempty"`
 }
 
+// intent decodes the change.
+func (in *changeQuestion) intent() planner.Intent {
+	switch {
+	case in.Cancel != 0:
+		return planner.Cancel{Version: in.Cancel}
+	case in.Forget != "":
+		return planner.Forget{Name: in.Forget, Force: in.Force, Replacement: in.Heir}
+	case in.Leave != 0:
+		return planner.Leave{Storage: in.Leave}
+	case in.Layout != nil:
+		return planner.SetLayout{Layout: *in.Layout}
+	}
+	return planner.SetReplicas{Replicas: in.Replicas}
+}
+
 // request has the member called name make a change; it is "" if none is up. The error is
 // ErrTooFew then, or that of the change.
 func (k *Keeper) request(ctx context.Context, name string, in changeQuestion) error {
 	switch name {
 	case k.cfg.Name:
-		return k.carryOut(ctx, &in)
+		return k.carryOut(ctx, in.intent())
 	case "":
 		return fmt.Errorf("%w: no member is up", ErrTooFew)
 	}
@@ -79,26 +93,47 @@ func (k *Keeper) answerChange(ctx context.Context, in *changeQuestion) (refusal,
 	if !in.CheckSpace {
 		ctx = IgnoreSpace(ctx)
 	}
-	return refuse(k.carryOut(ctx, in)), nil
+	return refuse(k.carryOut(ctx, in.intent())), nil
 }
 
-// carryOut makes a change at a member.
-func (k *Keeper) carryOut(ctx context.Context, in *changeQuestion) error {
-	switch {
-	case in.Cancel != 0:
-		return k.proposeUntil(ctx, func(s *State) (ring.Record, error) { return k.withCancellation(ctx, s, in.Cancel) })
-	case in.Forget != "":
-		return k.forget(ctx, in.Forget, in.Heir, in.Force)
-	case in.Leave != 0:
-		return k.proposeIfFits(ctx, func(s *State) (ring.Record, error) { return k.without(s, in.Leave) })
-	case in.Layout != nil:
-		return k.proposeIfFits(ctx, func(s *State) (ring.Record, error) { return k.withLayout(s, *in.Layout) })
+// carryOut plans and proposes a requested change at a member. It plans again whenever another record is decided first.
+func (k *Keeper) carryOut(ctx context.Context, intent planner.Intent) error {
+	var proposed planner.Proposal
+	err := k.proposeUntil(ctx, func(s *State) (ring.Record, error) {
+		p, err := k.plan(ctx, s, k.pool.View(), intent)
+		switch {
+		case errors.Is(err, ErrNoMember) && !proposed.Empty(): // Another member has removed it.
+			return ring.Record{}, errNothing
+		case err != nil:
+			return ring.Record{}, err
+		case p.Empty():
+			return ring.Record{}, errNothing
+		case p.Refusal != nil && !IgnoresSpace(ctx):
+			k.publishRejections(ctx, newRejectionNotice(s, &p))
+			return ring.Record{}, p.Refusal
+		}
+		proposed = p
+		return p.Record, nil
+	})
+	if err == nil {
+		logRisks(k.logger, &proposed)
 	}
-	return k.proposeIfFits(ctx, func(s *State) (ring.Record, error) { return k.withReplicas(s, in.Replicas) })
+	if forget, ok := intent.(planner.Forget); ok && forget.NeedsGeneration(err) {
+		err = k.forceByFirst(ctx, forget.Name)
+	}
+	return nameMember(intent, err)
 }
 
-// maker returns the member that makes what people ask this node for: itself if it is one,
-// else the first that is up.
+// nameMember adds the member's name to the error of a removal.
+func nameMember(intent planner.Intent, err error) error {
+	if forget, ok := intent.(planner.Forget); ok && err != nil {
+		return fmt.Errorf("forget %s: %w", forget.Name, err)
+	}
+	return err
+}
+
+// maker returns the member that makes the changes which this node is asked for: itself if it is one, and otherwise
+// the first that is up.
 func (k *Keeper) maker() string {
 	if k.State().Self >= 0 {
 		return k.cfg.Name
@@ -108,11 +143,10 @@ func (k *Keeper) maker() string {
 
 // firstUp returns the name of the first member that is up, "" if none is.
 func (k *Keeper) firstUp() string {
-	view := k.pool.View()
-	for _, m := range k.State().Ring.Members() {
-		if k.isUp(view, m) {
-			return m.Name
-		}
+	s := k.State()
+	members := s.Ring.Members()
+	if at := slices.IndexFunc(members, k.nodes(s, k.pool.View()).IsUp); at >= 0 {
+		return members[at].Name
 	}
 	return ""
 }
@@ -173,42 +207,4 @@ func refuse(err error) refusal {
 		}
 	}
 	return refusal{Code: "other", Text: err.Error()}
-}
-
-// free returns nil if an operator's topology change may begin: no other is in progress, and at most 2 % of the
-// members are down. The error is ErrBlocked if the operator has to do something first, and says
-// what; ErrTooFew if a majority is down; and ErrBusy if it is enough to wait.
-func (k *Keeper) free(s *State) error {
-	var down, back, leaving []string
-	view := k.pool.View()
-	for m := range s.members() {
-		switch n, _ := view.Find(m.Name); {
-		case m.Storage == k.cfg.Storage || s.Forgotten(m.Storage):
-		case k.isUp(view, m) && n.Leaving:
-			leaving = append(leaving, m.Name)
-		case k.isUp(view, m):
-		case up(n):
-			back = append(back, m.Name)
-		default:
-			down = append(down, m.Name)
-		}
-	}
-	switch {
-	case !k.majorityUp(view, s.hardState.newest()):
-		return fmt.Errorf("%w: a majority of the members is down: %s; start them again", ErrTooFew, names(down))
-	case !churn.Routine(len(slices.Compact(slices.Sorted(slices.Values(down)))), len(s.Ring.Members())):
-		return fmt.Errorf("%w: %s; start it again, or remove it with: thunderdb forget %s", ErrBlocked, names(down), names(down[:1]))
-	case len(back) > 0:
-		return fmt.Errorf("%w: %s restarted without its data and is being rebuilt", ErrBusy, names(back))
-	case s.Settled():
-		return nil
-	case len(leaving) > 0:
-		return fmt.Errorf("%w: %s is leaving", ErrBusy, names(leaving))
-	}
-	return fmt.Errorf("%w: waiting for %s", ErrBusy, names(k.Waiting(view)))
-}
-
-// names joins names in order, each once.
-func names(of []string) string {
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(of))), ", ")
 }

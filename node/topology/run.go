@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -134,7 +135,7 @@ func (d *driver) out(view *membership.View) error {
 		return nil
 	}
 	removed, forgotten := s.hardState.removed(d.cfg.Storage)
-	needed := s.holds() || slices.ContainsFunc(d.survey(s, view).others, func(name string) bool { return !d.hasTold(s, name) })
+	needed := s.holds() || slices.ContainsFunc(d.survey(s, view).Others, func(name string) bool { return !d.hasTold(s, name) })
 	switch {
 	case !s.Confirmed && !d.leaving.Load():
 		return nil // without a majority that answers, this store may hold the last copy
@@ -151,25 +152,6 @@ func (d *driver) out(view *membership.View) error {
 	return nil
 }
 
-// up reports whether a node can be asked. A suspect may still answer.
-func up(n membership.Node) bool { return n.Status != membership.Down && n.Status != "" }
-
-// isUp reports whether a member is up, with its store. This node is.
-func (k *Keeper) isUp(view *membership.View, m ring.Member) bool {
-	n, _ := view.Find(m.Name)
-	return k.runs(&n, m)
-}
-
-// runs is isUp for a caller that has found the node of the member's name.
-func (k *Keeper) runs(n *membership.Node, m ring.Member) bool {
-	return m.Storage == k.cfg.Storage || up(*n) && n.Storage == m.Storage
-}
-
-// majorityUp reports whether enough members of a version are up to decide on the next one.
-func (k *Keeper) majorityUp(view *membership.View, r *ring.Record) bool {
-	return majority(r, func(m ring.Member) bool { return k.isUp(view, m) })
-}
-
 // review publishes a new state when something beside the hard state has changed. Either a
 // majority of the newest version's members has said that it knows no newer one. Or a later
 // generation of the cluster was met: then this node serves nothing any more, because writes
@@ -179,7 +161,7 @@ func (d *driver) review(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
-	confirmed := d.confirmed || majority(s.hardState.newest(), func(m ring.Member) bool {
+	confirmed := d.confirmed || ringmath.Majority(s.hardState.newest(), func(m ring.Member) bool {
 		knows, _ := d.heard.Load(m.Storage)
 		return m.Storage == d.cfg.Storage || knows == s.Version()
 	})
@@ -197,7 +179,3 @@ func (d *driver) review(ctx context.Context) error {
 	d.publish(now.hardState, now.rings)
 	return nil
 }
-
-// BeforeServing sets a check that runs once a majority has answered, before the state becomes
-// Confirmed. Run returns its error. It is called before Run.
-func (k *Keeper) BeforeServing(verify func(context.Context) error) { k.verify = verify }

@@ -5,6 +5,8 @@ package topology
 import (
 	"testing"
 
+	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -18,11 +20,11 @@ func (n *simNode) cancel() {
 		n.sim.fail("%s%d would restore the cancelled version %d", n.name, n.id, first-1)
 	}
 	s := newState(n.name, n.led, n.sim.allRingsOf(n.led), func() {})
-	if s.hasOrphans() {
+	if ringmath.HasOrphans(s.Live[0], s.Forgotten) {
 		return
 	}
 	keep := func(ring.Member) bool { return n.led.spansGenerations() || n.sim.rnd.IntN(2) == 0 }
-	n.proposeRecord(s.reverted(first, keep))
+	n.proposeRecord(planner.Reverted(s.Ring, n.led.record(first-1), keep))
 }
 
 // lastLive returns the newest version up to v that no record up to known cancels.

@@ -5,43 +5,45 @@ package topology
 import (
 	"slices"
 
+	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // anyChange returns some change that the rules allow to propose.
-func (n *simNode) anyChange() change {
+func (n *simNode) anyChange() planner.Change {
 	s, settled := n.sim, n.led.lo() == n.led.hi()
 	newest := n.led.newest()
 	some := s.nodes[s.rnd.IntN(len(s.nodes))]
-	member := memberOf(newest, some.id)
+	member := ringmath.HasMember(newest, some.id)
 	removed, _ := n.led.removed(some.id)
 	taken := slices.ContainsFunc(newest.Members, func(m ring.Member) bool { return m.Name == some.name })
 	switch {
 	case some.wiped && n.led.isMember(some.id):
-		return change{forget: []uint64{some.id}}
+		return planner.Change{Forget: []uint64{some.id}}
 	case some.wiped || removed && !n.led.isMember(some.id):
 	case !member && !removed && !n.fits(some):
 	case !member && !removed && taken: // it has come back empty
-		return change{join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
+		return planner.Change{Join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
 	case !member && !removed && settled:
-		c := change{join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
+		c := planner.Change{Join: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1}}}
 		if !s.anyLost() && s.rnd.IntN(2) == 0 { // in the place of one that is down, for all we know
-			c.forget = []uint64{newest.Members[s.rnd.IntN(len(newest.Members))].Storage}
+			c.Forget = []uint64{newest.Members[s.rnd.IntN(len(newest.Members))].Storage}
 		}
 		return c
 	case member && settled && !s.anyLost() && s.rnd.IntN(3) == 0:
-		return change{leave: []uint64{some.id}}
+		return planner.Change{Leave: []uint64{some.id}}
 	case settled && s.rnd.IntN(4) == 0:
-		return change{replicas: 1 + s.rnd.IntN(5)}
+		return planner.Change{Replicas: 1 + s.rnd.IntN(5)}
 	case member && settled && s.rnd.IntN(3) == 0:
-		return change{alter: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1 + s.rnd.IntN(9)}}}
+		return planner.Change{Alter: []ring.Member{{Name: some.name, Storage: some.id, Weight: 1 + s.rnd.IntN(9)}}}
 	case s.rnd.IntN(2) == 0 && !s.anyLost(): // it cannot be told from one that is down
-		return change{forget: []uint64{some.id}}
+		return planner.Change{Forget: []uint64{some.id}}
 	}
-	return change{}
+	return planner.Change{}
 }
 
-// fits tells a node the ring, and reports whether it may join, as Keeper.fits does.
+// fits tells a node the ring, and reports whether it may join, as a proposer does.
 func (n *simNode) fits(joiner *simNode) bool {
 	joiner.learn(n.knowledge())
 	said := joiner.knowledge()
@@ -62,15 +64,15 @@ func (s *sim) anyLost() bool {
 }
 
 // propose begins to have a change decided.
-func (n *simNode) propose(what func() change) {
-	if n.led.hi() == 0 || !memberOf(n.led.newest(), n.id) {
+func (n *simNode) propose(what func() planner.Change) {
+	if n.led.hi() == 0 || !ringmath.HasMember(n.led.newest(), n.id) {
 		return
 	}
 	c := what()
-	if c.empty() {
+	if c.Empty() {
 		return
 	}
-	record, err := next(n.sim.ringsOf(n.led), c)
+	record, err := planner.Next(n.sim.ringsOf(n.led), c)
 	if err != nil {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/node/internal/planner"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -52,7 +53,7 @@ func (s *sim) survive() bool {
 			left = append(left, n)
 		}
 	}
-	sortMembers(record.Members)
+	planner.SortMembers(record.Members)
 	in := by.knowledge()
 	in.Records = append(slices.Clone(in.Records), record)
 	for _, n := range left {

@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"testing"
 
+	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -49,25 +51,25 @@ func (s *sim) settle() {
 	s.fail("nothing is lost any more, and yet a change does not complete")
 }
 
-func (n *simNode) replaceLost() change {
+func (n *simNode) replaceLost() planner.Change {
 	for _, o := range n.sim.nodes {
 		if _, forgotten := n.led.removed(o.id); o.wiped && !forgotten && n.led.isMember(o.id) {
-			return change{forget: []uint64{o.id}}
+			return planner.Change{Forget: []uint64{o.id}}
 		}
 	}
-	return change{}
+	return planner.Change{}
 }
 
 // hopeless reports whether the newest version has no majority left: it takes
 // force to go on then.
 func (s *sim) hopeless() bool {
 	newest := s.decided[uint64(len(s.decided))]
-	if !majority(newest, func(m ring.Member) bool { return !s.node(m.Storage).wiped }) {
+	if !ringmath.Majority(newest, func(m ring.Member) bool { return !s.node(m.Storage).wiped }) {
 		return true
 	}
 	for _, n := range s.nodes {
-		if c := n.replaceLost(); n.runs() && n.led.hi() == newest.Version && !c.empty() {
-			_, err := next(s.ringsOf(n.led), c)
+		if c := n.replaceLost(); n.runs() && n.led.hi() == newest.Version && !c.Empty() {
+			_, err := planner.Next(s.ringsOf(n.led), c)
 			return err != nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -75,7 +76,7 @@ func newState(name string, h *hardState, rings []*ring.Ring, drained func()) *St
 		hardState: h,
 		rings:     rings,
 		awaited:   sync.OnceValue(h.awaited),
-		gone:      gone(h.newest()),
+		gone:      ringmath.Forgotten(h.newest()),
 		drained:   drained,
 		replaced:  make(chan struct{}),
 		idle:      make(chan struct{}),

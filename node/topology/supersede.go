@@ -8,15 +8,13 @@ import (
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
-	"github.com/thunderdb/thunderdb/node/internal/zoning"
+	"github.com/thunderdb/thunderdb/node/internal/planner"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
 // A node normally joins after the rebalance in progress. If that lacks space, the node is the remedy,
 // so the member that lacks space cancels the rebalance and admits the node in one record.
-//
-// Joins and forgotten members carry over to that record. Other changes do not: a member holds both its old
-// and its new partitions until the end, so they may fit only after the join has freed space.
 
 const (
 	// stuckAfter is how long a transfer must lack space. Compaction or deletes may free some meanwhile.
@@ -45,7 +43,7 @@ func (d *driver) supersede(ctx context.Context, s *State, view *membership.View)
 	}
 	v := d.survey(s, view)
 	waiting := d.waitingNodes(s, v)
-	if len(waiting) == 0 || !v.routine() || time.Now().Before(d.shortage.due) {
+	if len(waiting) == 0 || !v.Routine() || time.Now().Before(d.shortage.due) {
 		return
 	}
 	d.shortage.due = time.Now().Add(maxPause)
@@ -56,7 +54,7 @@ func (d *driver) supersede(ctx context.Context, s *State, view *membership.View)
 
 // waitingNodes returns the candidates that would be additional members.
 func (d *driver) waitingNodes(s *State, v *survey) []ring.Member {
-	return slices.DeleteFunc(d.admissible(v), func(m ring.Member) bool {
+	return slices.DeleteFunc(slices.Clone(v.Admissible), func(m ring.Member) bool {
 		_, nameTaken := find(s, m.Name)
 		return nameTaken
 	})
@@ -64,53 +62,15 @@ func (d *driver) waitingNodes(s *State, v *survey) []ring.Member {
 
 // admitInstead proposes the record that cancels the rebalance and admits nodes.
 func (d *driver) admitInstead(ctx context.Context, s *State, waiting []ring.Member) error {
-	record, err := d.cancelling(s, func(ring.Member) bool { return true })
+	p, err := d.plan(ctx, s, d.pool.View(), planner.Supersede{Join: waiting})
 	if err != nil {
 		return err
 	}
-	waiting = d.answering(ctx, s, waiting)
-	// Only the new nodes have to fit. The members are better off with them in any case.
-	a := admission{driver: d, state: s, stores: d.measure(ctx)}
-	for len(waiting) > 0 {
-		p, err := d.forecastOf(s, s.withRescuers(record, waiting), a.stores)
-		if err != nil {
-			return err
-		}
-		smallest, found := a.smallestJoiner(&p, change{join: waiting})
-		if !found {
-			return d.propose(ctx, s, p.record)
-		}
-		a.reject(RejectedJoin, p.Shortage(), smallest)
-		waiting = slices.DeleteFunc(waiting, func(m ring.Member) bool { return m == smallest })
+	if p.Empty() {
+		d.publishRejections(ctx, newRejectionNotice(s, &p))
+		return nil
 	}
-	d.publishRejections(ctx, rejectionNotice{Version: s.Version(), Rejections: a.rejected})
-	return nil
-}
-
-// withRescuers returns a record with new members. They are ungrouped, so that the others need not receive their
-// partitions. The exception is a node with the name of a forgotten member, which gets exactly that member's place.
-func (s *State) withRescuers(record ring.Record, joining []ring.Member) ring.Record {
-	record.Members = zoning.Effective(s.Ring, slices.Concat(record.Members, joining), record.Replicas)
-	sortMembers(record.Members)
-	record.Ungrouped = slices.Clone(record.Ungrouped)
-	for _, m := range joining {
-		former := s.formerRing(m.Name)
-		wasGrouped := former != nil && !slices.Contains(former.Record().Ungrouped, m.Name)
-		if record.Layout == ring.Grouped && !wasGrouped {
-			record.Ungrouped = append(record.Ungrouped, m.Name)
-		}
-	}
-	return record
-}
-
-// formerRing returns the newest live version that has a member of that name, or nil.
-func (s *State) formerRing(name string) *ring.Ring {
-	for _, r := range slices.Backward(s.Live) {
-		if r.Index(name) >= 0 {
-			return r
-		}
-	}
-	return nil
+	return d.propose(ctx, s, p.Record)
 }
 
 // reminder names the commands that the newest version has superseded.
@@ -126,7 +86,7 @@ func newReminder(h *hardState) reminder {
 	if newest.Cancels == 0 || cancelled == nil {
 		return reminder{}
 	}
-	isAdmitted := func(m ring.Member) bool { return !mentions(cancelled, m.Storage) }
+	isAdmitted := func(m ring.Member) bool { return !ringmath.Mentions(cancelled, m.Storage) }
 	if !slices.ContainsFunc(newest.Members, isAdmitted) {
 		return reminder{} // An operator has asked for the cancellation.
 	}

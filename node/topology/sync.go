@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
-	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -37,10 +37,6 @@ func (k *Keeper) Hindrance() error {
 	return nil
 }
 
-// CheckDamageWith sets the function that reports whether this node has lost its copy of a partition. It is
-// called before Run.
-func (k *Keeper) CheckDamageWith(damaged func(partition int) bool) { k.damaged = damaged }
-
 // sync does what the next version asks of this node, and reports it. It ends with an error
 // when a newer version comes, to begin again: a source may have been forgotten. It also begins again
 // after reads have moved, because the former replicas may then delete their data.
@@ -50,8 +46,7 @@ func (k *Keeper) sync(ctx context.Context, s *State) error {
 		return err
 	}
 	live := s.hardState.live(s.rings[s.hardState.base()-s.Oldest() : v-s.Oldest()+1])
-	view := k.pool.View()
-	isUp := func(m ring.Member) bool { return k.isUp(view, m) }
+	isUp := k.nodes(s, k.pool.View()).IsUp
 	tasks := plan(k.cfg.Storage, live, s.hardState.newest(), isUp, k.damaged)
 	r := live[len(live)-1]
 	if at := r.IndexOf(k.cfg.Storage); at >= 0 && r.Held(at) > 0 && len(live) > 1 {
@@ -123,16 +118,12 @@ func (k *Keeper) clean(ctx context.Context, _ *State) error {
 	})
 }
 
-// readQuorum returns how many of n replicas are enough to meet every write that a majority of
-// them has acknowledged.
-func readQuorum(n int) int { return n - quorum.Majority(n) + 1 }
-
 // plan returns what a node has to compare to synchronize the last of the live versions. The
 // first is the hard state's base. Sources that are up come first. Members that the newest
 // record forgets are no sources, unless they are up: they keep their entries until one
 // version is live. They come last. damaged may be nil.
 func plan(self uint64, live []*ring.Ring, newest *ring.Record, up func(ring.Member) bool, damaged func(partition int) bool) []Task {
-	to, gone := live[len(live)-1], gone(newest)
+	to, gone := live[len(live)-1], ringmath.Forgotten(newest)
 	at := to.IndexOf(self)
 	if at < 0 {
 		return nil
@@ -176,7 +167,7 @@ func lostQuorum(p int, live []*ring.Ring, gone func(storage uint64) bool) bool {
 		for _, at := range r.Replicas(p) {
 			replicas = append(replicas, r.Members()[at])
 		}
-		return len(replicas)-countGone(replicas, gone) < readQuorum(len(replicas))
+		return len(replicas)-countGone(replicas, gone) < ringmath.ReadQuorum(len(replicas))
 	})
 }
 
@@ -216,7 +207,7 @@ func optional(self uint64, p int, live []*ring.Ring, newest *ring.Record) bool {
 // group returns the other replicas of a partition under a version.
 func group(self uint64, p int, from *ring.Ring, gone func(uint64) bool, up func(ring.Member) bool) Group {
 	replicas := from.Replicas(p)
-	g := Group{Version: from.Version(), Need: readQuorum(len(replicas))}
+	g := Group{Version: from.Version(), Need: ringmath.ReadQuorum(len(replicas))}
 	for _, i := range replicas {
 		switch m := from.Members()[i]; {
 		case m.Storage == self:
@@ -236,32 +227,4 @@ func group(self uint64, p int, from *ring.Ring, gone func(uint64) bool, up func(
 	}
 	slices.SortStableFunc(g.Members, func(a, b ring.Member) int { return cmp.Compare(rank(a), rank(b)) })
 	return g
-}
-
-// enough reports whether every partition keeps a read quorum under each of the live versions
-// without the members that are gone.
-func enough(live []*ring.Ring, gone func(storage uint64) bool) bool {
-	for _, r := range live {
-		lost := make([]bool, len(r.Members()))
-		for at, m := range r.Members() {
-			lost[at] = gone(m.Storage)
-		}
-		for p := range r.Partitions() {
-			if !hasReadQuorum(r, p, lost) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// hasReadQuorum reports whether a partition has one without the lost members, given by index.
-func hasReadQuorum(r *ring.Ring, p int, lost []bool) bool {
-	replicas, left := r.Replicas(p), 0
-	for _, at := range replicas {
-		if !lost[at] {
-			left++
-		}
-	}
-	return left >= readQuorum(len(replicas))
 }

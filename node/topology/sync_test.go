@@ -97,3 +97,18 @@ func TestOnlyStayingReplicasMaySkipASync(t *testing.T) {
 		}
 	}
 }
+
+func made(t *testing.T, records ...ring.Record) []*ring.Ring {
+	t.Helper()
+	rings, err := build(records, nil, ring.New)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rings
+}
+
+// remove takes a member out of a record.
+func remove(r *ring.Record, storage uint64, forgotten bool) {
+	r.Members = slices.DeleteFunc(r.Members, func(m ring.Member) bool { return m.Storage == storage })
+	r.Removed = append(r.Removed, ring.Removed{Storage: storage, Forgotten: forgotten})
+}

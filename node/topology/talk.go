@@ -91,9 +91,9 @@ func (d *driver) talk(ctx context.Context, view *membership.View) {
 	switch {
 	case s == nil:
 	case len(s.Ring.Members()) <= smallCluster || !s.Confirmed || s.Self < 0:
-		d.talkToAll(ctx, s, v.others)
+		d.talkToAll(ctx, s, v.Others)
 	default:
-		d.talkByRelay(ctx, s, v.others)
+		d.talkByRelay(ctx, s, v.Others)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/node/internal/ringmath"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -42,26 +43,13 @@ func (h *hardState) live(rings []*ring.Ring) []*ring.Ring {
 // Only the member itself knows for certain. The version before the result is live.
 func (h *hardState) cancellableBy(storage uint64) (first uint64) {
 	for v := h.hi(); v > h.Read && h.record(v).Cluster == h.newest().Cluster; v-- {
-		awaitsMember := memberOf(h.record(v), storage) && h.Progress[storage].Sync < v
+		awaitsMember := ringmath.HasMember(h.record(v), storage) && h.Progress[storage].Sync < v
 		if !awaitsMember && !h.isCancelled(v) {
 			break
 		}
 		first = v
 	}
 	return first
-}
-
-// hasOrphans reports whether a forced removal has left a partition without a surviving replica. It is then read
-// from versions that are not synced yet, so none can be cancelled.
-func (s *State) hasOrphans() bool {
-	oldest := s.Live[0]
-	survives := func(at int) bool { return !s.Forgotten(oldest.Members()[at].Storage) }
-	for p := range oldest.Partitions() {
-		if !slices.ContainsFunc(oldest.Replicas(p), survives) {
-			return true
-		}
-	}
-	return false
 }
 
 // spansGenerations reports whether a forced removal is in progress.

@@ -209,6 +209,25 @@ func Names(nodes []Node) []string {
 	return names
 }
 
+// Total is what a change moves in the whole cluster.
+type Total struct {
+	// Gained and Dropped count the partition replicas that are created and deleted. Receives and Frees are their sizes.
+	Gained, Dropped int
+	Receives, Frees int64
+}
+
+// Sum adds up what nodes receive and drop.
+func Sum(nodes []Node) Total {
+	var total Total
+	for _, n := range nodes {
+		total.Gained += n.Gained
+		total.Dropped += n.HeldBefore + n.Gained - n.HeldAfter
+		total.Receives += n.Receives
+		total.Frees += n.Frees
+	}
+	return total
+}
+
 // Shortage is the error for a change that does not fit. It matches [kv.ErrFull].
 type Shortage struct {
 	// Nodes names the nodes that lack space.

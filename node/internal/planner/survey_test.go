@@ -1,4 +1,4 @@
-package topology
+package planner
 
 import (
 	"fmt"
@@ -19,18 +19,17 @@ func TestMissingQuorumBlocksOnlyItsReplicasInALargeCluster(t *testing.T) {
 		}
 		rings := made(t, rec)
 		down := slices.Clone(rings[0].Replicas(0)[:2])
-		down = append(down, slices.IndexFunc(rec.Members, func(m ring.Member) bool { return !isReplica(rings[0], m.Storage, 0) }))
+		down = append(down, slices.IndexFunc(rec.Members, func(m ring.Member) bool { return !rings[0].Holds(0, rings[0].IndexOf(m.Storage)) }))
 		var nodes []membership.Node
 		for at, m := range rec.Members {
 			if !slices.Contains(down, at) {
 				nodes = append(nodes, membership.Node{Name: m.Name, Status: membership.Alive, NodeMeta: membership.NodeMeta{Storage: m.Storage}})
 			}
 		}
-		s := newState("", &hardState{Records: []ring.Record{rec}, Read: 1}, rings, nil)
-		v := new(Keeper).newSurvey(s, membership.NewView(nodes))
+		v := NewSurvey(rings, Nodes{View: membership.NewView(nodes)})
 		for i, want := range []bool{false, false, wantThird} {
-			if got := v.removable(rec.Members[down[i]].Storage); got != want {
-				t.Errorf("%d members: removable(down[%d]) = %v", size, i, got)
+			if got := v.Removable(rec.Members[down[i]].Storage); got != want {
+				t.Errorf("%d members: Removable(down[%d]) = %v", size, i, got)
 			}
 		}
 	}
