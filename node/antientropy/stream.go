@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 )
 
 // How much a stream holds at most: entries and bytes of a batch, and how many
@@ -188,21 +189,19 @@ func (s *stream) applyAll(ctx context.Context, entries []kv.Entry, of []int) {
 			return
 		}
 	}
-	held, err := s.dst.Apply(ctx, entries)
+	states, err := deliver(ctx, s.dst, entries)
 	refused := errors.Is(err, kv.ErrConflict)
 	switch half := len(entries) / 2; {
-	case (err == nil || refused) && len(held) == len(entries):
-		s.count(entries, of, held)
+	case err == nil, refused && len(states) == len(entries):
+		s.count(entries, of, states)
 	case refused && half == 0:
-		s.count(entries, of, []kv.Version{{}})
+		s.count(entries, of, []admission.Delivery{admission.Pending})
 	case half > 0 && (refused || ofOneEntry(err)):
 		s.applyAll(ctx, entries[:half], of[:half])
 		s.applyAll(ctx, entries[half:], of[half:])
 	case errors.Is(err, kv.ErrFull) && !entries[0].Deleted:
 		s.full++
 		s.fail(of, err)
-	case err == nil:
-		s.failEntries(of, fmt.Errorf("got %d versions for %d entries", len(held), len(entries)))
 	default:
 		s.failEntries(of, err)
 	}
@@ -234,15 +233,15 @@ func (s *stream) fail(of []int, err error) {
 }
 
 // count notes what became of entries that were applied.
-func (s *stream) count(entries []kv.Entry, of []int, held []kv.Version) {
+func (s *stream) count(entries []kv.Entry, of []int, states []admission.Delivery) {
 	moved, taken, size := &s.x.moved, 0, 0
 	for i := range entries {
-		switch e := &entries[i]; held[i].Compare(e.Version) {
-		case -1:
+		switch e := &entries[i]; states[i] {
+		case admission.Pending:
 			moved.Refused = append(moved.Refused, slices.Clone(e.Key))
 			s.x.undone[of[i]] = true
 			s.x.changed[of[i]] = true
-		case 0:
+		case admission.Delivered:
 			taken++
 			size += sizeOf(e)
 			if !e.Deleted {

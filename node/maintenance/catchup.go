@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
@@ -40,7 +39,8 @@ func (m *Maintenance) catchUp(ctx context.Context, s *topology.State, source *re
 		err = m.Replica.TakeThresholds(ctx, marks)
 	}
 	if pinned.Release(); err == nil && pinned.Version() == s.Version() {
-		_, err = m.forRing().takeMarks(ctx, s, source, marks)
+		c := copier{Maintenance: m, purpose: forCatchUp, transfer: &m.transfer}
+		_, err = c.takeMarks(ctx, s, source, marks)
 	}
 	if err != nil && ctx.Err() == nil {
 		m.Logger.Debug("cannot catch up with tombstone collection; will retry", "peer", source.Name(), "error", err)
@@ -68,16 +68,15 @@ func (c copier) takeMarks(ctx context.Context, s *topology.State, source *replic
 // verify is step 2.
 func (c copier) verify(ctx context.Context, s *topology.State, source *replica.Remote, partitions []int) ([]int, error) {
 	local := c.local(false)
-	var theirs antientropy.Replica = rewriting{
-		Replica: followed{unchanged{source, c.Maintenance}, c.Maintenance}, m: c.Maintenance, threshold: source.Threshold,
-		unverifiable: func(context.Context, kv.Entry) error { return nil },
+	theirs := c.newTarget(forVerification, source, local)
+	if !c.lostReplicas(s) { // Otherwise a rewrite could miss the last copy, so no entry counts as old.
+		theirs.threshold = source.Threshold
 	}
-	if c.lostReplicas(s) {
-		theirs = accepting{source}
-	}
+	ours := c.syncTarget(s, source)
 	threshold := func(p int) uint64 { return max(local.Threshold(p), source.Threshold(p)) }
-	moved, err := antientropy.Exchange(ctx,
-		agreeing{c.syncTarget(s, source), threshold}, agreeing{c.screen(theirs, source, local), threshold}, partitions, c.options)
+	ours.Replica = agreeing(ours.Replica, threshold)
+	theirs.Replica = agreeing(theirs.Replica, threshold)
+	moved, err := antientropy.Exchange(ctx, ours, theirs, partitions, c.options)
 	c.spread(ctx, moved.Refused, !s.Settled())
 	return moved.Done, err
 }
@@ -85,52 +84,24 @@ func (c copier) verify(ctx context.Context, s *topology.State, source *replica.R
 // syncTarget returns the local replica as the target of copies from a source. Once it uses marks,
 // its GC threshold applies to them too: a value that has never reached a majority could do so now,
 // while another replica's mark says that it cannot.
-func (c copier) syncTarget(s *topology.State, source *replica.Remote) antientropy.Replica {
-	exempt, local := transferTarget{c.local(true), c.Maintenance}, c.local(false)
-	if !c.Replica.UsesMarks() || c.lostReplicas(s) {
-		return c.screen(exempt, local, source)
+func (c copier) syncTarget(s *topology.State, source *replica.Remote) *target {
+	exempt := c.local(true)
+	if c.lostReplicas(s) {
+		return c.newTarget(forRecovery, exempt, source)
 	}
-	return c.screen(rewriting{
-		Replica: evictionsAccepted{transferTarget{local, c.Maintenance}}, m: c.Maintenance, threshold: local.Threshold,
-		unverifiable: func(ctx context.Context, e kv.Entry) error {
-			held, err := exempt.Apply(ctx, []kv.Entry{e})
-			if err == nil && held[0].Compare(e.Version) < 0 {
-				return errors.New("the entry was refused")
-			}
-			return err
-		},
-	}, local, source)
+	if !c.Replica.UsesMarks() {
+		return c.newTarget(c.purpose, exempt, source)
+	}
+	local := c.local(false)
+	t := c.newTarget(c.purpose, local, source)
+	t.threshold = local.Threshold
+	t.exempt = c.newTarget(forRecovery, exempt, nil)
+	return t
 }
 
 // lostReplicas reports whether a forced removal or a recovery is in progress. Any entry may then be
 // the last copy of an acknowledged write, which a CASPaxos round could miss.
 func lostReplicas(s *topology.State) bool { return s.GaveUp(s.Live[0]) || s.Merging() }
-
-// accepting is a replica that claims to hold whatever it is offered.
-type accepting struct{ antientropy.Replica }
-
-// Apply implements [antientropy.Replica].
-func (accepting) Apply(_ context.Context, entries []kv.Entry) ([]kv.Version, error) {
-	held := make([]kv.Version, len(entries))
-	for i := range entries {
-		held[i] = entries[i].Version
-	}
-	return held, nil
-}
-
-// evictionsAccepted is a target that has dealt with the entries that its eviction floors reject.
-type evictionsAccepted struct{ antientropy.Replica }
-
-// Apply implements [antientropy.Replica].
-func (t evictionsAccepted) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
-	held, err := t.Replica.Apply(ctx, entries)
-	for i, v := range held {
-		if evict.IsFloor(v) {
-			held[i] = kv.Version{Time: v.Time + 1}
-		}
-	}
-	return held, err
-}
 
 // keepMarks records the marks of a source from which partitions were copied, for inheritMarks.
 func (c copier) keepMarks(partitions []int, source *replica.Remote) {

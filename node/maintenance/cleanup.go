@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 // cleanupBatch is how many partitions are deleted together. It is small so that a full node
@@ -56,14 +57,14 @@ func (m *Maintenance) cleanBatch(ctx context.Context, s *topology.State, partiti
 			add(replicas, &s.Ring.Members()[at], p)
 		}
 	}
-	target := replica.NewHeir
+	targetAt := m.handoffTarget
 	if s.Merging() {
-		target = m.Replica.RecoveryTarget
+		targetAt = m.mergeTarget
 	}
 	var taken []int
 	var full error
 	for _, to := range replicas {
-		moved, err := m.copyPaced(ctx, target(m.Peers, s, to.member), m.Replica.Local(false), to, m.options)
+		moved, err := m.copyPaced(ctx, targetAt(s, to.member), m.Replica.Local(false), to, m.options)
 		switch {
 		case errors.Is(err, kv.ErrFull) && !s.Merging():
 			full = err
@@ -80,4 +81,18 @@ func (m *Maintenance) cleanBatch(ctx context.Context, s *topology.State, partiti
 		return err
 	}
 	return full
+}
+
+// handoffTarget returns a member's replica as the target of leftover entries.
+func (m *Maintenance) handoffTarget(s *topology.State, member *ring.Member) *target {
+	remote := replica.NewRemote(m.Peers, s, member)
+	remote.Thresholds = map[int]uint64{}
+	t := m.newTarget(forHandoff, remote, nil)
+	t.threshold = remote.Threshold
+	return t
+}
+
+// mergeTarget returns a member's replica as the target of recovered entries.
+func (m *Maintenance) mergeTarget(s *topology.State, member *ring.Member) *target {
+	return m.newTarget(forMerge, m.Replica.RecoveryTarget(m.Peers, s, member), nil)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
 )
@@ -27,23 +28,18 @@ type rejection struct {
 	floor kv.Version
 }
 
-// rejections returns the entries for which an Apply has reported a floor.
-func rejections(entries []kv.Entry, held []kv.Version) (out []rejection) {
-	for i, v := range held {
-		if evict.IsFloor(v) {
-			out = append(out, rejection{entries[i], v})
-		}
-	}
-	return out
-}
-
-// followEvictions evicts or restamps rejected entries. The next repair retries failed restamps.
+// followEvictions evicts or restamps rejected entries.
 func (m *Maintenance) followEvictions(ctx context.Context, rejected []rejection) error {
 	kept, err := m.evictExpendable(ctx, rejected)
-	if failed := m.restampAll(ctx, kept); failed != nil {
-		m.Logger.Debug("repair skipped a key", "error", failed)
-	}
+	m.tryRestamps(ctx, kept)
 	return err
+}
+
+// tryRestamps restamps entries, and leaves failures to the next repair.
+func (m *Maintenance) tryRestamps(ctx context.Context, entries []kv.Entry) {
+	if err := m.restampAll(ctx, entries); err != nil {
+		m.Logger.Debug("repair skipped a key", "error", err)
+	}
 }
 
 // evictExpendable evicts the entries that may be evicted, and returns the others.
@@ -90,57 +86,40 @@ func (m *Maintenance) restamp(ctx context.Context, key []byte) (unverifiable boo
 	return false, fmt.Errorf("verify a key that another replica may have evicted: %w", err)
 }
 
-// repairTarget is a remote replica whose evictions this node follows.
-type repairTarget struct {
-	antientropy.Replica
-	m *Maintenance
-}
-
-func (t repairTarget) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
-	held, err := t.Replica.Apply(ctx, entries)
-	if failed := t.m.followEvictions(ctx, rejections(entries, held)); failed != nil {
-		return held, failed
+// keepAll gets entries that must not be evicted past this node's eviction floors. They stay pending if any fails.
+func (m *Maintenance) keepAll(ctx context.Context, offers []*offer) error {
+	if len(offers) == 0 {
+		return nil
 	}
-	return held, err
-}
-
-// transferTarget is the local replica during a rebalance. It stores the entries that must not be
-// evicted even below its floors, because their other replicas may be leaving.
-type transferTarget struct {
-	antientropy.Replica
-	m *Maintenance
-}
-
-func (t transferTarget) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
-	held, err := t.Replica.Apply(ctx, entries)
-	s := t.m.Ring.State()
-	var needed []kv.Entry
+	s := m.Ring.State()
+	var incoming []kv.Entry
 	var checks errgroup.Group
 	checks.SetLimit(restampsAtOnce)
-	for _, r := range rejections(entries, held) {
-		switch {
-		case t.m.expendable(&r):
-		case !s.Reads(t.m.cfg.Storage, s.Ring.Partition(r.entry.Key)):
-			needed = append(needed, r.entry) // inheritFloors verifies it
-		default:
-			checks.Go(func() error { return t.restampOrReadmit(ctx, r.entry) })
+	for _, o := range offers {
+		if s.Reads(m.cfg.Storage, m.partitionOf(o.entry.Key)) {
+			checks.Go(func() error { return m.restampOrReadmit(ctx, *o.entry) })
+		} else {
+			incoming = append(incoming, *o.entry) // inheritFloors verifies it.
 		}
 	}
-	if len(needed) > 0 {
-		checks.Go(func() error { return t.m.Replica.Readmit(needed) })
+	if len(incoming) > 0 {
+		checks.Go(func() error { return m.Replica.Readmit(incoming) })
 	}
-	if failed := checks.Wait(); failed != nil {
-		return held, failed
+	if err := checks.Wait(); err != nil {
+		return err
 	}
-	return held, err
+	for _, o := range offers {
+		o.state = admission.Resolved
+	}
+	return nil
 }
 
 // restampOrReadmit keeps an entry if too few replicas are left to tell whether it is stale.
-func (t transferTarget) restampOrReadmit(ctx context.Context, e kv.Entry) error {
-	if unverifiable, err := t.m.restamp(ctx, e.Key); !unverifiable {
+func (m *Maintenance) restampOrReadmit(ctx context.Context, e kv.Entry) error {
+	if unverifiable, err := m.restamp(ctx, e.Key); !unverifiable {
 		return err
 	}
-	return t.m.Replica.Readmit([]kv.Entry{e})
+	return m.Replica.Readmit([]kv.Entry{e})
 }
 
 // inheritFloors completes a transfer: one source may have sent an entry whose successor another

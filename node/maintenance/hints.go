@@ -7,13 +7,12 @@ import (
 	"os"
 	"time"
 
-	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/hints"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -196,11 +195,12 @@ func (m *Maintenance) give(ctx context.Context, s *topology.State, to *ring.Memb
 	var rejected []rejection
 	var floored [][]byte
 	for i, r := range call.Results {
-		if r.Err == nil && evict.IsFloor(r.Entry.Version) {
+		switch admission.Decode(ops[i].Version, &r) {
+		case admission.Evicted:
 			rejected = append(rejected, rejection{ops[i].Entry, r.Entry.Version})
-		}
-		if replica.RefusedByFloor(&r) {
-			floored, r.Err = append(floored, ops[i].Key), nil // anti-entropy finds what Spread leaves
+		case admission.BelowFloor:
+			floored = append(floored, ops[i].Key)
+			r.Err = nil // Anti-entropy finds what Spread leaves.
 		}
 		// What is too large for it is so for ever. It knows now that it lacks that.
 		// If its partition is damaged, it will copy all of that.

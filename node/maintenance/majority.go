@@ -99,10 +99,14 @@ func (c *collection) agree(ctx context.Context, with *replica.Remote, partitions
 	threshold := func(int) uint64 { return kv.Reading(c.plan.Cutoff) }
 	var budget atomic.Int64
 	budget.Store(maxRewrites)
-	side := func(target antientropy.Replica, to, from holder) antientropy.Replica {
-		return agreeing{c.screen(rewriting{Replica: target, m: c.Maintenance, threshold: threshold, budget: &budget}, to, from), threshold}
+	side := func(p purpose, to, from holder) *target {
+		t := c.newTarget(p, to, from)
+		t.Replica = agreeing(to, threshold)
+		t.threshold = threshold
+		t.rewrites = &budget
+		return t
 	}
-	moved, _ := antientropy.Exchange(ctx, side(local, local, with), side(followed{with, c.Maintenance}, with, local), partitions, c.options)
+	moved, _ := antientropy.Exchange(ctx, side(forCollectionPull, local, with), side(forCollectionPush, with, local), partitions, c.options)
 	c.spread(ctx, moved.Refused, true)
 	return moved.Done
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/thunderdb/thunderdb/node/antientropy"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -23,7 +22,8 @@ func (m *Maintenance) merge(ctx context.Context, s *topology.State, partitions [
 	}
 	var errs []error
 	for _, with := range peers {
-		local, remote := m.Replica.Local(false), replica.NewHeir(m.Peers, s, with.member)
+		local := m.newTarget(forMerge, m.Replica.Local(false), nil)
+		remote := m.handoffTarget(s, with.member)
 		for _, way := range [][2]antientropy.Replica{{local, remote}, {remote, local}} {
 			moved, err := antientropy.Pull(ctx, way[0], way[1], with.partitions, m.options)
 			m.spread(ctx, moved.Refused, true)

@@ -42,7 +42,7 @@ func (m *Maintenance) activity() int64 {
 }
 
 // copyPaced copies partitions between this node and another member, yielding to clients.
-func (m *Maintenance) copyPaced(ctx context.Context, to, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
+func (m *Maintenance) copyPaced(ctx context.Context, to *target, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
 	s := m.Ring.State()
 	if urgent(s) {
 		return antientropy.Pull(ctx, to, from, with.partitions, opts)
@@ -60,7 +60,9 @@ func (m *Maintenance) copyPaced(ctx context.Context, to, from antientropy.Replic
 		p.sample(with.member.Storage, func() int64 { return m.activityOf(ctx, with.member) })
 		p.pause(ctx, took, page)
 	}
-	return antientropy.Pull(ctx, paced{to, yield}, paced{from, yield}, with.partitions, opts)
+	to.Replica = paced{to.Replica, yield}
+	to.yield = yield
+	return antientropy.Pull(ctx, to, paced{from, yield}, with.partitions, opts)
 }
 
 // urgent reports whether a rebalance removes a member. It then runs at full speed: either replicas
@@ -154,7 +156,7 @@ func (p *pacer) pause(ctx context.Context, took time.Duration, page []kv.Entry) 
 	}
 }
 
-// paced is a replica that calls yield after each page of entries.
+// paced is a replica that calls yield after each page of entries that is read.
 type paced struct {
 	antientropy.Replica
 	yield func(began time.Time, page []kv.Entry)
@@ -174,10 +176,4 @@ func (p paced) Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error) {
 	entries, errs := p.Replica.Get(ctx, keys)
 	p.yield(began, entries)
 	return entries, errs
-}
-
-// Apply implements [antientropy.Replica].
-func (p paced) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
-	defer p.yield(time.Now(), entries)
-	return p.Replica.Apply(ctx, entries)
 }

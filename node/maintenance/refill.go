@@ -30,7 +30,7 @@ const refillRounds = 3
 // Refill copies damaged partitions from the sources of their tasks, and returns those that are complete. The caller
 // holds s; see node/internal/healing.
 func (m *Maintenance) Refill(ctx context.Context, s *topology.State, tasks []topology.Task, mode RefillMode) (done []int, err error) {
-	c := copier{Maintenance: m, transfer: new(transfer), refill: &refill{mode: mode, prepare: m.vouch(s)}}
+	c := copier{Maintenance: m, purpose: forRefill, transfer: new(transfer), refill: &refill{mode: mode, prepare: m.vouch(s)}}
 	c.transfer.reset(s.Version())
 	if err := m.Replica.BeginRefill(ctx, partitionsOf(tasks)); err != nil {
 		return nil, err

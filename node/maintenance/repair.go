@@ -99,8 +99,8 @@ func (m *Maintenance) Pairs() []antientropy.Pair {
 			local, remote := m.Replica.Local(false), replica.NewRemote(m.Peers, s, &members[at])
 			remote.Thresholds = map[int]uint64{}
 			pairs = append(pairs, antientropy.Pair{
-				Local:      m.screen(local, local, remote),
-				Remote:     m.screen(repairTarget{remote, m}, remote, local),
+				Local:      m.newTarget(forRepairPull, local, remote),
+				Remote:     m.newTarget(forRepairPush, remote, local),
 				Partitions: partitions,
 				Exchanged:  func(ctx context.Context, done []int) { m.catchUp(ctx, s, remote, done) },
 			})

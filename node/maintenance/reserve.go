@@ -1,7 +1,6 @@
 package maintenance
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/dustin/go-humanize"
@@ -9,7 +8,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/allowance"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -17,36 +15,34 @@ import (
 // entryOverhead estimates the bytes that a store needs for an entry beside its key and value.
 const entryOverhead = 48
 
-// sparing is the local replica during a rebalance. It refuses the values of new partitions before they take
-// the space that clients' writes need.
-type sparing struct {
-	antientropy.Replica
+// clientReserve keeps the values of new partitions from taking the space that clients' writes need.
+type clientReserve struct {
 	m       *Maintenance
 	s       *topology.State
 	store   kv.Bounded
 	reserve int64 // in bytes
 }
 
-// sparingClients limits what a rebalance stores in the local replica. A cache needs no limit, because it
-// evicts keys for clients.
-func (c copier) sparingClients(s *topology.State, local antientropy.Replica) antientropy.Replica {
+// reserveForClients returns the limit on what a rebalance stores in the local replica, or nil. A cache needs no
+// limit, because it evicts keys for clients.
+func (c copier) reserveForClients(s *topology.State) *clientReserve {
 	store, isBounded := c.Store.(kv.Bounded)
 	isExempt := c.refill != nil || evict.CacheOf(c.Store) != nil || allowance.Of(c.cfg.Storage, s.Read, s.Ring) != allowance.SpareClients
 	if !isBounded || isExempt {
-		return local
+		return nil
 	}
 	free, total := store.Room()
 	if total == 0 {
-		return local
+		return nil
 	}
 	if counter, ok := c.Store.(kv.Counter); ok { // Other files may take most of a disk.
 		total = min(total, free+counter.Stats(c.Clock.Now()).Resident)
 	}
-	return sparing{Replica: local, m: c.Maintenance, s: s, store: store, reserve: headroom.ForClients(total)}
+	return &clientReserve{m: c.Maintenance, s: s, store: store, reserve: headroom.ForClients(total)}
 }
 
-// Apply implements [antientropy.Replica].
-func (r sparing) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+// acquire accounts for entries until release is called. It returns kv.ErrFull if they would take reserved space.
+func (r *clientReserve) acquire(entries []kv.Entry) (release func(), err error) {
 	var size int64
 	for i := range entries {
 		if e := &entries[i]; !e.Deleted && !r.s.Reads(r.m.cfg.Storage, r.s.Ring.Partition(e.Key)) {
@@ -54,12 +50,13 @@ func (r sparing) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, e
 		}
 	}
 	if size == 0 {
-		return r.Replica.Apply(ctx, entries)
+		return func() {}, nil
 	}
 	storing := r.m.transfer.storing.Add(size)
-	defer r.m.transfer.storing.Add(-size)
+	release = func() { r.m.transfer.storing.Add(-size) }
 	if free, _ := r.store.Room(); free-storing < r.reserve {
+		release()
 		return nil, fmt.Errorf("%w: %w (%s)", kv.ErrFull, headroom.ErrForClients, humanize.IBytes(uint64(r.reserve)))
 	}
-	return r.Replica.Apply(ctx, entries)
+	return release, nil
 }

@@ -317,37 +317,22 @@ func (c *collection) repair(ctx context.Context, with *replica.Remote, partition
 		_, err := with.Digests(ctx, partitions)
 		return partitions, err
 	}
-	ctx, own, below := c.withHeadroom(ctx, with), c.Replica.Local(false), kv.Reading(c.plan.Cutoff)
-	local := oldEntries{c.screen(own, own, with), below, func(key []byte) { changed(c.partitionOf(key)) }}
-	remote := oldEntries{c.screen(with, with, own), below, func([]byte) {}}
+	ctx = c.withHeadroom(ctx, with)
+	own := c.Replica.Local(false)
+	cutoff := kv.Reading(c.plan.Cutoff)
+	local := c.newTarget(forCollectionRepair, own, with)
+	local.Replica = onlyBelow(own, cutoff)
+	local.onStored = func(e *kv.Entry) {
+		if e.Version.Time < cutoff {
+			changed(c.partitionOf(e.Key))
+		}
+	}
+	remote := c.newTarget(forCollectionRepair, with, own)
+	remote.Replica = onlyBelow(with, cutoff)
 	moved, err := antientropy.Exchange(ctx, local, remote, partitions, c.options)
 	c.spread(ctx, moved.Refused, false) // before the GC threshold would force new versions
 	if err == nil {                     // what is still refused is rewritten later
 		return partitions, nil
 	}
 	return moved.Done, err
-}
-
-// oldEntries limits an exchange to the entries below a Version.Time.
-type oldEntries struct {
-	antientropy.Replica
-	below    uint64
-	repaired func(key []byte)
-}
-
-// List implements [antientropy.Replica].
-func (o oldEntries) List(ctx context.Context, partition int, from []byte, values bool) ([]kv.Entry, []byte, error) {
-	entries, next, err := o.Replica.List(ctx, partition, from, values)
-	return slices.DeleteFunc(entries, func(e kv.Entry) bool { return e.Version.Time >= o.below }), next, err
-}
-
-// Apply implements [antientropy.Replica].
-func (o oldEntries) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
-	held, err := o.Replica.Apply(ctx, entries)
-	for i, v := range held {
-		if v == entries[i].Version && v.Time < o.below {
-			o.repaired(entries[i].Key)
-		}
-	}
-	return held, err
 }

@@ -22,7 +22,7 @@ import (
 // transfer is how far this node is with comparing its partitions for a change of the ring.
 type transfer struct {
 	moved   atomic.Int64 // bytes that came here
-	storing atomic.Int64 // bytes that are being stored; see sparing
+	storing atomic.Int64 // bytes that are being stored; see clientReserve
 	pacer   pacer
 	emptied sync.Map // the set of partitions that were emptied to be received, and not requested since
 
@@ -67,12 +67,15 @@ func (m *Maintenance) Compare(ctx context.Context, version uint64, tasks []topol
 // copier copies partitions to this node, for a rebalance or to refill them after damage.
 type copier struct {
 	*Maintenance
+	purpose  purpose
 	transfer *transfer
 	refill   *refill // It is nil unless the partitions are damaged.
 }
 
 // forRing returns the copier of rebalances.
-func (m *Maintenance) forRing() copier { return copier{Maintenance: m, transfer: &m.transfer} }
+func (m *Maintenance) forRing() copier {
+	return copier{Maintenance: m, purpose: forRebalance, transfer: &m.transfer}
+}
 
 // local returns this node's replica; see [replica.Replica.Local].
 func (c copier) local(incoming bool) *replica.Local {
@@ -247,7 +250,10 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 	for id, from := range work {
 		pulling.Go(func() {
 			other := replica.NewSource(c.Peers, s, from.member, version)
-			local := receiver{c.sparingClients(s, c.syncTarget(s, other)), c.transfer.takeEmptied(from.partitions)}
+			local := c.syncTarget(s, other)
+			local.reserve = c.reserveForClients(s)
+			emptied := c.transfer.takeEmptied(from.partitions)
+			local.Replica = receiver{local.Replica, emptied}
 			moved, err := c.copyFrom(ctx, local, other, from, options)
 			if failed := c.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
 				moved.Done, err = nil, failed
@@ -258,7 +264,7 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 			c.settleAll(ctx, c.stranded(s, moved.Refused))
 			mu.Lock()
 			defer mu.Unlock()
-			if err == nil && len(local.emptied) > 0 {
+			if err == nil && len(emptied) > 0 {
 				progress = true // the next round compares what was refused key by key
 				return
 			}
@@ -282,7 +288,7 @@ func (c copier) noteProgress(bytes, _ int) {
 }
 
 // copyFrom copies partitions from one source. A refill does not yield to clients, because a replica is missing.
-func (c copier) copyFrom(ctx context.Context, to, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
+func (c copier) copyFrom(ctx context.Context, to *target, from antientropy.Replica, with *source, opts antientropy.Options) (antientropy.Moved, error) {
 	if c.refill != nil {
 		return antientropy.Pull(ctx, to, from, with.partitions, opts)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
@@ -28,10 +29,10 @@ var _ antientropy.Replica = (*Local)(nil)
 // knows itself.
 type Local struct {
 	side
-	r        *Replica
-	incoming bool
-	refills  bool                           // It may use damaged partitions.
-	prepare  func(context.Context, []kv.Op) // It is nil, or as in [Replica.Refilling].
+	r       *Replica
+	purpose admission.Purpose              // It is added to that of each entry.
+	refills bool                           // It may use damaged partitions.
+	prepare func(context.Context, []kv.Op) // It is nil, or as in [Replica.Refilling].
 }
 
 // access returns the context for the store.
@@ -45,7 +46,10 @@ func (l *Local) access(ctx context.Context) context.Context {
 // Local returns r as one side of a comparison. incoming says that partitions come here by it:
 // what is applied then is no late entry.
 func (r *Replica) Local(incoming bool) *Local {
-	l := &Local{r: r, incoming: incoming}
+	l := &Local{r: r}
+	if incoming {
+		l.purpose = admission.Transfer
+	}
 	l.side = side{scan: l.scanStore, do: l.do}
 	return l
 }
@@ -110,7 +114,7 @@ func (l *Local) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Result
 	}
 	held := l.r.latch.shared(ops)
 	defer l.r.latch.release(held)
-	l.r.applyLatched(ctx, ops, results, l.incoming)
+	l.r.applyLatched(ctx, ops, results, l.purpose)
 	return results
 }
 
@@ -187,15 +191,20 @@ func (s *side) Get(ctx context.Context, keys [][]byte) ([]kv.Entry, []error) {
 	return found, errs
 }
 
-// Apply implements [antientropy.Replica].
-func (s *side) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+// Offer applies entries as repairs, and returns the replica's result for each.
+func (s *side) Offer(ctx context.Context, entries []kv.Entry) []kv.Result {
 	ops := make([]kv.Op, len(entries))
 	for i := range entries {
 		ops[i] = opkind.NewRepair(entries[i])
 	}
-	held := make([]kv.Version, len(ops))
+	return s.do(ctx, peer.ReplicaWrites, ops)
+}
+
+// Apply implements [antientropy.Replica].
+func (s *side) Apply(ctx context.Context, entries []kv.Entry) ([]kv.Version, error) {
+	held := make([]kv.Version, len(entries))
 	var promised error
-	for i, r := range s.do(ctx, peer.ReplicaWrites, ops) {
+	for i, r := range s.Offer(ctx, entries) {
 		switch {
 		case errors.Is(r.Err, kv.ErrConflict):
 			promised = r.Err
@@ -251,7 +260,7 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 	if err := r.decode(digestQuestion, raw, &in, &in.Partitions); err != nil {
 		return nil, err
 	}
-	s, err := r.admit(ctx, in.Ring, in.Read, in.Compare)
+	s, err := r.beginScan(ctx, in.Ring, in.Read, in.Compare)
 	if err != nil {
 		return nil, err
 	}

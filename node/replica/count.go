@@ -45,7 +45,7 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	if r.census == nil {
 		return CountAnswer{}, kv.ErrNoScan
 	}
-	s, err := r.admit(ctx, req.Ring, req.Read, 0)
+	s, err := r.beginScan(ctx, req.Ring, req.Read, 0)
 	if err != nil {
 		return CountAnswer{}, err
 	}
@@ -85,7 +85,7 @@ func (r *Replica) CountSlots(ctx context.Context, req census.SlotRequest) (censu
 	if r.census == nil {
 		return census.SlotCounts{}, kv.ErrNoScan
 	}
-	s, err := r.admit(ctx, req.Ring, req.Read, 0)
+	s, err := r.beginScan(ctx, req.Ring, req.Read, 0)
 	if err != nil {
 		return census.SlotCounts{}, err
 	}

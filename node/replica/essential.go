@@ -40,7 +40,7 @@ func (r *Replica) applyRefused(
 		return
 	}
 	applied := make([]kv.Result, len(again))
-	r.applyLatched(mark(ctx), again, applied, false)
+	r.applyLatched(mark(ctx), again, applied, 0)
 	for i, result := range applied {
 		results[at[i]] = result
 	}

@@ -1,16 +1,12 @@
 package replica
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
 
@@ -82,35 +78,9 @@ func (r *Replica) floorOf(key []byte) uint64 {
 	return r.floor.of[kv.Partition(key, r.partitions)].Load()
 }
 
-// checkFloor returns a result with an error if an entry must not be applied. An entry that would
-// not change the store passes, so that the replica reports what it holds. Recovered entries pass
-// because they may be the last copy.
-func (r *Replica) checkFloor(ctx context.Context, op *kv.Op) kv.Result {
-	if !r.belowFloor(op) || string(op.Tag) == attempt.Chosen || string(op.Tag) == attempt.Recovered {
-		return kv.Result{}
-	}
-	var held [1]kv.Result
-	r.Read(ctx, []kv.Op{opkind.NewRead(op.Key, false)}, held[:], 0)
-	switch err := held[0].Err; {
-	case err != nil && !errors.Is(err, kv.ErrNotFound):
-		return kv.Result{Err: err}
-	case err == nil && held[0].Entry.Version.Compare(op.Version) >= 0, err != nil && r.Floor(op.Key).Compare(op.Version) > 0:
-		return kv.Result{}
-	}
-	return r.refusedByFloor(op.Key)
-}
-
-// refusedByFloor returns a refusal with the version to exceed. Unlike a GC threshold, it has a Node.
-func (r *Replica) refusedByFloor(key []byte) kv.Result {
-	return kv.Result{
-		Entry: kv.Entry{Key: key, Version: kv.Version{Time: r.floorOf(key), Node: 1}},
-		Err:   fmt.Errorf("%s may have promised %q to a newer write before it restarted: %w", r.name, key, kv.ErrConflict),
-	}
-}
-
 // RefusedByFloor reports whether the result of a kv.Apply is a refusal by a promise floor.
 func RefusedByFloor(result *kv.Result) bool {
-	return errors.Is(result.Err, kv.ErrConflict) && result.Entry.Version.Written()
+	return admission.Decode(kv.Version{}, result) == admission.BelowFloor
 }
 
 // FloorQuestion is the name of the control call that returns [Replica.PromiseFloor].

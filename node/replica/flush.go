@@ -144,12 +144,6 @@ func (r *Replica) MaskFlushed(key []byte, e *kv.Entry, err *error) {
 	}
 }
 
-// ignoreFlushed returns the result of applying an entry that a flush covers.
-func (r *Replica) ignoreFlushed(op *kv.Op) kv.Result {
-	held := r.flushes.times.Load().tombstone(op.Key)
-	return kv.Result{Entry: kv.Entry{Key: op.Key, Version: held}, Existed: held != op.Version}
-}
-
 // CheckFlushTime returns peer.ErrClock for a time that would also delete future writes.
 func (r *Replica) CheckFlushTime(at uint64) error {
 	if at > kv.Reading(r.flushes.hlc.Now()+maxFlushAhead.Milliseconds()) {

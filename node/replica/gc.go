@@ -13,7 +13,6 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -163,53 +162,6 @@ func (r *Replica) maybeLate(ops []kv.Op) bool {
 		}
 	}
 	return false
-}
-
-// refuseLate completes the results of the entries below the GC threshold that must not be applied.
-// A replica that uses marks applies none that would change it, and ignores the tombstones that it
-// may have purged. Otherwise an entry may replace a value, and repair may store a tombstone; a
-// client's delete may have lost to a write that is purged by now.
-// The caller holds thresholds.dropping, shared.
-func (r *Replica) refuseLate(ctx context.Context, ops []kv.Op, results []kv.Result) {
-	var at []int
-	var asked []kv.Op
-	now, frozen := r.clock.Now(), r.UsesMarks()
-	deadRepair := func(op *kv.Op, before uint64) bool {
-		fromClient := !opkind.IsRepair(op) && len(op.Tag) > 0
-		return op.Version.Time < before && !op.Live(kv.Version{Time: before}.Wall().UnixMilli()) && !fromClient
-	}
-	for i := range ops {
-		op := &ops[i]
-		threshold := r.Threshold(op.Key)
-		if op.Version.Time < threshold && (frozen || !deadRepair(op, threshold)) && string(op.Tag) != attempt.Recovered {
-			at, asked = append(at, i), append(asked, opkind.NewRead(op.Key, false))
-		}
-	}
-	held := make([]kv.Result, len(asked))
-	r.Read(ctx, asked, held, 0)
-	for i := range held {
-		op, found := &ops[at[i]], &held[i]
-		mark := r.marks.of[kv.Partition(op.Key, r.partitions)].active.Load()
-		switch {
-		case found.Err != nil && !errors.Is(found.Err, kv.ErrNotFound):
-			results[at[i]] = kv.Result{Err: found.Err}
-		case found.Err == nil && (!frozen && found.Entry.Live(now) || found.Entry.Version.Compare(op.Version) >= 0):
-		case found.Err != nil && r.Floor(op.Key).Compare(op.Version) > 0: // the store rejects it as evicted
-		case Missing(&found.Entry) && deadRepair(op, mark):
-			results[at[i]] = kv.Result{Entry: kv.Entry{Key: op.Key, Version: kv.Version{Time: mark}}, Existed: true}
-		default:
-			results[at[i]] = r.late(op.Key)
-		}
-	}
-}
-
-// late is the result of what is older than the threshold. Its entry's version is
-// what has to be reached.
-func (r *Replica) late(key []byte) kv.Result {
-	return kv.Result{
-		Entry: kv.Entry{Key: key, Version: kv.Version{Time: r.Threshold(key)}},
-		Err:   fmt.Errorf("%s rejected a delayed write of %q that is older than the GC threshold: %w", r.name, key, kv.ErrConflict),
-	}
 }
 
 // thresholdQuestion has a node raise thresholds; takes a thresholdRequest.

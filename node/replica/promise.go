@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -46,13 +46,13 @@ type promise struct {
 }
 
 // refuse reports whether an entry is older than what was promised.
-func (p *Promises) refuse(key []byte, v kv.Version) bool {
+func (p *Promises) refuse(key []byte, v kv.Version) bool { return v.Compare(p.of(key)) < 0 }
+
+// empty reports whether no key has a promise.
+func (p *Promises) empty() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if len(p.byKey) == 0 {
-		return false
-	}
-	return v.Compare(p.byKey[string(key)].version) < 0
+	return len(p.byKey) == 0
 }
 
 // of returns what was promised for a key; the zero Version where nothing was.
@@ -128,12 +128,6 @@ func (p *Promises) Drop(key []byte) {
 
 // keep ends the promises that what was applied has kept.
 func (p *Promises) keep(entries []kv.Entry, applied []kv.Applied) {
-	p.mu.RLock()
-	none := len(p.byKey) == 0
-	p.mu.RUnlock()
-	if none {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range entries {
@@ -250,11 +244,11 @@ func (r *Replica) mayPromise(s *topology.State, ring uint64, op *kv.Op) kv.Resul
 	case damaged != nil:
 		return kv.Result{Err: damaged}
 	case op.Version.Time <= r.Threshold(op.Key):
-		return r.late(op.Key)
+		return admission.Encode(admission.BelowThreshold, r.name, &op.Entry, &admission.Bounds{Threshold: r.Threshold(op.Key)})
 	case op.Version.Compare(made) < 0:
-		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: made}, Err: errPromised(r.name, op.Key)}
+		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: made}, Err: admission.PromisedError(r.name, op.Key)}
 	case r.belowFloor(op):
-		return r.refusedByFloor(op.Key)
+		return admission.Encode(admission.BelowFloor, r.name, &op.Entry, &admission.Bounds{Floor: r.floorOf(op.Key)})
 	}
 	return kv.Result{}
 }
@@ -266,11 +260,7 @@ func (r *Replica) promised(op *kv.Op, held *kv.Result) kv.Result {
 	}
 	if v := held.Entry.Version; held.Err == nil && v.Compare(op.Version) >= 0 {
 		r.Promises.met(op.Key, v)
-		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: v}, Err: errPromised(r.name, op.Key)}
+		return kv.Result{Entry: kv.Entry{Key: op.Key, Version: v}, Err: admission.PromisedError(r.name, op.Key)}
 	}
 	return *held
-}
-
-func errPromised(name string, key []byte) error {
-	return fmt.Errorf("%s has promised %q to a newer write: %w", name, key, kv.ErrConflict)
 }

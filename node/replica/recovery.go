@@ -59,8 +59,8 @@ func (r *Replica) MarkRecovered(ctx context.Context) error {
 	return kv.SaveJSON(ctx, r.recovery.meta, recoveryName, recoveryWhat, recoveryRecord{recoveryFormat, now})
 }
 
-// RecoveryTarget is NewHeir for recovered entries, which may be the last copy. They are exempt
-// from the member's GC thresholds, and a rejected entry never counts as delivered.
+// RecoveryTarget returns a member's replica as the target of recovered entries, which may be the last copy. They are
+// exempt from its GC thresholds and promise floors.
 func (r *Replica) RecoveryTarget(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
 	target := NewRemote(peers, s, m)
 	if r.enabled(feature.RecoveredEntries) {

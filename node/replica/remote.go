@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
@@ -22,8 +21,7 @@ type Remote struct {
 	member  *ring.Member
 	state   *topology.State
 	peers   *peer.Directory
-	compare uint64 // the ring version that this is a comparison for; 0: it is in force
-	leaving bool
+	compare uint64         // the ring version that this is a comparison for; 0: it is in force
 	tag     []byte         // of every write
 	marks   map[int]uint64 // as in digestAnswer, by partition
 	// Thresholds are those of the partitions whose digests were asked for; nil where nobody
@@ -45,15 +43,6 @@ func NewRemote(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote
 func NewSource(peers *peer.Directory, s *topology.State, m *ring.Member, version uint64) *Remote {
 	r := NewRemote(peers, s, m)
 	r.compare, r.Thresholds = version, map[int]uint64{}
-	return r
-}
-
-// NewHeir returns a member's replica that is given what this node holds no more. What it
-// refuses below its GC threshold or its promise floor is done with as far as this
-// node is concerned: all that was acknowledged came there when the partition did.
-func NewHeir(peers *peer.Directory, s *topology.State, m *ring.Member) *Remote {
-	r := NewRemote(peers, s, m)
-	r.leaving, r.Thresholds = true, map[int]uint64{}
 	return r
 }
 
@@ -150,17 +139,6 @@ func (r *Remote) do(ctx context.Context, lane peer.Lane, ops []kv.Op) []kv.Resul
 	}
 	if err != nil {
 		kv.FailAll(call.Results, err)
-	}
-	if !r.leaving || lane != peer.ReplicaWrites {
-		return call.Results
-	}
-	for i := range call.Results {
-		threshold := r.Thresholds[r.state.Ring.Partition(ops[i].Key)]
-		if RefusedByFloor(&call.Results[i]) {
-			call.Results[i].Err = nil // the floor counts as a newer version
-		} else if errors.Is(call.Results[i].Err, kv.ErrConflict) && ops[i].Version.Time < threshold {
-			call.Results[i] = kv.Result{Entry: kv.Entry{Version: kv.Version{Time: threshold}}}
-		}
 	}
 	return call.Results
 }

@@ -2,25 +2,21 @@
 // node or another. [Replica] has the rules.
 //
 // A write arrives from package node/internal/coordinator at [Replica.Serve], which passes it to [Replica.Apply]
-// (replica.go). That rejects an entry from an outdated ring, below a Paxos promise (promise.go, floor.go) or below
-// the GC threshold (gc.go), and passes the others to [kv.Store.Apply]. The stores are the packages under kv.
+// (apply.go). That rejects an entry from an outdated ring, and one that the rule of node/internal/admission stops
+// (admit.go). It passes the others to [kv.Store.Apply]. The stores are the packages under kv.
 package replica
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/evict"
-	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
-	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -257,151 +253,11 @@ func knows(s *topology.State, ring, read uint64) bool {
 	return s != nil && s.Confirmed && s.Version() >= ring && s.Read.Version() >= read
 }
 
-// applying is what an apply needs for a moment, kept for reuse.
-type applying struct {
-	entries []kv.Entry
-	at      []int // by entry, the operation it is of
-	applied []kv.Applied
-}
-
-// maxApplying is the largest number of entries whose room is kept for reuse.
-const maxApplying = 8192
-
-var applyings = sync.Pool{New: func() any { return new(applying) }}
-
-func (a *applying) free() {
-	if cap(a.entries) > maxApplying {
-		return
-	}
-	clear(a.entries)
-	a.entries, a.at, a.applied = a.entries[:0], a.at[:0], a.applied[:0]
-	applyings.Put(a)
-}
-
-// Apply applies entries for a coordinator that knows a ring version.
-func (r *Replica) Apply(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
-	held := r.latch.shared(ops)
-	defer r.latch.release(held)
-	if s := r.keeper.State(); s.RefusesWrite(ring) || refills(s, ops) {
-		kv.FailAll(results, Stale(r.name, s))
-		return
-	}
-	if kv.Late(ctx) { // nobody is told of it any more
-		kv.FailAll(results, peer.Late(r.name))
-		return
-	}
-	r.applyLatched(ctx, ops, results, false)
-	r.applyEssential(ctx, ops, results)
-}
-
-// applyLatched applies entries. Its caller holds latch. What comes with its partition is no
-// late entry.
-func (r *Replica) applyLatched(ctx context.Context, ops []kv.Op, results []kv.Result, withPartition bool) {
-	a := applyings.Get().(*applying)
-	defer a.free()
-	r.flushes.pause.observe(ops)
-	late := !withPartition && r.maybeLate(ops) && r.Disabled != gcrule.Threshold
-	if late {
-		r.thresholds.dropping.RLock()
-		defer r.thresholds.dropping.RUnlock()
-		clear(results)
-		r.refuseLate(ctx, ops, results)
-	}
-	a.at, a.entries = slices.Grow(a.at, len(ops)), slices.Grow(a.entries, len(ops))
-	for i := range ops {
-		op := &ops[i]
-		if r.Promises.refuse(op.Key, op.Version) {
-			results[i] = kv.Result{Err: errPromised(r.name, op.Key)}
-			continue
-		}
-		if r.flushed(op.Key, op.Version) {
-			results[i] = r.ignoreFlushed(op)
-			continue
-		}
-		if late && (results[i].Err != nil || results[i].Existed) {
-			continue
-		}
-		if op.Version.Time < r.floor.highest.Load() {
-			if results[i] = r.checkFloor(ctx, op); results[i].Err != nil {
-				continue
-			}
-		}
-		a.at = append(a.at, i)
-		a.entries = append(a.entries, op.Entry)
-	}
-	if len(a.entries) == 0 {
-		return
-	}
-	a.applied = slices.Grow(a.applied[:0], len(a.entries))[:len(a.entries)]
-	clear(a.applied)
-	err := r.change(a.entries, func() error { return r.applyToStore(ctx, a, !opkind.IsRepair(&ops[0])) }, a.applied)
-	if invariant.Enabled {
-		r.checkApplied(a.entries, a.applied)
-	}
-	for i, at := range a.at {
-		held := a.applied[i].Held
-		if held.IsZero() { // it was not considered
-			results[at] = kv.Result{Err: err}
-			if opkind.IsRepair(&ops[at]) {
-				r.Lacks.Note(err)
-			}
-			continue
-		}
-		results[at] = kv.Result{Entry: kv.Entry{Key: a.entries[i].Key, Version: held}}
-		// A store that asks a server again may have found what has replaced the entry since.
-		results[at].Existed = held != a.entries[i].Version && !r.repeats
-		if r.lasts {
-			results[at].Receipt.Durable = 1
-		}
-	}
-	r.Promises.keep(a.entries, a.applied)
-	if s := r.keeper.State(); len(s.Live) > 1 || s.Ring.Copies() > 1 {
-		r.Log.Add(ops, results, a.at)
-	}
-}
-
-// change does what changes the store's entries, and has the digests follow.
-func (r *Replica) change(entries []kv.Entry, do func() error, applied []kv.Applied) error {
-	if r.Observer != nil {
-		defer r.Observer.Applied(entries, applied)
-	}
-	if r.Notifier != nil {
-		defer r.Notifier.Stored(entries)
-	}
-	if r.trees == nil {
-		return do()
-	}
-	for i := range entries {
-		r.trees.Begin(kv.Partition(entries[i].Key, r.partitions))
-	}
-	err := do()
-	for i := range entries {
-		p := kv.Partition(entries[i].Key, r.partitions)
-		r.Due.Lower(p, retention.DeadSince(&entries[i]))
-		switch a := &applied[i]; {
-		case r.repeats && a.Was == a.Held && a.Held == entries[i].Version:
-			// It was there before, or was taken by a first attempt whose answer was
-			// lost, which does not show in Was.
-			r.trees.Forget(p)
-		case !a.Held.IsZero():
-			r.trees.Update(p, entries[i].Key, a.Was, a.Held)
-		case err != nil && !errors.Is(err, kv.ErrFull) && !errors.Is(err, kv.ErrTooLarge):
-			r.trees.Forget(p) // who knows what became of it
-		}
-		r.trees.End(p)
-		r.census.WrittenKey(p, entries[i].Key)
-		if claim.Is(&entries[i]) {
-			r.census.Claimed(p)
-		}
-	}
-	return err
-}
-
-// admit admits whoever reads many entries at once, until the state that it
+// beginScan admits whoever reads many entries at once, until the state that it
 // returns is released: nothing is deleted meanwhile that is no longer this
 // node's. For a comparison under a ring version that is not in force yet (0: it
 // is none) it fences this replica first.
-func (r *Replica) admit(ctx context.Context, ring, read, compare uint64) (*topology.State, error) {
+func (r *Replica) beginScan(ctx context.Context, ring, read, compare uint64) (*topology.State, error) {
 	if err := r.AwaitRing(ctx, max(ring, compare), read); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 // tombstones and expired entries included. Its errors are peer.ErrStale for
 // whoever does not know the newest ring, kv.ErrNoScan, and the store's.
 func (r *Replica) Scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage, error) {
-	s, err := r.admit(ctx, req.Ring, req.Read, req.Compare)
+	s, err := r.beginScan(ctx, req.Ring, req.Read, req.Compare)
 	if err != nil {
 		return peer.ScanPage{}, err
 	}

@@ -45,7 +45,7 @@ const (
 
 // propose runs a prefix of ops as one Paxos batch, and returns its length, which is at least 1. All
 // operations have the same Need.
-func (c *Coordinator) propose(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) (count int) {
+func (c *Coordinator) propose(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) (count int) {
 	_, err := topology.ReplicasOf(a.s, a.s.Ring.Partition(ops[0].Key), ops[0].Need, c.Self.ID)
 	if err == nil {
 		err = c.checkClock(a.s, ops)
@@ -65,7 +65,7 @@ func (c *Coordinator) propose(ctx context.Context, a *admission, ops []kv.Op, re
 
 // lockAndPropose locks the keys, runs as many operations as fit into a batch, and returns their number.
 // After an error, none has run. expected is as in admitValues.
-func (c *Coordinator) lockAndPropose(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result, expected int) (int, error) {
+func (c *Coordinator) lockAndPropose(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result, expected int) (int, error) {
 	unlock, err := c.locks.lockAll(ctx, ops)
 	if err != nil {
 		return 0, err

@@ -126,7 +126,7 @@ func firstExpired(results []kv.Result) error {
 
 // runOnPath runs the operations for which a path was chosen. It returns how many of them it has run, which
 // is all of them unless their values exceed a Paxos batch. dst is as in One.
-func (c *Coordinator) runOnPath(ctx context.Context, a *admission, p path, ops []kv.Op, results []kv.Result, dst []byte) int {
+func (c *Coordinator) runOnPath(ctx context.Context, a *admittedCall, p path, ops []kv.Op, results []kv.Result, dst []byte) int {
 	switch p {
 	case pathRefuse:
 		kv.FailAll(results, replica.Stale(c.Self.Name, a.s))
@@ -149,7 +149,7 @@ func (c *Coordinator) runOnPath(ctx context.Context, a *admission, p path, ops [
 }
 
 // runSeparately runs operations on distinct keys concurrently.
-func (c *Coordinator) runSeparately(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
+func (c *Coordinator) runSeparately(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
 	inParallel(len(ops), func(i int) func() {
 		return func() {
 			p := choosePath(c.factsOf(a.s, &ops[i], outsideRun))
@@ -166,24 +166,24 @@ func (c *Coordinator) unsupported(op *kv.Op) error {
 	return c.Self.Unsupported(fmt.Sprintf("operation %d", op.Verb))
 }
 
-// admission holds the ring state of a call. The node acknowledges no newer ring until it is released.
-type admission struct {
+// admittedCall holds the ring state of a call. The node acknowledges no newer ring until it is released.
+type admittedCall struct {
 	s             *topology.State
 	maxValueBytes int            // It is the call's Room, which limits the values in its results. 0 means no limit.
 	forwarded     []forwardedOps // These are the operations whose tickets other nodes may extend.
 }
 
-// admit waits until this node knows the sender's ring versions, and returns an admission that the caller
+// admit waits until this node knows the sender's ring versions, and returns an admittedCall that the caller
 // must release. The error is member.ErrNotReady or peer.ErrUnavailable.
-func (c *Coordinator) admit(ctx context.Context, newestRing, readRing uint64) (*admission, error) {
+func (c *Coordinator) admit(ctx context.Context, newestRing, readRing uint64) (*admittedCall, error) {
 	if err := c.Replica.AwaitRing(ctx, newestRing, readRing); err != nil {
 		_, notReady := c.Self.State()
 		return nil, cmp.Or(notReady, err)
 	}
-	return &admission{s: c.Self.Keeper.Acquire()}, nil
+	return &admittedCall{s: c.Self.Keeper.Acquire()}, nil
 }
 
-func (a *admission) release() { a.s.Release() }
+func (a *admittedCall) release() { a.s.Release() }
 
 // majorityPlan returns the replicas of a key at the default consistency, which every ring can provide.
 func (c *Coordinator) majorityPlan(s *topology.State, key []byte) topology.ReplicaPlan {

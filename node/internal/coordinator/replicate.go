@@ -84,7 +84,7 @@ func (w *batchWrite) addTraces(ops []kv.Op, results []kv.Result, highestHeld uin
 }
 
 // apply replicates the entries and completes their results.
-func (w *batchWrite) apply(ctx context.Context, a *admission, results []kv.Result) {
+func (w *batchWrite) apply(ctx context.Context, a *admittedCall, results []kv.Result) {
 	w.resendIfStale(ctx, a, results, w.try(ctx, a.s, results))
 }
 
@@ -105,8 +105,8 @@ func (w *batchWrite) try(ctx context.Context, s *topology.State, results []kv.Re
 }
 
 // resendIfStale sends the same versions again under a newer ring if the first try has ended with
-// peer.ErrStale. It replaces the admission's ring state then.
-func (w *batchWrite) resendIfStale(ctx context.Context, a *admission, results []kv.Result, firstErr error) {
+// peer.ErrStale. It replaces the admittedCall's ring state then.
+func (w *batchWrite) resendIfStale(ctx context.Context, a *admittedCall, results []kv.Result, firstErr error) {
 	if firstErr == nil {
 		return
 	}

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -93,7 +93,7 @@ func stateAfter(op *kv.Op, result *kv.Result) replicaState {
 		return full
 	case errors.Is(err, peer.ErrStale):
 		return stale
-	case isWrite && replica.RefusedByFloor(result):
+	case isWrite && admission.Decode(op.Version, result) == admission.BelowFloor:
 		return belowFloor
 	case errors.Is(err, kv.ErrConflict):
 		return promised
@@ -192,7 +192,7 @@ func (t *tally) count(at int, result *kv.Result) (_ verdict, hints quorum.Mask) 
 			t.answers = append(t.answers, replica.AnswerOf(at, result, false))
 		}
 	case superseded, overwritten:
-		t.evicted = t.evicted || evict.IsFloor(result.Entry.Version)
+		t.evicted = t.evicted || admission.Decode(t.op.Version, result) == admission.Evicted
 		t.faults = append(t.faults, fault{at, fmt.Errorf("%s holds a newer version", t.plan.Members[at].Name)})
 	case promised:
 		if t.ballot.Compare(result.Entry.Version) < 0 {

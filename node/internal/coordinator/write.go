@@ -26,7 +26,7 @@ import (
 // and a version of its own, and all succeed or fail with that entry.
 
 // writeAll runs plain writes, or operations of kind Create on distinct keys.
-func (c *Coordinator) writeAll(ctx context.Context, a *admission, ops []kv.Op, results []kv.Result) {
+func (c *Coordinator) writeAll(ctx context.Context, a *admittedCall, ops []kv.Op, results []kv.Result) {
 	if err := c.checkClock(a.s, ops); err != nil {
 		kv.FailAll(results, err)
 		return

@@ -8,6 +8,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 )
@@ -136,9 +137,9 @@ func receiptAlone(s *topology.State) kv.Receipt { return kv.Receipt{N: 1, Need: 
 // counts as applied just before it.
 func completeAlone(result kv.Result, applied *kv.Result, version kv.Version, stampedAlone bool) kv.Result {
 	err := applied.Err
-	held := applied.Entry.Version
-	flushedConcurrently := stampedAlone && !held.Written()
-	if err == nil && held != version && !flushedConcurrently {
+	outcome := admission.Decode(version, applied)
+	flushedConcurrently := stampedAlone && outcome == admission.Flushed
+	if err == nil && outcome != admission.Stored && !flushedConcurrently {
 		err = fmt.Errorf("%q: %w", result.Entry.Key, kv.ErrConflict)
 	}
 	if err != nil {

@@ -1,0 +1,33 @@
+package antientropy
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/admission"
+)
+
+// deliver offers entries to a replica. It returns the state of each, unless it returns an error.
+func deliver(ctx context.Context, to Replica, entries []kv.Entry) ([]admission.Delivery, error) {
+	if d, ok := to.(admission.Deliverer); ok {
+		return d.Deliver(ctx, entries)
+	}
+	held, err := to.Apply(ctx, entries)
+	if len(held) != len(entries) {
+		if err == nil {
+			err = fmt.Errorf("got %d versions for %d entries", len(held), len(entries))
+		}
+		return nil, err
+	}
+	states := make([]admission.Delivery, len(entries))
+	for i := range entries {
+		switch order := held[i].Compare(entries[i].Version); {
+		case order == 0:
+			states[i] = admission.Delivered
+		case order > 0:
+			states[i] = admission.Resolved
+		}
+	}
+	return states, err
+}
