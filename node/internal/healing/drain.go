@@ -60,6 +60,7 @@ func (a *attempt) drain(ctx context.Context, partitions []int) error {
 			}
 		}
 	}
+	a.noteAbsent(members)
 	call := a.drainCall()
 	opts := ask.Options[*ring.Member]{Timeout: timelimit.Of(drainTimeout)}
 	replies := ask.All(ctx, members, opts, func(ctx context.Context, m *ring.Member) (drainAnswer, error) {

@@ -49,10 +49,11 @@ type Healer struct {
 	// MissedWrites is called before partitions are reopened. The replica lacks the writes since their copy.
 	MissedWrites func()
 
-	mu         sync.Mutex // guards what follows
-	accepted   []int      // These partitions await a recovery, or are in one.
-	hindrance  error      // It is why the last attempt has left partitions closed.
-	progressed time.Time  // It is zero while no partition is closed.
+	mu         sync.Mutex     // guards what follows
+	accepted   []int          // These partitions await a recovery, or are in one.
+	hindrance  error          // It is why the last attempt has left partitions closed.
+	progressed time.Time      // It is zero while no partition is closed.
+	absent     []*ring.Member // The last attempt needed these members, which were down.
 }
 
 // Run repairs partitions until ctx ends.
@@ -293,6 +294,7 @@ func (h *Healer) Report() *health.Damage {
 	if len(out.Partitions) == 0 || h.progressed.IsZero() {
 		return out
 	}
+	h.dropOutdatedFailure()
 	out.Stalled = min(time.Since(h.progressed), time.Since(h.Upkeep.LastRefill()))
 	if out.Hindrance == "" && h.hindrance != nil {
 		out.Hindrance = firstLine(h.hindrance)
