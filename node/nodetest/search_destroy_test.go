@@ -19,7 +19,8 @@ const (
 // damagePartitions removes some partitions from a store. Sometimes half of their entries can be salvaged. The repair
 // can begin at once, or after a while.
 func (n *nemesis) damagePartitions(victim string) repair {
-	if n.Node(victim).Ring() == nil {
+	current := n.Node(victim).Ring()
+	if current == nil {
 		return notInjected
 	}
 	partitions := n.dice.Perm(n.opts.Partitions)[:1+n.dice.IntN(n.opts.Partitions/2)]
@@ -29,6 +30,9 @@ func (n *nemesis) damagePartitions(victim string) repair {
 	}
 	if len(partitions) == 0 {
 		return notInjected
+	}
+	if current.IndexOf(n.storageOf(victim)) < 0 {
+		n.damagedNonMember = true
 	}
 	readable := oneOf(n.dice, nil, func(*kv.Entry) bool { return n.dice.IntN(2) == 0 })
 	emptied := n.damage(victim, partitions, readable)

@@ -133,10 +133,11 @@ func (s *search) repairCluster() {
 	s.operator.repair()
 
 	forced := s.operator.forced
+	mayNeedRecovery := len(exposed) > 0 || len(s.destroyed) > 0 || s.damagedNonMember
 	switch {
 	case irreparable && !forced:
 		s.t.Fatalf("partitions %v have lost a majority of their copies, but the cluster is OK without a recovery", exposed)
-	case forced && len(exposed) == 0 && len(s.destroyed) == 0:
+	case forced && !mayNeedRecovery:
 		s.t.Fatal("no store is lost and every partition has enough copies, but the cluster needed a recovery")
 	case forced && len(exposed) == 0:
 		replay.Count("needed a recovery, but allowed no loss")

@@ -26,6 +26,9 @@ type search struct {
 	hashTags []string
 	// destroyed has the storage IDs of the stores that faults have destroyed.
 	destroyed map[uint64]bool
+	// damagedNonMember says that a node was damaged before it joined. After a restart it cannot tell that its store
+	// was empty, so it asks for a recovery.
+	damagedNonMember bool
 	// lossy has the partitions that may have lost writes; see search_loss_test.go. It is empty while clients run.
 	lossy []int
 }
@@ -80,7 +83,7 @@ func TestSearch(t *testing.T) {
 		}
 		s.event("all keys are deleted")
 		s.deleteAll()
-		if s.operator.removed {
+		if s.operator.removed || s.mayHaveLostTransactions() {
 			s.scanForLeftovers()
 		}
 		s.awaitEmptyStores()
@@ -224,7 +227,8 @@ func (s *search) deleteAll() {
 }
 
 // scanForLeftovers starts the executors' periodic scan, which may be hours away. A deposed executor asks for
-// the scan after its last writes, but not if it exits because it has been removed.
+// the scan after its last writes, but not if it exits because it has been removed. The loss of a journal's
+// head also loses the request for a scan.
 func (s *search) scanForLeftovers() {
 	s.t.Helper()
 	groups := []txn.Group{0}

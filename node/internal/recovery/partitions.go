@@ -87,6 +87,9 @@ func (r *Manager) acceptAll(ctx context.Context, s *topology.State, partitions m
 func awaitRepairs(s *topology.State, reports map[string]recoverReport) error {
 	for _, m := range member.Active(s) {
 		report := reports[m.Name]
+		if report.Storage != m.Storage {
+			continue // Its new store is repaired only after it has joined, which may need this recovery.
+		}
 		damaged := report.Damage != nil && len(report.Damage.Partitions) > 0
 		switch {
 		case damaged && !report.Recovering && report.Damage.Stalled > repairPatience && report.Damage.Hindrance != "":
