@@ -253,8 +253,9 @@ func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 // revive says what to do about a member that is down.
 func (v *View) revive(m *ring.Member) remedy.Advice {
 	start := remedy.StartIt(m.Name)
-	if damaged := v.damagedMembers(); len(damaged) > 0 {
-		return remedy.Advise("%v. Do not remove or replace it before %v has repaired its damaged partitions.", start, damaged[0].Name)
+	if damaged := v.needingAbsentSources(); damaged != nil {
+		keep := remedy.Advise("%v. Do not remove or replace it before %v has repaired its damaged partitions.", start, damaged.Name)
+		return keep.Then(recoverWithoutSources())
 	}
 	if !v.State.Intact(UpIn(v.Pool)) {
 		return remedy.Advise("%v.", start).Then(v.forceAdvice(m.Name))

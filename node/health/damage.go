@@ -151,7 +151,7 @@ func (v *View) damages() (out []Problem) {
 			p = v.adviseWaiting(p, prospect.obstacles)
 		case healplan.Lost:
 			p.What += fmt.Sprintf("; too few other replicas are left to repair %s", exactShare(prospect.partitions, all))
-			p.Advice = adviseLost(prospect.obstacles)
+			p.Advice = v.adviseLost(prospect.obstacles)
 		}
 		out = append(out, p)
 	}
@@ -161,11 +161,32 @@ func (v *View) damages() (out []Problem) {
 // repairing returns the problem of a member whose sources are all there.
 func (v *View) repairing(p Problem, d *Damage) Problem {
 	p = p.endedBy(task{node: p.Node, reported: true, idle: d.Stalled, limit: damageStallAfter})
-	if !p.Transient && d.Hindrance != "" {
+	if p.Transient || d.Hindrance == "" {
+		return p
+	}
+	if full := v.fullRepairers(); len(full) > 0 {
+		p.Advice = remedy.Advise("%v, and keep all stores until the repair has completed. It fails with: %v.", remedy.MoreSpace(full...), d.Hindrance)
+	} else {
 		text := fmt.Sprintf("Remove what keeps the repair from completing, and keep all stores until it has: %s.", d.Hindrance)
 		p.Advice = remedy.Manual(remedy.Unblock, text, p.Node)
 	}
 	return p
+}
+
+// fullRepairers returns the replicas of damaged partitions whose stores are full. A repair can write to its sources too.
+func (v *View) fullRepairers() (full []string) {
+	var closed []int
+	for _, m := range v.damagedMembers() {
+		closed = append(closed, v.closed(m)...)
+	}
+	for _, m := range holders(v.State) {
+		holds := func(p int) bool { return v.State.Holds(m.Storage, p) }
+		if UpIn(v.Pool)(&m) && v.Stats[m.Name].full() && slices.ContainsFunc(closed, holds) {
+			full = append(full, m.Name)
+		}
+	}
+	slices.Sort(full)
+	return slices.Compact(full)
 }
 
 // adviseWaiting completes the problem of a member whose repair needs others. Those that are up but do not do their
@@ -176,12 +197,68 @@ func (v *View) adviseWaiting(p Problem, awaited []string) Problem {
 		p.Advice = remedy.Advise("Keep all stores until the repair has completed. %v", investigate(awaited[0]))
 		return p
 	}
+	if m := v.memberDown(stopped); m != nil && v.needingAbsentSources() == nil {
+		p.Advice = v.revive(m) // Its removal also ends the wait, and loses nothing.
+		return p
+	}
 	start := remedy.Advise("%v; the repair then needs no action. Do not empty the store of %v or of any other member.", remedy.Start(stopped...), p.Node)
-	p.Advice = start.Then(remedy.LastResort("if that is impossible, run %v. That can lose writes to these keys.", remedy.ForceRecover()))
+	p.Advice = start.Then(recoverWithoutSources())
 	return p
 }
 
-func adviseLost(obstacles []string) remedy.Advice {
+func recoverWithoutSources() remedy.Advice {
+	return remedy.LastResort("if that is impossible, run %v. That can lose writes to these keys.", remedy.ForceRecover())
+}
+
+// memberDown returns one of the named members that is down and has not been removed, or nil.
+func (v *View) memberDown(names []string) *ring.Member {
+	for _, m := range v.away() {
+		if v.lapseOf(m) == gone && slices.Contains(names, m.Name) {
+			return m
+		}
+	}
+	return nil
+}
+
+// needingAbsentSources returns a damaged member that has too few sources without the members that are down, or nil.
+func (v *View) needingAbsentSources() *ring.Member {
+	for _, m := range v.damagedMembers() {
+		for _, p := range v.closed(m) {
+			if !v.State.Holds(m.Storage, p) {
+				continue
+			}
+			plan := healplan.Of(v.State, m.Storage, p)
+			verdict, _ := plan.Judge(func(other *ring.Member) healplan.Condition {
+				if isDown(v.Pool, other.Name) {
+					return healplan.Emptied
+				}
+				return v.conditionOf(other, p)
+			})
+			if verdict == healplan.Lost {
+				return m
+			}
+		}
+	}
+	return nil
+}
+
+// adviseLost is the advice for partitions with too few copies. A recovery refuses to run while a member is down,
+// and cannot complete on a full store.
+func (v *View) adviseLost(obstacles []string) remedy.Advice {
+	const prepare = "%v, and then run %v to continue with what is left of these keys. Do not empty any store."
+	if full := v.fullRepairers(); len(full) > 0 {
+		return remedy.Advise(prepare, remedy.MoreSpace(full...), remedy.Recover())
+	}
+	var stopped []string
+	for _, m := range v.away() {
+		if isDown(v.Pool, m.Name) && !slices.Contains(stopped, m.Name) {
+			stopped = append(stopped, m.Name)
+		}
+	}
+	if len(stopped) > 0 {
+		start := remedy.Advise(prepare, remedy.Start(stopped...), remedy.Recover())
+		return start.Then(remedy.LastResort("run %v to continue without %v. That can lose more writes.", remedy.ForceRecover(), list(stopped)))
+	}
 	run := remedy.Advise("Run %v to continue with what is left of these keys. "+
 		"It touches no others and deletes nothing, but writes that only the damaged blocks held stay lost.", remedy.Recover())
 	if len(obstacles) == 0 {
