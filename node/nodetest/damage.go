@@ -3,6 +3,7 @@ package nodetest
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +19,7 @@ type disk struct {
 
 	mu        sync.Mutex // guards what follows, and changes of gate
 	incidents []damage.Incident
-	readable  []kv.Entry // These entries were removed, but can be salvaged.
+	readable  map[int][]kv.Entry // These entries of closed partitions were removed, but can be salvaged.
 }
 
 // damagedFile is what a disk calls the cause of its damage.
@@ -34,10 +35,13 @@ func (d *disk) Report() damage.Report {
 	return damage.Report{Incidents: slices.Clone(d.incidents), Found: int64(len(d.incidents))}
 }
 
-// Salvage implements [damage.Control]. It passes all readable entries, whatever their partitions.
-func (d *disk) Salvage(_ context.Context, _ []int, apply func([]kv.Entry) error) error {
+// Salvage implements [damage.Control].
+func (d *disk) Salvage(_ context.Context, partitions []int, apply func([]kv.Entry) error) error {
 	d.mu.Lock()
-	readable := slices.Clone(d.readable)
+	var readable []kv.Entry
+	for _, p := range partitions {
+		readable = append(readable, d.readable[p]...)
+	}
 	d.mu.Unlock()
 	return apply(readable)
 }
@@ -47,10 +51,10 @@ func (d *disk) Repaired(partitions []int, epoch uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.gate.Open(d.gate.Unchanged(partitions, epoch))
+	maps.DeleteFunc(d.readable, func(p int, _ []kv.Entry) bool { return !d.gate.IsClosed(p) })
 	if len(d.gate.Closed()) > 0 {
 		return nil
 	}
-	d.readable = nil
 	for i := range d.incidents {
 		if d.incidents[i].Repaired.IsZero() {
 			d.incidents[i].Repaired = time.Now()
@@ -65,7 +69,7 @@ func (c *Cluster) diskOf(name string) *disk {
 	defer c.mu.Unlock()
 	memory := c.stores[name]
 	if c.opts.damages && c.disks[memory] == nil {
-		c.disks[memory] = &disk{gate: damage.NewGate(c.opts.Partitions)}
+		c.disks[memory] = &disk{gate: damage.NewGate(c.opts.Partitions), readable: map[int][]kv.Entry{}}
 	}
 	return c.disks[memory]
 }
@@ -88,7 +92,8 @@ func (c *Cluster) damage(name string, partitions []int, readable func(*kv.Entry)
 	c.purge(name, lost)
 	for _, e := range lost {
 		if readable != nil && readable(&e) {
-			d.readable = append(d.readable, e)
+			p := kv.Partition(e.Key, c.opts.Partitions)
+			d.readable[p] = append(d.readable[p], e)
 		}
 	}
 	return func() { d.gate.MarkEmptied(partitions) }

@@ -147,7 +147,7 @@ func (s *search) repairCluster() {
 	}
 }
 
-// mayHaveLost reports whether the plain writes of a key in database 0 may have been lost.
+// mayHaveLost reports whether the plain writes of a stored key may have been lost.
 func (s *search) mayHaveLost(key string) bool {
 	return slices.Contains(s.lossy, kv.Partition([]byte(key), s.opts.Partitions))
 }

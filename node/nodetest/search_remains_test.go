@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"slices"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -141,4 +145,18 @@ func hasPush(ops []porcupine.Operation, list string, n int) bool {
 		}
 	}
 	return false
+}
+
+// mayBeOrphaned reports whether the only reference to an entry may have been lost, so that nothing deletes it. That
+// is the index for a script, and the journal's head for a segment.
+func (s *search) mayBeOrphaned(e *kv.Entry) bool {
+	if e.Deleted {
+		return false
+	}
+	if sha, isScript := bytes.CutPrefix(e.Key, namespace.Internal.Key([]byte("script/"))); isScript {
+		index := namespace.Internal.Key(append([]byte("scripts/"), sha[0]))
+		return s.mayHaveLost(string(index))
+	}
+	_, number, isSegment := format.SplitSegmentKey(e.Key)
+	return isSegment && s.mayHaveLost(string(format.HeadKey(claim.Marked(number))))
 }
