@@ -38,6 +38,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/seed"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/internal/upgrade"
+	"github.com/thunderdb/thunderdb/node/internal/witness"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -165,6 +166,7 @@ type Node struct {
 
 	// The local replica.
 	store     kv.Store
+	witness   *witness.Witness // It is nil for a cache, and without Config.Quarantine.
 	stall     *replica.StallDetector
 	replica   *replica.Replica
 	upkeep    *maintenance.Maintenance
@@ -223,6 +225,10 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 	if n.clock, err = clock.New(ctx, cfg.Name, n.hlc, meta); err != nil {
 		return nil, err
 	}
+	if cfg.Quarantine {
+		own, _ := pool.View().Find(cfg.Name)
+		n.witness = recovery.NewWitness(witness.Config{Storage: n.id, Meta: meta, Logger: logger}, &n.self, store, own.Lasts)
+	}
 	n.ownCopy.Distrust()
 	n.peers = peer.NewDirectory(peer.ClientConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: logger.Named("peer"), Dial: cfg.Dial,
@@ -256,6 +262,11 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		return nil, err
 	}
 	n.assemble()
+	if cfg.Quarantine {
+		if err := n.recovery.DetectRollback(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := n.eviction.Announce(); err != nil {
 		return nil, err
 	}
@@ -326,6 +337,7 @@ func (n *Node) assemble() {
 		Annotate: func(stats *health.Stats) {
 			_, stats.Evicted = n.eviction.Stats()
 			stats.Network = n.links.Report()
+			stats.Rollback = n.witness.Report()
 			stats.Damage = n.healer.Report()
 			if stats.Quarantine = n.recovery.State(); cfg.Process != nil {
 				stats.Process = cfg.Process()
@@ -344,9 +356,7 @@ func (n *Node) assemble() {
 	}
 	n.recovery.Replica = n.replica
 	n.recovery.Healer = &n.healer
-	if cfg.Quarantine {
-		n.recovery.DetectRollback()
-	}
+	n.recovery.Witness = n.witness
 }
 
 // loadState reads what the store has saved about the cluster.
@@ -366,7 +376,7 @@ func (n *Node) loadState(ctx context.Context, meta kv.Metadata) error {
 func (n *Node) identity() peer.Identity {
 	return peer.Identity{
 		Name: n.cfg.Name, Boot: n.cfg.Boot, Cluster: n.self.Cluster, Storage: func() uint64 { return n.id },
-		Secrets: n.cfg.Secrets, Levels: func() membership.Levels { return n.levels.Levels() },
+		Secrets: n.cfg.Secrets, Levels: func() membership.Levels { return n.levels.Levels() }, Witness: n.witness,
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
 // Stats is what a node holds, and how far it is with fetching what a change of the
@@ -42,6 +43,8 @@ type Stats struct {
 	Future time.Duration `json:"future,omitempty"`
 	// Quarantine is set from when its store lost data until it is a member again.
 	Quarantine Quarantine `json:"quarantine,omitempty"`
+	// Rollback is nil unless its store was once found to be an old copy.
+	Rollback *witness.Report `json:"rollback,omitempty"`
 	// Damage is nil if its store detects no damage.
 	Damage *Damage `json:"damage,omitempty"`
 	// Unchecked says that hints are lost which this node kept, and that it has not

@@ -57,6 +57,7 @@ func (v *View) Warnings() []Problem {
 	}
 	warnings := slices.Concat(
 		v.damagedDisks(nodes),
+		v.oldCopies(nodes),
 		v.nearlyFull(nodes),
 		v.expiring(nodes, func(p Process) time.Time { return p.CAExpiry }, "a CA certificate",
 			"Rotate the CA (docs/operate/security.md), or remove it from --tls-ca if it is no longer used."),

@@ -17,6 +17,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
 // operator knows which machines can be started again, and otherwise only what the first two lines
@@ -35,6 +36,8 @@ type operator struct {
 
 	// terminating holds the running nodes that have got SIGTERM.
 	terminating map[string]bool
+	// restored holds the nodes that were given an old copy of their store.
+	restored []string
 
 	slowed map[slowPart]func() // ends each fault of slowDown
 }
@@ -141,6 +144,9 @@ func (o *operator) handleExits() {
 func (o *operator) restart(p *process) {
 	name := p.life.name
 	o.t.Logf("%s restarts: %v", name, p.life.err)
+	if errors.Is(p.life.err, witness.ErrRolledBack) && !slices.Contains(o.restored, name) {
+		o.t.Fatalf("the store of %s was taken for an old copy", name)
+	}
 	if p.restart.Store == assembly.EmptyStore {
 		o.removed = true
 	}

@@ -94,6 +94,8 @@ type store struct {
 	fail  func() error // see Cluster.FailStore
 
 	capacity func() int64 // see machine
+	// metaNames has the names of the metadata that the node has looked for, which a copy of the store must include.
+	metaNames sync.Map
 
 	hanging func() *hang  // see Cluster.Hang
 	gone    chan struct{} // closed by kill
@@ -262,6 +264,7 @@ func (s *store) LoadMeta(ctx context.Context, name string) ([]byte, error) {
 	if err := s.alive(); err != nil {
 		return nil, err
 	}
+	s.metaNames.Store(name, true)
 	return s.Store.LoadMeta(ctx, name)
 }
 

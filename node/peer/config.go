@@ -12,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
 // Limits that hold where a configuration leaves them zero.
@@ -48,6 +49,9 @@ type Identity struct {
 	Secrets func() [][]byte
 	// Levels returns the node's feature levels; nil means all 0. It is called as Storage is.
 	Levels func() membership.Levels
+	// Witness, if set, exchanges notes with each peer before anything else, and refuses all peers once it has found that
+	// the store is an old copy. Only package node can set it.
+	Witness *witness.Witness
 	// Secret is the only secret if Secrets is nil.
 	//
 	// Deprecated: Use Secrets.

@@ -83,6 +83,7 @@ func (c *Client) introduce(h http.Header) {
 	h.Set(headerTo, url.QueryEscape(c.name))
 	h.Set(headerToStorage, strconv.FormatUint(c.storage, 10))
 	sign(h, &c.cfg.Self, c.cfg.Clock)
+	addNote(h, &c.cfg.Self, c.storage)
 }
 
 // observe takes in what a node's clock says, where that node's wall clock is
@@ -155,7 +156,10 @@ func (c *Client) recognize(h http.Header) error {
 	if err := sameCluster(header(h, headerCluster), c.cfg.Self.Cluster()); err != nil {
 		return err
 	}
-	return c.cfg.Self.acceptsLevel(header(h, headerFrom), levelOf(h))
+	if err := c.cfg.Self.acceptsLevel(header(h, headerFrom), levelOf(h)); err != nil {
+		return err
+	}
+	return receiveNote(h, &c.cfg.Self)
 }
 
 // connect dials, and makes the connection a stream of l.

@@ -53,6 +53,12 @@ func (s *Server) guard(next http.HandlerFunc) http.HandlerFunc {
 			fail(w, http.StatusMisdirectedRequest, err)
 			return
 		}
+		err := receiveNote(r.Header, &s.cfg.Self)
+		addNote(w.Header(), &s.cfg.Self, storageOf(r.Header, headerStorage)) // The caller may be an even older copy.
+		if err != nil {
+			fail(w, statusOf(err), err)
+			return
+		}
 		observeHeader(r.Header, s.cfg.Clock)
 		s.trust(c)
 		next(w, r)

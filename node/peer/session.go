@@ -240,6 +240,9 @@ func (t *session) objects() error {
 	if err := cfg.Self.acceptsLevel(t.peer, t.level); err != nil {
 		return err
 	}
+	if err := cfg.Self.Witness.Err(); err != nil {
+		return rolledBack(&cfg.Self, err)
+	}
 	theirs, ours := t.req.wall, cfg.Clock.Now()
 	switch {
 	case !isAhead(theirs, ours):

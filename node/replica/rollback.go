@@ -10,6 +10,8 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
+// This check remains for members of 0.6.0 and earlier. Later ones use node/internal/witness.
+//
 // The log has the purges for which every replica in that ring version had durably saved a higher GC
 // threshold. So a replica at the same ring version without such a threshold was rolled back.
 // Comparing thresholds would prove nothing: they also differ after a rebalance or a failed pass.

@@ -56,6 +56,7 @@ const (
 	MemoryPressure     = "memory_pressure"
 	MixedStores        = "mixed_stores"
 	NoUDP              = "no_udp"
+	OldCopy            = "old_copy"
 	RecentDamage       = "recent_damage"
 	RecentlySlow       = "recently_slow"
 	SharedContainer    = "shared_container"

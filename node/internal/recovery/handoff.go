@@ -23,6 +23,11 @@ func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) erro
 	if err != nil {
 		return err
 	}
+	if r.Witness.Err() != nil {
+		if err := r.noteOldCopy(ctx, meta, record.Former); err != nil {
+			return err
+		}
+	}
 	// GC thresholds would make the store refuse the old entries that it has lost.
 	if err := replica.Reset(ctx, meta); err != nil {
 		return fmt.Errorf("quarantine the store: %w", err)
@@ -36,7 +41,8 @@ func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) erro
 	}
 	// A single node has no other replica to wait for.
 	if f := record.Former; f != nil && (errors.Is(cause, ErrResume) || len(f.Members) == 1) {
-		record.Storage, err = f.Storage, topology.Resume(ctx, meta, f.Ring)
+		record.Storage = f.Storage
+		err = errors.Join(f.Replica.restore(ctx, meta), topology.Resume(ctx, meta, f.Ring))
 	} else {
 		err = kv.SaveJSON(ctx, meta, quarantineName, "the quarantine record", record)
 	}
@@ -45,6 +51,21 @@ func (r *Manager) Handoff(ctx context.Context, cause error, store kv.Store) erro
 	}
 	levels := r.Self.Levels.Levels() // the remaining entries may need them
 	return identity.Save(ctx, meta, identity.Identity{Node: r.Self.Name, Storage: record.Storage, Required: levels.Required, Enabled: levels.Enabled})
+}
+
+// noteOldCopy saves that the store is an old copy, and adds to former, which may be nil, what it needs to resume.
+func (r *Manager) noteOldCopy(ctx context.Context, meta kv.Metadata, former *formerMember) error {
+	err := r.Witness.Save(ctx, meta)
+	s := r.Self.Keeper.State()
+	if err != nil || former == nil || s == nil {
+		return err
+	}
+	if !s.Confirmed && r.beforeReset == nil {
+		r.beforeReset, err = readReplicaState(ctx, meta)
+	}
+	former.CopyOf = s.Version()
+	former.Replica = r.beforeReset
+	return err
 }
 
 // Evicts reports whether a store is a cache that may drop entries.
@@ -60,7 +81,10 @@ func (r *Manager) nextQuarantine(cause error) (record quarantineRecord, err erro
 		record = r.quarantine.quarantineRecord
 	case s != nil:
 		record.Cluster, record.Flushes = s.Cluster(), r.Replica.FlushTimes()
-		if errors.Is(cause, ErrLostStore) && s.Member(r.Self.ID) != nil && !s.Forgotten(r.Self.ID) {
+		// A copy that knows no other member has missed the ring that its witness is in.
+		oldCopy := r.Witness.Err() != nil && len(member.Names(s)) > 1
+		knowsRing := oldCopy || errors.Is(cause, ErrLostStore)
+		if knowsRing && s.Member(r.Self.ID) != nil && !s.Forgotten(r.Self.ID) {
 			record.Former = &formerMember{Storage: r.Self.ID, Members: member.Names(s)}
 			record.Former.Ring, err = s.Checkpoint()
 		}

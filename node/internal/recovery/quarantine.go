@@ -6,7 +6,7 @@
 //  1. The node takes a new storage identity and keeps the entries. It bootstraps no cluster.
 //  2. It asks to be admitted only while healthy members of its own cluster are a majority and
 //     have every acknowledged write. The store is emptied after they have admitted it.
-//  3. Otherwise it waits for an operator: see recover.go.
+//  3. Otherwise it waits for an operator (recover.go), unless the whole cluster was restored (restore.go).
 //
 // A store that has entries but no ring state is treated the same way.
 package recovery
@@ -32,6 +32,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/monitor"
 	"github.com/thunderdb/thunderdb/node/internal/seed"
+	"github.com/thunderdb/thunderdb/node/internal/witness"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -60,6 +61,10 @@ type formerMember struct {
 	Storage uint64          `json:"storage,string"`
 	Members []string        `json:"members"`
 	Ring    json.RawMessage `json:"ring"` // see topology.State.Checkpoint
+	// CopyOf is the newest version in Ring if that was read from an old copy of the store, and otherwise 0.
+	CopyOf uint64 `json:"copy_of,omitempty"`
+	// Replica is empty unless the store is an old copy that has not served.
+	Replica replicaState `json:"replica,omitempty"`
 }
 
 // These errors are documented in package node.
@@ -77,9 +82,12 @@ type Manager struct {
 	Replica    *replica.Replica // not needed for Load
 	Seeds      *seed.Log
 	Stats      *monitor.Monitor
-	Healer     *healing.Healer // not needed for Load
+	Healer     *healing.Healer  // not needed for Load
+	Witness    *witness.Witness // not needed for Load; may be nil
 
 	quarantine *quarantine // nil unless the node started on a quarantined store
+	// beforeReset is what the first attempt of Handoff has read from an old copy, or nil.
+	beforeReset replicaState
 }
 
 // quarantine is the state of a node that started on a quarantined store.
@@ -93,6 +101,18 @@ type quarantine struct {
 	// that has failed, until the next order has reported it.
 	salvaging atomic.Bool
 	failure   string
+}
+
+// canResume reports whether the node's former identity still has a place in the ring. s may be nil.
+func (q *quarantine) canResume(s *topology.State) bool {
+	if q.Former == nil {
+		return false
+	}
+	if s == nil {
+		return true
+	}
+	missedRing := q.Former.CopyOf != 0 && q.Former.CopyOf < s.Oldest()
+	return s.Cluster() == q.Cluster && s.Member(q.Former.Storage) != nil && !missedRing
 }
 
 // Quarantined reports whether the node started on a quarantined store.
@@ -155,7 +175,7 @@ func isEmpty(ctx context.Context, store kv.Store, partitions int) (bool, error) 
 }
 
 // Run keeps the keeper's policy up to date until the node is admitted or ctx ends.
-// It returns ErrResume when an operator has asked the node to resume its former identity.
+// It returns ErrResume when the node is to resume its former identity.
 func (r *Manager) Run(ctx context.Context) error {
 	var warned time.Time
 	for r.Self.Keeper.Leftovers() != topology.NoLeftovers {
@@ -166,6 +186,7 @@ func (r *Manager) Run(ctx context.Context) error {
 			continue
 		}
 		r.salvageIfOrdered(ctx)
+		r.resumeIfRestored(ctx)
 		if err := r.setPolicy(r.choosePolicy(ctx)); err != nil {
 			return err
 		}
@@ -205,11 +226,13 @@ func (r *Manager) choosePolicy(ctx context.Context) topology.Leftovers {
 	if s == nil || !s.Confirmed {
 		return topology.HoldLeftovers
 	}
+	oldCopy := r.oldCopy()
 	own := q.Cluster == s.Cluster() || q.Cluster == "" && slices.Contains(member.Names(s), r.Self.Name)
 	if (own || q.empty) && s.Intact(func(m *ring.Member) bool {
 		st, answered := stats[m.Name]
 		serves := up(m) && answered && st.Trouble == "" && st.Waits == ""
-		return serves && st.Quarantine == "" && st.Damage.File() == ""
+		complete := st.Quarantine == "" && st.Damage.File() == "" && !resumedSince(oldCopy, &st)
+		return serves && complete
 	}) {
 		return topology.DiscardLeftovers
 	}

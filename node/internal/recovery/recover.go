@@ -19,7 +19,7 @@ import (
 // Recovery ends quarantines without deleting entries, in one of two ways:
 //
 //   - Resume: a node that was running when its store failed knows its exact ring state. It takes
-//     its former identity again, so the ring does not change.
+//     its former identity again, so the ring does not change. So does an old copy that has missed no ring.
 //   - Merge: a node joins under its new identity and then sends its entries to their replicas.
 //     Former identities are force-removed if no vote can replace them. This is preferred if a
 //     surviving member replicates every key, because reads then never return rolled-back values.
@@ -197,7 +197,7 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 	if q.resuming || r.Self.Keeper.Leftovers() != topology.HoldLeftovers {
 		return report
 	}
-	if q.Former != nil && (s == nil || s.Cluster() == q.Cluster && s.Member(q.Former.Storage) != nil) {
+	if q.canResume(s) {
 		report.Former = q.Former.Members
 	}
 	switch {

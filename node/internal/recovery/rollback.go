@@ -1,31 +1,139 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/witness"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
-// DetectRollback makes a restarted member check, before it serves, that its store is not older than
-// a tombstone that the others have purged. Repair would otherwise resurrect the deleted key.
-func (r *Manager) DetectRollback() {
-	saved := r.Self.Keeper.State()
-	if saved == nil || saved.Self < 0 || saved.Merging() || saved.Ring.Copies() == 1 {
-		return
+// This file connects package witness to the node: a store that turns out to be an old copy is quarantined.
+
+const (
+	// serverSyncDelay covers a storage server that syncs in the background, as Redis does with appendfsync everysec.
+	serverSyncDelay = 3 * time.Second
+	// startCheckTimeout is how long a starting node waits for members that gossip takes to be up.
+	startCheckTimeout = time.Second
+	// lastSaveTimeout is how long a stopping node tries to save the positions of its peers.
+	lastSaveTimeout = time.Second
+)
+
+// NewWitness completes cfg for a store, and returns its witness. That is nil for a cache, which may lose anything.
+// self need not be initialized until the witness is used.
+func NewWitness(cfg witness.Config, self *member.Self, store kv.Store, persistent bool) *witness.Witness {
+	if Evicts(store) {
+		return nil
 	}
-	r.Self.Keeper.BeforeServing(func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		answers, _, _ := member.AskAll[replica.Purges](ctx, r.Self, replica.PurgesQuestion, struct{}{}) // no answer is no evidence
-		for name, purges := range answers {
-			if saved.Ring.Index(name) >= 0 && r.Replica.RolledBack(saved.Ring, saved.Self, purges) {
-				return fmt.Errorf("%w: it predates deletions whose tombstones %s has purged", topology.ErrSetBack, name)
+	if !persistent {
+		cfg.Meta = nil
+	}
+	if _, isServer := store.(kv.LossNotifier); isServer {
+		cfg.SyncDelay = serverSyncDelay
+	}
+	cfg.Ring = witnessRing{self}
+	return witness.New(cfg)
+}
+
+// witnessRing implements [witness.Ring].
+type witnessRing struct{ self *member.Self }
+
+func (w witnessRing) Serving() bool {
+	s := w.self.Keeper.State()
+	return s != nil && s.Confirmed && s.Member(w.self.ID) != nil
+}
+
+func (w witnessRing) Others() []uint64 {
+	s := w.self.Keeper.State()
+	if s == nil {
+		return nil
+	}
+	var others []uint64
+	for _, r := range s.Live {
+		for _, m := range r.Members() {
+			if m.Storage != w.self.ID {
+				others = append(others, m.Storage)
 			}
 		}
+	}
+	return others
+}
+
+func (w witnessRing) Replicated() bool { return replicated(w.self.Keeper.State()) }
+
+// replicated reports whether keys may have several replicas. A ring of one member may have grown since it was saved.
+func replicated(s *topology.State) bool {
+	return s == nil || slices.ContainsFunc(s.Live, func(r *ring.Ring) bool { return r.Record().Replicas > 1 })
+}
+
+// DetectRollback loads the witness, and makes a restarted member call all others that are up before it serves. Any call
+// exchanges the witnesses' notes, so that an old copy on either side is found before a third node counts both votes.
+func (r *Manager) DetectRollback(ctx context.Context) error {
+	if saved := r.Self.Keeper.State(); saved != nil && saved.Self >= 0 && saved.Ring.Copies() > 1 {
+		r.Self.Keeper.BeforeServing(func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
+			defer cancel()
+			answers, _, _ := member.AskAll[replica.Purges](ctx, r.Self, replica.PurgesQuestion, struct{}{}) // No answer is no evidence.
+			return cmp.Or(r.rolledBack(), r.checkPurges(saved, answers))
+		})
+	}
+	if r.Witness == nil {
 		return nil
-	})
+	}
+	return r.Witness.Load(ctx, r.Replica.Recovered())
+}
+
+// rolledBack returns ErrSetBack if the witness has stopped the node.
+func (r *Manager) rolledBack() error {
+	err := r.Witness.Err()
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w: %s has seen a later state of it", topology.ErrSetBack, err, r.Witness.Report().Witness)
+}
+
+// WatchRollback returns ErrSetBack when the store turns out to be an old copy, or nil when ctx ends.
+func (r *Manager) WatchRollback(ctx context.Context) error {
+	if r.Witness == nil {
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-r.Witness.Found():
+	}
+	// A copy whose original is running never joins the pool. It exits with that reason, and keeps its identity.
+	for !r.Self.Pool.Joined() {
+		if !sleep.For(ctx, quarantineCheck) {
+			return nil
+		}
+	}
+	return r.rolledBack()
+}
+
+// RunWitness saves the witness's record regularly, and once more when ctx ends.
+func (r *Manager) RunWitness(ctx context.Context) error {
+	if r.Witness == nil {
+		return nil
+	}
+	spec := task.Spec{Name: "rollback detection"}
+	task.New(ctx, r.Self.Logger, spec).Run(task.Schedule{Every: witness.AdvanceEvery}, r.Witness.Advance)
+
+	meta, ok := r.Store.(kv.Metadata)
+	if !ok || !r.Self.Pool.Joined() || r.Stall.Stalled() != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTimeout)
+	defer cancel()
+	_ = r.Witness.Save(ctx, meta) // A failure is no worse than a crash.
+	return nil
 }
