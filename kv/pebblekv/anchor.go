@@ -34,15 +34,30 @@ type anchor struct {
 	fs   vfs.FS
 	path string
 	file vfs.File
-	id   fileID // It is zero if only the existence of path can be checked.
+	// identifiable says that the file system has reported the same inode for the path and the file, and counts links.
+	// Otherwise only the existence of path is checked.
+	identifiable bool
 }
 
 func newAnchor(fileSystem vfs.FS, path string, file vfs.File) *anchor {
 	a := &anchor{fs: fileSystem, path: path, file: file}
 	if info, err := fileSystem.Stat(path); err == nil {
-		a.id, _ = identify(info)
+		id, deleted := identify(info)
+		same, _ := a.is(info)
+		a.identifiable = id != fileID{} && !deleted && same
 	}
 	return a
+}
+
+// is reports whether other describes the open file. It asks each time, because some file systems renumber their files.
+func (a *anchor) is(other vfs.FileInfo) (bool, error) {
+	info, err := a.file.Stat()
+	if err != nil {
+		return false, err
+	}
+	ownID, _ := identify(info)
+	otherID, _ := identify(other)
+	return ownID == otherID, nil
 }
 
 // check returns a *missingError if the file is not at its path, and another error if that is unknown.
@@ -54,10 +69,15 @@ func (a *anchor) check() error {
 	if err != nil {
 		return err
 	}
-	if id, _ := identify(info); a.id != (fileID{}) && id != a.id {
+	if !a.identifiable {
+		return nil
+	}
+	same, err := a.is(info)
+	gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) // Network file systems forget deleted files.
+	if gone || err == nil && !same {
 		return &missingError{a.path}
 	}
-	return nil
+	return err
 }
 
 // deleted reports whether the file is known to have no name left, so that it cannot return.
@@ -67,7 +87,7 @@ func (a *anchor) deleted() bool {
 		return false
 	}
 	_, deleted := identify(info)
-	return deleted
+	return a.identifiable && deleted
 }
 
 // directories anchors the directories of a store and of its database while the store is open. It is safe for

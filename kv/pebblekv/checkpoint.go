@@ -16,7 +16,8 @@ import (
 //
 // The logs that are not yet flushed hold all writes since some moment, whichever release has made them. So a
 // checkpoint in them, with the writes that follow it, is never stale. It can only be absent: after an earlier release
-// has flushed it, or after a crash between the start of a log and its checkpoint. Then the tables must be readable.
+// has flushed it, after a crash between the start of a log and its checkpoint, or if it would have filled half a log
+// or the last free space. Then the tables must be readable.
 
 // checkpointMagic starts a checkpoint. The encoding of a batch follows, which sets the counts and all metadata.
 const checkpointMagic = "TDBMETA1"
@@ -96,6 +97,10 @@ func (e *engine) checkpoint() {
 	err := state.Merge(countsKey, e.ledger.load().encode(), nil)
 	for name, data := range e.meta {
 		err = errors.Join(err, state.Set(metaKey(name), data, nil))
+	}
+	tooLarge := int64(state.Len()) > e.memTableBytes(e.room.total())/2
+	if tooLarge || !e.room.spares(state.Len()) {
+		return
 	}
 	if err == nil {
 		err = e.db.LogData(append([]byte(checkpointMagic), state.Repr()...), pebble.Sync)

@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 
@@ -135,4 +136,20 @@ func TestInterruptedRepairOfMetadataContinues(t *testing.T) {
 	awaitContained(t, s)
 	checkMeta(t, s, "n1")
 	d.model.check(t, s)
+}
+
+func TestLargeMetadataIsNotCopiedIntoEachLog(t *testing.T) {
+	t.Parallel()
+	cfg := crashConfig(vfs.NewMem())
+	large := strings.Repeat("x", int(cfg.memTable))
+	s := mustOpen(t, cfg)
+	must(t, s.SaveMeta(t.Context(), "identity", []byte(large)))
+	must(t, s.now.Load().engine.flushMemTables(t.Context()))
+	must(t, s.Close())
+	if known, err := cfg.verifyDatabase(); err != nil || known.logged.meta != nil {
+		t.Errorf("the log has %d records of metadata: %v", len(known.logged.meta), err)
+	}
+	s = mustOpen(t, cfg)
+	defer s.Close()
+	checkMeta(t, s, large)
 }

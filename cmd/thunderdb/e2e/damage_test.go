@@ -113,8 +113,8 @@ func (c *damagedCluster) run(trial damageTrial) outcome {
 	format := read(c.t, filepath.Join(victim.dir, "FORMAT"))
 	damage := c.inflict(victim, trial.kind)
 	c.t.Logf("%v: %v; %s is behind", trial, damage, behind.name)
-	// Once the victim has found a damaged table, some of these writes would rightly lack a quorum.
-	if trial.moment == whileRunning && trial.kind.File != bitrot.Table {
+	// Once the victim has found a damaged table or missed a file, some of these writes would rightly lack a quorum.
+	if trial.moment == whileRunning && trial.kind.File != bitrot.Table && trial.kind.Fault != bitrot.Remove {
 		c.keys.changeFew(witness)
 	}
 	c.halt(witness, true)
