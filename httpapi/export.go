@@ -105,7 +105,7 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 	}
 	defer shot.Close(ctx)
 	for {
-		page, err := x.list(ctx, &req)
+		page, err := x.list(ctx, shot, &req)
 		if err != nil {
 			return err
 		}
@@ -122,11 +122,15 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 
 // list returns the next page, and adapts the size of pages to how long they take. Each key that transactions are
 // writing must be read at the executor, so a full page of such keys can time out.
-func (x *exporter) list(ctx context.Context, req *node.ListRequest) (node.Page, error) {
+func (x *exporter) list(ctx context.Context, shot *txn.Snapshot, req *node.ListRequest) (node.Page, error) {
 	const shrinkBy = 8
+	list := x.session.List
+	if shot.Frozen() {
+		list = func(req node.ListRequest) (node.Page, error) { return x.session.ListFrom(shot.List, req) }
+	}
 	for {
 		began := time.Now()
-		page, err := x.session.List(*req)
+		page, err := list(*req)
 		slow := time.Since(began) > x.server.timeouts.Request/4
 		if !slow {
 			req.Limit = min(2*req.Limit, exportPage)

@@ -3,6 +3,7 @@ package service
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
@@ -32,19 +33,29 @@ func CheckRange(g *auth.Grant, req *node.ListRequest) error {
 }
 
 // List returns a page of keys, whose memory replaces that of earlier results.
-func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.list(req, false) }
+func (s *Session) List(req node.ListRequest) (node.Page, error) { return s.ListFrom(s.node.List, req) }
+
+// PageSource returns the pages of a listing.
+type PageSource func(context.Context, node.ListRequest) (node.Page, error)
+
+// ListFrom is List with another source than the node.
+func (s *Session) ListFrom(source PageSource, req node.ListRequest) (node.Page, error) {
+	return s.list(source, req, false)
+}
 
 // Describe is List with the sizes of large collections, which take further reads.
-func (s *Session) Describe(req node.ListRequest) (node.Page, error) { return s.list(req, true) }
+func (s *Session) Describe(req node.ListRequest) (node.Page, error) {
+	return s.list(s.node.List, req, true)
+}
 
-func (s *Session) list(req node.ListRequest, sizes bool) (node.Page, error) {
+func (s *Session) list(source PageSource, req node.ListRequest, sizes bool) (node.Page, error) {
 	if err := CheckRange(s.Grant, &req); err != nil {
 		return node.Page{}, err
 	}
 	req.Bytes = min(pageBytes, max(clientmem.Small, int(s.Memory.Size()/32)))
 	_ = s.holdValues(0, false) // releasing cannot fail
 	for {
-		page, err := s.readPage(req, sizes)
+		page, err := s.readPage(source, req, sizes)
 		size := 0
 		for i := range page.Entries {
 			size += len(page.Entries[i].Key) + len(page.Entries[i].Value) + listedBytes
@@ -60,7 +71,7 @@ func (s *Session) list(req node.ListRequest, sizes bool) (node.Page, error) {
 }
 
 // readPage limits how many pages are read at once, because their size is unknown until then.
-func (s *Session) readPage(req node.ListRequest, sizes bool) (node.Page, error) {
+func (s *Session) readPage(source PageSource, req node.ListRequest, sizes bool) (node.Page, error) {
 	most := req.Bytes
 	if !req.Values && req.Limit > 0 {
 		most = min(most, req.Limit*(s.Key+listedBytes))
@@ -71,7 +82,7 @@ func (s *Session) readPage(req node.ListRequest, sizes bool) (node.Page, error) 
 	defer s.endReading()
 	ctx := s.begin(false)
 	defer s.end(ctx)
-	page, err := s.node.List(ctx, req)
+	page, err := source(ctx, req)
 	if req.DB > 0 { // another implementation of Node may only know database 0
 		page.Entries = slices.DeleteFunc(page.Entries, func(e node.Listed) bool { return e.DB != req.DB })
 	}

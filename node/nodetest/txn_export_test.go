@@ -64,8 +64,12 @@ func (x *stalledExport) finish() (map[string]string, error) {
 		}
 		return add(e.Value, false)
 	}
+	list := x.p.Node.List
+	if x.snapshot.Frozen() {
+		list = x.snapshot.List
+	}
 	for {
-		page, err := x.p.Node.List(ctx, x.req)
+		page, err := list(ctx, x.req)
 		if err == nil {
 			err = x.snapshot.Visit(ctx, &page, visit)
 		}

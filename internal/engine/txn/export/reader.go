@@ -29,6 +29,8 @@ type Snapshot struct {
 	snapshotID
 	// enabled is set only for a snapshot of a cluster that ran no transactions. It reports whether it does so now.
 	enabled func() bool
+	// frozen is set only for a snapshot of a cluster that accepts no writes.
+	frozen *frozen
 
 	client *origin.Client
 	now    func() int64
@@ -52,6 +54,19 @@ func WithoutTransactions(enabled func() bool) *Snapshot { return &Snapshot{enabl
 // Open opens a snapshot for a listing of all databases with values, in the order of partitions. The caller must
 // close it, and must list nothing before. now returns the node's time in Unix milliseconds.
 func (all *Inboxes) Open(ctx context.Context, journals *pause.Journals, now func() int64, req *node.ListRequest, partitions int) (*Snapshot, error) {
+	s, err := all.openAtExecutor(ctx, journals, now, req, partitions)
+	unwritable := errors.Is(err, kv.ErrUnavailable) || errors.Is(err, kv.ErrFull)
+	if !unwritable || req.Since != 0 {
+		return s, err
+	}
+	f, failed := all.freeze(ctx, journals.Store, now)
+	if failed != nil {
+		return nil, fmt.Errorf("%w; without writes: %s", err, failed.Error())
+	}
+	return &Snapshot{frozen: f}, nil
+}
+
+func (all *Inboxes) openAtExecutor(ctx context.Context, journals *pause.Journals, now func() int64, req *node.ListRequest, partitions int) (*Snapshot, error) {
 	s := &Snapshot{
 		snapshotID:    snapshotID{id: rand.Uint64(), partitions: partitions, prefix: req.Prefix},
 		client:        journals.Client,
@@ -121,6 +136,10 @@ func (s *Snapshot) Close(ctx context.Context) {
 	if s.enabled != nil {
 		return
 	}
+	if s.frozen != nil {
+		s.frozen.release()
+		return
+	}
 	s.stopRenewing()
 	s.release(ctx)
 	s.paused.End(ctx)
@@ -174,6 +193,9 @@ func (s *Snapshot) Visit(ctx context.Context, page *node.Page, visit func(*node.
 	listed := page.Entries
 	if s.enabled != nil {
 		return s.visitUncorrected(listed, visit)
+	}
+	if s.frozen != nil {
+		return s.frozen.visit(ctx, page, visit)
 	}
 	end := newPosition(s.partitions, nil)
 	if !page.Complete {
@@ -311,15 +333,11 @@ func (s *Snapshot) Parts(ctx context.Context, stub *kv.Entry, visit func(part []
 		return err
 	}
 	for from := 0; from < count; {
-		var request format.Encoder
-		request.Uint(uint64(t))
-		request.Bytes(stub.Value)
-		request.Int(from)
-		d, err := s.do(ctx, partRequest, request)
+		data, err := s.part(ctx, t, stub.Value, from)
 		if err != nil {
 			return err
 		}
-		part, err := collection.Open(t, d.Bytes())
+		part, err := collection.Open(t, data)
 		if err != nil {
 			return err
 		}
@@ -329,4 +347,20 @@ func (s *Snapshot) Parts(ctx context.Context, stub *kv.Entry, visit func(part []
 		}
 	}
 	return nil
+}
+
+// part returns the elements of a large collection from an index on, as an inline collection.
+func (s *Snapshot) part(ctx context.Context, t collection.Type, stub []byte, from int) ([]byte, error) {
+	if s.frozen != nil {
+		return readPart(frozenPages{ctx: ctx, of: s.frozen}, t, stub, from)
+	}
+	var request format.Encoder
+	request.Uint(uint64(t))
+	request.Bytes(stub)
+	request.Int(from)
+	d, err := s.do(ctx, partRequest, request)
+	if err != nil {
+		return nil, err
+	}
+	return d.Bytes(), nil
 }
