@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
@@ -93,8 +94,10 @@ func (r *Replica) applyToStore(ctx context.Context, a *applying, fromClient bool
 	return r.store.Apply(ctx, a.entries, a.applied)
 }
 
-// Readmit stores entries that the store's eviction floors have rejected.
+// Readmit stores entries that the store's eviction floors have rejected, unless they were flushed since.
 func (r *Replica) Readmit(entries []kv.Entry) error {
+	defer r.latch.enter()() // The purge of a later flush waits for this write.
+	entries = slices.DeleteFunc(slices.Clone(entries), func(e kv.Entry) bool { return r.flushed(e.Key, e.Version) })
 	applied := make([]kv.Applied, len(entries))
 	return r.change(entries, func() error { return r.cache.Admit(context.Background(), entries, applied) }, applied)
 }

@@ -66,6 +66,9 @@ type flushes struct {
 	times atomic.Pointer[FlushTimes] // nil before the first flush
 	wake  chan struct{}              // for PurgeFlushed
 	pause pause
+	// leftover says that a scan has met a flushed entry since the last purge. Release 0.6.0 could leave one behind, and
+	// so can a store's server that performs a write after it has timed out.
+	leftover atomic.Bool
 
 	saving chan struct{} // held while times is saved and replaced; guards purged
 	purged chan struct{} // closed and reset to nil when no flushed entry is left

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -36,30 +37,36 @@ func (r *Replica) PurgeFlushed(ctx context.Context, logger hclog.Logger) error {
 	return nil
 }
 
+// completeFlush purges the flushed entries, if a flush is new or a scan has met such an entry.
 func (r *Replica) completeFlush(ctx context.Context) error {
 	f := r.flushes
 	unlock := f.lock()
 	times, purged := f.times.Load(), f.purged
 	unlock()
-	if purged == nil {
+	if purged == nil && !f.leftover.Load() {
 		return nil
 	}
 	r.latch.wait() // for writes that were admitted before the flush
 	if err := r.purgeFlushed(ctx, times); err != nil {
 		return err
 	}
+	f.leftover.Store(false)
+	if purged == nil {
+		return nil
+	}
 	defer f.lock()()
 	if f.times.Load() != times {
 		return nil // another flush needs another pass
 	}
 	close(purged)
-	if f.purged = nil; f.meta == nil {
+	f.purged = nil
+	if f.meta == nil {
 		return nil
 	}
 	return kv.SaveJSON(ctx, f.meta, flushesName, flushesWhat, flushRecord{Times: *times, Purged: true})
 }
 
-// purgeFlushed removes the entries that times covers.
+// purgeFlushed removes the entries that times covers, including those that a repair has copied into a damaged partition.
 func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 	store, ok := r.store.(interface {
 		kv.Scanner
@@ -68,6 +75,7 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 	if !ok {
 		return nil
 	}
+	ctx = damage.Repairing(ctx)
 	var keys kv.Range
 	if times[0] == 0 {
 		keys.Start, keys.End = namespace.Gap()
@@ -85,8 +93,10 @@ func (r *Replica) purgeFlushed(ctx context.Context, times *FlushTimes) error {
 			}
 			return failed == nil
 		})
-		// A damaged partition is emptied, and its repair stores no flushed entry.
-		if err = cmp.Or(failed, err); err != nil && (failed != nil || !r.IsDamaged(p)) {
+		if r.gate.Check(ctx, p) != nil { // The store has yet to empty the partition, which removes these entries too.
+			err = nil
+		}
+		if err := cmp.Or(failed, err); err != nil {
 			return fmt.Errorf("purge flushed keys: %w", err)
 		}
 	}

@@ -45,6 +45,9 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 			return peer.ScanPage{}, err
 		}
 	}
+	if c.leftover {
+		r.flushes.leftover.Store(true)
+	}
 	if !c.full {
 		c.page.NextPartition, c.page.NextFrom = req.Until, nil
 	}
@@ -79,6 +82,7 @@ type collector struct {
 	bytes    int
 	full     bool
 	flushed  *FlushTimes
+	leftover bool // The scan has skipped a flushed entry.
 	began    time.Time
 	// unsorted is the first entry that keepSmallest may drop. sortKey is a buffer for ByHash.
 	unsorted int
@@ -163,7 +167,11 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 				from, more = ranges.Seek(e.Key)
 				return false
 			}
-			return c.flushed.Covers(e.Key, e.Version) || visit(e)
+			if c.flushed.Covers(e.Key, e.Version) {
+				c.leftover = true
+				return true
+			}
+			return visit(e)
 		})
 		if err != nil {
 			return err
