@@ -57,7 +57,7 @@ func (s *search) startExport() workload {
 			s.checkListRemains(0, prefix+"list0", below(length))
 			s.checkListRemains(0, prefix+"list1", below(length))
 		}
-		if err := audit(s.operator.dice, s.Live()[0]); err != nil && !reportsMissingPage(err.Error()) {
+		if err := audit(s.operator.dice, s.Live()[0]); err != nil && !reportsDamagedPage(err.Error()) {
 			s.t.Errorf("the cluster is OK, but an export fails: %v", err)
 		}
 	}

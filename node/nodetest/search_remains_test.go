@@ -71,18 +71,18 @@ func (s *search) noteLedgerRemains() {
 	}
 }
 
-// reportsMissingPage reports whether an error is that of a large collection which has lost a page.
-func reportsMissingPage(message string) bool {
-	return strings.Contains(message, "the collection is damaged")
+// reportsDamagedPage reports whether an error is that of a large collection with a missing or outdated page.
+func reportsDamagedPage(message string) bool {
+	return strings.Contains(message, " is damaged: ") && strings.Contains(message, "page")
 }
 
-// collectionRemains returns the reply to a read of a collection, or an empty array if that has lost a page.
+// collectionRemains returns the reply to a read of a collection, or an empty array if that reports a damaged page.
 func (s *search) collectionRemains(db int, args ...string) string {
 	s.t.Helper()
 	conn := s.dial(oneOf(s.operator.dice, s.Live()...))
 	defer conn.close()
 	reply := conn.pipeline([]string{"SELECT", strconv.Itoa(db)}, args)[1]
-	if reportsMissingPage(reply) {
+	if reportsDamagedPage(reply) {
 		return array()
 	}
 	if failed(reply) {
