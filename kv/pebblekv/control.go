@@ -27,6 +27,9 @@ func (c control) Report() damage.Report {
 	h := c.incidents.load()
 	report := damage.Report{Found: h.Found, Missing: c.missingPath()}
 	for _, in := range h.Incidents {
+		if in.Rollback != "" {
+			continue
+		}
 		if in.retained() {
 			in.Kept = "" // The operator must not be told to delete them.
 		}

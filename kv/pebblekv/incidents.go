@@ -57,6 +57,8 @@ type incident struct {
 	Salvaged bool `json:"salvaged,omitempty"`
 	// RebuiltBy is the ID of the cluster that is rebuilding the store, for as long as Kept is retained; see retain.go.
 	RebuiltBy string `json:"rebuilt_by,omitempty"`
+	// Rollback is set if no file was damaged, but the store was an older copy. It is the base name of Kept.
+	Rollback string `json:"rollback,omitempty"`
 	// KeptBytes is the size of the retained tables.
 	KeptBytes int64 `json:"kept_bytes,omitempty"`
 }
@@ -250,6 +252,13 @@ func (c *config) keptDir(number int64) string {
 	return c.fs.PathJoin(c.path(keptName), strconv.FormatInt(number, 10))
 }
 
+func (c *config) keptDirOf(in *incident) string {
+	if in.Rollback != "" {
+		return c.fs.PathJoin(c.path(keptName), in.Rollback)
+	}
+	return c.keptDir(in.Number)
+}
+
 // highestKept returns the highest number of such a directory, so that a new history does not reuse one.
 func (c *config) highestKept() (highest int64) {
 	names, _ := c.fs.List(c.path(keptName)) // It usually does not exist.
@@ -274,7 +283,7 @@ func (c *config) dispose(in *incident) {
 		c.log.Warn("the files that were set aside are no longer used; delete them when you do not need them", "dir", in.Kept)
 		return
 	}
-	if err := c.fs.RemoveAll(c.keptDir(in.Number)); err != nil {
+	if err := c.fs.RemoveAll(c.keptDirOf(in)); err != nil {
 		c.log.Warn("cannot delete the files that were set aside", "dir", in.Kept, "error", err)
 		return
 	}

@@ -2,9 +2,13 @@ package pebblekv
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // A database that was set aside is retained while other nodes rebuild the store, because they may fail before they
@@ -35,6 +39,34 @@ func (c control) BeginRebuild(cluster string) error {
 		return err
 	}
 	return c.makeRoomForRebuild(context.Background())
+}
+
+// RetainEntries implements [damage.LossControl]. The record comes first, so that a crash leaves no unknown files.
+func (c control) RetainEntries(ctx context.Context, cluster string) error {
+	return c.readOnce(ctx, func(e *engine) error {
+		if err := e.writable(); err != nil {
+			return err
+		}
+		if err := e.flushMemTables(ctx); err != nil {
+			return e.mapError("flush", err)
+		}
+		size := e.tableBytes()
+		if !c.hasRoomToGrow(0, size) {
+			return fmt.Errorf("%w: there is no room for a second copy", kv.ErrFull)
+		}
+		now := time.Now()
+		in := incident{Stage: stageQuarantined, RebuiltBy: cluster, KeptBytes: size, Rollback: now.UTC().Format("rollback-20060102T150405")}
+		in.Incident = damage.Incident{File: e.dir, Cause: "it was rolled back", Found: now, Repaired: now, Whole: true, Kept: e.keptDirOf(&in)}
+		if err := c.incidents.update(func(h *history) { h.Incidents = append(h.Incidents, in) }); err != nil {
+			return err
+		}
+		dir := e.fs.PathJoin(in.Kept, databaseName)
+		if err := e.makeKeptDir(dir); err != nil {
+			return err
+		}
+		_, err := e.linkTables(ctx, dir, extent{Metadata: true, Closed: e.allPartitions()}.spans())
+		return errors.Join(err, e.syncDir(dir), e.syncDir(in.Kept))
+	})
 }
 
 // Rebuilding implements [damage.LossControl].
@@ -70,9 +102,7 @@ func (s *Store) makeRoomForRebuild(ctx context.Context) error {
 		for _, in := range retained {
 			former = max(former, in.KeptBytes)
 		}
-		free, total := s.Room()
-		needed := max(0, former-e.tableBytes()) + max(rebuildMargin, max(former, e.tableBytes())/4)
-		if fits := total == 0 || free >= needed; fits && !e.readOnly {
+		if s.hasRoomToGrow(e.tableBytes(), former) && !e.readOnly {
 			return nil
 		}
 		err := s.incidents.update(func(h *history) {
@@ -81,15 +111,22 @@ func (s *Store) makeRoomForRebuild(ctx context.Context) error {
 			}
 		})
 		if err == nil {
-			s.cfg.log.Warn("released the files that were set aside, because the rebuild needs their space", "free", free, "needed", needed)
+			s.cfg.log.Warn("released the files that were set aside, because the rebuild needs their space", "bytes", former)
 		}
 		return err
 	})
 }
 
+// hasRoomToGrow reports whether the tables can grow from one size to another, with a margin.
+func (s *Store) hasRoomToGrow(from, to int64) bool {
+	to = max(from, to)
+	free, total := s.Room()
+	return total == 0 || free >= to-from+max(rebuildMargin, to/4)
+}
+
 // keptTableBytes estimates the size of a database that was set aside. It omits the files that cannot be measured.
 func (c *config) keptTableBytes(in *incident) (size int64) {
-	dir := c.fs.PathJoin(c.keptDir(in.Number), databaseName)
+	dir := c.fs.PathJoin(c.keptDirOf(in), databaseName)
 	names, _ := c.fs.List(dir)
 	for _, name := range names {
 		if info, err := c.fs.Stat(c.fs.PathJoin(dir, name)); err == nil && isTable(name) {

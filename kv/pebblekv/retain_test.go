@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
 // sizedFS is a file system of 10 GiB whose free space a test sets.
@@ -73,5 +74,37 @@ func TestFilesAreRetainedDuringARebuild(t *testing.T) {
 				t.Errorf("the files exist: %t, and are reported: %t", kept(), reported)
 			}
 		})
+	}
+}
+
+func TestRetainedEntriesCanBeSalvagedAfterTheStoreIsEmptied(t *testing.T) {
+	t.Parallel()
+	d := newLoggedFixture(t, false)
+	s := mustOpen(t, d.cfg)
+	defer s.Close()
+	c := control{s}
+	must(t, c.RetainEntries(t.Context(), "first"))
+	for _, e := range d.model.sure {
+		must(t, s.Purge(t.Context(), []kv.Ref{{Key: e.Key, Version: e.Version}}, nil))
+	}
+	must(t, s.now.Load().engine.compact(t.Context()))
+	if report := c.Report(); !c.Rebuilding() || report.Found > 0 || len(report.Incidents) > 0 {
+		t.Errorf("the store is rebuilding: %t, and reports %+v", c.Rebuilding(), report)
+	}
+
+	copied := d.cfg
+	copied.dir = s.incidents.load().Incidents[0].Kept
+	copied.setAside = true
+	mustWrite(t, copied.fs, copied.path(formatName), string(d.read(t, d.cfg.path(formatName))))
+	salvaged := mustOpen(t, copied)
+	must(t, damage.LossOf(salvaged).SalvageSetAside(t.Context(), func(entries []kv.Entry) error {
+		return salvaged.Apply(t.Context(), entries, nil)
+	}))
+	d.model.check(t, salvaged)
+	must(t, salvaged.Close())
+
+	must(t, c.EndRebuild("first"))
+	if _, err := d.cfg.fs.Stat(copied.dir); err == nil {
+		t.Error("the tables outlast the rebuild")
 	}
 }

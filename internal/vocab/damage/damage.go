@@ -95,6 +95,8 @@ type LossControl interface {
 	// across restarts, until EndRebuild or until the rebuild needs their space. Rebuilding reports whether it does.
 	BeginRebuild(cluster string) error
 	Rebuilding() bool
+	// RetainEntries is like BeginRebuild for an undamaged store that is about to be emptied. It retains its tables.
+	RetainEntries(ctx context.Context, cluster string) error
 	// EndRebuild deletes the retained files. If the cluster's ID has changed, members were removed by force, and
 	// the files may have the last copy of some keys. They are then left to the operator.
 	EndRebuild(cluster string) error

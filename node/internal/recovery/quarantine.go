@@ -178,6 +178,7 @@ func isEmpty(ctx context.Context, store kv.Store, partitions int) (bool, error) 
 // It returns ErrResume when the node is to resume its former identity.
 func (r *Manager) Run(ctx context.Context) error {
 	var warned time.Time
+	var retaining sync.Once
 	for r.Self.Keeper.Leftovers() != topology.NoLeftovers {
 		if !sleep.For(ctx, quarantineCheck) {
 			return nil
@@ -187,7 +188,11 @@ func (r *Manager) Run(ctx context.Context) error {
 		}
 		r.salvageIfOrdered(ctx)
 		r.resumeIfRestored(ctx)
-		if err := r.setPolicy(r.choosePolicy(ctx)); err != nil {
+		policy := r.choosePolicy(ctx)
+		if policy == topology.DiscardLeftovers {
+			retaining.Do(func() { r.retainEntries(ctx) })
+		}
+		if err := r.setPolicy(policy); err != nil {
 			return err
 		}
 		if r.Self.Keeper.Leftovers() == topology.HoldLeftovers && time.Since(warned) > time.Minute {
@@ -196,12 +201,12 @@ func (r *Manager) Run(ctx context.Context) error {
 				"run `thunderdb recover` to continue from them")
 		}
 	}
-	r.releaseSetAside()
 	if q := r.quarantine; q != nil && r.Self.Cluster() == q.Cluster {
 		if err := r.Replica.TakeFlushes(ctx, q.Flushes); err != nil {
 			r.Self.Logger.Warn("cannot restore the flush times from before the quarantine", "error", err)
 		}
 	}
+	r.releaseSetAside(ctx)
 	return nil
 }
 

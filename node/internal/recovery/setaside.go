@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/identity"
@@ -12,7 +15,7 @@ import (
 )
 
 // A disk store that may have lost writes sets its files aside, and opens without entries. Those files count as its
-// remaining keys. They are deleted when a healthy majority admits the node, and read only if an operator recovers.
+// remaining keys. They are deleted when a healthy majority has rebuilt the store, and read only if an operator recovers.
 
 // QuarantineSetAside replaces the identity of a store that has just set its files aside. It must be called before
 // anything else reads the store's metadata, and does nothing for any other store.
@@ -80,13 +83,42 @@ func (r *Manager) salvageIfOrdered(ctx context.Context) {
 	r.Self.Keeper.SetLeftovers(topology.MergeLeftovers)
 }
 
-// releaseSetAside is called once the node is a member. The files are redundant unless it has joined for a merge.
-func (r *Manager) releaseSetAside() {
-	s := r.Self.Keeper.State()
-	if s == nil || !r.hasSetAside() {
+// retainEntries keeps the files of a disk store whose entries are about to be discarded, if it can.
+func (r *Manager) retainEntries(ctx context.Context) {
+	loss := damage.LossOf(r.Store)
+	if loss == nil || r.quarantine.empty || loss.HasSetAside() || loss.Rebuilding() {
 		return
 	}
-	if err := damage.LossOf(r.Store).ReleaseSetAside(!s.Merging()); err != nil {
-		r.Self.Logger.Warn("cannot release the damaged files; the next start will", "error", err)
+	if err := loss.RetainEntries(ctx, r.Self.Keeper.State().Cluster()); err != nil {
+		r.Self.Logger.Warn("cannot keep the quarantined keys during the rebuild", "error", err)
 	}
+}
+
+// releaseSetAside is called once the node is a member. It returns when the files are released, or ctx ends.
+func (r *Manager) releaseSetAside(ctx context.Context) {
+	loss := damage.LossOf(r.Store)
+	if s := r.Self.Keeper.State(); s != nil && loss != nil {
+		releaseAfterRebuild(ctx, r.Self.Logger, loss, s.Merging(), r.Self.Keeper.State)
+	}
+}
+
+// releaseAfterRebuild keeps the files until the ring has settled. They are redundant then, unless the node has
+// joined for a merge.
+func releaseAfterRebuild(ctx context.Context, logger hclog.Logger, loss damage.LossControl, merging bool, state func() *topology.State) {
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	spec := task.Spec{Name: "release of quarantined files", Warning: "cannot release the damaged files; will retry"}
+	task.New(ctx, logger, spec).Run(task.Schedule{Every: quarantineCheck}, func(context.Context) error {
+		switch s := state(); {
+		case !loss.HasSetAside() && !loss.Rebuilding():
+			done()
+		case loss.HasSetAside() && merging:
+			return loss.ReleaseSetAside(false)
+		case loss.HasSetAside():
+			return loss.BeginRebuild(s.Cluster())
+		case s.Confirmed && s.Filled && s.Settled():
+			return loss.EndRebuild(s.Cluster())
+		}
+		return nil
+	})
 }
