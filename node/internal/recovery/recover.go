@@ -101,7 +101,7 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 			"or as a last resort run `thunderdb forget %s --force`, which loses the data that only they hold",
 			strings.Join(d.missing, ", "), d.missing[0])
 	default:
-		if err := r.checkWritable(ctx); err != nil {
+		if err := r.CheckWritable(ctx); err != nil {
 			return err
 		}
 		err = r.Self.Keeper.Forget(ctx, d.stuck, true)
@@ -216,7 +216,7 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 // BeforeForce checks that name can be force-removed, and lets quarantined nodes bring their entries
 // into the generation that the removal starts.
 func (r *Manager) BeforeForce(ctx context.Context, name string) error {
-	if err := r.checkWritable(ctx); err != nil {
+	if err := r.CheckWritable(ctx); err != nil {
 		return err
 	}
 	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
@@ -226,9 +226,9 @@ func (r *Manager) BeforeForce(ctx context.Context, name string) error {
 	return nil
 }
 
-// checkWritable returns ErrBlocked if a forced removal would leave a surviving member behind in the
+// CheckWritable returns ErrBlocked if a forced removal would leave a surviving member behind in the
 // old generation, because it cannot save the new one.
-func (r *Manager) checkWritable(ctx context.Context) error {
+func (r *Manager) CheckWritable(ctx context.Context) error {
 	s, view := r.Self.Keeper.State(), r.Self.Pool.View()
 	if s.Intact(health.UpIn(view)) {
 		return nil // there will be no new generation
