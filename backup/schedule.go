@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 )
 
 // Schedule makes backups regularly. Of all nodes of a cluster that run one, a single one does, as
@@ -59,7 +59,8 @@ func (s *Schedule) Run(ctx context.Context) {
 			s.work(ctx)
 		}
 	})
-	_ = logthrottle.Every(ctx, s.Logger, renewEvery, "cannot read or renew the backup lease", func(ctx context.Context) error {
+	spec := task.Spec{Name: "renewing the backup lease", Warning: "cannot read or renew the backup lease", Impact: task.HasOwnRule}
+	task.New(ctx, s.Logger, spec).Run(task.Schedule{Every: renewEvery, NoBackoff: true}, func(ctx context.Context) error {
 		held, err := s.renew(ctx)
 		s.mu.Lock()
 		s.leaseErr = err

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
@@ -144,6 +145,7 @@ func (p *Pool) remember(ctx context.Context, stored savedHeader) {
 		return
 	}
 	var storedPeers []knownPeer
+	saving := task.New(ctx, p.log, task.Spec{Name: "saving the peer addresses", Warning: "cannot save the peer addresses", Impact: task.Warns})
 	for range sleep.Ticks(ctx, p.cfg.Timing.Probe) {
 		peers := p.table.known()
 		header := savedHeader{Seedless: p.first.seedless(), Awaited: p.awaited.all(), Seeds: p.cfg.Seeds, Address: stored.Address}
@@ -151,14 +153,15 @@ func (p *Pool) remember(ctx context.Context, stored savedHeader) {
 			header.Address = p.addressToSave()
 		}
 		if header.sameState(&stored) && slices.Equal(peers, storedPeers) && p.awaited.isSaved() {
+			saving.Report(nil)
 			continue
 		}
-		if err := saveKnown(p.cfg.Known, peers, header); err == nil {
+		err := saveKnown(p.cfg.Known, peers, header)
+		saving.Report(err)
+		if err == nil {
 			storedPeers = peers
 			stored = header
 			p.awaited.noteSaved(header.Awaited)
-		} else if p.logged.Allow("save") {
-			p.log.Warn("cannot save the peer addresses", "error", err)
 		}
 	}
 }

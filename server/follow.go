@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -14,15 +15,16 @@ import (
 func follow(
 	ctx context.Context, logger hclog.Logger, setting, file string, held []byte, set func(text []byte) (facts []any, err error),
 ) {
-	filewatch.Follow(ctx, file, held, func(text []byte, err error) {
+	filewatch.Follow(ctx, file, held, func(text []byte, err error) error {
 		var facts []any
 		if err == nil {
 			facts, err = set(text)
 		}
 		if err != nil {
 			logger.Error("cannot reload the "+setting+" file; the previous contents stay in effect", "file", file, "error", err)
-			return
+			return fmt.Errorf("%s: %w", setting, err)
 		}
 		logger.Info("reloaded the "+setting+" file", append(facts, "file", file)...)
+		return nil
 	})
 }

@@ -144,6 +144,7 @@ func (s *Server) AwaitReady(ctx context.Context) error {
 // tries to rejoin as a new member. See docs/operate/recover.md.
 func (s *Server) Run(ctx context.Context) error {
 	defer close(s.ended)
+	ctx, _ = task.Collect(ctx) // The node also reports the tasks of the server and of the store.
 	i := s.first
 	i.memory.log(i.Logger)
 	following, stop := context.WithCancel(context.WithoutCancel(ctx)) // requests come until the end

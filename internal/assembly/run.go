@@ -33,6 +33,7 @@ type Part struct {
 // users are additional parts that use the node or its engines, and therefore stop before them. Run closes the listeners
 // and the node, and leaves the store open.
 func (p *Process) Run(ctx context.Context, listeners Listeners, users ...Part) error {
+	ctx, _ = task.Collect(ctx) // The node reports the tasks of all parts.
 	// The parts outlive ctx, because they stop one after the other.
 	detached := context.WithoutCancel(ctx)
 	partExited, notifyExit := context.WithCancel(detached)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -80,8 +81,10 @@ func (srv *server) release(ctx context.Context) error {
 // or the namespace is lost.
 func (srv *server) watch(ctx context.Context) {
 	away := false
+	renewal := task.New(ctx, nil, task.Spec{Name: "renewing the lease in Memcached"})
 	for range sleep.Ticks(ctx, renewEvery) {
 		err := srv.checkNow(ctx)
+		renewal.Report(err)
 		switch {
 		case ctx.Err() != nil || srv.store.lost.Load() != nil:
 			return

@@ -109,7 +109,7 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 	if err := st.open(ctx); err != nil {
 		return nil, fmt.Errorf("open memcached store: %w", err)
 	}
-	st.watch()
+	st.watch(ctx)
 	return st, nil
 }
 
@@ -174,9 +174,9 @@ func (st *Store) probe(ctx context.Context) (evicts string, err error) {
 	return "by " + strings.Join(evicting, ", "), nil
 }
 
-// watch starts what renews the leases.
-func (st *Store) watch() {
-	ctx, cancel := context.WithCancel(context.Background())
+// watch starts the renewals of the leases. They outlive ctx, and report their failures to its set of tasks.
+func (st *Store) watch(ctx context.Context) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
 	for _, srv := range st.servers {
 		group.Go(func() { srv.watch(ctx) })

@@ -13,6 +13,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -170,6 +171,7 @@ func (s *Store) renew(ctx context.Context, needless func() bool) error {
 // keep renews the lease until ctx ends, or the namespace is lost.
 func (s *Store) keep(ctx context.Context) {
 	every, away := s.lease.lasts/3, false
+	renewal := task.New(ctx, s.log, task.Spec{Name: "renewing the lease in Redis"})
 	for sleep.For(ctx, every) && s.lease.lost.Load() == nil {
 		if !s.watchPolicy(ctx, every) {
 			continue
@@ -177,6 +179,7 @@ func (s *Store) keep(ctx context.Context) {
 		bound, cancel := context.WithTimeout(ctx, every)
 		err := s.renew(bound, func() bool { return false })
 		cancel()
+		renewal.Report(err)
 		switch {
 		case ctx.Err() != nil || s.lease.lost.Load() != nil:
 		case err != nil && !away:

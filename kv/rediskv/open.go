@@ -105,7 +105,7 @@ func Open(ctx context.Context, url string, opts Options) (*Store, error) {
 		_ = s.client.close()
 		return nil, fmt.Errorf("open redis at %s: %w", target, err)
 	}
-	keep, cancel := context.WithCancel(context.Background())
+	keep, cancel := context.WithCancel(context.WithoutCancel(ctx)) // The renewal is one of the caller's tasks.
 	s.lease.cancel = cancel
 	s.lease.kept.Go(func() { s.keep(keep) })
 	return s, nil

@@ -20,6 +20,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/redisapi"
@@ -70,7 +71,11 @@ func (c *txnCluster) newProcess(ctx context.Context, l *life, nodeCfg node.Confi
 	if err != nil {
 		return nil, err
 	}
-	p.Process, err = assembly.New(ctx, p.config(nodeCfg), l.store, l.pool)
+	var store kv.Store = l.store
+	if c.wrapStore != nil {
+		store = c.wrapStore(l.store)
+	}
+	p.Process, err = assembly.New(ctx, p.config(nodeCfg), store, l.pool)
 	if err != nil {
 		return nil, err
 	}

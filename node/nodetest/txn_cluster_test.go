@@ -39,6 +39,8 @@ type txnCluster struct {
 	whileFrozen         atomic.Pointer[func()] // called by the next run that validates beside the batches
 	mayFill             bool                   // stores or memory may run out, so commands may be refused with OOM
 	processes           []*process             // all that were started, including those that have ended
+	// wrapStore, if set, returns the store that a new process uses.
+	wrapStore func(*store) kv.Store
 	// replaces holds --replace by node.
 	replaces map[string][]string
 	// restarts holds the decisions that the next process of a node follows.

@@ -8,28 +8,33 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 )
 
 // interval is how often a file is read.
 const interval = time.Second
 
 // Follow calls changed with what a file holds, or why it cannot be read, whenever that is
-// another than before, until ctx ends. At first, before is last.
+// another than before, until ctx ends. At first, before is last. An error of changed is the
+// failure of a task until the next change.
 //
 // It reads the file again and again: that works on any file system, and also where a link
 // is changed, as Kubernetes does. What is to count has to be there twice in a row, for a file
 // may be half written.
-func Follow(ctx context.Context, name string, last []byte, changed func(text []byte, err error)) {
+func Follow(ctx context.Context, name string, last []byte, changed func(text []byte, err error) error) {
+	reloads := task.New(ctx, nil, task.Spec{Name: "reloading a file", Impact: task.Warns})
+	var failure error
 	told := state{text: last}
 	before := told
 	for range sleep.Ticks(ctx, interval) {
 		var now state
 		now.text, now.err = os.ReadFile(name)
 		if now.is(before) && !now.is(told) {
-			changed(now.text, now.err)
+			failure = changed(now.text, now.err)
 			told = now
 		}
 		before = now
+		reloads.Report(failure)
 	}
 }
 

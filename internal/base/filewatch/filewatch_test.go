@@ -25,13 +25,14 @@ func TestFollow(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var mu sync.Mutex // guards told
 		var told []string
-		go Follow(ctx, name, []byte("first"), func(text []byte, err error) {
+		go Follow(ctx, name, []byte("first"), func(text []byte, err error) error {
 			if err != nil {
 				text = []byte("gone")
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			told = append(told, string(text))
+			return nil
 		})
 		time.Sleep(interval / 2) // from here on between two looks
 		for _, step := range []struct {

@@ -11,6 +11,9 @@ import (
 // Grace is how long a task must keep failing before that needs an operator's attention.
 const Grace = 10 * time.Second
 
+// Quiet is how long a [Spec.PerItem] task must go without an error to count as recovered. It must retry sooner.
+const Quiet = 20 * time.Second
+
 // Failure is an unbroken series of failed attempts.
 type Failure struct {
 	Task        string
@@ -47,6 +50,16 @@ func (s *Set) Context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, setKey{}, s)
 }
 
+// Collect returns ctx and its set, and adds a set if ctx has none. A server, its process and its node each call it,
+// and so share the set of the outermost.
+func Collect(ctx context.Context) (context.Context, *Set) {
+	if set, ok := ctx.Value(setKey{}).(*Set); ok {
+		return ctx, set
+	}
+	set := new(Set)
+	return set.Context(ctx), set
+}
+
 // TaskFailures implements [Source]. The result is sorted by name. Of tasks that share a name, it has the one
 // that has been failing longest.
 func (s *Set) TaskFailures() []Failure {
@@ -54,7 +67,7 @@ func (s *Set) TaskFailures() []Failure {
 	defer s.mu.Unlock()
 	var failures []Failure
 	for _, f := range s.failing {
-		if f.task.life.Err() == nil {
+		if !f.task.isOver(f.failure) {
 			failures = append(failures, f.failure)
 		}
 	}
@@ -83,7 +96,7 @@ func (s *Set) remove(t *Task) {
 	s.drop(t)
 }
 
-// drop forgets t and the tasks that have ended. The caller holds mu.
+// drop forgets t and the failures that are over. The caller holds mu.
 func (s *Set) drop(t *Task) {
-	s.failing = slices.DeleteFunc(s.failing, func(f failingTask) bool { return f.task == t || f.task.life.Err() != nil })
+	s.failing = slices.DeleteFunc(s.failing, func(f failingTask) bool { return f.task == t || f.task.isOver(f.failure) })
 }

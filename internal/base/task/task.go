@@ -1,6 +1,6 @@
 // Package task runs background work, retries it with backoff, and records its failures for the status report.
 //
-// The owner of a group of tasks, such as a node or a store, keeps a [Set] and runs the tasks under [Set.Context].
+// The owner of a group of tasks, such as a node or a store, runs them under the context of a [Set].
 // Most tasks are a step function that [Task.Run] repeats. A task with a loop of its own passes the outcome of each
 // attempt to [Task.Report].
 package task
@@ -24,6 +24,9 @@ type Spec struct {
 	// nothing is logged.
 	Warning string
 	Impact  Impact
+	// PerItem is for a task that works on many items and retries each on its own, so that the success of one says
+	// nothing about the others. Its failure ends when none has been reported for [Quiet].
+	PerItem bool
 }
 
 // Impact says what a persistent failure means for the status of the cluster.
@@ -61,7 +64,7 @@ func New(ctx context.Context, logger hclog.Logger, spec Spec) *Task {
 // Report records the outcome of an attempt. A failure stands until nil is reported, so the caller must retry, or
 // report nil once the work is no longer needed. Report does nothing if t is nil or has ended.
 func (t *Task) Report(err error) {
-	if t == nil || t.life.Err() != nil {
+	if t == nil || err == nil && t.spec.PerItem || t.life.Err() != nil {
 		return
 	}
 	t.mu.Lock()
@@ -76,7 +79,8 @@ func (t *Task) Report(err error) {
 
 func (t *Task) noteFailure(err error) {
 	now := time.Now()
-	if t.failure.Err == nil {
+	if t.failure.Err == nil || t.isOver(t.failure) {
+		t.warned = false
 		t.failure = Failure{Task: t.spec.Name, Impact: t.spec.Impact, Since: now}
 	}
 	t.failure.Err = err
@@ -86,6 +90,11 @@ func (t *Task) noteFailure(err error) {
 		t.logger.Warn(t.spec.Warning, "error", err)
 		t.warned = true
 	}
+}
+
+// isOver reports whether a failure of t has ended without a success.
+func (t *Task) isOver(f Failure) bool {
+	return t.life.Err() != nil || t.spec.PerItem && time.Since(f.Last) > Quiet
 }
 
 func (t *Task) noteRecovery() {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
@@ -34,9 +35,10 @@ const (
 	scanOneIn = 10
 
 	// In milliseconds:
-	turnDelay    = 5000 // between the turns of two replicas
-	recheckDelay = 1000 // after an attempt, by when the local store should show it
-	passedLag    = 2000 // of Substrate.Passed, unless the clocks have jumped
+	turnDelay    = 5000   // between the turns of two replicas
+	recheckDelay = 1000   // after an attempt, by when the local store should show it
+	rescanDelay  = 10_000 // after a failed scan
+	passedLag    = 2000   // of Substrate.Passed, unless the clocks have jumped
 )
 
 // Node performs operations as a client would; see [node.Node].
@@ -71,6 +73,7 @@ type Sweeper struct {
 	overdue  *schedule.Schedule[struct{}]
 
 	// Only for Run:
+	task      *task.Task
 	unscanned []int // partitions
 	scanner   storescan.Scanner
 }
@@ -131,6 +134,7 @@ func (s *Sweeper) now() int64 { return min(s.local.Now(), s.local.Passed()+passe
 
 // Run sweeps until ctx is cancelled.
 func (s *Sweeper) Run(ctx context.Context) error {
+	s.task = task.New(ctx, nil, task.Spec{Name: "removing expired hash fields", Impact: task.Warns, PerItem: true})
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	reporting.Go(func() { s.reportOverdue(ctx) })
@@ -174,8 +178,9 @@ func (s *Sweeper) scan(ctx context.Context) {
 			s.note(e)
 			return ctx.Err() == nil
 		})
-		if err != nil { // the node reports the faults of its store
-			s.schedule.Rescan(s.now()+time.Minute.Milliseconds(), partition)
+		if err != nil {
+			s.task.Report(err)
+			s.schedule.Rescan(s.now()+rescanDelay, partition)
 		}
 	})
 }
@@ -205,6 +210,7 @@ func (s *Sweeper) reclaim(ctx context.Context, batch []schedule.Due[struct{}]) (
 			at = now
 			more = true
 		} else if reply.Err != nil {
+			s.task.Report(reply.Err)
 			at += turnDelay
 		}
 		s.schedule.Add(ops[i].Key, timer{At: at}, now)
@@ -216,6 +222,7 @@ func (s *Sweeper) reclaim(ctx context.Context, batch []schedule.Due[struct{}]) (
 func (s *Sweeper) turn(ctx context.Context, key []byte, now int64) int64 {
 	e, err := s.local.Peek(ctx, key)
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		s.task.Report(err)
 		return now + turnDelay
 	}
 	at := dueTime(&e)

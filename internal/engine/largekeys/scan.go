@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/engine/storescan"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -106,16 +107,20 @@ func (s *scan) pending() []*search {
 }
 
 func (s *scan) run(ctx context.Context) {
-	for ctx.Err() == nil {
-		if searches := s.pending(); len(searches) == 0 {
-			select {
-			case <-s.wake:
-			case <-ctx.Done():
+	scanning := task.New(ctx, nil, task.Spec{Name: "the search for large keys", Impact: task.Warns})
+	scanning.Run(task.Schedule{Wake: s.wake, Retry: sleep.Backoff{First: retryDelay}}, func(ctx context.Context) error {
+		for ctx.Err() == nil {
+			searches := s.pending()
+			if len(searches) == 0 {
+				break
 			}
-		} else if s.step(ctx, searches) != nil { // the node reports the faults of its store
-			sleep.For(ctx, retryDelay)
+			if err := s.step(ctx, searches); err != nil {
+				return err
+			}
+			scanning.Report(nil) // The pass may take long.
 		}
-	}
+		return nil
+	})
 }
 
 // step scans the next few partitions.

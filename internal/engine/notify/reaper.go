@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/schedule"
 	"github.com/thunderdb/thunderdb/internal/engine/storescan"
@@ -43,6 +44,7 @@ type expiry struct {
 // nothing if another write has come first, so timers may be early, repeated, or set on several replicas.
 type reaper struct {
 	*Bus
+	task      *task.Task
 	ops       []kv.Op
 	fields    []int64 // of each operation's expiry
 	scanner   storescan.Scanner
@@ -81,6 +83,7 @@ func (r *reaper) now() int64 { return min(r.node.Now(), r.node.Passed()+maxAhead
 
 func (r *reaper) run(ctx context.Context, wake <-chan struct{}) {
 	defer r.setBacklog(false)
+	r.task = task.New(ctx, nil, task.Spec{Name: "announcing expired keys", Impact: task.Warns, PerItem: true})
 	r.scanner = storescan.Scanner{OneIn: scanOneIn, Burst: tickEvery / scanOneIn}
 	r.partition = rand.IntN(r.node.Partitions()) // so that the replicas do not scan in step
 	for {
@@ -110,6 +113,7 @@ func (r *reaper) step(ctx context.Context) (more bool) {
 			e.Key = due.Key
 			r.consider(ctx, &e, due.Value)
 		case !errors.Is(err, kv.ErrNotFound):
+			r.task.Report(err)
 			r.setTimer(due.Key, expiry{r.now() + retryAfter, due.Value}, r.now())
 		}
 	}
@@ -126,6 +130,7 @@ func (r *reaper) scan(ctx context.Context, partition int) {
 	r.partition = partition + 1
 	err := r.node.ScanStore(ctx, partition, func(e *kv.Entry) bool { return r.consider(ctx, e, 0) })
 	if err != nil {
+		r.task.Report(err)
 		r.timers.Rescan(r.now()+retryAfter, partition)
 	}
 }
@@ -166,6 +171,7 @@ func (r *reaper) reap(ctx context.Context) {
 	for i := range replies {
 		switch key, reply := r.ops[i].Key, &replies[i]; {
 		case reply.Err != nil:
+			r.task.Report(reply.Err)
 			r.setTimer(key, expiry{now + retryAfter, r.fields[i]}, now)
 		case reply.Existed && reply.Entry.Expires != 0: // by another clock, or by a later write
 			r.setTimer(key, expiry{reply.Entry.Expires, r.fields[i]}, now)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
@@ -77,7 +78,13 @@ func (e *executor) deleteSegments(ctx context.Context) {
 	e.helpers.Go(func() {
 		defer tried()
 		e.l.store.Before(StepTruncate)
-		for storage.FirstError(e.l.store.DoAll(ctx, garbage)) != nil {
+		deleting := task.New(ctx, nil, task.Spec{Name: "truncating the transaction journal", Impact: task.Warns})
+		for {
+			err := storage.FirstError(e.l.store.DoAll(ctx, garbage))
+			deleting.Report(err)
+			if err == nil {
+				return
+			}
 			tried()
 			if !sleep.For(ctx, format.Period) {
 				e.sweeper.Leftovers.RequestScan() // the next executor's scan finds them

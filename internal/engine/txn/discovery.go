@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 )
@@ -106,35 +108,40 @@ func (at *endpoint) runExecutors(ctx context.Context) {
 // standBy makes sure, even without requests, that some node finishes the work of an executor that
 // has stopped. The first replica of each head does that. It returns when ctx ends.
 func (l *Layer) standBy(ctx context.Context) {
+	recovery := task.New(ctx, nil, task.Spec{Name: "recovering transaction journals", Impact: task.Warns, PerItem: true})
 	for sleep.For(ctx, standByEvery) {
 		if !l.running() {
 			continue
 		}
 		l.endpoints.of(0)
 		if replicated := l.homes.Placement().Replicated.Without(0); replicated != 0 {
-			registry, _ := l.store.ReadRegistry(ctx) // the next round tries again
+			registry, err := l.store.ReadRegistry(ctx)
+			recovery.Report(err)
 			for j := range (registry.Started & replicated).All() {
 				l.endpoints.of(j)
 			}
 		}
 		var checks sync.WaitGroup
 		for at := range l.endpoints.all() {
-			checks.Go(func() { at.standBy(ctx) })
+			checks.Go(func() { recovery.Report(at.standBy(ctx)) })
 		}
 		checks.Wait()
 	}
 }
 
-func (at *endpoint) standBy(ctx context.Context) {
+func (at *endpoint) standBy(ctx context.Context) error {
+	var scanErr error
 	if at.deposed.Swap(false) {
-		if _, err := at.origin.Do(ctx, Request{Program: format.ScanProgram}); err != nil {
+		if _, scanErr = at.origin.Do(ctx, Request{Program: format.ScanProgram}); scanErr != nil {
 			at.deposed.Store(true)
 		}
 	}
 	if at.current.Load() != nil || !at.preferred() {
-		return
+		return scanErr
 	}
-	if head, err := at.l.store.ReadHead(ctx, at.number); err == nil && !head.Finished() {
-		_, _ = at.origin.Do(ctx, Request{Program: format.TouchProgram}) // the next round tries again
+	head, err := at.l.store.ReadHead(ctx, at.number)
+	if err == nil && !head.Finished() {
+		_, err = at.origin.Do(ctx, Request{Program: format.TouchProgram})
 	}
+	return cmp.Or(err, scanErr)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/cache"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/export"
@@ -243,6 +244,7 @@ func (e *executor) serve(ctx context.Context) error {
 	tick := time.NewTicker(format.Period)
 	defer tick.Stop()
 	var invariants checker
+	writeBacks := task.New(ctx, nil, task.Spec{Name: "writing back transactions"})
 	for {
 		var proceed <-chan struct{}
 		frames := e.frames
@@ -265,8 +267,12 @@ func (e *executor) serve(ctx context.Context) error {
 			call(ctx)
 		case wb := <-e.writer.Finished():
 			e.writer.Finish(wb)
+			writeBacks.Report(e.writer.Err())
 		case <-tick.C:
 			err = e.maintain(ctx)
+			if e.writer.Err() == nil { // An empty write-back finishes at once.
+				writeBacks.Report(nil)
+			}
 		}
 
 		if err == nil {

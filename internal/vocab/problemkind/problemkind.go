@@ -38,6 +38,7 @@ const (
 	StoreFailing        = "store_failing"
 	StoreOpening        = "store_opening"
 	StoresFull          = "stores_full"
+	TaskFailing         = "task_failing"
 	TooFewMembers       = "too_few_members"
 	UnverifiedReplicas  = "unverified_replicas"
 )

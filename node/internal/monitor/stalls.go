@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/taskreport"
 )
 
 // sampleEvery is how often the progress of background tasks is sampled.
@@ -56,6 +57,7 @@ type repairPosition struct {
 func (m *Monitor) Run(ctx context.Context) error {
 	for sleep.For(ctx, sampleEvery) {
 		m.stalls()
+		m.sampleDisruption()
 	}
 	return nil
 }
@@ -83,7 +85,7 @@ func (m *Monitor) stalls() *health.Stalls {
 		out.Hints = time.Since(stall.Since)
 		out.HintTarget = stall.Member
 		if stall.Err != nil {
-			out.HintError = stall.Err.Error()
+			out.HintError = taskreport.Redact(stall.Err.Error())
 		}
 	}
 	m.timers.mu.Lock()

@@ -1,5 +1,5 @@
 // Package monitor collects what nodes report about themselves (this file), notices background tasks
-// that make no progress (stalls.go), and decides whether the local node is ready (ready.go).
+// that fail (tasks.go) or make no progress (stalls.go), and decides whether the local node is ready (ready.go).
 package monitor
 
 import (
@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/space"
+	"github.com/thunderdb/thunderdb/node/internal/taskreport"
 	"github.com/thunderdb/thunderdb/node/maintenance"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -55,6 +55,7 @@ type Monitor struct {
 	stored      atomic.Pointer[kv.Stats] // the store's last answer
 	wasReady    atomic.Bool
 	timers      stallTimers
+	tasks       taskState
 
 	rounds singleflight.Group // Concurrent calls of All share a round.
 	asked  time.Time          // Only a round uses asked and byNode.
@@ -112,7 +113,7 @@ func (m *Monitor) Own() health.Stats {
 	}
 	out.To, out.Coming, out.Moved = m.Upkeep.Transfer()
 	if err := m.Self.Keeper.Hindrance(); err != nil {
-		out.Hindrance, _, _ = strings.Cut(err.Error(), "\n") // the first of several
+		out.Hindrance = taskreport.Redact(err.Error())
 	}
 	if err := m.Stall.Stalled(); err != nil {
 		out.Trouble = err.Error()
@@ -124,6 +125,7 @@ func (m *Monitor) Own() health.Stats {
 	out.Future = m.Clock.Future()
 	out.Slow = m.Self.Peers.Slowness()
 	out.Stalls = m.stalls()
+	out.Tasks = m.failingTasks()
 	m.Annotate(&out)
 	out.Unchecked = m.Upkeep.Unchecked()
 	m.describeSpace(&out)

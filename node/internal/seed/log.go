@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/member"
@@ -144,13 +145,34 @@ func (s *Seeder) Run(ctx context.Context) error {
 	if _, err := s.Self.Keeper.Wait(ctx, func(state *topology.State) bool { return state.Confirmed }); err == nil {
 		_, _ = s.shareSeeds(ctx)
 	}
-	for sleep.For(ctx, seedGossip) {
-		members := s.Self.Keeper.State().Ring.Members()
-		var answer seedAnswer
-		name := members[rand.N(len(members))].Name
-		if name != s.Self.Name && s.Self.Peers.Ask(ctx, name, seedQuestion, s.Log.snapshot(), &answer) == nil {
-			_ = s.Log.merge(ctx, answer.Marks)
-		}
+	if !sleep.For(ctx, seedGossip) {
+		return nil
 	}
+	var unsaved seedMarks
+	spec := task.Spec{Name: "saving the list of loaded files", Impact: task.Warns}
+	task.New(ctx, nil, spec).Run(task.Schedule{Pause: seedGossip}, func(ctx context.Context) error {
+		if len(unsaved) == 0 {
+			unsaved = s.exchangeMarks(ctx)
+		}
+		if len(unsaved) == 0 {
+			return nil
+		}
+		if err := s.Log.merge(ctx, unsaved); err != nil {
+			return err
+		}
+		unsaved = nil
+		return nil
+	})
 	return nil
+}
+
+// exchangeMarks returns the records of a random member, or nil if that is this node or does not answer.
+func (s *Seeder) exchangeMarks(ctx context.Context) seedMarks {
+	members := s.Self.Keeper.State().Ring.Members()
+	name := members[rand.N(len(members))].Name
+	var answer seedAnswer
+	if name == s.Self.Name || s.Self.Peers.Ask(ctx, name, seedQuestion, s.Log.snapshot(), &answer) != nil {
+		return nil
+	}
+	return answer.Marks
 }

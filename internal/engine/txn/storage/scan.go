@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -29,6 +30,8 @@ func InternalKeys(prefix []byte, values bool) node.ListRequest {
 func (s *Store) Scan(ctx context.Context, req node.ListRequest, visit func([]node.Listed) error) ScanResult {
 	var result ScanResult
 	req.Limit = 1000
+	scanning := task.New(ctx, nil, task.Spec{Name: "the search for leftovers of transactions", Impact: task.Warns})
+	defer scanning.Report(nil)
 	for wait := time.Duration(0); sleep.For(ctx, wait); {
 		began := time.Now()
 		listing, cancel := context.WithTimeout(ctx, timeout)
@@ -42,6 +45,7 @@ func (s *Store) Scan(ctx context.Context, req node.ListRequest, visit func([]nod
 		if err == nil {
 			err = visit(page.Entries)
 		}
+		scanning.Report(err)
 		switch {
 		case errors.Is(err, kv.ErrNoScan), err == nil && page.Complete:
 			result.Took += time.Since(began)

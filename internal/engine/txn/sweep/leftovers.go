@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/storage"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
@@ -82,6 +84,7 @@ func (l *Leftovers) doubtedKeys() [][]byte {
 // RemoveLeftovers runs until ctx ends.
 func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
 	intervals := sleep.Backoff{First: maxRescan, Max: maxRescan}
+	reclaiming := task.New(ctx, nil, task.Spec{Name: "releasing keys of failed transactions", Impact: task.Warns})
 	scans := 0 // since the last request
 	next := time.Now().Add(maxRescan)
 	for {
@@ -101,9 +104,12 @@ func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
 			next = time.Now().Add(max(intervals.Delay(scans), rest))
 			scans++
 		}
+		var failure error
 		for keys := range slices.Chunk(s.Leftovers.doubtedKeys(), touchAtOnce) {
-			_, _ = s.do(ctx, format.ReclaimProgram, keys...) // a key stays doubted until it is claimed
+			_, err := s.do(ctx, format.ReclaimProgram, keys...) // A key stays doubted until it is claimed.
+			failure = cmp.Or(failure, err)
 		}
+		reclaiming.Report(failure)
 		if !sleep.For(ctx, leftoversEvery) {
 			return
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/message"
@@ -70,6 +71,8 @@ type Sweeper struct {
 	freed atomic.Bool
 	// surveyed is when Sweep last loaded the trees of other journals.
 	surveyed time.Time
+	// freeing is set by Sweep.
+	freeing *task.Task
 }
 
 // New returns a sweeper, which must be told about the takeover before it runs.
@@ -95,6 +98,7 @@ type suspects map[collection.TreeID]time.Time
 
 // Sweep frees unreferenced trees, and evicts on demand, until ctx ends.
 func (s *Sweeper) Sweep(ctx context.Context) {
+	s.freeing = task.New(ctx, nil, task.Spec{Name: "freeing deleted collections", Impact: task.Warns, PerItem: true})
 	if !s.Trees.loaded.Load() {
 		scan := s.loadTrees(ctx, skipOthers)
 		s.Trees.loaded.Store(scan.Finished)
@@ -231,6 +235,7 @@ func (s *Sweeper) free(ctx context.Context, tree collection.TreeID, paced bool) 
 			s.purge(ctx, tree)
 			continue
 		}
+		s.freeing.Report(err)
 		state := format.Decode(answer).Uint()
 		if err != nil || state == TreeKept {
 			return false

@@ -106,6 +106,9 @@ func (w *Writer) Behind() bool {
 // Busy reports whether a large commit should wait for the write-back that is running.
 func (w *Writer) Busy() bool { return w.working() && w.pressure() > 1 }
 
+// Err returns the error of the last write-back.
+func (w *Writer) Err() error { return w.err }
+
 // Stuck returns an error if write-backs have failed for so long that the journal must not grow.
 func (w *Writer) Stuck() error {
 	if w.err != nil && w.pressure() > 4 {

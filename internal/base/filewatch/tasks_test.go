@@ -1,0 +1,31 @@
+package filewatch
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/task"
+)
+
+func TestUnreadableFileIsAFailingTask(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join(t.TempDir(), "file")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, set := task.Collect(t.Context())
+		go Follow(ctx, name, nil, func(_ []byte, err error) error { return err })
+		time.Sleep(2 * task.Grace)
+		if got := set.TaskFailures(); len(got) != 1 || got[0].Task != "reloading a file" || !got[0].Persistent() {
+			t.Errorf("without the file: %+v", got)
+		}
+		if err := os.WriteFile(name, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * interval)
+		if got := set.TaskFailures(); len(got) > 0 {
+			t.Errorf("with the file: %+v", got)
+		}
+	})
+}
