@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -56,13 +54,13 @@ func (d *dispatch) assign(todo []int) [][]int {
 	ranks, parts := make([]rank, len(members)), make([][]int, len(members))
 	for at := range members {
 		if ranks[at] = tried; !slices.Contains(d.failed, members[at].Storage) {
-			ranks[at] = d.n.rankOf(&members[at])
+			ranks[at] = d.n.router.rankOf(&members[at])
 		}
 	}
 	// A read that comes with writes goes the same way, so that each coordinator is called once.
 	here := !slices.ContainsFunc(todo, func(i int) bool { return d.ops[i].Verb != kv.Get })
 	for _, i := range todo {
-		at := d.n.coordinatorOf(d.s, d.s.Ring.Partition(d.ops[i].Key), here, func(at int) rank { return ranks[at] })
+		at := d.n.router.coordinatorOf(d.s, d.s.Ring.Partition(d.ops[i].Key), here, func(at int) rank { return ranks[at] })
 		if at >= 0 {
 			if parts[at] == nil {
 				parts[at] = make([]int, 0, 2*len(todo)/len(members)+1)
@@ -71,7 +69,7 @@ func (d *dispatch) assign(todo []int) [][]int {
 		} else if own, ok := d.own[i]; ok {
 			d.results[i] = own // it names the replicas that this node could not reach
 		} else {
-			d.results[i].Err = d.n.noCoordinator(d.s, &d.ops[i], d.results[i].Err)
+			d.results[i].Err = d.n.router.noCoordinator(d.s, &d.ops[i], d.results[i].Err)
 		}
 	}
 	return parts
@@ -236,20 +234,4 @@ func waves(ops []kv.Op, todo []int) [][]int {
 		slices.SortStableFunc(wave, func(a, b int) int { return cmp.Compare(class(a), class(b)) })
 	}
 	return all
-}
-
-// noCoordinator returns the error of an operation that all its replicas have failed to coordinate.
-// last is the error of the last attempt. A node whose disk is completely full declines to coordinate.
-func (n *Node) noCoordinator(s *topology.State, op *kv.Op, last error) error {
-	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(op.Key), 0, n.id) // Every ring can provide a majority.
-	var full quorum.Mask
-	for at, m := range plan.Members {
-		if n.space.IsFull(m.Storage) {
-			full = full.With(at)
-		}
-	}
-	if op.Verb.IsWrite() && errors.Is(last, peer.ErrNotSent) && plan.Write.Lost(full) {
-		return fmt.Errorf("%w: the replicas of %q have no space", kv.ErrFull, op.Key)
-	}
-	return fmt.Errorf("no replica of %q can be reached: %w", op.Key, last)
 }

@@ -176,6 +176,8 @@ type Node struct {
 	observers storeObserver
 
 	// The request path.
+	router      router
+	throttle    writeThrottle
 	coordinator *coordinator.Coordinator
 	transport   *coordinator.Transport
 	ownCopy     coordinator.OwnCopy
@@ -247,7 +249,8 @@ func New(ctx context.Context, cfg Config, store kv.Store, pool topology.Pool, lo
 		Keeper: n.keeper, Pool: pool, Peers: n.peers, Logger: logger, Background: &n.background,
 	}
 	negotiation := upgrade.Config{Pool: pool, State: n.keeper.State, Convert: n.legacy.MoveAll, Hold: cfg.HoldFeatureLevel, Logger: logger}
-	if n.levels, err = identity.NewNegotiator(ctx, meta, negotiation); err != nil {
+	n.levels, err = identity.NewNegotiator(ctx, meta, negotiation)
+	if err != nil {
 		return nil, err
 	}
 	n.self.Levels = n.levels
@@ -332,6 +335,8 @@ func (n *Node) assemble() {
 		Self: self, Store: n.store, Room: n.Room, Unwritable: n.clock.Full, Crowded: n.retention.Crowded,
 		Freed: n.replica.Lacks.NoteSpace, CatchUp: n.upkeep.Wake,
 	})
+	n.router = router{self: self, stall: n.stall, clock: n.clock, space: n.space}
+	n.throttle = writeThrottle{self: self, retention: n.retention, space: n.space}
 	n.monitor = monitor.Monitor{
 		Self: self, Space: n.space, Boot: cfg.Boot, Store: n.store, Stall: n.stall, Replica: n.replica, Clock: n.clock, Upkeep: n.upkeep,
 		Annotate: func(stats *health.Stats) {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -13,9 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/coordinator"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // Reply is the outcome of a client's operation.
@@ -34,7 +31,7 @@ func (n *Node) Do(ctx context.Context, op *kv.Op, dst []byte) Reply {
 		return reply
 	}
 	defer n.monitor.CountRequests(1, time.Now())
-	retention.Throttle(ctx, func() bool { return n.needsCrowdedStore(op) })
+	retention.Throttle(ctx, func() bool { return n.throttle.delays(op) })
 	if op.Verb.IsWrite() && kv.Late(ctx) {
 		return Reply{Result: kv.Result{Err: peer.Late(n.cfg.Name)}}
 	}
@@ -66,7 +63,7 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *coordinator.Call
 	var t tickets
 	t.issue(n, s, c.Ops, onlyFirst)
 	members := s.Read.Members()
-	at := n.coordinatorOf(s, s.Ring.Partition(op.Key), op.Verb == kv.Get, func(at int) rank { return n.rankOf(&members[at]) })
+	at := n.router.coordinatorOf(s, s.Ring.Partition(op.Key), op.Verb == kv.Get, func(at int) rank { return n.router.rankOf(&members[at]) })
 	if members[at].Storage == n.id {
 		n.coordinator.One(ctx, s, &c.Call, dst)
 	} else {
@@ -86,76 +83,6 @@ func (n *Node) doOne(ctx context.Context, s *topology.State, c *coordinator.Call
 func owner(s *topology.State, key []byte) string {
 	return s.Read.Members()[s.Read.Owner(key)].Name
 }
-
-// rank is how suitable a replica is as coordinator.
-type rank int
-
-const (
-	fit   rank = iota
-	slow       // much slower than its peers
-	unfit      // down, silent, partitioned, or its clock is too far ahead
-	tried      // it has failed this operation
-)
-
-// coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: this node if
-// here is set and it is a replica that is not slow, and otherwise the first of the best rank.
-// It returns -1 if all were tried.
-func (n *Node) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
-	replicas, members := s.Read.Replicas(p), s.Read.Members()
-	if here {
-		for _, at := range replicas {
-			if members[at].Storage != n.id {
-				continue
-			}
-			if own := rankOf(at); own != slow && own != tried {
-				return at
-			}
-		}
-	}
-	best, lowest := -1, tried
-	for _, at := range replicas {
-		if r := rankOf(at); r < lowest {
-			best, lowest = at, r
-		}
-		if lowest == fit {
-			break
-		}
-	}
-	return best
-}
-
-// rankOf returns fit, slow or unfit.
-func (n *Node) rankOf(m *ring.Member) rank {
-	if m.Storage == n.id {
-		return n.ownRank()
-	}
-	client, err := n.peers.To(m)
-	if err != nil {
-		return unfit
-	}
-	now := time.Now()
-	responds := client.Silent(now) < replica.Silence && !client.Suspect(now)
-	switch {
-	case !responds, client.Ahead(), client.CutOff():
-		return unfit
-	case client.Slow():
-		return slow
-	}
-	return fit
-}
-
-func (n *Node) ownRank() rank {
-	switch {
-	case !n.keeper.State().Confirmed, n.barred() != nil:
-		return unfit
-	case n.Slow():
-		return slow
-	}
-	return fit
-}
-
-// barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.
-func (n *Node) barred() error { return cmp.Or(n.stall.Stalled(), n.clock.Full()) }
 
 // batchBuffer is the temporary memory of DoAll. In the pool it is empty, and zero up to its capacity.
 type batchBuffer struct {
@@ -202,7 +129,7 @@ func (n *Node) DoAll(ctx context.Context, ops []kv.Op) []Reply {
 // doAll fills results and returns the last ring state that it used. After an error, which is ErrNotReady
 // or peer.ErrLate, nothing has run.
 func (n *Node) doAll(ctx context.Context, ops []kv.Op, results []kv.Result, t tickets, layer TransactionLayer) (*topology.State, error) {
-	retention.Throttle(ctx, func() bool { return n.anyNeedsCrowdedStore(ops) })
+	retention.Throttle(ctx, func() bool { return n.throttle.delaysAny(ops) })
 	if kv.Late(ctx) {
 		return nil, peer.Late(n.cfg.Name)
 	}

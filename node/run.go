@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/base/invariant"
-	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/clock"
@@ -26,6 +26,7 @@ const (
 // Run keeps the node in the ring and serves its peers on l, until ctx is cancelled. Operations still work
 // afterwards, until Close. Its errors include ErrRemoved, ErrForsaken, ErrSetBack, ErrLostStore and ErrResume.
 func (n *Node) Run(ctx context.Context, l net.Listener) error {
+	ctx = n.monitor.CollectTasks(ctx)
 	server := peer.NewServer(peer.ServerConfig{
 		Self: n.identity(), Clock: n.hlc, Logger: n.logger.Named("peer"),
 		Memory: n.memory, FrameBytes: n.memory.FrameBytes(), KnownHost: n.cfg.KnownHost,
@@ -49,7 +50,7 @@ func (n *Node) Run(ctx context.Context, l net.Listener) error {
 	server.Answer(clock.Question, n.clock.Answer)
 	n.ticketExtensions().Register(server)
 	for _, part := range []interface{ Register(*peer.Server) }{
-		n.counter, slotCounterOf(n), &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space, n.admin,
+		n.counter, &n.flusher, &n.recovery, &n.healer, n.retention, &n.seeder, &n.monitor, n.space, n.admin,
 	} {
 		part.Register(server)
 	}
@@ -111,9 +112,13 @@ func (n *Node) watchStore(ctx context.Context) error {
 
 // watchStalls logs when the store stops responding, and trims the replica's log, until ctx is cancelled.
 func (n *Node) watchStalls(ctx context.Context) error {
-	return logthrottle.Every(ctx, n.logger, time.Second, "the store is not responding; other replicas take over until it recovers",
-		func(context.Context) error {
-			n.replica.Log.Trim()
-			return n.stall.Stalled()
-		})
+	spec := task.Spec{
+		Name: "probing the store", Impact: task.HasOwnRule,
+		Warning: "the store is not responding; other replicas take over until it recovers",
+	}
+	task.New(ctx, n.logger, spec).Run(task.Schedule{Every: time.Second, NoBackoff: true}, func(context.Context) error {
+		n.replica.Log.Trim()
+		return n.stall.Stalled()
+	})
+	return nil
 }

@@ -36,6 +36,9 @@ type Substrate struct{ n *Node }
 // Attach adds the transaction layer. It must be called before Run and before any operation.
 func (n *Node) Attach(layer TransactionLayer) Substrate {
 	n.layer = layer
+	if user, ok := layer.(slotCountUser); ok {
+		user.CountSlotsWith(newSlotCounter(n).count)
+	}
 	return Substrate{n}
 }
 
@@ -124,7 +127,7 @@ func (s Substrate) Replicas(key []byte) []string {
 	var ranked [tried][]string
 	for _, at := range state.Read.Replicas(state.Ring.Partition(key)) {
 		m := &state.Read.Members()[at]
-		rank := s.n.rankOf(m)
+		rank := s.n.router.rankOf(m)
 		ranked[rank] = append(ranked[rank], m.Name)
 	}
 	return slices.Concat(ranked[:]...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
@@ -28,6 +29,8 @@ type Process struct {
 	Node *node.Node
 	// Substrate is the transaction layer's view of the node.
 	Substrate node.Substrate
+	// CountSlots returns the exact number of keys of database 0 in a range of hash slots.
+	CountSlots func(context.Context, hashslot.Range) (node.KeyCount, error)
 	// Service serves callers in the same program. It also gives access to the engines.
 	Service *service.Service
 	Redis   *redisapi.Server
@@ -91,7 +94,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	}
 	p.Node = n
 
-	p.Substrate = n.Attach(transactions)
+	p.Substrate = n.Attach(nodeLayer{transactions, p})
 	if wrap := p.cfg.Hooks.Substrate; wrap != nil {
 		transactions.Attach(wrap(p.Substrate))
 	} else {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/redisapi"
 )
 

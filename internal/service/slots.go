@@ -21,12 +21,10 @@ import (
 // slotCountPatience leaves INFO the time for a listing.
 const slotCountPatience = 500 * time.Millisecond
 
-// slotCounter is an optional method of Node.
-type slotCounter interface {
+// SlotCounter is an optional method of Node.
+type SlotCounter interface {
 	CountSlots(ctx context.Context, slots hashslot.Range) (node.KeyCount, error)
 }
-
-var _ slotCounter = (*node.Node)(nil)
 
 // CountSlots returns the number of keys in a range. If the database has more than command.MaxRecount keys, it
 // returns the range's equal share of them. It stops between two pages if ctx has ended.
@@ -41,7 +39,7 @@ func (s *Session) CountSlots(ctx context.Context, slots hashslot.Range) (count n
 	if counts != nil && counts[0].Keys > command.MaxRecount {
 		return node.KeyCount{Keys: slots.Share(counts[0].Keys), Expiring: slots.Share(counts[0].Expiring)}, nil
 	}
-	if counter, ok := s.node.(slotCounter); ok && counts != nil {
+	if counter, ok := s.node.(SlotCounter); ok && counts != nil {
 		brief, cancel := context.WithTimeout(ctx, timelimit.Of(slotCountPatience))
 		defer cancel()
 		if exact, err := counter.CountSlots(brief, slots); err == nil { // The listing reports any lasting failure.

@@ -87,8 +87,10 @@ func (v *View) Problems() []Problem {
 	} {
 		out = append(out, find(v)...)
 	}
+	failing, taskWarnings := v.failingTasks(out)
+	out = append(out, failing...)
 	out = slices.Concat(withAdvice(worstFirst(out)), v.mixedStores(), v.superseded(), v.sharedContainers(), v.zoneWarnings(),
-		v.deferredZones(), v.heldLevel(), v.Warnings())
+		v.deferredZones(), v.heldLevel(), v.Warnings(), taskWarnings)
 	return render(out, v.Stats)
 }
 

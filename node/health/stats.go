@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+	"github.com/thunderdb/thunderdb/node/internal/taskreport"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
 
@@ -61,6 +62,8 @@ type Stats struct {
 	Network *netdiag.Report `json:"network,omitempty"`
 	// Slow is why other members do its work, or nil.
 	Slow *slowness.Verdict `json:"slow,omitempty"`
+	// Tasks lists its background tasks that keep failing. It is nil if none does, and for an earlier release.
+	Tasks *taskreport.Report `json:"tasks,omitempty"`
 	Work
 	Process
 }

@@ -109,16 +109,13 @@ var taskFaults = []struct {
 		c.Start("n4")
 		c.Pass(10 * time.Second)
 		c.failIf(func(call storeCall) bool {
-			return call.what == "save ring" && bytes.Contains(call.data, []byte(`"accepted"`))
+			return call.what == "save ring" && bytes.Contains(call.data, []byte(`"record":`))
 		}, "n1", "n2", "n3", "n4")
 		ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 		defer cancel()
 		if _, err := c.Node("n1").CancelRebalance(ctx); err == nil {
 			c.t.Fatal("the cancellation has succeeded")
 		}
-		c.Kill("n4")
-		c.FailStore("n4", nil)
-		c.Start("n4")
 	}},
 	{task: "cleanup after the rebalance", cause: func(c *taskCluster) {
 		c.fail("purge", "n2")
@@ -192,6 +189,7 @@ func TestStatusNamesEachFailingTask(t *testing.T) {
 
 				c.fault.Store(nil)
 				c.FailStore("n3", nil)
+				c.FailStore("n4", nil)
 				c.awaitStatus("no task to degrade the cluster", 12*time.Second, func(st node.Status) bool {
 					return !slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return isTaskFailure(p) && p.State != health.OK })
 				})

@@ -13,9 +13,6 @@ import (
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// SlotQuestion is the question of a SlotCounter. Releases up to 0.6.0 reject it.
-const SlotQuestion = "count-slots"
-
 const (
 	// slotRounds is how often the replicas are asked while writes in flight make them differ.
 	slotRounds = 3

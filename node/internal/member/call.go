@@ -29,6 +29,22 @@ type Call[In, Out any] struct {
 	Serve    func(context.Context, In) (Out, error)
 }
 
+// CallOf returns the call of a question that has an answer function already. That function must return an Out.
+func CallOf[In, Out any](question string, answer peer.AnswerFunc) Call[In, Out] {
+	serve := func(ctx context.Context, in In) (none Out, _ error) {
+		raw, err := json.Marshal(in)
+		if err != nil {
+			return none, fmt.Errorf("encode %s: %w", question, err)
+		}
+		out, err := answer(ctx, raw)
+		if err != nil {
+			return none, err
+		}
+		return out.(Out), nil
+	}
+	return Call[In, Out]{Question: question, Serve: serve}
+}
+
 // Register makes a server answer the call.
 func (c Call[In, Out]) Register(server *peer.Server) {
 	server.Answer(c.Question, func(ctx context.Context, raw json.RawMessage) (any, error) {

@@ -1,0 +1,29 @@
+package assembly
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/node"
+)
+
+// nodeLayer is the node's transaction layer. It also receives the function that counts hash slots, which is not
+// part of the node's public API.
+type nodeLayer struct {
+	*txn.Layer
+	process *Process
+}
+
+// CountSlotsWith is called by node.Node.Attach.
+func (l nodeLayer) CountSlotsWith(count func(context.Context, hashslot.Range) (node.KeyCount, error)) {
+	l.process.CountSlots = count
+}
+
+var _ service.SlotCounter = (*backend)(nil)
+
+// CountSlots implements service.SlotCounter.
+func (b *backend) CountSlots(ctx context.Context, slots hashslot.Range) (node.KeyCount, error) {
+	return b.process.CountSlots(ctx, slots)
+}

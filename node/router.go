@@ -1,0 +1,113 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/clock"
+	"github.com/thunderdb/thunderdb/node/internal/member"
+	"github.com/thunderdb/thunderdb/node/internal/space"
+	"github.com/thunderdb/thunderdb/node/peer"
+	"github.com/thunderdb/thunderdb/node/quorum"
+	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// router chooses the replica that coordinates an operation. It is safe for concurrent use.
+type router struct {
+	self  *member.Self
+	stall *replica.StallDetector
+	clock *clock.Clock
+	space *space.Tracker
+}
+
+// rank is how suitable a replica is as coordinator.
+type rank int
+
+const (
+	fit   rank = iota
+	slow       // much slower than its peers
+	unfit      // down, silent, partitioned, or its clock is too far ahead
+	tried      // it has failed this operation
+)
+
+// coordinatorOf chooses a partition's coordinator, as an index into the members of s.Read: this node if
+// here is set and it is a replica that is not slow, and otherwise the first of the best rank.
+// It returns -1 if all were tried.
+func (r *router) coordinatorOf(s *topology.State, p int, here bool, rankOf func(at int) rank) int {
+	replicas, members := s.Read.Replicas(p), s.Read.Members()
+	if here {
+		for _, at := range replicas {
+			if members[at].Storage != r.self.ID {
+				continue
+			}
+			if own := rankOf(at); own != slow && own != tried {
+				return at
+			}
+		}
+	}
+	best, lowest := -1, tried
+	for _, at := range replicas {
+		if got := rankOf(at); got < lowest {
+			best = at
+			lowest = got
+		}
+		if lowest == fit {
+			break
+		}
+	}
+	return best
+}
+
+// rankOf returns fit, slow or unfit.
+func (r *router) rankOf(m *ring.Member) rank {
+	if m.Storage == r.self.ID {
+		return r.ownRank()
+	}
+	client, err := r.self.Peers.To(m)
+	if err != nil {
+		return unfit
+	}
+	now := time.Now()
+	responds := client.Silent(now) < replica.Silence && !client.Suspect(now)
+	switch {
+	case !responds, client.Ahead(), client.CutOff():
+		return unfit
+	case client.Slow():
+		return slow
+	}
+	return fit
+}
+
+func (r *router) ownRank() rank {
+	switch {
+	case !r.self.Keeper.State().Confirmed, r.barred() != nil:
+		return unfit
+	case r.self.Peers.Slowness() != nil:
+		return slow
+	}
+	return fit
+}
+
+// barred returns why this node should not coordinate writes: its store is stalled, or too full to save the clock.
+func (r *router) barred() error { return cmp.Or(r.stall.Stalled(), r.clock.Full()) }
+
+// noCoordinator returns the error of an operation that all its replicas have failed to coordinate.
+// last is the error of the last attempt. A node whose disk is completely full declines to coordinate.
+func (r *router) noCoordinator(s *topology.State, op *kv.Op, last error) error {
+	plan, _ := topology.ReplicasOf(s, s.Ring.Partition(op.Key), 0, r.self.ID) // Every ring can provide a majority.
+	var full quorum.Mask
+	for at, m := range plan.Members {
+		if r.space.IsFull(m.Storage) {
+			full = full.With(at)
+		}
+	}
+	if op.Verb.IsWrite() && errors.Is(last, peer.ErrNotSent) && plan.Write.Lost(full) {
+		return fmt.Errorf("%w: the replicas of %q have no space", kv.ErrFull, op.Key)
+	}
+	return fmt.Errorf("no replica of %q can be reached: %w", op.Key, last)
+}
