@@ -17,6 +17,12 @@ func (m maintenanceCalls) Settle(ctx context.Context, key []byte) error {
 
 // Purge implements [maintenance.Coordinator].
 func (m maintenanceCalls) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) int {
+	purged, _ := m.PurgeChecked(ctx, s, refs)
+	return purged
+}
+
+// PurgeChecked is Purge that also returns the first error. Package maintenance prefers it.
+func (m maintenanceCalls) PurgeChecked(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error) {
 	return m.n.coordinator.Purge(ctx, s, refs)
 }
 

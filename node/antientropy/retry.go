@@ -1,7 +1,6 @@
 package antientropy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,8 +20,10 @@ type failures struct {
 	task        *task.Task
 	unreadable  map[int]bool // Their digests could not be computed.
 	unexchanged map[int]bool
-	first       error // It is nil if there is nothing to retry.
+	cause       error // It is nil if there is nothing to retry.
 	retries     int
+	began       time.Time     // of the current attempt
+	took        time.Duration // It is the duration of the last attempt.
 }
 
 func (f *failures) addUnreadable(err error, partitions ...int) { f.add(&f.unreadable, err, partitions) }
@@ -35,7 +36,9 @@ func (f *failures) add(set *map[int]bool, err error, partitions []int) {
 	if errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrTooLarge) || errors.Is(err, damage.ErrPartition) {
 		return // The affected node reports it, and an early retry would not help.
 	}
-	f.first = cmp.Or(f.first, err)
+	if f.cause == nil || errors.Is(f.cause, context.DeadlineExceeded) { // A timeout must not hide a worse error.
+		f.cause = err
+	}
 	if *set == nil {
 		*set = map[int]bool{}
 	}
@@ -47,24 +50,25 @@ func (f *failures) add(set *map[int]bool, err error, partitions []int) {
 // take starts an attempt, and returns the partitions that have failed.
 func (f *failures) take() (unreadable, unexchanged map[int]bool) {
 	old := *f
-	*f = failures{task: old.task, retries: old.retries}
+	*f = failures{task: old.task, retries: old.retries, began: time.Now()}
 	return old.unreadable, old.unexchanged
 }
 
 // report ends an attempt.
 func (f *failures) report() {
-	f.task.Report(f.first)
-	if f.first == nil {
+	f.took = time.Since(f.began)
+	f.task.Report(f.cause)
+	if f.cause == nil {
 		f.retries = 0
 	}
 }
 
 // due returns a channel that receives when it is time to retry, or nil if nothing has failed.
 func (f *failures) due() <-chan time.Time {
-	if f.first == nil {
+	if f.cause == nil {
 		return nil
 	}
-	return time.After(retryBackoff.Delay(f.retries))
+	return time.After(max(retryBackoff.Delay(f.retries), task.RestFactor*f.took))
 }
 
 // retry repeats what has failed, for the partitions that this node still holds.

@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -62,11 +63,11 @@ func (m *Maintenance) Run(ctx context.Context) error {
 func (m *Maintenance) collectAfterFixedGrace(ctx context.Context) error {
 	now := m.Clock.Passed()
 	grace := m.cfg.TombstoneGrace
-	_, err := m.collect(ctx, retention.Plan{
+	report, err := m.collect(ctx, retention.Plan{
 		Cutoff:        now - grace.Milliseconds(),
 		PartialCutoff: now - max(grace, m.cfg.OutageGrace).Milliseconds(),
 	})
-	return err
+	return cmp.Or(err, report.PurgeErr)
 }
 
 // measureEvery returns how often the space of tombstones is measured.

@@ -1,7 +1,9 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +12,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 // Collection without marks needs every replica, but none of them has to be complete:
@@ -78,8 +81,25 @@ func (c *collection) purgeEverywhere(ctx context.Context, partitions []int) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
-		if c.Coordinator.Purge(ctx, c.s, refs) == 0 {
+		purged, err := c.purgeOnAll(ctx, refs)
+		if err != nil {
+			c.report.PurgeErr = fmt.Errorf("purge tombstones: %w", cmp.Or(ctx.Err(), err))
+		}
+		if purged == 0 {
 			break
 		}
 	}
+}
+
+// checkedPurger is an optional interface of a Coordinator.
+type checkedPurger interface {
+	// PurgeChecked is Purge that also returns the first error.
+	PurgeChecked(ctx context.Context, s *topology.State, refs []kv.Ref) (int, error)
+}
+
+func (c *collection) purgeOnAll(ctx context.Context, refs []kv.Ref) (int, error) {
+	if purger, ok := c.Coordinator.(checkedPurger); ok {
+		return purger.PurgeChecked(ctx, c.s, refs)
+	}
+	return c.Coordinator.Purge(ctx, c.s, refs), nil
 }

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,9 +26,10 @@ import (
 var taskFaults = []struct {
 	task string
 	// says is the text of the task's own health rule, if it has one.
-	says  string
-	warns bool
-	cause func(c *taskCluster)
+	says   string
+	warns  bool
+	within time.Duration // It is two minutes by default.
+	cause  func(c *taskCluster)
 }{
 	{task: "saving the clock's upper bound", cause: func(c *taskCluster) { c.fail("save clock", "n2") }},
 	{task: "removing expired entries", cause: func(c *taskCluster) { c.fail("expire", "n2") }},
@@ -36,7 +38,8 @@ var taskFaults = []struct {
 	{task: storeTask, cause: func(c *taskCluster) { c.fail("own task", "n2") }},
 	{task: "counting keys", cause: func(c *taskCluster) {
 		c.fail("scan", "n2")
-		c.Restart("n2")
+		c.Kill("n2")
+		c.Start("n2")
 	}},
 	{task: "tombstone collection", cause: func(c *taskCluster) {
 		c.fail("purge", "n2")
@@ -46,11 +49,11 @@ var taskFaults = []struct {
 	}},
 	{task: "purging flushed keys", cause: func(c *taskCluster) {
 		c.fail("purge", "n2")
-		c.do("n1", "FLUSHALL")
+		must(c.t, c.Node("n1").Flush(c.t.Context(), 0))
 	}},
 	{task: "fetching missed flushes", cause: func(c *taskCluster) {
 		c.fail("save flushes", "n2")
-		c.do("n1", "FLUSHALL")
+		must(c.t, c.Node("n1").Flush(c.t.Context(), 0))
 	}},
 	{task: "saving the time of the last export", cause: func(c *taskCluster) {
 		c.fail("save lastexport", "n2")
@@ -67,14 +70,16 @@ var taskFaults = []struct {
 		c.FailStore("n3", kv.ErrFull)
 		c.writeKeys()
 	}},
-	{task: "saving the list of loaded files", warns: true, cause: func(c *taskCluster) {
+	{task: "saving the list of loaded files", warns: true, within: 10 * time.Minute, cause: func(c *taskCluster) {
 		c.fail("save seeds", "n2")
 		_, err := c.Node("n1").LoadOnce(c.t.Context(), node.Seed{ID: "empty", Read: func(func(node.Record) error) error { return nil }})
 		must(c.t, err)
 	}},
 	{task: "hinted handoff", says: "unable to deliver missed writes to n2", cause: func(c *taskCluster) {
-		c.fail("apply", "n2")
+		c.Kill("n2")
 		c.writeKeys()
+		c.fail("apply", "n2")
+		c.Start("n2")
 	}},
 	{task: "resolving interrupted writes", cause: func(c *taskCluster) {
 		c.fail("apply", three...)
@@ -118,7 +123,7 @@ var taskFaults = []struct {
 		}
 	}},
 	{task: "cleanup after the rebalance", cause: func(c *taskCluster) {
-		c.fail("purge", "n2")
+		c.fail("purge", three...)
 		c.Start("n4")
 	}},
 	{task: "the check for stray entries", cause: func(c *taskCluster) {
@@ -152,7 +157,7 @@ var taskFaults = []struct {
 		c.pushLargeList()
 		c.awaitNoClaims()
 		c.expect("OK", "n1", "SET", secretKey, "v")
-		c.failWrites(claim.Is)
+		c.failWrites(isHead)
 	}},
 	{task: "releasing keys of failed transactions", warns: true, cause: func(c *taskCluster) {
 		c.failWrites(claim.Is)
@@ -165,7 +170,7 @@ var taskFaults = []struct {
 	}},
 	{task: "recovering transaction journals", warns: true, cause: func(c *taskCluster) {
 		c.pushLargeList()
-		c.failWrites(func(e *kv.Entry) bool { return bytes.Contains(e.Key, []byte(claim.HeadName)) })
+		c.failWrites(isHead)
 		c.restartAll()
 	}},
 }
@@ -182,10 +187,11 @@ func TestStatusNamesEachFailingTask(t *testing.T) {
 				if says == "" {
 					says = test.task + " has been failing on n"
 				}
+				limit := cmp.Or(test.within, 2*time.Minute)
 				namesTask := func(p health.Problem) bool {
-					return strings.Contains(p.What, says) && strings.Contains(p.What, errUnknown.Error()) && (p.State == health.OK) == test.warns
+					return strings.Contains(p.What, says) && strings.Contains(p.What+p.Do, errUnknown.Error()) && (p.State == health.OK) == test.warns
 				}
-				c.awaitStatus("the failure", 10*time.Minute, func(st node.Status) bool { return slices.ContainsFunc(st.Problems, namesTask) })
+				c.awaitStatus("the failure", limit, func(st node.Status) bool { return slices.ContainsFunc(st.Problems, namesTask) })
 
 				c.fault.Store(nil)
 				c.FailStore("n3", nil)
@@ -225,6 +231,8 @@ func TestOutageIsNotReportedAsFailingTasks(t *testing.T) {
 		expectNoFailures(30)
 	})
 }
+
+func isHead(e *kv.Entry) bool { return bytes.Contains(e.Key, []byte(claim.HeadName)) }
 
 func isTaskFailure(p health.Problem) bool { return p.Kind == problemkind.TaskFailing }
 
@@ -309,8 +317,8 @@ func (c *taskCluster) status() node.Status {
 	st, err := c.Node("n1").Status(c.t.Context())
 	must(c.t, err)
 	for _, p := range st.Problems {
-		if strings.Contains(p.What, secretKey) {
-			c.t.Fatalf("status shows a key: %s", p.What)
+		if strings.Contains(p.What+p.Do, secretKey) {
+			c.t.Fatalf("status shows a key: %s %s", p.What, p.Do)
 		}
 	}
 	return st

@@ -13,6 +13,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -251,7 +252,8 @@ func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
 		floorsQuestion: r.answerFloors, markQuestion: r.answerMark, PurgesQuestion: r.purges.answer,
 		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
-		FloorQuestion: func(context.Context, json.RawMessage) (any, error) { return r.PromiseFloor(), nil },
+		census.SlotQuestion: r.answerSlotCount,
+		FloorQuestion:       func(context.Context, json.RawMessage) (any, error) { return r.PromiseFloor(), nil },
 	}
 }
 

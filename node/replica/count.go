@@ -3,7 +3,9 @@ package replica
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -80,20 +82,24 @@ func (r *Replica) Count(ctx context.Context, req CountRequest) (CountAnswer, err
 	return out, err
 }
 
-// CountSlots counts the keys of a range of hash slots in this node's store. It is for package node.
-func (r *Replica) CountSlots(ctx context.Context, req census.SlotRequest) (census.SlotCounts, error) {
+// answerSlotCount returns the census.SlotCounts of a range of hash slots in this node's store.
+func (r *Replica) answerSlotCount(ctx context.Context, raw json.RawMessage) (any, error) {
+	var req census.SlotRequest
+	if err := json.Unmarshal(raw, &req); err != nil {
+		return nil, fmt.Errorf("decode %s: %w", census.SlotQuestion, err)
+	}
 	if r.census == nil {
-		return census.SlotCounts{}, kv.ErrNoScan
+		return nil, kv.ErrNoScan
 	}
 	s, err := r.beginScan(ctx, req.Ring, req.Read, 0)
 	if err != nil {
-		return census.SlotCounts{}, err
+		return nil, err
 	}
 	defer s.Release()
 	flushed := r.FlushTimes()[0]
 	counts, err := r.census.CountSlots(ctx, req.Slots, r.clock.Now())
 	if len(r.gate.Closed()) > 0 {
-		return census.SlotCounts{}, damage.Errorf("%s cannot count its damaged partitions", r.name)
+		return nil, damage.Errorf("%s cannot count its damaged partitions", r.name)
 	}
 	counts.Flushed = flushed
 	return counts, err

@@ -3,6 +3,7 @@ package task
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
@@ -14,6 +15,9 @@ const (
 	maxRetry   = 4 * time.Second
 )
 
+// RestFactor is the least ratio of the pause before an early retry to the duration of the failed attempt.
+const RestFactor = 4
+
 // Schedule says when a task runs.
 type Schedule struct {
 	// Every is the time from the start of a successful attempt to the start of the next.
@@ -23,7 +27,8 @@ type Schedule struct {
 	// Wake, if set, starts the next attempt at once, even during a backoff.
 	Wake <-chan struct{}
 	// Retry gives the pauses after failed attempts. By default they start at one second, or at the regular interval
-	// if that is shorter, and double up to four seconds.
+	// if that is shorter, and double up to four seconds. After a long attempt they grow, up to the regular
+	// interval; see [RestFactor].
 	Retry sleep.Backoff
 	// NoBackoff keeps the regular interval after a failure. It is for tasks on which availability depends.
 	NoBackoff bool
@@ -36,7 +41,7 @@ func (t *Task) Run(schedule Schedule, step func(context.Context) error) {
 		began := time.Now()
 		err := step(t.life)
 		t.Report(err)
-		if err == nil {
+		if err == nil || errors.Is(err, ErrSkipped) {
 			failures = 0
 		} else {
 			failures++
@@ -53,7 +58,8 @@ func (t *Task) Run(schedule Schedule, step func(context.Context) error) {
 func (s Schedule) next(began time.Time, failures int) <-chan time.Time {
 	switch {
 	case failures > 0 && !s.NoBackoff:
-		return time.After(s.backoff().Delay(failures - 1))
+		rest := min(RestFactor*time.Since(began), s.interval())
+		return time.After(max(s.backoff().Delay(failures-1), rest))
 	case s.interval() > 0:
 		return time.After(max(s.Pause, s.Every-time.Since(began)))
 	}

@@ -7,6 +7,7 @@ package task
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -41,6 +42,9 @@ const (
 	HasOwnRule
 )
 
+// ErrSkipped is the outcome of a step that paces itself and has made no attempt. It leaves the record as it is.
+var ErrSkipped = errors.New("no attempt is due")
+
 // Task records the outcomes of one background job. It is safe for concurrent use.
 type Task struct {
 	spec   Spec
@@ -64,7 +68,10 @@ func New(ctx context.Context, logger hclog.Logger, spec Spec) *Task {
 // Report records the outcome of an attempt. A failure stands until nil is reported, so the caller must retry, or
 // report nil once the work is no longer needed. Report does nothing if t is nil or has ended.
 func (t *Task) Report(err error) {
-	if t == nil || err == nil && t.spec.PerItem || t.life.Err() != nil {
+	if t == nil || t.life.Err() != nil {
+		return
+	}
+	if errors.Is(err, ErrSkipped) || err == nil && t.spec.PerItem {
 		return
 	}
 	t.mu.Lock()

@@ -25,8 +25,8 @@ func TestSchedules(t *testing.T) {
 		wakeAt   time.Duration
 		want     []int
 	}{
-		"every":          {schedule: Schedule{Every: 10 * second}, want: []int{0, 2, 5, 10, 15, 25}},
-		"pause":          {schedule: Schedule{Pause: 10 * second}, want: []int{0, 2, 5, 10, 15, 26}},
+		"every":          {schedule: Schedule{Every: 9 * second}, want: []int{0, 5, 10, 15, 20, 29}},
+		"pause":          {schedule: Schedule{Pause: 3 * second}, want: []int{0, 4, 8, 13, 18, 22, 26}},
 		"no backoff":     {schedule: Schedule{Every: 7 * second, NoBackoff: true}, want: []int{0, 7, 14, 21, 28}},
 		"own backoff":    {schedule: Schedule{Retry: sleep.Backoff{First: 3 * second, Max: 6 * second}}, want: []int{0, 4, 11, 18, 25}},
 		"woken if idle":  {wakeAt: 20 * second, want: []int{0, 2, 5, 10, 15, 20}},
@@ -35,7 +35,7 @@ func TestSchedules(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), 30*second)
+				ctx, cancel := context.WithTimeout(t.Context(), 29500*time.Millisecond)
 				defer cancel()
 				if test.wakeAt > 0 {
 					wake := make(chan struct{}, 1)

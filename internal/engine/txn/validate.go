@@ -71,6 +71,7 @@ func (b *batch) claimed(k *cache.Key, op *kv.Op, r *kv.Result) bool {
 		k.Hold(stored.ID, 0)
 	}
 	if r.Err != nil && !errors.Is(r.Err, kv.ErrPrecondition) {
+		leftovers.ClaimFailed(r.Err)
 		b.fail(k.Entry.Key, fmt.Errorf("claim a key for a transaction: %w", r.Err))
 	}
 	if !k.Claimed() || storage.ClaimLost(r) {

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
@@ -33,9 +34,9 @@ func (c *Coordinator) Settle(ctx context.Context, key []byte) error {
 	return acceptors{c: c, s: a.s, survivors: true}.restamp(ctx, key)
 }
 
-// Purge removes entries from all their replicas, and returns how many all have removed; see
+// Purge removes entries from all their replicas, and returns how many all have removed, and the first error; see
 // [maintenance.Coordinator].
-func (c *Coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (purged int) {
+func (c *Coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Ref) (purged int, first error) {
 	ops := make([]kv.Op, len(refs))
 	plans := make([]topology.ReplicaPlan, len(refs))
 	for i, ref := range refs {
@@ -45,9 +46,11 @@ func (c *Coordinator) Purge(ctx context.Context, s *topology.State, refs []kv.Re
 	r := c.newRound(s, ops, plans, 0)
 	r.run(ctx, notNew)
 	for i := range ops {
-		if _, err := r.outcome(ctx, i); err == nil {
+		_, err := r.outcome(ctx, i)
+		if err == nil {
 			purged++
 		}
+		first = cmp.Or(first, err)
 	}
-	return purged
+	return purged, first
 }

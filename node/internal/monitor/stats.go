@@ -127,6 +127,9 @@ func (m *Monitor) Own() health.Stats {
 	out.Stalls = m.stalls()
 	out.Tasks = m.failingTasks()
 	m.Annotate(&out)
+	if out.Damage != nil {
+		out.Damage.Hindrance = taskreport.Redact(out.Damage.Hindrance)
+	}
 	out.Unchecked = m.Upkeep.Unchecked()
 	m.describeSpace(&out)
 	return out

@@ -9,10 +9,12 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -59,10 +61,10 @@ type Policy struct {
 	holds    holds
 	pressure pressure
 
-	mu       sync.Mutex // guards what follows; held during a pass
-	lastPass time.Time
-	wasted   time.Duration // the part of that pass spent scanning live entries
-	failure  error         // of that pass
+	mu         sync.Mutex // guards what follows; held during a pass
+	lastPass   time.Time
+	wasted     time.Duration // the part of that pass spent scanning live entries
+	retryAfter time.Duration // It is 0 unless the last pass has failed.
 }
 
 // New returns a Policy with the hold that an earlier process saved.
@@ -95,12 +97,14 @@ type Report struct {
 	Live, Dead int64
 	DeadBytes  int64 // keys and values
 	Scanning   time.Duration
+	// PurgeErr is why a batch was not purged on all replicas. The pass has continued.
+	PurgeErr error
 }
 
-// retryPause is the longest pause after a failed pass, whose error stays in the status until the next one.
+// retryPause is the pause after a quick pass that has failed. Its error stays in the status until the next pass.
 const retryPause = 4 * time.Second
 
-// Step calls collect if a pass is due, and returns the error of the latest pass.
+// Step calls collect if a pass is due, and otherwise returns task.ErrSkipped.
 func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (Report, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,14 +114,14 @@ func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (
 	}
 	rest := time.Duration(float64(restPerScan*p.wasted) * min(1, grace.Seconds()/normalGrace.Seconds()))
 	pause := max(grace/passesPerGrace, rest)
-	if p.failure != nil {
-		pause = min(pause, retryPause)
+	if p.retryAfter > 0 {
+		pause = min(pause, p.retryAfter)
 	}
 	if time.Since(p.lastPass) < pause {
-		return p.failure
+		return task.ErrSkipped
 	}
 	defer func() { p.lastPass = time.Now() }()
-	p.failure = nil
+	p.retryAfter = 0
 	if p.cfg.Counter != nil && p.deadAt(p.cfg.Now()) == 0 {
 		return nil
 	}
@@ -136,11 +140,15 @@ func (p *Policy) Step(ctx context.Context, collect func(context.Context, Plan) (
 	if plan.PartialCutoff = plan.Cutoff; grace >= normalGrace {
 		plan.PartialCutoff = min(plan.Cutoff, p.cfg.Passed()-p.cfg.OutageGrace.Milliseconds())
 	}
-	var report Report
-	report, p.failure = collect(ctx, plan)
+	began := time.Now()
+	report, err := collect(ctx, plan)
+	err = cmp.Or(err, report.PurgeErr)
+	if err != nil {
+		p.retryAfter = max(retryPause, task.RestFactor*time.Since(began))
+	}
 	p.wasted = time.Duration(float64(report.Scanning) * float64(report.Live) / float64(report.Live+report.Dead+1))
 	if report.Dead > 0 {
 		p.pressure.deadSize.Store(report.DeadBytes / report.Dead)
 	}
-	return p.failure
+	return err
 }

@@ -35,6 +35,14 @@ var symptoms = []error{
 	kv.ErrFull, kv.ErrUnavailable, damage.ErrPartition,
 }
 
+// isMinor reports whether a failure leaves the state OK. Full stores and slow members have their own rules, and
+// housekeeping can time out for minutes on a large or busy cluster that is sound.
+func isMinor(f task.Failure) bool {
+	late := errors.Is(f.Err, context.DeadlineExceeded) || errors.Is(f.Err, peer.ErrOverloaded)
+	merelySlow := late && !errors.Is(f.Err, kv.ErrUnavailable)
+	return f.Impact == task.Warns || merelySlow || errors.Is(f.Err, kv.ErrFull)
+}
+
 // New returns the report of the failures that persist, or nil if there is none. disrupted is when the node last saw
 // a fault such as a member that is down. A symptom must persist after that time, so that it is not reported between
 // the end of its cause and the task's next attempt.
@@ -48,8 +56,7 @@ func New(failures []task.Failure, disrupted, now time.Time) *Report {
 		}
 		failing = append(failing, Failure{
 			Task: f.Task, For: now.Sub(f.Since), Error: Redact(f.Err.Error()), Symptom: symptom,
-			// The rules for full stores decide whether those degrade the cluster.
-			Minor: f.Impact == task.Warns || errors.Is(f.Err, kv.ErrFull),
+			Minor: isMinor(f),
 		})
 	}
 	if failing == nil {

@@ -1,6 +1,7 @@
 package taskreport
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -26,6 +27,7 @@ func TestSelectsFailures(t *testing.T) {
 		"symptom after an outage":   {err: peer.ErrUnavailable, failing: time.Hour, calm: task.Grace - 1},
 		"symptom without an outage": {err: peer.ErrUnavailable, failing: time.Hour, calm: task.Grace, reported: true},
 		"full store":                {err: kv.ErrFull, failing: time.Hour, calm: time.Hour, reported: true, minor: true},
+		"timeout":                   {err: errors.Join(peer.ErrUnavailable, context.DeadlineExceeded), failing: time.Hour, calm: time.Hour, reported: true, minor: true},
 		"minor task":                {err: unknown, impact: task.Warns, failing: time.Hour, reported: true, minor: true},
 		"own rule":                  {err: unknown, impact: task.HasOwnRule, failing: time.Hour},
 	} {

@@ -38,6 +38,8 @@ const (
 type Leftovers struct {
 	// scans counts those that were requested and have not finished.
 	scans atomic.Int64
+	// claimErr is why a claim has failed since the last attempt to reclaim keys, or nil.
+	claimErr atomic.Pointer[error]
 
 	mu sync.Mutex // guards doubted
 	// doubted has the keys that may have a claim of this executor that it does not hold.
@@ -63,6 +65,9 @@ func (l *Leftovers) Doubt(key []byte) {
 	}
 	l.doubted[string(key)] = true
 }
+
+// ClaimFailed records why a key stays doubted. The program that reclaims keys skips such a key, and succeeds.
+func (l *Leftovers) ClaimFailed(err error) { l.claimErr.Store(&err) }
 
 // Resolve records that a key has no such claim.
 func (l *Leftovers) Resolve(key []byte) {
@@ -104,16 +109,24 @@ func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
 			next = time.Now().Add(max(intervals.Delay(scans), rest))
 			scans++
 		}
-		var failure error
-		for keys := range slices.Chunk(s.Leftovers.doubtedKeys(), touchAtOnce) {
-			_, err := s.do(ctx, format.ReclaimProgram, keys...) // A key stays doubted until it is claimed.
-			failure = cmp.Or(failure, err)
-		}
-		reclaiming.Report(failure)
+		reclaiming.Report(s.reclaimDoubted(ctx))
 		if !sleep.For(ctx, leftoversEvery) {
 			return
 		}
 	}
+}
+
+// reclaimDoubted claims the doubted keys, so that they are released. A key stays doubted until that succeeds.
+func (s *Sweeper) reclaimDoubted(ctx context.Context) (failure error) {
+	s.Leftovers.claimErr.Store(nil)
+	for keys := range slices.Chunk(s.Leftovers.doubtedKeys(), touchAtOnce) {
+		_, err := s.do(ctx, format.ReclaimProgram, keys...)
+		failure = cmp.Or(failure, err)
+	}
+	if err := s.Leftovers.claimErr.Load(); err != nil {
+		return *err
+	}
+	return failure
 }
 
 // scanLeftovers scans once for each kind of leftover.
