@@ -35,6 +35,7 @@ var taskFaults = []struct {
 	{task: "removing expired entries", cause: func(c *taskCluster) { c.fail("expire", "n2") }},
 	{task: "anti-entropy repair", cause: func(c *taskCluster) { c.fail("scan", "n2") }},
 	{task: "recording whether the store is replicated", cause: func(c *taskCluster) { c.fail("set replicated", "n2") }},
+	{task: "rollback detection", cause: func(c *taskCluster) { c.fail("save witness", "n2") }},
 	{task: storeTask, cause: func(c *taskCluster) { c.fail("own task", "n2") }},
 	{task: "counting keys", cause: func(c *taskCluster) {
 		c.fail("scan", "n2")
@@ -42,7 +43,7 @@ var taskFaults = []struct {
 		c.Start("n2")
 	}},
 	{task: "tombstone collection", cause: func(c *taskCluster) {
-		c.fail("purge", "n2")
+		c.fail("purge", three...)
 		for i := range taskKeys {
 			must(c.t, c.Delete("n1", fmt.Sprint(secretKey, i), ""))
 		}
@@ -113,6 +114,9 @@ var taskFaults = []struct {
 		c.FailStore("n4", kv.ErrFull)
 		c.Start("n4")
 		c.Pass(10 * time.Second)
+		c.mu.Lock()
+		delete(c.members, "n4") // It exits once its join is cancelled.
+		c.mu.Unlock()
 		c.failIf(func(call storeCall) bool {
 			return call.what == "save ring" && bytes.Contains(call.data, []byte(`"record":`))
 		}, "n1", "n2", "n3", "n4")
@@ -128,7 +132,7 @@ var taskFaults = []struct {
 	}},
 	{task: "the check for stray entries", cause: func(c *taskCluster) {
 		c.Join("n4")
-		c.fail("scan", "n2")
+		c.fail("scan", three...)
 	}},
 
 	{task: "the search for large keys", warns: true, cause: func(c *taskCluster) {
@@ -155,11 +159,14 @@ var taskFaults = []struct {
 	}},
 	{task: "freeing deleted collections", warns: true, cause: func(c *taskCluster) {
 		c.pushLargeList()
-		c.awaitNoClaims()
+		c.Pass(10 * time.Second)
+		c.failIf(func(call storeCall) bool { return call.what == "get" && bytes.Contains(call.data, []byte("txn/tree/")) }, three...)
+		c.restartAll()
+		c.AwaitSettled()
 		c.expect("OK", "n1", "SET", secretKey, "v")
-		c.failWrites(isHead)
 	}},
 	{task: "releasing keys of failed transactions", warns: true, cause: func(c *taskCluster) {
+		c.refuses.Store(true)
 		c.failWrites(claim.Is)
 		c.do("n1", "RENAME", secretKey+"0", secretKey+"1")
 	}},
@@ -168,10 +175,9 @@ var taskFaults = []struct {
 		c.fail("scan", three...)
 		c.restartAll()
 	}},
-	{task: "recovering transaction journals", warns: true, cause: func(c *taskCluster) {
+	{task: "recovering transaction journals", cause: func(c *taskCluster) {
 		c.pushLargeList()
 		c.failWrites(isHead)
-		c.restartAll()
 	}},
 }
 
@@ -249,6 +255,8 @@ var errUnknown = errors.New("an error that nobody has foreseen")
 type taskCluster struct {
 	*txnCluster
 	fault atomic.Pointer[storeFault]
+	// refuses makes failed writes final, so that their coordinators do not retry them until they time out.
+	refuses atomic.Bool
 }
 
 type storeFault struct {
@@ -351,10 +359,22 @@ func (s faultyStore) fails(call storeCall) bool {
 func (s faultyStore) Apply(ctx context.Context, entries []kv.Entry, done []kv.Applied) error {
 	if len(entries) > 0 && s.fails(storeCall{what: "apply", entries: entries}) {
 		clear(done)
+		if s.c.refuses.Load() {
+			return fmt.Errorf("%w: %w", kv.ErrFull, errUnknown)
+		}
 		return fmt.Errorf("write %q: %w", entries[0].Key, errUnknown)
 	}
 	return s.store.Apply(ctx, entries, done)
 }
+
+func (s faultyStore) Get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
+	if s.fails(storeCall{what: "get", data: key}) {
+		return kv.Entry{}, errUnknown
+	}
+	return s.store.Get(ctx, key, dst)
+}
+
+func (faultyStore) GetCached(_, _ []byte) (kv.Entry, bool) { return kv.Entry{}, false }
 
 func (s faultyStore) Purge(ctx context.Context, refs []kv.Ref, purged []bool) error {
 	if s.fails(storeCall{what: "purge"}) {

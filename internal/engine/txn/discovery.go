@@ -6,12 +6,14 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/journal"
 	"github.com/thunderdb/thunderdb/internal/engine/txn/origin"
 )
 
@@ -108,25 +110,47 @@ func (at *endpoint) runExecutors(ctx context.Context) {
 // standBy makes sure, even without requests, that some node finishes the work of an executor that
 // has stopped. The first replica of each head does that. It returns when ctx ends.
 func (l *Layer) standBy(ctx context.Context) {
-	recovery := task.New(ctx, nil, task.Spec{Name: "recovering transaction journals", Impact: task.Warns, PerItem: true})
+	recovery := task.New(ctx, nil, task.Spec{Name: "recovering transaction journals"})
 	for sleep.For(ctx, standByEvery) {
-		if !l.running() {
-			continue
-		}
-		l.endpoints.of(0)
-		if replicated := l.homes.Placement().Replicated.Without(0); replicated != 0 {
-			registry, err := l.store.ReadRegistry(ctx)
-			recovery.Report(err)
-			for j := range (registry.Started & replicated).All() {
-				l.endpoints.of(j)
-			}
-		}
-		var checks sync.WaitGroup
-		for at := range l.endpoints.all() {
-			checks.Go(func() { recovery.Report(at.standBy(ctx)) })
-		}
-		checks.Wait()
+		recovery.Report(l.checkJournals(ctx))
 	}
+}
+
+// checkJournals is one round of standBy. It returns the first error.
+func (l *Layer) checkJournals(ctx context.Context) error {
+	if !l.running() {
+		return nil
+	}
+	l.endpoints.of(0)
+	var registryErr error
+	if replicated := l.homes.Placement().Replicated.Without(0); replicated != 0 {
+		var registry format.Registry
+		registry, registryErr = l.store.ReadRegistry(ctx)
+		for j := range (registry.Started & replicated).All() {
+			l.endpoints.of(j)
+		}
+	}
+	var checks errgroup.Group
+	for at := range l.endpoints.all() {
+		checks.Go(func() error { return at.standBy(ctx) })
+	}
+	return cmp.Or(checks.Wait(), registryErr)
+}
+
+// noteTakeover records the outcome of a takeover. Losing to another node is no failure.
+func (at *endpoint) noteTakeover(err error) {
+	if err == nil || errors.Is(err, journal.ErrDeposed) {
+		at.takeoverErr.Store(nil)
+		return
+	}
+	at.takeoverErr.Store(&err)
+}
+
+func (at *endpoint) takeoverFailure() error {
+	if err := at.takeoverErr.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (at *endpoint) standBy(ctx context.Context) error {
@@ -136,12 +160,19 @@ func (at *endpoint) standBy(ctx context.Context) error {
 			at.deposed.Store(true)
 		}
 	}
-	if at.current.Load() != nil || !at.preferred() {
+	if at.current.Load() != nil { // It may still be taking over.
+		return cmp.Or(at.takeoverFailure(), scanErr)
+	}
+	if !at.preferred() {
+		at.noteTakeover(nil)
 		return scanErr
 	}
 	head, err := at.l.store.ReadHead(ctx, at.number)
 	if err == nil && !head.Finished() {
 		_, err = at.origin.Do(ctx, Request{Program: format.TouchProgram})
 	}
-	return cmp.Or(err, scanErr)
+	if err == nil {
+		at.noteTakeover(nil)
+	}
+	return cmp.Or(at.takeoverFailure(), err, scanErr)
 }

@@ -29,6 +29,8 @@ type endpoint struct {
 	resigned atomic.Pointer[time.Time]
 	// deposed is set from when this node's executor has failed until its successor knows.
 	deposed atomic.Bool
+	// takeoverErr is why this node has failed to become the executor. It is nil once that is no longer needed.
+	takeoverErr atomic.Pointer[error]
 }
 
 // message starts a message about the journal.

@@ -186,6 +186,7 @@ func (e *executor) run(ctx context.Context) {
 	defer stop()
 	err := e.takeOver(working)
 	tookOver := err == nil
+	e.at.noteTakeover(err)
 	if tookOver {
 		e.l.stats.takeovers.Add(1)
 		log.Info("this node is now the transaction executor", "journal", e.at.number)
