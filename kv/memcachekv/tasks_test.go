@@ -9,7 +9,7 @@ import (
 // The node's probe of its store reaches only the first server, so nothing else shows the loss of another.
 func TestUnreachableServerIsAFailingTask(t *testing.T) {
 	t.Parallel()
-	second := newMemcached(t)
+	second := startMemcached(t)
 	ctx, set := task.Collect(t.Context())
 	store, err := Open(ctx, urlOf(sharedServers(t, 1)[0], second.addr), Options{Namespace: unique()})
 	if err != nil {
