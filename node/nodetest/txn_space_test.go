@@ -157,3 +157,15 @@ func TestLargeCollectionIsEvictedWhole(t *testing.T) {
 		c.awaitNoPages()
 	})
 }
+
+func TestExecutorNoticesThatTheStoresHaveNoLimitAnyMore(t *testing.T) {
+	withMemoryNodes(t, 3, Options{}, func(o *operator) {
+		o.leaveSpace(0)
+		if reply := o.c.do("n1", incrAll("a", "b")...); !hasCode(reply, "OOM") {
+			o.t.Fatalf("a transaction on full stores returns %s", reply)
+		}
+		o.addSpace(three)
+		o.pass(2 * time.Second)
+		o.c.expect("[1 1]", "n1", incrAll("a", "b")...)
+	})
+}

@@ -27,6 +27,8 @@ import (
 const (
 	maxLogBytes = 32 << 20
 	maxMargin   = 256 << 20
+	// unlimited is the size of a store that no longer has a limit.
+	unlimited = math.MaxInt / 2
 	// smallGrowth is what a request that also removes something may add to a full store, as LMOVE does.
 	smallGrowth = 1 << 10
 	// cacheShare divides a cache's size to give the part that is left for plain keys, and that one eviction frees.
@@ -61,7 +63,7 @@ type Estimate struct {
 
 	cfg       Config
 	measuring atomic.Bool
-	// last is nil while the stores have no known limit.
+	// last is nil until a store has reported a limit.
 	last atomic.Pointer[measurement]
 	// short holds the bytes that a refused request needs.
 	short chan int
@@ -82,8 +84,10 @@ func New(cfg Config) *Estimate { return &Estimate{cfg: cfg, short: make(chan int
 // does not count. Any goroutine may call it.
 func (e *Estimate) Measure(ctx context.Context, settled int) {
 	var free []int
+	answered := false
 	m := &measurement{total: math.MaxInt, settled: settled}
 	for _, answer := range e.cfg.Members.AskAll(ctx, []byte{format.RoomMessage}) {
+		answered = answered || answer.More()
 		itsFree := answer.Int()
 		if total := answer.Int(); total > 0 {
 			free = append(free, itsFree)
@@ -91,6 +95,9 @@ func (e *Estimate) Measure(ctx context.Context, settled int) {
 		}
 	}
 	if len(free) == 0 {
+		if answered && e.last.Load() != nil { // The limits have been lifted.
+			e.last.Store(&measurement{free: unlimited, total: unlimited, settled: settled})
+		}
 		return
 	}
 	slices.Sort(free)
