@@ -121,11 +121,30 @@ func (v *View) overtaken() []Problem {
 	}}
 }
 
-// tooFew finds that there are fewer members than each key is to have copies. For who
-// tries a single node that is how it should be.
+// queuedNodes counts the nodes whose join or leave waits for the running rebalance.
+func (v *View) queuedNodes() (joining, leaving int) {
+	if v.Change == nil {
+		return 0, 0
+	}
+	for _, n := range v.Pool.Nodes() {
+		isMember := v.State.Ring.Index(n.Name) >= 0
+		switch {
+		case n.Status == membership.Joining && !isMember && v.State.Member(n.Storage) == nil:
+			joining++
+		case n.Status == membership.Leaving && isMember && !v.Stats[n.Name].Stopping:
+			leaving++
+		}
+	}
+	return joining, leaving
+}
+
+// tooFew reports a cluster with fewer members than its replication factor, without those that are about to leave.
+// For a single node that is only a notice.
 func (v *View) tooFew() []Problem {
 	record := v.State.Ring.Record()
-	members, wanted := len(record.Members), record.Replicas
+	joining, leaving := v.queuedNodes()
+	members := max(1, len(record.Members)-leaving)
+	wanted := record.Replicas
 	if members >= wanted {
 		if wanted > 2 || members == 1 {
 			return nil
@@ -137,13 +156,20 @@ func (v *View) tooFew() []Problem {
 	}
 	self, _ := v.Pool.Find(v.Self)
 	add := remedy.Add(wanted-members, fmt.Sprintf("--join %s %s", self.Gossip, v.storeFlag()))
-	if members > 1 || v.Expects || len(record.Removed) > 0 {
-		return []Problem{{
+	if len(record.Members) > 1 || v.Expects || len(record.Removed) > 0 {
+		verb := "has"
+		if members < len(record.Members) {
+			verb = "will have"
+		}
+		p := Problem{
 			Kind: problemkind.TooFewMembers, State: Degraded,
-			What: fmt.Sprintf("the cluster has only %s for a replication factor of %d",
-				english.Plural(members, "member", ""), wanted),
-			Advice: remedy.Advise("%v. To stay at this size, run %v.", add, remedy.SetReplicas(members)),
-		}}
+			What: fmt.Sprintf("the cluster %s only %s for a replication factor of %d", verb, english.Plural(members, "member", ""), wanted),
+		}
+		if members+joining >= wanted {
+			return []Problem{p.endedBy(v.rebalance())}
+		}
+		p.Advice = remedy.Advise("%v. To stay at this size, run %v.", add, remedy.SetReplicas(members))
+		return []Problem{p}
 	}
 	return []Problem{{
 		Kind: problemkind.LowRedundancy, State: OK, Node: v.Self,
