@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -356,13 +357,23 @@ func (o *operator) synchronize(names []string) (changed bool) {
 	return changed
 }
 
+var forcedRemoval = regexp.MustCompile("`thunderdb (forget [^ ]+ --force)`")
+
 // runAdvised runs a remedy's command as status has printed it.
 func (o *operator) runAdvised(a advice) bool {
 	if !strings.Contains(a.problem.Do, "`"+a.Command()+"`") {
 		o.t.Fatalf("the advice %q lacks the command %q", a.problem.Do, a.Command())
 	}
 	args := strings.Fields(a.Command())[1:]
-	if err := o.run(a.asked, args); err != nil {
+	err := o.run(a.asked, args)
+	if a.Action == remedy.RecoverByForce && errors.Is(err, node.ErrBlocked) {
+		// It keeps the remaining keys, but leaves a forced removal to a second command, which it names.
+		if next := forcedRemoval.FindStringSubmatch(err.Error()); next != nil {
+			args = strings.Fields(next[1])
+			err = o.run(a.asked, args)
+		}
+	}
+	if err != nil {
 		o.t.Fatalf("thunderdb %s, against %s: %v", strings.Join(args, " "), a.asked, err)
 	}
 	return true

@@ -45,6 +45,8 @@ type recoverReport struct {
 	Damage     *health.Damage    `json:"damage,omitempty"`
 	Recovering bool              `json:"recovering,omitempty"` // see healing.Healer.Recovering
 	Failure    string            `json:"failure,omitempty"`    // why the last order has failed
+	// Unconfirmed says that no majority has answered the node since it started. It repairs nothing until then.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 func recovering(step string) error {
@@ -77,9 +79,9 @@ func (r *Manager) Recover(ctx context.Context, force bool) error {
 	switch {
 	case d.unstable:
 		return recovering("waiting for the nodes to check their stores")
-	case len(partitions) == 0 && repairing != nil:
+	case len(partitions) == 0 && repairing != nil && !d.needsRemoval:
 		return repairing
-	case len(partitions) == 0 && !d.held && d.stuck == "":
+	case len(partitions) == 0 && !d.held && d.stuck == "" && !d.needsRemoval:
 		if d.rejoining {
 			return recovering("waiting for the nodes to join")
 		}
@@ -120,6 +122,8 @@ type situation struct {
 	order     recoverOrder // for the quarantined nodes
 	stuck     string       // a member whose former identity no vote can replace
 	missing   []string     // members that are down or cannot reach their store
+	// needsRemoval says that a node cannot rejoin or recover its partitions, because too many members are missing.
+	needsRemoval bool
 }
 
 // assess evaluates the reports of the nodes that are up. s may be nil.
@@ -127,12 +131,14 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 	d := situation{order: orderResume}
 	expected := member.Names(s)
 	sees := upStorages(view)
+	needsMajority := false
 	for _, r := range reports {
 		// A forced removal based on stale gossip would take healthy members with it.
 		d.unstable = d.unstable || r.Restarting || r.Quarantine == health.Checking ||
 			!slices.Equal(r.Sees, sees) || !slices.Contains(sees, r.Storage)
 		d.held = d.held || r.Quarantine == health.Held
 		d.rejoining = d.rejoining || r.Quarantine == health.Rejoining
+		needsMajority = needsMajority || d.rejoining || r.Recovering && r.Unconfirmed
 		expected = append(expected, r.Former...)
 	}
 	slices.Sort(expected)
@@ -148,6 +154,7 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 	if survivor && len(d.missing) == 0 && s.Settled() && s.Ring.Copies() == len(members) {
 		d.order = orderMerge
 	}
+	d.needsRemoval = needsMajority && len(d.missing) > 0 && !s.Intact(up)
 	if stuck := health.Irreplaceable(s, view); len(stuck) > 0 {
 		d.stuck = stuck[0]
 	}
@@ -185,10 +192,12 @@ func (r *Manager) obey(order recoverOrder) recoverReport {
 		Storage: r.Self.ID, Quarantine: r.State(), Stalled: r.Stall.Stalled() != nil, Sees: upStorages(r.Self.Pool.View()),
 		Damage: r.Healer.Report(), Recovering: r.Healer.Recovering(),
 	}
+	s := r.Self.Keeper.State()
+	report.Unconfirmed = s == nil || !s.Confirmed
 	if report.Quarantine == "" {
 		return report
 	}
-	q, s := r.quarantine, r.Self.Keeper.State()
+	q := r.quarantine
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	report.Restarting = q.resuming
