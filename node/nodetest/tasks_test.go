@@ -420,6 +420,7 @@ type faultyDisk struct {
 func (faultyDisk) Lost() <-chan struct{} { return nil }
 func (faultyDisk) NeedsQuarantine() bool { return false }
 func (faultyDisk) HasSetAside() bool     { return false }
+func (faultyDisk) Rebuilding() bool      { return false }
 
 func (d faultyDisk) SetReplicated(bool) error {
 	if d.store.fails(storeCall{what: "set replicated"}) {
