@@ -23,5 +23,6 @@
 //
 // [CheckCollection] is a second model, of tombstone collection by a majority (collection.go). It has
 // atomic reads and a simplified rebalance. [CheckRewrite] is a third, of ending a promise without
-// the removed replicas (survivors.go).
+// the removed replicas (survivors.go). [CheckRepair] is a fourth, of ending one that blocks the repair
+// of a damaged replica (repair.go).
 package ringmodel

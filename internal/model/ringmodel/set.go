@@ -31,6 +31,9 @@ func (s Set) majority() int     { return s.size()/2 + 1 }
 
 func (s Set) hasMajorityOf(all Set) bool { return (s & all).size() >= all.majority() }
 
+// meetsEveryMajorityOf reports whether s includes N-W+1 of all.
+func (s Set) meetsEveryMajorityOf(all Set) bool { return !(^s).hasMajorityOf(all) }
+
 func (s Set) all() iter.Seq[nodeID] {
 	return func(yield func(nodeID) bool) {
 		for rest := uint8(s); rest != 0; rest &= rest - 1 {

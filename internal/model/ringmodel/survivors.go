@@ -12,6 +12,11 @@ type Rewrite struct {
 	// Enough reports whether some old replicas are a quorum for the round. It always needs a
 	// majority of New as well.
 	Enough func(some, old, survivors Set) bool
+	// Writers retry a conditional write after the old ring has lost its majority. Each of their prepare
+	// rounds fails, and its promises make the round start over.
+	Writers Set
+	// NoPreVote lets a writer prepare again after such a failure, without checking that a majority answers.
+	NoPreVote bool
 }
 
 // MajorityOrSurvivors is the rule for [Rewrite.Enough]. All survivors together can stand in for a
@@ -27,6 +32,8 @@ type rewriteState struct {
 	found          uint8 // the newest version that they held
 	proposed       bool  // found is being stored under the ballot
 	failed         Set
+	outvoted       Set  // writers whose last prepare round had no majority
+	starved        bool // a writer has interrupted the round twice, which closes a cycle
 }
 
 // CheckRewrite searches all states. It returns [ErrStaleRead] if the round can overwrite an
@@ -48,7 +55,7 @@ func CheckRewrite(r Rewrite) (states int, err error) {
 				final = final && next == *s
 				emit(&next, next) // a counterexample lists states
 			}
-			if final && !r.synced(*s) {
+			if s.starved || final && !r.synced(*s) {
 				return ErrStuck
 			}
 			return nil
@@ -76,6 +83,15 @@ func (r Rewrite) steps(s rewriteState) (out []rewriteState) {
 		for source := range (r.Old & r.New).all() {
 			step(r.New.has(n) && takes(s.held[source]), func(s *rewriteState) { s.held[n] = s.held[source] })
 		}
+	}
+	isInterruptible := s.prepared != 0 && !s.proposed && !(^s.failed).hasMajorityOf(r.Old)
+	for n := range r.Writers.all() {
+		step(isInterruptible && (r.NoPreVote || !s.outvoted.has(n)), func(s *rewriteState) {
+			s.starved = s.outvoted.has(n)
+			s.outvoted |= n.set()
+			s.prepared = 0
+			s.found = 0
+		})
 	}
 	step(s.prepared.hasMajorityOf(r.New) && r.Enough(s.prepared, r.Old, r.Old&r.New), func(s *rewriteState) { s.proposed = true })
 	return out

@@ -16,14 +16,14 @@ func TestRewriteBySurvivors(t *testing.T) {
 		Rewrite
 		want error
 	}{
-		"one of two survives":       {Rewrite{A | B, A | C, MajorityOrSurvivors}, nil},
-		"two of three survive":      {Rewrite{A | B | C, A | B | D, MajorityOrSurvivors}, nil},
-		"two of four survive":       {Rewrite{A | B | C | D, A | B | E, MajorityOrSurvivors}, nil},
-		"only a majority of two":    {Rewrite{A | B, A | C, majority}, ErrStuck},
-		"only a majority of four":   {Rewrite{A | B | C | D, A | B | E, majority}, ErrStuck},
-		"one of two survivors":      {Rewrite{A | B | C | D, A | B | E, oneSurvivor}, ErrStaleRead},
-		"the one survivor of three": {Rewrite{A | B | C, A | D, allSurvivors}, ErrStaleRead},
-		"too few survivors wait":    {Rewrite{A | B | C, A | D, MajorityOrSurvivors}, ErrStuck},
+		"one of two survives":       {Rewrite{Old: A | B, New: A | C, Enough: MajorityOrSurvivors}, nil},
+		"two of three survive":      {Rewrite{Old: A | B | C, New: A | B | D, Enough: MajorityOrSurvivors}, nil},
+		"two of four survive":       {Rewrite{Old: A | B | C | D, New: A | B | E, Enough: MajorityOrSurvivors}, nil},
+		"only a majority of two":    {Rewrite{Old: A | B, New: A | C, Enough: majority}, ErrStuck},
+		"only a majority of four":   {Rewrite{Old: A | B | C | D, New: A | B | E, Enough: majority}, ErrStuck},
+		"one of two survivors":      {Rewrite{Old: A | B | C | D, New: A | B | E, Enough: oneSurvivor}, ErrStaleRead},
+		"the one survivor of three": {Rewrite{Old: A | B | C, New: A | D, Enough: allSurvivors}, ErrStaleRead},
+		"too few survivors wait":    {Rewrite{Old: A | B | C, New: A | D, Enough: MajorityOrSurvivors}, ErrStuck},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -32,5 +32,17 @@ func TestRewriteBySurvivors(t *testing.T) {
 				t.Errorf("got %v after %d states, want %v", err, states, c.want)
 			}
 		})
+	}
+}
+
+func TestFailingWritersStarveTheSurvivorsWithoutAPreVote(t *testing.T) {
+	t.Parallel()
+	scenario := Rewrite{Old: A | B | C | D, New: A | B | E, Enough: MajorityOrSurvivors, Writers: A | B}
+	if _, err := CheckRewrite(scenario); err != nil {
+		t.Error(err)
+	}
+	scenario.NoPreVote = true
+	if _, err := CheckRewrite(scenario); !errors.Is(err, ErrStuck) {
+		t.Errorf("got %v, want a stuck rebalance", err)
 	}
 }
