@@ -1,8 +1,11 @@
 package e2e
 
 import (
+	"errors"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,4 +64,53 @@ func checkRepairContinues(t *testing.T, r *release) {
 	if most := len(o.keys.values) / 5; missing == 0 || missing > most {
 		t.Errorf("%d keys are missing, but one block holds between 1 and %d", missing, most)
 	}
+}
+
+// The first node to be upgraded finds damage that its old release has not noticed. Its peers cannot drain.
+func TestDamageIsRepairedAmongOlderReleases(t *testing.T) {
+	t.Parallel()
+	for _, r := range []*release{rollingRelease, lastWithoutRepair} {
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			checkRepairAllowsRollback(t, r.program(t))
+		})
+	}
+}
+
+func checkRepairAllowsRollback(t *testing.T, previous string) {
+	nodes := newNodes(t, 3)
+	for i, n := range nodes {
+		n.dir = filepath.Join(t.TempDir(), "data")
+		n.args = append(n.args, "--store", "disk:"+n.dir, "--log-level", "info")
+		if i > 0 {
+			n.args = append(n.args, "--join", nodes[0].ip+":7946")
+		}
+		n.program = previous
+		n.start()
+	}
+	awaitMembers(t, nodes, 3)
+	n := nodes[2]
+	keys := newAcknowledgedKeys(t, rand.New(rand.NewPCG(1, 62)), n)
+	n.restartAs(previous) // Opening writes the log into tables.
+	awaitMembers(t, nodes, 3)
+	if err := n.stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.damageValue(keys)
+
+	n.program = binary
+	n.start()
+	n.awaitLogged("all damaged partitions are repaired")
+	n.succeed("status", "--wait")
+	keys.awaitOwnCopy(n)
+	await(t, time.Minute, func() error {
+		if strings.Contains(read(t, filepath.Join(n.dir, "FORMAT")), "under repair") {
+			return errors.New("the store is still closed to older releases")
+		}
+		return nil
+	})
+
+	n.restartAs(previous)
+	awaitMembers(t, nodes, 3)
+	keys.awaitOwnCopy(n)
 }

@@ -28,6 +28,8 @@ const (
 type drainAnswer struct {
 	// Closed lists the node's own damaged partitions in ascending order.
 	Closed []int `json:"closed,omitempty"`
+
+	olderRelease bool // The member does not know the question; see compat.go.
 }
 
 func (h *Healer) drainCall() member.Call[struct{}, drainAnswer] {
@@ -73,7 +75,7 @@ func (a *attempt) drain(ctx context.Context, partitions []int) error {
 		case r.Err == nil:
 			a.answers[r.Member.Storage] = r.Answer
 		case isRejection(r.Err):
-			errs = append(errs, fmt.Errorf("%s runs a release that cannot take part in a repair: upgrade it", r.Member.Name))
+			a.answers[r.Member.Storage] = drainAnswer{olderRelease: true}
 		default:
 			errs = append(errs, r.Err)
 		}

@@ -8,7 +8,8 @@
 //  2. Reset. The replica drops its marks and its GC threshold, which describe the lost entries. It raises its promise
 //     floor, because a promise ends with the entry that has kept it (node/replica/damage.go).
 //  3. Copy. It pulls the partition from N-W+1 other replicas, as in a rebalance (node/maintenance/refill.go). Between
-//     them they have every write that was acknowledged.
+//     them they have every write that was acknowledged. A key on which they cannot agree is rewritten
+//     (node/internal/coordinator/damaged.go).
 //
 // If too few replicas are left, only an operator can accept what remains; see [Healer.Accept].
 package healing
@@ -48,6 +49,8 @@ type Healer struct {
 	Upkeep  *maintenance.Maintenance
 	// MissedWrites is called before partitions are reopened. The replica lacks the writes since their copy.
 	MissedWrites func()
+
+	closed closure // Only Run uses it.
 
 	mu         sync.Mutex     // guards what follows
 	accepted   []int          // These partitions await a recovery, or are in one.
@@ -103,6 +106,7 @@ func (h *Healer) step(ctx context.Context) error {
 	if err := h.reopenStrays(ctx, s, strays, epoch); err != nil || len(held) == 0 {
 		return err
 	}
+	h.noteClosure(epoch)
 	a := attempt{Healer: h, s: s, epoch: epoch}
 	err := a.run(ctx, held)
 	if len(h.Control.Gate().Closed()) == 0 {
@@ -130,7 +134,7 @@ type attempt struct {
 	*Healer
 	s       *topology.State
 	epoch   uint64
-	answers map[uint64]drainAnswer // It has the members that have drained, by storage ID.
+	answers map[uint64]drainAnswer // It has the members that have answered the drain, by storage ID.
 }
 
 // run returns an error if any of the partitions stays closed.
@@ -141,12 +145,15 @@ func (a *attempt) run(ctx context.Context, partitions []int) error {
 	}
 	var repairs, recoveries []topology.Task
 	blocked := 0
+	needsNewRing := false
 	for _, p := range partitions {
 		plan := healplan.Of(a.s, a.Self.ID, p)
 		verdict, _ := plan.Judge(func(m *ring.Member) healplan.Condition { return a.conditionOf(m, p) })
 		switch {
 		case a.isAccepted(p): // A source that has just recovered looks intact, but may lack what is readable here.
 			recoveries = append(recoveries, a.task(p, plan.Others, len(plan.Others)))
+		case verdict == healplan.Ready && slices.ContainsFunc(plan.Others, a.awaitsNewRing):
+			needsNewRing = true
 		case verdict == healplan.Ready:
 			repairs = append(repairs, a.task(p, plan.Sources, plan.Need))
 		default:
@@ -158,10 +165,13 @@ func (a *attempt) run(ctx context.Context, partitions []int) error {
 		errs = append(errs, drainErr, fmt.Errorf("too few other replicas of %d partitions are available", blocked))
 	}
 	for batch := range slices.Chunk(repairs, batchPartitions) {
-		errs = append(errs, a.refill(ctx, batch, maintenance.RefillComplete))
+		errs = append(errs, a.suggestUpgrade(a.refill(ctx, batch, maintenance.RefillComplete)))
 	}
 	for batch := range slices.Chunk(recoveries, batchPartitions) {
-		errs = append(errs, a.refill(ctx, batch, maintenance.RefillRemains))
+		errs = append(errs, a.suggestUpgrade(a.refill(ctx, batch, maintenance.RefillRemains)))
+	}
+	if needsNewRing {
+		errs = append(errs, a.renewRing(ctx))
 	}
 	return errors.Join(errs...)
 }
