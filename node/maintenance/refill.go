@@ -3,7 +3,10 @@ package maintenance
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
@@ -24,7 +27,7 @@ const (
 )
 
 // refillRounds is how often a refill asks its sources. The first round spreads the entries that this replica
-// refuses because only one source has them, and the next copies them.
+// refuses because only one source has them, the second rewrites those that it still refuses, and the third copies them.
 const refillRounds = 3
 
 // Refill copies damaged partitions from the sources of their tasks, and returns those that are complete. The caller
@@ -63,6 +66,26 @@ func (m *Maintenance) Refill(ctx context.Context, s *topology.State, tasks []top
 type refill struct {
 	mode    RefillMode
 	prepare func(context.Context, []kv.Op) // See [replica.Replica.Refilling].
+	spread  sync.Map                       // It is the set of keys that were refused, and have been spread since.
+}
+
+// unblockRefill spreads the entries of refused keys, which keeps their versions. If a key is refused again, for whatever
+// reason, it is rewritten under a ballot above this replica's floor.
+func (c copier) unblockRefill(ctx context.Context, refused [][]byte) {
+	var fresh [][]byte
+	var rewrites errgroup.Group
+	rewrites.SetLimit(restampsAtOnce)
+	for _, key := range refused {
+		if _, again := c.refill.spread.LoadOrStore(string(key), nil); again {
+			rewrites.Go(func() error { return c.Coordinator.Settle(ctx, key) })
+		} else {
+			fresh = append(fresh, key)
+		}
+	}
+	if err := rewrites.Wait(); err != nil && ctx.Err() == nil {
+		c.Logger.Debug("a rewrite has no quorum; the next pull shows whether it has reached a source", "error", err)
+	}
+	c.spread(ctx, fresh, true)
 }
 
 func partitionsOf(tasks []topology.Task) []int {

@@ -260,8 +260,7 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 			}
 			c.keep(moved.Done, id, other.Thresholds)
 			c.keepMarks(moved.Done, other)
-			c.spread(ctx, moved.Refused, true)
-			c.settleAll(ctx, c.stranded(s, moved.Refused))
+			c.unblock(ctx, s, moved.Refused)
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil && len(emptied) > 0 {
@@ -293,6 +292,16 @@ func (c copier) copyFrom(ctx context.Context, to *target, from antientropy.Repli
 		return antientropy.Pull(ctx, to, from, with.partitions, opts)
 	}
 	return c.copyPaced(ctx, to, from, with, opts)
+}
+
+// unblock removes what has made this node refuse entries, so that the next pull can store them.
+func (c copier) unblock(ctx context.Context, s *topology.State, refused [][]byte) {
+	if c.refill != nil {
+		c.unblockRefill(ctx, refused)
+		return
+	}
+	c.spread(ctx, refused, true)
+	c.settleAll(ctx, c.stranded(s, refused))
 }
 
 // stranded returns the keys whose old replicas have no majority without removed members. Their

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 )
@@ -28,9 +30,9 @@ func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 	}
 	r.flushes.hlc.Observe(floor)
 	r.floor.raise(partitions, floor)
-	// Unlike the floor, a promise also refuses the entry that the sources agree on. With two replicas, no round could
-	// end it before the repair.
-	r.Promises.dropBelow(floor, func(key []byte) bool { return slices.Contains(partitions, kv.Partition(key, r.partitions)) })
+	// Unlike the floor, a promise also refuses the entry that the sources agree on. An invited one must go on doing
+	// so, because the drain may not have waited for its round.
+	r.Promises.dropIf(func(key []byte, made promise) bool { return !made.invited && r.floorCovers(partitions, key, made) })
 	r.Log.Forget()
 	for _, p := range partitions {
 		r.trees.Forget(p)
@@ -39,6 +41,31 @@ func (r *Replica) BeginRefill(ctx context.Context, partitions []int) error {
 		return err
 	}
 	return r.thresholds.reset(ctx, partitions)
+}
+
+// floorCovers reports whether a key is in one of the partitions, and its promise is below their floor.
+func (r *Replica) floorCovers(partitions []int, key []byte, made promise) bool {
+	return made.version.Time < r.floorOf(key) && slices.Contains(partitions, kv.Partition(key, r.partitions))
+}
+
+// isInvited reports whether the coordinator of a Promise or Withdraw knows that this replica is damaged, and so does not
+// rely on its entry; see node/internal/coordinator/damaged.go.
+func (r *Replica) isInvited(op *kv.Op) bool {
+	return slices.ContainsFunc(opkind.Invited(op), func(storage uint64) bool {
+		m := r.keeper.State().Member(storage)
+		return m != nil && m.Name == r.name
+	})
+}
+
+// promiseIfInvited gives the promises that have failed because of damage, if they invite this replica. It answers
+// with what the repair has copied so far.
+func (r *Replica) promiseIfInvited(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
+	for i := range ops {
+		if errors.Is(results[i].Err, damage.ErrPartition) && r.isInvited(&ops[i]) {
+			r.promise(damage.Repairing(ctx), ring, ops[i:i+1], results[i:i+1], 0)
+			results[i].Receipt = kv.Receipt{} // It carries the mark, which would claim that the copy is complete.
+		}
+	}
 }
 
 // Refilling returns [Replica.Local] for the repair of damaged partitions. Before entries are applied, prepare may
@@ -59,6 +86,8 @@ func TagRecovered(_ context.Context, ops []kv.Op) {
 
 // Salvage stores the entries of damaged partitions that the store can still read from its damaged files.
 func (r *Replica) Salvage(ctx context.Context, partitions []int) error {
+	// A recovery has too few sources for the round that would end an invited promise.
+	r.Promises.dropIf(func(key []byte, made promise) bool { return r.floorCovers(partitions, key, made) })
 	local := r.Refilling(true, TagRecovered)
 	return r.damage.Salvage(ctx, partitions, func(entries []kv.Entry) error {
 		_, err := local.Apply(ctx, entries)

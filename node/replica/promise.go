@@ -43,7 +43,11 @@ type promise struct {
 	opened         time.Time // when this process gave the first of the promises that this one replaces
 	single         bool      // no floor would cover it, or one below it, so it is saved in the list
 	marked         bool      // it is overdue whatever its age; see MarkOverdue
+	invited        bool      // it, or one that it replaces, was given while the partition was damaged
 }
+
+// terms says how a promise is given. Its fields are as in promise.
+type terms struct{ single, invited bool }
 
 // refuse reports whether an entry is older than what was promised.
 func (p *Promises) refuse(key []byte, v kv.Version) bool { return v.Compare(p.of(key)) < 0 }
@@ -64,7 +68,7 @@ func (p *Promises) of(key []byte) kv.Version {
 
 // give promises. It counts once save has returned. A promise that is given twice, as where its
 // answer was left for later, is one.
-func (p *Promises) give(key []byte, v kv.Version, single bool) {
+func (p *Promises) give(key []byte, v kv.Version, t terms) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	made := p.byKey[string(key)]
@@ -75,7 +79,8 @@ func (p *Promises) give(key []byte, v kv.Version, single bool) {
 		made.version, made.under = v, made.version
 	}
 	made.given = time.Now()
-	made.single = single || made.single
+	made.single = t.single || made.single
+	made.invited = t.invited || made.invited
 	if made.opened.IsZero() {
 		made.opened = made.given
 	}
@@ -108,12 +113,12 @@ func (p *Promises) met(key []byte, held kv.Version) {
 	}
 }
 
-// dropBelow ends the promises that a floor has replaced for some keys.
-func (p *Promises) dropBelow(floor uint64, hasFloor func(key []byte) bool) {
+// dropIf ends the promises that a floor has replaced.
+func (p *Promises) dropIf(isReplaced func(key []byte, made promise) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, made := range p.byKey {
-		if made.version.Time < floor && hasFloor([]byte(key)) {
+		if isReplaced([]byte(key), made) {
 			delete(p.byKey, key)
 		}
 	}
@@ -179,11 +184,20 @@ func (p *Promises) MarkOverdue(key []byte) {
 	}
 }
 
-// withdraw takes promises back.
-func (r *Replica) withdraw(ops []kv.Op, results []kv.Result) {
+// withdraw takes promises back. Its results serve a pre-vote: they have an error if this replica would answer no
+// prepare round of the sender.
+func (r *Replica) withdraw(ctx context.Context, ring uint64, ops []kv.Op, results []kv.Result) {
+	s := r.keeper.State()
 	for i := range ops {
 		r.Promises.withdraw(ops[i].Key, ops[i].Version)
-		results[i] = kv.Result{}
+		switch {
+		case s.RefusesWrite(ring):
+			results[i] = kv.Result{Err: Stale(r.name, s)}
+		case r.isInvited(&ops[i]):
+			results[i] = kv.Result{}
+		default:
+			results[i] = kv.Result{Err: r.gate.CheckKey(ctx, ops[i].Key)}
+		}
 	}
 }
 
@@ -201,14 +215,14 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 		s := r.keeper.State()
 		for i := range ops {
 			op := &ops[i]
-			if results[i] = r.mayPromise(s, ring, op); results[i].Err != nil {
+			if results[i] = r.mayPromise(ctx, s, ring, op); results[i].Err != nil {
 				continue
 			}
 			cover := r.coveredByCeiling(s, op)
 			if single = single || !cover; cover {
 				covered = max(covered, op.Version.Time)
 			}
-			r.Promises.give(op.Key, op.Version, !cover)
+			r.Promises.give(op.Key, op.Version, terms{single: !cover, invited: r.isInvited(op)})
 			gets = append(gets, opkind.NewRead(op.Key, opkind.WantsValue(op)))
 		}
 	})
@@ -236,8 +250,8 @@ func (r *Replica) promise(ctx context.Context, ring uint64, ops []kv.Op, results
 }
 
 // mayPromise returns a result with an error if a promise cannot be given. The key's latch is held.
-func (r *Replica) mayPromise(s *topology.State, ring uint64, op *kv.Op) kv.Result {
-	damaged := r.gate.CheckKey(context.Background(), op.Key)
+func (r *Replica) mayPromise(ctx context.Context, s *topology.State, ring uint64, op *kv.Op) kv.Result {
+	damaged := r.gate.CheckKey(ctx, op.Key)
 	switch made := r.Promises.of(op.Key); {
 	case s.RefusesWrite(ring):
 		return kv.Result{Err: Stale(r.name, s)}

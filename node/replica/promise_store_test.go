@@ -48,7 +48,7 @@ func TestEverySavedPromiseSurvivesARestart(t *testing.T) {
 		if v.Compare(p.of(key)) < 0 {
 			continue
 		}
-		p.give(key, v, single)
+		p.give(key, v, terms{single: single})
 		covered := v.Time
 		if single {
 			covered = 0
@@ -80,7 +80,7 @@ func TestCeilingIsSavedOncePerStep(t *testing.T) {
 	p := promisedIn(t, meta)
 	for ms := range 4 * ceilingStep.Milliseconds() {
 		v := at(kv.Reading(ms + 1))
-		p.give(fmt.Append(nil, ms), v, false)
+		p.give(fmt.Append(nil, ms), v, terms{})
 		if err := p.save(t.Context(), v.Time, false); err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestPromisesOfOlderReleasesAreHonoredUntilTheyEnd(t *testing.T) {
 		if step == 1 {
 			p.met(b, at(7))
 		}
-		p.give([]byte("c"), at(9), true)
+		p.give([]byte("c"), at(9), terms{single: true})
 		if err := p.save(t.Context(), 0, true); err != nil {
 			t.Fatal(err)
 		}
@@ -125,9 +125,9 @@ func TestListKeepsAPromiseThatALaterOneHides(t *testing.T) {
 	t.Parallel()
 	meta, key := &flakyMeta{saved: map[string][]byte{}}, []byte("k")
 	p := promisedIn(t, meta)
-	p.give(key, at(5), true)
-	p.give(key, at(9), false)
-	p.give([]byte("other"), at(7), true)
+	p.give(key, at(5), terms{single: true})
+	p.give(key, at(9), terms{})
+	p.give([]byte("other"), at(7), terms{single: true})
 	if err := p.save(t.Context(), 0, true); err != nil || !promisedIn(t, meta).refuse(key, at(4)) {
 		t.Errorf("a restart loses the promise: %v", err)
 	}

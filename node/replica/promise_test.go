@@ -24,7 +24,7 @@ func promisedIn(t *testing.T, meta kv.Metadata) *Promises {
 func TestPromiseRefusesWhatIsOlder(t *testing.T) {
 	t.Parallel()
 	p, key := promisedIn(t, nil), []byte("k")
-	p.give(key, at(5), true)
+	p.give(key, at(5), terms{single: true})
 	for time, refused := range map[uint64]bool{4: true, 5: false, 6: false} {
 		if got := p.refuse(key, at(time)); got != refused {
 			t.Errorf("version %d is refused: %t", time, got)
@@ -48,10 +48,10 @@ func TestPromiseRefusesWhatIsOlder(t *testing.T) {
 func TestWithdrawnPromiseUncoversTheOneBelow(t *testing.T) {
 	t.Parallel()
 	p, key := promisedIn(t, nil), []byte("k")
-	p.give(key, at(5), true)
-	p.give(key, at(9), true)
-	p.give(key, at(9), true) // again, for its answer was left for later
-	p.withdraw(key, at(5))   // not the last
+	p.give(key, at(5), terms{single: true})
+	p.give(key, at(9), terms{single: true})
+	p.give(key, at(9), terms{single: true}) // again, for its answer was left for later
+	p.withdraw(key, at(5))                  // not the last
 	if !p.refuse(key, at(8)) {
 		t.Error("the last promise went with another's")
 	}
@@ -64,7 +64,7 @@ func TestWithdrawnPromiseUncoversTheOneBelow(t *testing.T) {
 		t.Error("it cannot be told any more whose this was, and it is gone")
 	}
 	alone := []byte("alone")
-	p.give(alone, at(3), true)
+	p.give(alone, at(3), terms{single: true})
 	p.withdraw(alone, at(3))
 	if p.refuse(alone, at(1)) {
 		t.Error("a promise that was taken back refuses")
@@ -80,7 +80,7 @@ func TestPromiseOutlivesItsProcess(t *testing.T) {
 	}
 	key := []byte("k")
 	p := promisedIn(t, store)
-	p.give(key, at(5), true)
+	p.give(key, at(5), terms{single: true})
 	if err := p.save(t.Context(), 0, true); err != nil {
 		t.Fatal(err)
 	}
@@ -99,9 +99,9 @@ func TestPromiseStaysOverdueWhenAnotherAttemptRenewsIt(t *testing.T) {
 	t.Parallel()
 	p, key := promisedIn(t, nil), []byte("k")
 	longAgo := time.Now().Add(-time.Hour)
-	p.give(key, at(5), true)
+	p.give(key, at(5), terms{single: true})
 	p.MarkOverdue(key)
-	p.give(key, at(6), true)
+	p.give(key, at(6), terms{single: true})
 	if overdue := p.Overdue(longAgo); len(overdue) != 1 {
 		t.Errorf("%d promises are overdue after the mark", len(overdue))
 	}

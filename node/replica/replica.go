@@ -213,8 +213,9 @@ func (r *Replica) Serve(ctx context.Context, call *peer.Call) {
 			r.flushes.pause.observe(ops)
 			r.AwaitFlush()
 			r.promise(ctx, call.Ring, ops, results, call.Room)
+			r.promiseIfInvited(ctx, call.Ring, ops, results)
 		case kv.Withdraw:
-			r.withdraw(ops, results)
+			r.withdraw(ctx, call.Ring, ops, results)
 		case kv.Purge:
 			r.drop(ctx, call.Ring, ops, results)
 		default:

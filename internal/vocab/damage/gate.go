@@ -39,7 +39,7 @@ func NewGate(partitions int) *Gate { return &Gate{partitions: partitions} }
 type repairKey struct{}
 
 // Repairing returns a context under which emptied partitions can be read and written. Nothing that is read or
-// written under it may count as a vote.
+// written under it may count as the vote of an intact replica.
 func Repairing(ctx context.Context) context.Context {
 	return context.WithValue(ctx, repairKey{}, true)
 }

@@ -27,6 +27,9 @@ import (
 type Replicas interface {
 	// Read performs linearizable reads.
 	Read(ctx context.Context, ops []kv.Op) []kv.Result
+	// PreVote returns an error for each kv.Promise operation that cannot get a quorum, and so would only
+	// disturb other proposers. It may return nil if there is none. It does not keep ops.
+	PreVote(ctx context.Context, ops []kv.Op) []error
 	// Prepare sends kv.Promise operations. One that omits the value may still return it.
 	Prepare(ctx context.Context, ops []kv.Op) Promises
 	// Accept sends kv.Apply operations. A result's error is kv.ErrConflict if a concurrent write
@@ -182,6 +185,7 @@ func (b *Batch) prepare(ctx context.Context) {
 		registers = append(registers, r)
 		ops = append(ops, r.promise())
 	}
+	registers, ops = b.preVote(ctx, registers, ops)
 	if len(ops) == 0 {
 		return
 	}
@@ -215,6 +219,18 @@ func (b *Batch) prepare(ctx context.Context) {
 	if len(unused) > 0 {
 		promises.Withdraw(ctx, unused)
 	}
+}
+
+// preVote fails the registers whose promises cannot get a quorum, and returns the others with their operations.
+func (b *Batch) preVote(ctx context.Context, registers []*register, ops []kv.Op) ([]*register, []kv.Op) {
+	for i, err := range slices.Backward(b.replicas.PreVote(ctx, ops)) {
+		if err != nil {
+			registers[i].fail(kv.Result{Err: err})
+			registers = slices.Delete(registers, i, i+1)
+			ops = slices.Delete(ops, i, i+1)
+		}
+	}
+	return registers, ops
 }
 
 // Proposals returns the operations of the next accept round. There may be none.

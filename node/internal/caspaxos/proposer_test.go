@@ -18,8 +18,9 @@ type acceptor struct {
 	promised []kv.Op
 	rounds   []string
 	floor    kv.Version
-	trace    []byte // accepted last
-	refuse   error  // the next accept
+	trace    []byte  // accepted last
+	refuse   error   // the next accept
+	preVote  []error // the result of every pre-vote
 }
 
 func (a *acceptor) Read(_ context.Context, ops []kv.Op) (results []kv.Result) {
@@ -29,6 +30,8 @@ func (a *acceptor) Read(_ context.Context, ops []kv.Op) (results []kv.Result) {
 	}
 	return results
 }
+
+func (a *acceptor) PreVote(context.Context, []kv.Op) []error { return a.preVote }
 
 func (a *acceptor) Prepare(_ context.Context, ops []kv.Op) Promises {
 	a.rounds, a.promised = append(a.rounds, "prepare"), ops
@@ -150,4 +153,22 @@ func TestPlainWriteNeverSkipsThePrepareRound(t *testing.T) {
 	run("prepare accept", appending("k", "a"))
 	run("accept", appending("k", "b"))
 	run("prepare accept", appending("k", "c"), put)
+}
+
+func TestAKeyThatFailsThePreVoteIsNotPrepared(t *testing.T) {
+	t.Parallel()
+	a, run := setUp(t)
+	a.preVote = []error{kv.ErrClosed, nil, kv.ErrClosed}
+	var ops []kv.Op
+	for _, key := range []string{"a", "b", "c"} {
+		ops = append(ops, kv.Op{Verb: kv.Update, Entry: kv.Entry{Key: []byte(key), Value: []byte(key)}})
+	}
+	for i, result := range run("prepare accept", ops...) {
+		if !errors.Is(result.Err, a.preVote[i]) {
+			t.Errorf("%s has the error %v, want %v", ops[i].Key, result.Err, a.preVote[i])
+		}
+	}
+	if len(a.promised) != 1 || string(a.held["b"].Value) != "b" {
+		t.Errorf("prepared %v and stored %v, want only b", a.promised, a.held)
+	}
 }

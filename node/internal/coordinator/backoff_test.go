@@ -24,6 +24,8 @@ func (a *slowAcceptor) Read(_ context.Context, ops []kv.Op) []kv.Result {
 	return make([]kv.Result, len(ops))
 }
 
+func (a *slowAcceptor) PreVote(context.Context, []kv.Op) []error { return nil }
+
 func (a *slowAcceptor) Prepare(_ context.Context, ops []kv.Op) caspaxos.Promises {
 	a.mu.Lock()
 	if a.promised.Compare(ops[0].Version) < 0 {

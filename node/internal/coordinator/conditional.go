@@ -155,11 +155,16 @@ type acceptors struct {
 	// survivors selects the quorums of [topology.ReplicaPlan.UseSurvivors]. It is only for restamp.
 	survivors bool
 	// holders, unless it is empty, is replicas of which every quorum must include one. It is only for
-	// rewrite, which would otherwise lose a write that fewer than a majority have acknowledged.
+	// rewrites, which would otherwise lose a write that fewer than a majority have acknowledged.
 	holders quorum.Mask
+	// damaged is the replicas that are invited to the prepare round; see damaged.go. It is only for restamp.
+	damaged quorum.Mask
 }
 
 var _ caspaxos.Replicas = acceptors{}
+
+// hasUsualQuorums reports whether a round needs an intact majority of every live ring, as those of clients do.
+func (a acceptors) hasUsualQuorums() bool { return !a.survivors && a.damaged == 0 }
 
 // restamp gives a key's entry a new version, which ends the promises to writers that have failed.
 // It does not lock the key, because a batch that holds the lock may be the reader that needs it.
@@ -197,8 +202,9 @@ func (a acceptors) Read(ctx context.Context, ops []kv.Op) []kv.Result {
 
 // Prepare implements [caspaxos.Replicas].
 func (a acceptors) Prepare(ctx context.Context, ops []kv.Op) caspaxos.Promises {
+	a.inviteDamaged(ops)
 	r := a.runRound(ctx, ops, notNew)
-	return &promises{round: r, found: make([]preparedEntry, len(ops))}
+	return &promises{round: r, found: make([]preparedEntry, len(ops)), withDamaged: a.damaged != 0}
 }
 
 // Accept implements [caspaxos.Replicas].
@@ -265,6 +271,9 @@ func (a acceptors) planOf(op *kv.Op) topology.ReplicaPlan {
 	}
 	if a.survivors {
 		plan.UseSurvivors(a.s)
+	}
+	if a.damaged != 0 {
+		plan.Write = slices.Insert(plan.Write, 0, intactQuorum(&plan, a.damaged))
 	}
 	if a.holders != 0 {
 		plan.Write = slices.Insert(plan.Write, 0, quorum.Group{Of: a.holders, Need: 1})

@@ -58,6 +58,7 @@ type Coordinator struct {
 	// aloneGroups is for plain writes in a cluster with one replica.
 	aloneGroups groupQueue
 	proposer    *caspaxos.Proposer
+	outages     outages
 	evaluator   evaluator
 	expiries    ExpiryReporter // It is nil without AnnounceExpiries.
 }

@@ -27,11 +27,16 @@ func (c *Coordinator) Settle(ctx context.Context, key []byte) error {
 		return err
 	}
 	plan := c.majorityPlan(a.s, key)
-	hasLostHalf := plan.UseSurvivors(a.s)
-	if !hasLostHalf {
+	fallback := acceptors{c: c, s: a.s}
+	if c.mayInviteDamaged(a.s, key) {
+		fallback.damaged = c.damagedReplicas(ctx, a.s, &plan, key)
+		_, fallback.holders = c.newestOfAllReplicas(ctx, a.s, &plan, key)
+	}
+	fallback.survivors = plan.UseSurvivors(a.s)
+	if fallback.hasUsualQuorums() {
 		return err
 	}
-	return acceptors{c: c, s: a.s, survivors: true}.restamp(ctx, key)
+	return fallback.restamp(ctx, key)
 }
 
 // Purge removes entries from all their replicas, and returns how many all have removed, and the first error; see

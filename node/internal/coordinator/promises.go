@@ -15,6 +15,8 @@ type promises struct {
 	*round
 	found  []preparedEntry // Result fills it, by operation.
 	waited bool            // It says that the replicas beyond a majority have been waited for.
+	// withDamaged says that damaged replicas were invited.
+	withDamaged bool
 }
 
 // preparedEntry is the newest entry that a prepare round has found for a key.
@@ -29,7 +31,12 @@ func (p *promises) Result(ctx context.Context, i int) kv.Result {
 	key := p.ops[i].Key
 	_, err := p.outcome(ctx, i)
 	votes := p.snapshot(i)
+	if err != nil && showsOutage(&votes) {
+		p.c.outages.add(p.s.Ring.Partition(key))
+	}
 	switch {
+	case err == nil && p.withDamaged && p.c.readsHaveMoved(p.s):
+		return kv.Result{Err: notSent(errReadsMoved)}
 	case err == nil:
 	case votes.inAny(anyPromise) != 0 && !errors.Is(err, peer.ErrStale):
 		return kv.Result{Entry: kv.Entry{Version: votes.ballot}, Err: fmt.Errorf("%q: %w", key, kv.ErrConflict)}
