@@ -22,10 +22,15 @@ import (
 
 // A pause and an executor both need writes. If the stores reject those, an export may be the last way to save the
 // data. It then reads the journals itself, and applies their commits to the claimed keys and the pages that it reads,
-// as a new executor would. That is a snapshot if no journal commits until the export ends, which it checks.
+// as a new executor would. internal/model/exportmodel checks the rules that make this a snapshot:
+//
+//  1. No journal commits until the export ends.
+//  2. If the stores lack a page, its collection must still exist afterwards. Otherwise the sweeper may have deleted the
+//     page without a commit, and the journal of an earlier owner would supply an old version of it.
 
 var (
 	errResumed  = errors.New("it began while the stores rejected writes, and transactions have resumed")
+	errRemoved  = errors.New("it began while the stores rejected writes, and a large collection was removed while it was read")
 	errReadOnly = errors.New("an export cannot change a collection")
 )
 
@@ -36,6 +41,8 @@ type frozen struct {
 	heads map[claim.Journal]format.Head
 	// pending has the commits that may not be written back, in order, by the stored key of their key or page.
 	pending map[string][]*format.Item
+	// pageMissing says that the stores lack a page of the entry that is being visited.
+	pageMissing bool
 	// release frees the memory that is charged for them.
 	release func()
 }
@@ -126,6 +133,9 @@ func (s *Snapshot) List(ctx context.Context, req node.ListRequest) (node.Page, e
 
 // visit implements [Snapshot.Visit].
 func (f *frozen) visit(ctx context.Context, page *node.Page, visit func(*node.Listed) error) error {
+	if err := f.check(ctx); err != nil { // A lost export should not run to its end.
+		return err
+	}
 	for i := range page.Entries {
 		e := &page.Entries[i]
 		if claim.Is(&e.Entry) {
@@ -134,7 +144,7 @@ func (f *frozen) visit(ctx context.Context, page *node.Page, visit func(*node.Li
 		if !e.Live(f.now()) {
 			continue
 		}
-		if err := visit(e); err != nil {
+		if err := f.visitEntry(ctx, e, visit); err != nil {
 			return cmp.Or(f.check(ctx), err)
 		}
 	}
@@ -144,19 +154,48 @@ func (f *frozen) visit(ctx context.Context, page *node.Page, visit func(*node.Li
 	return f.check(ctx)
 }
 
+// visitEntry visits a resolved entry, and applies rule 2.
+func (f *frozen) visitEntry(ctx context.Context, e *node.Listed, visit func(*node.Listed) error) error {
+	f.pageMissing = false
+	err := visit(e)
+	if !f.pageMissing {
+		return err
+	}
+	return cmp.Or(f.checkCollection(ctx, e), err)
+}
+
+// checkCollection returns an error unless the key of a large collection still refers to the same tree.
+func (f *frozen) checkCollection(ctx context.Context, e *node.Listed) error {
+	name := storage.StoredKey(e)
+	stored := f.store.Do(ctx, storage.ReadOp(name))
+	if err := storage.ReadError(&stored); err != nil {
+		return err
+	}
+	current := f.committed(name, &stored)
+	if !current.Live(f.now()) || collection.TreeOf(&current) != collection.TreeOf(&e.Entry) {
+		return lost(errRemoved)
+	}
+	return nil
+}
+
 // resolve replaces a claim with the committed state of its key.
 func (f *frozen) resolve(e *node.Listed) {
-	name := storage.StoredKey(e)
-	k, found := cache.ReadKey(name, &kv.Result{Entry: e.Entry})
+	entry := f.committed(storage.StoredKey(e), &kv.Result{Entry: e.Entry})
+	entry.Key = e.Key
+	e.Entry = entry
+	e.Size = len(e.Value)
+}
+
+// committed returns the state of a key that was read, with the commits under its claim if it has one.
+func (f *frozen) committed(name []byte, stored *kv.Result) kv.Entry {
+	k, found := cache.ReadKey(name, stored)
 	k.Hold(found.ID, found.Seq)
 	scratch := cache.New()
 	scratch.AddKey(k)
 	for _, it := range f.pending[string(name)] {
 		scratch.RedoKey(k, it)
 	}
-	k.Entry.Key = e.Key
-	e.Entry = k.Entry
-	e.Size = len(e.Value)
+	return k.Entry
 }
 
 // check returns an error unless the journals have committed no change since they were read.
@@ -184,6 +223,9 @@ func (p frozenPages) Page(tree collection.TreeID, id collection.PageID) ([]byte,
 		return nil, err
 	}
 	page := cache.ReadPage(name, &stored)
+	if page.Entry.Deleted {
+		p.of.pageMissing = true
+	}
 	scratch := cache.New()
 	scratch.AddPage(page)
 	for _, it := range p.of.pending[string(name)] {
