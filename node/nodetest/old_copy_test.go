@@ -304,3 +304,28 @@ func TestOldCopyOfAnOnlyReplicaKeepsServing(t *testing.T) {
 		o.expectMention("n2 continued on an old copy")
 	})
 }
+
+// n3 was unreachable when the cluster was restored, so it remembers later states of all the others.
+func TestRemovedMemberDoesNotStopARestoredCluster(t *testing.T) {
+	withOldValue(t, 3, 3, func(o *operator) {
+		first := o.c.copyStore("n1")
+		second := o.c.copyStore("n2")
+		o.pass(witnessDelay)
+		o.kill("n3", false)
+		o.restore("n1", first)
+		o.restore("n2", second)
+		o.start("n1")
+		o.start("n2")
+		o.c.Await("the removal of n3", func() error { return o.c.Forget(o.t.Context(), "n1", "n3", false) })
+		o.pass(20 * time.Second)
+		o.kill("n1", false)
+		o.start("n1")
+		o.pass(witnessDelay)
+		o.start("n3")
+		for range 40 {
+			o.pass(250 * time.Millisecond)
+			must(o.t, o.c.Put("n1", "k", "new", ""))
+		}
+		o.expectNewValue(3)
+	})
+}

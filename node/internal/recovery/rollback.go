@@ -78,7 +78,8 @@ func replicated(s *topology.State) bool {
 // DetectRollback loads the witness, and makes a restarted member call all others that are up before it serves. Any call
 // exchanges the witnesses' notes, so that an old copy on either side is found before a third node counts both votes.
 func (r *Manager) DetectRollback(ctx context.Context) error {
-	if saved := r.Self.Keeper.State(); saved != nil && saved.Self >= 0 && saved.Ring.Copies() > 1 {
+	saved := r.Self.Keeper.State()
+	if saved != nil && saved.Self >= 0 && saved.Ring.Copies() > 1 {
 		r.Self.Keeper.BeforeServing(func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 			defer cancel()
@@ -89,7 +90,14 @@ func (r *Manager) DetectRollback(ctx context.Context) error {
 	if r.Witness == nil {
 		return nil
 	}
-	return r.Witness.Load(ctx, r.Replica.Recovered())
+	if err := r.Witness.Load(ctx, r.Replica.Recovered()); err != nil {
+		return err
+	}
+	isMember := saved != nil && saved.Member(r.Self.ID) != nil
+	if !isMember && !r.Quarantined() {
+		r.Witness.ForgetPeers()
+	}
+	return nil
 }
 
 // rolledBack returns ErrSetBack if the witness has stopped the node.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -25,6 +26,8 @@ const (
 	// usualRuns is how many runs are kept once all members have been checked, and maxRuns how many until then.
 	usualRuns = 8
 	maxRuns   = 1000
+	// maxRemoved is how many removed members are remembered.
+	maxRemoved = 32
 )
 
 // record is what a witness saves. It stays valid while an earlier release runs on the store, because such a release
@@ -35,6 +38,8 @@ type record struct {
 	History  history             `json:"history"`
 	Peers    map[uint64]position `json:"peers,omitempty"`
 	Rollback *rollback           `json:"rollback,omitempty"`
+	// Removed has the last members that were removed without having been checked, oldest first.
+	Removed []uint64 `json:"removed,omitempty"`
 }
 
 type savedPosition struct {
@@ -48,8 +53,10 @@ func (w *Witness) Load(ctx context.Context, recovered int64) error {
 	if w.cfg.Meta == nil {
 		return nil
 	}
+	others := w.cfg.Ring.Others()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.others = others
 	exists, err := kv.LoadJSON(ctx, w.cfg.Meta, recordName, recordWhat, &w.record)
 	if err := cmp.Or(feature.CheckFormat(w.record.Format, recordFormat), err); err != nil {
 		return err
@@ -65,6 +72,13 @@ func (w *Witness) Load(ctx context.Context, recovered int64) error {
 	w.record.Format = recordFormat
 	w.record.Storage = w.cfg.Storage
 	return nil
+}
+
+// ForgetPeers discards the positions of all peers. It is for a store that was emptied, and so is no witness any more.
+func (w *Witness) ForgetPeers() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	clear(w.record.Peers)
 }
 
 // Advance saves a new position and those of the peers, if that is due. Calls of Advance and Save must not overlap.
@@ -122,12 +136,26 @@ func (w *Witness) prune(others []uint64) {
 	for _, storage := range others {
 		members[storage] = true
 	}
+	w.noteRemovals(members)
+	w.others = others
 	keepOnly(w.record.Peers, members)
 	keepOnly(w.checked, members)
 	keepOnly(w.firsthand, members)
 	if len(w.checked) == len(members) {
 		w.record.History.trim(usualRuns)
 	}
+}
+
+// noteRemovals compares the other members with those of the last look. The caller holds w.mu.
+func (w *Witness) noteRemovals(members map[uint64]bool) {
+	removed := slices.DeleteFunc(w.record.Removed, func(storage uint64) bool { return members[storage] })
+	for _, storage := range w.others {
+		_, checked := w.checked[storage]
+		if !members[storage] && !checked && !slices.Contains(removed, storage) {
+			removed = append(removed, storage)
+		}
+	}
+	w.record.Removed = removed[max(0, len(removed)-maxRemoved):]
 }
 
 func keepOnly[V any](byStorage map[uint64]V, members map[uint64]bool) {

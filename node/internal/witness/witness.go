@@ -9,12 +9,16 @@
 //  5. A node trims its history only after it has checked the positions that all members remember.
 //  6. Accepting a loss starts a new era. Positions of earlier eras prove nothing.
 //
+// A member that was removed before it could quote a position is no longer a witness. It may have missed a restore of the
+// cluster, and would stop all members when it returns, although its own store is about to be emptied.
+//
 // Package recovery decides how a node continues after a rollback.
 package witness
 
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -56,6 +60,7 @@ type Witness struct {
 
 	mu        sync.Mutex // guards what follows
 	record    record
+	others    []uint64            // These were the other members at the last look.
 	skips     int                 // This many calls of Advance pass before the next save.
 	syncing   []savedPosition     // These may not be durable yet.
 	announced position            // It is durable.
@@ -95,6 +100,9 @@ func (w *Witness) Receive(name string, from uint64, text string) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if slices.Contains(w.record.Removed, from) {
+		return w.Err()
+	}
 	if n.supersedes(w.record.Peers[from]) {
 		w.record.Peers[from] = n.own
 		w.firsthand[from] = true

@@ -211,7 +211,7 @@ func TestDiskWritesDoNotGrowWithTheCluster(t *testing.T) {
 
 func TestRecordOfANewerFormatIsRejected(t *testing.T) {
 	t.Parallel()
-	w := New(Config{Meta: &testNode{saved: []byte(`{"format":2}`)}})
+	w := New(Config{Ring: new(testNode), Meta: &testNode{saved: []byte(`{"format":2}`)}})
 	if err := w.Load(t.Context(), 0); !errors.Is(err, feature.ErrTooNew) {
 		t.Errorf("got %v, want ErrTooNew", err)
 	}
@@ -227,4 +227,17 @@ func FuzzParseNote(f *testing.F) {
 			t.Errorf("%v is read back as %v", n, again)
 		}
 	})
+}
+
+func TestRemovedMemberIsNoWitnessButAnUnknownOneIs(t *testing.T) {
+	t.Parallel()
+	n, peer, snapshot := newPair(t)
+	n.restore(snapshot)
+	n.others = []uint64{3}
+	n.advance()
+	n.restart()
+	n.meet(peer, nil)
+
+	n.restore(snapshot) // This copy has never had the peer as a member.
+	n.meet(peer, ErrRolledBack)
 }
