@@ -52,6 +52,21 @@ func (p *Pool) observe(nodes []Node, cluster string) netdiag.Gossip {
 	return out
 }
 
+// mismatches returns the missing nodes at whose addresses another token or gossip protocol was met, sorted by name.
+func (p *Pool) mismatches(incompatible []Incompatible) []netdiag.Mismatch {
+	var out []netdiag.Mismatch
+	for _, n := range p.table.missing() {
+		switch {
+		case slices.ContainsFunc(incompatible, func(i Incompatible) bool { return i.Addr == n.Gossip }):
+			out = append(out, netdiag.Mismatch{Node: n.Name, Outcome: netdiag.OtherVersion})
+		case p.net.contacts.get(n.Gossip).outcome == netdiag.OtherKey:
+			out = append(out, netdiag.Mismatch{Node: n.Name, Outcome: netdiag.OtherKey})
+		}
+	}
+	slices.SortFunc(out, func(a, b netdiag.Mismatch) int { return strings.Compare(a.Node, b.Node) })
+	return out
+}
+
 // dialOutcome returns how the latest connection to a node's gossip address ended.
 func (p *Pool) dialOutcome(n *Node) netdiag.Outcome {
 	if n.Name == p.cfg.Name {

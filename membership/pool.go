@@ -207,6 +207,7 @@ func (p *Pool) publishLocked() {
 	next := NewView(nodes, others...).WithSeeds(p.table.found())
 	next.incompatible = p.sightings.current(time.Now(), nodes)
 	next.network = p.observe(nodes, facts.Cluster)
+	next.network.Mismatches = p.mismatches(next.incompatible)
 	next.findings = p.collectFindings(time.Now())
 	p.mirrorEvidence(next)
 	old := p.view.Load()

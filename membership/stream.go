@@ -106,6 +106,10 @@ func (s *stream) receive() error {
 	if err := s.t.gate.judge(&theirs, s.addr, dialed); err != nil {
 		return s.refuse(err)
 	}
+	// An empty answer is a refusal. If the clusters agree and the keys differ, the other node does not know this one's key.
+	if len(body) == 0 && key.mark != s.t.keys.all()[0].mark {
+		s.record(contact{outcome: netdiag.OtherKey})
+	}
 	if s.name != "" {
 		s.t.gate.heard(s.name)
 	}

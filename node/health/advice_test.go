@@ -26,7 +26,8 @@ func TestEveryRuleSetsAKindAndTypedAdvice(t *testing.T) {
 		}
 		for n := range ast.Preorder(file) {
 			fields := fieldsOfLiteral(n)
-			if !fields["State"] {
+			isProblem := fields["What"] || fields["State"] && !fields["Pool"]
+			if !isProblem {
 				continue
 			}
 			rules++

@@ -20,6 +20,7 @@ func (v *View) WithNetwork(problems []Problem) []Problem {
 	for i := range found {
 		found[i].State = deferToSplit(found[i], problems)
 	}
+	found = append(found, v.mismatches(problems)...)
 	for _, name := range slices.Sorted(maps.Keys(v.Stats)) {
 		report := v.Stats[name].Network
 		if report == nil {
@@ -55,7 +56,7 @@ func (v *View) WithNetwork(problems []Problem) []Problem {
 	return render(append(problems, warnings...), v.Stats)
 }
 
-// seedProblem describes a seed of a node that answers for another cluster, or is not a gossip address.
+// seedProblem describes a seed of a node that answers for another cluster, or cannot be used.
 func (v *View) seedProblem(node string, seed netdiag.Seed) Problem {
 	if seed.Cluster == "" {
 		return Problem{

@@ -111,6 +111,8 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		p.Advice = start.Then(remedy.LastResort("run %v to continue without %v. That loses the data that no other member holds.",
 			remedy.ForceRecover(), list(down)))
 	}
+	v := View{State: s, Pool: view, Stats: stats}
+	p = v.deferredToMismatches(p)
 	if s == nil {
 		return render([]Problem{p}, stats) // it explains why there is no ring
 	}

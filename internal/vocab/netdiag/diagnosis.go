@@ -160,6 +160,11 @@ func peerRemedy(f Fault, from string) (remedy.Action, string) {
 	switch {
 	case f.Outcome == Silent: // the connection has opened, so loopback is not the cause
 		return remedy.CheckNetwork, fmt.Sprintf("Check that %s is not overloaded, and that its link carries full-size packets (MTU).", f.To)
+	case f.Outcome == BadCertificate:
+		return remedy.RenewCertificate, fmt.Sprintf("Check the --tls-cert of %s and the --tls-ca of %s: a node that was down during a rotation "+
+			"still has the old files. New files take effect without a restart.", f.To, from)
+	case f.Outcome == NoTLS:
+		return remedy.RenewCertificate, fmt.Sprintf("Restart %s with --tls-ca, --tls-cert and --tls-key (docs/operate/security.md).", f.To)
 	case f.Loopback:
 		return remedy.ChangeSettings, fmt.Sprintf("The --peer listener of %s is on loopback, which other machines cannot reach. Restart it with --peer 0.0.0.0:%s.", f.To, port)
 	case ip.IsLoopback():

@@ -28,8 +28,9 @@ type Fault struct {
 
 // Report is what one node has found wrong with the network.
 type Report struct {
-	Faults []Fault `json:"faults,omitempty"`
-	// Seeds are those that answer for another cluster, or that are not gossip addresses.
+	Faults     []Fault    `json:"faults,omitempty"`
+	Mismatches []Mismatch `json:"mismatches,omitempty"`
+	// Seeds are those that answer for another cluster or with another token, or that are not gossip addresses.
 	Seeds  []Seed  `json:"seeds,omitempty"`
 	Splits []Split `json:"splits,omitempty"`
 	Move   Move    `json:"move,omitzero"`
@@ -37,7 +38,7 @@ type Report struct {
 
 // IsEmpty reports whether there is nothing to report.
 func (r *Report) IsEmpty() bool {
-	return len(r.Faults)+len(r.Seeds)+len(r.Splits) == 0 && r.Move == Move{}
+	return len(r.Faults)+len(r.Mismatches)+len(r.Seeds)+len(r.Splits) == 0 && r.Move == Move{}
 }
 
 // OtherClusters returns the seeds that answer for another cluster. r may be nil.

@@ -12,6 +12,8 @@ type Gossip struct {
 	OneWay []string
 	// Failed lists the nodes whose gossip address has failed the latest connection.
 	Failed []FailedDial
+	// Mismatches lists the known nodes that answer with another token or an incompatible version.
+	Mismatches []Mismatch
 	// Splits lists the nodes that were recently met on the other side of a split, sorted by address.
 	Splits []Split
 	// Move is zero unless this node's store has recently moved.
@@ -39,7 +41,7 @@ type FailedDial struct {
 // Equal reports whether two observations are the same.
 func (g *Gossip) Equal(o *Gossip) bool {
 	return slices.Equal(g.Seeds, o.Seeds) && slices.Equal(g.NoUDP, o.NoUDP) &&
-		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) &&
+		slices.Equal(g.OneWay, o.OneWay) && slices.Equal(g.Failed, o.Failed) && slices.Equal(g.Mismatches, o.Mismatches) &&
 		slices.Equal(g.Splits, o.Splits) && g.Move == o.Move && g.AwaitsCall == o.AwaitsCall && g.Caller == o.Caller &&
 		slices.Equal(g.SilentCandidates, o.SilentCandidates) && slices.Equal(g.Unconfirmed, o.Unconfirmed)
 }

@@ -3,6 +3,7 @@
 package netdiag
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 
@@ -27,11 +28,21 @@ const (
 	OtherService Outcome = "other-service" // something unknown answered, or closed the connection
 	OtherKey     Outcome = "other-key"     // a node with another token answered
 	OtherNode    Outcome = "other-node"    // a node answered, but not the one that announced the address
+	OtherVersion Outcome = "other-version" // a node with another gossip protocol answered
+
+	BadCertificate Outcome = "certificate" // the TLS certificate has failed verification
+	NoTLS          Outcome = "no-tls"      // the answer to a TLS handshake was not TLS
 )
 
-// OfDial returns the outcome that an error shows if it comes from opening a TCP connection, and
+// OfDial returns the outcome that an error shows if it comes from opening a TCP or TLS connection, and
 // otherwise Untried.
 func OfDial(err error) Outcome {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return BadCertificate
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return NoTLS
+	}
 	failed, ok := errors.AsType[*net.OpError](err)
 	if !ok || failed.Op != "dial" {
 		return Untried
@@ -82,6 +93,12 @@ func (o Outcome) Predicate() string {
 		return "is a node with a different token"
 	case OtherNode:
 		return "leads to a different node"
+	case OtherVersion:
+		return "is a node with an incompatible version"
+	case BadCertificate:
+		return "presents a certificate that has expired or is not trusted"
+	case NoTLS:
+		return "does not use TLS"
 	}
 	return "cannot be used" // an outcome of a later release
 }

@@ -39,6 +39,7 @@ const (
 	StoreOpening        = "store_opening"
 	StoresFull          = "stores_full"
 	TaskFailing         = "task_failing"
+	TokenMismatch       = "token_mismatch"
 	TooFewMembers       = "too_few_members"
 	UnverifiedReplicas  = "unverified_replicas"
 )

@@ -153,10 +153,14 @@ func (c *Checker) Report() *netdiag.Report {
 	view := c.cfg.Pool.View()
 	report := &netdiag.Report{Faults: c.faults(view, time.Now()), Splits: view.Network().Splits, Move: view.Network().Move}
 	report.Faults = report.Faults[:min(len(report.Faults), maxFaults)]
+	report.Mismatches = view.Network().Mismatches
 	self, _ := view.Find(c.name)
 	for _, seed := range view.Network().Seeds {
 		foreign := seed.Cluster != "" && !topology.SameLineage(seed.Cluster, self.Cluster)
-		if (foreign || seed.Outcome.WrongPort()) && len(report.Seeds) < maxFaults {
+		// A member that has returned at a new address can be recognized only as a seed.
+		hasOtherKey := seed.Outcome == netdiag.OtherKey && len(report.Mismatches) == 0
+		isWrong := foreign || hasOtherKey || seed.Outcome.WrongPort()
+		if isWrong && len(report.Seeds) < maxFaults {
 			report.Seeds = append(report.Seeds, seed)
 		}
 	}
