@@ -122,6 +122,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	switch {
 	case len(n.Meta) > memberlist.MetaMaxSize:
 		return ErrTooLong
+	case n.Name == d.cfg.Name && facts.Boot == d.self.Load().facts.Boot:
+		return nil // The cluster may have changed since NodeMeta, and memberlist cannot run without its own node.
 	case !SameCluster(facts.Cluster, d.self.Load().facts.Cluster):
 		return ErrForeign
 	case !d.table.hasRoom(n.Name):
