@@ -43,7 +43,7 @@ func TestClientsAreReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		nobody := func(string) bool { return false }
-		api, err := httpapi.New(httpapi.Config{Accepts: nobody, Clients: &f.clients}, opening{}, hclog.NewNullLogger(), prometheus.NewRegistry())
+		api, err := httpapi.New(httpapi.Config{Accepts: nobody, Clients: &f.clients}, newOpening("n1", "memory"), hclog.NewNullLogger(), prometheus.NewRegistry())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -50,7 +50,9 @@ type Config struct {
 	// stores a value for the whole cluster.
 	NotifyKeyspaceEvents string
 	// Deployment says how the nodes are run, so that status can name the command that starts one:
-	// "compose" for docker-compose.yml, or "compose-machines" for deploy/compose. It may be empty.
+	// "compose" for docker-compose.yml, "compose-machines" for deploy/compose, "kubernetes" for a StatefulSet, or
+	// "systemd" for thunderdb.service. It may be empty. The first three restart a node that exits, so there a node
+	// whose join is cancelled stays idle, and [Server.Run] returns only when its context ends.
 	Deployment string
 
 	TLS     TLS

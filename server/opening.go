@@ -13,16 +13,11 @@ import (
 
 	"github.com/thunderdb/thunderdb/httpapi"
 	"github.com/thunderdb/thunderdb/internal/base/socket"
-	"github.com/thunderdb/thunderdb/internal/engine/txn"
-	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
-	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/node/health"
-	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/redisapi"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // errOpening is why a node that opens its store is not ready.
@@ -31,7 +26,17 @@ var errOpening = fmt.Errorf("%w: the store is being opened", node.ErrNotReady)
 // whileOpening answers clients while do opens the store, so that whoever watches
 // the process hears from it from its first moment: it lives, and is not ready.
 func (i *instance) whileOpening(ctx context.Context, do func() error) error {
-	b := opening{name: i.Name, store: i.Store.shown(), since: time.Now()}
+	return i.answerWhile(ctx, newOpening(i.Name, i.Store.shown()), do)
+}
+
+// clientBackend is what the HTTP and Redis servers need of a node.
+type clientBackend interface {
+	httpapi.Node
+	redisapi.Node
+}
+
+// answerWhile answers clients from b until do returns.
+func (i *instance) answerWhile(ctx context.Context, b clientBackend, do func() error) error {
 	const drain = 200 * time.Millisecond
 	httpCfg := i.httpAccess()
 	httpCfg.Timeouts.Drain = drain
@@ -117,30 +122,14 @@ func (b *borrowed) Close() error {
 
 // opening is what there is of a node whose store is being opened.
 type opening struct {
-	name, store string
-	since       time.Time
+	unavailable
+	store string
+	since time.Time
 }
 
-func (o opening) Do(context.Context, *kv.Op, []byte) node.Reply {
-	return node.Reply{Result: kv.Result{Err: errOpening}}
+func newOpening(name, store string) opening {
+	return opening{unavailable: unavailable{name: name, err: errOpening}, store: store, since: time.Now()}
 }
-
-func (o opening) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
-	replies := make([]node.Reply, len(ops))
-	for i := range replies {
-		replies[i].Err = errOpening
-	}
-	return replies
-}
-
-func (o opening) Publish(_ context.Context, messages []kv.Op) []int {
-	return make([]int, len(messages))
-}
-
-func (o opening) List(context.Context, node.ListRequest) (node.Page, error) {
-	return node.Page{}, errOpening
-}
-func (o opening) Snapshot(context.Context, func(*kv.Entry) bool) error { return errOpening }
 
 // Status says what the node waits for.
 func (o opening) Status(context.Context) (node.Status, error) {
@@ -151,54 +140,3 @@ func (o opening) Status(context.Context) (node.Status, error) {
 		Advice: advice, Do: advice.Render(remedy.Unknown),
 	}}}, nil
 }
-func (o opening) Explain(context.Context, []byte) (node.Explanation, error) {
-	return node.Explanation{}, errOpening
-}
-func (o opening) Leave(context.Context) error                { return errOpening }
-func (o opening) Forget(context.Context, string, bool) error { return errOpening }
-func (o opening) SetReplicas(context.Context, int) error     { return errOpening }
-func (o opening) PlanReplicas(context.Context, int) (node.ReplicasPlan, error) {
-	return node.ReplicasPlan{}, errOpening
-}
-func (o opening) SetLayout(context.Context, ring.Layout) error { return errOpening }
-func (o opening) PlanLayout(context.Context, ring.Layout) (node.LayoutPlan, error) {
-	return node.LayoutPlan{}, errOpening
-}
-func (o opening) Preview(context.Context, topology.Intent) (node.Forecast, error) {
-	return node.Forecast{}, errOpening
-}
-func (o opening) CancelRebalance(context.Context) ([]string, error) {
-	return nil, errOpening
-}
-func (o opening) Ring() *ring.Ring       { return nil }
-func (o opening) NextRing() *ring.Ring   { return nil }
-func (o opening) Serves() error          { return errOpening }
-func (o opening) Ready() error           { return errOpening }
-func (o opening) Reaches() error         { return errOpening }
-func (o opening) Started() error         { return errOpening }
-func (o opening) Name() string           { return o.name }
-func (o opening) HTTPAddr(string) string { return "" }
-
-func (o opening) Load(context.Context, func(node.Failure)) httpapi.Load { return noLoad{} }
-
-// Engines has a transaction layer that is not ready. Without one, clients would be told that the cluster
-// does not support transactions, and would not try another node.
-func (o opening) Engines() service.Engines {
-	layer := txn.New(txn.Config{})
-	layer.Attach(noSubstrate{})
-	return service.Engines{Transactions: layer}
-}
-
-// noSubstrate is never enabled, so a layer that does not run calls none of its other methods.
-type noSubstrate struct{ txn.Substrate }
-
-func (noSubstrate) Enabled(bool) error { return errOpening }
-
-// noLoad is a bulk load into a store that is being opened.
-type noLoad struct{}
-
-func (noLoad) Add(node.Record) error { return errOpening }
-func (noLoad) Stored() int64         { return 0 }
-func (noLoad) Failed() int64         { return 0 }
-func (noLoad) Existing() int64       { return 0 }
-func (noLoad) Close() error          { return nil }

@@ -82,7 +82,7 @@ func TestWhileOpening(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, err := range []error{opening{}.Leave(t.Context()), opening{}.Forget(t.Context(), "n2", true)} {
+	for _, err := range []error{newOpening("n1", "memory").Leave(t.Context()), newOpening("n1", "memory").Forget(t.Context(), "n2", true)} {
 		if !errors.Is(err, node.ErrNotReady) {
 			t.Errorf("who is a member cannot be changed yet, but: %v", err)
 		}

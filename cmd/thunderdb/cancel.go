@@ -17,6 +17,7 @@ func newCancelCommand() *cobra.Command {
 		Long: `Cancel undoes a leave, a join, or a change of the replication factor, layout, weights
 or zones while its data is still being copied. No write is lost, and the partial copies are
 deleted. A node that was leaving remains a member, and nodes that were joining exit.
+In Compose and Kubernetes they stay idle instead, because a restart makes them join again.
 
 The removal of a member that is down cannot be undone. If it lacks space, add a node
 with the same kind of --store.`,

@@ -23,7 +23,9 @@ func newLeaveCommand() *cobra.Command {
 from the cluster. The node then exits with code 0. The command waits for this; if it is
 interrupted, the node continues to drain. If a member that is down blocks the rebalance,
 the command fails immediately and says what to do. It is refused if the other members
-lack the space for the data.`,
+lack the space for the data.
+
+A node that is restarted joins again, so first turn off its container's restart policy.`,
 		Example: "  thunderdb leave --addr 10.0.0.7:8080 --dry-run\n  thunderdb leave --addr 10.0.0.7:8080",
 		Args:    cobra.ArbitraryArgs, // RunE rejects them, once it can ask the cluster.
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -49,6 +49,7 @@ var otherVariables = [][2]string{
 	{"AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL_S3 AWS_ENDPOINT_URL", "S3 region and endpoint"},
 	{"GOMEMLIMIT GOGC", "override a node's heap limit and garbage collector tuning"},
 	{"HTTP_PROXY HTTPS_PROXY NO_PROXY", "proxy for commands and S3"},
+	{"KUBERNETES_SERVICE_HOST", "set by Kubernetes; used to detect the deployment"},
 	{"NO_COLOR", "disables colored output"},
 	{"NOTIFY_SOCKET", "set by systemd to receive readiness notifications"},
 }

@@ -79,6 +79,9 @@ func (o *serveOptions) complete(f *pflag.FlagSet) error {
 	}
 	o.cfg.Store.URL = store
 	o.cfg.Store.NoSync = !o.sync
+	if o.cfg.Deployment == "" {
+		o.cfg.Deployment = string(ownSurroundings().deployment(o.cfg.Name))
+	}
 	useStandardPorts(f, &o.cfg.Listen)
 	if err := checkServe(f, &o.cfg.Cluster); err != nil {
 		return err

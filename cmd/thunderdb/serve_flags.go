@@ -86,7 +86,7 @@ func (o *serveOptions) failureFlags(f *pflag.FlagSet) {
 	f.Var((*duration)(&c.ForgetAfter), "forget-after", "remove a member that has been down this long, if others can take over its replicas; 0 is never")
 	f.Var((*duration)(&c.ReplaceAfter), "replace-after", "let a joining node replace a member that has been down this long, if no data is lost; 0 is never")
 	f.StringSliceVar(&c.Replace, "replace", nil, "`NAME` of a permanently failed member that this new node replaces immediately; repeatable")
-	f.StringVar(&o.cfg.Deployment, "deployment", "", "`KIND` of deployment, so that status names the command that starts a member: compose or compose-machines; the Compose files set it")
+	f.StringVar(&o.cfg.Deployment, "deployment", "", "`KIND` of deployment, so that status names the command that starts a member: compose, compose-machines, kubernetes or systemd; the Compose files set it, and the others are detected")
 }
 
 func (o *serveOptions) storageFlags(f *pflag.FlagSet) {

@@ -122,6 +122,17 @@ func (p *Process) Exit(err error) Exit {
 	return exit
 }
 
+// JoinWasCancelled reports whether the node is out of the cluster although nobody has asked it to leave.
+func (p *Process) JoinWasCancelled() bool {
+	select {
+	case <-p.Node.Left():
+		self, _ := p.pool.View().Find(p.Node.Name())
+		return !self.Leaving
+	default:
+		return false
+	}
+}
+
 // A Handoff prepares a reopened store for the next process. It may hold the only copy of the node's ring state, so call
 // it again until it succeeds.
 type Handoff func(context.Context, kv.Store) error

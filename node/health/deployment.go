@@ -20,13 +20,13 @@ const (
 	ComposeMachines = Deployment(remedy.ComposeMachines)
 )
 
-// Validate returns an error unless d is empty or one of the constants.
+// Validate returns an error unless d is empty, one of the constants, "kubernetes" or "systemd".
 func (d Deployment) Validate() error {
-	switch d {
-	case "", Compose, ComposeMachines:
+	switch remedy.Deployment(d) {
+	case remedy.Unknown, remedy.Compose, remedy.ComposeMachines, remedy.Kubernetes, remedy.Systemd:
 		return nil
 	}
-	return errors.New("want compose or compose-machines")
+	return errors.New("want compose, compose-machines, kubernetes or systemd")
 }
 
 // deploymentOf returns the first deployment that a node reports. Nodes of earlier releases report none.

@@ -13,6 +13,7 @@ const (
 	HintedHandoff       = "hinted_handoff"
 	HintsStalled        = "hints_stalled"
 	IncompatibleVersion = "incompatible_version"
+	JoinCancelled       = "join_cancelled"
 	JoinPending         = "join_pending"
 	JoinRejected        = "join_rejected"
 	LowRedundancy       = "low_redundancy"

@@ -26,6 +26,14 @@ const (
 	Systemd Deployment = "systemd"
 )
 
+// RestartsAfterExit reports whether the deployment is known to restart a node that has exited with code 0.
+func (d Deployment) RestartsAfterExit(node string) bool {
+	if d == Compose {
+		return composeService.MatchString(node)
+	}
+	return d == ComposeMachines || d == Kubernetes
+}
+
 // howToStart returns the words that follow "start NODES".
 func (d Deployment) howToStart(nodes []string) string {
 	switch d {
@@ -60,7 +68,7 @@ func (d Deployment) howToStop(nodes []string) string {
 	case ComposeMachines:
 		return onMachines("docker compose stop", nodes)
 	case Kubernetes:
-		return " by scaling the StatefulSet down (replicaCount in the Helm chart)"
+		return " by scaling the StatefulSet down (replicaCount in the Helm chart), unless that also stops a member"
 	case Systemd:
 		return onMachines("systemctl disable --now thunderdb", nodes)
 	}

@@ -1,0 +1,95 @@
+package server
+
+import (
+	"context"
+
+	"github.com/thunderdb/thunderdb/httpapi"
+	"github.com/thunderdb/thunderdb/internal/engine/txn"
+	"github.com/thunderdb/thunderdb/internal/service"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/node/topology"
+	"github.com/thunderdb/thunderdb/ring"
+)
+
+// unavailable is the backend of a process that runs no node. Every request fails with err.
+type unavailable struct {
+	name string
+	err  error
+}
+
+func (u unavailable) Do(context.Context, *kv.Op, []byte) node.Reply {
+	return node.Reply{Result: kv.Result{Err: u.err}}
+}
+
+func (u unavailable) DoAll(_ context.Context, ops []kv.Op) []node.Reply {
+	replies := make([]node.Reply, len(ops))
+	for i := range replies {
+		replies[i].Err = u.err
+	}
+	return replies
+}
+
+func (u unavailable) Publish(_ context.Context, messages []kv.Op) []int {
+	return make([]int, len(messages))
+}
+
+func (u unavailable) List(context.Context, node.ListRequest) (node.Page, error) {
+	return node.Page{}, u.err
+}
+func (u unavailable) Snapshot(context.Context, func(*kv.Entry) bool) error { return u.err }
+
+func (u unavailable) Explain(context.Context, []byte) (node.Explanation, error) {
+	return node.Explanation{}, u.err
+}
+func (u unavailable) Leave(context.Context) error                { return u.err }
+func (u unavailable) Forget(context.Context, string, bool) error { return u.err }
+func (u unavailable) SetReplicas(context.Context, int) error     { return u.err }
+func (u unavailable) PlanReplicas(context.Context, int) (node.ReplicasPlan, error) {
+	return node.ReplicasPlan{}, u.err
+}
+func (u unavailable) SetLayout(context.Context, ring.Layout) error { return u.err }
+func (u unavailable) PlanLayout(context.Context, ring.Layout) (node.LayoutPlan, error) {
+	return node.LayoutPlan{}, u.err
+}
+func (u unavailable) Preview(context.Context, topology.Intent) (node.Forecast, error) {
+	return node.Forecast{}, u.err
+}
+func (u unavailable) CancelRebalance(context.Context) ([]string, error) {
+	return nil, u.err
+}
+func (u unavailable) Ring() *ring.Ring       { return nil }
+func (u unavailable) NextRing() *ring.Ring   { return nil }
+func (u unavailable) Serves() error          { return u.err }
+func (u unavailable) Ready() error           { return u.err }
+func (u unavailable) Reaches() error         { return u.err }
+func (u unavailable) Started() error         { return u.err }
+func (u unavailable) Name() string           { return u.name }
+func (u unavailable) HTTPAddr(string) string { return "" }
+
+func (u unavailable) Load(context.Context, func(node.Failure)) httpapi.Load { return noLoad{u.err} }
+
+// Engines has a transaction layer that is not ready. Without one, clients would be told that the cluster
+// does not support transactions, and would not try another node.
+func (u unavailable) Engines() service.Engines {
+	layer := txn.New(txn.Config{})
+	layer.Attach(noSubstrate{err: u.err})
+	return service.Engines{Transactions: layer}
+}
+
+// noSubstrate is never enabled, so a layer that does not run calls none of its other methods.
+type noSubstrate struct {
+	txn.Substrate
+	err error
+}
+
+func (s noSubstrate) Enabled(bool) error { return s.err }
+
+// noLoad is a bulk load that refuses every record.
+type noLoad struct{ err error }
+
+func (l noLoad) Add(node.Record) error { return l.err }
+func (noLoad) Stored() int64           { return 0 }
+func (noLoad) Failed() int64           { return 0 }
+func (noLoad) Existing() int64         { return 0 }
+func (noLoad) Close() error            { return nil }
