@@ -21,6 +21,7 @@ const (
 	gone            // it is down
 	emptied         // its node is back with another store
 	forgotten       // others take over what it held
+	departed        // it is down, and only this node's outdated ring still has it
 	silent          // it does not answer
 	hanging         // its store does not
 	starting        // it does not serve yet, or no more
@@ -33,7 +34,7 @@ func (l lapse) kind() string {
 		return problemkind.MemberDown
 	case emptied:
 		return problemkind.MemberEmptied
-	case forgotten:
+	case forgotten, departed:
 		return problemkind.MemberRemoved
 	case silent:
 		return problemkind.MemberSilent
@@ -53,6 +54,8 @@ func (v *View) lapseOf(m *ring.Member) lapse {
 		return emptied
 	case v.State.Forgotten(m.Storage):
 		return forgotten
+	case !up && v.isFormer(m):
+		return departed
 	case !up:
 		return gone
 	case !answered:
@@ -154,7 +157,7 @@ func (v *View) outage(away []*ring.Member, unserved int) Problem {
 	members := v.State.Ring.Members()
 	there := 0
 	for i := range members {
-		if how := v.lapseOf(&members[i]); how != gone && how != silent {
+		if how := v.lapseOf(&members[i]); how != gone && how != departed && how != silent {
 			there++
 		}
 	}
@@ -205,6 +208,8 @@ func (v *View) how(m *ring.Member) string {
 		return "restarted with an empty store and is receiving its replicas" + v.Change.moved()
 	case forgotten:
 		return "was removed and its data is being re-replicated" + v.Change.moved()
+	case departed:
+		return "is no longer a member, but " + v.Self + " has not adopted that change yet"
 	case silent:
 		return "does not answer"
 	case hanging:
@@ -222,7 +227,7 @@ func (v *View) advise(p Problem, away ...*ring.Member) Problem {
 		if !p.Advice.IsZero() {
 			return p
 		}
-		if v.lapseOf(m) == forgotten {
+		if how := v.lapseOf(m); how == forgotten || how == departed {
 			tasks = append(tasks, v.rebalance())
 		} else {
 			tasks = append(tasks, v.startup(m.Name))
@@ -238,6 +243,9 @@ func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 	case gone:
 		return v.revive(m)
 	case silent:
+		if v.isRefused(m.Name) {
+			return remedy.Manual(remedy.ResolveOther, "Upgrade "+m.Name+" first.")
+		}
 		return reach(v.Self, m.Name)
 	case hanging:
 		return checkDisk(m.Name)

@@ -1,12 +1,14 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
+	"github.com/thunderdb/thunderdb/membership"
 )
 
 func TestMismatchedMemberIsNotTakenForLost(t *testing.T) {
@@ -59,5 +61,20 @@ func TestOutdatedMismatchesAreIgnored(t *testing.T) {
 	}}}
 	if got := v.WithNetwork(v.Problems()); len(got) > 0 {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestMemberBelowTheFeatureLevelIsNotTakenForOverloaded(t *testing.T) {
+	t.Parallel()
+	v := sightOf(t, 1, 2, 3)
+	nodes := slices.Clone(v.Pool.Nodes())
+	for i := range nodes[:2] {
+		nodes[i].Levels.Supported = 3
+		nodes[i].Levels.Required = 3
+	}
+	v.Pool = membership.NewView(nodes)
+	delete(v.Stats, "s3")
+	if got := v.Problems()[0]; !got.Advice.Has(remedy.Upgrade, "s3") {
+		t.Errorf("the headline is %+v", got)
 	}
 }

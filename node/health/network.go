@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/base/invariant"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
@@ -52,6 +53,9 @@ func (v *View) WithNetwork(problems []Problem) []Problem {
 	}
 	if len(found) > 0 {
 		problems = withAdvice(worstFirst(append(found, problems...)))
+	}
+	if invariant.Enabled {
+		v.checkCommands(problems)
 	}
 	return render(append(problems, warnings...), v.Stats)
 }

@@ -1,13 +1,16 @@
 package nodetest
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/topology"
 )
 
 func TestRepairDoesNotBlameAMemberThatHasReturned(t *testing.T) {
@@ -37,5 +40,62 @@ func TestRepairDoesNotBlameAMemberThatHasReturned(t *testing.T) {
 			t.Error("status has never reported the repair as in progress")
 		}
 		awaitRepaired(c, "n1")
+	})
+}
+
+// wantNoCommandAbout checks the status of a node for as long as its ring has a member that the others have dropped.
+func (o *operator) wantNoCommandAbout(former, asked string) {
+	o.t.Helper()
+	sawLag := false
+	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); o.pass(100 * time.Millisecond) {
+		for _, p := range o.status(asked).Problems {
+			sawLag = sawLag || strings.Contains(p.What, former+" is no longer a member")
+			for _, r := range p.Advice.Remedies() {
+				if r.Command() != "" && slices.Contains(r.Nodes(), former) {
+					o.t.Fatalf("%s reports %+v", asked, p)
+				}
+			}
+		}
+	}
+	if !sawLag {
+		o.t.Errorf("%s has never reported that its ring is outdated", asked)
+	}
+}
+
+func TestLaggingNodeAdvisesNoCommandForAFormerMember(t *testing.T) {
+	t.Parallel()
+	t.Run("it has left", func(t *testing.T) {
+		t.Parallel()
+		Bubble(t, func(t *testing.T) {
+			o := newOperator(t, 2, Options{Replicas: 1, Partitions: 16, TransferRate: 2 << 10})
+			o.write("before", 128)
+			leaving := o.c.Node("n2")
+			must(t, leaving.Leave(t.Context()))
+			moving(t, o.c.Cluster)
+			o.start("n3") // It waits to join, so the rebalance does not wait for it.
+			o.pass(3 * time.Second)
+			o.c.life("n3").store.saveDelay.Store(int64(1900 * time.Millisecond))
+			o.c.Await("n2 to leave", func() error {
+				o.status("n3") // This keeps the cached reports as old as they can be.
+				select {
+				case <-leaving.Left():
+					return nil
+				default:
+					return errors.New("it is a member")
+				}
+			})
+			o.wantNoCommandAbout("n2", "n3")
+		})
+	})
+	t.Run("it was forgotten", func(t *testing.T) {
+		t.Parallel()
+		Bubble(t, func(t *testing.T) {
+			o := newOperator(t, 5, Options{Partitions: 16})
+			o.kill("n5", true)
+			o.pass(3 * time.Second)
+			o.c.FailStore("n4", ErrBrimful) // It cannot save the next ring.
+			must(t, o.c.Node("n1").Forget(topology.IgnoreSpace(t.Context()), "n5", false))
+			o.wantNoCommandAbout("n5", "n4")
+		})
 	})
 }
