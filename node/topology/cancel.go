@@ -40,7 +40,8 @@ func (k *Keeper) Cancel(ctx context.Context) (effects []string, err error) {
 			break
 		}
 	}
-	if err != nil {
+	// A node that has cancelled its own join may exit before its answer arrives.
+	if err != nil && !k.hardState().isCancelled(s.Version()) {
 		return nil, err
 	}
 	return undoneBy(s.hardState.newest(), k.hardState().newest()).effects(), nil
