@@ -206,7 +206,8 @@ func (v *View) lacks() []Problem {
 		}
 		slices.SortStableFunc(out, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
 	}
-	if len(out) == 1 && len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0 {
+	othersAreWell := len(v.away()) == 0 && len(v.fullStores()) == 0 && len(v.damagedMembers()) == 0
+	if len(out) == 1 && othersAreWell && v.isValid(v.replacement(out[0].Node)) {
 		out[0].Advice = out[0].Advice.Then(remedy.Advise("Or stop it and start a larger replacement: %v", v.replacement(out[0].Node)))
 	}
 	return out

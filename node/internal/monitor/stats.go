@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -125,6 +126,7 @@ func (m *Monitor) Own() health.Stats {
 	out.Future = m.Clock.Future()
 	out.Slow = m.Self.Peers.Slowness()
 	out.Stalls = m.stalls()
+	out.Former = formerMembers(m.Self.Keeper.State())
 	out.Tasks = m.failingTasks()
 	m.Annotate(&out)
 	if out.Damage != nil {
@@ -133,6 +135,19 @@ func (m *Monitor) Own() health.Stats {
 	out.Unchecked = m.Upkeep.Unchecked()
 	m.describeSpace(&out)
 	return out
+}
+
+// formerMembers returns the removed stores that no rebalance waits for. s may be nil.
+func formerMembers(s *topology.State) (storages []uint64) {
+	if s == nil {
+		return nil
+	}
+	for _, removed := range s.Ring.Record().Removed {
+		if removed.Forgotten || s.Member(removed.Storage) == nil {
+			storages = append(storages, removed.Storage)
+		}
+	}
+	return storages
 }
 
 // describeSpace adds whether the store is full and has missed writes. It gives the store's current state as
@@ -169,7 +184,7 @@ func (m *Monitor) All(ctx context.Context) map[string]health.Stats {
 }
 
 func (m *Monitor) askAll(ctx context.Context) map[string]health.Stats {
-	if m.byNode != nil && time.Since(m.asked) < statsAge {
+	if m.byNode != nil && time.Since(m.asked) < statsAge && !m.hasLostReporter() {
 		return m.byNode
 	}
 	// The result is cached for other callers, so this one cannot cancel it.
@@ -195,6 +210,14 @@ func (m *Monitor) askAll(ctx context.Context) map[string]health.Stats {
 	}
 	m.asked, m.byNode = time.Now(), all
 	return all
+}
+
+// hasLostReporter reports whether a node has gone down since the cached round. If it has left, only newer reports say so.
+func (m *Monitor) hasLostReporter() bool {
+	return slices.ContainsFunc(m.Self.Pool.View().Nodes(), func(n membership.Node) bool {
+		_, reported := m.byNode[n.Name]
+		return reported && n.Status == membership.Down
+	})
 }
 
 // measureClocks returns the clock offsets of the nodes that answer in time, including this one.
