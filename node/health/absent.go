@@ -60,7 +60,7 @@ func (v *View) lapseOf(m *ring.Member) lapse {
 		return gone
 	case !answered:
 		return silent
-	case st.Trouble != "":
+	case st.Trouble != "", v.missingPath(m) != "":
 		return hanging
 	case st.Waits != "":
 		return starting
@@ -213,6 +213,9 @@ func (v *View) how(m *ring.Member) string {
 	case silent:
 		return "does not answer"
 	case hanging:
+		if path := v.missingPath(m); path != "" {
+			return "rejects all writes because " + path + " was deleted, moved or replaced"
+		}
 		return "cannot use its store (" + v.Stats[m.Name].Trouble + ")"
 	}
 	return "is not serving (" + v.Stats[m.Name].Waits + ")"
@@ -248,6 +251,9 @@ func (v *View) adviceFor(m *ring.Member) remedy.Advice {
 		}
 		return reach(v.Self, m.Name)
 	case hanging:
+		if v.missingPath(m) != "" {
+			return v.restoreFiles(m)
+		}
 		return checkDisk(m.Name)
 	case starting:
 		if v.Stats[m.Name].Stopping {

@@ -33,6 +33,8 @@ type Damage struct {
 	Hindrance string `json:"hindrance,omitempty"`
 	// Stalled is how long their repair has made no progress.
 	Stalled time.Duration `json:"stalled,omitempty"`
+	// Missing is a directory or file of the running store that was deleted, moved or replaced, or "".
+	Missing string `json:"missing,omitempty"`
 	// Scrubbed is when the store last finished verifying its files, or zero.
 	Scrubbed time.Time `json:"scrubbed,omitzero"`
 }
