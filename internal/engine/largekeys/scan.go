@@ -108,19 +108,22 @@ func (s *scan) pending() []*search {
 
 func (s *scan) run(ctx context.Context) {
 	scanning := task.New(ctx, nil, task.Spec{Name: "the search for large keys", Impact: task.Warns})
-	scanning.Run(task.Schedule{Wake: s.wake, Retry: sleep.Backoff{First: retryDelay}}, func(ctx context.Context) error {
-		for ctx.Err() == nil {
-			searches := s.pending()
-			if len(searches) == 0 {
-				break
+	for ctx.Err() == nil {
+		searches := s.pending()
+		if len(searches) == 0 {
+			scanning.Report(nil)
+			select {
+			case <-s.wake:
+			case <-ctx.Done():
 			}
-			if err := s.step(ctx, searches); err != nil {
-				return err
-			}
-			scanning.Report(nil) // The pass may take long.
+			continue
 		}
-		return nil
-	})
+		err := s.step(ctx, searches)
+		scanning.Report(err)
+		if err != nil {
+			sleep.For(ctx, retryDelay) // Requests do not shorten this pause.
+		}
+	}
 }
 
 // step scans the next few partitions.
