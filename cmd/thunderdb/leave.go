@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -136,7 +137,7 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	if d.hasGivenUp(state) {
 		return false, fmt.Errorf("%s has stopped leaving and remains a member: its log has the reason", d.node)
 	}
-	if d.handed.IsZero() && isOut(state, d.node) {
+	if d.handed.IsZero() && hasDrained(ctx, d.db, state, d.node) {
 		d.handed = time.Now()
 	}
 	// Where it is not leaving any more, it was started again.
@@ -169,11 +170,12 @@ func (d *departure) lookElsewhere(ctx context.Context, silence error) (bool, err
 	}
 	handed, heard := !d.handed.IsZero(), false
 	for _, addr := range d.others.addrs {
-		state := d.ask(ctx, addr)
+		state, drained := d.ask(ctx, addr)
 		if state == nil {
 			continue
 		}
-		if heard = true; (handed || isOut(state, d.node)) && !isLeaving(state, d.node) {
+		heard = true
+		if (handed || drained) && !isLeaving(state, d.node) {
 			return true, nil
 		}
 	}
@@ -190,11 +192,31 @@ func (d *departure) lookElsewhere(ctx context.Context, silence error) (bool, err
 // overdue reports whether something that began then takes too long.
 func (d *departure) overdue(began time.Time) bool { return time.Since(began) > d.patience }
 
-// isOut reports whether a node is out of the ring for good. While a change is under
-// way it may still be handing over.
+// isOut reports whether the ring has settled without a node.
 func isOut(state *client.Cluster, node string) bool {
+	return state.Change == nil && lacksMember(state, node)
+}
+
+// lacksMember reports whether a node is out of the newest ring. It may still be draining.
+func lacksMember(state *client.Cluster, node string) bool {
 	m := state.Member(node)
-	return state.Change == nil && (m == nil || m.Partitions == 0 && (m.Status == "leaving" || m.Status == "down"))
+	return m == nil || m.Partitions == 0 && (m.Status == "leaving" || m.Status == "down")
+}
+
+// hasDrained reports whether a node is out of the ring and the others have its data. state is the report of c.
+func hasDrained(ctx context.Context, c *client.Client, state *client.Cluster, node string) bool {
+	if state.Change == nil {
+		return isOut(state, node)
+	}
+	if !lacksMember(state, node) || slices.Contains(state.Change.WaitingFor, node) {
+		return false
+	}
+	// The rebalance is a later one if it starts from a ring without the node.
+	read, err := c.Ring(ctx)
+	if err != nil || read.Version >= state.Change.To {
+		return false
+	}
+	return !slices.ContainsFunc(read.Members, func(m client.RingMember) bool { return m.Name == node })
 }
 
 // isLeaving reports whether a node is listed as one that leaves.
@@ -203,19 +225,19 @@ func isLeaving(state *client.Cluster, node string) bool {
 	return m != nil && m.Status == "leaving"
 }
 
-// ask returns the state of the cluster as another node sees it, or nil if that node
-// does not answer, is not in this cluster, or has an outdated ring.
-func (d *departure) ask(ctx context.Context, addr string) *client.Cluster {
+// ask returns the state of the cluster as another node sees it, and whether that confirms the drain. The state is nil
+// if that node does not answer, is not in this cluster, or has an outdated ring.
+func (d *departure) ask(ctx context.Context, addr string) (state *client.Cluster, drained bool) {
 	c, err := d.opts.New(addr)
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	defer c.Close()
-	state, err := c.Cluster(ctx)
+	state, err = c.Cluster(ctx)
 	if err != nil || state.Name != d.others.cluster || state.RingVersion < d.others.ring {
-		return nil
+		return nil, false
 	}
-	return state
+	return state, hasDrained(ctx, c, state, d.node)
 }
 
 // witnesses are the members that can confirm a removal once the node has exited.

@@ -19,6 +19,7 @@ import (
 // states, one after the other and the last for ever, unless it ends.
 type clusterNode struct {
 	states []client.Cluster
+	ring   client.Ring
 	ends   bool // with the last state; if it has only one, as soon as it is told to leave
 	asked  atomic.Int64
 	told   atomic.Bool  // to leave
@@ -44,6 +45,10 @@ func newClusterNode(t *testing.T, states ...client.Cluster) *clusterNode {
 				return
 			}
 			_ = json.NewEncoder(w).Encode(n.states[at])
+		case r.URL.Path == "/v1/ring" && n.ring.Version > 0:
+			_ = json.NewEncoder(w).Encode(n.ring)
+		case r.Method == http.MethodGet:
+			w.WriteHeader(http.StatusServiceUnavailable)
 		case n.busy.Add(-1) >= 0:
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusConflict)
@@ -220,6 +225,33 @@ func TestLeaveBelievesOnlyItsOwnCluster(t *testing.T) {
 		n.ends = true
 		n.patience = 0
 		if said, err := n.depart(t.Context(), t); err == nil || !strings.Contains(err.Error(), "is not responding") {
+			t.Errorf("%s: said %q, %v", name, said, err)
+		}
+	}
+}
+
+func TestLeaveTellsALaterRebalanceFromItsOwn(t *testing.T) {
+	t.Parallel()
+	before := client.Ring{Version: 2, Members: []client.RingMember{{Name: "n1"}, {Name: "n2"}}}
+	after := client.Ring{Version: 3, Members: []client.RingMember{{Name: "n2"}}}
+	for name, test := range map[string]struct {
+		read   client.Ring
+		change client.Change
+		left   bool
+	}{
+		"a join follows":        {after, client.Change{To: 4}, true},
+		"it died while copying": {before, client.Change{To: 3}, false},
+		"it was then forgotten": {before, client.Change{To: 4}, false},
+		"it is still awaited":   {after, client.Change{To: 4, WaitingFor: []string{"n1"}}, false},
+	} {
+		n2 := client.Member{Name: "n2", Status: "alive", Partitions: 9}
+		other := newClusterNode(t, state(&test.change, n2))
+		other.ring = test.read
+		n2.HTTP = other.addr()
+		n := newClusterNode(t, state(nil, client.Member{Name: "n1", Status: "alive", Partitions: 9}, n2))
+		n.ends = true
+		n.patience = 0
+		if said, err := n.depart(t.Context(), t); (err == nil) != test.left {
 			t.Errorf("%s: said %q, %v", name, said, err)
 		}
 	}

@@ -6,13 +6,19 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/redisapi"
 )
 
 // errUnexpectedStop is returned if a part has stopped without an error. nil would say that the node has left the cluster.
 var errUnexpectedStop = errors.New("a part of the node has stopped unexpectedly")
+
+// lingerAfterLeave is how long a node still answers after it has left. The leave command polls it for the result, and
+// may be unable to reach any other member.
+const lingerAfterLeave = time.Second
 
 // Listeners are those of a process, with TLS if the node uses it. Only Peer and HTTP are required.
 type Listeners struct {
@@ -53,6 +59,7 @@ func (p *Process) Run(ctx context.Context, listeners Listeners, users ...Part) e
 	case <-p.Node.Left():
 		p.cfg.Logger.Info("stopping: this node has left the cluster")
 		left = true
+		sleep.For(ctx, lingerAfterLeave)
 	case <-partExited.Done():
 		p.cfg.Logger.Info("stopping")
 		unexpected = true
