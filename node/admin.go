@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/thunderdb/thunderdb/kv"
-	"github.com/thunderdb/thunderdb/node/health"
 	"github.com/thunderdb/thunderdb/node/internal/identity"
 	"github.com/thunderdb/thunderdb/node/internal/recovery"
 	"github.com/thunderdb/thunderdb/node/quorum"
@@ -101,12 +100,15 @@ func (n *Node) PlanReplicas(ctx context.Context, replicas int) (ReplicasPlan, er
 	if err != nil {
 		return ReplicasPlan{}, err
 	}
+	total, err := n.admin.Estimate(ctx, plan, topology.Intent{Replicas: replicas})
+	if err != nil {
+		return ReplicasPlan{}, err
+	}
 	copies := plan.Ring.Copies()
-	size := health.CopySize(s.Read, n.monitor.All(ctx))
 	return ReplicasPlan{
 		Members: len(plan.Ring.Members()), From: s.Ring.Record().Replicas, To: replicas, Copies: copies,
 		Made: plan.Made, Dropped: plan.Dropped,
-		BytesToCopy: int64(float64(plan.Made) * size), BytesToFree: int64(float64(plan.Dropped) * size),
+		BytesToCopy: total.Receives, BytesToFree: total.Frees,
 		Spare: quorum.Majority(copies) - 1, Absent: copies - quorum.Majority(copies),
 	}, nil
 }

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
@@ -28,13 +28,16 @@ func (n *Node) PlanLayout(ctx context.Context, layout ring.Layout) (LayoutPlan, 
 	if err != nil {
 		return LayoutPlan{}, err
 	}
-	size := health.CopySize(s.Read, n.monitor.All(ctx))
+	total, err := n.admin.Estimate(ctx, plan, topology.Intent{Layout: &layout})
+	if err != nil {
+		return LayoutPlan{}, err
+	}
 	return LayoutPlan{
 		From:        s.Ring.Record().Layout,
 		To:          layout,
 		Changes:     plan.Ring.Version() != s.Version(),
 		Moved:       plan.Made,
-		BytesToCopy: int64(float64(plan.Made) * size),
+		BytesToCopy: total.Receives,
 	}, nil
 }
 

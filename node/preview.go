@@ -14,10 +14,7 @@ type Forecast = forecast.Forecast
 // Preview forecasts a topology change without making it. It returns the errors of the change itself, but a lack
 // of space is reported in the forecast.
 func (n *Node) Preview(ctx context.Context, change topology.Intent) (Forecast, error) {
-	if _, err := n.self.State(); err != nil {
-		return Forecast{}, err
-	}
-	return n.keeper.Preview(ctx, change)
+	return n.admin.Preview(ctx, change)
 }
 
 // IgnoreSpace returns a context under which Leave, Forget, SetReplicas and SetLayout begin a change even if it

@@ -161,7 +161,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	}
 	v := health.View{
 		Self: n.cfg.Name, State: s, Pool: view, Stats: held, Down: n.keeper.Absent(), Now: time.Now(),
-		Expects: n.cfg.Others, Change: n.monitor.Change(s, view, held), Queue: n.keeper.Queue(),
+		Expects: n.cfg.Others, Change: n.monitor.Change(s, view, held, n.admin.BytesToMove(ctx, s)), Queue: n.keeper.Queue(),
 		Rejections: n.keeper.Rejections(),
 	}
 	c := v.Coverage()

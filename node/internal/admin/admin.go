@@ -26,6 +26,7 @@ type Admin struct {
 	recovery *recovery.Manager
 	gauge    gauge
 	leave    chan leaveRequest
+	moving   rebalanceSize
 }
 
 // leaveRequest asks Run to drain the node.

@@ -68,6 +68,10 @@ type Rings struct {
 // New forecasts a change.
 func New(rings Rings, stores Stores) Forecast {
 	f := Forecast{Nodes: transfers(rings, stores), Before: ToleranceOf(rings.Read), After: ToleranceOf(rings.Next)}
+	for i, n := range f.Nodes {
+		store, _ := stores.of(n.Member)
+		f.Nodes[i].Receives = max(0, n.Receives-store.Received)
+	}
 	isCache := rings.Next.Record().Cache
 	for i := range f.Nodes {
 		n := &f.Nodes[i]
@@ -78,6 +82,11 @@ func New(rings Rings, stores Stores) Forecast {
 	}
 	f.Warnings = f.warnings(rings.Next)
 	return f
+}
+
+// RebalanceSize returns how much a rebalance copies in all, including what has already arrived.
+func RebalanceSize(from, to *ring.Ring, stores Stores) int64 {
+	return Sum(transfers(Rings{Read: from, Next: to}, stores)).Receives
 }
 
 // transfers returns the nodes of a change, with what they receive and drop.
@@ -96,7 +105,6 @@ func transfers(rings Rings, stores Stores) []Node {
 			sizes[store.Medium] = stores.partitionSizes(rings.Read, store.Medium)
 		}
 		nodes[i] = transfer(m, rings, sizes[store.Medium])
-		nodes[i].Receives = max(0, nodes[i].Receives-store.Received)
 	}
 	return nodes
 }

@@ -239,7 +239,7 @@ func (m *Monitor) measureClocks(ctx context.Context) map[string]*health.ClockOff
 }
 
 // Change returns the progress of the current topology change and whom it waits for, or nil.
-func (m *Monitor) Change(s *topology.State, view *membership.View, held map[string]health.Stats) *health.Change {
+func (m *Monitor) Change(s *topology.State, view *membership.View, held map[string]health.Stats, bytesToMove int64) *health.Change {
 	if s.Settled() {
 		return nil
 	}
@@ -252,11 +252,14 @@ func (m *Monitor) Change(s *topology.State, view *membership.View, held map[stri
 			c.Reasons[name] = why
 		}
 	}
-	size := health.CopySize(s.Read, held)
+	size := health.CopySize(s.Read, held) // Transfers count uncompressed bytes, which this converts to partitions.
 	m.mu.Lock()
 	m.progress = m.progress.Later(health.ProgressOf(s, held, size))
 	p := m.progress
 	m.mu.Unlock()
-	c.BytesMoved, c.BytesToMove = int64(p.Done*size), int64(p.Todo*size)
+	if p.Todo > 0 {
+		c.BytesToMove = bytesToMove
+		c.BytesMoved = int64(p.Done / p.Todo * float64(bytesToMove))
+	}
 	return c
 }
