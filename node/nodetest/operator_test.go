@@ -396,11 +396,26 @@ func (o *operator) run(against string, args []string) error {
 		return nil
 	case "recover":
 		o.forced = true
-		for ; ; o.pass(500 * time.Millisecond) {
-			if err := o.c.Node(against).Recover(ctx, force); !errors.Is(err, node.ErrBusy) && !errors.Is(err, node.ErrNotReady) || ctx.Err() != nil {
-				return err
-			}
-		}
+		return o.runRecovery(ctx, against, force)
 	}
 	return errors.New("unknown command")
+}
+
+// runRecovery drives a recovery to its end. Like the command, it retries for a moment after each step, because a node
+// that resumes its former identity is briefly down.
+func (o *operator) runRecovery(ctx context.Context, against string, force bool) error {
+	const restartGrace = 5 * time.Second
+	var progressed time.Time
+	for {
+		err := o.c.Node(against).Recover(ctx, force)
+		switch {
+		case err == nil, ctx.Err() != nil:
+			return err
+		case errors.Is(err, node.ErrBusy), errors.Is(err, node.ErrNotReady):
+			progressed = time.Now()
+		case time.Since(progressed) > restartGrace:
+			return err
+		}
+		o.pass(500 * time.Millisecond)
+	}
 }

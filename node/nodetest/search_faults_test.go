@@ -25,6 +25,7 @@ type nemesis struct {
 	// trapKind is the kind of fault that has armed the trap.
 	trapKind string
 	caught   chan string
+	copies   storeCopies
 }
 
 // A repair ends a fault. The zero value belongs to a fault that needs none.
@@ -71,6 +72,7 @@ var searchFaults = map[string]func(n *nemesis, victim string) repair{
 	"layout":                (*nemesis).changeLayout,
 	cancelFault:             (*nemesis).cancelChange,
 	stuckFault:              (*nemesis).starveChange,
+	oldCopyFault:            (*nemesis).restoreOldCopy,
 	wipeFault:               (*nemesis).wipe,
 	replacementFault:        (*nemesis).replace,
 	stopFault:               (*nemesis).stopTogether,

@@ -97,9 +97,9 @@ func drawPlan(seed uint64) searchPlan {
 // drawStore chooses a disk that gets damaged, a memory store, or a durable store without damage.
 func (p *searchPlan) drawStore(dice *rand.Rand) {
 	switch percentile := dice.IntN(100); {
-	case percentile < 71:
+	case percentile < 74:
 		p.options.damages = true
-	case percentile < 84:
+	case percentile < 87:
 		p.options.Forgetful = true
 		p.nodes = max(p.nodes, 3+dice.IntN(4))
 		p.outage = 0
@@ -134,7 +134,7 @@ func (p *searchPlan) excludes(fault string) bool {
 		return !p.options.damages
 	case stopFault, fullStopFault:
 		return !p.options.Forgetful
-	case "crash of all", "shutdown":
+	case "crash of all", "shutdown", oldCopyFault:
 		return p.options.Forgetful
 	}
 	return false

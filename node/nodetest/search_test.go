@@ -43,6 +43,7 @@ func TestSearch(t *testing.T) {
 	Bubble(t, func(t *testing.T) {
 		s := newSearch(t, drawPlan(NextSeed(t)))
 		faults := newNemesis(s)
+		faults.copyStoresBeforeLoad()
 		faults.slowNodeBeforeLoad()
 		for _, name := range s.plan.workloads {
 			w := searchWorkloads[name](s)
