@@ -297,7 +297,7 @@ func (h *Healer) Report() *health.Damage {
 	report := h.Control.Report()
 	out := &health.Damage{
 		Partitions: h.gate().Closed(), Incidents: report.Incidents, Found: report.Found,
-		Hindrance: report.Hindrance, Scrubbed: report.Scrubbed,
+		Hindrance: report.Hindrance, Scrubbed: report.Scrubbed, Missing: report.Missing,
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
