@@ -27,17 +27,17 @@ func (v *View) hints() (out []Problem) {
 		if st.Hints == 0 {
 			continue
 		}
-		delivery := v.taskOf(m.Name, hintsStallAfter, func(s *Stalls) time.Duration { return s.Hints })
-		if delivery.reported && !delivery.progressing() {
-			out = append(out, undeliverable(m.Name, st.Stalls))
-			continue
-		}
 		if target := v.fullTargetOf(st.Stalls); target != "" {
 			out = append(out, Problem{
 				Kind: problemkind.HintsStalled, State: Degraded, Node: target,
 				What:   fmt.Sprintf("%s cannot deliver missed writes to %s, whose store is full", m.Name, target),
 				Advice: v.spaceAdvice(freeSpace(target), target),
 			})
+			continue
+		}
+		delivery := v.taskOf(m.Name, hintsStallAfter, func(s *Stalls) time.Duration { return s.Hints })
+		if delivery.reported && !delivery.progressing() {
+			out = append(out, undeliverable(m.Name, st.Stalls))
 			continue
 		}
 		count += st.Hints
@@ -53,13 +53,15 @@ func (v *View) hints() (out []Problem) {
 	return out
 }
 
-// fullTargetOf returns the member that hints are waiting for, if its store is full and it does not know that it
-// lacks them. That happens while promises keep the hints from reaching the store.
+// fullTargetOf returns the member that hints are waiting for, if its store is full and no other problem says that
+// it lacks them. That happens while it leaves, and while promises keep the hints from reaching the store.
 func (v *View) fullTargetOf(s *Stalls) string {
 	if s == nil {
 		return ""
 	}
-	if target := v.Stats[s.HintTarget]; target.full() && target.Lacks == "" {
+	target := v.Stats[s.HintTarget]
+	reported := target.Lacks != "" && v.State.Ring.Index(s.HintTarget) >= 0
+	if target.full() && !reported {
 		return s.HintTarget
 	}
 	return ""
