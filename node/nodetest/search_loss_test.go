@@ -130,6 +130,7 @@ func (s *search) repairCluster() {
 	exposed := s.exposedWithout("")
 	irreparable := len(exposed) > 0 && len(s.ringsInUse()) == 1 // Another ring may have enough copies.
 	s.event("the faults are over, and have exposed the partitions %v", exposed)
+	s.lossy = exposed // Only a watch is still running.
 	s.operator.repair()
 
 	forced := s.operator.forced
@@ -143,7 +144,9 @@ func (s *search) repairCluster() {
 		replay.Count("needed a recovery, but allowed no loss")
 	case forced:
 		replay.Count("allowed a loss")
-		s.lossy = exposed
+		s.awaitStraysOffered()
+	default:
+		s.lossy = nil
 	}
 }
 

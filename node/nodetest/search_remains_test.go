@@ -3,10 +3,12 @@ package nodetest
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/anishathalye/porcupine"
 
@@ -159,4 +161,24 @@ func (s *search) mayBeOrphaned(e *kv.Entry) bool {
 	}
 	_, number, isSegment := format.SplitSegmentKey(e.Key)
 	return isSegment && s.mayHaveLost(string(format.HeadKey(claim.Marked(number))))
+}
+
+// awaitStraysOffered waits until former replicas have handed over their entries of the partitions that may have
+// lost writes. Until then, such an entry can bring back a lost key.
+func (s *search) awaitStraysOffered() {
+	s.t.Helper()
+	began := time.Now()
+	const straysTime = 2 * time.Minute // A former replica looks for them every minute.
+	s.awaitUntil(began.Add(straysTime), func() error {
+		for _, name := range s.Live() {
+			r := s.Node(name).Ring()
+			for _, e := range s.entries(name) {
+				if s.mayHaveLost(string(e.Key)) && !slices.Contains(r.Replicas(r.Partition(e.Key)), r.Index(name)) {
+					return fmt.Errorf("%s still has %q, of which it is no replica", name, e.Key)
+				}
+			}
+		}
+		return nil
+	})
+	s.operator.acted = s.operator.acted.Add(time.Since(began))
 }
