@@ -35,3 +35,10 @@ func (o *storeObserver) Evicted(key []byte) {
 		o.watches.Evicted(key)
 	}
 }
+
+// Recovered tells the watch layer that keys may have vanished without a write.
+func (o *storeObserver) Recovered() {
+	if watches, ok := o.watches.(interface{ Recovered() }); ok {
+		watches.Recovered()
+	}
+}

@@ -128,3 +128,26 @@ func TestAdviceToAddNodesCountsQueuedLeavesAndJoins(t *testing.T) {
 		}
 	})
 }
+
+func TestOpenWatchDropsTheKeysThatARecoveryHasLost(t *testing.T) {
+	withOperator(t, 3, Options{Replicas: 1}, func(o *operator) {
+		o.write("w/", 32)
+		m := o.c.startMirror(0, "n1")
+		defer m.stop()
+		o.c.damage("n2", o.dice.Perm(o.c.opts.Partitions), nil)()
+		o.repair()
+		o.c.awaitEqual(m, "n1")
+	})
+}
+
+func TestAdviceAsksForSpaceOnALeavingMemberThatRefusesHints(t *testing.T) {
+	withOperator(t, 4, Options{TransferRate: slowTransfers / 3}, func(o *operator) {
+		must(o.t, o.c.Node("n4").Leave(o.t.Context()))
+		o.pass(time.Second)
+		fillStore(kv.ErrFull)(o, "n4")
+		o.pass(20 * time.Second)
+		if problems := o.status("n1").Problems; !problems[0].Advice.Has(remedy.AddSpace, "n4") {
+			o.t.Errorf("the status is %+v", problems)
+		}
+	})
+}

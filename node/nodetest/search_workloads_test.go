@@ -128,6 +128,7 @@ func (s *search) startEviction() workload {
 // startWatch changes keys in every way, and mirrors them by a watch that must end up equal to a listing.
 func (s *search) startWatch() workload {
 	m := s.startMirror(0, s.Live()...)
+	m.lostWrites = func() bool { return s.operator.forced && s.mayHaveLostTransactions() }
 	cs := s.newClients(nil, s.plan.pace)
 	for id := range 2 {
 		cs.repeat(id, func(dice *rand.Rand, through string) {

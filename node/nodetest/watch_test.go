@@ -27,6 +27,8 @@ type mirror struct {
 	log      []string
 	nodes    []string
 	stop     func() // may be called more than once
+	// lostWrites, unless it is nil, reports whether keys may have returned to older versions.
+	lostWrites func() bool
 }
 
 // moveTo replaces the nodes that the mirror tries.
@@ -78,6 +80,9 @@ func (m *mirror) apply(t testing.TB, e watch.Event) {
 	switch c := e.Change; e.Kind {
 	case thunder.EventResync:
 		clear(m.values)
+		if m.lostWrites != nil && m.lostWrites() {
+			clear(m.versions)
+		}
 		m.log = append(m.log, "resync")
 	case thunder.EventSynced:
 		m.log = append(m.log, "synced")

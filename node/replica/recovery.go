@@ -49,10 +49,16 @@ func (r *Replica) Recovered() int64 {
 	return r.recovery.last.Load()
 }
 
+// recoveryObserver is an [Observer] that also learns of recoveries, in which keys vanish without a write.
+type recoveryObserver interface{ Recovered() }
+
 // MarkRecovered records the end of a recovery.
 func (r *Replica) MarkRecovered(ctx context.Context) error {
 	now := r.clock.Now()
 	r.recovery.last.Store(now)
+	if o, ok := r.Observer.(recoveryObserver); ok {
+		o.Recovered()
+	}
 	if r.recovery.meta == nil {
 		return nil
 	}

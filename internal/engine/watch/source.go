@@ -60,7 +60,7 @@ func (r *request) isPoll() bool { return !r.Open && len(r.Scopes)+len(r.Add)+len
 type reply struct {
 	Hints []hint `json:"hints,omitempty"`
 	More  bool   `json:"more,omitempty"`
-	Lost  bool   `json:"lost,omitempty"` // the feed overflowed
+	Lost  bool   `json:"lost,omitempty"` // the feed overflowed, or the store has lost writes
 	// Edits answers Open. The member understands Add, Remove and anyDB, which releases up to 1fd8338 do not.
 	Edits bool `json:"edits,omitempty"`
 }
@@ -117,6 +117,17 @@ func (h *Hub) Applied(entries []kv.Entry, applied []kv.Applied) {
 
 // Evicted implements node.WatchLayer.
 func (h *Hub) Evicted(key []byte) { h.source.send(hint{Key: key, Evicted: true}) }
+
+// Recovered reports that the local store continues without some of its writes. The subscribers catch up, which
+// resyncs their prefixes.
+func (h *Hub) Recovered() {
+	for _, f := range h.source.all() {
+		f.mu.Lock()
+		f.lost = true
+		f.mu.Unlock()
+		f.flush()
+	}
+}
 
 // FieldExpired reports a hash in the local store that has an expired field. It never blocks.
 func (h *Hub) FieldExpired(key []byte) { h.source.send(hint{Key: key, FieldExpired: true}) }
