@@ -105,6 +105,10 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 			english.PluralWord(len(names), "store", ""), list(names)),
 		Advice: remedy.Advise("Run %v to continue from them. It deletes nothing, but writes that no store has stay lost.", remedy.Recover()),
 	}
+	if s == nil && slices.ContainsFunc(view.Seeds(), func(seed membership.Seed) bool { return seed.Boot == 0 }) {
+		start := remedy.Manual(remedy.StartSeeds, "First check that the nodes in --join are running, because they may have the data.")
+		p.Advice = start.Then(p.Advice)
+	}
 	if len(down) > 0 {
 		start := remedy.Advise("%v. If this problem remains, run %v to continue from the remaining keys. Recent writes may then be missing.",
 			remedy.Start(down...), remedy.Recover())

@@ -92,12 +92,32 @@ func TestRecoverDoesNotWaitForAJoinThatHasNoMajority(t *testing.T) {
 }
 
 func TestRecoverEndsOnADamagedSurvivorThatHasRestarted(t *testing.T) {
+	t.Parallel()
+	for _, fault := range nodeFaults {
+		if !fault.destroys {
+			continue
+		}
+		t.Run(fault.name, func(t *testing.T) {
+			withOperator(t, 3, Options{}, func(o *operator) {
+				fault.inject(o, "n2")
+				fault.inject(o, "n3")
+				o.c.damage("n1", []int{1}, func(*kv.Entry) bool { return true })()
+				o.kill("n1", false)
+				o.start("n1")
+				o.repairKeepingAllKeys()
+			})
+		})
+	}
+}
+
+func TestQuarantinedNodeWithoutPeersAdvisesToStartItsSeeds(t *testing.T) {
 	withOperator(t, 3, Options{}, func(o *operator) {
-		o.kill("n2", true)
-		o.kill("n3", true)
-		o.c.damage("n1", []int{1}, func(*kv.Entry) bool { return true })()
 		o.kill("n1", false)
-		o.start("n1")
+		o.kill("n2", false)
+		o.wipe("n3")
+		o.c.damage("n3", []int{1}, nil)()
+		o.kill("n3", false)
+		o.start("n3")
 		o.repairKeepingAllKeys()
 	})
 }

@@ -407,6 +407,9 @@ func (o *operator) runRecovery(ctx context.Context, against string, force bool) 
 	const restartGrace = 5 * time.Second
 	var progressed time.Time
 	for {
+		if !o.running[against] { // It has completed its leave.
+			against = o.c.Live()[0]
+		}
 		err := o.c.Node(against).Recover(ctx, force)
 		switch {
 		case err == nil, ctx.Err() != nil:

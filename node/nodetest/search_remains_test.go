@@ -150,7 +150,8 @@ func hasPush(ops []porcupine.Operation, list string, n int) bool {
 }
 
 // mayBeOrphaned reports whether the only reference to an entry may have been lost, so that nothing deletes it. That
-// is the index for a script, and the journal's head for a segment.
+// is the index for a script, and the journal's head for a segment. The parts of an import that was undone
+// expire only after the search has ended.
 func (s *search) mayBeOrphaned(e *kv.Entry) bool {
 	if e.Deleted {
 		return false
@@ -158,6 +159,9 @@ func (s *search) mayBeOrphaned(e *kv.Entry) bool {
 	if sha, isScript := bytes.CutPrefix(e.Key, namespace.Internal.Key([]byte("script/"))); isScript {
 		index := namespace.Internal.Key(append([]byte("scripts/"), sha[0]))
 		return s.mayHaveLost(string(index))
+	}
+	if bytes.HasPrefix(e.Key, format.StagingPrefix) {
+		return e.Expires != 0 && s.mayHaveLostTransactions()
 	}
 	_, number, isSegment := format.SplitSegmentKey(e.Key)
 	return isSegment && s.mayHaveLost(string(format.HeadKey(claim.Marked(number))))

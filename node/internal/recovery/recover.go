@@ -122,7 +122,7 @@ type situation struct {
 	order     recoverOrder // for the quarantined nodes
 	stuck     string       // a member whose former identity no vote can replace
 	missing   []string     // members that are down or cannot reach their store
-	// needsRemoval says that a node cannot rejoin or recover its partitions, because too many members are missing.
+	// needsRemoval says that a node cannot rejoin or recover its partitions, because too many members are missing or empty.
 	needsRemoval bool
 }
 
@@ -131,14 +131,12 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 	d := situation{order: orderResume}
 	expected := member.Names(s)
 	sees := upStorages(view)
-	needsMajority := false
 	for _, r := range reports {
 		// A forced removal based on stale gossip would take healthy members with it.
 		d.unstable = d.unstable || r.Restarting || r.Quarantine == health.Checking ||
 			!slices.Equal(r.Sees, sees) || !slices.Contains(sees, r.Storage)
 		d.held = d.held || r.Quarantine == health.Held
 		d.rejoining = d.rejoining || r.Quarantine == health.Rejoining
-		needsMajority = needsMajority || d.rejoining || r.Recovering && r.Unconfirmed
 		expected = append(expected, r.Former...)
 	}
 	slices.Sort(expected)
@@ -154,9 +152,17 @@ func assess(s *topology.State, view *membership.View, reports map[string]recover
 	if survivor && len(d.missing) == 0 && s.Settled() && s.Ring.Copies() == len(members) {
 		d.order = orderMerge
 	}
-	d.needsRemoval = needsMajority && len(d.missing) > 0 && !s.Intact(up)
 	if stuck := health.Irreplaceable(s, view); len(stuck) > 0 {
 		d.stuck = stuck[0]
+	}
+	repairWaits := slices.ContainsFunc(members, func(m ring.Member) bool {
+		r := reports[m.Name]
+		return r.Storage == m.Storage && r.Unconfirmed && r.Damage != nil && len(r.Damage.Partitions) > 0
+	})
+	if len(d.missing) > 0 {
+		d.needsRemoval = (repairWaits || d.rejoining) && !s.Intact(up)
+	} else {
+		d.needsRemoval = repairWaits && d.stuck != ""
 	}
 	return d
 }
