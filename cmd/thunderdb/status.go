@@ -38,7 +38,7 @@ The exit code is 6 if no node answers. With -o json, status prints the response 
 
 Warnings need action, but do not change the state or the exit code. Their kinds are
 backup, certificate, clock, cluster, container, damage, deprecated, durability, executor,
-import, memory, network, size, slow, store, topology, version and zone.
+import, memory, network, size, slow, store, task, topology, version and zone.
 
 With --wait, it returns once the state is OK and no rebalance or repair is pending. Run
 it before you restart, replace or remove the next node. It also waits for a new --weight

@@ -10,7 +10,9 @@ import (
 	"testing"
 )
 
-// Each task of the product needs a test that makes it fail, in a file named tasks_test.go. The tests of a task with
+const taskTests = "tasks_test.go"
+
+// Each task of the product needs a test that makes it fail, in a file with the name taskTests. The tests of a task with
 // its own health rule are those of that rule.
 func TestEachTaskHasAFailureTest(t *testing.T) {
 	t.Parallel()
@@ -29,7 +31,7 @@ func TestEachTaskHasAFailureTest(t *testing.T) {
 	}
 }
 
-// readModule returns the source of each Spec in the product, and the text of all files named tasks_test.go.
+// readModule returns the source of each Spec in the product, and the text of all files with the name taskTests.
 func readModule(t *testing.T) (specs [][]byte, tests []byte) {
 	spec := regexp.MustCompile(`task\.Spec\{[^}]*\}`)
 	root := os.DirFS("../../..")
@@ -42,7 +44,7 @@ func readModule(t *testing.T) (specs [][]byte, tests []byte) {
 		}
 		text, err := fs.ReadFile(root, name)
 		switch {
-		case path.Base(name) == "tasks_test.go":
+		case path.Base(name) == taskTests:
 			tests = append(tests, text...)
 		case !strings.HasSuffix(name, "_test.go"):
 			specs = append(specs, spec.FindAll(text, -1)...)
