@@ -14,7 +14,7 @@ import (
 // isFormer reports whether any node knows that a member has left or was removed. Neither can be undone.
 func (v *View) isFormer(m *ring.Member) bool {
 	for _, st := range v.Stats {
-		if slices.Contains(st.Former, m.Storage) {
+		if st.Former != nil && slices.Contains(*st.Former, m.Storage) {
 			return true
 		}
 	}

@@ -32,7 +32,7 @@ func TestCommandsNameOnlyNodesForWhichTheyAreValid(t *testing.T) {
 				former = append(former, m.Storage)
 			}
 		}
-		v.Stats["s5"] = Stats{Former: former}
+		v.Stats["s5"] = Stats{Former: &former}
 
 		for _, p := range v.Problems() {
 			for _, r := range slices.DeleteFunc(p.Advice.Remedies(), func(r remedy.Remedy) bool { return r.Command() == "" }) {
@@ -54,7 +54,7 @@ func TestInvalidCommandsAreDetected(t *testing.T) {
 	t.Parallel()
 	v := sightOf(t, 1, 2, 3)
 	v.kill(0, 3)
-	v.Stats["s2"] = Stats{Former: []uint64{3}}
+	v.Stats["s2"] = Stats{Former: &[]uint64{3}}
 	for _, r := range []remedy.Remedy{remedy.Forget("s2"), remedy.ForceForget("s3"), remedy.Replace("s9", "")} {
 		if v.isValid(r) {
 			t.Errorf("%q counts as valid", r.Command())

@@ -36,8 +36,9 @@ type Stats struct {
 	Waits string `json:"waits,omitempty"`
 	// Stopping says that it is shutting down.
 	Stopping bool `json:"stopping,omitempty"`
-	// Former holds the storage IDs of the latest members that it knows to have left or been removed.
-	Former []uint64 `json:"former,omitempty"`
+	// Former holds the storage IDs of the latest members that it knows to have left or been removed, or is nil.
+	// It is a pointer so that Stats stays comparable.
+	Former *[]uint64 `json:"former,omitempty"`
 	// Stalls is nil for an earlier release.
 	Stalls *Stalls `json:"stalls,omitempty"`
 	// Clock is measured by the node that collects the reports. It is nil if that has failed.

@@ -126,7 +126,9 @@ func (m *Monitor) Own() health.Stats {
 	out.Future = m.Clock.Future()
 	out.Slow = m.Self.Peers.Slowness()
 	out.Stalls = m.stalls()
-	out.Former = formerMembers(m.Self.Keeper.State())
+	if former := formerMembers(m.Self.Keeper.State()); len(former) > 0 {
+		out.Former = &former
+	}
 	out.Tasks = m.failingTasks()
 	m.Annotate(&out)
 	if out.Damage != nil {
