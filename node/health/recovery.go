@@ -105,9 +105,10 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 			english.PluralWord(len(names), "store", ""), list(names)),
 		Advice: remedy.Advise("Run %v to continue from them. It deletes nothing, but writes that no store has stay lost.", remedy.Recover()),
 	}
-	if s == nil && slices.ContainsFunc(view.Seeds(), func(seed membership.Seed) bool { return seed.Boot == 0 }) {
+	if s == nil && missesSeed(view) {
 		start := remedy.Manual(remedy.StartSeeds, "First check that the nodes in --join are running, because they may have the data.")
-		p.Advice = start.Then(p.Advice)
+		p.Advice = start.Then(remedy.Advise("If this problem remains, run %v to continue from the remaining keys. "+
+			"It deletes nothing, but writes that no store has stay lost.", remedy.Recover()))
 	}
 	if len(down) > 0 {
 		start := remedy.Advise("%v. If this problem remains, run %v to continue from the remaining keys. Recent writes may then be missing.",
@@ -121,4 +122,12 @@ func WithDataLoss(problems []Problem, s *topology.State, view *membership.View, 
 		return render([]Problem{p}, stats) // it explains why there is no ring
 	}
 	return render(withAdvice(slices.Insert(problems, 0, p)), stats)
+}
+
+// missesSeed reports whether this node has met no running node at the address of one of its seeds.
+func missesSeed(view *membership.View) bool {
+	return slices.ContainsFunc(view.Seeds(), func(seed membership.Seed) bool {
+		runsThere := func(n membership.Node) bool { return n.Gossip == seed.Addr && n.Status != membership.Down }
+		return seed.Boot == 0 && !slices.ContainsFunc(view.Nodes(), runsThere)
+	})
 }
