@@ -16,6 +16,9 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 )
 
+// unanswered tells the lack of an answer apart from the problems that nodes report, which have no kind up to 0.6.0.
+const unanswered = "unanswered"
+
 // errNoAnswer is returned by status where no node at --addr answers.
 var errNoAnswer = errors.New("no node answers; is it running, and is this its --http address?")
 
@@ -192,7 +195,7 @@ func awaitWell(ctx context.Context, timeout time.Duration, w io.Writer, at func(
 // waitsFor returns what keeps a look from being well.
 func waitsFor(seen *look, err error) client.Fault {
 	if err != nil {
-		return client.Fault{What: "no node answers"}
+		return client.Fault{Kind: unanswered, What: "no node answers"}
 	}
 	for _, p := range seen.state.Problems {
 		if p.Warning == "" && p.Kind != problemkind.MemberSlow {

@@ -101,7 +101,7 @@ func TestRewriteWithDamagedReplicasNeedsEnoughIntactOnes(t *testing.T) {
 	c, _ := withDamagedKey(t)
 	stale := entryAt("k", -time.Minute)
 	c.mustServe(c.node("n2"), kv.Apply, stale)
-	if err := c.node("n1").Coordinator.Settle(t.Context(), stale.Key); err == nil {
+	if err := c.node("n1").Settle(t.Context(), stale.Key); err == nil {
 		t.Error("the rewrite has succeeded")
 	}
 	if held, err := c.node("n2").Store.Get(t.Context(), stale.Key, nil); err != nil || held.Version != stale.Version {
