@@ -24,7 +24,7 @@ if $PROGRAM_NAME == __FILE__
     begin
       %w[held default].each { |queue| Job.set(queue: queue).perform_async("job-#{n}") }
       record("ACKS", "job-#{n}")
-    rescue Redis::BaseError => e
+    rescue Redis::BaseError, Errno::ECONNRESET => e # redis-rb does not wrap a reset while it connects.
       warn e.inspect
     end
     sleep 0.1
