@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/assembly"
+	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -255,7 +256,9 @@ func (o *operator) repair() {
 				o.t.Fatalf("%+v must either be transient or have advice", p)
 			}
 		}
-		if headline.Do == "" {
+		// A node that has just become OK can still warn of a past fault, which needs no repair.
+		isPast := headline.Kind == problemkind.RecentDamage || headline.Kind == problemkind.OldCopy
+		if headline.Do == "" || isPast {
 			o.mustRecover()
 		} else {
 			o.follow(asked, st.Problems)
