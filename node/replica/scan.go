@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
@@ -36,7 +37,7 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if !ok {
 		return peer.ScanPage{}, kv.ErrNoScan
 	}
-	c := collector{req: req, flushed: r.flushes.times.Load(), began: time.Now()}
+	c := collector{req: req, index: changes.Of(r.store), flushed: r.flushes.times.Load(), began: time.Now()}
 	if len(req.Ranges) == 0 {
 		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
 	}
@@ -77,6 +78,7 @@ const scanPatience = 500 * time.Millisecond
 // collector fills the answer to a scan request.
 type collector struct {
 	req      peer.ScanRequest
+	index    changes.Index // It may be nil.
 	page     peer.ScanPage
 	examined int
 	bytes    int
@@ -162,7 +164,7 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 	from, more := ranges.Seek(from)
 	for more {
 		more = false
-		err := kv.ScanRange(ctx, scanner, p, from, ranges[len(ranges)-1].End, func(e *kv.Entry) bool {
+		err := c.scanRange(ctx, scanner, p, from, ranges[len(ranges)-1].End, func(e *kv.Entry) bool {
 			if !ranges.Contains(e.Key) {
 				from, more = ranges.Seek(e.Key)
 				return false
