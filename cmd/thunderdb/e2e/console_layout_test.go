@@ -26,8 +26,14 @@ func (s *screen) rectangles(selector string) string {
 }
 
 // wantUnmoved checks that the elements that match a selector have the same rectangles after a change.
+//
+// Five seconds after the last input, the page keeps only the control under the pointer in place. A change
+// can take longer than that, so the user stays active until it is over.
 func (s *screen) wantUnmoved(selector string, change func()) {
 	s.t.Helper()
+	activity := s.eval(`setInterval(() => dispatchEvent(new KeyboardEvent("keydown", { key: "Shift" })), 100)`)
+	defer s.eval("clearInterval(" + activity + ")")
+
 	before := s.rectangles(selector)
 	change()
 	after := s.rectangles(selector)
