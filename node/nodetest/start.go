@@ -13,6 +13,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/replay"
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -92,6 +93,8 @@ type store struct {
 	lasts bool
 	disk  *disk        // nil unless Options.damages is set
 	fail  func() error // see Cluster.FailStore
+
+	index changes.Index // It is nil if the store has none.
 
 	capacity func() int64 // see machine
 	// metaNames has the names of the metadata that the node has looked for, which a copy of the store must include.

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -29,6 +30,8 @@ type Index interface {
 	// however and whenever they arrived. An empty end means the end of the partition. Expiry keeps an entry's
 	// version, so it is not a change.
 	ScanSince(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error
+	// ScanSinceOrVolatile is like ScanSince, but also visits the [Volatile] entries of any age.
+	ScanSinceOrVolatile(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error
 	// CoveredSince returns the lowest since that ScanSince accepts at the moment, or false if there is none. It does
 	// not wait for the disk.
 	CoveredSince() (since uint64, ok bool)
@@ -40,8 +43,12 @@ type Index interface {
 	SetReach(reach time.Duration)
 }
 
-// Of returns the index of a store, or nil if it has none.
+// Of returns the index of a store, or nil if it has none. The disk store offers it through its damage control, which
+// keeps it out of the public API.
 func Of(store kv.Store) Index {
+	if s, ok := store.(interface{ ChangeIndex() Index }); ok {
+		return s.ChangeIndex()
+	}
 	index, _ := damage.Of(store).(Index)
 	return index
 }
@@ -50,3 +57,7 @@ func Of(store kv.Store) Index {
 func DeadSince(tombstone *kv.Entry) int64 {
 	return max(tombstone.Version.Wall().UnixMilli(), tombstone.Expires)
 }
+
+// Volatile reports whether what clients see of an entry can change without a new version: it expires, has expired,
+// or is claimed by a transaction. Stores persist the result, so the definition is part of their format.
+func Volatile(e *kv.Entry) bool { return e.Expires != 0 || claim.Is(e) }
