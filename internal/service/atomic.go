@@ -109,9 +109,12 @@ func (r *AtomicResults) performGroup() []node.Reply {
 	case obstacle == txn.KeyDown:
 		return failed(ops, err)
 	case obstacle == txn.JournalDown:
-		s.Transactions.CountPerKey()
-	case errors.Is(err, kv.ErrFull) && ops[0].Verb == kv.Put && !r.fitsPerKey(ops):
-		return failed(ops, err) // Per key, it would store only some of its values.
+		s.Transactions.CountPerKey("their transaction journal has no quorum")
+	case errors.Is(err, kv.ErrFull):
+		if ops[0].Verb == kv.Put && !r.fitsPerKey(ops) {
+			return failed(ops, err) // Per key, it would store only some of its values.
+		}
+		s.Transactions.CountPerKey("the stores have no space for their transactions")
 	}
 	perKey := s.Start(ops)
 	_, replies = perKey.Next(len(ops))

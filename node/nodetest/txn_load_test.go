@@ -225,19 +225,12 @@ func (s *txnSession) plain(commands ...[]string) []string {
 	from, call, after := time.Now().UnixMilli(), s.tick(), int64(0)
 	perKeyBefore := s.conn.p.layer.Stats().PerKey
 	replies := s.conn.pipeline(commands...)
-	journalDown := s.conn.p.layer.Stats().PerKey > perKeyBefore
+	ranPerKey := s.conn.p.layer.Stats().PerKey > perKeyBefore
 	for i, reply := range replies {
 		in := txnInput{commands: commands[i : i+1], bare: true, from: from, id: s.tick(), after: after}
-		if parts := splitByKey(commands[i]); journalDown && len(parts) > 1 {
+		if parts := splitByKey(commands[i]); ranPerKey && len(parts) > 1 {
 			s.recordPerKey(in, call, parts, reply)
 			after = 0
-			continue
-		}
-		if parts := s.c.perKeyFallback(commands[i]); parts != nil && changedSomeKeys(reply) {
-			for _, part := range parts { // Each key has its own unknown outcome.
-				in.commands = [][]string{part}
-				s.record(in, call, reply)
-			}
 			continue
 		}
 		if s.record(in, call, reply); !failed(reply) {
@@ -247,17 +240,8 @@ func (s *txnSession) plain(commands ...[]string) []string {
 	return replies
 }
 
-// perKeyFallback returns one command for each key if full stores may run a command that way, and otherwise nil.
-func (c *txnCluster) perKeyFallback(command []string) [][]string {
-	name := command[0]
-	fallsBack := name == "DEL" || name == "UNLINK" || name == "MSET" && len(c.opts.Eviction) > 0
-	if c.mayFill && fallsBack {
-		return splitByKey(command)
-	}
-	return nil
-}
-
-// recordPerKey records the parts of a command that its node may have run per key, because its journal was down.
+// recordPerKey records the parts of a command that its node may have run per key, because its journal was down or
+// the stores were full.
 func (s *txnSession) recordPerKey(in txnInput, call int64, parts [][]string, reply string) {
 	in.after = 0
 	for i, part := range parts {

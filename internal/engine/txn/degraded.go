@@ -53,11 +53,11 @@ func (l *Layer) FindObstacle(ctx context.Context, ops []kv.Op, err error) Obstac
 	return NoObstacle
 }
 
-// CountPerKey records that a command runs per key after JournalDown.
-func (l *Layer) CountPerKey() {
+// CountPerKey records that a command runs per key because of a condition of the cluster, which the log names.
+func (l *Layer) CountPerKey(condition string) {
 	l.stats.perKey.Add(1)
-	if l.logged.Allow("per key") {
-		l.cfg.Logger.Warn("commands on several keys are atomic only per key while their transaction journal has no quorum")
+	if l.logged.Allow(condition) {
+		l.cfg.Logger.Warn("commands on several keys are atomic only per key while " + condition)
 	}
 }
 

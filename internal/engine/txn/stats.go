@@ -15,7 +15,7 @@ type Stats struct {
 	// Moves counts this node's requests that were sent on to another journal, and Handoffs the keys and large
 	// collections that its executors have given to one.
 	Moves, Handoffs int64
-	// PerKey counts this node's commands that ran per key because no journal could run them.
+	// PerKey counts this node's commands that ran per key because no journal could run them, or for lack of space.
 	PerKey int64
 	// These count since the node started. A retry executes a batch again after a conflict.
 	Requests, Commits, Retries, Takeovers int64
