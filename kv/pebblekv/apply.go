@@ -16,6 +16,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sizegate"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
 )
 
 const (
@@ -79,7 +80,8 @@ type work struct {
 	full    error // the first refusal for want of room
 	unread  error // the first failure to read what is held
 
-	observed observation
+	observed   observation
+	summarized sums.Record
 }
 
 // place is where an entry belongs.
@@ -336,6 +338,9 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 		w.soonest = added
 	}
 	w.garbage.replace(old, now)
+	if err := w.stageDerived(partition, old, now); err != nil {
+		return w.mapError("write derived records", err)
+	}
 	return nil
 }
 
@@ -366,6 +371,6 @@ func (w *work) sizeBatch(entryBytes int) error {
 	if entryBytes <= pieceBytes || !w.batch.Empty() {
 		return nil
 	}
-	const keyCopies = 3 // the entry, and its old and new expiry
+	const keyCopies = 8 // the entry, and its old and new keys in the indexes
 	return w.batch.SetRepr(make([]byte, batchrepr.HeaderLen, entryBytes+keyCopies*len(w.key)+otherBytes))
 }

@@ -29,10 +29,11 @@ const shortValue = 64
 // head is an entry whose Value may be missing.
 type head struct {
 	kv.Entry
-	size int // of the value
+	size  int  // of the value
+	timed bool // see isTimed
 }
 
-func headOf(e *kv.Entry) head { return head{Entry: *e, size: len(e.Value)} }
+func headOf(e *kv.Entry) head { return head{Entry: *e, size: len(e.Value), timed: isTimed(e)} }
 
 // complete reports whether Value is present.
 func (h *head) complete() bool { return len(h.Value) == h.size }
@@ -41,6 +42,9 @@ func (h *head) complete() bool { return len(h.Value) == h.size }
 var commonTypes = []string{
 	"", "application/octet-stream", "text/plain; charset=utf-8", "text/plain", "application/json", "application/x-www-form-urlencoded",
 }
+
+// timedHead is added to the first byte of an encoded head if the entry is timed.
+const timedHead = 0x80
 
 // appendHead encodes an entry for the table of heads: the index of a common content type or 0, the size of
 // the value, and the entry without a common content type or a long value.
@@ -53,7 +57,11 @@ func appendHead(dst []byte, e *kv.Entry) []byte {
 	if len(e.Value) > shortValue {
 		short.Value = nil
 	}
-	dst = append(dst, byte(typeIndex))
+	first := byte(typeIndex)
+	if isTimed(e) {
+		first |= timedHead
+	}
+	dst = append(dst, first)
 	dst = binary.AppendUvarint(dst, uint64(len(e.Value)))
 	return kv.AppendEntry(dst, &short)
 }
@@ -62,10 +70,10 @@ func appendHead(dst []byte, e *kv.Entry) []byte {
 func parseHead(data []byte) (head, error) {
 	size, sizeBytes := binary.Uvarint(data[1:])
 	entry, err := kv.ParseEntry(data[1+sizeBytes:])
-	if typeIndex := data[0]; typeIndex > 0 {
+	if typeIndex := data[0] &^ timedHead; typeIndex > 0 {
 		entry.ContentType = commonTypes[typeIndex]
 	}
-	return head{Entry: entry, size: int(size)}, err
+	return head{Entry: entry, size: int(size), timed: data[0]&timedHead != 0}, err
 }
 
 // head returns the head of a key's entry, if that is cached. Its value is a part of buffer.

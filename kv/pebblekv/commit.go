@@ -65,6 +65,7 @@ func (w *work) begin(keys int) {
 
 // closeBatch ends a batch, committed or not, before its keys are unlocked.
 func (w *work) closeBatch() {
+	w.sums.End(&w.summarized, w.observed.committed)
 	w.notifyEnd()
 	if w.ahead {
 		w.ahead = false
@@ -90,6 +91,9 @@ func (w *work) send(sync bool) error {
 		if err := w.batch.Merge(countsKey, w.delta.encode(), nil); err != nil {
 			return w.mapError("write counts", err)
 		}
+	}
+	if err := w.sums.Begin(w.batch, &w.summarized); err != nil {
+		return w.mapError("write summaries", err)
 	}
 	if w.sent = !w.batch.Empty(); !w.sent {
 		return nil

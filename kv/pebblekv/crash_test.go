@@ -96,6 +96,7 @@ func (m *model) check(t testing.TB, s *Store) {
 		t.Fatalf("Stats are %+v, want %+v", got, want)
 	}
 	m.checkScan(t, s)
+	checkBuiltSummaries(t, s)
 }
 
 func (m *model) keys() map[string]bool {

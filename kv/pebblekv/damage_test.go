@@ -71,7 +71,7 @@ func (d *fixture) flip(t *testing.T, path string, offset int) {
 	d.overwrite(t, path, offset, []byte{d.read(t, path)[offset] ^ 1})
 }
 
-// liveTables returns the files of the tables with and without the metadata.
+// liveTables returns the files of the tables with the metadata, and of those with only entries.
 func liveTables(t *testing.T, s *Store) (first, others []string) {
 	t.Helper()
 	e := s.now.Load().engine
@@ -80,7 +80,7 @@ func liveTables(t *testing.T, s *Store) (first, others []string) {
 	for _, info := range tables {
 		if info.Smallest.UserKey[0] < prefixEntries {
 			first = append(first, e.tablePath(&info))
-		} else {
+		} else if info.Smallest.UserKey[0] == prefixEntries {
 			others = append(others, e.tablePath(&info))
 		}
 	}

@@ -1,6 +1,7 @@
 package pebblekv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/synced"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/table"
 )
@@ -61,6 +63,10 @@ type engine struct {
 	// estimated says that the counts could not be read when the engine was opened.
 	estimated bool
 
+	lineage lineage
+	sums    *sums.Book
+	builder builder
+
 	sweep  sweeper
 	groups groups
 }
@@ -75,6 +81,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	e.stopping, e.stop = context.WithCancel(cfg.tasks.Context(context.Background()))
 	e.upkeep.task = task.New(e.stopping, e.log, task.Spec{Name: "flush and compaction"})
 	e.backoff.delays = e.pace.retries()
+	e.lineage = cmp.Or(known.lineage, newLineage())
 	e.undeleted = newPathSet()
 	e.checkpoints.wanted = make(chan struct{}, 1)
 	if err := e.openDisk(known); err != nil {
@@ -92,6 +99,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 	if err = e.load(known.logged); err == nil {
 		e.checkpoint()
 		e.guessGarbage()
+		err = e.openDerived()
 	}
 	if f := e.disk.fault(); f != nil {
 		err = f
@@ -109,6 +117,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		e.background.Go(e.keepRecordSynced)
 		e.background.Go(e.keepCheckpointing)
 		e.background.Go(e.keepDeleting)
+		e.startSummaryTasks()
 	}
 	e.startReclaimer()
 	return e, nil
@@ -191,6 +200,7 @@ func (e *engine) openDB(known verified) (err error) {
 	opts.FS = trimmingFS{FS: opts.FS, trimming: &e.garbage.trimming}
 	opts.FS = deletingFS{FS: opts.FS, failed: e.undeleted}
 	opts.FS = checkedFS{FS: opts.FS, engine: e, damagedOptions: known.damagedOptions}
+	opts.Cleaner = lineageCleaner{lineage: e.lineage}
 	opts.AddEventListener(e.listener())
 	e.db, err = pebble.Open(path, opts)
 	if err == nil {

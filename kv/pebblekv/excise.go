@@ -44,7 +44,7 @@ func (s *Store) emptyDamaged(ctx context.Context, e *engine) error {
 		return err
 	}
 	return s.incidents.update(func(h *history) {
-		h.Recount = true
+		h.Recount = h.Recount || !(extent{Derived: true}).contains(damaged)
 		h.Reindex = h.Reindex || damaged.Expiry
 		for _, in := range h.tableIncidents() {
 			in.Stage = stageEmptied
@@ -68,7 +68,7 @@ func (s *Store) setTablesAside(ctx context.Context, e *engine, in *incident) err
 	if err := e.makeKeptDir(dir); err != nil {
 		return err
 	}
-	tables, err := e.linkTables(ctx, dir, extent{Closed: in.Closed}.spans())
+	tables, err := e.linkTables(ctx, dir, e.spans(extent{Closed: in.Closed}))
 	if err != nil {
 		return err
 	}
@@ -144,15 +144,27 @@ func (e *engine) excise(ctx context.Context, x extent) error {
 	defer e.notifyUnknown(x.Closed)
 	defer e.cached.clear()
 	var failed error
-	for _, span := range x.spans() {
-		if err := e.db.Excise(ctx, span); err != nil {
-			failed = e.mapError("remove the damaged keys", err)
-		}
+	if x.Derived {
+		failed = e.resetDerived(func() error { return e.exciseSpans(ctx, x) })
+	} else {
+		failed = e.exciseSpans(ctx, x)
 	}
 	if x.Metadata {
 		failed = errors.Join(failed, e.writeAllMeta(e.meta))
 	}
-	return errors.Join(failed, e.trusted())
+	if failed != nil {
+		return failed
+	}
+	return e.dropSummaries(x.Closed) // Until this is durable, they stay closed and are excised again.
+}
+
+func (e *engine) exciseSpans(ctx context.Context, x extent) (failed error) {
+	for _, span := range e.spans(x) {
+		if err := e.db.Excise(ctx, span); err != nil {
+			failed = e.mapError("remove the damaged keys", err)
+		}
+	}
+	return failed
 }
 
 // unindex deletes the keys of closed partitions from the expiry index. Earlier releases would take them for corruption

@@ -14,6 +14,8 @@ type extent struct {
 	// Metadata is the counts and the metadata, and Expiry is the expiry index.
 	Metadata bool `json:"metadata,omitempty"`
 	Expiry   bool `json:"expiry,omitempty"`
+	// Derived is all derived records.
+	Derived bool `json:"derived,omitempty"`
 	// Closed lists partitions in ascending order. It is never modified.
 	Closed []int `json:"closed,omitempty"`
 }
@@ -39,7 +41,7 @@ func (c *config) extentOf(first, last []byte) extent {
 	overlaps := func(span pebble.KeyRange) bool {
 		return bytes.Compare(span.Start, last) <= 0 && bytes.Compare(first, span.End) < 0
 	}
-	x := extent{Metadata: overlaps(metadataSpan), Expiry: overlaps(expirySpan)}
+	x := extent{Metadata: overlaps(metadataSpan), Expiry: overlaps(expirySpan), Derived: overlaps(c.derivedSpan())}
 	p := sort.Search(c.partitions, func(p int) bool { return bytes.Compare(first, partitionSpan(p).End) < 0 })
 	for ; p < c.partitions && overlaps(partitionSpan(p)); p++ {
 		x.Closed = append(x.Closed, p)
@@ -51,12 +53,17 @@ func (c *config) allPartitions() []int {
 	return c.extentOf([]byte{prefixEntries}, []byte{prefixEntries + 1}).Closed
 }
 
-func (x extent) empty() bool { return !x.Metadata && !x.Expiry && len(x.Closed) == 0 }
+func (x extent) empty() bool { return !x.Metadata && !x.Expiry && !x.Derived && len(x.Closed) == 0 }
 
 func (x extent) union(other extent) extent {
 	partitions := slices.Concat(x.Closed, other.Closed)
 	slices.Sort(partitions)
-	return extent{Metadata: x.Metadata || other.Metadata, Expiry: x.Expiry || other.Expiry, Closed: slices.Compact(partitions)}
+	return extent{
+		Metadata: x.Metadata || other.Metadata,
+		Expiry:   x.Expiry || other.Expiry,
+		Derived:  x.Derived || other.Derived,
+		Closed:   slices.Compact(partitions),
+	}
 }
 
 // without removes partitions, which must be in ascending order.
@@ -69,11 +76,12 @@ func (x extent) without(partitions []int) extent {
 }
 
 func (x extent) contains(other extent) bool {
-	return (x.Metadata || !other.Metadata) && (x.Expiry || !other.Expiry) && len(other.without(x.Closed).Closed) == 0
+	hasUnits := (x.Metadata || !other.Metadata) && (x.Expiry || !other.Expiry) && (x.Derived || !other.Derived)
+	return hasUnits && len(other.without(x.Closed).Closed) == 0
 }
 
-// spans returns the keys of the extent, with adjacent units merged.
-func (x extent) spans() (spans []pebble.KeyRange) {
+// spans returns the keys of an extent, with adjacent units merged.
+func (c *config) spans(x extent) (spans []pebble.KeyRange) {
 	add := func(span pebble.KeyRange) {
 		if last := len(spans) - 1; last >= 0 && bytes.Equal(spans[last].End, span.Start) {
 			spans[last].End = span.End
@@ -89,6 +97,9 @@ func (x extent) spans() (spans []pebble.KeyRange) {
 	}
 	for _, p := range x.Closed {
 		add(partitionSpan(p))
+	}
+	if x.Derived {
+		add(c.derivedSpan())
 	}
 	return spans
 }

@@ -16,14 +16,19 @@ import (
 //	3 expiry partition key            one for each live entry that expires;
 //	                                  its value is the length of the entry's
 //	4 partition key                   the entries, encoded by kv.AppendEntry
+//	5                                 the lineage of this and all later keys, see derived.go
+//	5 partition key                   one for each timed entry, see isTimed
+//	6 sequence                        the journal of the summaries, see package sums
 //
 // A partition is 4 bytes and an expiry 8, with its sign turned. This is on
 // disks: a change of it is a new format, see format.go.
 const (
-	prefixCounts  = 1
-	prefixMeta    = 2
-	prefixExpiry  = 3
-	prefixEntries = 4
+	prefixCounts    = 1
+	prefixMeta      = 2
+	prefixExpiry    = 3
+	prefixEntries   = 4
+	prefixDerived   = 5
+	prefixSummaries = 6
 
 	partitionSize = 4
 	entryHeader   = 1 + partitionSize

@@ -164,6 +164,9 @@ func (c *config) endOfPart(first []byte) (_ pebble.SpanPolicy, end []byte, _ err
 			return pebble.SpanPolicy{}, end, nil
 		}
 	}
+	if bytes.Compare(first, derivedKeys.Start) < 0 {
+		return pebble.SpanPolicy{}, derivedKeys.Start, nil
+	}
 	return pebble.SpanPolicy{}, nil, nil
 }
 

@@ -2,24 +2,24 @@ package pebblekv
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
-	"time"
+	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/kv"
 )
 
-const (
-	// recountKeys is how many entries are counted between two rests.
-	recountKeys = 4096
-	// recountRest is how many times as long the recount rests as it works.
-	recountRest = 3
-)
+var errReindexing = fmt.Errorf("%w: the expiry index is being rebuilt", kv.ErrUnavailable)
+
+// lacksExpiries reports whether the expiry index may be incomplete.
+func (h *history) lacksExpiries() bool {
+	return h.Reindex || slices.ContainsFunc(h.tableIncidents(), func(in *incident) bool { return in.Expiry })
+}
 
 // recount corrects the counts after an excision, which removes entries without reading them. If the expiry index
-// was excised, it also fills that again. Clients go on writing, because the correction is a difference.
+// was excised, it also fills that again.
 func (s *Store) recount(ctx context.Context, e *engine) error {
 	due := s.incidents.load()
 	if !due.Recount {
@@ -28,33 +28,21 @@ func (s *Store) recount(ctx context.Context, e *engine) error {
 	if err := e.writable(); err != nil {
 		return err
 	}
-	unlock := e.lockAll()
-	snapshot := e.db.NewSnapshot()
-	inMemory := e.ledger.load()
-	unlock()
-	defer snapshot.Close()
-	saved, err := e.readCounts(snapshot)
-	if err != nil {
-		return err
-	}
-	r := recounting{engine: e, snapshot: snapshot, reindex: due.Reindex, next: []byte{prefixEntries}}
-	for r.next != nil {
+	for partition := range e.partitions {
 		if len(e.suspects.list()) > 0 {
 			return errNewSuspect
 		}
-		began := time.Now()
-		if err := r.step(); err != nil {
+		if err := e.build(ctx, partition); err != nil {
 			return err
 		}
-		if !sleep.For(ctx, recountRest*time.Since(began)) {
-			return ctx.Err()
+		if held, _ := e.sums.Summary(partition); !due.Reindex || held.Expiring() == 0 {
+			continue
+		}
+		if err := resting(ctx, func() error { return e.reindex(ctx, partition) }); err != nil {
+			return err
 		}
 	}
-	if err := e.db.Merge(countsKey, r.sum.minus(saved).encode(), pebble.Sync); err != nil {
-		return e.mapError("write counts", err)
-	}
-	e.ledger.add(r.sum.minus(inMemory))
-	if err := e.trusted(); err != nil {
+	if err := e.countFromSummaries(); err != nil {
 		return err
 	}
 	return s.incidents.update(func(h *history) {
@@ -63,56 +51,38 @@ func (s *Store) recount(ctx context.Context, e *engine) error {
 	})
 }
 
-// recounting is a recount in progress.
-type recounting struct {
-	*engine
-	snapshot *pebble.Snapshot
-	reindex  bool
-	next     []byte // It is the key at which to continue, or nil at the end.
-	sum      counts
+// reindex adds a partition to the expiry index. A key whose entry has changed meanwhile is dropped when it is due.
+func (e *engine) reindex(ctx context.Context, partition int) error {
+	defer e.sweep.lower(expirySpan.Start)
+	reader := rereader{engine: e, from: e.db}
+	return reader.read(ctx, partition, func(batch *pebble.Batch, _ int, entry *kv.Entry) error {
+		_, err := stageExpiry(batch, partition, nil, entry)
+		return err
+	})
 }
 
-// step counts some entries. An index key whose entry has changed meanwhile is dropped when it is due.
-func (r *recounting) step() error {
-	it, err := r.snapshot.NewIter(&pebble.IterOptions{LowerBound: r.next, UpperBound: []byte{prefixEntries + 1}})
+// countFromSummaries sets the counts to the sum of the summaries, which must all be built. Clients go on writing,
+// because the correction is a difference.
+func (e *engine) countFromSummaries() error {
+	var sum counts
+	unlock := e.lockAll()
+	snapshot := e.db.NewSnapshot()
+	inMemory := e.ledger.load()
+	for partition := range e.partitions {
+		held, _ := e.sums.Summary(partition)
+		sum.add(counts{entries: held.Entries, keys: held.Keys(), bytes: held.Bytes})
+	}
+	unlock()
+	defer snapshot.Close()
+	saved, err := e.readCounts(snapshot)
 	if err != nil {
-		return r.mapError("count", err)
+		return err
 	}
-	defer func() { _ = it.Close() }() // it.Error has been asked
-	index := r.db.NewBatch()
-	defer index.Close()
-	r.next = nil
-	counted := 0
-	for ok := it.First(); ok; ok = it.Next() {
-		if counted == recountKeys {
-			r.next = append(r.next, it.Key()...)
-			break
-		}
-		counted++
-		entry, err := r.scanned(it)
-		if err != nil {
-			return err
-		}
-		r.sum.replace(nil, &entry)
-		if !r.reindex {
-			continue
-		}
-		partition := int(binary.BigEndian.Uint32(it.Key()[1:]))
-		if _, err := stageExpiry(index, partition, nil, &entry); err != nil {
-			return r.mapError("write an expiry", err)
-		}
+	if err := e.db.Merge(countsKey, sum.minus(saved).encode(), pebble.Sync); err != nil {
+		return e.mapError("write counts", err)
 	}
-	if err := it.Error(); err != nil {
-		return r.mapError("count", err)
-	}
-	if index.Empty() {
-		return r.trusted()
-	}
-	if err := r.db.Apply(index, pebble.NoSync); err != nil {
-		return r.mapError("write the expiry index", err)
-	}
-	r.sweep.lower(expirySpan.Start)
-	return r.trusted()
+	e.ledger.add(sum.minus(inMemory))
+	return e.trusted()
 }
 
 // readCounts returns the counts that are saved in the database.

@@ -64,7 +64,7 @@ func (c control) RetainEntries(ctx context.Context, cluster string) error {
 		if err := e.makeKeptDir(dir); err != nil {
 			return err
 		}
-		_, err := e.linkTables(ctx, dir, extent{Metadata: true, Closed: e.allPartitions()}.spans())
+		_, err := e.linkTables(ctx, dir, e.spans(extent{Metadata: true, Closed: e.allPartitions()}))
 		return errors.Join(err, e.syncDir(dir), e.syncDir(in.Kept))
 	})
 }

@@ -26,6 +26,8 @@ type verified struct {
 	logged loggedState
 	// damagedOptions is the path of Pebble's OPTIONS file if that is damaged.
 	damagedOptions string
+	// lineage is empty unless code that maintains the derived records was the last to open the database.
+	lineage lineage
 }
 
 // lost returns the error for a file without which the database cannot be trusted.
@@ -73,28 +75,31 @@ func (c *config) verifyOnce() (verified, error) {
 	if bad := (*synced.FileError)(nil); errors.As(err, &bad) {
 		return verified{}, c.lostUnlessTransient(bad.Path, bad.Err)
 	}
-	if c.hasDamagedOptions(desc.OptionsFilename) {
-		known.damagedOptions = desc.OptionsFilename
+	if err == nil && desc.OptionsFilename != "" {
+		err = c.readOptions(desc.OptionsFilename, &known)
 	}
 	return known, err
 }
 
-// hasDamagedOptions reports whether Pebble would refuse its OPTIONS file. Each opening writes a new one.
-func (c *config) hasDamagedOptions(path string) bool {
-	if path == "" {
-		return false
-	}
+// readOptions notes the lineage in Pebble's OPTIONS file, or that Pebble would refuse the file. Each opening writes
+// a new one.
+func (c *config) readOptions(path string, known *verified) error {
 	text, err := readFile(c.fs, path)
 	if err == nil {
 		opts := &pebble.Options{Merger: countsMerger()}
 		opts.EnsureDefaults()
 		err = opts.CheckCompatibility(c.path(databaseName), text)
 	}
-	if !c.isFileDamage(err) {
-		return false
+	switch {
+	case err == nil:
+		known.lineage = lineageIn(text)
+	case c.isFileDamage(err):
+		c.log.Warn("a file of the store was damaged, and is written again", "path", path, "error", plain(err))
+		known.damagedOptions = path
+	default:
+		return hiding(kv.ErrUnavailable, fmt.Errorf("read %s: %w", path, err))
 	}
-	c.log.Warn("a file of the store was damaged, and is written again", "path", path, "error", plain(err))
-	return true
+	return nil
 }
 
 // inconsistentTable matches a table that is missing or has the wrong size, in the error of pebble.Open. Pebble has no

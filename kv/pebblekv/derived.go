@@ -1,0 +1,141 @@
+package pebblekv
+
+import (
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
+)
+
+// All keys after the entries are derived records, which only save scans. This file lists what maintains them.
+//
+//  1. They change in the same batch as the entries.
+//  2. They are all discarded if other code may have written to the store (lineage.go), or if one is unreadable. They
+//     have their own tables, so that their damage costs no entry.
+//  3. They are then built again, partition by partition (summary_scan.go).
+//  4. Earlier releases never read them, but compact them. So they must not use the merger.
+
+// derivedSpan returns the keys of the derived records. It leaves no gap after the last partition; see [extent].
+func (c *config) derivedSpan() pebble.KeyRange {
+	return pebble.KeyRange{Start: appendPartitionEnd(nil, c.partitions-1), End: derivedKeys.End}
+}
+
+var (
+	entryKeys   = pebble.KeyRange{Start: []byte{prefixEntries}, End: []byte{prefixDerived}}
+	derivedKeys = pebble.KeyRange{Start: []byte{prefixDerived}, End: []byte{0xff}}
+)
+
+// stageDerived adds to the batch how the derived records change when now replaces old. Either may be nil.
+func (w *work) stageDerived(partition int, old *head, now *kv.Entry) error {
+	return w.stageSummary(partition, old, now)
+}
+
+// stageRebuilt adds the index keys of an existing entry to a batch. They are complete once its partition's summary
+// is built. The entry may have been replaced by now, so readers must check what an index names.
+func stageRebuilt(batch *pebble.Batch, partition int, entry *kv.Entry) error {
+	if !isTimed(entry) {
+		return nil
+	}
+	return batch.Set(timedKey(partition, entry.Key), nil, nil)
+}
+
+// loadDerived reads the state of derived records that are valid.
+func (e *engine) loadDerived() error {
+	return e.sums.Load()
+}
+
+// forgetDerived stops all use of the derived records, and calls remove to delete them. No write is in progress.
+func (e *engine) forgetDerived(remove func() error) error {
+	return e.sums.Discard(remove)
+}
+
+// startDerived follows the deletion of all derived records, before any write. empty says that there are no entries.
+func (e *engine) startDerived(empty bool) error {
+	if !empty {
+		sleep.Wake(e.builder.wanted)
+		return nil
+	}
+	var record sums.Record
+	record.MarkComplete()
+	return e.sums.Write(&record)
+}
+
+// openDerived loads the derived records, or discards them.
+func (e *engine) openDerived() error {
+	e.sums = sums.New(e.db, prefixSummaries, e.commitDerived)
+	e.builder = newBuilder()
+	valid, err := e.hasOwnLineage()
+	if valid {
+		err = e.loadDerived()
+	}
+	if valid && err == nil {
+		return nil
+	}
+	if fault := e.trusted(); fault != nil {
+		return fault
+	}
+	if err != nil {
+		e.log.Warn("cannot read the summaries and indexes of the store; they will be rebuilt", "dir", e.dir, "error", plain(err))
+	}
+	if e.readOnly {
+		return nil
+	}
+	return e.resetDerived(e.deleteDerived)
+}
+
+func (e *engine) hasOwnLineage() (bool, error) {
+	saved, closer, err := e.db.Get(lineageKey)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer closer.Close()
+	return lineage(saved) == e.lineage, nil
+}
+
+func (e *engine) deleteDerived() error {
+	if e.isEmpty(derivedKeys) {
+		return nil
+	}
+	if err := e.db.DeleteRange(derivedKeys.Start, derivedKeys.End, pebble.NoSync); err != nil {
+		return e.mapError("discard the derived records", err)
+	}
+	return nil
+}
+
+// resetDerived starts the derived records afresh. remove must delete them all at once. No write is in progress.
+func (e *engine) resetDerived(remove func() error) error {
+	if err := e.forgetDerived(remove); err != nil {
+		return err
+	}
+	if err := e.db.Set(lineageKey, []byte(e.lineage), pebble.NoSync); err != nil {
+		return e.mapError("save the lineage", err)
+	}
+	return e.startDerived(e.ledger.load().entries == 0 && e.isEmpty(entryKeys))
+}
+
+// isEmpty reports whether a range is readable and has no key.
+func (e *engine) isEmpty(keys pebble.KeyRange) bool {
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
+	if err != nil {
+		return false
+	}
+	found := it.First()
+	return it.Close() == nil && !found
+}
+
+// commitDerived durably applies a batch that changes no entry.
+func (e *engine) commitDerived(batch *pebble.Batch) error {
+	if err := e.writable(); err != nil {
+		return err
+	}
+	if err := e.db.Apply(batch, pebble.Sync); err != nil {
+		return e.mapError("write derived records", err)
+	}
+	return e.trusted()
+}

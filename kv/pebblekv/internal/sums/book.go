@@ -1,0 +1,155 @@
+// Package sums keeps the summaries of a store's partitions in memory, and recovers them exactly after a crash.
+//
+// Each batch that changes entries also sets one record of a journal, under the next sequence number. That costs one
+// insertion per batch, where a merge record for each bucket would cost several per key. Replaying the journal gives
+// the summaries. When it has grown long, [Book.Compact] appends the summaries themselves and deletes what precedes them.
+//
+// A partition is built or verified from a snapshot, to which the changes since are added; see [Scan].
+package sums
+
+import (
+	"encoding/binary"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+)
+
+// keySize is the size of a key of the journal: its prefix and a big-endian sequence number.
+const keySize = 1 + 8
+
+// Book is the summaries of one open database. It is safe for concurrent use. Its locks are taken in the order
+// of their declaration.
+type Book struct {
+	db     *pebble.DB
+	prefix byte
+	commit func(*pebble.Batch) error
+	long   chan struct{}
+
+	saving sync.Mutex // guards first; held while whole summaries are written or discarded
+	first  uint64     // No record has a lower sequence number.
+
+	writers sync.RWMutex // held for reading from Begin to End
+	next    atomic.Uint64
+
+	mu    sync.Mutex // guards state
+	state state
+}
+
+// New returns a book in which no partition is built. Its journal has the keys with a prefix, and must be empty
+// unless Load follows. commit must durably apply a batch that has no entries.
+func New(db *pebble.DB, prefix byte, commit func(*pebble.Batch) error) *Book {
+	return &Book{db: db, prefix: prefix, commit: commit, long: make(chan struct{}, 1), state: newState()}
+}
+
+func (b *Book) appendKey(dst []byte, sequence uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, b.prefix), sequence)
+}
+
+// Load replays the journal. It must precede all other calls. After an error, no partition is built.
+func (b *Book) Load() error {
+	it, err := b.db.NewIter(&pebble.IterOptions{LowerBound: []byte{b.prefix}, UpperBound: []byte{b.prefix + 1}})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }() // Its error is checked below.
+	loaded := newState()
+	for ok := it.First(); ok; ok = it.Next() {
+		record, err := it.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		if len(it.Key()) != keySize || !loaded.replay(record) {
+			return fmt.Errorf("record %x of the summaries is malformed", it.Key())
+		}
+		b.next.Store(binary.BigEndian.Uint64(it.Key()[1:]) + 1)
+	}
+	if err := it.Error(); err != nil {
+		return err
+	}
+	b.state = loaded
+	return nil
+}
+
+// Summary returns the summary of a partition, with the batches for which End was called.
+func (b *Book) Summary(partition int) (s summary.Summary, built bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.state.summary(partition)
+}
+
+// Built reports whether a partition has a summary.
+func (b *Book) Built(partition int) bool {
+	_, built := b.Summary(partition)
+	return built
+}
+
+// Complete reports whether the book began with an empty store, so that all partitions are built.
+func (b *Book) Complete() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.state.complete
+}
+
+// Position returns the partition that was last passed to [Record.SetPosition], or 0.
+func (b *Book) Position() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.state.position
+}
+
+// Begin adds a record to a batch that is about to be applied. End must follow, even after an error.
+func (b *Book) Begin(batch *pebble.Batch, r *Record) error {
+	if len(r.data) == 0 {
+		return nil
+	}
+	b.writers.RLock()
+	r.begun = true
+	op := batch.SetDeferred(keySize, len(r.data))
+	b.appendKey(op.Key[:0], b.reserve(1))
+	copy(op.Value, r.data)
+	return op.Finish()
+}
+
+// End applies a record to the summaries if its batch was committed, and empties the record.
+func (b *Book) End(r *Record, committed bool) {
+	if r.begun {
+		if committed {
+			b.replay(r)
+		}
+		b.writers.RUnlock()
+	}
+	*r = Record{data: r.data[:0]}
+}
+
+// Write commits a record in a batch of its own.
+func (b *Book) Write(r *Record) error {
+	batch := b.db.NewBatch()
+	err := b.Begin(batch, r)
+	if err == nil {
+		err = b.commit(batch)
+	}
+	b.End(r, err == nil)
+	return err
+}
+
+// Paused calls do while no batch is between Begin and End, so that the summaries describe exactly what the database
+// shows. It delays writers by up to one sync. do must be brief.
+func (b *Book) Paused(do func()) {
+	b.writers.Lock()
+	defer b.writers.Unlock()
+	do()
+}
+
+// Discard forgets all summaries, voids the scans in progress, and calls remove to delete the journal.
+func (b *Book) Discard(remove func() error) error {
+	b.saving.Lock()
+	defer b.saving.Unlock()
+	b.mu.Lock()
+	b.state = newState()
+	b.mu.Unlock()
+	return remove()
+}

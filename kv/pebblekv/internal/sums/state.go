@@ -1,0 +1,72 @@
+package sums
+
+import "github.com/thunderdb/thunderdb/internal/vocab/summary"
+
+// state is what the records of a journal add up to.
+type state struct {
+	summaries map[int]*summary.Summary
+	// complete says that the partitions that are not in summaries are empty. Otherwise they are not built.
+	complete     bool
+	position     int
+	journalBytes int
+	scans        []*Scan // These are in progress.
+}
+
+func newState() state { return state{summaries: map[int]*summary.Summary{}} }
+
+func (s *state) summary(partition int) (summary.Summary, bool) {
+	if held := s.summaries[partition]; held != nil {
+		return *held, true
+	}
+	return summary.Summary{}, s.complete
+}
+
+// replay applies a record, and reports whether it is well-formed.
+func (s *state) replay(record []byte) bool {
+	s.journalBytes += keySize + len(record)
+	d := decoder{rest: record}
+	for len(d.rest) > 0 {
+		op := operation(d.take(1)[0])
+		partition := int(d.varint())
+		switch {
+		case op&opChange != 0:
+			s.change(partition, d.change(op))
+		case op == opSet:
+			s.summaries[partition] = d.summary()
+		case op == opDrop:
+			s.drop(partition)
+		case op == opComplete:
+			s.complete = true
+		case op == opPosition:
+			s.position = partition
+		default:
+			return false
+		}
+	}
+	return !d.failed
+}
+
+func (s *state) change(partition int, c summary.Change) {
+	held := s.summaries[partition]
+	if held == nil && s.complete {
+		held = new(summary.Summary)
+		s.summaries[partition] = held
+	}
+	if held != nil {
+		held.Apply(c)
+	}
+	for _, scan := range s.scans {
+		if p := scan.partition(partition); p != nil {
+			p.since.Apply(c)
+		}
+	}
+}
+
+func (s *state) drop(partition int) {
+	s.summaries[partition] = new(summary.Summary)
+	for _, scan := range s.scans {
+		if p := scan.partition(partition); p != nil {
+			p.dropped = true
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package pebblekv
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+var _ summary.Source = control{}
+
+// Summaries implements [summary.Source].
+func (c control) Summaries() summary.Store { return summaries{c.Store} }
+
+// summaries is a store as the users of its summaries see it.
+type summaries struct{ store *Store }
+
+// Summary implements [summary.Store].
+func (s summaries) Summary(partition int) (summary.Summary, bool) {
+	e := s.store.now.Load().engine
+	if e == nil {
+		return summary.Summary{}, false
+	}
+	held, built := e.sums.Summary(partition)
+	return held, built && e.trusted() == nil
+}
+
+// Build implements [summary.Store].
+func (s summaries) Build(ctx context.Context, partition int) error {
+	return s.store.readOnce(ctx, func(e *engine) error { return e.build(ctx, partition) })
+}
+
+// Verify implements [summary.Store].
+func (s summaries) Verify(ctx context.Context, partition int) error {
+	return s.store.readOnce(ctx, func(e *engine) error {
+		_, err := e.summarize(ctx, partition, partition+1, nil)
+		return err
+	})
+}
+
+// Expiring implements [summary.Store].
+func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []byte, expires int64) bool) error {
+	return s.store.readOnce(ctx, func(e *engine) error {
+		before := s.store.incidents.load().lacksExpiries()
+		it, err := e.expired(e.sweep.bound(), until)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = it.Close() }() // Its error is checked below.
+		if before || s.store.incidents.load().lacksExpiries() {
+			return errReindexing
+		}
+		for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
+			expires, _, key, err := parseExpiryKey(it.Key())
+			if err != nil {
+				return e.corrupt(err)
+			}
+			if !visit(key, expires) {
+				break
+			}
+		}
+		if err := it.Error(); err != nil {
+			return e.mapError("read the expiry index", err)
+		}
+		return cmp.Or(ctx.Err(), e.trusted())
+	})
+}
+
+// stageSummary is stageDerived for the summaries and the index of timed entries.
+func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
+	var before, after summary.Head
+	if old != nil {
+		before = summary.Head{Entry: &old.Entry, ValueBytes: old.size, Timed: old.timed}
+	}
+	if now != nil {
+		after = summary.HeadOf(now, isTimed(now))
+	}
+	key := w.key[entryHeader:]
+	w.summarized.Add(partition, summary.ChangeOf(key, before, after))
+	switch {
+	case after.Timed == before.Timed:
+		return nil
+	case after.Timed:
+		return w.batch.Set(timedKey(partition, key), nil, nil)
+	default:
+		return w.batch.Delete(timedKey(partition, key), nil)
+	}
+}
+
+// dropSummary adds to the batch that a partition has no entries. All keys must be locked.
+func (w *work) dropSummary(partition int) error {
+	w.summarized.Drop(partition)
+	if held, built := w.sums.Summary(partition); built && held.Timed == 0 {
+		return nil
+	}
+	return w.batch.DeleteRange(timedKey(partition, nil), timedKey(partition+1, nil), nil)
+}
+
+// dropSummaries durably empties the summaries of partitions that were excised. All keys must be locked.
+func (e *engine) dropSummaries(partitions []int) error {
+	w := work{engine: e}
+	w.begin(0)
+	defer w.closeBatch()
+	for _, partition := range partitions {
+		if err := w.dropSummary(partition); err != nil {
+			return e.mapError("empty a summary", err)
+		}
+	}
+	return w.commit(true)
+}

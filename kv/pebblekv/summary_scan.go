@@ -1,0 +1,155 @@
+package pebblekv
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
+)
+
+const (
+	// One snapshot serves at most stepPartitions partitions, and no further one after stepBytes.
+	stepPartitions = 64
+	stepBytes      = 8 << 20
+	// sliceBytes is how much is read with one iterator, which keeps replaced tables on the disk.
+	sliceBytes = 1 << 20
+)
+
+// summarize builds or verifies the summary of first, and of the partitions before end that fit into the step. It
+// returns the partition at which to continue. The error is about first: a later partition that fails ends the step.
+func (e *engine) summarize(ctx context.Context, first, end int, pause func(bytes int64)) (next int, err error) {
+	if err := e.admitUpkeep(); err != nil {
+		return first, err
+	}
+	scan := e.sums.NewScan(first, end)
+	defer scan.Close()
+	reader := rereader{engine: e, from: scan.Snapshot, pause: pause}
+	if err := reader.summarize(ctx, scan, first); err != nil {
+		return first, err
+	}
+	next = first + 1
+	for next < end && reader.bytes < stepBytes && reader.summarize(ctx, scan, next) == nil {
+		next++
+	}
+	wrong, err := scan.Commit()
+	if len(wrong) > 0 {
+		e.log.Warn("entries of the store did not match their summaries, which were corrected", "dir", e.dir, "partitions", wrong)
+		e.cached.clear()
+		e.notifyUnknown(wrong)
+	}
+	return next, err
+}
+
+// admitUpkeep returns an error unless summaries may be written in the background.
+func (e *engine) admitUpkeep() error {
+	if err := e.writable(); err != nil {
+		return err
+	}
+	if !e.room.spares(0) {
+		return e.room.refusal()
+	}
+	return nil
+}
+
+// rereader reads whole partitions to rebuild what is derived from their entries.
+type rereader struct {
+	engine *engine
+	from   pebble.Reader
+	pause  func(bytes int64) // Unless it is nil, it follows the read of each slice.
+	bytes  int64             // It is the size of all entries read.
+}
+
+// deriver is called for each entry of a partition, and may add index keys to the batch.
+type deriver func(batch *pebble.Batch, partition int, entry *kv.Entry) error
+
+// summarize passes the summary of a partition to scan. It rebuilds the partition's indexes unless the stored summary
+// was correct.
+func (r *rereader) summarize(ctx context.Context, scan *sums.Scan, partition int) error {
+	expected := scan.Expected(partition)
+	var found summary.Summary
+	err := r.read(ctx, partition, func(batch *pebble.Batch, _ int, entry *kv.Entry) error {
+		found.Add(entry, isTimed(entry))
+		if expected != nil {
+			return nil
+		}
+		return stageRebuilt(batch, partition, entry)
+	})
+	if err == nil && expected != nil && !expected.Describes(&found) {
+		err = r.read(ctx, partition, stageRebuilt)
+	}
+	if err == nil {
+		scan.Found(partition, &found)
+	}
+	return err
+}
+
+// read passes the entries of a partition to derive, and commits what that adds.
+func (r *rereader) read(ctx context.Context, partition int, derive deriver) error {
+	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, nil), upper: appendPartitionEnd(nil, partition)}
+	for !cursor.done && ctx.Err() == nil {
+		before := r.bytes
+		batch := r.engine.db.NewBatch()
+		if err := r.readSlice(&cursor, batch, derive); err != nil {
+			return err
+		}
+		if err := r.commit(batch); err != nil {
+			return err
+		}
+		if r.pause != nil {
+			r.pause(r.bytes - before)
+		}
+	}
+	// An excision also removes entries from snapshots. The gate closes before that.
+	return cmp.Or(ctx.Err(), r.engine.gate.Check(damage.Repairing(ctx), partition))
+}
+
+func (r *rereader) readSlice(cursor *scanCursor, batch *pebble.Batch, derive deriver) error {
+	e := r.engine
+	it, err := r.from.NewIter(&pebble.IterOptions{LowerBound: cursor.next, UpperBound: cursor.upper})
+	if err != nil {
+		return e.mapError("scan", err)
+	}
+	defer func() { _ = it.Close() }() // Its error is checked below.
+	limit := r.bytes + sliceBytes
+	var entry kv.Entry
+	for ok := it.First(); ok; ok = it.Next() {
+		if entry, err = e.scanned(it); err != nil {
+			return err
+		}
+		if err := derive(batch, cursor.partition, &entry); err != nil {
+			return e.mapError("rebuild an index", err)
+		}
+		r.bytes += sizeOf(&entry)
+		if r.bytes >= limit {
+			cursor.movePast(it.Key())
+			return nil
+		}
+	}
+	if err := it.Error(); err != nil {
+		return e.mapError("scan", err)
+	}
+	cursor.done = true
+	return e.trusted()
+}
+
+// commit applies index keys without a sync. They leave half of the disk's reserve to deletions.
+func (r *rereader) commit(batch *pebble.Batch) error {
+	e := r.engine
+	defer batch.Close()
+	if batch.Empty() {
+		return nil
+	}
+	if err := cmp.Or(e.writable(), e.room.admit(forJoin, int64(batch.Len()), time.Now())); err != nil {
+		return err
+	}
+	if err := e.db.Apply(batch, pebble.NoSync); err != nil {
+		return e.mapError("rebuild an index", err)
+	}
+	return e.trusted()
+}

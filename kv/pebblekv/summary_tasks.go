@@ -1,0 +1,167 @@
+package pebblekv
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/sums"
+)
+
+// Three tasks of an engine maintain the summaries:
+//
+//  1. The build reads the partitions that have none. It rests for as long as it works.
+//  2. The verification rereads all partitions in turn, to find entries that changed without a batch of this store. It
+//     has the scrub's rate and rests, and saves its position.
+//  3. The compaction keeps the journal short.
+
+// firstVerification is how many times pace.verifyRest the verification waits after opening.
+const firstVerification = 6
+
+func (e *engine) startSummaryTasks() {
+	e.background.Go(e.keepBuilding)
+	e.background.Go(e.keepVerifying)
+	e.background.Go(e.keepJournalShort)
+}
+
+// runUpkeep is [task.Task.Run], but retries without a report after the errors that have their own.
+func (e *engine) runUpkeep(spec task.Spec, wake <-chan struct{}, step func(context.Context) error) {
+	t := task.New(e.stopping, e.log, spec)
+	for failures := 0; e.stopping.Err() == nil; {
+		err := step(e.stopping)
+		t.Report(unexplained(err))
+		if err != nil {
+			sleep.For(e.stopping, e.pace.retries().Delay(failures))
+			failures++
+			continue
+		}
+		failures = 0
+		select {
+		case <-e.stopping.Done():
+		case <-wake:
+		}
+	}
+}
+
+// builder lets one step of the build run at a time.
+type builder struct {
+	turn   chan struct{} // It is full during a step.
+	wanted chan struct{} // It receives when the summaries were discarded.
+}
+
+func newBuilder() builder {
+	return builder{turn: make(chan struct{}, 1), wanted: make(chan struct{}, 1)}
+}
+
+func (e *engine) keepBuilding() {
+	spec := task.Spec{Name: "build of summaries", Warning: "cannot build the summaries of the store; will retry", Impact: task.Warns}
+	e.runUpkeep(spec, e.builder.wanted, e.buildAll)
+}
+
+// buildAll builds all summaries that are missing. It continues after an error, and returns the first.
+func (e *engine) buildAll(ctx context.Context) (failed error) {
+	began := time.Now()
+	worked := false
+	for partition := 0; partition < e.partitions && !e.sums.Complete(); partition++ {
+		if e.sums.Built(partition) {
+			continue
+		}
+		if err := cmp.Or(ctx.Err(), e.admitUpkeep()); err != nil {
+			return err
+		}
+		worked = true
+		failed = cmp.Or(failed, resting(ctx, func() error { return e.build(ctx, partition) }))
+	}
+	if worked && failed == nil {
+		e.log.Info("built the summaries of all partitions", "dir", e.dir, "took", time.Since(began).Round(time.Millisecond))
+	}
+	return failed
+}
+
+// resting calls work, and then waits for as long as that took.
+func resting(ctx context.Context, work func() error) error {
+	began := time.Now()
+	err := work()
+	sleep.For(ctx, time.Since(began))
+	return err
+}
+
+// build returns when a partition's summary is built. A step that it has started outlives ctx.
+func (e *engine) build(ctx context.Context, partition int) error {
+	for !e.sums.Built(partition) {
+		select {
+		case e.builder.turn <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		done := make(chan error, 1)
+		e.background.Go(func() {
+			defer func() { <-e.builder.turn }()
+			done <- e.buildStep(partition)
+		})
+		select {
+		case err := <-done:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return e.trusted()
+}
+
+// buildStep builds a partition unless it is built, and with it some of those that follow.
+func (e *engine) buildStep(first int) error {
+	end := first
+	for end < min(first+stepPartitions, e.partitions) && !e.sums.Built(end) {
+		end++
+	}
+	if end == first {
+		return nil
+	}
+	_, err := e.summarize(e.stopping, first, end, nil)
+	if err != nil && e.stopping.Err() != nil { // The caller's context has not ended.
+		return hiding(kv.ErrUnavailable, err)
+	}
+	return err
+}
+
+func (e *engine) keepVerifying() {
+	ctx := e.stopping
+	t := task.New(ctx, e.log, task.Spec{
+		Name: "verification of summaries", Warning: "cannot verify the summaries of the store", Impact: task.Warns,
+	})
+	for rest := firstVerification * e.pace.verifyRest; sleep.For(ctx, rest); {
+		var paused time.Duration
+		err := e.verifyStep(ctx, func(bytes int64) {
+			pause := time.Duration(bytes) * time.Second / scrubRate
+			paused += pause
+			sleep.For(ctx, pause)
+		})
+		t.Report(unexplained(err))
+		rest = max(e.pace.verifyRest, scrubRest*paused)
+	}
+}
+
+// verifyStep verifies the next partitions. One that fails waits for the next pass.
+func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error {
+	first := e.sums.Position()
+	next, failed := e.summarize(ctx, first, min(first+stepPartitions, e.partitions), pause)
+	if err := cmp.Or(ctx.Err(), e.admitUpkeep()); err != nil {
+		return err
+	}
+	var record sums.Record
+	record.SetPosition(max(next, first+1) % e.partitions)
+	return cmp.Or(failed, e.sums.Write(&record))
+}
+
+func (e *engine) keepJournalShort() {
+	spec := task.Spec{Name: "compaction of summaries", Impact: task.Warns}
+	e.runUpkeep(spec, e.sums.Long(), func(context.Context) error {
+		return e.sums.Compact(func(bytes int) error { return e.room.admit(forJoin, int64(bytes), time.Now()) })
+	})
+}
