@@ -181,7 +181,7 @@ func (r *idleReclaim) pass(ctx context.Context) error {
 			return errInterrupted
 		}
 	}
-	err = r.engine.trimLogs(ctx)
+	err = errors.Join(r.engine.reclaimJournal(ctx), r.engine.trimLogs(ctx))
 	return cmp.Or(r.progress.failure, err)
 }
 

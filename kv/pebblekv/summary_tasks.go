@@ -161,7 +161,32 @@ func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error 
 
 func (e *engine) keepJournalShort() {
 	spec := task.Spec{Name: "compaction of summaries", Impact: task.Warns}
-	e.runUpkeep(spec, e.sums.Long(), func(context.Context) error {
-		return e.sums.Compact(func(bytes int) error { return e.room.admit(forJoin, int64(bytes), time.Now()) })
+	e.runUpkeep(spec, e.sums.Grown(), func(context.Context) error {
+		if !e.sums.IsLong() {
+			return nil
+		}
+		return e.compactJournal()
 	})
+}
+
+// compactJournal leaves half of the disk's reserve to deletions.
+func (e *engine) compactJournal() error {
+	return e.sums.Compact(func(bytes int) error { return e.room.admit(forJoin, int64(bytes), time.Now()) })
+}
+
+// reclaimJournal frees the disk space that the journal takes beyond the summaries.
+func (e *engine) reclaimJournal(ctx context.Context) error {
+	start := []byte{prefixSummaries}
+	end := []byte{prefixSummaries + 1}
+	size, err := e.db.EstimateDiskUsage(start, end)
+	if err != nil || int64(size) < max(e.leastGarbage()/2, e.tableBytes()/rangeGarbageShare) {
+		return err
+	}
+	if err := e.compactJournal(); err != nil {
+		return unlessFull(err)
+	}
+	if err := e.flushMemTables(ctx); err != nil {
+		return err
+	}
+	return e.db.Compact(ctx, start, end, false)
 }

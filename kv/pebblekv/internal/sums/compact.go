@@ -27,21 +27,24 @@ func (b *Book) replay(r *Record) {
 	}
 }
 
-// Long returns a channel that receives when Compact has work.
-func (b *Book) Long() <-chan struct{} { return b.long }
+// Grown returns a channel that receives when the journal may have become long.
+func (b *Book) Grown() <-chan struct{} { return b.long }
 
-// Compact replaces the journal with the current summaries, if it is long. Its records only repeat what the earlier
+// IsLong reports whether the journal is due for Compact.
+func (b *Book) IsLong() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.state.isLong()
+}
+
+// Compact replaces the journal with the current summaries. Its records only repeat what the earlier
 // ones add up to, so a crash may keep any of them. It first asks admit for the disk space.
 func (b *Book) Compact(admit func(bytes int) error) error {
 	b.saving.Lock()
 	defer b.saving.Unlock()
 	b.mu.Lock()
-	long := b.state.isLong()
 	size := summaryBytes * len(b.state.summaries)
 	b.mu.Unlock()
-	if !long {
-		return nil
-	}
 	if err := admit(size); err != nil {
 		return err
 	}
@@ -96,6 +99,9 @@ func (s *state) encode() (records []Record) {
 		r.MarkComplete()
 	}
 	for partition, held := range s.summaries {
+		if s.complete && held.Entries == 0 {
+			continue
+		}
 		if len(r.data) >= recordBytes {
 			records = append(records, r)
 			r = Record{}
