@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -58,7 +59,7 @@ const allBuckets buckets = 1<<Buckets - 1
 
 // has reports whether the bucket of key is in the set.
 func (b buckets) has(key []byte) bool {
-	return b == allBuckets || b&(1<<bucketOf(xxhash.Sum64(key))) != 0
+	return b == allBuckets || b&(1<<summary.BucketOf(xxhash.Sum64(key))) != 0
 }
 
 // differing returns the buckets in which two digests differ.
@@ -129,25 +130,3 @@ func sum(buckets *[Buckets]uint64) uint64 {
 // endedEarly reports whether e is what an expired entry became, and its time has
 // yet to come. It is for replicas that still have the value to give it back.
 func endedEarly(e *kv.Entry, now int64) bool { return e.Deleted && e.Expires > now }
-
-// bucketOf returns the bucket of a key with this hash. The keys of a partition
-// have the hash's lower bits in common, so it is mixed first.
-func bucketOf(hash uint64) int { return int(mix(hash) >> 60) }
-
-// share is what an entry adds to its bucket: nothing where version is zero.
-func share(hash uint64, version kv.Version) uint64 {
-	if version.IsZero() {
-		return 0
-	}
-	return mix(mix(mix(hash)+version.Time) + version.Node)
-}
-
-// mix is a bijection in which each bit of the result depends on every bit of
-// x: the increment and the finalizer of SplitMix64 (Steele, Lea and Flood,
-// 2014; constants by Stafford, mix 13).
-func mix(x uint64) uint64 {
-	x += 0x9e3779b97f4a7c15
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
-}

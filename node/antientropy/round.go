@@ -15,13 +15,15 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
 // The policy of the repairer, of which a round is:
 //
 //   - Partitions that are not known are summed up, and of the others a share:
-//     the scrub, which finds what changed behind the node's back.
+//     the scrub, which finds what changed behind the node's back. A store with
+//     summaries does both itself, except where its replica has needed the trees.
 //   - Every partition is exchanged with every other replica of it. One of which
 //     something was moved is exchanged again at once, for it is as likely to
 //     have been a write under way as a lost one; only what is alike then counts
@@ -232,9 +234,12 @@ func (r *Repairer) round(ctx context.Context) {
 // scrub sums up the partitions that are unknown or were unreadable, and those whose turn it is, and
 // reports whether it could read them.
 func (r *Repairer) scrub(ctx context.Context, unreadable map[int]bool) bool {
+	store, ok := r.local.Store.(kv.Store)
+	hasSummaries := ok && summary.Of(store) != nil
 	var unknown, due []int
 	for _, p := range r.work.Partitions() {
 		switch {
+		case hasSummaries && !r.local.Trees.Known(p):
 		case !r.local.Trees.Known(p), unreadable[p]:
 			unknown = append(unknown, p)
 		case p%r.cfg.Scrub == r.turn%r.cfg.Scrub:

@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -80,7 +81,7 @@ func (t *Trees) Update(partition int, key []byte, was, held kv.Version) {
 		return
 	}
 	hash := xxhash.Sum64(key)
-	t.trees[partition].sums[bucketOf(hash)].Add(share(hash, held) - share(hash, was))
+	t.trees[partition].sums[summary.BucketOf(hash)].Add(summary.Share(hash, held) - summary.Share(hash, was))
 }
 
 // Forget says that it is not known any more what the store holds of a
@@ -174,7 +175,7 @@ func (t *tree) rebuild(ctx context.Context, now int64, scan func(visit func(*kv.
 		if endedEarly(e, now) {
 			version.Node, a.early = ^version.Node, true
 		}
-		found[bucketOf(hash)] += share(hash, version)
+		found[summary.BucketOf(hash)] += summary.Share(hash, version)
 		return ctx.Err() == nil && a.undisturbed()
 	})
 	if err := cmp.Or(ctx.Err(), err); err != nil {

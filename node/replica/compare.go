@@ -9,6 +9,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/opkind"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/admission"
@@ -75,23 +76,12 @@ func (l *Local) Digests(ctx context.Context, partitions []int) ([]antientropy.Di
 		return nil, kv.ErrNoScan
 	}
 	ctx = l.access(ctx)
-	trees := l.r.trees
-	unknown := slices.DeleteFunc(slices.Clone(partitions), trees.Known)
-	unknown, err := trees.RebuildEmpty(ctx, scanner, unknown)
+	source := digester{store: scanner, summaries: summary.Of(l.r.store), trees: l.r.trees, now: l.r.clock.Now}
+	out, err := source.digests(ctx, partitions)
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range unknown {
-		err := trees.Rebuild(ctx, p, func(visit func(*kv.Entry) bool) error {
-			return scanner.Scan(ctx, p, nil, visit)
-		})
-		if err != nil && !errors.Is(err, antientropy.ErrBusy) && !errors.Is(err, damage.ErrPartition) {
-			return nil, err
-		}
-	}
-	out := make([]antientropy.Digest, len(partitions))
 	for i, p := range partitions {
-		out[i] = trees.Digest(p)
 		if l.r.gate.Check(ctx, p) != nil {
 			out[i] = antientropy.Unknown()
 		}

@@ -103,6 +103,11 @@ func (r *Replica) loadFlushes(ctx context.Context, cfg *Config) error {
 		return kv.SaveJSON(ctx, f.meta, flushesName, flushesWhat, flushRecord{})
 	}
 	f.publish(&saved)
+	for db, at := range saved.Times {
+		if at != 0 && !saved.Purged && r.census != nil {
+			r.census.Unpurged(namespace.ID(db))
+		}
+	}
 	return nil
 }
 

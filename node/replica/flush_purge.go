@@ -58,6 +58,7 @@ func (r *Replica) completeFlush(ctx context.Context) error {
 	if f.times.Load() != times {
 		return nil // another flush needs another pass
 	}
+	r.census.Purged()
 	close(purged)
 	f.purged = nil
 	if f.meta == nil {

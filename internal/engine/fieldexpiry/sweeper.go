@@ -2,6 +2,7 @@
 // Client-side caches learn of them from their removal, or from overdue.go if that is late.
 //
 // Each node learns of its replicas' hashes from the writes to its store, and from a scan after it starts.
+// A store with summaries has an index of such hashes, so that scan reads no other keys.
 // When a field is due, the hash's coordinator removes it with an ordinary update. The other replicas
 // wait their turn, in case that node has missed a write.
 package fieldexpiry
@@ -21,6 +22,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/storescan"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
@@ -66,11 +68,12 @@ type Sweeper struct {
 	// whose removal is late. It must not block, and must be set before the first write.
 	Overdue func(key []byte)
 
-	node     Node
-	local    Substrate
-	store    kv.Scanner // nil if the store cannot be scanned
-	schedule *schedule.Schedule[struct{}]
-	overdue  *schedule.Schedule[struct{}]
+	node      Node
+	local     Substrate
+	store     kv.Scanner    // nil if the store cannot be scanned
+	summaries summary.Store // nil if the store keeps none
+	schedule  *schedule.Schedule[struct{}]
+	overdue   *schedule.Schedule[struct{}]
 
 	// Only for Run:
 	task      *task.Task
@@ -83,12 +86,13 @@ type Sweeper struct {
 func New(n Node, local Substrate, store kv.Store, partitions, scheduleBytes int) *Sweeper {
 	scannable, _ := store.(kv.Scanner)
 	return &Sweeper{
-		node:     n,
-		local:    local,
-		store:    scannable,
-		schedule: schedule.New[struct{}](scheduleBytes, partitions),
-		overdue:  schedule.New[struct{}](scheduleBytes, partitions),
-		scanner:  storescan.Scanner{OneIn: scanOneIn, Burst: tick / scanOneIn},
+		node:      n,
+		local:     local,
+		store:     scannable,
+		summaries: summary.Of(store),
+		schedule:  schedule.New[struct{}](scheduleBytes, partitions),
+		overdue:   schedule.New[struct{}](scheduleBytes, partitions),
+		scanner:   storescan.Scanner{OneIn: scanOneIn, Burst: tick / scanOneIn},
 	}
 }
 
@@ -174,7 +178,7 @@ func (s *Sweeper) scan(ctx context.Context) {
 		s.unscanned = s.scanner.Survey(ctx, s.store, slices.Compact(due))
 	}
 	s.unscanned = s.scanner.Step(ctx, s.unscanned, func(partition int) {
-		err := s.store.Scan(ctx, partition, nil, func(e *kv.Entry) bool {
+		err := s.read(ctx, partition, func(e *kv.Entry) bool {
 			s.note(e)
 			return ctx.Err() == nil
 		})
@@ -183,6 +187,18 @@ func (s *Sweeper) scan(ctx context.Context) {
 			s.schedule.Rescan(s.now()+rescanDelay, partition)
 		}
 	})
+}
+
+// read visits at least those entries of a partition that have field TTLs.
+func (s *Sweeper) read(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
+	stored, built := summary.Await(ctx, s.summaries, partition)
+	if !built {
+		return s.store.Scan(ctx, partition, nil, visit)
+	}
+	if stored.Timed == 0 {
+		return nil
+	}
+	return s.summaries.Timed(ctx, partition, visit)
 }
 
 // reclaim updates the hashes whose turn it is, schedules the others again, and reports whether any has

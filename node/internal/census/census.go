@@ -1,8 +1,8 @@
 // Package census counts a store's keys by partition and database.
 //
-// A partition is scanned once, and its counts then follow the store's changes as a [kv.Observer]. A
-// scan that overlaps a write gives only an estimate, and is repeated later. If the store is not
-// [kv.Observable], a partition is scanned again after every change.
+// The counts come from the store's summaries if it has any; see stored.go. Otherwise a partition is scanned once, and
+// its counts then follow the store's changes as a [kv.Observer]. A scan that overlaps a write gives only an estimate,
+// and is repeated later. If the store is not [kv.Observable], a partition is scanned again after every change.
 package census
 
 import (
@@ -11,14 +11,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -32,11 +32,25 @@ type Tally struct {
 // Tallies is indexed by database. Those beyond its length are empty.
 type Tallies []Tally
 
-func (t *Tallies) add(db namespace.ID, hash uint64, expires int64, delta int32) {
-	for len(*t) <= int(db) {
+// at extends the tallies as far as a database, and returns its tally.
+func (t *Tallies) at(db int) *Tally {
+	for len(*t) <= db {
 		*t = append(*t, Tally{})
 	}
-	one := &(*t)[db]
+	return &(*t)[db]
+}
+
+func (t *Tallies) subtract(other Tallies) {
+	for db, less := range other {
+		one := t.at(db)
+		one.Keys -= less.Keys
+		one.Expiring -= less.Expiring
+		one.Hash -= less.Hash
+	}
+}
+
+func (t *Tallies) add(db namespace.ID, hash uint64, expires int64, delta int32) {
+	one := t.at(int(db))
 	one.Keys += delta
 	one.Hash += uint32(delta) * uint32(hash>>32)
 	if expires != 0 {
@@ -65,6 +79,14 @@ type partition struct {
 	internalKnown bool  // only used if the store is not observable
 
 	slots *slotIndex // nil unless CountSlots has scanned the partition
+
+	soonestWritten int64 // It is the earliest expiry that Changed has seen since writing was last 0.
+}
+
+func (p *partition) currentAccuracy() accuracy {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.accuracy
 }
 
 // Census is safe for concurrent use.
@@ -73,6 +95,8 @@ type Census struct {
 	flushed    func(key []byte, v kv.Version) bool
 	observes   bool
 	partitions []partition
+	summaries  summary.Store // It is nil if the store keeps none.
+	unpurged   atomic.Uint32 // It is a databaseSet; see Unpurged.
 }
 
 // New starts counting a store, which must not be written meanwhile. flushed reports which entries
@@ -82,6 +106,9 @@ func New(store kv.Scanner, partitions int, flushed func(key []byte, v kv.Version
 	if observable, ok := store.(kv.Observable); ok {
 		c.observes = true
 		observable.Observe(c)
+	}
+	if whole, ok := store.(kv.Store); ok && c.observes {
+		c.summaries = summary.Of(whole)
 	}
 	return c
 }
@@ -108,6 +135,7 @@ func (c *Census) Changed(key []byte, v kv.Version, expires int64, delta int) {
 		p.tallies.add(db, hash, expires, int32(delta))
 		if expires != 0 {
 			p.soonest = min(p.soonest, expires)
+			p.soonestWritten = min(p.soonestWritten, expires)
 		}
 	})
 }
@@ -119,7 +147,14 @@ var _ kv.OverwriteObserver = (*Census)(nil)
 func (c *Census) IgnoresOverwrite(key []byte, old kv.Version) bool { return !c.flushed(key, old) }
 
 // Begin implements [kv.Observer].
-func (c *Census) Begin(index int) { c.update(index, func(p *partition) { p.writing++ }) }
+func (c *Census) Begin(index int) {
+	c.update(index, func(p *partition) {
+		if p.writing == 0 {
+			p.soonestWritten = math.MaxInt64
+		}
+		p.writing++
+	})
+}
 
 // End implements [kv.Observer].
 func (c *Census) End(index int, committed bool) {
@@ -140,12 +175,14 @@ func (c *Census) Written(index int) {
 // Flushed resets the counts of a database. Keys that survived are found by the next scan.
 func (c *Census) Flushed(db namespace.ID) {
 	for i := range c.partitions {
+		c.estimateFromSummary(i)
 		c.update(i, func(p *partition) {
 			if int(db) < len(p.tallies) && p.tallies[db] != (Tally{}) {
 				p.tallies[db], p.accuracy = Tally{}, c.inexact(p.accuracy)
 			}
 		})
 	}
+	c.Unpurged(db)
 }
 
 // inexact limits an accuracy. Estimates are only useful if they follow changes.
@@ -154,64 +191,6 @@ func (c *Census) inexact(a accuracy) accuracy {
 		return unknown
 	}
 	return min(a, estimated)
-}
-
-const (
-	// scanBudget is about how many entries Count examines to improve estimates.
-	scanBudget = 100_000
-	// remoteScans is how many partitions of a store that is not observable are scanned at once.
-	remoteScans = 16
-)
-
-// UnreadableError comes with the tallies of all partitions other than the damaged ones that it lists.
-type UnreadableError struct{ Partitions []int }
-
-func (e *UnreadableError) Error() string {
-	return fmt.Sprintf("%d partitions cannot be counted: %v", len(e.Partitions), damage.ErrPartition)
-}
-
-// Unwrap returns damage.ErrPartition.
-func (e *UnreadableError) Unwrap() error { return damage.ErrPartition }
-
-// Count returns the tallies of each partition at now, in Unix milliseconds. Beyond scanBudget, they
-// include expired keys that the store has not removed yet. Scans completed before an error are kept.
-func (c *Census) Count(ctx context.Context, now int64) ([]Tallies, error) {
-	all, budget := make([]Tallies, len(c.partitions)), scanBudget
-	if err := c.skipEmpty(ctx, func(p *partition) bool { return p.accuracy == unknown }); err != nil {
-		return nil, err
-	}
-	var remote errgroup.Group // a store that is not observable is across a network
-	remote.SetLimit(remoteScans)
-	var unreadable []int
-	for i := range all {
-		p := &c.partitions[i]
-		p.mu.Lock()
-		all[i] = slices.Clone(p.tallies)
-		again := p.accuracy == unknown || (p.accuracy == estimated || p.soonest <= now) && (budget > 0 || !c.observes)
-		p.mu.Unlock()
-		if again && !c.observes {
-			remote.Go(func() (err error) {
-				all[i], _, err = c.scan(ctx, i, now)
-				return err
-			})
-		} else if again {
-			live, examined, err := c.scan(ctx, i, now)
-			if errors.Is(err, damage.ErrPartition) {
-				unreadable = append(unreadable, i)
-			} else if err != nil {
-				return nil, err
-			}
-			all[i] = live
-			budget -= examined
-		}
-	}
-	if err := remote.Wait(); err != nil {
-		return nil, err
-	}
-	if len(unreadable) > 0 {
-		return all, &UnreadableError{Partitions: unreadable}
-	}
-	return all, nil
 }
 
 // skipEmpty asks a [kv.Surveyor] which of the wanted partitions are empty, and makes their counts exact.
@@ -246,20 +225,20 @@ func (c *Census) skipEmpty(ctx context.Context, wanted func(*partition) bool) er
 	return nil
 }
 
-// Refresh scans the partitions whose counts are not exact, so that Count does not have to.
+// Refresh scans the partitions that have neither a summary nor exact counts, so that Count does not have to.
 func (c *Census) Refresh(ctx context.Context) error {
 	if _, counts := c.store.(kv.Counter); counts && !c.observes {
 		return c.refreshInternal(ctx)
 	}
 	for i := 0; i < len(c.partitions) && c.observes; i++ {
-		p := &c.partitions[i]
-		p.mu.Lock()
-		done := p.accuracy == exact
-		p.mu.Unlock()
-		if !done {
-			if _, _, err := c.scan(ctx, i, 0); err != nil && !errors.Is(err, damage.ErrPartition) {
-				return err
-			}
+		if c.partitions[i].currentAccuracy() == exact {
+			continue
+		}
+		if _, built := summary.Await(ctx, c.summaries, i); built {
+			continue
+		}
+		if _, _, err := c.scan(ctx, i, 0); err != nil && !errors.Is(err, damage.ErrPartition) {
+			return err
 		}
 	}
 	return nil

@@ -8,13 +8,17 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 )
 
-// Internal returns how many entries of namespace.Internal are not tombstones. Those that were stored
-// before New, and all if the store is not observable, count as of the last Refresh. A nil Census has none.
+// Internal returns how many entries of namespace.Internal are not tombstones. Without a summary, those that were
+// stored before New, and all if the store is not observable, count as of the last Refresh. A nil Census has none.
 func (c *Census) Internal() (entries int64) {
 	if c == nil {
 		return 0
 	}
 	for i := range c.partitions {
+		if s, built := c.summary(i); built {
+			entries += s.Databases[namespace.Internal].Keys
+			continue
+		}
 		p := &c.partitions[i]
 		p.mu.Lock()
 		entries += int64(max(0, p.internal))

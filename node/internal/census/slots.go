@@ -102,7 +102,10 @@ func (c *Census) CountSlots(ctx context.Context, slots hashslot.Range, now int64
 	for i := range indexes {
 		index, valid := c.partitions[i].cachedSlots()
 		indexes[i] = index
-		if !valid {
+		if valid {
+			continue
+		}
+		if s, built := c.summary(i); !built || s.Databases[0].Keys > 0 {
 			scans.Go(func() error { return c.scanSlots(ctx, i, index) })
 		}
 	}
