@@ -39,7 +39,18 @@ func (n *Node) Attach(layer TransactionLayer) Substrate {
 	if user, ok := layer.(slotCountUser); ok {
 		user.CountSlotsWith(newSlotCounter(n).count)
 	}
+	if user, ok := layer.(slowPeerUser); ok {
+		user.FindSlowPeersWith(func(name string) bool {
+			client, err := n.peers.Client(name)
+			return err == nil && client.Slow()
+		})
+	}
 	return Substrate{n}
+}
+
+// slowPeerUser is a layer that avoids waiting for slow nodes.
+type slowPeerUser interface {
+	FindSlowPeersWith(isSlow func(name string) bool)
 }
 
 // DoAll is [Node.DoAll] on entries as they are stored. It may modify ops.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/base/httpconn"
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
@@ -36,6 +37,7 @@ type conn struct {
 	subs      subscriptions
 	tracking  keyTracking
 	discovery discovery
+	scanned   keyscan.Place // It is the end of the last page of SCAN.
 
 	repliesOff, skipReply bool         // set by CLIENT REPLY
 	quit                  atomic.Bool  // start no more commands

@@ -4,24 +4,27 @@ import (
 	"math/rand/v2"
 
 	"github.com/thunderdb/thunderdb/internal/engine/command"
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 )
 
-func (c *conn) readKeys(s command.Selection) ([][]byte, uint64, error) {
-	keys, next, err := command.Lister{List: c.session.List, Ring: c.s.node.Ring, Reserve: func(bytes int) error {
+func (c *conn) readKeys(s command.Selection) ([][]byte, keyscan.Cursor, error) {
+	reserve := func(bytes int) error {
 		if bytes <= small || s.Count > 0 { // the session holds a page
 			return nil
 		}
 		return c.holdForCommand(bytes)
-	}}.Read(s)
-	if err != nil {
-		return nil, 0, command.Rejection(err)
 	}
-	return keys, next, nil
+	pager := keyscan.Pager{List: c.session.List, Ring: c.s.node.Ring, Bookmarks: c.s.service.Bookmarks}
+	keys, span, err := command.Lister{Pager: pager, Previous: &c.scanned, Reserve: reserve}.Read(c.ctx, s)
+	if err != nil {
+		return nil, keyscan.Cursor{}, command.Rejection(err)
+	}
+	return keys, span.Next.Cursor, nil
 }
 
 func (c *conn) listKeys(s command.Selection) error {
-	if s.First == 0 && c.listedElsewhere(s.Pattern) { // Any node continues a scan.
-		c.out.Value(s.Reply(nil, 0))
+	if s.First.IsZero() && c.listedElsewhere(s.Pattern) { // Any node continues a scan.
+		c.out.Value(s.Reply(nil, keyscan.Cursor{}))
 		return nil
 	}
 	keys, next, err := c.readKeys(s)

@@ -39,9 +39,10 @@ type Process struct {
 	store kv.Store
 	pool  Pool
 
-	http      *httpapi.Server
-	fields    *fieldexpiry.Sweeper
-	largeKeys *largekeys.Tracker
+	http       *httpapi.Server
+	fields     *fieldexpiry.Sweeper
+	largeKeys  *largekeys.Tracker
+	isSlowPeer func(name string) bool
 	// startup is closed when requests need not wait any longer. It is nil if they never wait; see holdRequests.
 	startup chan struct{}
 }
@@ -106,6 +107,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	clients.Attach(n)
 	commands.Keys = n
 	commands.Roster = clients
+	commands.Bookmarks = p.newBookmarks()
 
 	partitions := cmp.Or(nodeCfg.Ring.Partitions, kv.DefaultPartitions)
 	p.largeKeys = largekeys.New(p.Substrate, p.store, partitions)
@@ -125,6 +127,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 		Sentinel:      p.newSentinel(),
 		Roster:        clients,
 		Top:           p.newMonitor(transactions),
+		Bookmarks:     commands.Bookmarks,
 		Scripts:       service.NewScripts(n, bus),
 		Sizes:         p.newSizes(valueLimit),
 		Ledger:        watches.Memory,

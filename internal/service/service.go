@@ -24,6 +24,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/clientmem"
 	"github.com/thunderdb/thunderdb/internal/base/work"
 	"github.com/thunderdb/thunderdb/internal/budget"
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 	"github.com/thunderdb/thunderdb/internal/engine/notify"
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/engine/sentinel"
@@ -53,6 +54,7 @@ type Engines struct {
 	Sentinel      *sentinel.Sentinel
 	Roster        *roster.Roster
 	Top           *top.Monitor
+	Bookmarks     *keyscan.Bookmarks
 	// Scripts is shared by the services of a node, so that its limits and SCRIPT FLUSH cover all clients.
 	Scripts *Scripts
 	Sizes   *Sizes

@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/headroom"
 	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -52,8 +53,12 @@ func (c *Cluster) newProgram(ctx context.Context, l *life) (program, error) {
 // facts is what a node says of itself when it starts.
 func (c *Cluster) facts(l *life) membership.NodeMeta {
 	m := c.machineOf(l.name)
+	kind := storekind.Persistent
+	if c.opts.Forgetful {
+		kind = storekind.Memory
+	}
 	return membership.NodeMeta{
-		Boot: l.boot, Peer: Addr(l.name), HTTP: "http." + l.name,
+		Boot: l.boot, Peer: Addr(l.name), HTTP: "http." + l.name, Store: uint8(kind),
 		Founding: l.name == c.founder, Lasts: !c.opts.Forgetful, Weight: max(1, m.weight), Zone: m.zone, Software: "nodetest",
 	}
 }

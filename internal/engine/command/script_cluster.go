@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 	"github.com/thunderdb/thunderdb/internal/engine/roster"
 	"github.com/thunderdb/thunderdb/internal/engine/script"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
@@ -18,7 +19,8 @@ type Cluster struct {
 		Count(ctx context.Context) ([]node.KeyCount, error)
 		Ring() *ring.Ring
 	}
-	Roster *roster.Roster
+	Roster    *roster.Roster
+	Bookmarks *keyscan.Bookmarks
 }
 
 // clusterCommands returns the commands that wait for other nodes, and so run only at the executor.

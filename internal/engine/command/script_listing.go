@@ -2,7 +2,6 @@ package command
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -10,13 +9,12 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/base/work"
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
-	"github.com/thunderdb/thunderdb/node/peer"
-	"github.com/thunderdb/thunderdb/ring"
 )
 
 // A script that lists keys runs in the executor's background. It lists the cluster as a client would, once
@@ -28,6 +26,7 @@ const listingPageBytes = 256 << 10
 // fetchedListings is what a request has read from the cluster.
 type fetchedListings struct {
 	bySelection map[Selection]*listing
+	scanned     keyscan.Place // It is the end of the last page of SCAN.
 	counts      []node.KeyCount
 	counted     bool
 	bytes       int
@@ -37,7 +36,7 @@ type fetchedListings struct {
 type listing struct {
 	Selection
 	keys [][]byte // sorted
-	next uint64
+	span keyscan.Span
 }
 
 // listings is the state of one run.
@@ -66,13 +65,16 @@ func (h *host) fetch(s Selection) (*listing, error) {
 		return nil, err
 	}
 	if err := h.wait(func(ctx context.Context) (err error) {
-		l.keys, l.next, err = Lister{Ring: cluster.Ring, List: func(req node.ListRequest) (node.Page, error) {
+		list := func(req node.ListRequest) (node.Page, error) {
 			req.Bytes = listingPageBytes
 			return cluster.List(ctx, req)
-		}, Reserve: func(bytes int) error {
+		}
+		reserve := func(bytes int) error {
 			size = listingBytes + len(s.Pattern) + bytes
 			return tx.Use(work.Listings, all.bytes+size)
-		}}.Read(s)
+		}
+		pager := keyscan.Pager{List: list, Ring: cluster.Ring, Bookmarks: h.engine.cluster.Bookmarks}
+		l.keys, l.span, err = Lister{Pager: pager, Previous: &all.scanned, Reserve: reserve}.Read(ctx, s)
 		slices.SortFunc(l.keys, bytes.Compare)
 		return err
 	}); err != nil {
@@ -83,11 +85,6 @@ func (h *host) fetch(s Selection) (*listing, error) {
 	}
 	all.bySelection[s], all.bytes = l, all.bytes+size
 	return l, nil
-}
-
-// scanOrder returns a position as a number that ascends during a SCAN.
-func scanOrder(position uint64) uint64 {
-	return position%ring.MaxPartitions<<36 | position/ring.MaxPartitions
 }
 
 // differences returns the keys about which a listing is wrong, among those used from the given one on:
@@ -101,16 +98,19 @@ func (h *host) differences(l *listing, from int, now bool) map[string]bool {
 		stored, _, _ := tx.UsedKey(x.indexed)
 		x.byPartition[r.Partition(stored)] = append(x.byPartition[r.Partition(stored)], x.indexed)
 	}
-	first, end := scanOrder(l.First), cmp.Or(scanOrder(l.next), maxCursor)
+	last := l.span.Next.Partition
+	if l.span.Next.IsZero() {
+		last = r.Partitions() - 1
+	}
 	wrong := map[string]bool{}
-	for partition := int(first >> 36); partition <= int(end>>36); partition++ {
+	for partition := l.span.First.Partition; partition <= last; partition++ {
 		for _, i := range x.byPartition[partition] {
 			stored, e, current := tx.UsedKey(i)
 			if now {
 				e = current
 			}
 			db, key := namespace.Split(stored)
-			if order := uint64(partition)<<36 | uint64(peer.ScanHash(stored)); i < from || db != l.DB || order < first || order >= end {
+			if i < from || db != l.DB || !l.span.Contains(partition, stored) {
 				continue
 			}
 			if _, listed := slices.BinarySearchFunc(l.keys, key, bytes.Compare); listed != (e != nil && l.matches(key, e.ContentType)) {
@@ -122,10 +122,10 @@ func (h *host) differences(l *listing, from int, now bool) map[string]bool {
 }
 
 // read returns a selection as the script must see it.
-func (h *host) read(s Selection) ([][]byte, uint64, error) {
+func (h *host) read(s Selection) ([][]byte, keyscan.Cursor, error) {
 	l, err := h.fetch(s)
 	if err != nil {
-		return nil, 0, err
+		return nil, keyscan.Cursor{}, err
 	}
 	if h.listings.shown == nil {
 		h.listings.shown = map[*listing]int{}
@@ -145,7 +145,7 @@ func (h *host) read(s Selection) ([][]byte, uint64, error) {
 		}
 	}
 	slices.SortFunc(keys[listed:], bytes.Compare)
-	return keys, l.next, nil
+	return keys, l.span.Next.Cursor, nil
 }
 
 // contradicted reports whether the run has used a key that differs from what a listing had shown.

@@ -3,23 +3,23 @@ package command
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"math/rand/v2"
 	"strings"
 
 	"github.com/thunderdb/thunderdb/internal/base/glob"
 	"github.com/thunderdb/thunderdb/internal/data/collection"
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/node"
 	"github.com/thunderdb/thunderdb/ring"
 )
 
-// This file has KEYS, SCAN and RANDOMKEY for both connections and scripts. The cursor of SCAN is a position
-// of node.ByPosition, so it is valid on any node.
+// This file has KEYS, SCAN and RANDOMKEY for both connections and scripts. Package keyscan defines the pages of SCAN.
 
 const (
-	minScanKeys, maxScanKeys = 32, 1000 // a page costs the same for fewer
-	maxCursor                = 1 << 48
+	minScanKeys, maxScanKeys = 32, keyscan.MaxCount // a page costs the same for fewer
 
 	// MaxRecount is the size up to which DBSIZE lists a database whose replicas disagree.
 	MaxRecount = 10_000
@@ -29,8 +29,8 @@ const (
 type Selection struct {
 	DB            namespace.ID
 	Pattern, Type string // any type if that is empty
-	First         uint64 // the cursor
-	Count         int    // about how many keys to examine; 0 means all
+	First         keyscan.Cursor
+	Count         int // about how many keys to examine; 0 means all
 	Scope         Scope
 }
 
@@ -63,7 +63,7 @@ func ParseScan(db namespace.ID, scope Scope, args [][]byte) (Selection, error) {
 }
 
 // Reply returns the reply to KEYS or SCAN.
-func (s *Selection) Reply(keys [][]byte, next uint64) resp.Value {
+func (s *Selection) Reply(keys [][]byte, next keyscan.Cursor) resp.Value {
 	if s.Count == 0 {
 		return bulkArray(keys)
 	}
@@ -77,63 +77,83 @@ func (s *Selection) matches(key []byte, contentType string) bool {
 
 // Lister reads selections.
 type Lister struct {
-	List func(node.ListRequest) (node.Page, error)
-	Ring func() *ring.Ring // not nil once List has succeeded
+	keyscan.Pager
+	// Previous holds the end of the client's last page of SCAN. Read updates it.
+	Previous *keyscan.Place
 	// Reserve is called after each page with the memory of the keys so far, and of their reply.
 	Reserve func(bytes int) error
 }
 
-// Read returns the selected keys, and the cursor to continue from, or 0 at the end. A SCAN returns all
-// keys of one or more positions. For a node without positions, each partition is one.
-func (l Lister) Read(s Selection) (keys [][]byte, next uint64, err error) {
-	const keyBytes = 128
-	req := node.ListRequest{DB: int(s.DB), Prefix: glob.Prefix([]byte(s.Pattern)), Limit: cmp.Or(s.Count, maxScanKeys)}
-	if s.Count > 0 {
-		req.Order, req.Position, req.From = node.ByPosition, s.First, int(s.First%ring.MaxPartitions)
+// Read returns the selected keys, and the part of the database that it has examined.
+func (l Lister) Read(ctx context.Context, s Selection) ([][]byte, keyscan.Span, error) {
+	found := selectedKeys{selection: &s}
+	prefix := glob.Prefix([]byte(s.Pattern))
+	if s.Count == 0 {
+		err := l.readAll(node.ListRequest{DB: int(s.DB), Prefix: prefix, Limit: maxScanKeys}, &found)
+		return found.keys, keyscan.Span{}, err
 	}
-	var last uint64 // the position of the last key
-	for size, beforeLast := 0, 0; ; {
+	page, err := l.Pager.Read(ctx, keyscan.Request{
+		DB: s.DB, Prefix: prefix, Cursor: s.First, Format: s.Scope.format, Count: s.Count, Previous: *l.Previous,
+	})
+	if err != nil {
+		return nil, keyscan.Span{}, err
+	}
+	*l.Previous = page.Next
+	found.add(page.Entries)
+	return found.keys, page.Span, l.Reserve(found.bytes)
+}
+
+func (l Lister) readAll(req node.ListRequest, found *selectedKeys) error {
+	for {
 		page, err := l.List(req)
 		if err != nil {
-			return nil, 0, err
+			return err
 		}
-		for i := range page.Entries {
-			if e := &page.Entries[i]; s.matches(e.Key, e.ContentType) {
-				if position := cmp.Or(e.Position, uint64(l.Ring().Partition(s.DB.Key(e.Key)))); position != last {
-					last, beforeLast = position, len(keys)
-				}
-				keys, size = append(keys, bytes.Clone(e.Key)), size+keyBytes+2*len(e.Key)
-			}
+		found.add(page.Entries)
+		if err := l.Reserve(found.bytes); err != nil || page.Complete {
+			return err
 		}
-		if err := l.Reserve(size); err != nil || page.Complete {
-			return keys, 0, err
-		}
-		if next = cmp.Or(page.Position, uint64(page.Next)); s.Count > 0 && (page.Next > req.From || next > s.First) {
-			if next == last {
-				keys = keys[:beforeLast]
-			}
-			return keys, next, nil
-		}
-		req.Cursor, req.Limit = page.Cursor, min(2*req.Limit, maxScanKeys)
+		req.Cursor = page.Cursor
 	}
 }
 
-// RandomKey returns one of the keys that follow a random position. r may be nil.
-func RandomKey(db namespace.ID, scope Scope, r *ring.Ring, random *rand.Rand, read func(Selection) ([][]byte, uint64, error)) (resp.Value, error) {
+// selectedKeys collects the keys that match a selection.
+type selectedKeys struct {
+	selection *Selection
+	keys      [][]byte
+	bytes     int // It counts the keys and their reply.
+}
+
+func (k *selectedKeys) add(entries []node.Listed) {
+	const keyBytes = 128
+	for i := range entries {
+		if e := &entries[i]; k.selection.matches(e.Key, e.ContentType) {
+			k.keys = append(k.keys, bytes.Clone(e.Key))
+			k.bytes += keyBytes + 2*len(e.Key)
+		}
+	}
+}
+
+// ReadFunc returns the keys of a selection, and the cursor to continue from.
+type ReadFunc func(Selection) ([][]byte, keyscan.Cursor, error)
+
+// RandomKey returns one of the keys that follow a random position in hash order. r may be nil.
+func RandomKey(db namespace.ID, scope Scope, r *ring.Ring, random *rand.Rand, read ReadFunc) (resp.Value, error) {
 	s := Selection{DB: db, Pattern: "*", Count: minScanKeys, Scope: scope}
 	if r != nil {
-		s.First = uint64(random.Uint32())*ring.MaxPartitions + uint64(random.IntN(r.Partitions()))
+		s.First = keyscan.Cursor{Hash: random.Uint32(), Partition: random.IntN(r.Partitions())}
 	}
-	for fromStart := s.First == 0; ; {
+	for fromStart := s.First.IsZero(); ; {
 		keys, next, err := read(s)
 		switch {
 		case err != nil:
 			return resp.Value{}, err
 		case len(keys) > 0:
 			return resp.Bulk(keys[random.IntN(len(keys))]), nil
-		case next == 0 && fromStart:
+		case next.IsZero() && fromStart:
 			return resp.Null(), nil
 		}
-		s.First, fromStart = next, fromStart || next == 0
+		s.First = next
+		fromStart = fromStart || next.IsZero()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/thunderdb/thunderdb/internal/base/hashslot"
+	"github.com/thunderdb/thunderdb/internal/engine/keyscan"
 	"github.com/thunderdb/thunderdb/internal/vocab/resp"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -33,8 +34,8 @@ func (c *Command) CheckInCluster(args [][]byte) error {
 
 // Scope limits a listing to a range of slots, and ties its cursors to that range. The zero value has all keys.
 type Scope struct {
-	slots      hashslot.Range
-	partitions uint64
+	slots  hashslot.Range
+	format keyscan.Format
 }
 
 // NewScope returns the scope of a range. r may be nil if the range is zero.
@@ -42,36 +43,24 @@ func NewScope(slots hashslot.Range, r *ring.Ring) Scope {
 	if slots.IsZero() {
 		return Scope{}
 	}
-	return Scope{slots: slots, partitions: uint64(r.Partitions())}
+	return Scope{slots: slots, format: keyscan.Format{Shard: slots.ID(), Partitions: uint64(r.Partitions())}}
 }
 
-// positionHashBits is the size of the hash that a position has besides its partition.
-const positionHashBits = 32
-
-// formatCursor packs the range's ID and a position without gaps, because some clients keep a cursor in a float64.
-func (s Scope) formatCursor(position uint64) string {
-	cursor := position
-	if !s.slots.IsZero() && position != 0 {
-		tagged := s.slots.ID()<<positionHashBits | position/ring.MaxPartitions
-		cursor = tagged*s.partitions + position%ring.MaxPartitions
-	}
-	return strconv.FormatUint(cursor, 10)
+func (s Scope) formatCursor(cursor keyscan.Cursor) string {
+	return strconv.FormatUint(s.format.Encode(cursor), 10)
 }
 
-// parseCursor returns the position of a cursor, or an error reply.
-func (s Scope) parseCursor(text []byte) (uint64, error) {
-	cursor, err := strconv.ParseUint(string(text), 10, 64)
+// parseCursor returns a cursor of SCAN, or an error reply.
+func (s Scope) parseCursor(text []byte) (keyscan.Cursor, error) {
+	n, err := strconv.ParseUint(string(text), 10, 64)
 	if err != nil {
-		return 0, resp.Error("ERR invalid cursor")
+		return keyscan.Cursor{}, resp.Error("ERR invalid cursor")
 	}
-	if s.slots.IsZero() || cursor == 0 {
-		return cursor % maxCursor, nil
+	cursor, ok := s.format.Decode(n)
+	if !ok {
+		return keyscan.Cursor{}, errForeignCursor
 	}
-	tagged := cursor / s.partitions
-	if tagged>>positionHashBits != s.slots.ID() {
-		return 0, errForeignCursor
-	}
-	return uint64(uint32(tagged))*ring.MaxPartitions + cursor%s.partitions, nil
+	return cursor, nil
 }
 
 // scope returns what a script's listings cover. Declared keys decide, because during a failover a port

@@ -3,10 +3,10 @@ package listing
 import (
 	"bytes"
 	"cmp"
-	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/listcursor"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/ring"
@@ -53,22 +53,15 @@ func (l *listing) start(partitions int) (place, error) {
 }
 
 // cursor encodes a place. Any node accepts the result.
-func (a place) cursor() string {
-	raw := binary.AppendUvarint(nil, uint64(a.partition))
-	return base64.RawURLEncoding.EncodeToString(append(raw, a.key...))
-}
+func (a place) cursor() string { return listcursor.Format(a.partition, a.key) }
 
 func parseCursor(text string, partitions int) (place, error) {
 	if text == "" {
 		return place{}, nil
 	}
-	raw, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil {
+	partition, key, ok := listcursor.Parse(text, partitions)
+	if !ok {
 		return place{}, fmt.Errorf("%q: %w", text, ErrBadCursor)
 	}
-	p, n := binary.Uvarint(raw)
-	if n <= 0 || p > uint64(partitions) {
-		return place{}, fmt.Errorf("%q: %w", text, ErrBadCursor)
-	}
-	return place{partition: int(p), key: raw[n:]}, nil
+	return place{partition, key}, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	scanMin   = 128              // the fewest entries requested from a member
+	scanMin   = 128              // the fewest entries requested from a member, but see entriesToAsk
 	scanLeast = 32 << 10         // the fewest bytes requested from a member
 	scanBytes = 2 * peer.MaxPage // requested from all members together
 	// scansAtOnce limits concurrent scans. Each returns at least one entry, which can have a megabyte.
@@ -43,7 +43,7 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 		Ring: s.Version(), Read: s.Read.Version(),
 		Partition: from.partition, From: from.key, Until: s.Ring.Partitions(),
 		Since: kv.Reading(l.Since), Values: l.Values,
-		Limit: min(replica.ScanMax, max(scanMin, 5*want/4)),
+		Limit: l.entriesToAsk(want),
 	}
 	if l.ranged {
 		ask.Ranges, ask.Order = l.ranges, l.order
@@ -74,6 +74,15 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 		out.release()
 	}
 	return out, err
+}
+
+// entriesToAsk returns how many entries a member must examine so that about want of them are live.
+func (l *listing) entriesToAsk(want int) int {
+	entries := min(replica.ScanMax, 5*want/4)
+	if l.order == peer.ByPartition && want >= scanMin/4 {
+		return entries // Another round is only a seek, and asks for at least scanMin if this one finds nothing.
+	}
+	return max(scanMin, entries)
 }
 
 // merge combines the members' pages.
