@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
@@ -71,6 +72,9 @@ type departure struct {
 	handed time.Time // since when the node says that it is out of the ring; zero: it does not
 	stayed time.Time // since when it is a member that is not leaving; zero: it is not
 	silent time.Time // since when the node does not answer, zero while it does
+
+	rate   progress.Estimator
+	change string // the last description of the rebalance, without the time left
 }
 
 // run makes the node leave, and waits until it has.
@@ -121,6 +125,20 @@ func waitingFor(err error) string {
 	return text
 }
 
+// sayProgress describes the rebalance if that has changed. A new time left alone is not worth a line.
+func (d *departure) sayProgress(now time.Time, c *client.Change) {
+	left := d.rate.Observe(now, float64(c.BytesMoved), float64(c.BytesToMove)).Left
+	text := changing(c)
+	if text == d.change {
+		return
+	}
+	d.change = text
+	if left > 0 && len(c.Reasons) == 0 {
+		text += fmt.Sprintf(" (about %s left)", progress.Rounded(left))
+	}
+	d.say(text)
+}
+
 // look reports whether the node is gone, and says how far it is. Its process ends
 // soon after it has handed over, and the others see it go soon after that; where
 // either takes too long, it counts as gone all the same.
@@ -132,7 +150,7 @@ func (d *departure) look(ctx context.Context) (bool, error) {
 	d.silent = time.Time{}
 	d.remember(state)
 	if state.Change != nil {
-		d.say(changing(state.Change))
+		d.sayProgress(time.Now(), state.Change)
 	}
 	if d.hasGivenUp(state) {
 		return false, fmt.Errorf("%s has stopped leaving and remains a member: its log has the reason", d.node)

@@ -256,3 +256,17 @@ func TestLeaveTellsALaterRebalanceFromItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestLeavePrintsTimeLeft(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	d := departure{out: &out}
+	for i, moved := range []int64{0, 100, 100} {
+		d.sayProgress(time.Unix(int64(10*i), 0), &client.Change{To: 3, BytesToMove: 400, BytesMoved: moved})
+	}
+	want := "rebalancing to ring version 3: 0 B of 400 B moved\n" +
+		"rebalancing to ring version 3: 100 B of 400 B moved (about 30 seconds left)\n"
+	if out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}

@@ -205,9 +205,9 @@ func (v *View) how(m *ring.Member) string {
 		if !v.State.Forgotten(m.Storage) {
 			return "restarted with an empty store"
 		}
-		return "restarted with an empty store and is receiving its replicas" + v.Change.moved()
+		return "restarted with an empty store and is receiving its replicas" + v.moved()
 	case forgotten:
-		return "was removed and its data is being re-replicated" + v.Change.moved()
+		return "was removed and its data is being re-replicated" + v.moved()
 	case departed:
 		return "is no longer a member, but " + v.Self + " has not adopted that change yet"
 	case silent:

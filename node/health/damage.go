@@ -146,7 +146,7 @@ func (v *View) damages() (out []Problem) {
 		}
 		switch prospect.verdict {
 		case healplan.Ready:
-			p.What += "; it is copying them from the other replicas"
+			p.What += "; it is copying them from the other replicas" + v.refilled(m.Name)
 			p = v.repairing(p, d)
 		case healplan.Waiting:
 			p.What += "; their repair needs " + list(prospect.obstacles)

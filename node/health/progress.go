@@ -3,12 +3,15 @@ package health
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/vocab/problemkind"
 	"github.com/thunderdb/thunderdb/internal/vocab/remedy"
 	"github.com/thunderdb/thunderdb/membership"
+	"github.com/thunderdb/thunderdb/node/internal/copying"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
 )
@@ -20,29 +23,51 @@ type Progress struct {
 	Todo, Done float64
 }
 
-// ProgressOf counts them for the newest version, where a copy has about so many bytes. A
-// member that does not answer, or has not begun, has none of its new ones yet.
+// ProgressOf returns the progress towards the newest version. Each member counts with the bytes that it has to
+// receive. If it does not report them, each of its new partitions is assumed to have size bytes.
 func ProgressOf(s *topology.State, held map[string]Stats, size float64) Progress {
 	out := Progress{version: s.Version()}
+	size = max(1, size)
+	var total, done float64 // Their unit is size.
 	for at, m := range s.Ring.Members() {
-		before := s.Read.IndexOf(m.Storage)
-		brings := 0.0
-		for p := range s.Ring.Partitions() {
-			if s.Ring.Holds(p, at) && (before < 0 || !s.Read.Holds(p, before)) {
-				brings++
-			}
-		}
+		brings := float64(gainedBy(s, at))
 		out.Todo += brings
 		st, answered := held[m.Name]
+		began := answered && st.To == out.version
+		measured := st.Copying.Rebalance
+		weight := brings
+		if began && measured.Total > 0 {
+			weight = float64(measured.Total) / size
+		}
+		total += weight
 		switch {
-		case s.Progress[m.Storage].Sync >= out.version, answered && st.To == out.version && st.Coming == 0:
-			out.Done += brings
-		case answered && st.To == out.version:
-			// Many copies come at once, and count as there when all of them are.
-			out.Done += min(0.99*brings, max(brings-float64(st.Coming), float64(st.Moved)/max(1, size)))
+		case s.Progress[m.Storage].Sync >= out.version:
+			done += weight
+		case !began:
+		case measured.Total > 0:
+			done += weight * measured.Estimate().Share
+		case st.Coming == 0:
+			done += weight
+		default: // Coming falls only when all partitions of a source have arrived.
+			done += min(0.99*brings, max(brings-float64(st.Coming), float64(st.Moved)/size))
 		}
 	}
+	out.Done = out.Todo
+	if done < total {
+		out.Done = done * (out.Todo / total)
+	}
 	return out
+}
+
+// gainedBy counts the partitions that a member of the newest ring does not serve yet.
+func gainedBy(s *topology.State, member int) (partitions int) {
+	before := s.Read.IndexOf(s.Ring.Members()[member].Storage)
+	for p := range s.Ring.Partitions() {
+		if s.Ring.Holds(p, member) && (before < 0 || !s.Read.Holds(p, before)) {
+			partitions++
+		}
+	}
+	return partitions
 }
 
 // Later returns what is to be shown after p: of one change it never gets less, though a
@@ -54,25 +79,54 @@ func (p Progress) Later(now Progress) Progress {
 	return now
 }
 
-// CopySize returns about how many bytes a copy of a partition has, as far as the members
+// CopySize returns about how many bytes the copy of a partition transfers, as far as the members
 // that hold them have answered.
 func CopySize(r *ring.Ring, held map[string]Stats) float64 {
 	bytes, copies := int64(0), 0
 	for at, m := range r.Members() {
 		if st, answered := held[m.Name]; answered {
-			bytes, copies = bytes+st.Bytes, copies+r.Held(at)
+			bytes += copying.Size(st.Keys+st.Tombstones, st.Bytes)
+			copies += r.Held(at)
 		}
 	}
 	return float64(bytes) / float64(max(1, copies))
 }
 
-// moved returns how much of a change's data is where it belongs, such as " (40%)"; ""
-// where there is none to move.
-func (c *Change) moved() string {
+// moved returns a text such as " (40%, about 3 minutes left)", or "" if there is nothing to move. left may be 0.
+func (c *Change) moved(left time.Duration) string {
 	if c == nil || c.BytesToMove == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%d%%)", 100*c.BytesMoved/c.BytesToMove)
+	return fmt.Sprintf(" (%v)", progress.Estimate{Share: float64(c.BytesMoved) / float64(c.BytesToMove), Left: left})
+}
+
+// moved describes the progress of the rebalance, if there is one.
+func (v *View) moved() string { return v.Change.moved(v.rebalanceLeft()) }
+
+// rebalanceLeft returns the time that the slowest receiver needs, or 0 if that is unknown.
+func (v *View) rebalanceLeft() (left time.Duration) {
+	if v.Change == nil {
+		return 0
+	}
+	for _, name := range v.Change.WaitingFor {
+		st := v.Stats[name]
+		measured := st.Copying.Rebalance
+		hasAll := st.Coming == 0 || measured.Total > 0 && measured.Done == measured.Total
+		if st.To != v.Change.To || !hasAll && measured.Left == 0 {
+			return 0
+		}
+		left = max(left, measured.Left)
+	}
+	return left
+}
+
+// refilled describes the progress of a node that copies its damaged partitions, or returns "" if that is unknown.
+func (v *View) refilled(name string) string {
+	measured := v.Stats[name].Copying.Refill
+	if measured.Total == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%v)", measured.Estimate())
 }
 
 // hindrances finds members that cannot do their part in a change of the ring.
@@ -99,7 +153,7 @@ func (v *View) moving() []Problem {
 	if v.Change == nil || len(v.away()) > 0 {
 		return nil
 	}
-	p := Problem{Kind: problemkind.Rebalance, State: OK, What: v.purpose() + v.Change.moved()}
+	p := Problem{Kind: problemkind.Rebalance, State: OK, What: v.purpose() + v.moved()}
 	return []Problem{p.endedBy(v.rebalance())}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
+	"github.com/thunderdb/thunderdb/node/internal/copying"
 	"github.com/thunderdb/thunderdb/node/internal/taskreport"
 	"github.com/thunderdb/thunderdb/node/internal/witness"
 )
@@ -18,6 +19,8 @@ type Stats struct {
 	To     uint64 `json:"to,omitempty"`     // the ring version that it has last fetched for
 	Coming int64  `json:"coming,omitempty"` // partitions that it has yet to fetch for it
 	Moved  int64  `json:"moved,omitempty"`  // bytes that it has fetched
+	// Copying is how much of its new or damaged partitions has arrived. It is zero for an earlier release.
+	Copying copying.Report `json:"copying,omitzero"`
 	// Hindrance is what keeps it from doing its part in a change of the ring.
 	Hindrance string `json:"hindrance,omitempty"`
 	// TransferFull says that the Hindrance is a lack of space in its own store.

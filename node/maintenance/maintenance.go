@@ -94,6 +94,7 @@ type Maintenance struct {
 	repairer *antientropy.Repairer // nil where the store cannot be scanned
 	woken    chan struct{}         // capacity 1
 	transfer transfer
+	meters   copyMeters
 	refilled atomic.Int64 // see LastRefill, in Unix nanoseconds
 	deferred atomic.Bool  // a repair found no pairs, because the ring was changing
 

@@ -38,6 +38,7 @@ func (m *Maintenance) Refill(ctx context.Context, s *topology.State, tasks []top
 	if err := m.Replica.BeginRefill(ctx, partitionsOf(tasks)); err != nil {
 		return nil, err
 	}
+	m.startRefillMeter()
 	if mode == RefillRemains {
 		c.refill.prepare = replica.TagRecovered
 		if err := m.Replica.MarkRecovered(ctx); err != nil {
@@ -144,5 +145,5 @@ func (m *Maintenance) Reconcile(ctx context.Context, s *topology.State, partitio
 	}
 }
 
-// LastRefill returns when a refill last stored entries, or the start of 1970.
+// LastRefill returns when a refill last made progress, or the start of 1970.
 func (m *Maintenance) LastRefill() time.Time { return time.Unix(0, m.refilled.Load()) }

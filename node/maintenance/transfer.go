@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/allowance"
+	"github.com/thunderdb/thunderdb/node/internal/copying"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -140,6 +141,8 @@ func (m *Maintenance) begin(version uint64, read *ring.Ring, tasks []topology.Ta
 			m.transfer.coming[p] = true
 		}
 	}
+	coming := slices.Collect(maps.Keys(m.transfer.coming))
+	m.meters.rebalance.Start(coming, copying.Exact(m.Store, coming))
 }
 
 // Transfer returns the ring version that entries come here for, how many
@@ -254,11 +257,13 @@ func (c copier) pull(ctx context.Context, version uint64, work map[uint64]*sourc
 			local.reserve = c.reserveForClients(s)
 			emptied := c.transfer.takeEmptied(from.partitions)
 			local.Replica = receiver{local.Replica, emptied}
+			c.measure(ctx, local, from)
 			moved, err := c.copyFrom(ctx, local, other, from, options)
 			if failed := c.Replica.TakeFlushes(ctx, other.Flushed); failed != nil {
 				moved.Done, err = nil, failed
 			}
 			c.keep(moved.Done, id, other.Thresholds)
+			c.meter().Complete(moved.Done)
 			c.keepMarks(moved.Done, other)
 			c.unblock(ctx, s, moved.Refused)
 			mu.Lock()

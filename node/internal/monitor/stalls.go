@@ -36,7 +36,7 @@ func (t *stallTimer[Position]) sample(active bool, position Position) time.Durat
 type topologyPosition struct {
 	newest, read, oldest uint64 // ring versions
 	waitingFor, peersUp  int
-	coming, moved        int64
+	coming, moved, pages int64
 }
 
 // stallTimers holds the timers of a node's background tasks.
@@ -66,6 +66,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 func (m *Monitor) stalls() *health.Stalls {
 	at := topologyPosition{peersUp: len(m.Self.Peers.Clients())}
 	_, at.coming, at.moved = m.Upkeep.Transfer()
+	at.pages = m.Upkeep.Copying().Rebalance.Pages
 	s := m.Self.Keeper.State()
 	if s != nil {
 		at.newest = s.Version()

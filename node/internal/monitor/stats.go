@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/clock"
 	"github.com/thunderdb/thunderdb/node/health"
+	"github.com/thunderdb/thunderdb/node/internal/copying"
 	"github.com/thunderdb/thunderdb/node/internal/member"
 	"github.com/thunderdb/thunderdb/node/internal/space"
 	"github.com/thunderdb/thunderdb/node/internal/taskreport"
@@ -113,6 +114,7 @@ func (m *Monitor) Own() health.Stats {
 		out.StoreFree, out.StoreSize = free, total
 	}
 	out.To, out.Coming, out.Moved = m.Upkeep.Transfer()
+	out.Copying = m.Upkeep.Copying()
 	if err := m.Self.Keeper.Hindrance(); err != nil {
 		out.Hindrance = taskreport.Redact(err.Error())
 	}
@@ -174,9 +176,10 @@ func (m *Monitor) describeSpace(out *health.Stats) {
 	}
 }
 
-// Register makes a server answer with Own.
+// Register makes a server answer with Own, and with the sizes of the partitions.
 func (m *Monitor) Register(server *peer.Server) {
 	server.Answer(statsQuestion, func(context.Context, json.RawMessage) (any, error) { return m.Own(), nil })
+	server.Answer(copying.SizesQuestion, m.answerSizes)
 }
 
 // All returns the reports of the nodes that answer in time, by name. The caller must not modify them.
