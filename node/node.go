@@ -14,6 +14,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/budget"
 	"github.com/thunderdb/thunderdb/internal/evict"
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -284,6 +285,9 @@ func (n *Node) openReplica(ctx context.Context, meta kv.Metadata, fixedGrace boo
 		Partitions: cfg.Ring.Partitions, TombstoneGrace: cfg.TombstoneGrace, Levels: n.levels, EarlyCollection: !fixedGrace,
 	}); err != nil {
 		return err
+	}
+	if index := changes.Of(n.store); index != nil {
+		index.SetReach(cfg.TombstoneGrace) // Listings of changes reach no further.
 	}
 	counter, _ := n.store.(kv.Counter)
 	if n.retention, err = retention.New(ctx, retention.Config{

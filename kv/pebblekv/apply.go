@@ -66,6 +66,7 @@ type work struct {
 	locks  []uint32         // the stripes of a piece, sorted
 	key    []byte           // of the database, for the entry at hand
 	header []byte           // its encoding up to the value
+	record []byte           // one of its records in the change index
 	row    [maxRow]byte     // what the cache has of it
 	old    head             // the entry that it replaces
 	before *pebble.Iterator // while reading, once it is needed
@@ -371,6 +372,6 @@ func (w *work) sizeBatch(entryBytes int) error {
 	if entryBytes <= pieceBytes || !w.batch.Empty() {
 		return nil
 	}
-	const keyCopies = 8 // the entry, and its old and new keys in the indexes
+	const keyCopies = 7 // the entry, its old and new expiry, and its derived records
 	return w.batch.SetRepr(make([]byte, batchrepr.HeaderLen, entryBytes+keyCopies*len(w.key)+otherBytes))
 }

@@ -2,6 +2,7 @@ package pebblekv
 
 import (
 	"errors"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -30,12 +31,18 @@ var (
 
 // stageDerived adds to the batch how the derived records change when now replaces old. Either may be nil.
 func (w *work) stageDerived(partition int, old *head, now *kv.Entry) error {
+	if err := w.stageIndex(partition, old, now); err != nil {
+		return err
+	}
 	return w.stageSummary(partition, old, now)
 }
 
 // stageRebuilt adds the index keys of an existing entry to a batch. They are complete once its partition's summary
 // is built. The entry may have been replaced by now, so readers must check what an index names.
-func stageRebuilt(batch *pebble.Batch, partition int, entry *kv.Entry) error {
+func (r *rereader) stageRebuilt(batch *pebble.Batch, partition int, entry *kv.Entry) error {
+	if err := r.backfill.add(r.engine, entry); err != nil {
+		return err
+	}
 	if !isTimed(entry) {
 		return nil
 	}
@@ -44,12 +51,15 @@ func stageRebuilt(batch *pebble.Batch, partition int, entry *kv.Entry) error {
 
 // loadDerived reads the state of derived records that are valid.
 func (e *engine) loadDerived() error {
-	return e.sums.Load()
+	if err := e.periods.load(); err != nil {
+		return err
+	}
+	return e.sums.Load() // This is last, because it marks partitions as built.
 }
 
 // forgetDerived stops all use of the derived records, and calls remove to delete them. No write is in progress.
 func (e *engine) forgetDerived(remove func() error) error {
-	return e.sums.Discard(remove)
+	return e.sums.Discard(func() error { return e.periods.discard(remove) })
 }
 
 // startDerived follows the deletion of all derived records, before any write. empty says that there are no entries.
@@ -66,6 +76,7 @@ func (e *engine) startDerived(empty bool) error {
 // openDerived loads the derived records, or discards them.
 func (e *engine) openDerived() error {
 	e.sums = sums.New(e.db, prefixSummaries, e.commitDerived)
+	e.periods = newPeriodTable(e.db, e.horizonAt(time.Now()))
 	e.builder = newBuilder()
 	valid, err := e.hasOwnLineage()
 	if valid {

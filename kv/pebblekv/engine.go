@@ -65,6 +65,7 @@ type engine struct {
 
 	lineage lineage
 	sums    *sums.Book
+	periods *periodTable
 	builder builder
 
 	sweep  sweeper
@@ -117,6 +118,7 @@ func openEngine(cfg *config, room *room, known verified, readOnly bool) (e *engi
 		e.background.Go(e.keepRecordSynced)
 		e.background.Go(e.keepCheckpointing)
 		e.background.Go(e.keepDeleting)
+		e.background.Go(e.keepIndexTrimmed)
 		e.startSummaryTasks()
 	}
 	e.startReclaimer()

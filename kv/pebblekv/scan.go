@@ -28,15 +28,12 @@ func (s *Store) Scan(ctx context.Context, partition int, from []byte, visit func
 
 // ScanRange implements [kv.RangeScanner].
 func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, visit func(*kv.Entry) bool) error {
-	if partition < 0 || partition >= s.cfg.partitions {
-		return fmt.Errorf("scan: no partition %d among %d", partition, s.cfg.partitions)
+	if err := s.cfg.checkPartition(partition); err != nil {
+		return err
 	}
-	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, from), upper: appendPartitionEnd(nil, partition)}
-	if len(end) > 0 {
-		cursor.upper = appendEntryKey(cursor.upper[:0], partition, end)
-	}
+	cursor := newScanCursor(partition, from, end)
 	return s.read(ctx, func(e *engine) error {
-		for !cursor.done && kv.Before(cursor.next, cursor.upper) {
+		for cursor.more() {
 			if err := e.scanSome(ctx, &cursor, visit); err != nil {
 				return err
 			}
@@ -45,12 +42,30 @@ func (s *Store) ScanRange(ctx context.Context, partition int, from, end []byte, 
 	})
 }
 
+func (c *config) checkPartition(partition int) error {
+	if partition < 0 || partition >= c.partitions {
+		return fmt.Errorf("scan: no partition %d among %d", partition, c.partitions)
+	}
+	return nil
+}
+
 // scanCursor is the range of Pebble's keys that a scan has yet to visit. It stays valid if the store is reopened.
 type scanCursor struct {
 	partition   int
 	next, upper []byte
 	done        bool
 }
+
+// newScanCursor returns the cursor of a range of a partition's entries. An empty end means the end of the partition.
+func newScanCursor(partition int, from, end []byte) scanCursor {
+	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, from), upper: appendPartitionEnd(nil, partition)}
+	if len(end) > 0 {
+		cursor.upper = appendEntryKey(cursor.upper[:0], partition, end)
+	}
+	return cursor
+}
+
+func (c *scanCursor) more() bool { return !c.done && kv.Before(c.next, c.upper) }
 
 // movePast sets the cursor to the smallest key above key.
 func (c *scanCursor) movePast(key []byte) {

@@ -91,6 +91,9 @@ func (w *work) stageSummary(partition int, old *head, now *kv.Entry) error {
 // dropSummary adds to the batch that a partition has no entries. All keys must be locked.
 func (w *work) dropSummary(partition int) error {
 	w.summarized.Drop(partition)
+	if err := w.dropIndexes(partition); err != nil {
+		return err
+	}
 	if held, built := w.sums.Summary(partition); built && held.Timed == 0 {
 		return nil
 	}

@@ -63,6 +63,8 @@ type rereader struct {
 	from   pebble.Reader
 	pause  func(bytes int64) // Unless it is nil, it follows the read of each slice.
 	bytes  int64             // It is the size of all entries read.
+
+	backfill backfill
 }
 
 // deriver is called for each entry of a partition, and may add index keys to the batch.
@@ -78,10 +80,10 @@ func (r *rereader) summarize(ctx context.Context, scan *sums.Scan, partition int
 		if expected != nil {
 			return nil
 		}
-		return stageRebuilt(batch, partition, entry)
+		return r.stageRebuilt(batch, partition, entry)
 	})
 	if err == nil && expected != nil && !expected.Describes(&found) {
-		err = r.read(ctx, partition, stageRebuilt)
+		err = r.read(ctx, partition, r.stageRebuilt)
 	}
 	if err == nil {
 		scan.Found(partition, &found)
@@ -91,7 +93,7 @@ func (r *rereader) summarize(ctx context.Context, scan *sums.Scan, partition int
 
 // read passes the entries of a partition to derive, and commits what that adds.
 func (r *rereader) read(ctx context.Context, partition int, derive deriver) error {
-	cursor := scanCursor{partition: partition, next: appendEntryKey(nil, partition, nil), upper: appendPartitionEnd(nil, partition)}
+	cursor := newScanCursor(partition, nil, nil)
 	for !cursor.done && ctx.Err() == nil {
 		before := r.bytes
 		batch := r.engine.db.NewBatch()
@@ -99,6 +101,9 @@ func (r *rereader) read(ctx context.Context, partition int, derive deriver) erro
 			return err
 		}
 		if err := r.commit(batch); err != nil {
+			return err
+		}
+		if err := r.backfill.commit(r.engine); err != nil {
 			return err
 		}
 		if r.pause != nil {

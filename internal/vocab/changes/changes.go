@@ -33,7 +33,7 @@ type Index interface {
 	// ScanSinceOrVolatile is like ScanSince, but also visits the [Volatile] entries of any age.
 	ScanSinceOrVolatile(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error
 	// CoveredSince returns the lowest since that ScanSince accepts at the moment, or false if there is none. It does
-	// not wait for the disk.
+	// not wait for the disk. Single partitions may differ while the index is being built.
 	CoveredSince() (since uint64, ok bool)
 	// ScanTombstones visits a partition's tombstones whose [DeadSince] is less than before, ordered by that time and
 	// then by key. An expired entry is one of them once [kv.Expirer] has replaced it. The cursor is empty at first.

@@ -1,0 +1,220 @@
+package pebblekv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+var _ changes.Index = control{}
+
+// If many entries have changed, reading them in order is faster than looking each one up. So a scan regularly tries
+// that, and continues while the lookups that it saves pay for the unchanged entries that it reads.
+const (
+	// lookupsPerWalk is the number of lookups between two attempts.
+	lookupsPerWalk = 32
+	// lookupCost is how many bytes of entries can be read in the time of one lookup.
+	lookupCost = 2 << 10
+	// maxWalkCredit is the most bytes that a walk reads without finding a change.
+	maxWalkCredit = 16 * lookupCost
+)
+
+// CoveredSince implements [changes.Index].
+func (c control) CoveredSince() (since uint64, ok bool) {
+	e := c.now.Load().engine
+	if e == nil {
+		return 0, false
+	}
+	covered := e.periods.current.Load()
+	built := e.sums.Built(e.partitions - 1) // The build ends with this partition.
+	return kv.Reading(covered.floor), built && covered.floor <= millisOf(math.MaxUint64)
+}
+
+// ScanSince implements [changes.Index].
+func (c control) ScanSince(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
+	return c.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, visit: visit})
+}
+
+// ScanSinceOrVolatile implements [changes.Index].
+func (c control) ScanSinceOrVolatile(ctx context.Context, partition int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
+	return c.scanChanges(ctx, partition, from, &changeScan{end: end, since: since, volatile: true, visit: visit})
+}
+
+func (s *Store) scanChanges(ctx context.Context, partition int, from []byte, scan *changeScan) error {
+	if err := s.cfg.checkPartition(partition); err != nil {
+		return err
+	}
+	scan.scanCursor = newScanCursor(partition, from, scan.end)
+	return s.read(ctx, func(e *engine) error {
+		for scan.more() {
+			if err := scan.advance(ctx, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// changeScan is a scan through the index. It stays valid if the store is reopened.
+type changeScan struct {
+	scanCursor
+	end      []byte
+	since    uint64
+	volatile bool
+	visit    func(*kv.Entry) bool
+}
+
+// offer visits an entry if it is wanted, and reports whether it was.
+func (s *changeScan) offer(e *kv.Entry) bool {
+	wanted := e.Version.Time >= s.since || s.volatile && changes.Volatile(e)
+	if wanted {
+		s.done = !s.visit(e)
+	}
+	return wanted
+}
+
+// runs returns the parts of the index that have the wanted keys.
+func (s *changeScan) runs(covered *coverage) (runs []*keyRun) {
+	since := millisOf(s.since)
+	for _, p := range covered.periods[covered.search(since):] {
+		runs = append(runs, &keyRun{
+			prefix: appendChangeKey(nil, p.start, s.partition, nil),
+			upper:  appendChangeKey(nil, p.start, s.partition+1, nil),
+			least:  uint64(max(0, since-p.start)),
+		})
+	}
+	if s.volatile {
+		span := volatileList.span(s.partition)
+		runs = append(runs, &keyRun{prefix: span.Start, upper: span.End})
+	}
+	if len(s.end) > 0 {
+		for _, run := range runs {
+			run.upper = append(run.upper[:0], run.prefix...)
+			run.upper = append(run.upper, s.end...)
+		}
+	}
+	return runs
+}
+
+// advance continues the scan until it is done or its view of the index is older than scanAge.
+func (s *changeScan) advance(ctx context.Context, e *engine) error {
+	it, covered, err := e.viewIndex(ctx, s.partition, indexSpan)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }() // The merge has returned its error.
+	if millisOf(s.since) < covered.floor {
+		return changes.ErrNotCovered
+	}
+	taken := time.Now()
+	keys := keyMerge{it: it, waiting: s.runs(covered)}
+	lookups := len(keys.waiting) // The first seek in each run costs about as much.
+	for s.more() {
+		if lookups < lookupsPerWalk {
+			lookups++
+			if err := s.visitNext(ctx, e, &keys); err != nil {
+				return err
+			}
+			continue
+		}
+		lookups = 0
+		if err := cmp.Or(s.walk(ctx, e), ctx.Err()); err != nil {
+			return err
+		}
+		if time.Since(taken) > scanAge {
+			break
+		}
+	}
+	return e.trusted()
+}
+
+// visitNext offers the entry of the next key in the index.
+func (s *changeScan) visitNext(ctx context.Context, e *engine, keys *keyMerge) error {
+	key, found, err := keys.seek(s.next[entryHeader:])
+	if err != nil {
+		return e.indexError(err)
+	}
+	if !found {
+		s.done = true
+		return nil
+	}
+	stored := appendEntryKey(nil, s.partition, key)
+	if err := e.withEntry(ctx, s.partition, stored, func(entry *kv.Entry) { s.offer(entry) }); err != nil {
+		return err
+	}
+	s.movePast(stored)
+	return nil
+}
+
+// walk offers consecutive entries while enough of them are wanted.
+func (s *changeScan) walk(ctx context.Context, e *engine) error {
+	credit := int64(lookupCost)
+	err := e.scanSome(ctx, &s.scanCursor, func(entry *kv.Entry) bool {
+		if s.offer(entry) {
+			credit = min(credit+lookupCost, maxWalkCredit)
+		} else {
+			credit -= sizeOf(entry)
+		}
+		return credit > 0 && !s.done
+	})
+	if credit <= 0 { // Only the walk has ended.
+		s.done = false
+	}
+	return err
+}
+
+// viewIndex returns an iterator over some keys of the index, and a coverage that is true of it.
+func (e *engine) viewIndex(ctx context.Context, partition int, keys pebble.KeyRange) (*pebble.Iterator, *coverage, error) {
+	before := e.periods.current.Load()
+	built := e.sums.Built(partition)
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
+	if err != nil {
+		return nil, nil, e.indexError(err)
+	}
+	after := e.periods.current.Load()
+	err = cmp.Or(ctx.Err(), e.gate.Check(ctx, partition))
+	if !built || after.resets != before.resets {
+		err = cmp.Or(err, changes.ErrNotCovered)
+	}
+	if err != nil {
+		_ = it.Close() // It has read nothing.
+		return nil, nil, err
+	}
+	return it, after, nil
+}
+
+// indexError converts a failure to read the index, which says nothing about the entries.
+func (e *engine) indexError(err error) error {
+	return cmp.Or(e.trusted(), fmt.Errorf("%w: %s", changes.ErrNotCovered, plain(err)))
+}
+
+// withEntry calls use with the entry under a key of the database, if there is one. Unlike a seek, it reads no level
+// below the one that has the entry.
+func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, use func(*kv.Entry)) error {
+	data, closer, err := e.db.Get(stored)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return cmp.Or(e.gate.Check(ctx, partition), e.trusted()) // The gate closes before entries are removed.
+	}
+	if err != nil {
+		return e.mapError("scan", err)
+	}
+	defer closer.Close()
+	entry, err := kv.ParseEntry(data)
+	if err != nil {
+		return e.corrupt(err)
+	}
+	if err := e.trusted(); err != nil {
+		return err
+	}
+	entry.Key = stored[entryHeader:]
+	use(&entry)
+	return nil
+}

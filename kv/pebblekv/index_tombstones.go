@@ -1,0 +1,80 @@
+package pebblekv
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// ScanTombstones implements [changes.Index].
+func (c control) ScanTombstones(ctx context.Context, partition int, cursor []byte, before int64, visit func(*kv.Entry) bool) ([]byte, error) {
+	if err := c.cfg.checkPartition(partition); err != nil {
+		return nil, err
+	}
+	start := tombstoneList.appendStart(nil, partition)
+	scan := tombstoneScan{
+		scanCursor: scanCursor{partition: partition, next: slices.Concat(start, cursor), upper: appendTime(start, max(0, before))},
+		visit:      visit,
+	}
+	err := c.read(ctx, func(e *engine) error {
+		for scan.more() {
+			if err := scan.advance(ctx, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return scan.declined, err
+}
+
+// tombstoneScan is a scan of a partition's list of tombstones. It stays valid if the store is reopened.
+type tombstoneScan struct {
+	scanCursor
+	visit    func(*kv.Entry) bool
+	declined []byte // It is the cursor of the entry for which visit returned false, or nil.
+}
+
+// advance continues the scan until it is done or its view of the index is older than scanAge.
+func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
+	it, _, err := e.viewIndex(ctx, s.partition, pebble.KeyRange{Start: s.next, End: s.upper})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }() // Its error is checked below.
+	taken := time.Now()
+	var stored []byte
+	for ok := it.First(); ok; ok = it.Next() {
+		position := it.Key()[listHeader:]
+		if len(position) < timeSize {
+			return e.indexError(errBadIndexRecord)
+		}
+		stored = appendEntryKey(stored[:0], s.partition, position[timeSize:])
+		err := e.withEntry(ctx, s.partition, stored, func(entry *kv.Entry) {
+			current := entry.Deleted && changes.DeadSince(entry) == parseTime(position)
+			if current && !s.visit(entry) {
+				s.declined = slices.Clone(position)
+				s.done = true
+			}
+		})
+		if err != nil || s.done {
+			return err
+		}
+		s.movePast(it.Key())
+		if err := ctx.Err(); err != nil || time.Since(taken) > scanAge {
+			return err
+		}
+	}
+	if err := it.Error(); err != nil {
+		return e.indexError(err)
+	}
+	if err := e.trusted(); err != nil {
+		return err
+	}
+	s.done = true
+	return nil
+}

@@ -1,0 +1,90 @@
+package pebblekv
+
+import (
+	"cmp"
+	"context"
+	"sort"
+	"time"
+
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
+)
+
+// The oldest periods of the index are dropped:
+//
+//  1. When they are beyond its reach.
+//  2. When the change records take more than an indexShare of the tables. So much has then been written since those
+//     periods that a scan of the store is in proportion to it.
+//  3. When the disk is full. No changes are recorded until there is free space again.
+const (
+	indexShare = 8
+	// fullDiskLead is how far the horizon is ahead of the clock under rule 3. It lasts until the next check.
+	fullDiskLead = 10 * time.Second
+)
+
+// SetReach implements [changes.Index].
+func (c control) SetReach(reach time.Duration) { c.cfg.indexReach.Store(int64(reach)) }
+
+// horizonAt returns the time before which changes need no records.
+func (e *engine) horizonAt(now time.Time) int64 {
+	usage, err := e.fs.GetDiskUsage(e.dir)
+	if err == nil && usage.TotalBytes > 0 && int64(usage.AvailBytes) < e.room.kept(forValue, usage)+minMemTable {
+		return now.Add(fullDiskLead).UnixMilli()
+	}
+	reach := cmp.Or(time.Duration(e.indexReach.Load()), changes.DefaultReach)
+	return roundDown(now.Add(-reach).UnixMilli(), longestPeriod) // Rounding makes range deletions rare.
+}
+
+// keepIndexTrimmed drops periods until the engine is closed.
+func (e *engine) keepIndexTrimmed() {
+	sleep.For(e.stopping, e.pace.reclaimCheck) // The node sets the reach after it has opened the store.
+	task.New(e.stopping, e.log, reclaimTask).Run(task.Schedule{Every: e.pace.reclaimCheck}, func(ctx context.Context) error {
+		if e.writable() != nil {
+			return task.ErrSkipped
+		}
+		return unexplained(e.trimIndex(ctx, time.Now()))
+	})
+}
+
+// trimIndex drops the periods that are due, and frees their space unless it is negligible.
+func (e *engine) trimIndex(ctx context.Context, now time.Time) error {
+	horizon := e.horizonAt(now)
+	e.periods.horizon.Store(horizon)
+	covered := e.periods.current.Load()
+	excess, err := e.excessPeriods(covered.periods)
+	if err != nil {
+		return err
+	}
+	due := max(excess, covered.search(max(horizon, covered.floor)))
+	if due == 0 {
+		return nil
+	}
+	last := covered.periods[due-1]
+	if err := e.periods.dropThrough(last); err != nil {
+		return err
+	}
+	dropped := changesThrough(last)
+	size, err := e.db.EstimateDiskUsage(dropped.Start, dropped.End)
+	if err != nil || int64(size) < e.leastGarbage() {
+		return err
+	}
+	if err := e.flushMemTables(ctx); err != nil {
+		return err
+	}
+	return e.db.Compact(ctx, dropped.Start, dropped.End, false)
+}
+
+// excessPeriods returns how many periods rule 2 drops. It leaves a quarter of the limit free for new records.
+func (e *engine) excessPeriods(periods []*period) (count int, err error) {
+	bytesFrom := func(i int) int64 {
+		size, failed := e.db.EstimateDiskUsage(appendChangeKey(nil, periods[i].start, 0, nil), []byte{prefixChanges + 1})
+		err = cmp.Or(err, failed)
+		return int64(size)
+	}
+	limit := max(e.tableBytes()/indexShare, e.memTableBytes(e.room.total())/2)
+	if len(periods) > 0 && bytesFrom(0) > limit {
+		count = sort.Search(len(periods), func(i int) bool { return bytesFrom(i) <= limit-limit/4 })
+	}
+	return count, err
+}
