@@ -5,10 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/cespare/xxhash/v2"
-
-	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
 // Digests are compared between nodes, so how they are made up is part of the
@@ -52,22 +50,12 @@ func (d *Digest) Empty() bool { return *d == Digest{} }
 // Alike reports whether the replicas that gave d and o held the same.
 func (d *Digest) Alike(o *Digest) bool { return d.Known() && *d == *o }
 
-// buckets is a set of buckets, a bit for each.
-type buckets uint16
-
-const allBuckets buckets = 1<<Buckets - 1
-
-// has reports whether the bucket of key is in the set.
-func (b buckets) has(key []byte) bool {
-	return b == allBuckets || b&(1<<summary.BucketOf(xxhash.Sum64(key))) != 0
-}
-
 // differing returns the buckets in which two digests differ.
-func differing(d, o *Digest) buckets {
+func differing(d, o *Digest) recent.Buckets {
 	if !d.Known() || !o.Known() {
-		return allBuckets
+		return recent.AllBuckets
 	}
-	var set buckets
+	var set recent.Buckets
 	for i := range d.Buckets {
 		if d.Buckets[i] != o.Buckets[i] {
 			set |= 1 << i

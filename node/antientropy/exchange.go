@@ -8,13 +8,17 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
 // The policy of an exchange:
 //
 //   - Digests are compared first, of many partitions in one call. What is alike
 //     costs no more than that.
-//   - A partition that differs is listed by both replicas, without values, and
+//   - Recent entries come next, if both replicas can find them. A bucket is done if
+//     they account for its difference; see node/internal/recent.
+//   - A partition that still differs is listed by both replicas, without values, and
 //     the listings are merged by key. Where one of them holds nothing, the other
 //     lists its values at once.
 //   - Entries are fetched and applied in batches that may span partitions, so
@@ -42,9 +46,7 @@ func Pull(ctx context.Context, to, from Replica, partitions []int, opts Options)
 // Exchange brings a and b each up to what the other holds of the partitions,
 // by one comparison. Its results are as those of Pull.
 func Exchange(ctx context.Context, a, b Replica, partitions []int, opts Options) (Moved, error) {
-	x := newExchange(a, b, opts)
-	x.toB = newStream(x, a, b)
-	return x.run(ctx, partitions)
+	return newTwoWayExchange(a, b, opts).run(ctx, partitions)
 }
 
 // exchange is a Pull or an Exchange under way.
@@ -60,6 +62,15 @@ type exchange struct {
 	errs    []error
 	more    int // further errors
 	failing int // failures to compare since the last success
+
+	pair       *recent.Pair // It is nil if the replicas can only be walked.
+	onCompared func()       // It is nil, or called once for each partition that was compared.
+}
+
+func newTwoWayExchange(a, b Replica, opts Options) *exchange {
+	x := newExchange(a, b, opts)
+	x.toB = newStream(x, a, b)
+	return x
 }
 
 func newExchange(a, b Replica, opts Options) *exchange {
@@ -98,27 +109,59 @@ func (x *exchange) compare(ctx context.Context, chunk []int) {
 		x.fail(err, chunk...)
 		return
 	}
+	heartbeat.Beat(ctx)
+	var differences []*difference
 	for i, p := range chunk {
 		if ofA[i].Alike(&ofB[i]) {
 			x.moved.Done = append(x.moved.Done, p)
+			x.countCompared()
 			continue
 		}
-		switch err := x.walk(ctx, p, &ofA[i], &ofB[i]); {
-		case errors.Is(err, damage.ErrPartition): // The replica has answered, and may read the next partition.
-			x.fail(err, p)
-		case err != nil:
-			x.failing++
-			x.fail(err, p)
-		default:
-			x.failing = 0
-			x.walked = append(x.walked, p)
-		}
-		if len(x.walked) >= maxWalked || x.toA.idle() && x.toB.idle() {
-			x.settle(ctx)
-		}
-		if x.hopeless(ctx) {
+		open := recent.Difference{Partition: p, Buckets: differing(&ofA[i], &ofB[i])}
+		differences = append(differences, &difference{Difference: open, ofA: &ofA[i], ofB: &ofB[i]})
+	}
+	x.pair = recent.NewPair(recent.SideOf(x.a), recent.SideOf(x.b))
+	x.exchangeRecent(ctx, differences...)
+	takesTurns := x.pair != nil && x.toB != nil
+	for _, d := range differences {
+		switch {
+		case x.hopeless(ctx):
 			return
+		case d.Buckets == 0:
+		case takesTurns && d.explicable() && x.pair.Large(d.Partition):
+			x.walkInTurn(ctx, d)
+		default:
+			x.walkOne(ctx, d)
 		}
+	}
+}
+
+// walkOne walks a partition and records the result.
+func (x *exchange) walkOne(ctx context.Context, d *difference) {
+	switch err := x.walk(ctx, d); {
+	case errors.Is(err, damage.ErrPartition): // The replica has answered, and may read the next partition.
+		x.fail(err, d.Partition)
+	case err != nil:
+		x.failing++
+		x.fail(err, d.Partition)
+	default:
+		x.finish(ctx, d.Partition)
+	}
+}
+
+// finish records that the streams have been given all differences of a partition.
+func (x *exchange) finish(ctx context.Context, partition int) {
+	x.failing = 0
+	x.walked = append(x.walked, partition)
+	if len(x.walked) >= maxWalked || x.toA.idle() && x.toB.idle() {
+		x.settle(ctx)
+	}
+	x.countCompared()
+}
+
+func (x *exchange) countCompared() {
+	if x.onCompared != nil {
+		x.onCompared()
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/internal/base/logthrottle"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
@@ -96,6 +97,9 @@ type Stats struct {
 	Compared time.Time // each partition was compared with another replica, which offered what it holds
 	Sound    time.Time // and with all of them, without errors: what any lacked was given to it
 	Alike    time.Time // and they were found alike, which may never be while keys are written
+
+	// Progress is that of the current round. It is zero between rounds, and once the round has had an error.
+	Progress progress.Estimate
 }
 
 // Repairer keeps this node's partitions alike with their other replicas. Its
@@ -111,11 +115,12 @@ type Repairer struct {
 	complaints logthrottle.Throttle
 	withheld   int // errors that were not logged since the last one that was
 
-	wake  chan struct{}
-	mu    sync.Mutex // guards what follows
-	poked map[int]bool
-	again bool // a full round was asked for
-	stats Stats
+	wake     chan struct{}
+	mu       sync.Mutex // guards what follows
+	poked    map[int]bool
+	again    bool // a full round was asked for
+	stats    Stats
+	progress roundProgress
 }
 
 // NewRepairer returns a Repairer that does nothing until Run is called.
@@ -154,7 +159,9 @@ func (r *Repairer) Poke(partitions ...int) {
 func (r *Repairer) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.stats
+	stats := r.stats
+	stats.Progress = r.progress.estimate()
+	return stats
 }
 
 // Run does rounds until ctx ends, and then returns nil. The first one begins at
@@ -197,18 +204,22 @@ func (r *Repairer) round(ctx context.Context) {
 	pairs := r.work.Pairs()
 	alike := len(pairs) > 0
 	met := map[int]bool{} // by partition, whether it was compared with another replica
-	for _, pair := range pairs {
-		for chunk := range slices.Chunk(pair.Partitions, digestsAtOnce) {
-			r.urgent(ctx)
-			same, err := r.repair(ctx, pair, chunk)
-			if ctx.Err() != nil {
-				return
-			}
-			alike = alike && same
-			sound = sound && err == nil
-			for _, p := range chunk {
-				met[p] = met[p] || err == nil || errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrTooLarge)
-			}
+	steps := stepsOf(pairs, r.cfg.Random())
+	r.beginProgress(steps)
+	defer r.endProgress()
+	for _, s := range steps {
+		if !sound {
+			r.endProgress()
+		}
+		r.urgent(ctx)
+		same, err := r.repair(ctx, s.pair, s.partitions, r.countComparison)
+		if ctx.Err() != nil {
+			return
+		}
+		alike = alike && same
+		sound = sound && err == nil
+		for _, p := range s.partitions {
+			met[p] = met[p] || err == nil || errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrTooLarge)
 		}
 	}
 	if ctx.Err() != nil {
@@ -300,21 +311,24 @@ func (r *Repairer) exchange(ctx context.Context, partitions map[int]bool) {
 			}
 		}
 		if len(both) > 0 && ctx.Err() == nil {
-			_, _ = r.repair(ctx, pair, both) // An error was logged, and will be retried.
+			_, _ = r.repair(ctx, pair, both, nil) // An error was logged, and will be retried.
 		}
 	}
 }
 
 // repair exchanges partitions with a replica until they are found alike, which
-// it reports. Its error was logged.
-func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int) (alike bool, err error) {
+// it reports. Its error was logged. onCompared may be nil, and is as in exchange.
+func (r *Repairer) repair(ctx context.Context, pair Pair, partitions []int, onCompared func()) (alike bool, err error) {
 	local, remote := pair.Local, pair.Remote
 	if local == nil {
 		local = r.local.Replica
 	}
 	var refused [][]byte
 	for range exchanges {
-		moved, err := Exchange(ctx, local, remote, partitions, r.cfg.Options)
+		x := newTwoWayExchange(local, remote, r.cfg.Options)
+		x.onCompared = onCompared
+		onCompared = nil // Each partition counts once.
+		moved, err := x.run(ctx, partitions)
 		if pair.Exchanged != nil {
 			pair.Exchanged(ctx, moved.Done)
 		}

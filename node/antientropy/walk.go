@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
 )
 
 // errListing is what a replica did wrong that does not keep the promise of
@@ -16,24 +18,27 @@ var errListing = errors.New("the listing is not sorted by key")
 
 // walk compares a partition entry by entry, and gives to the streams what one
 // replica lacks.
-func (x *exchange) walk(ctx context.Context, partition int, ofA, ofB *Digest) error {
+func (x *exchange) walk(ctx context.Context, d *difference) error {
 	switch {
-	case ofA.Empty():
-		return x.pour(ctx, partition, x.toA)
-	case ofB.Empty() && x.toB == nil:
+	case d.ofA.Empty():
+		return x.pour(ctx, d.Partition, x.toA)
+	case d.ofB.Empty() && x.toB == nil:
 		return nil
-	case ofB.Empty():
-		return x.pour(ctx, partition, x.toB)
+	case d.ofB.Empty():
+		return x.pour(ctx, d.Partition, x.toB)
 	}
-	only := differing(ofA, ofB)
-	a := &cursor{r: x.a, opts: &x.opts, partition: partition, only: only}
-	b := &cursor{r: x.b, opts: &x.opts, partition: partition, only: only}
+	a := &cursor{r: x.a, opts: &x.opts, partition: d.Partition, only: d.Buckets}
+	b := &cursor{r: x.b, opts: &x.opts, partition: d.Partition, only: d.Buckets}
+	if x.toB != nil { // The caller of a Pull may pace it in List.
+		a.side = recent.SideOf(x.a)
+		b.side = recent.SideOf(x.b)
+	}
 	return x.merge(ctx, a, b)
 }
 
 // pour moves all that a replica has of a partition, to one that has nothing.
 func (x *exchange) pour(ctx context.Context, partition int, into *stream) error {
-	c := &cursor{r: into.src, opts: &x.opts, partition: partition, only: allBuckets, values: true}
+	c := &cursor{r: into.src, opts: &x.opts, partition: partition, only: recent.AllBuckets, values: true}
 	for {
 		if into.full >= maxFailures { // deletions of what it does not hold make no room
 			return x.abandon(ctx, partition)
@@ -104,9 +109,10 @@ func compareKeys(a, b *kv.Entry) int {
 // some buckets.
 type cursor struct {
 	r         Replica
+	side      recent.Side // It may be able to filter the buckets at the source.
 	opts      *Options
 	partition int
-	only      buckets
+	only      recent.Buckets
 	values    bool
 
 	page []kv.Entry // what is left of the last page
@@ -118,7 +124,7 @@ type cursor struct {
 // peek returns the next entry, or nil at the end.
 func (c *cursor) peek(ctx context.Context) (*kv.Entry, error) {
 	for {
-		for len(c.page) > 0 && !c.only.has(c.page[0].Key) {
+		for len(c.page) > 0 && !c.only.Has(c.page[0].Key) {
 			c.skip()
 		}
 		if len(c.page) > 0 {
@@ -136,12 +142,20 @@ func (c *cursor) peek(ctx context.Context) (*kv.Entry, error) {
 // skip goes on behind the entry that peek returned.
 func (c *cursor) skip() { c.page = c.page[1:] }
 
+func (c *cursor) list(ctx context.Context) (page []kv.Entry, next []byte, err error) {
+	if c.side.Lists(c.only) {
+		return c.side.List(ctx, c.partition, c.from, c.only)
+	}
+	return c.r.List(ctx, c.partition, c.from, c.values)
+}
+
 // load lists the next page.
 func (c *cursor) load(ctx context.Context) error {
-	page, next, err := c.r.List(ctx, c.partition, c.from, c.values)
+	page, next, err := c.list(ctx)
 	if err != nil {
 		return err
 	}
+	heartbeat.Beat(ctx)
 	size := 0
 	for i := range page {
 		key := page[i].Key

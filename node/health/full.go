@@ -69,7 +69,7 @@ func (v *View) catchingUp() (out []Problem) {
 		if v.Stats[m.Name].CatchingUp {
 			p := Problem{
 				Kind: problemkind.CatchingUp, State: Degraded, Node: m.Name,
-				What: m.Name + " has space again and is catching up on missed writes",
+				What: m.Name + " has space again and is catching up on missed writes" + v.repairProgress(m.Name),
 			}
 			out = append(out, p.endedBy(v.repair(m.Name)))
 		}

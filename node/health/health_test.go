@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/membership"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -147,6 +148,13 @@ func TestProblems(t *testing.T) {
 		"hints were lost": {
 			members: 3, see: func(v *View) { v.Stats["s2"] = Stats{Unchecked: true} }, state: Degraded,
 			want: []string{"s2 is running anti-entropy"},
+		},
+		"repair shows the slowest progress": {
+			members: 3, see: func(v *View) {
+				v.Stats["s1"] = Stats{Unchecked: true, Repair: progress.Estimate{Share: 0.4, Left: time.Minute}}
+				v.Stats["s2"] = Stats{Unchecked: true, Repair: progress.Estimate{Share: 0.6, Left: 3 * time.Minute}}
+			}, state: Degraded,
+			want: []string{"are running anti-entropy repair (40%, about 3 minutes left)"},
 		},
 		"given up by force": {
 			members: 3, see: func(v *View) { v.State.Overtaken = "c.2" }, state: Down,

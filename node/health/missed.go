@@ -96,8 +96,8 @@ func (v *View) unchecked() []Problem {
 	}
 	p := Problem{
 		Kind: problemkind.Repair, State: Degraded,
-		What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair",
-			list(names), english.PluralWord(len(names), "is", "are")),
+		What: fmt.Sprintf("replicas may have missed writes while a member was down: %s %s running anti-entropy repair%s",
+			list(names), english.PluralWord(len(names), "is", "are"), v.repairProgress(names...)),
 	}
 	return []Problem{p.endedBy(repairs...)}
 }

@@ -3,6 +3,7 @@ package health
 import (
 	"time"
 
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/vocab/netdiag"
 	"github.com/thunderdb/thunderdb/internal/vocab/slowness"
 	"github.com/thunderdb/thunderdb/node/internal/copying"
@@ -57,6 +58,8 @@ type Stats struct {
 	// Unchecked says that hints are lost which this node kept, and that it has not
 	// compared its copies with the others' since.
 	Unchecked bool `json:"unchecked,omitempty"`
+	// Repair is the progress of its current round of anti-entropy repair, or zero.
+	Repair progress.Estimate `json:"repair,omitzero"`
 	// StoreFree and StoreSize are the store's free and total capacity in bytes, or 0 if unknown.
 	StoreFree int64 `json:"store_free,omitempty"`
 	StoreSize int64 `json:"store_size,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/ring"
@@ -145,6 +146,7 @@ func (c *collection) purge(ctx context.Context, marked replicaSets) error {
 			if err := from.Discard(ctx, refs); err != nil {
 				return err
 			}
+			heartbeat.Beat(ctx)
 		}
 		return nil
 	}

@@ -12,9 +12,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
@@ -25,7 +27,7 @@ import (
 // The first replica of a partition that is up purges its tombstones and expired entries. Package
 // retention chooses the cutoff; safety does not depend on it.
 //
-//  1. Find the entries that were dead before the cutoff.
+//  1. Find the entries that were dead before the cutoff, in the store's index if it has one.
 //  2. Repair entries older than the cutoff, which the GC threshold would block later. Newer ones
 //     may differ, so concurrent writes do not prevent collection.
 //  3. Mark the replicas and purge (majority.go).
@@ -46,8 +48,11 @@ const (
 	tombstonesPerCall = 512
 	// askedAtOnce is how many members are asked at once.
 	askedAtOnce = 64
-	// stepTimeout bounds each step that waits for other replicas.
+	// stepTimeout bounds how long a step waits for another replica without progress.
 	stepTimeout = 5 * time.Second
+	// maxStep bounds a step that does progress, because a rebalance may wait for it. The partitions that it has
+	// completed by then are collected.
+	maxStep = 45 * time.Second
 )
 
 // DropTombstones purges the tombstones of this node's partitions that are older than the grace
@@ -64,6 +69,7 @@ type collection struct {
 	plan    retention.Plan
 	partial bool // a majority of the replicas is enough
 	report  retention.Report
+	index   changes.Index // It is nil if partitions must be scanned.
 
 	batch           map[int][]kv.Ref             // by partition
 	count, keyBytes int                          // of batch
@@ -79,6 +85,7 @@ func (m *Maintenance) collect(ctx context.Context, plan retention.Plan) (retenti
 	if c.s == nil || m.Coordinator.TakesPart() != nil {
 		return c.report, nil
 	}
+	c.index = c.tombstoneIndex(ctx)
 	var err error
 	partial := plan.PartialCutoff > 0 && m.Replica.UsesMarks()
 	if c.s.Settled() && (!partial || plan.PartialCutoff < plan.Cutoff) {
@@ -145,15 +152,32 @@ func (c *collection) full() bool {
 }
 
 // partition adds a partition's tombstones to the batch, which it flushes whenever it is full.
-func (c *collection) partition(ctx context.Context, p int) (err error) {
+func (c *collection) partition(ctx context.Context, p int) error {
 	c.Replica.Due.Clear(p)
-	for from := []byte{}; from != nil && err == nil; {
-		if from, err = c.scan(ctx, p, from); err == nil && c.full() {
-			err = c.flush(ctx)
-		}
+	if tombstones, expiring := c.mayHave(p); !tombstones && !expiring {
+		return nil
+	}
+	err := changes.ErrNotCovered
+	if c.index != nil {
+		err = c.gather(ctx, p, c.readIndex)
+	}
+	if errors.Is(err, changes.ErrNotCovered) {
+		delete(c.batch, p) // The scan finds these again.
+		err = c.gather(ctx, p, c.scan)
 	}
 	if err != nil {
 		c.Replica.Due.Lower(p, 0)
+	}
+	return err
+}
+
+// gather calls fill, and flushes the batch if it is full, until fill returns no cursor.
+func (c *collection) gather(ctx context.Context, p int, fill func(context.Context, int, []byte) ([]byte, error)) (err error) {
+	for cursor := []byte{}; cursor != nil && err == nil; {
+		cursor, err = fill(ctx, p, cursor)
+		if err == nil && c.full() {
+			err = c.flush(ctx)
+		}
 	}
 	return err
 }
@@ -166,17 +190,11 @@ func (c *collection) scan(ctx context.Context, p int, from []byte) (next []byte,
 			next = bytes.Clone(e.Key)
 			return false
 		}
-		dead := retention.DeadSince(e)
-		c.Replica.Due.Lower(p, dead) // also for the batch, whose purge may fail
 		if e.Live(now) {
+			c.Replica.Due.Lower(p, retention.DeadSince(e))
 			c.report.Live++
-			return true
-		}
-		c.report.Dead++
-		c.report.DeadBytes += int64(len(e.Key) + len(e.Value))
-		if dead < c.plan.Cutoff {
-			c.batch[p] = append(c.batch[p], kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
-			c.count, c.keyBytes = c.count+1, c.keyBytes+len(e.Key)
+		} else {
+			c.addDead(p, e)
 		}
 		return true
 	})
@@ -185,6 +203,21 @@ func (c *collection) scan(ctx context.Context, p int, from []byte) (next []byte,
 		return nil, fmt.Errorf("scan partition %d for tombstones: %w", p, err)
 	}
 	return next, nil
+}
+
+// addDead counts a dead entry. If it was dead before the cutoff, addDead adds it to the batch and returns true.
+func (c *collection) addDead(p int, e *kv.Entry) bool {
+	dead := retention.DeadSince(e)
+	c.Replica.Due.Lower(p, dead) // This includes the batch, whose purge may fail.
+	c.report.Dead++
+	c.report.DeadBytes += int64(len(e.Key) + len(e.Value))
+	if dead >= c.plan.Cutoff {
+		return false
+	}
+	c.batch[p] = append(c.batch[p], kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
+	c.count++
+	c.keyBytes += len(e.Key)
+	return true
 }
 
 // flush runs steps 2 to 4 on the batch, and empties it.
@@ -230,7 +263,8 @@ func (c *collection) refs(partitions []int) (all []kv.Ref) {
 // each runs a step with each replica in the sets, and returns those for which it succeeded. The step
 // returns its successful partitions.
 func (c *collection) each(ctx context.Context, sets replicaSets, step func(context.Context, *replica.Remote, []int) []int) replicaSets {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	// Nothing restarts this timeout. Unlike a deadline, it does not replace the shorter limits of calls and rewrites.
+	ctx, cancel := heartbeat.WithTimeout(ctx, maxStep)
 	defer cancel()
 	peers, succeeded := map[uint64]*source{}, make(replicaSets, len(sets))
 	for _, p := range slices.Sorted(maps.Keys(sets)) {
@@ -246,6 +280,8 @@ func (c *collection) each(ctx context.Context, sets replicaSets, step func(conte
 	asking.SetLimit(askedAtOnce)
 	for _, with := range peers {
 		asking.Go(func() error {
+			ctx, cancel := heartbeat.WithTimeout(ctx, stepTimeout)
+			defer cancel()
 			remote := replica.NewRemote(c.Peers, c.s, with.member)
 			partitions := step(ctx, remote, with.partitions)
 			mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/evict"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 	"github.com/thunderdb/thunderdb/node/quorum"
 	"github.com/thunderdb/thunderdb/node/replica"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -31,6 +32,9 @@ func (c *collection) confirm(ctx context.Context, sets replicaSets, enough func(
 	c.each(ctx, sets, func(ctx context.Context, with *replica.Remote, partitions []int) []int {
 		for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
 			found := with.Versions(ctx, refs)
+			if failure(found) == nil {
+				heartbeat.Beat(ctx)
+			}
 			mu.Lock()
 			for i := range found {
 				if !enough(&found[i], refs[i].Version) {
@@ -60,10 +64,10 @@ func (c *collection) purgeUnanimous(ctx context.Context, sets replicaSets) error
 	if maps.DeleteFunc(sets, func(p int, set quorum.Mask) bool { return !c.all(p, set) }); len(sets) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	saving, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	partitions := slices.Sorted(maps.Keys(sets))
-	if err := c.Replica.RaiseThresholds(ctx, c.s.Version(), threshold, partitions); err != nil {
+	if err := c.Replica.RaiseThresholds(saving, c.s.Version(), threshold, partitions); err != nil {
 		return err
 	}
 	c.purgeEverywhere(ctx, partitions)
@@ -78,12 +82,12 @@ func confirms(held *kv.Result, tombstone kv.Version) bool {
 
 // purgeEverywhere purges the batch's tombstones of partitions on all their replicas.
 func (c *collection) purgeEverywhere(ctx context.Context, partitions []int) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, maxStep)
 	defer cancel()
 	for refs := range slices.Chunk(c.refs(partitions), tombstonesPerCall) {
 		purged, err := c.purgeOnAll(ctx, refs)
 		if err != nil {
-			c.report.PurgeErr = fmt.Errorf("purge tombstones: %w", cmp.Or(ctx.Err(), err))
+			c.report.PurgeErr = fmt.Errorf("purge tombstones: %w", err)
 		}
 		if purged == 0 {
 			break
@@ -98,8 +102,15 @@ type checkedPurger interface {
 }
 
 func (c *collection) purgeOnAll(ctx context.Context, refs []kv.Ref) (int, error) {
-	if purger, ok := c.Coordinator.(checkedPurger); ok {
-		return purger.PurgeChecked(ctx, c.s, refs)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	purger, ok := c.Coordinator.(checkedPurger)
+	if !ok {
+		return c.Coordinator.Purge(ctx, c.s, refs), nil
 	}
-	return c.Coordinator.Purge(ctx, c.s, refs), nil
+	purged, err := purger.PurgeChecked(ctx, c.s, refs)
+	if err != nil {
+		err = cmp.Or(ctx.Err(), err)
+	}
+	return purged, err
 }

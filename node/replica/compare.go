@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/admission"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/census"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
 	"github.com/thunderdb/thunderdb/node/peer"
 )
 
@@ -52,7 +53,7 @@ func (r *Replica) Local(incoming bool) *Local {
 	if incoming {
 		l.purpose = admission.Transfer
 	}
-	l.side = side{scan: l.scanStore, do: l.do}
+	l.side = side{scan: l.scanStore, do: l.do, recent: recent.Side{Name: r.name, Source: r.recent}}
 	return l
 }
 
@@ -145,8 +146,9 @@ func readVersion(ref kv.Ref) kv.Op { return opkind.NewRead(ref.Key, false) }
 
 // side does by what a replica can be asked for what a comparison needs of it.
 type side struct {
-	scan func(context.Context, peer.ScanRequest) (peer.ScanPage, error)
-	do   func(context.Context, peer.Lane, []kv.Op) []kv.Result
+	scan   func(context.Context, peer.ScanRequest) (peer.ScanPage, error)
+	do     func(context.Context, peer.Lane, []kv.Op) []kv.Result
+	recent recent.Side
 }
 
 // List implements [antientropy.Replica].
@@ -235,6 +237,8 @@ type digestAnswer struct {
 	Flushed    FlushTimes           `json:"flushed,omitzero"`
 	// Marks has the active marks from before the digests were taken, if the replica uses marks.
 	Marks []uint64 `json:"marks,omitempty"`
+	// Recent says that the replica answers recentQuestion.
+	Recent bool `json:"recent,omitempty"`
 }
 
 // Answers returns what answers other nodes' questions, by question: see [peer.Server.Answer].
@@ -242,6 +246,7 @@ func (r *Replica) Answers() map[string]peer.AnswerFunc {
 	return map[string]peer.AnswerFunc{
 		floorsQuestion: r.answerFloors, markQuestion: r.answerMark, PurgesQuestion: r.purges.answer,
 		digestQuestion: r.answerDigests, thresholdQuestion: r.answerThreshold, attempt.Question: r.answerAttempts,
+		recentQuestion:      r.answerRecent,
 		census.SlotQuestion: r.answerSlotCount,
 		FloorQuestion:       func(context.Context, json.RawMessage) (any, error) { return r.PromiseFloor(), nil },
 	}
@@ -257,7 +262,7 @@ func (r *Replica) answerDigests(ctx context.Context, raw json.RawMessage) (any, 
 		return nil, err
 	}
 	defer s.Release()
-	out := digestAnswer{Flushed: r.FlushTimes()}
+	out := digestAnswer{Flushed: r.FlushTimes(), Recent: r.recent != nil}
 	if r.UsesMarks() {
 		for _, p := range in.Partitions {
 			out.Marks = append(out.Marks, r.marks.of[p].active.Load())

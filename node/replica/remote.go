@@ -7,6 +7,7 @@ import (
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node/antientropy"
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
 	"github.com/thunderdb/thunderdb/ring"
@@ -63,6 +64,10 @@ func (r *Remote) Digests(ctx context.Context, partitions []int) ([]antientropy.D
 		Ring: r.state.Version(), Read: r.state.Read.Version(), Compare: r.compare, Partitions: partitions,
 		Thresholds: r.Thresholds != nil,
 	}, &out)
+	r.recent = recent.Side{Name: r.member.Name}
+	if out.Recent {
+		r.recent.Ask = r.askRecent
+	}
 	for i := range min(len(out.Marks), len(partitions)) {
 		r.marks[partitions[i]] = out.Marks[i]
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/thunderdb/thunderdb/node/internal/attempt"
 	"github.com/thunderdb/thunderdb/node/internal/census"
 	"github.com/thunderdb/thunderdb/node/internal/gcrule"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
 	"github.com/thunderdb/thunderdb/node/internal/retention"
 	"github.com/thunderdb/thunderdb/node/peer"
 	"github.com/thunderdb/thunderdb/node/topology"
@@ -55,6 +56,7 @@ type Replica struct {
 	keeper     *topology.Keeper
 	clock      *clock.Clock
 	trees      *antientropy.Trees // nil where the store cannot be scanned
+	recent     *recent.Source     // It is nil if the store has no index of changes.
 
 	// latch is held shared while entries are applied, and exclusively where something
 	// is to hold for all that come after: a fence, a promise.
@@ -154,6 +156,7 @@ func New(ctx context.Context, cfg Config) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.recent = r.newRecentSource()
 	r.loadFloor(cfg.HLC)
 	for _, key := range r.Promises.Overdue(time.Now().Add(time.Hour)) {
 		if e, err := r.store.Get(ctx, key, nil); err == nil {

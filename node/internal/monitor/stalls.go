@@ -43,13 +43,7 @@ type topologyPosition struct {
 type stallTimers struct {
 	mu                 sync.Mutex // guards the timers
 	startup, rebalance stallTimer[topologyPosition]
-	repair             stallTimer[repairPosition]
-}
-
-// repairPosition changes whenever repair advances, or something that it may wait for changes.
-type repairPosition struct {
-	topology topologyPosition
-	repaired uint64
+	repair             repairTimer
 }
 
 // Run samples the progress of background tasks until ctx is cancelled, so that the first status
@@ -93,6 +87,6 @@ func (m *Monitor) stalls() *health.Stalls {
 	defer m.timers.mu.Unlock()
 	out.Startup = m.timers.startup.sample(starting, at)
 	out.Rebalance = m.timers.rebalance.sample(rebalancing, at)
-	out.Repair = m.timers.repair.sample(repairing, repairPosition{topology: at, repaired: repairs.Entries})
+	out.Repair = m.timers.repair.sample(repairing, at, &repairs)
 	return out
 }

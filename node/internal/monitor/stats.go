@@ -137,6 +137,9 @@ func (m *Monitor) Own() health.Stats {
 		out.Damage.Hindrance = taskreport.Redact(out.Damage.Hindrance)
 	}
 	out.Unchecked = m.Upkeep.Unchecked()
+	if repairs, ok := m.Upkeep.Repairs(); ok {
+		out.Repair = repairs.Progress
+	}
 	m.describeSpace(&out)
 	return out
 }

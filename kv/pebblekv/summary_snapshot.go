@@ -1,0 +1,74 @@
+package pebblekv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+var _ summary.Snapshotter = summaries{}
+
+// Snapshot implements [summary.Snapshotter].
+func (s summaries) Snapshot(ctx context.Context, partitions []int, use func(summary.Snapshot) error) error {
+	return s.store.readOnce(ctx, func(e *engine) error {
+		taken := summarySnapshot{engine: e, summaries: make(map[int]summary.Summary, len(partitions))}
+		e.sums.Paused(func() {
+			taken.entries = e.db.NewSnapshot()
+			for _, p := range partitions {
+				if held, built := e.sums.Summary(p); built && e.gate.Check(ctx, p) == nil {
+					taken.summaries[p] = held
+				}
+			}
+		})
+		defer taken.entries.Close()
+		if err := e.trusted(); err != nil {
+			return err
+		}
+		return use(&taken)
+	})
+}
+
+// summarySnapshot implements [summary.Snapshot].
+type summarySnapshot struct {
+	engine    *engine
+	entries   *pebble.Snapshot
+	summaries map[int]summary.Summary
+	key       []byte // It is a buffer.
+}
+
+func (s *summarySnapshot) Summary(partition int) (summary.Summary, bool) {
+	held, ok := s.summaries[partition]
+	return held, ok
+}
+
+func (s *summarySnapshot) Entry(ctx context.Context, key []byte) (kv.Entry, error) {
+	e := s.engine
+	if err := cmp.Or(ctx.Err(), e.gate.CheckKey(ctx, key)); err != nil {
+		return kv.Entry{}, err
+	}
+	expected := e.largeReads.Expected(key)
+	if err := e.largeReads.Enter(ctx, expected); err != nil {
+		return kv.Entry{}, err
+	}
+	defer e.largeReads.Leave(expected)
+	s.key = appendEntryKey(s.key[:0], kv.Partition(key, e.partitions), key)
+	data, closer, err := s.entries.Get(s.key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return kv.Entry{}, cmp.Or(e.trusted(), kv.ErrNotFound)
+	}
+	if err != nil {
+		return kv.Entry{}, e.mapError("get", err)
+	}
+	defer closer.Close()
+	e.largeReads.Record(key, len(data))
+	found, err := kv.ParseEntry(data)
+	if err != nil {
+		return kv.Entry{}, e.corrupt(err)
+	}
+	return kv.Entry{Key: key, Version: found.Version, Expires: found.Expires, Deleted: found.Deleted}, e.trusted()
+}

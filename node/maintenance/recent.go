@@ -1,0 +1,20 @@
+package maintenance
+
+import (
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/internal/recent"
+)
+
+// Each wrapper of a replica forwards Recent; see [recent.SideOf]. Otherwise its partitions would always be walked.
+
+func (t *target) Recent() recent.Side { return recent.SideOf(t.Replica) }
+
+func (p paced) Recent() recent.Side { return recent.SideOf(p.Replica) }
+
+func (r receiver) Recent() recent.Side { return recent.SideOf(r.Replica) }
+
+func (f filtered) Recent() recent.Side {
+	return recent.SideOf(f.Replica).Filtered(func(page []kv.Entry, partition int) []kv.Entry {
+		return f.filter(page, partition, false)
+	})
+}
