@@ -2,9 +2,20 @@ package pebblekv
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/claim"
+	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
@@ -40,4 +51,316 @@ func checkBuiltSummaries(t testing.TB, s *Store) (compared int) {
 		compared++
 	}
 	return compared
+}
+
+// checkSummaries requires that all summaries are built and correct.
+func checkSummaries(t *testing.T, s *Store) {
+	t.Helper()
+	if compared := checkBuiltSummaries(t, s); compared != s.cfg.partitions {
+		t.Fatalf("%d of %d summaries are built", compared, s.cfg.partitions)
+	}
+}
+
+// awaitSummaries is checkSummaries after the background build.
+func awaitSummaries(t *testing.T, s *Store) {
+	t.Helper()
+	for p := range s.cfg.partitions {
+		awaitTrue(t, "the build", func() bool { return s.now.Load().engine.sums.Built(p) })
+	}
+	checkSummaries(t, s)
+}
+
+// hashWithFieldTTLs returns an entry with the header of such a hash. Its value is too long for the table of heads.
+func hashWithFieldTTLs() kv.Entry {
+	return kv.Entry{ContentType: "\x00h", Value: append([]byte{3}, make([]byte, 2*shortValue)...)}
+}
+
+// variedEntry returns an entry of any kind that a summary distinguishes.
+func variedEntry(random *rand.Rand, clock *atomic.Uint64) kv.Entry {
+	e := kv.Entry{Value: make([]byte, random.IntN(200))}
+	switch random.IntN(7) {
+	case 0:
+		e = kv.Entry{Deleted: true}
+	case 1:
+		e = hashWithFieldTTLs()
+	case 2:
+		e = *claim.Released(new(hashWithFieldTTLs()))
+	case 3:
+		e = (&claim.Claim{Entry: e}).Stored()
+	}
+	databases := []namespace.ID{0, 7, namespace.Internal}
+	e.Key = databases[random.IntN(len(databases))].Key(fmt.Append(nil, random.IntN(40)))
+	e.Version = kv.Version{Time: clock.Add(1) + random.Uint64N(50), Node: 1}
+	if random.IntN(3) == 0 {
+		e.Expires = testNow + random.Int64N(5) - 2
+	}
+	return e
+}
+
+// variedStep makes one of the calls that change the summaries or their journal.
+func variedStep(ctx context.Context, s *Store, random *rand.Rand, clock *atomic.Uint64) error {
+	switch random.IntN(10) {
+	case 0:
+		_, err := s.Expire(ctx, testNow, 5)
+		return err
+	case 1:
+		key := variedEntry(random, clock).Key
+		held, _ := s.Get(ctx, key, nil) // The purge of a missing key does nothing.
+		return s.Purge(ctx, []kv.Ref{{Key: key, Version: held.Version}}, nil)
+	case 2:
+		return s.now.Load().engine.compactJournal()
+	case 3:
+		return summary.Of(s).Build(ctx, random.IntN(s.cfg.partitions))
+	}
+	entries := make([]kv.Entry, 1+random.IntN(6))
+	for i := range entries {
+		entries[i] = variedEntry(random, clock)
+	}
+	return s.Apply(ctx, entries, nil)
+}
+
+func setBehindTheStore(t *testing.T, db *pebble.DB, partitions int, e kv.Entry) {
+	t.Helper()
+	must(t, db.Set(appendEntryKey(nil, kv.Partition(e.Key, partitions), e.Key), kv.AppendEntry(nil, &e), pebble.Sync))
+}
+
+// writeWithOtherCode sets an entry in a closed store, and maintains no derived record.
+func writeWithOtherCode(t *testing.T, cfg config, e kv.Entry) {
+	t.Helper()
+	db, err := pebble.Open(cfg.path(databaseName), &pebble.Options{FS: cfg.fs, Merger: countsMerger(), Logger: pebbleLog{log: cfg.log}})
+	must(t, err)
+	setBehindTheStore(t, db, cfg.partitions, e)
+	must(t, db.Close())
+}
+
+func TestSummariesMatchAScanAfterCrashesAndRollbacks(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(seed, 1))
+			var clock atomic.Uint64
+			fs := vfs.NewCrashableMem()
+			for range 8 {
+				cfg := crashConfig(fs)
+				cfg.noSync = seed%3 == 0
+				s := mustOpen(t, cfg)
+				checkBuiltSummaries(t, s)
+				work := func(random *rand.Rand, steps int) {
+					for range steps {
+						if err := variedStep(t.Context(), s, random, &clock); err != nil {
+							t.Error(err)
+						}
+					}
+				}
+				var writers sync.WaitGroup
+				for range 3 {
+					own := rand.New(rand.NewPCG(random.Uint64(), 1))
+					writers.Go(func() { work(own, 30) })
+				}
+				work(random, random.IntN(30))
+				fs = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: random.IntN(2) * 100, RNG: random})
+				writers.Wait()
+				awaitSummaries(t, s)
+				must(t, s.Close())
+				if random.IntN(3) == 0 {
+					writeWithOtherCode(t, crashConfig(fs), variedEntry(random, &clock))
+				}
+			}
+		})
+	}
+}
+
+func TestSummariesLoadWithoutReadingEntries(t *testing.T) {
+	t.Parallel()
+	d, _, others := settled(t)
+	disk := failDisk(&d.cfg)
+	disk.rule.Store(new(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt && slices.Contains(others, op.Path) {
+			return errUnknown
+		}
+		return nil
+	}))
+	s := mustOpen(t, d.cfg)
+	defer s.Close()
+	var total summary.Summary
+	for p := range d.cfg.partitions {
+		held, _ := summary.Of(s).Summary(p)
+		total.Merge(&held)
+	}
+	if want := int64(len(d.model.sure)); total.Keys() != want || total.Expiring() != want/4 {
+		t.Errorf("the summaries have %d keys of which %d expire, want %d and a quarter", total.Keys(), total.Expiring(), want)
+	}
+}
+
+func TestInterruptedUpgradeLeavesNoStaleSummary(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewCrashableMem()
+	s := mustOpen(t, crashConfig(fs))
+	must(t, put(s, wideEntry(1, 10)))
+	must(t, s.Close())
+	writeWithOtherCode(t, crashConfig(fs), wideEntry(2, 10))
+	var mu sync.Mutex
+	var crashes []*vfs.MemFS
+	s = mustOpen(t, crashConfig(errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if isSync(op) {
+			mu.Lock()
+			defer mu.Unlock()
+			crashes = append(crashes, fs.CrashClone(vfs.CrashCloneCfg{}))
+		}
+		return nil
+	}))))
+	awaitSummaries(t, s)
+	must(t, s.Close())
+	for _, crashed := range crashes {
+		s := mustOpen(t, crashConfig(crashed))
+		awaitSummaries(t, s)
+		must(t, s.Close())
+	}
+}
+
+func TestReadOnlyStoreUsesNoStaleSummary(t *testing.T) {
+	t.Parallel()
+	q := new(quota)
+	cfg := crashConfig(errorfs.Wrap(vfs.NewMem(), q))
+	must(t, mustOpen(t, cfg).Close())
+	writeWithOtherCode(t, cfg, wideEntry(1, 10))
+	q.used.Store(true)
+	s := mustOpen(t, cfg)
+	defer s.Close()
+	if built := checkBuiltSummaries(t, s); built > 0 {
+		t.Errorf("%d summaries are in use", built)
+	}
+	if err := summary.Of(s).Build(t.Context(), 0); !errors.Is(err, kv.ErrFull) {
+		t.Errorf("Build returns %v", err)
+	}
+	q.used.Store(false)
+	waitWorking(t, s, newModel())
+	awaitSummaries(t, s)
+}
+
+func TestVerificationCorrectsAnAlteredPartitionDuringWrites(t *testing.T) {
+	t.Parallel()
+	cfg := crashConfig(vfs.NewMem())
+	s := mustOpen(t, cfg)
+	e := s.now.Load().engine
+	altered := hashWithFieldTTLs()
+	altered.Key = []byte("altered")
+	altered.Version.Time = 1
+	setBehindTheStore(t, e.db, cfg.partitions, altered)
+	random := rand.New(rand.NewPCG(1, 1))
+	var clock atomic.Uint64
+	must(t, e.verifyStep(t.Context(), func(int64) {
+		for range 20 {
+			must(t, variedStep(t.Context(), s, random, &clock))
+		}
+	}))
+	checkSummaries(t, s)
+	must(t, s.Close())
+	s = mustOpen(t, cfg)
+	defer s.Close()
+	checkSummaries(t, s)
+}
+
+func TestVerificationContinuesAfterARestart(t *testing.T) {
+	t.Parallel()
+	d := newSparseFixture(t)
+	d.cfg.manualCompactions = true
+	var read, want int64
+	for _, e := range d.model.sure {
+		want += sizeOf(&e)
+	}
+	for range d.cfg.partitions / stepPartitions {
+		s := mustOpen(t, d.cfg)
+		must(t, s.now.Load().engine.verifyStep(t.Context(), func(bytes int64) { read += bytes }))
+		must(t, s.Close())
+	}
+	if read != want {
+		t.Errorf("one pass has read %d bytes, but the entries have %d", read, want)
+	}
+}
+
+func TestDamagedDerivedRecordsCostOnlyARebuild(t *testing.T) {
+	t.Parallel()
+	for name, inflict := range map[string]func(*testing.T, *fixture, string){
+		"block":   func(t *testing.T, d *fixture, path string) { d.flip(t, path, 10) },
+		"footer":  func(t *testing.T, d *fixture, path string) { d.flip(t, path, len(d.read(t, path))-20) },
+		"missing": func(t *testing.T, d *fixture, path string) { mustRemove(t, d.cfg.fs, path) },
+	} {
+		for _, stopped := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, "/stopped=", stopped), func(t *testing.T) {
+				t.Parallel()
+				d, _, _ := settled(t)
+				d.cfg.manualCompactions = true
+				s := mustOpen(t, d.cfg)
+				tables, err := s.now.Load().engine.tables()
+				must(t, err)
+				if stopped {
+					must(t, s.Close())
+				}
+				for _, table := range tables {
+					if table.Largest.UserKey[0] >= prefixDerived {
+						inflict(t, d, d.cfg.tablePath(&table))
+					}
+				}
+				if stopped {
+					s = mustOpen(t, d.cfg)
+				}
+				defer s.Close()
+				awaitContained(t, s)
+				if found := s.DamageControl().Report().Found; found == 0 || len(s.cfg.gate.Closed()) > 0 {
+					t.Fatalf("%d incidents have closed the partitions %v", found, s.cfg.gate.Closed())
+				}
+				awaitSummaries(t, s)
+				d.model.check(t, s)
+				must(t, s.now.Load().engine.compact(t.Context()))
+			})
+		}
+	}
+}
+
+// A discard can leave a table that has nothing but a range deletion.
+func TestScrubAcceptsATableWithoutKeys(t *testing.T) {
+	t.Parallel()
+	d, _, _ := settled(t)
+	d.cfg.manualCompactions = true
+	s := mustOpen(t, d.cfg)
+	defer s.Close()
+	e := s.now.Load().engine
+	must(t, errors.Join(e.db.Flush(), e.deleteDerived(), e.db.Flush()))
+	awaitContained(t, s)
+	if report := s.DamageControl().Report(); report.Found > 0 || report.Scrubbed.IsZero() {
+		t.Errorf("the store reports %+v", report)
+	}
+}
+
+func TestExpiringVisitsTheKeysThatAreDue(t *testing.T) {
+	t.Parallel()
+	s := mustOpen(t, crashConfig(vfs.NewMem()))
+	defer s.Close()
+	for key, expires := range map[string]int64{"never": 0, "second": 20, "first": 10, "later": 21} {
+		must(t, put(s, kv.Entry{Key: []byte(key), Version: kv.Version{Time: 1}, Expires: expires}))
+	}
+	var got []string
+	must(t, summary.Of(s).Expiring(t.Context(), 20, func(key []byte, expires int64) bool {
+		got = append(got, fmt.Sprint(string(key), expires))
+		return true
+	}))
+	if want := []string{"first10", "second20"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestClaimsAndHashesWithFieldTTLsAreTimed(t *testing.T) {
+	t.Parallel()
+	hash := hashWithFieldTTLs()
+	plain := kv.Entry{Value: hash.Value}
+	for e, want := range map[*kv.Entry]bool{
+		&hash: true, claim.Released(&hash): true, new((&claim.Claim{Entry: plain}).Stored()): true,
+		&plain: false, claim.Released(&plain): false,
+	} {
+		if isTimed(e) != want {
+			t.Errorf("isTimed is %t for content type %q", !want, e.ContentType)
+		}
+	}
 }

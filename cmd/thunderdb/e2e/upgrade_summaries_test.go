@@ -1,0 +1,59 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/kv/pebblekv"
+)
+
+func TestSummariesIncludeTheWritesDuringARollback(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		if !r.allowsRollback() {
+			continue
+		}
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			o := stoppedOnlyCopy(t, binary)
+			for _, program := range []string{r.program(t), binary} {
+				o.program = program
+				o.start()
+				awaitMembers(t, []*node{o.node}, 1)
+				o.keys.change(o.node)
+				o.keys.check(o.node)
+				o.kill()
+			}
+			checkStoredSummaries(t, o.dir, len(o.keys.values))
+		})
+	}
+}
+
+// checkStoredSummaries compares the digests and counts of a stopped node's store with a scan.
+func checkStoredSummaries(t *testing.T, dir string, leastKeys int) {
+	store, err := pebblekv.Open(dir, pebblekv.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	keys := 0
+	for p := range kv.DefaultPartitions {
+		var want summary.Summary
+		err := store.Scan(t.Context(), p, nil, func(e *kv.Entry) bool {
+			want.Add(e, false)
+			return true
+		})
+		if err == nil {
+			err = summary.Of(store).Build(t.Context(), p)
+		}
+		got, _ := summary.Of(store).Summary(p)
+		if err != nil || got.Buckets != want.Buckets || got.Databases != want.Databases {
+			t.Fatalf("the summary of partition %d is\n%+v, want\n%+v: %v", p, got, want, err)
+		}
+		keys += int(got.Keys())
+	}
+	if keys < leastKeys {
+		t.Errorf("the summaries have %d keys, want at least %d", keys, leastKeys)
+	}
+}
