@@ -28,8 +28,7 @@ func (e *engine) startSummaryTasks() {
 }
 
 // runUpkeep is [task.Task.Run], but retries without a report after the errors that have their own.
-func (e *engine) runUpkeep(spec task.Spec, wake <-chan struct{}, step func(context.Context) error) {
-	t := task.New(e.stopping, e.log, spec)
+func (e *engine) runUpkeep(t *task.Task, wake <-chan struct{}, step func(context.Context) error) {
 	for failures := 0; e.stopping.Err() == nil; {
 		err := step(e.stopping)
 		t.Report(unexplained(err))
@@ -58,11 +57,12 @@ func newBuilder() builder {
 
 func (e *engine) keepBuilding() {
 	spec := task.Spec{Name: "build of summaries", Warning: "cannot build the summaries of the store; will retry", Impact: task.Warns}
-	e.runUpkeep(spec, e.builder.wanted, e.buildAll)
+	t := task.New(e.stopping, e.log, spec)
+	e.runUpkeep(t, e.builder.wanted, func(ctx context.Context) error { return e.buildAll(ctx, t) })
 }
 
-// buildAll builds all summaries that are missing. It continues after an error, and returns the first.
-func (e *engine) buildAll(ctx context.Context) (failed error) {
+// buildAll builds all summaries that are missing. It reports an error at once, and continues with the next partition.
+func (e *engine) buildAll(ctx context.Context, t *task.Task) (failed error) {
 	began := time.Now()
 	worked := false
 	for partition := 0; partition < e.partitions && !e.sums.Complete(); partition++ {
@@ -73,7 +73,11 @@ func (e *engine) buildAll(ctx context.Context) (failed error) {
 			return err
 		}
 		worked = true
-		failed = cmp.Or(failed, resting(ctx, func() error { return e.build(ctx, partition) }))
+		err := resting(ctx, func() error { return e.build(ctx, partition) })
+		if unexplained(err) != nil {
+			t.Report(err)
+		}
+		failed = cmp.Or(unexplained(err), failed, err)
 	}
 	if worked && failed == nil {
 		e.log.Info("built the summaries of all partitions", "dir", e.dir, "took", time.Since(began).Round(time.Millisecond))
@@ -161,7 +165,7 @@ func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error 
 
 func (e *engine) keepJournalShort() {
 	spec := task.Spec{Name: "compaction of summaries", Impact: task.Warns}
-	e.runUpkeep(spec, e.sums.Grown(), func(context.Context) error {
+	e.runUpkeep(task.New(e.stopping, e.log, spec), e.sums.Grown(), func(context.Context) error {
 		if !e.sums.IsLong() {
 			return nil
 		}

@@ -124,6 +124,14 @@ func TestEveryTaskReportsAnUnknownError(t *testing.T) {
 			s.incidents.noteRecount()
 			sleep.Wake(s.cfg.suspects.added)
 		},
+		"build of summaries": func(t *testing.T, s *Store, disk *failingDisk) {
+			disk.fail(errUnknown, ".sst", errorfs.OpFileReadAt)
+			e := s.now.Load().engine
+			must(t, e.resetDerived(e.deleteDerived))
+		},
+		"verification of summaries": func(_ *testing.T, _ *Store, disk *failingDisk) {
+			disk.fail(errUnknown, ".sst", errorfs.OpFileReadAt)
+		},
 		"release of quarantined files": func(_ *testing.T, s *Store, disk *failingDisk) {
 			disk.fail(errUnknown, historyName+".tmp", errorfs.OpCreate)
 			s.incidents.note(incident{Incident: damage.Incident{Repaired: time.Now()}, RebuiltBy: "cluster", KeptBytes: 1 << 40})
@@ -137,6 +145,9 @@ func TestEveryTaskReportsAnUnknownError(t *testing.T) {
 			d.cfg.manualCompactions = true
 			d.cfg.pace.placementCheck = 10 * time.Millisecond
 			d.cfg.pace.reclaimCheck = 10 * time.Millisecond
+			if name == "verification of summaries" {
+				d.cfg.pace.verifyRest = 10 * time.Millisecond
+			}
 			disk := failDisk(&d.cfg)
 			s := mustOpen(t, d.cfg)
 			defer s.Close()
