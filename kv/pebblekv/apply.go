@@ -339,6 +339,9 @@ func (w *work) stage(partition int, old *head, now *kv.Entry) error {
 		w.soonest = added
 	}
 	w.garbage.replace(old, now)
+	if w.skipDerived {
+		return nil
+	}
 	if err := w.stageDerived(partition, old, now); err != nil {
 		return w.mapError("write derived records", err)
 	}

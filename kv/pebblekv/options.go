@@ -83,6 +83,8 @@ type config struct {
 	setAside     bool
 	// manualCompactions turns off those that Pebble starts itself. Only tests set it.
 	manualCompactions bool
+	// skipDerived makes writes leave the derived records stale. Only a benchmark sets it.
+	skipDerived bool
 	// Each opening of the store gets its own values of what follows, which its engines share.
 	gate       *damage.Gate
 	suspects   *suspects
