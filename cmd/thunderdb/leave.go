@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/thunderdb/thunderdb/client"
-	"github.com/thunderdb/thunderdb/internal/base/progress"
+	estimate "github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 )
 
@@ -73,7 +73,7 @@ type departure struct {
 	stayed time.Time // since when it is a member that is not leaving; zero: it is not
 	silent time.Time // since when the node does not answer, zero while it does
 
-	rate   progress.Estimator
+	rate   estimate.Estimator
 	change string // the last description of the rebalance, without the time left
 }
 
@@ -134,7 +134,7 @@ func (d *departure) sayProgress(now time.Time, c *client.Change) {
 	}
 	d.change = text
 	if left > 0 && len(c.Reasons) == 0 {
-		text += fmt.Sprintf(" (about %s left)", progress.Rounded(left))
+		text += fmt.Sprintf(" (about %s left)", estimate.Rounded(left))
 	}
 	d.say(text)
 }
