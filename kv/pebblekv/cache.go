@@ -3,6 +3,7 @@ package pebblekv
 import (
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/pebblekv/internal/keytable"
@@ -21,6 +22,7 @@ import (
 type entryCache struct {
 	heads *keytable.Table
 	rows  *rowCache
+	stale *atomic.Pointer[stalePartitions] // It holds nil if there are none.
 }
 
 // shortValue is the size of the longest value that is kept with its head.
@@ -78,6 +80,9 @@ func parseHead(data []byte) (head, error) {
 
 // head returns the head of a key's entry, if that is cached. Its value is a part of buffer.
 func (c *entryCache) head(key []byte, buffer *[maxRow]byte) (head, bool) {
+	if c.isStale(key) {
+		return head{}, false
+	}
 	data, found := c.heads.Get(buffer[:0], key)
 	if !found {
 		return c.row(key, buffer)
@@ -108,6 +113,7 @@ func (c *entryCache) row(key []byte, buffer *[maxRow]byte) (head, bool) {
 
 // put caches an entry. encoded is its encoding, or nil if only the head is worth caching. put overwrites buffer.
 func (c *entryCache) put(e *kv.Entry, encoded []byte, buffer *[maxRow]byte) {
+	c.revalidate(e.Key)
 	data := appendHead(buffer[:0], e)
 	c.heads.Put(e.Key, data)
 	inHead := len(e.Value) <= shortValue && keytable.Cacheable(e.Key, data)

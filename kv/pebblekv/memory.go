@@ -15,6 +15,7 @@ import (
 type cacheMemory struct {
 	blocks   *pebble.Cache
 	rowBytes atomic.Int64  // what the row cache has borrowed
+	entries  atomic.Int64  // of the store, as of the last flush
 	changed  chan struct{} // signals that the limit of the heads may have changed
 
 	mu       sync.Mutex // guards what follows
@@ -24,6 +25,9 @@ type cacheMemory struct {
 
 // borrowSteps is in how many steps the whole block cache would be borrowed.
 const borrowSteps = 256
+
+// dataPerIndex is about how many bytes of data a table has for each byte of its index.
+const dataPerIndex = 64
 
 func newCacheMemory(bytes int64) *cacheMemory {
 	return &cacheMemory{blocks: pebble.NewCache(bytes), changed: make(chan struct{}, 1)}
@@ -42,6 +46,7 @@ func (m *cacheMemory) newEntryCache(hashMask uint64) entryCache {
 	return entryCache{
 		heads: keytable.New(keytable.Config{MaxBytes: size, Hash: hash, Resized: m.borrow}),
 		rows:  newRowCache(size/rowShare, rowsAllocated),
+		stale: new(atomic.Pointer[stalePartitions]),
 	}
 }
 
@@ -72,10 +77,7 @@ func (m *cacheMemory) signal() {
 // headLimit returns how many bytes the table of heads may take. Pebble takes its memtables out of the block
 // cache. The rest must hold the filters and indexes of the tables, or every miss would read several large blocks.
 func (m *cacheMemory) headLimit(memTables int64, stored counts) int64 {
-	const (
-		filterBytes  = 2 * filterBits / 8 // for each entry, which may be in two levels
-		dataPerIndex = 64                 // bytes of data for each byte of an index
-	)
+	const filterBytes = 2 * filterBits / 8 // for each entry, which may be in two levels
 	size := m.blocks.MaxSize()
 	needed := memTables + m.rowBytes.Load() + stored.entries*filterBytes + stored.bytes/dataPerIndex
 	return max(size/8, (size-needed)/8*7)
@@ -86,7 +88,9 @@ func (e *engine) limitHeads() {
 	memTables := e.db.Metrics().MemTable
 	usual := 2 * e.memTableBytes(e.room.total()) // one is written, and one is flushed or kept for reuse
 	reserved := max(usual, int64(memTables.Size+memTables.ZombieSize))
-	e.cached.heads.SetLimit(e.memory.headLimit(reserved, e.ledger.load()))
+	stored := e.ledger.load()
+	e.memory.entries.Store(stored.entries)
+	e.cached.heads.SetLimit(e.memory.headLimit(reserved, stored))
 }
 
 // keepHeadsLimited calls limitHeads whenever that is signaled, until the engine stops.

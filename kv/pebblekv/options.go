@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/go-hclog"
 
@@ -213,12 +212,9 @@ func (c *config) pebble(disk *guard, memory *cacheMemory, total int64, readOnly 
 	opts.Experimental.SpanPolicyFunc = c.endOfPart
 	// Otherwise a flush would do the work of an excision, and repeat it forever if it met a bad block.
 	opts.Experimental.DisableIngestAsFlushable = func() bool { return true }
-	for i := range opts.Levels {
-		// Apply looks for each key in each level. So filters are seldom wrong, and a table's index
-		// is one block.
-		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
-		opts.Levels[i].IndexBlockSize = 256 << 10
-		opts.TargetFileSizes[i] = memTable / 4
-	}
+	// Opening keeps every table that the MANIFEST has ever listed in memory. Pebble exceeds this size if it would
+	// otherwise write more snapshots than edits.
+	opts.MaxManifestFileSize = c.memTable / 8
+	c.configureLevels(opts, memory, total)
 	return opts
 }

@@ -49,6 +49,7 @@ type garbage struct {
 	working   atomic.Bool   // The reclaimer is compacting.
 	trimming  atomic.Bool   // The reclaimer is replacing the logs.
 	unblocked atomic.Bool   // Tables that could not be read are readable again.
+	dropped   atomic.Bool   // Dropped partitions may still take space.
 	urgent    chan struct{} // It receives when the disk is nearly full and there is enough garbage.
 }
 
@@ -83,7 +84,10 @@ func (e *engine) guessGarbage() {
 	stored := e.ledger.load()
 	excess := e.tableBytes() - stored.bytes
 	e.garbage.bytes.Store(max(0, excess))
-	e.garbage.shrink(excess - stored.entries*overhead)
+	// A smaller excess may be indexes, which must not cause a pass after every restart. The sample decides then.
+	if shrunk := excess - stored.entries*overhead; shrunk >= e.tableBytes()/4 {
+		e.garbage.shrink(shrunk)
+	}
 }
 
 // tableBytes returns the size of the tables that are in use.
@@ -111,6 +115,7 @@ func (e *engine) startReclaimer() {
 	}
 	e.garbage.urgent = make(chan struct{}, 1)
 	idle := newIdleReclaim(e, time.Now)
+	dropped := newDroppedReclaim(idle)
 	urgent := recurring{task: task.New(e.stopping, e.log, reclaimTask)}
 	e.background.Go(func() {
 		ticker := time.NewTicker(e.pace.reclaimCheck)
@@ -122,6 +127,7 @@ func (e *engine) startReclaimer() {
 			case <-e.garbage.urgent:
 				e.reclaimAll(e.stopping, &urgent)
 			case <-ticker.C:
+				dropped.compactIfDue(e.stopping)
 				idle.check(e.stopping)
 			}
 		}
@@ -190,8 +196,9 @@ func (e *engine) compact(ctx context.Context) error {
 
 // reclaimPlan is the tables of a database at one time, divided into steps.
 type reclaimPlan struct {
-	steps []pebble.KeyRange
-	upper []pebble.SSTableInfo // These are the tables above the lowest level.
+	steps  []pebble.KeyRange
+	probes []pebble.KeyRange    // The sample reads the start of each.
+	upper  []pebble.SSTableInfo // These are the tables above the lowest level.
 }
 
 // planReclaim flushes the memtables, which may hold the deletions, and divides all tables into steps.
@@ -203,9 +210,11 @@ func (e *engine) planReclaim(ctx context.Context) (reclaimPlan, error) {
 	if err != nil {
 		return reclaimPlan{}, err
 	}
+	tables := slices.Concat(levels...)
 	return reclaimPlan{
-		steps: e.reclaimSteps(slices.Concat(levels...), uint64(e.room.reserved()/stepShare)),
-		upper: slices.Concat(levels[:len(levels)-1]...),
+		probes: probesOf(tables),
+		steps:  e.reclaimSteps(tables, uint64(e.room.reserved()/stepShare)),
+		upper:  slices.Concat(levels[:len(levels)-1]...),
 	}, nil
 }
 

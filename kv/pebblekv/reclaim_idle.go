@@ -21,7 +21,7 @@ import (
 //  2. A pass reads each step's range to measure its garbage, and compacts it only if there is enough.
 //  3. After each step it pauses for as long as the step took. It stops when the store becomes
 //     busy, and resumes when the store is idle again.
-//  4. What was deleted before the store was opened is unknown, so it measures a sample of the ranges once.
+//  4. What was deleted before the store was opened is unknown, so it measures a sample once; see reclaim_sample.go.
 //  5. A failed pass is repeated after a growing delay, or when rule 1 makes another one due.
 const (
 	// idleRate is the most bytes per second that an idle store writes to its log.
@@ -30,8 +30,6 @@ const (
 	idleWindow = time.Second
 	// rangeGarbageShare is the fraction of a range's size on disk that its garbage must reach.
 	rangeGarbageShare = 16
-	// sampleSteps is how many ranges are measured after opening.
-	sampleSteps = 32
 	// The delay after a failed pass grows from firstReclaimRetry to lastReclaimRetry.
 	firstReclaimRetry = time.Minute
 	lastReclaimRetry  = time.Hour
@@ -161,7 +159,8 @@ func (r *idleReclaim) pass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.backlog == sampleBacklog && len(plan.steps) > sampleSteps {
+	large := len(plan.steps) > sampleSteps || r.engine.tableBytes() > maxUnsampled
+	if r.backlog == sampleBacklog && large {
 		found, err := r.sample(ctx, plan)
 		if err != nil || !found {
 			return err
@@ -183,26 +182,6 @@ func (r *idleReclaim) pass(ctx context.Context) error {
 	}
 	err = errors.Join(r.engine.reclaimJournal(ctx), r.engine.trimLogs(ctx))
 	return cmp.Or(r.progress.failure, err)
-}
-
-// sample measures evenly spaced ranges, and reports whether a pass is needed. Keys are hashed to
-// partitions, so deletes are spread over the ranges. Its only error is errInterrupted.
-func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error) {
-	for i := range sampleSteps {
-		step := plan.steps[i*len(plan.steps)/sampleSteps]
-		if !plan.mayHaveGarbage(step) {
-			continue
-		}
-		began := r.now()
-		wasteful, err := r.engine.wasteful(ctx, step)
-		if !r.rest(ctx, began) {
-			return false, errInterrupted
-		}
-		if wasteful || err != nil { // The pass reports the error, and continues behind it.
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // rest pauses for as long as the work since began took, and reports whether the pass may continue.
@@ -237,33 +216,7 @@ func (e *engine) wasteful(ctx context.Context, keys pebble.KeyRange) (bool, erro
 		return false, err
 	}
 	enough := max(1, int64(size)/rangeGarbageShare)
-	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = it.Close() }() // It returns the same error as it.Error.
-	var live int64
-	hasEnough := func() bool {
-		read := it.Stats().InternalStats
-		return int64(read.KeyBytes+read.ValueBytes)-live >= enough
-	}
-	count := 0
-	for ok := it.First(); ok; ok = it.Next() {
-		value := it.LazyValue()
-		live += int64(len(it.Key()) + value.Len())
-		count++
-		if count%scanCheck != 0 {
-			continue
-		}
-		if err := ctx.Err(); err != nil {
-			return false, err
-		}
-		if hasEnough() {
-			return true, nil
-		}
-	}
-	if err := it.Error(); err != nil {
-		return false, err
-	}
-	return hasEnough(), nil
+	hasEnough := func(m measurement) bool { return m.garbage() >= enough }
+	found, err := e.measureGarbage(ctx, keys, scanCheck, hasEnough)
+	return err == nil && hasEnough(found), err
 }

@@ -52,7 +52,12 @@ func (s *Store) scrub(ctx context.Context) error {
 func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error) {
 	inspector := s.cfg.inspector(true)
 	inspector.Limit = table.NewLimit(scrubRate)
+	var live []string // It is listed again when a table seems damaged. Many are compacted during a long pass.
 	for _, path := range paths {
+		if _, used := slices.BinarySearch(live, path); live != nil && !used {
+			s.cfg.unverified.remove(path)
+			continue
+		}
 		if err := cmp.Or(ctx.Err(), s.cfg.dirs.check()); err != nil {
 			return err
 		}
@@ -65,6 +70,9 @@ func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error)
 		s.cfg.unverified.remove(path)
 		if findings.Cause != nil { // It may also have been compacted meanwhile, which the inspection finds out.
 			s.cfg.suspects.add(path, true)
+			if current, err := s.tablePaths(ctx); err == nil {
+				live = current
+			}
 		}
 	}
 	return failed

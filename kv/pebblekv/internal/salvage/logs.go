@@ -38,15 +38,21 @@ func (l *logged) in(span pebble.KeyRange) *logged {
 	return new((*l)[start:end])
 }
 
-// readLogs returns the writes from the start of the first span to the end of the last.
-func (f Files) readLogs(spans []pebble.KeyRange) (*logged, error) {
+// readLogs returns the writes from the start of the first span to the end of the last, and all range deletions.
+func (f Files) readLogs(spans []pebble.KeyRange) (*logged, rangeDeletions, error) {
 	var all logged
+	var deletions rangeDeletions
 	if len(spans) == 0 {
-		return &all, nil
+		return &all, nil, nil
 	}
 	start := spans[0].Start
 	end := spans[len(spans)-1].End
 	keep := func(w write) {
+		if w.kind == pebble.InternalKeyKindRangeDelete {
+			keys := pebble.KeyRange{Start: bytes.Clone(w.key), End: bytes.Clone(w.value)}
+			deletions = append(deletions, rangeDeletion{KeyRange: keys, seq: w.seq})
+			return
+		}
 		if bytes.Compare(start, w.key) <= 0 && bytes.Compare(w.key, end) < 0 {
 			w.key = bytes.Clone(w.key) // Otherwise it would keep its whole batch in memory.
 			w.value = bytes.Clone(w.value)
@@ -55,11 +61,11 @@ func (f Files) readLogs(spans []pebble.KeyRange) (*logged, error) {
 	}
 	for _, name := range f.Logs {
 		if err := f.readLog(name, keep); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	slices.SortFunc(all, func(a, b write) int { return bytes.Compare(a.key, b.key) })
-	return &all, nil
+	return &all, deletions, nil
 }
 
 // readLog visits the writes of the intact batches in a log.

@@ -50,18 +50,19 @@ type cursor interface {
 //
 // The error is that of ctx or of visit, or says that an intact file could not be read.
 func (f Files) Read(ctx context.Context, spans []pebble.KeyRange, visit func(key []byte, values [][]byte) error) error {
-	logged, err := f.readLogs(spans)
+	logged, loggedDeletions, err := f.readLogs(spans)
 	if err != nil {
 		return err
 	}
 	tables := tableCache{files: f}
 	defer tables.close()
 	for _, span := range spans {
-		cursors, err := tables.cursors(span)
+		cursors, deletions, err := tables.cursors(span)
 		if err != nil {
 			return err
 		}
-		if err := merge(ctx, append(cursors, logged.in(span)), visit); err != nil {
+		deletions = append(deletions, loggedDeletions.in(span)...)
+		if err := merge(ctx, append(cursors, logged.in(span)), deletions, visit); err != nil {
 			return err
 		}
 	}
@@ -69,7 +70,7 @@ func (f Files) Read(ctx context.Context, spans []pebble.KeyRange, visit func(key
 }
 
 // merge visits the keys of cursors.
-func merge(ctx context.Context, cursors []cursor, visit func(key []byte, values [][]byte) error) error {
+func merge(ctx context.Context, cursors []cursor, deletions rangeDeletions, visit func(key []byte, values [][]byte) error) error {
 	for ctx.Err() == nil {
 		writes := takeSmallest(cursors)
 		for _, c := range cursors {
@@ -80,6 +81,7 @@ func merge(ctx context.Context, cursors []cursor, visit func(key []byte, values 
 		if len(writes) == 0 {
 			return nil
 		}
+		writes = slices.DeleteFunc(writes, deletions.deletes)
 		values := liveValues(writes)
 		if len(values) == 0 {
 			continue

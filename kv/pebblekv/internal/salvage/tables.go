@@ -36,7 +36,7 @@ func All(fs vfs.FS, dir string, opts sstable.ReaderOptions) (Files, error) {
 	return f, nil
 }
 
-// addTable adds a table with the bounds of its readable keys, if it has any.
+// addTable adds a table with the bounds of its readable keys and range deletions, if it has any.
 func (f *Files) addTable(name string) error {
 	c, err := f.open(name)
 	if c == nil {
@@ -44,9 +44,15 @@ func (f *Files) addTable(name string) error {
 	}
 	defer c.close()
 	c.seek(nil, nil)
+	var bounds [][]byte
 	if first := c.peek(); first != nil {
-		last := c.table.Blocks[len(c.table.Blocks)-1]
-		f.Tables = append(f.Tables, Table{Name: name, Smallest: first.key, Largest: last.Separator})
+		bounds = append(bounds, first.key, c.table.Blocks[len(c.table.Blocks)-1].Separator)
+	}
+	for _, d := range c.deletions {
+		bounds = append(bounds, d.Start, d.End)
+	}
+	if len(bounds) > 0 {
+		f.Tables = append(f.Tables, Table{Name: name, Smallest: slices.MinFunc(bounds, bytes.Compare), Largest: slices.MaxFunc(bounds, bytes.Compare)})
 	}
 	return c.err()
 }
@@ -62,11 +68,15 @@ func (f *Files) open(name string) (*tableCursor, error) {
 	if err != nil {
 		return nil, unlessDamage(err)
 	}
+	deletions, err := readRangeDeletions(t)
+	if err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
 	iter, err := t.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles)
 	if err != nil {
 		return nil, errors.Join(unlessDamage(err), t.Close())
 	}
-	return &tableCursor{table: t, iter: iter}, nil
+	return &tableCursor{table: t, iter: iter, deletions: deletions}, nil
 }
 
 func unlessDamage(err error) error {
@@ -83,6 +93,8 @@ type tableCursor struct {
 	end     []byte // It is the first key not to yield, or nil.
 	current *write
 	failure error
+
+	deletions rangeDeletions
 }
 
 func (c *tableCursor) err() error { return c.failure }
@@ -161,8 +173,8 @@ type tableCache struct {
 	open  map[int]*tableCursor // The key is an index of files.Tables. An unreadable table has a nil cursor.
 }
 
-// cursors returns the cursors of the tables that overlap a span. They are valid until the next call.
-func (tc *tableCache) cursors(span pebble.KeyRange) (cursors []cursor, err error) {
+// cursors returns the cursors of the tables that overlap a span, which are valid until the next call, and their range deletions.
+func (tc *tableCache) cursors(span pebble.KeyRange) (cursors []cursor, deletions rangeDeletions, err error) {
 	if tc.open == nil {
 		tc.open = map[int]*tableCursor{}
 	}
@@ -174,19 +186,19 @@ func (tc *tableCache) cursors(span pebble.KeyRange) (cursors []cursor, err error
 		c, tried := tc.open[i]
 		if !tried {
 			if c, err = tc.files.open(t.Name); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			tc.open[i] = c
 		}
 		if c == nil {
 			continue
 		}
-		start := slices.MaxFunc([][]byte{span.Start, t.Smallest}, bytes.Compare)
-		end := slices.MinFunc([][]byte{span.End, successor(t.Largest)}, bytes.Compare)
-		c.seek(start, end)
+		used := intersection(span, pebble.KeyRange{Start: t.Smallest, End: successor(t.Largest)})
+		c.seek(used.Start, used.End)
+		deletions = append(deletions, c.deletions.in(used)...)
 		cursors = append(cursors, c)
 	}
-	return cursors, nil
+	return cursors, deletions, nil
 }
 
 func (tc *tableCache) release(i int) {

@@ -1,0 +1,132 @@
+package pebblekv
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/drop"
+	"github.com/thunderdb/thunderdb/kv"
+)
+
+// How a partition is dropped:
+//
+//  1. Its entries with a TTL are purged by key. The expiry index is not ordered by partition, and earlier releases take
+//     a record without an entry for corruption.
+//  2. One batch deletes its range, empties its summary, and subtracts that summary from the counts. Pebble's Excise
+//     could not be part of that batch.
+//  3. After a flush, Pebble deletes the tables inside the range. The reclaimer compacts the others; see reclaim_dropped.go.
+//
+// A partition that is small, closed or without a summary is left to the caller.
+const (
+	// minDropBytes is the size from which a partition is worth locking all keys and flushing.
+	minDropBytes = 256 << 10
+	// dropBatch is how many partitions are dropped in one batch.
+	dropBatch = 64
+	// dropRecordBytes is about what that batch takes for each.
+	dropRecordBytes = 256
+)
+
+var _ drop.Dropper = control{}
+
+// DropPartitions implements [drop.Dropper].
+func (c control) DropPartitions(ctx context.Context, partitions []int) error {
+	e, err := c.enter(ctx)
+	if err != nil {
+		return err
+	}
+	defer e.users.leave()
+	var large []int
+	for _, p := range slices.Compact(slices.Sorted(slices.Values(partitions))) {
+		if p < 0 || p >= e.partitions {
+			return fmt.Errorf("no partition %d among %d", p, e.partitions)
+		}
+		if held, _, ok := e.droppable(p); ok && held.size() >= minDropBytes {
+			large = append(large, p)
+		}
+	}
+	for batch := range slices.Chunk(large, dropBatch) {
+		for _, p := range batch {
+			_, expiring, _ := e.droppable(p)
+			if err := c.purgeExpiring(ctx, p, expiring); err != nil {
+				return err
+			}
+		}
+		if err := cmp.Or(ctx.Err(), e.writable()); err != nil {
+			return err
+		}
+		if err := e.deleteRanges(batch); err != nil {
+			return err
+		}
+		if err := e.releaseDropped(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// size returns about how many bytes the entries take before compression.
+func (c counts) size() int64 { return c.bytes + c.entries*overhead }
+
+// droppable returns the counts of a partition, and how many of its entries have a TTL. They are exact while all keys
+// are locked. ok is false if the partition must be purged by key.
+func (e *engine) droppable(partition int) (held counts, expiring int64, ok bool) {
+	s, built := e.sums.Summary(partition)
+	if !built || e.gate.IsClosed(partition) {
+		return counts{}, 0, false
+	}
+	return counts{entries: s.Entries, keys: s.Keys(), bytes: s.Bytes}, s.Expiring(), true
+}
+
+// purgeExpiring purges the entries of a partition that have a TTL, until it has found the expected number.
+func (s *Store) purgeExpiring(ctx context.Context, partition int, expected int64) error {
+	var from []byte
+	for expected > 0 {
+		var refs []kv.Ref
+		err := s.Scan(ctx, partition, from, func(e *kv.Entry) bool {
+			if !e.Deleted && e.Expires != 0 {
+				refs = append(refs, kv.Ref{Key: bytes.Clone(e.Key), Version: e.Version})
+				expected--
+			}
+			return expected > 0 && len(refs) < bulkKeys
+		})
+		if err != nil || len(refs) == 0 {
+			return err
+		}
+		if err := s.Purge(ctx, refs, nil); err != nil {
+			return err
+		}
+		from = refs[len(refs)-1].Key
+	}
+	return nil
+}
+
+// deleteRanges performs step 2 for distinct partitions. It skips one that has got a new entry with a TTL.
+func (e *engine) deleteRanges(partitions []int) error {
+	defer e.lockAll()()
+	defer e.notifyUnknown(partitions)
+	w := work{engine: e}
+	w.begin(0)
+	defer w.closeBatch()
+	if err := e.room.admit(forPurge, int64(len(partitions))*dropRecordBytes, w.began); err != nil {
+		return err
+	}
+	e.cached.invalidate(partitions, e.partitions)
+	for _, p := range partitions {
+		held, expiring, ok := e.droppable(p)
+		if !ok || expiring > 0 {
+			continue
+		}
+		if err := w.batch.DeleteRange(appendEntryKey(nil, p, nil), appendPartitionEnd(nil, p), nil); err != nil {
+			return e.mapError("delete a partition", err)
+		}
+		if err := w.dropSummary(p); err != nil {
+			return e.mapError("empty a summary", err)
+		}
+		w.delta = w.delta.minus(held)
+		e.garbage.bytes.Add(held.size())
+	}
+	return w.commit(!e.noSync)
+}

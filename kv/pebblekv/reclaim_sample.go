@@ -1,0 +1,90 @@
+package pebblekv
+
+import (
+	"context"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/sizing"
+)
+
+const (
+	// sampleSteps is how many places are measured after opening, and probeBytes is how much is read at each.
+	sampleSteps = 32
+	probeBytes  = 64 << 10
+	// maxUnsampled is the size of the largest store that is read completely instead.
+	maxUnsampled = 16 << 20
+)
+
+// sample measures the garbage at evenly spaced places, and reports whether a pass is needed. Keys are hashed to
+// partitions, so deletes are spread over the tables. Its only error is errInterrupted.
+func (r *idleReclaim) sample(ctx context.Context, plan reclaimPlan) (bool, error) {
+	e := r.engine
+	var shares float64
+	for _, keys := range plan.probes {
+		if !plan.mayHaveGarbage(keys) {
+			continue
+		}
+		began := r.now()
+		found, err := e.measureGarbage(ctx, keys, 1, func(m measurement) bool { return m.entries > 1 && m.read >= probeBytes })
+		if !r.rest(ctx, began) {
+			return false, errInterrupted
+		}
+		if err != nil { // The pass reports the error, and continues behind it.
+			return true, nil
+		}
+		shares += float64(found.garbage()) / float64(max(1, found.read))
+	}
+	// The garbage may not be compressed as the entries are.
+	stored := e.ledger.load()
+	compression := max(1, float64(sizing.Uncompressed(stored.entries, stored.bytes))/float64(max(1, e.tableBytes())))
+	return shares/sampleSteps*compression >= 1.0/rangeGarbageShare, nil
+}
+
+// probesOf chooses the ranges of sampleSteps tables, with a probability that is proportional to their size.
+func probesOf(tables []pebble.SSTableInfo) (probes []pebble.KeyRange) {
+	var total, passed uint64
+	for i := range tables {
+		total += tables[i].Size
+	}
+	for i := range tables {
+		t := &tables[i]
+		passed += t.Size
+		for uint64(2*len(probes)+1)*total < 2*sampleSteps*passed {
+			probes = append(probes, pebble.KeyRange{Start: t.Smallest.UserKey, End: []byte(string(t.Largest.UserKey) + "\x00")})
+		}
+	}
+	return probes
+}
+
+// measurement is what an iterator has read, and what it has returned. Its sizes are before compression.
+type measurement struct{ read, live, entries int64 }
+
+func (m measurement) garbage() int64 { return m.read - m.live }
+
+// measureGarbage reads a range until it has enough, which it asks after every so many entries.
+func (e *engine) measureGarbage(ctx context.Context, keys pebble.KeyRange, every int64, enough func(measurement) bool) (m measurement, _ error) {
+	it, err := e.db.NewIter(&pebble.IterOptions{LowerBound: keys.Start, UpperBound: keys.End})
+	if err != nil {
+		return m, err
+	}
+	defer func() { _ = it.Close() }() // It returns the same error as it.Error.
+	read := func() int64 {
+		stats := it.Stats().InternalStats
+		return int64(stats.KeyBytes + stats.ValueBytes)
+	}
+	for ok := it.First(); ok; ok = it.Next() {
+		value := it.LazyValue()
+		m.live += int64(len(it.Key()) + value.Len())
+		m.entries++
+		if m.entries%every != 0 {
+			continue
+		}
+		m.read = read()
+		if err := ctx.Err(); err != nil || enough(m) {
+			return m, err
+		}
+	}
+	m.read = read()
+	return m, it.Error()
+}
