@@ -31,6 +31,7 @@ func (p *Process) newTransactions(watches *watch.Hub, bus *notify.Bus, valueLimi
 	cfg.MaxValue = p.cfg.Value.Max
 	cfg.ValueLimit = valueLimit
 	cfg.Inline = inlineLimits(cfg.Inline, p.store)
+	cfg.Local = p.store
 	cfg.Lossy = evictsAnyEntry(p.store)
 	cfg.Committed = watches.Committed
 	cfg.Logger = p.cfg.Logger.Named("txn")

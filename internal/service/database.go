@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -24,7 +25,8 @@ func (s *Service) Counts(ctx context.Context) ([]node.KeyCount, error) {
 	return counts, err
 }
 
-// Size returns the number of keys in the selected database.
+// Size returns the number of keys in the selected database. Without counts it lists the keys, but gives up on a large
+// database once the client has hung up.
 func (s *Session) Size() (size int64, err error) {
 	if err := s.Grant.CheckListing(nil); err != nil {
 		return 0, err
@@ -39,9 +41,17 @@ func (s *Session) Size() (size int64, err error) {
 	}
 	err = s.EachPage(node.ListRequest{DB: int(s.DB), Limit: PageKeys}, func(page *node.Page) error {
 		size += int64(len(page.Entries))
+		if !page.Complete && size > command.MaxRecount && s.clientHasLeft() {
+			return node.ErrCounting
+		}
 		return nil
 	})
 	return size, err
+}
+
+func (s *Session) clientHasLeft() bool {
+	conn := s.usage.room.Conn
+	return conn != nil && socket.Of(conn.Conn).GivenUp()
 }
 
 // Flush deletes all keys of a database, or of node.AllDatabases, and returns an error reply. Every

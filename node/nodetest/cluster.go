@@ -65,6 +65,8 @@ type Options struct {
 	disabled gcrule.Rule
 	// damages gives the stores disks that can be damaged.
 	damages bool
+	// summaries gives the stores summaries, like the disk store's.
+	summaries bool
 	// saveTime is how long a store takes to save metadata.
 	saveTime time.Duration
 	// syncTime bounds how long a store takes to sync a write. A crash meanwhile may lose the write.

@@ -105,6 +105,7 @@ func (c *Cluster) start(name string) (*life, error) {
 		done: make(chan struct{}),
 	}
 	l.store.index = c.newIndex(l)
+	c.addSummaries(l)
 	l.pool = c.gossip.join(name, c.facts(l), time.Now())
 	l.clients, l.hangUp = context.WithCancel(context.Background())
 	ctx, stop := context.WithCancel(context.Background())

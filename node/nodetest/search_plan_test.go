@@ -91,6 +91,7 @@ func drawPlan(seed uint64) searchPlan {
 	if !p.storesMayWait() {
 		p.options.nonBlocking = dice.IntN(4) > 0
 	}
+	p.options.summaries = !p.options.Forgetful && dice.IntN(8) > 0
 	return p
 }
 

@@ -192,13 +192,15 @@ func (s *Sweeper) scan(ctx context.Context) {
 // read visits at least those entries of a partition that have field TTLs.
 func (s *Sweeper) read(ctx context.Context, partition int, visit func(*kv.Entry) bool) error {
 	stored, built := summary.Await(ctx, s.summaries, partition)
-	if !built {
-		return s.store.Scan(ctx, partition, nil, visit)
-	}
-	if stored.Timed == 0 {
+	if built && stored.Timed == 0 {
 		return nil
 	}
-	return s.summaries.Timed(ctx, partition, visit)
+	if built {
+		if err := s.summaries.Timed(ctx, partition, visit); !errors.Is(err, summary.ErrNotBuilt) {
+			return err
+		}
+	}
+	return s.store.Scan(ctx, partition, nil, visit)
 }
 
 // reclaim updates the hashes whose turn it is, schedules the others again, and reports whether any has

@@ -17,6 +17,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/engine/schedule"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
@@ -62,6 +63,9 @@ type interest struct {
 
 // Bus is one node's part in notifications. It is safe for concurrent use.
 type Bus struct {
+	// Summaries, unless it is nil, are those of the node's store. It must be set before Run.
+	Summaries summary.Store
+
 	node      Node
 	logger    hclog.Logger
 	wanted    atomic.Uint32

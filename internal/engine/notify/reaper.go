@@ -48,6 +48,7 @@ type reaper struct {
 	ops       []kv.Op
 	fields    []int64 // of each operation's expiry
 	scanner   storescan.Scanner
+	look      lookahead
 	partition int    // The next scans start at this partition.
 	unpin     func() // set while there is a backlog, whose tombstones must not be purged
 }
@@ -85,6 +86,7 @@ func (r *reaper) run(ctx context.Context, wake <-chan struct{}) {
 	defer r.setBacklog(false)
 	r.task = task.New(ctx, nil, task.Spec{Name: "announcing expired keys", Impact: task.Warns, PerItem: true})
 	r.scanner = storescan.Scanner{OneIn: scanOneIn, Burst: tickEvery / scanOneIn}
+	r.look.late = map[int]bool{}
 	r.partition = rand.IntN(r.node.Partitions()) // so that the replicas do not scan in step
 	for {
 		select {
@@ -118,8 +120,13 @@ func (r *reaper) step(ctx context.Context) (more bool) {
 		}
 	}
 	r.reap(ctx)
+	r.lookAhead(ctx)
 	now := r.now()
-	rest := r.scanner.Step(ctx, r.timers.TakeScans(r.partition, now), func(partition int) { r.scan(ctx, partition) })
+	scans := r.timers.TakeScans(r.partition, now)
+	for _, p := range scans {
+		r.look.late[p] = true
+	}
+	rest := r.scanner.Step(ctx, scans, func(partition int) { r.scan(ctx, partition) })
 	r.timers.Rescan(now, rest...)
 	r.reap(ctx)
 	return len(rest) > 0
@@ -132,7 +139,9 @@ func (r *reaper) scan(ctx context.Context, partition int) {
 	if err != nil {
 		r.task.Report(err)
 		r.timers.Rescan(r.now()+retryAfter, partition)
+		return
 	}
+	delete(r.look.late, partition)
 }
 
 // consider reaps an entry or sets its timer, and reports whether to go on. fields is from its last timer.

@@ -161,6 +161,20 @@ func (s *Schedule[T]) TakeScans(first int, now int64) (due []int) {
 	return slices.Concat(due[start:], due[:start])
 }
 
+// TakeScanTimes is like TakeScans, and also returns when each scan is due. That time is 0 for a partition's first scan.
+func (s *Schedule[T]) TakeScanTimes(until int64) map[int]int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	due := map[int]int64{}
+	for i := range s.partitions {
+		if p := &s.partitions[i]; p.scan <= until {
+			due[i] = p.scan
+			p.scan = never
+		}
+	}
+	return due
+}
+
 // Rescan makes partitions due for a scan no later than at.
 func (s *Schedule[T]) Rescan(at int64, partitions ...int) {
 	s.mu.Lock()

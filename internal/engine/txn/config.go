@@ -62,6 +62,8 @@ type Config struct {
 	Retain time.Duration
 	// Upgraded reports whether the cluster has enabled feature.LargeAnswers, LargeTransactions and Journals; nil means that it has.
 	Upgraded func() bool
+	// Local, if set, is the node's own store. Only its summaries are read.
+	Local kv.Store
 	// Lossy says that the store may evict any entry, so that only what needs the executor should go there.
 	Lossy  bool
 	Logger hclog.Logger

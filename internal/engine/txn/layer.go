@@ -21,6 +21,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn/sweep"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -50,6 +51,9 @@ func New(cfg Config) *Layer {
 	l := &Layer{cfg: cfg, systemPrograms: systemPrograms()}
 	l.endpoints.l = l
 	l.store = &storage.Store{Node: &l.node, Memory: cfg.Memory, MaxValue: cfg.MaxValue, OnStep: cfg.Step}
+	if summary.Of(cfg.Local) != nil { // Only such a store can be far larger than memory.
+		l.store.Pace = storage.NewPace()
+	}
 	l.store.Outages = outage.NewDetector(&l.node)
 	l.members = &message.Sender{Node: &l.node, Receive: l.Receive}
 	l.limits = &limit.Limits{Memory: cfg.Memory, Members: l.members, Upgraded: cfg.Upgraded}
@@ -188,6 +192,8 @@ func (l *Layer) Receive(ctx context.Context, message []byte) ([]byte, error) {
 		answer.Int(l.cfg.Memory.Capacity())
 	case format.OrphansMessage:
 		answer = sweep.FindOrphans(ctx, &l.node, Decode(body))
+	case format.ClaimsMessage:
+		answer = sweep.FindClaims(ctx, &l.node, l.cfg.Local, Decode(body))
 	case format.ColdnessMessage:
 		answer = sweep.RankTrees(ctx, &l.node, Decode(body))
 	case format.SavedMessage:

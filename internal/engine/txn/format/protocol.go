@@ -25,6 +25,10 @@ const (
 	RoomMessage = 's'
 	// OrphansMessage brings trees and their keys to a replica, which answers with the trees that those do not refer to.
 	OrphansMessage = 'o'
+	// ClaimsMessage brings a ring version, a journal, an epoch and a partition to a member. It answers with the next
+	// partition to ask for, and the clients' keys before that one that have claims of earlier epochs. The answer is
+	// empty if it cannot tell without a scan. Releases up to 0.6.0 refuse it, which counts as an empty answer.
+	ClaimsMessage = 'l'
 	// ColdnessMessage brings trees and their keys to a replica, which answers with each one's rank for eviction.
 	ColdnessMessage = 'c'
 	// InterruptMessage asks a member to interrupt a long program. It answers whether it has done so.

@@ -5,18 +5,28 @@ import (
 	"errors"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
+	"github.com/thunderdb/thunderdb/internal/engine/txn/format"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
 )
 
+// scanRate is how many bytes of the pages of trees a node lists per second.
+const scanRate = 2 << 20
+
+// NewPace returns a value for Store.Pace.
+func NewPace() *rate.Limiter { return rate.NewLimiter(scanRate, scanRate) }
+
 // ScanResult describes a scan.
 type ScanResult struct {
 	// Finished is set unless the scan's context has ended first.
 	Finished bool
-	// Took leaves out the attempts that have failed, so that an outage does not make a scan look expensive.
+	// Took leaves out the attempts that have failed, so that an outage does not make a scan look expensive. It also
+	// leaves out the waits for Store.Pace.
 	Took time.Duration
 }
 
@@ -42,6 +52,7 @@ func (s *Store) Scan(ctx context.Context, req node.ListRequest, visit func([]nod
 			e := &page.Entries[i]
 			e.Key = StoredKey(e)
 		}
+		owed := s.charge(page.Entries)
 		if err == nil {
 			err = visit(page.Entries)
 		}
@@ -56,9 +67,27 @@ func (s *Store) Scan(ctx context.Context, req node.ListRequest, visit func([]nod
 		default:
 			result.Took += time.Since(began) + wait
 			req.Cursor = page.Cursor
+			wait = max(wait, owed)
 		}
 	}
 	return result
+}
+
+// charge returns how long a scan must wait after it has listed entries, which have their stored keys.
+func (s *Store) charge(entries []node.Listed) (wait time.Duration) {
+	if s.Pace == nil {
+		return 0
+	}
+	size := 0
+	for i := range entries {
+		if e := &entries[i]; format.IsPageKey(e.Key) {
+			size += len(e.Key) + e.Size
+		}
+	}
+	for ; size > 0; size -= scanRate {
+		wait = s.Pace.ReserveN(time.Now(), min(size, scanRate)).Delay()
+	}
+	return wait
 }
 
 // StoredKey returns the stored key of a listed entry.

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 	"github.com/thunderdb/thunderdb/internal/base/transfer"
@@ -48,6 +50,8 @@ type Store struct {
 	// Memory and MaxValue bound how much one round trip may read.
 	Memory   *work.Pool
 	MaxValue int
+	// Pace, unless it is nil, limits how fast all scans together list the pages of trees.
+	Pace *rate.Limiter
 	// Outages may be nil.
 	Outages *outage.Detector
 	// OnStep may be nil; see Before.

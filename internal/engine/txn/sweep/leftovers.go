@@ -167,35 +167,6 @@ func (s *Sweeper) isStraySegment(key []byte) bool {
 	return !slices.ContainsFunc(s.inherited, func(span format.Span) bool { return span.Contains(epoch, number) })
 }
 
-// releaseClientKeys releases the claims in all databases.
-func (s *Sweeper) releaseClientKeys(ctx context.Context) storage.ScanResult {
-	return s.releaseClaims(ctx, node.ListRequest{DB: node.AllDatabases})
-}
-
-// releaseStagingKeys releases the claims on the parts of imports. A claim does not expire, and no client reads those keys.
-func (s *Sweeper) releaseStagingKeys(ctx context.Context) storage.ScanResult {
-	return s.releaseClaims(ctx, storage.InternalKeys(format.StagingPrefix, false))
-}
-
-// releaseClaims touches those of the listed keys that earlier executors have claimed.
-func (s *Sweeper) releaseClaims(ctx context.Context, listing node.ListRequest) storage.ScanResult {
-	return s.cfg.Store.Scan(ctx, listing, func(entries []node.Listed) error {
-		var keys [][]byte
-		for i := range entries {
-			c, claimed := claim.Parse(&entries[i].Entry)
-			if claimed && !c.ID.Foreign(s.cfg.Journal) && c.ID.Epoch < s.epoch {
-				keys = append(keys, entries[i].Key)
-			}
-		}
-		for part := range slices.Chunk(keys, touchAtOnce) {
-			if _, err := s.do(ctx, format.TouchProgram, part...); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
 // checkTrees makes the sweeper poll all stored trees.
 func (s *Sweeper) checkTrees(ctx context.Context) storage.ScanResult {
 	return s.loadTrees(ctx, checkOthers)

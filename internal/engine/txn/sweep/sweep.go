@@ -28,6 +28,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
+	"github.com/thunderdb/thunderdb/ring"
 )
 
 const (
@@ -42,6 +43,8 @@ const (
 
 // Node knows the cluster.
 type Node interface {
+	// Ring returns nil if the node has none.
+	Ring() *ring.Ring
 	Members() []string
 	Replicas(key []byte) []string
 	// Evicted reports that a key was evicted.
