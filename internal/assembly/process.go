@@ -18,6 +18,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/watch"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -78,6 +79,7 @@ func (p *Process) newNodeAndEngines(ctx context.Context) (service.Engines, error
 	valueLimit := p.valueLimit()
 	watches := watch.New()
 	bus := notify.NewBus(logger.Named("notify"))
+	bus.Summaries = summary.Of(p.store)
 	transactions, commands := p.newTransactions(watches, bus, valueLimit)
 	watches.Memory = clientmem.NewLedger(transactions.Memory())
 

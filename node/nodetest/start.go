@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/base/replay"
 	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/storekind"
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/kv/memorykv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -100,6 +101,8 @@ type store struct {
 	fail  func() error // see Cluster.FailStore
 
 	index changes.Index // It is nil if the store has none.
+
+	summaries summary.Store // nil unless Options.summaries is set
 
 	capacity func() int64 // see machine
 	// metaNames has the names of the metadata that the node has looked for, which a copy of the store must include.
