@@ -104,7 +104,7 @@ func (c *Config) plan() (memoryPlan, error) {
 	// What is left is for other nodes. So however many clients come, and however large the
 	// store is, each can open what it needs.
 	p.Connections = min(p.Connections, openFiles()/2)
-	p.OpenTables = min(1000, openFiles()/4)
+	p.OpenTables = min(4000, openFiles()/4)
 	return p, p.check(c.Limits.Value, c.setting)
 }
 

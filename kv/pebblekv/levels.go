@@ -12,7 +12,7 @@ import (
 //  2. A filter is one block. If the filters of a level cannot stay in the cache, reading one costs more than the data
 //     block that it saves. Tables with many keys then get a filter that matches everything.
 const (
-	// smallLevels is how many of the levels in use have small tables. They hold about 400 memtables.
+	// smallLevels is how many of the levels in use have small tables.
 	smallLevels = 4
 	// largeTableBytes is the size of the tables in the next level. It doubles in each of the last two. A compaction
 	// reads about eight tables of the lowest level, which fits into maxReserve.
@@ -23,14 +23,16 @@ const (
 	uncachedFilterKeys = 8 << 10
 )
 
+// allowsLargeTables reports whether a disk of a total size has the full reserve.
+func allowsLargeTables(total int64) bool { return total/reserveShare >= maxReserve }
+
 // configureLevels sets the sizes of tables, indexes and filters, for a disk of a total size.
 func (c *config) configureLevels(opts *pebble.Options, memory *cacheMemory, total int64) {
 	small := c.memTableBytes(total) / 4
-	fullReserve := total/reserveShare >= maxReserve
 	// Unlike Levels, TargetFileSizes counts only the levels in use.
 	for i := range opts.TargetFileSizes {
 		opts.TargetFileSizes[i] = small
-		if fullReserve && i >= smallLevels {
+		if allowsLargeTables(total) && i >= smallLevels {
 			opts.TargetFileSizes[i] = max(small, min(4*small, largeTableBytes)<<(i-smallLevels))
 		}
 	}
@@ -38,7 +40,7 @@ func (c *config) configureLevels(opts *pebble.Options, memory *cacheMemory, tota
 	for i := len(opts.Levels) - 1; i >= 0; i-- {
 		opts.Levels[i].FilterPolicy = levelFilter{FilterPolicy: bloom.FilterPolicy(filterBits), memory: memory, divisor: divisor}
 		opts.Levels[i].IndexBlockSize = 256 << 10
-		if fullReserve {
+		if allowsLargeTables(total) {
 			opts.Levels[i].IndexBlockSize = int(max(4<<10, small/dataPerIndex))
 		}
 		divisor *= levelGrowth

@@ -120,3 +120,36 @@ func TestManifestStaysSmallAcrossCrashes(t *testing.T) {
 		}
 	}
 }
+
+// The store is at a scale of 1 to 128: it stands for a node of 512 MiB that receives 10 GB.
+func TestKeysThatArriveInOrderGetLargeTables(t *testing.T) {
+	t.Parallel()
+	if testing.Short() || raceEnabled {
+		t.Skip("it writes thousands of tables")
+	}
+	cfg := small("/store", vfs.NewMem())
+	cfg.memTable = 64 << 10
+	cfg.partitions = 1
+	cfg.noSync = true
+	s := openIdle(t, cfg)
+	merger := tableMerger{engine: s.engine}
+	const batch = 4
+	written := 0
+	load := func(megabytes int) (tables int64) {
+		for range megabytes {
+			for range 250 / batch {
+				s.apply(entriesOf(batch, func(i int) kv.Entry { return wideEntry(1e6+written+i, 4000) }))
+				written += batch
+			}
+			awaitTrue(t, "the compactions", func() bool { return s.engine.db.Metrics().Compact.NumInProgress == 0 })
+			must(t, merger.step(t.Context()))
+		}
+		return s.engine.db.Metrics().Total().TablesCount
+	}
+	first := load(40)
+	second := load(40) - first
+	t.Logf("the first half has added %d tables, and the second %d", first, second)
+	if most := 40e6 / (cfg.memTable / 4) / 3; second > most {
+		t.Errorf("want at most %d", most)
+	}
+}

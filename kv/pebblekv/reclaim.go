@@ -108,12 +108,13 @@ func (e *engine) worthCompactingAll() bool {
 
 var reclaimTask = task.Spec{Name: "disk space reclamation"}
 
-// startReclaimer starts the goroutine that frees disk space until close.
+// startReclaimer starts the goroutines that free disk space and merge tables until close.
 func (e *engine) startReclaimer() {
 	if e.readOnly {
 		return
 	}
 	e.garbage.urgent = make(chan struct{}, 1)
+	e.background.Go(e.keepMergingTables)
 	idle := newIdleReclaim(e, time.Now)
 	dropped := newDroppedReclaim(idle)
 	urgent := recurring{task: task.New(e.stopping, e.log, reclaimTask)}

@@ -1,0 +1,90 @@
+package pebblekv
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/thunderdb/thunderdb/internal/base/task"
+)
+
+// A joining node receives its keys in order. Its tables overlap no others, so Pebble would move them to the lowest level
+// without merging them, and they would stay as small as they were flushed. So a large store merges them one level above.
+const (
+	// largeStore is about how many memtables fill the levels with small tables.
+	largeStore = 400
+	// A merge takes at least minMergedTables, and ends at mergedMemTables.
+	minMergedTables = 4
+	mergedMemTables = 4
+)
+
+// keepMergingTables merges small tables until the engine is closed.
+func (e *engine) keepMergingTables() {
+	merger := tableMerger{engine: e}
+	task.New(e.stopping, e.log, task.Spec{Name: "merging of small tables"}).Run(task.Schedule{Pause: e.pace.reclaimCheck}, merger.step)
+}
+
+// tableMerger merges the small tables of an engine. Only one goroutine may use it.
+type tableMerger struct {
+	*engine
+	handled uint64 // So many tables had entered the level at the last successful step.
+}
+
+func (m *tableMerger) step(ctx context.Context) error {
+	memTable := m.memTableBytes(m.room.total())
+	if !allowsLargeTables(m.room.total()) || m.ledger.load().size() < largeStore*memTable || m.writable() != nil {
+		return nil
+	}
+	metrics := m.db.Metrics()
+	lowest := len(metrics.Levels) - 1
+	entered := metrics.Levels[lowest-1].TablesMoved + metrics.Levels[lowest-1].TablesCompacted
+	if entered == m.handled || m.tableBytes() < largeStore*memTable {
+		return nil
+	}
+	levels, err := m.db.SSTables()
+	if err != nil {
+		return err
+	}
+	for _, run := range movableRuns(levels[lowest-1], levels[lowest], uint64(mergedMemTables*memTable)) {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err = cmp.Or(err, m.db.Compact(ctx, run.Start, run.End, false))
+	}
+	if err == nil {
+		m.handled = entered
+	}
+	return unexplained(err)
+}
+
+// movableRuns returns ranges of adjacent upper tables that contain no lower table. Each has limit bytes, unless a lower
+// table follows it. Both levels are in key order, and the ranges include their ends.
+func movableRuns(upper, lower []pebble.SSTableInfo, limit uint64) (runs []pebble.KeyRange) {
+	var run []pebble.SSTableInfo
+	var size uint64
+	endRun := func() {
+		if len(run) >= minMergedTables {
+			runs = append(runs, pebble.KeyRange{Start: run[0].Smallest.UserKey, End: run[len(run)-1].Largest.UserKey})
+		}
+		run = run[:0]
+		size = 0
+	}
+	for _, t := range upper {
+		for len(lower) > 0 && bytes.Compare(lower[0].Largest.UserKey, t.Smallest.UserKey) < 0 {
+			lower = lower[1:]
+			endRun()
+		}
+		if len(lower) > 0 && bytes.Compare(lower[0].Smallest.UserKey, t.Largest.UserKey) <= 0 {
+			endRun()
+			continue
+		}
+		run = append(run, t)
+		size += t.Size
+		if size >= limit {
+			endRun()
+		}
+	}
+	return runs
+}
