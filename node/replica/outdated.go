@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/drop"
 	"github.com/thunderdb/thunderdb/kv"
 )
 
@@ -51,7 +52,7 @@ func (r *Replica) Empty(ctx context.Context, partitions []int) error {
 		defer r.census.Written(p)
 	}
 	_, epoch := r.gate.Emptied()
-	if err := kv.Empty(damage.Repairing(ctx), r.store, partitions); err != nil {
+	if err := drop.Empty(damage.Repairing(ctx), r.store, partitions); err != nil {
 		return err
 	}
 	if r.thresholds != nil {

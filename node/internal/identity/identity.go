@@ -12,6 +12,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/damage"
+	"github.com/thunderdb/thunderdb/internal/vocab/drop"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/membership"
@@ -147,11 +148,11 @@ const (
 func empty(ctx context.Context, store kv.Store, partitions int) error {
 	control := damage.Of(store)
 	if control == nil {
-		return kv.EmptyAll(ctx, store, partitions)
+		return drop.EmptyAll(ctx, store, partitions)
 	}
 	for began := time.Now(); ; {
 		emptied, epoch := control.Gate().Emptied()
-		err := kv.EmptyAll(damage.Repairing(ctx), store, partitions)
+		err := drop.EmptyAll(damage.Repairing(ctx), store, partitions)
 		if err == nil {
 			err = control.Repaired(emptied, epoch)
 		}
