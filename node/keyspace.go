@@ -27,12 +27,14 @@ type ListRequest struct {
 	Bytes  int  // approximate size of a page's keys and values; 0 means the maximum, 1 MiB
 	Values bool // include the values
 	// Retain asks the cluster to keep tombstones, so that a later listing can continue from this one.
+	// On a page after the first, it renews that for the tombstones since Previous, if that is set.
 	Retain bool
 	// Previous is when that earlier listing began, if Since was set before it to catch delayed
 	// writes. Tombstones that were purged before then do not cause ErrSince.
 	Previous int64
 	// Expiring adds to a listing with Since the keys that can change without a new version: those
-	// that expire from then on, and those in use by a transaction. It transfers all keys in the range.
+	// that expire from then on, and those in use by a transaction.
+	// If Since is math.MaxInt64, only the live ones among them are listed.
 	Expiring bool
 
 	// DB is a database number or AllDatabases.

@@ -256,6 +256,29 @@ func TestWatchIgnoresClaimsOfUnchangedKeys(t *testing.T) {
 	})
 }
 
+func TestNewWatchReportsTheExpiryOfOlderKeys(t *testing.T) {
+	t.Parallel()
+	txnScenario(t, Options{}, func(t *testing.T, c *txnCluster) {
+		must(t, c.Put("n2", "w/kept", "1", ""))
+		must(t, c.putExpiring("n2", "w/ttl", 30*time.Second))
+		c.Pass(25 * time.Second)
+		w, err := c.process("n1").Service.Watches.Watch(t.Context(), watch.Options{Scope: watch.Scope{Key: "w/", Prefix: true}})
+		must(t, err)
+		defer w.Close()
+		m := &mirror{values: map[string]string{}, versions: map[string]kv.Version{}}
+		for began := time.Now(); time.Since(began) < 10*time.Second; {
+			events, err := w.Next(t.Context(), nil)
+			must(t, err)
+			for _, e := range events {
+				m.apply(t, e)
+			}
+		}
+		if got, want := m.events(), []string{"synced", "expired w/ttl"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
 func TestWatchResumesOrResyncs(t *testing.T) {
 	t.Parallel()
 	txnScenario(t, Options{Grace: 20 * time.Second}, func(t *testing.T, c *txnCluster) {

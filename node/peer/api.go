@@ -121,7 +121,7 @@ type ScanRequest struct {
 	Compare uint64
 
 	// Ranges, if not empty, replaces Prefix, enables Order, and asks for ScanPage.Flushed. Release
-	// 5c5d0bd rejects it.
+	// 5c5d0bd rejects it. Prefix may then hold a hint that lets the node omit unchanged entries.
 	Ranges kv.Ranges
 	Order  ScanOrder
 }

@@ -37,7 +37,7 @@ func (r *Replica) scan(ctx context.Context, req peer.ScanRequest) (peer.ScanPage
 	if !ok {
 		return peer.ScanPage{}, kv.ErrNoScan
 	}
-	c := collector{req: req, index: changes.Of(r.store), flushed: r.flushes.times.Load(), began: time.Now()}
+	c := collector{req: req, filter: filterOf(&req), index: changes.Of(r.store), flushed: r.flushes.times.Load(), began: time.Now()}
 	if len(req.Ranges) == 0 {
 		c.req.Ranges, c.req.Order = kv.Ranges{kv.PrefixRange(req.Prefix)}, peer.ByPartition
 	}
@@ -80,7 +80,9 @@ type collector struct {
 	req      peer.ScanRequest
 	index    changes.Index // It may be nil.
 	page     peer.ScanPage
+	filter   changes.Filter
 	examined int
+	skipped  int // These are the bytes of the values that the filter has rejected.
 	bytes    int
 	full     bool
 	flushed  *FlushTimes
@@ -184,7 +186,8 @@ func (c *collector) walk(ctx context.Context, scanner kv.Scanner, p int, from []
 
 // visit takes an entry into the page, or ends it before that entry.
 func (c *collector) visit(partition int, e *kv.Entry) bool {
-	if c.examined >= c.req.Limit || c.bytes > 0 && c.bytes+c.size(e) > c.req.Bytes {
+	exhausted := c.examined >= c.req.Limit || c.skipped > maxSkipped
+	if exhausted || c.bytes > 0 && c.bytes+c.size(e) > c.req.Bytes {
 		c.stop(partition, e.Key)
 		return false
 	}
@@ -216,7 +219,8 @@ func (c *collector) keepSmallest() {
 }
 
 func (c *collector) add(partition int, key []byte, e *kv.Entry) {
-	if e.Version.Time < c.req.Since {
+	if !c.filter.Selects(e) {
+		c.skipped += len(e.Value)
 		return
 	}
 	taken := peer.ScanEntry{Entry: *e, Partition: partition, Size: len(e.Value)}

@@ -6,17 +6,32 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/kv"
+	"github.com/thunderdb/thunderdb/node/peer"
 )
+
+// maxSkipped is how many bytes a page reads in vain, so that a scan past large values does not time out.
+const maxSkipped = 32 << 20
+
+func filterOf(req *peer.ScanRequest) changes.Filter {
+	if filter, ok := changes.ParseVolatileHint(req.Prefix); ok && len(req.Ranges) > 0 {
+		return filter
+	}
+	return changes.Filter{Since: req.Since}
+}
 
 // scanRange visits, in key order, at least those entries of a key range that the request selects by time. It reads
 // through the store's index as far as that covers the request, and scans the rest.
 func (c *collector) scanRange(ctx context.Context, scanner kv.Scanner, p int, from, end []byte, visit func(*kv.Entry) bool) error {
-	if c.index == nil || c.req.Since == 0 {
+	if c.index == nil || c.filter.Since == 0 {
 		return kv.ScanRange(ctx, scanner, p, from, end, visit)
+	}
+	scan := c.index.ScanSince
+	if c.filter.OrVolatile {
+		scan = c.index.ScanSinceOrVolatile
 	}
 	var afterLast []byte
 	more := true
-	err := c.index.ScanSince(ctx, p, from, end, c.req.Since, func(e *kv.Entry) bool {
+	err := scan(ctx, p, from, end, c.filter.Since, func(e *kv.Entry) bool {
 		afterLast = append(append(afterLast[:0], e.Key...), 0)
 		more = visit(e)
 		return more

@@ -8,6 +8,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/internal/vocab/skew"
 	"github.com/thunderdb/thunderdb/kv"
@@ -91,7 +92,8 @@ func (s *session) list(ctx context.Context, req *node.ListRequest, wanted func(*
 	req.Bytes = pageBytes
 	req.Expiring = true
 	page, err := s.node.List(ctx, *req)
-	if err == nil && req.Since != 0 && page.Complete {
+	listsChanges := req.Since != 0 && req.Since != changes.OnlyVolatile
+	if err == nil && listsChanges && page.Complete {
 		err = s.checkBackdated(ctx, req.Since)
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/thunderdb/thunderdb/client"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
 )
 
@@ -166,6 +167,9 @@ func (w *Watcher) Close() {
 
 func (w *Watcher) newScan(since Cursor, silent bool) *scan {
 	sc := &scan{since: int64(since), silent: silent}
+	if silent {
+		sc.since = changes.OnlyVolatile
+	}
 	sc.announced, sc.listed = silent || since != 0, !w.Prefix || silent && w.SkipScan
 	if !w.Prefix {
 		sc.keys = []string{w.stored()}

@@ -4,7 +4,6 @@ package listing
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/thunderdb/thunderdb/internal/budget"
@@ -48,9 +47,7 @@ type Lister struct {
 
 // List returns a page of keys as clients see them.
 func (ls *Lister) List(ctx context.Context, req Request) (Page, error) {
-	if req.Retain && req.Cursor == "" {
-		ls.Retention.HoldForExport(ctx)
-	}
+	ls.retain(ctx, &req)
 	page, err := ls.Stored(ctx, req, false)
 	if err == nil {
 		err = ls.checkDeletions(ctx, &req, &page)
@@ -76,9 +73,8 @@ func (ls *Lister) page(ctx context.Context, req Request, internal bool) (Page, e
 	if err != nil {
 		return Page{}, err
 	}
-	// A sixteenth of the grace period allows for clock skew, and for purges during the listing.
-	if now := ls.Now(); req.Since != 0 && (req.Since < now-ls.MaxGrace.Milliseconds()*15/16 || req.Since > now) {
-		return Page{}, fmt.Errorf("%s: %w", time.UnixMilli(req.Since).UTC().Format(time.RFC3339), ErrSince)
+	if err := ls.checkAge(&req); err != nil {
+		return Page{}, err
 	}
 	if req.Bytes <= 0 || req.Bytes > maxBytes {
 		req.Bytes = maxBytes

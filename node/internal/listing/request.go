@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/thunderdb/thunderdb/internal/vocab/changes"
 	"github.com/thunderdb/thunderdb/internal/vocab/claim"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 	"github.com/thunderdb/thunderdb/kv"
@@ -60,6 +61,9 @@ type listing struct {
 
 // shows reports whether an entry is listed. It turns one that is not live into a tombstone.
 func (l *listing) shows(e *peer.ScanEntry, now int64) bool {
+	if l.onlyVolatile() {
+		return e.Live(now) && changes.Volatile(&e.Entry)
+	}
 	if l.Expiring && e.Version.Time < kv.Reading(l.Since) && e.Expires < l.Since && !claim.Is(&e.Entry) {
 		return false
 	}

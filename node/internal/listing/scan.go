@@ -42,17 +42,15 @@ func (ls *Lister) scanMembers(ctx context.Context, s *topology.State, from place
 	ask := peer.ScanRequest{
 		Ring: s.Version(), Read: s.Read.Version(),
 		Partition: from.partition, From: from.key, Until: s.Ring.Partitions(),
-		Since: kv.Reading(l.Since), Values: l.Values,
-		Limit: l.entriesToAsk(want),
+		Values: l.Values,
+		Limit:  l.entriesToAsk(want),
 	}
 	if l.ranged {
 		ask.Ranges, ask.Order = l.ranges, l.order
 	} else {
 		ask.Prefix = l.Prefix
 	}
-	if l.Expiring {
-		ask.Since = 0 // see listing.shows
-	}
+	l.filterByTime(&ask, ls.Now())
 	if len(ask.Prefix) > 0 || l.Since > 0 || l.Order == peer.ByKey && !l.ranged {
 		ask.Limit = replica.ScanMax // most entries will not match
 	}

@@ -67,7 +67,7 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 // checkDeletions returns ErrSince if a listing of changes may have missed a deletion. Thresholds only
 // rise, so a check after the last page covers all of them. The first page is checked to fail early.
 func (ls *Lister) checkDeletions(ctx context.Context, req *Request, page *Page) error {
-	if req.Since == 0 || req.Cursor != "" && !page.Complete {
+	if !req.listsChanges() || req.Cursor != "" && !page.Complete {
 		return nil
 	}
 	cluster, err := ls.Retention.Cluster(ctx)
@@ -82,7 +82,7 @@ func (ls *Lister) checkDeletions(ctx context.Context, req *Request, page *Page) 
 
 // checkFlushes returns ErrSince if a listing of changes would miss the deletions of a flush.
 func checkFlushes(req *Request, flushed *replica.FlushTimes) error {
-	if req.Since == 0 {
+	if !req.listsChanges() {
 		return nil
 	}
 	first, end, err := namespace.Select(req.DB)
@@ -122,7 +122,7 @@ func (ls *Lister) resolveClaims(ctx context.Context, req *Request, page *Page) e
 			}
 		}
 	}
-	if len(claimed) > 0 && req.Since == 0 {
+	if len(claimed) > 0 && !req.listsChanges() {
 		page.Entries = slices.DeleteFunc(page.Entries, func(e Listed) bool { return e.Deleted })
 	}
 	return nil

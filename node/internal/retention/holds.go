@@ -2,6 +2,7 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,12 +29,15 @@ type State struct {
 	Threshold int64         `json:"threshold,omitempty"` // the sender's highest GC threshold
 	Recovered int64         `json:"recovered,omitempty"` // when the sender last recovered from data loss
 	Grace     time.Duration `json:"grace,omitempty"`     // set if the sender is short of space
+
+	Extensions []Extension `json:"extensions,omitempty"` // all that the sender knows
 }
 
 // holds is the reasons to keep tombstones that this node knows of.
 type holds struct {
 	export, restore atomic.Int64 // the latest of each
 	saved           atomic.Int64 // export, as last saved
+	extensions      extensions
 
 	mu   sync.Mutex    // guards pins, and writes of export
 	pins map[int64]int // how many there are for each time
@@ -48,7 +52,7 @@ func (p *Policy) loadHolds(ctx context.Context) error {
 	_, err := kv.LoadJSON(ctx, p.cfg.Meta, exportName, exportWhat, &export)
 	p.holds.export.Store(min(export, p.cfg.Now()))
 	p.holds.saved.Store(export)
-	return err
+	return errors.Join(err, p.loadExtensions(ctx))
 }
 
 // HoldForExport asks all members to keep tombstones for MaxGrace, so that an incremental export can
@@ -64,11 +68,18 @@ func (p *Policy) noteExport(at int64) {
 	p.holds.export.Store(max(p.holds.export.Load(), min(at, p.cfg.Now()+kv.MaxAhead.Milliseconds())))
 }
 
-// Save persists the hold of the latest export if it has changed. Exports do not wait for it, because
+// Save persists the holds of exports if they have changed. Exports do not wait for it, because
 // they must work while a store is full or stalled.
 func (p *Policy) Save(ctx context.Context) error {
+	if p.cfg.Meta == nil {
+		return nil
+	}
+	return errors.Join(p.saveExport(ctx), p.saveExtensions(ctx))
+}
+
+func (p *Policy) saveExport(ctx context.Context) error {
 	export := p.holds.export.Load()
-	if p.cfg.Meta == nil || export == p.holds.saved.Load() {
+	if export == p.holds.saved.Load() {
 		return nil
 	}
 	err := kv.SaveJSON(ctx, p.cfg.Meta, exportName, exportWhat, export)
@@ -105,10 +116,11 @@ func (p *Policy) heldFrom(cluster State) int64 {
 	if now-p.holds.restore.Load() < restoreHold.Milliseconds() {
 		return 0
 	}
+	from := earliest(cluster.Pin, now)
 	if max(cluster.Export-ExportMargin.Milliseconds(), p.cfg.Loading()) >= max(cluster.Threshold, now-longest) {
-		return now - longest
+		from = now - longest
 	}
-	return earliest(cluster.Pin, now)
+	return earliest(from, p.extendedFrom(cluster.Threshold))
 }
 
 // earliest returns the lower of two times, ignoring a zero.

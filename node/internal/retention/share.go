@@ -84,6 +84,7 @@ func (p *Policy) state() State {
 	own := State{Export: p.holds.export.Load(), Grace: time.Duration(p.pressure.own.Load())}
 	own.Threshold, _ = p.cfg.Replica.Collected()
 	own.Recovered = p.cfg.Replica.Recovered()
+	own.Extensions = p.extensions()
 	abandoned := p.cfg.Now() - maxPin.Milliseconds()
 	p.holds.mu.Lock()
 	defer p.holds.mu.Unlock()
@@ -110,6 +111,7 @@ func (p *Policy) share(ctx context.Context) (cluster State, complete bool) {
 
 func (p *Policy) hear(other State) {
 	p.noteExport(other.Export)
+	p.mergeExtensions(other.Extensions)
 	p.pressure.request(other.Grace)
 }
 
