@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,6 +57,7 @@ type Backup struct {
 	after      *Backup // that it has the changes since, nil where it has all
 	understood bool    // its manifest was parsed and has a known format
 	denied     bool    // its manifest cannot be read for lack of permission
+	resumed    bool
 }
 
 const (
@@ -65,6 +67,8 @@ const (
 	nameFormat = "20060102T150405.000000Z"
 	// askedAtOnce is how many files are read or written at once.
 	askedAtOnce = 8
+	// manyFiles is the size of the backups whose manifests are read one at a time, because they can take megabytes.
+	manyFiles = 2000
 )
 
 // faultUnfinished is the Fault of a backup without a manifest.
@@ -73,6 +77,11 @@ const faultUnfinished = "it is unfinished: in progress or interrupted"
 // Unfinished reports whether the backup has no manifest, because it is in progress or was
 // interrupted.
 func (b *Backup) Unfinished() bool { return b.Fault == faultUnfinished }
+
+// Resumed reports whether this is a full backup that was interrupted and resumed. It has every write that was
+// acknowledged before it began, but may have parts of later transactions. The incremental backups that build on it
+// are consistent, and [Choose] returns only those.
+func (b *Backup) Resumed() bool { return b.resumed }
 
 // parseName returns the start time in a backup's name, and false for any other name.
 func parseName(name string) (time.Time, bool) {
@@ -107,6 +116,12 @@ func (b *Backup) chain() (all []*Backup) {
 	return all
 }
 
+// root returns the full backup of the chain.
+func (b *Backup) root() *Backup {
+	chain := b.chain()
+	return chain[len(chain)-1]
+}
+
 // List returns the backups at a target, the oldest first, those with a Fault included. Other files
 // there are left alone.
 func List(ctx context.Context, at Target) ([]*Backup, error) {
@@ -115,9 +130,11 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 		return nil, fmt.Errorf("list the backups: %w", err)
 	}
 	found, files := map[string]*Backup{}, map[string]bool{}
+	filesIn := map[string]int{}
 	for _, name := range names {
 		files[name] = true
 		folder, _, _ := strings.Cut(name, "/")
+		filesIn[folder]++
 		if began, ok := parseName(folder); ok && found[folder] == nil {
 			found[folder] = &Backup{Name: folder, Manifest: Manifest{Began: began}, target: at}
 		}
@@ -125,13 +142,21 @@ func List(ctx context.Context, at Target) ([]*Backup, error) {
 	all := make([]*Backup, 0, len(found))
 	reading, readCtx := errgroup.WithContext(ctx)
 	reading.SetLimit(askedAtOnce)
+	var readingLarge sync.Mutex
 	for _, b := range found {
 		all = append(all, b)
 		if !files[b.Name+"/"+manifestName] {
 			b.Fault = faultUnfinished
 			continue
 		}
-		reading.Go(func() error { return b.readManifest(readCtx, files) })
+		b.resumed = files[b.Name+"/"+resumedName]
+		reading.Go(func() error {
+			if filesIn[b.Name] >= manyFiles {
+				readingLarge.Lock()
+				defer readingLarge.Unlock()
+			}
+			return b.readManifest(readCtx, files)
+		})
 	}
 	if err := reading.Wait(); err != nil {
 		return nil, err
@@ -212,6 +237,8 @@ func Choose(all []*Backup, at time.Time) (*Backup, error) {
 			text += fmt.Sprintf("\n%s: %s", b.Name, b.Fault)
 		case b.Ended.After(at):
 			text = fmt.Sprintf("\n%s did not complete until %s%s", b.Name, b.Ended.UTC().Format(time.RFC3339), clock)
+		case b.resumed:
+			text += fmt.Sprintf("\n%s was resumed, so it may contain parts of transactions; select it by its name", b.Name)
 		default:
 			return b, nil
 		}

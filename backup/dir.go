@@ -51,6 +51,34 @@ func (d dir) list(ctx context.Context, folder string) (names []string, err error
 	return names, nil
 }
 
+// sizes implements sizer.
+func (d dir) sizes(ctx context.Context, folder string) (map[string]int64, error) {
+	entries, err := os.ReadDir(d.path(folder))
+	if err != nil {
+		return nil, err
+	}
+	sizes := make(map[string]int64, len(entries))
+	for _, e := range entries {
+		info, err := os.Stat(d.path(path.Join(folder, e.Name()))) // Like Get, it follows links.
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := cmp.Or(ctx.Err(), err); err != nil {
+			return nil, err
+		}
+		sizes[e.Name()] = info.Size()
+	}
+	return sizes, nil
+}
+
+// clone implements cloner with a hard link. The next Put in its folder makes that durable.
+func (d dir) clone(ctx context.Context, from, to string) error {
+	if err := cmp.Or(ctx.Err(), os.MkdirAll(filepath.Dir(d.path(to)), 0o700)); err != nil {
+		return err
+	}
+	return os.Link(d.path(from), d.path(to))
+}
+
 func (d dir) isLink(name string) bool {
 	_, err := os.Readlink(d.path(name))
 	return err == nil

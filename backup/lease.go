@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 )
 
 // LeaseKey is the key by which the nodes of a cluster agree on the one that makes its backups. Its
@@ -29,23 +30,40 @@ type State struct {
 	Running bool `json:"running,omitempty"`
 }
 
+// lease is the value of LeaseKey.
+type lease struct {
+	State
+	// These describe the step that the holder is working on.
+	Step        string  `json:"step,omitempty"`
+	Share       float64 `json:"share,omitempty"`
+	SecondsLeft int64   `json:"seconds_left,omitempty"`
+}
+
+func newLease(state State, step progress.Step) lease {
+	return lease{State: state, Step: step.Name, Share: step.Share, SecondsLeft: int64(step.Left / time.Second)}
+}
+
+func (l *lease) step() progress.Step {
+	return progress.Step{Name: l.Step, Estimate: progress.Estimate{Share: l.Share, Left: time.Duration(l.SecondsLeft) * time.Second}}
+}
+
 // acquire gives the lease to the node that mine names, for leaseTTL from now on, if no other node
-// has it. It returns the state of the node that has it, and the zero State if that is not known.
+// has it. It returns the state of the node that has it, and the zero lease if that is not known.
 // With takeOver, it also takes the lease from an idle holder that reports an error.
-func acquire(ctx context.Context, db *client.Client, mine State, takeOver bool) (State, error) {
+func acquire(ctx context.Context, db *client.Client, mine lease, takeOver bool) (lease, error) {
 	value, err := json.Marshal(mine)
 	if err != nil {
-		return State{}, err
+		return lease{}, err
 	}
 	unless := client.IfNoneMatch("*")
 	switch item, err := db.Get(ctx, LeaseKey); {
 	case errors.Is(err, client.ErrNotFound):
 	case err != nil:
-		return State{}, err
+		return lease{}, err
 	default:
-		var held State
+		var held lease
 		if err := json.Unmarshal(item.Value, &held); err != nil {
-			return State{}, fmt.Errorf("key %s is reserved for the backup lease but holds another value; delete it: %w", LeaseKey, err)
+			return lease{}, fmt.Errorf("key %s is reserved for the backup lease but holds another value; delete it: %w", LeaseKey, err)
 		}
 		if held.Node != mine.Node && (!takeOver || held.Error == "" || held.Running) {
 			return held, nil
@@ -54,10 +72,10 @@ func acquire(ctx context.Context, db *client.Client, mine State, takeOver bool) 
 	}
 	_, err = db.Put(ctx, LeaseKey, value, unless, client.TTL(leaseTTL), client.ContentType("application/json"))
 	if errors.Is(err, client.ErrPrecondition) { // another was faster
-		return State{}, nil
+		return lease{}, nil
 	}
 	if err != nil {
-		return State{}, err
+		return lease{}, err
 	}
 	return mine, nil
 }

@@ -19,6 +19,14 @@ type irregular struct {
 	misplaced  map[lineIn]bool // both neighbours wherever the order is broken
 }
 
+// passes returns how often [Backup.read] reads each file. x may be nil.
+func (x *irregular) passes() int64 {
+	if x == nil || len(x.keys) == 0 {
+		return 1
+	}
+	return 3
+}
+
 type lineIn struct {
 	backup *Backup
 	number int64

@@ -18,14 +18,18 @@ func (s *Schedule) Err() error {
 		return nil
 	}
 	node, age := cmp.Or(s.state.Node, s.Node), time.Since(cmp.Or(s.state.Last, s.started))
+	running := ""
+	if s.step.Name != "" {
+		running = fmt.Sprintf(" (%s)", s.step)
+	}
 	switch {
 	case s.state.Error != "":
 		cause, _, _ := strings.Cut(s.state.Error, "\n")
-		return fmt.Errorf("scheduled backups are failing on %s: %s", node, strings.TrimSuffix(cause, "."))
+		return fmt.Errorf("scheduled backups are failing on %s: %s%s", node, strings.TrimSuffix(cause, "."), running)
 	case s.leaseErr != nil:
 		return fmt.Errorf("%s cannot read or renew the lease for scheduled backups: %w", s.Node, s.leaseErr)
 	case age > 2*s.Every:
-		return fmt.Errorf("the scheduled backup on %s is overdue: none has succeeded for %s", node, age.Round(time.Second))
+		return fmt.Errorf("the scheduled backup on %s is overdue: none has succeeded for %s%s", node, age.Round(time.Second), running)
 	}
 	return nil
 }
@@ -46,5 +50,10 @@ func (s *Schedule) Metrics() prometheus.Collector {
 		gauge("thunderdb_backup_last_timestamp_seconds", "Unix start time of the cluster's last successful backup; 0 if this node knows of none.", last)
 		gauge("thunderdb_backup_interval_seconds", "Configured interval between scheduled backups.", s.Every.Seconds())
 		gauge("thunderdb_backup_failing", "1 if scheduled backups are failing or overdue, else 0.", failing)
+		s.mu.Lock()
+		step := s.step
+		s.mu.Unlock()
+		gauge("thunderdb_backup_progress_ratio", "Finished share of the running backup's current step; 0 if none is running.", step.Share)
+		gauge("thunderdb_backup_remaining_seconds", "Estimated time left of that step; 0 if unknown.", step.Left.Seconds())
 	})
 }

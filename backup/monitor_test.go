@@ -68,3 +68,31 @@ func TestOverdueSchedule(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaseSharesProgressAndItsLossStopsTheBackup(t *testing.T) {
+	t.Parallel()
+	db := startNode(t)
+	renewed := func(s *Schedule) *Schedule {
+		s.Logger = hclog.NewNullLogger()
+		s.Connect = func() (*client.Client, error) { return db, nil }
+		_, err := s.renew(t.Context())
+		must(t, err)
+		return s
+	}
+	holder := renewed(&Schedule{Node: "n1"})
+	working, finish := holder.startWork(t.Context())
+	defer finish()
+	holder.tracker.Start(stepFull, 2, 5)
+	renewed(holder)
+	other := renewed(&Schedule{Node: "n2", Every: time.Hour, started: time.Now().Add(-3 * time.Hour)})
+	if err := other.Err(); err == nil || !strings.Contains(err.Error(), stepFull+": 40%") {
+		t.Errorf("n2 reports %v", err)
+	}
+	must(t, working.Err())
+	must(t, db.Delete(t.Context(), LeaseKey))
+	renewed(other)
+	renewed(holder)
+	if working.Err() == nil {
+		t.Error("n1 continues without the lease")
+	}
+}

@@ -19,7 +19,7 @@ func Prune(ctx context.Context, at Target, keep time.Duration) (removed []string
 
 // Prune removes the backups of b's cluster that are older than keep and that no retained backup
 // depends on, and returns their names. Age counts from the cluster's newest backup, not from the
-// local clock. That backup always stays, and nothing is removed unless its checksums match.
+// local clock. That backup always stays, and a backup is removed only if the files that replace it are intact.
 // Backups of other clusters, and those with a manifest this version cannot read, are never removed.
 func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []string, err error) {
 	all, err := List(ctx, b.target)
@@ -31,7 +31,7 @@ func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []strin
 	if len(old) == 0 {
 		return nil, nil
 	}
-	if err := latest(own).verifyChecksums(ctx); err != nil {
+	if err := verifyChecksums(ctx, replacing(latest(own), old), allFiles); err != nil {
 		return nil, fmt.Errorf("kept the old backups because the newest failed verification: %w", err)
 	}
 	for _, b := range slices.Backward(old) { // incrementals before their bases
@@ -41,6 +41,18 @@ func (b *Backup) Prune(ctx context.Context, keep time.Duration) (removed []strin
 		removed = append(removed, b.Name)
 	}
 	return removed, nil
+}
+
+// replacing returns the links of the newest chain that must be intact before old backups are removed. A large chain
+// omits the links that all of them depend on, because they could not make up for damage there.
+func replacing(newest *Backup, old []*Backup) []*Backup {
+	chain := newest.chain()
+	if sizeOf(chain) <= smallChain {
+		return chain
+	}
+	return slices.DeleteFunc(chain, func(link *Backup) bool {
+		return !slices.ContainsFunc(old, func(b *Backup) bool { return !b.Unfinished() && !slices.Contains(b.chain(), link) })
+	})
 }
 
 // minUnfinished is the minimum retention of an unfinished backup, which may still be in progress.

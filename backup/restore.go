@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/tool/keylog"
 	"github.com/thunderdb/thunderdb/internal/vocab/namespace"
 )
@@ -25,7 +25,7 @@ type Content struct {
 func (b *Backup) OnlyDatabase(db int) *Backup {
 	return &Backup{
 		Name: b.Name, Manifest: b.Manifest, Fault: b.Fault, Invalid: b.Invalid, Fallback: b.Fallback,
-		target: b.target, onlyDB: &db, after: b.after, understood: b.understood, denied: b.denied,
+		target: b.target, onlyDB: &db, after: b.after, understood: b.understood, denied: b.denied, resumed: b.resumed,
 	}
 }
 
@@ -35,6 +35,7 @@ func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 	known := b.surveyed()
 	for {
 		var found Content
+		finish := progress.Of(ctx).Start(stepVerify, 0, known.passes()*sizeOf(b.chain()))
 		odd, err := b.values(ctx, prefix, known, func(r *record, expired bool) error {
 			switch {
 			case r.invalid != nil:
@@ -47,6 +48,7 @@ func (b *Backup) Check(ctx context.Context, prefix string) (Content, error) {
 			}
 			return nil
 		})
+		finish()
 		if err != nil {
 			return found, err
 		}
@@ -143,10 +145,7 @@ func (b *Backup) send(
 		}
 	}
 	var sent sentKeys
-	out, in := io.Pipe()
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		to := bufio.NewWriterSize(in, 256<<10)
+	produce := func(to *importWriter) error {
 		_, err := b.values(ctx, prefix, b.surveyed(), func(r *record, expired bool) error {
 			if r.invalid != nil {
 				invalid = append(invalid, r.invalid.Error())
@@ -155,13 +154,14 @@ func (b *Backup) send(
 				return nil
 			}
 			sent.add(r)
-			_, _ = to.Write(r.line) // its error comes again
-			return to.WriteByte('\n')
+			return to.writeLine(r.line)
 		})
-		if err == nil {
-			err = to.Flush()
-		}
-		_ = in.CloseWithError(err) // never fails
+		return err
+	}
+	out, in := io.Pipe()
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		_ = in.CloseWithError(writeImport(ctx, in, produce)) // never fails
 	})
 	totals, err = db.Import(ctx, client.NDJSON, out, func(event client.BulkLine) {
 		if report != nil {

@@ -8,14 +8,18 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
+	"net/http"
 	"net/url"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
@@ -62,21 +66,29 @@ func openS3(text string) (Target, error) {
 }
 
 // List implements Target.
-func (s *s3) List(ctx context.Context) ([]string, error) { return s.list(ctx, "") }
+func (s *s3) List(ctx context.Context) ([]string, error) {
+	sizes, err := s.list(ctx, "")
+	return slices.Collect(maps.Keys(sizes)), err
+}
 
-// list returns the names with a prefix.
-func (s *s3) list(ctx context.Context, prefix string) (names []string, err error) {
+// sizes implements sizer.
+func (s *s3) sizes(ctx context.Context, folder string) (map[string]int64, error) {
+	return s.list(ctx, folder+"/")
+}
+
+// list returns the sizes of the objects with a prefix, by the rest of their names.
+func (s *s3) list(ctx context.Context, prefix string) (sizes map[string]int64, err error) {
 	err = s.do(ctx, "", func(ctx context.Context) error {
-		names = nil
+		sizes = map[string]int64{}
 		for found := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
 			if found.Err != nil {
 				return found.Err
 			}
-			names = append(names, strings.TrimPrefix(found.Key, s.prefix))
+			sizes[strings.TrimPrefix(found.Key, s.prefix+prefix)] = found.Size
 		}
 		return ctx.Err()
 	})
-	return names, err
+	return sizes, err
 }
 
 // Get implements Target.
@@ -106,24 +118,46 @@ func (s *s3) Put(ctx context.Context, name string, data []byte) error {
 	})
 }
 
+// clone implements cloner.
+func (s *s3) clone(ctx context.Context, from, to string) error {
+	return s.do(ctx, to, func(ctx context.Context) error {
+		_, err := s.client.CopyObject(ctx,
+			minio.CopyDestOptions{Bucket: s.bucket, Object: s.prefix + to}, minio.CopySrcOptions{Bucket: s.bucket, Object: s.prefix + from})
+		return err
+	})
+}
+
 // Remove implements Target.
 func (s *s3) Remove(ctx context.Context, name string) error {
-	names, err := s.list(ctx, name)
+	found, err := s.list(ctx, name)
 	if err != nil {
 		return err
 	}
-	for _, found := range names {
-		if found != name && !strings.HasPrefix(found, name+"/") {
+	removing, ctx := errgroup.WithContext(ctx)
+	removing.SetLimit(askedAtOnce)
+	for rest := range found {
+		if rest != "" && !strings.HasPrefix(rest, "/") {
 			continue
 		}
-		err := s.do(ctx, found, func(ctx context.Context) error {
-			return s.client.RemoveObject(ctx, s.bucket, s.prefix+found, minio.RemoveObjectOptions{})
+		removing.Go(func() error {
+			return s.do(ctx, name+rest, func(ctx context.Context) error {
+				return s.client.RemoveObject(ctx, s.bucket, s.prefix+name+rest, minio.RemoveObjectOptions{})
+			})
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return nil
+	return removing.Wait()
+}
+
+// outageError marks a failure of S3 that may pass.
+type outageError struct{ error }
+
+func (e outageError) Unwrap() error { return e.error }
+
+func isOutage(err error) bool {
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		return response.StatusCode >= http.StatusInternalServerError && response.StatusCode != http.StatusInsufficientStorage
+	}
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // s3Attempts is how often an operation is tried if it stalls or its connection breaks. The S3
@@ -139,6 +173,9 @@ func (s *s3) do(ctx context.Context, name string, op func(context.Context) error
 		if _, refused := errors.AsType[minio.ErrorResponse](err); refused || errors.Is(err, fs.ErrNotExist) || ctx.Err() != nil {
 			break
 		}
+	}
+	if isOutage(err) {
+		err = outageError{err}
 	}
 	return fmt.Errorf("s3://%s: %w", path.Join(s.bucket, s.prefix, name), err)
 }

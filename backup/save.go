@@ -1,166 +1,261 @@
 package backup
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
-	"golang.org/x/sync/errgroup"
-
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/timelimit"
 )
 
+// These are the steps that are reported as progress.
 const (
-	// fileSize is about how many bytes of records a file has before it is packed.
-	fileSize = 8 << 20
-	// window is how far back zstd looks. Whoever reads a backup of many parts needs that much for each.
-	window = 1 << 20
-	// writtenAtOnce is how many files are written at once.
-	writtenAtOnce = 2
-	// A backup has all records where the last such one is older than wholeEvery, or has maxChanges
-	// after it: they are read together.
-	wholeEvery = 24 * time.Hour
-	maxChanges = 24
+	stepFull    = "exporting all keys"
+	stepChanges = "exporting changes"
+	stepVerify  = "verifying"
+	stepAdopt   = "taking over an interrupted backup"
+	stepWait    = "interrupted, retrying"
 )
 
 // Save backs up a cluster. The backup is incremental if the cluster has a recent chain at the
-// target and all of that chain's checksums match. Otherwise, or if whole is set, it is a full
+// target in which no damage is found. Otherwise, or if whole is set, it is a full
 // backup. Unless whole is set, Save refuses a target that holds only other clusters' backups.
+//
+// Save reads a chain of up to 32 MiB entirely. Of a larger one in a target from [Open], it checks the
+// sizes of all files, and each file's checksum once in 24 hours.
+//
+// A large full backup resumes after an interruption; unless whole is set, also in a later call. The
+// result is then the incremental backup that completes it: see [Backup.Resumed].
 func Save(ctx context.Context, db *client.Client, to Target, whole bool) (*Backup, error) {
+	s, err := newSaver(ctx, db, to)
+	if err != nil {
+		return nil, err
+	}
+	if whole {
+		return s.saveFull(ctx, nil, true)
+	}
+	known, err := s.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.saveNext(ctx, known)
+}
+
+// saver takes one backup.
+type saver struct {
+	db   *client.Client
+	to   Target
+	ring *client.Ring
+
+	// The rest differs only in tests.
+	fileSize   int
+	smallChain int64
+	// checkpointFiles is the least number of files between two checkpoints.
+	checkpointFiles int
+	// An interrupted backup is tried after each pause, until it has made no progress for patience.
+	pause, patience time.Duration
+}
+
+func newSaver(ctx context.Context, db *client.Client, to Target) (*saver, error) {
 	ring, err := db.Ring(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var base *Backup
-	if !whole {
-		if base, err = last(ctx, to, ring); err != nil {
-			return nil, err
-		}
-	}
+	return &saver{
+		db: db, to: to, ring: ring,
+		fileSize: fileSize, smallChain: smallChain, checkpointFiles: 32, pause: 2 * time.Second, patience: 5 * time.Minute,
+	}, nil
+}
+
+// saveNext takes the backup that follows the known ones.
+func (s *saver) saveNext(ctx context.Context, known []*Backup) (*Backup, error) {
 	var fallback string
-	if base != nil && base.goesOn(ring) {
-		if damage := base.verifyChecksums(ctx); damage != nil {
-			fallback = "the previous one failed verification: " + damage.Error()
-		} else if b, err := save(ctx, db, to, ring, base); err == nil || !deletionsPurged(ctx, db, base, err) {
-			return b, err
-		} else {
+	previous := latest(known)
+	if base := baseAfter(previous, s.ring, time.Now()); base != nil {
+		b, err := s.saveChanges(ctx, base, previous)
+		switch {
+		case err == nil:
+			return b, nil
+		case errors.Is(err, errChainDamaged):
+			fallback = err.Error()
+		// If tombstones were purged during the export, the node could only break the stream, so it is asked again.
+		case errors.Is(err, client.ErrSince), errors.Is(s.probe(ctx, base), client.ErrSince):
 			fallback = "tombstones since the previous one may have been purged (they are kept for up to 4 hours, space permitting)"
+		default:
+			return nil, fmt.Errorf("back up: %w", err)
 		}
 	}
-	b, err := save(ctx, db, to, ring, nil)
+	b, err := s.saveFull(ctx, known, false)
 	if err == nil {
 		b.Fallback = fallback
 	}
 	return b, err
 }
 
-// deletionsPurged reports whether an incremental backup failed because tombstones are gone. If they
-// were purged during the export, the node could only break the stream, so it is asked again.
-func deletionsPurged(ctx context.Context, db *client.Client, base *Backup, failure error) bool {
-	return errors.Is(failure, client.ErrSince) ||
-		errors.Is(db.Changes(ctx, base.Began, func(time.Time, io.Reader) error { return errProbed }), client.ErrSince)
+var errChainDamaged = errors.New("the previous one failed verification")
+
+// saveChanges takes an incremental backup on base, which is in the chain of the previous backup.
+func (s *saver) saveChanges(ctx context.Context, base, previous *Backup) (b *Backup, err error) {
+	scrubbed := base.scrubbed(s.smallChain)
+	if scrubbed {
+		err = verifySizes(ctx, base.chain())
+	} else {
+		err = verifyChecksums(ctx, base.chain(), allFiles)
+	}
+	if err != nil {
+		return nil, chainFailure(err)
+	}
+	b, err = s.exportChanges(ctx, base)
+	if err != nil {
+		return nil, err
+	}
+	if scrubbed { // The start times of the backups leave no gaps, whichever machines take them.
+		err = chainFailure(verifyChecksums(ctx, base.chain(), dueBetween(previous.scrubbedUntil(b.Began), b.Began)))
+	}
+	if err == nil {
+		err = b.writeManifest(ctx)
+	}
+	if err != nil {
+		b.discard(ctx)
+		return nil, err
+	}
+	return b, nil
+}
+
+// chainFailure marks an error as errChainDamaged. A file that cannot be read is of no more use than a damaged one.
+func chainFailure(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errChainDamaged, err)
+}
+
+// probe returns the error with which an export of the changes since a backup would start.
+func (s *saver) probe(ctx context.Context, base *Backup) error {
+	err := s.db.Changes(ctx, base.start(), func(time.Time, io.Reader) error { return errProbed })
+	if errors.Is(err, errProbed) {
+		return nil
+	}
+	return err
 }
 
 // errProbed ends an export of which only the status was needed.
 var errProbed = errors.New("export not needed")
 
-// last returns the cluster's newest usable backup at a target, or nil. It fails if the target holds
+// list returns the cluster's backups, as [OfCluster] does. It fails if the target holds
 // only other clusters' backups: a cluster that lost all its data restarts with a new ID, and a
 // backup of the empty cluster must not take precedence over the one to restore.
-func last(ctx context.Context, at Target, ring *client.Ring) (*Backup, error) {
-	all, err := List(ctx, at)
+func (s *saver) list(ctx context.Context) ([]*Backup, error) {
+	all, err := List(ctx, s.to)
 	if err != nil {
 		return nil, err
 	}
-	if ids := Clusters(all); len(ids) > 0 && !slices.Contains(ids, founded(ring.Cluster)) {
+	if ids := Clusters(all); len(ids) > 0 && !slices.Contains(ids, founded(s.ring.Cluster)) {
 		return nil, fmt.Errorf("the target holds backups of another cluster (%s) and none of this one: if that cluster was lost, "+
 			"restore it first. Then run `thunderdb backup TARGET --whole` to start this cluster's backups", strings.Join(ids, ", "))
 	}
-	return latest(OfCluster(all, ring.Cluster)), nil
+	return OfCluster(all, s.ring.Cluster), nil
 }
 
-// latest returns the newest backup without a Fault, or nil.
+// latest returns the newest consistent backup without a Fault, or nil.
 func latest(all []*Backup) *Backup {
 	for _, b := range slices.Backward(all) {
-		if b.Fault == "" && time.Until(b.Ended) <= maxAhead {
+		if b.Fault == "" && !b.resumed && time.Until(b.Ended) <= maxAhead {
 			return b
 		}
 	}
 	return nil
 }
 
-// goesOn reports whether the changes since this backup may be the next one.
-func (b *Backup) goesOn(ring *client.Ring) bool {
-	chain := b.chain()
-	whole := chain[len(chain)-1]
-	return b.Cluster == ring.Cluster && b.Partitions == ring.Partitions && len(chain) <= maxChanges && time.Since(whole.Began) < wholeEvery
-}
-
 // saveAttempts is how often a backup starts if its snapshot keeps getting lost.
 const saveAttempts = 4
 
-// save is saveOnce, repeated after a lost snapshot.
-func save(ctx context.Context, db *client.Client, to Target, ring *client.Ring, before *Backup) (b *Backup, err error) {
-	for range saveAttempts {
-		if b, err = saveOnce(ctx, db, to, ring, before); !errors.Is(err, client.ErrSnapshotLost) {
-			break
-		}
+// newBackup returns a backup that has not started. base is nil for a full one.
+func (s *saver) newBackup(base *Backup) *Backup {
+	b := &Backup{Manifest: Manifest{Format: format, Cluster: s.ring.Cluster, Partitions: s.ring.Partitions}, target: s.to, after: base}
+	if base != nil {
+		b.After = base.Name
 	}
-	return b, err
+	return b
 }
 
-// saveOnce makes a backup of the changes since one before, or of all where that is nil. Where it fails
-// it leaves nothing, if it can: a full disk would stay full.
-func saveOnce(ctx context.Context, db *client.Client, to Target, ring *client.Ring, before *Backup) (*Backup, error) {
-	b := &Backup{Manifest: Manifest{Format: format, Cluster: ring.Cluster, Partitions: ring.Partitions}, target: to, after: before}
-	since := time.Time{}
-	if before != nil {
-		b.After, since = before.Name, before.Began
-		if named, _ := parseName(before.Name); named.Before(since) {
-			since = named // a corrupted time in the manifest must not hide changes
+func (s *saver) newWriter(b *Backup, records io.Reader) *writer {
+	return &writer{backup: b, lines: newExportLines(records, b.Partitions), fileSize: s.fileSize}
+}
+
+// exportChanges writes an incremental backup, except for its manifest.
+func (s *saver) exportChanges(ctx context.Context, base *Backup) (*Backup, error) {
+	for attempt := 1; ; attempt++ {
+		b := s.newBackup(base)
+		finish := progress.Of(ctx).Start(stepChanges, 0, int64(b.Partitions))
+		err := s.export(ctx, b, func(records io.Reader) error {
+			_, err := s.newWriter(b, records).write(ctx, math.MaxInt)
+			return err
+		})
+		finish()
+		if err == nil {
+			return b, nil
+		}
+		b.discard(ctx)
+		if !errors.Is(err, client.ErrSnapshotLost) || attempt == saveAttempts {
+			return nil, err
 		}
 	}
+}
+
+// export calls write with the records for a backup, and sets the backup's name and times.
+func (s *saver) export(ctx context.Context, b *Backup, write func(records io.Reader) error) error {
+	var since time.Time
+	if b.after != nil {
+		since = b.after.start()
+	}
 	var failed error
-	err := db.Changes(ctx, since, func(began time.Time, records io.Reader) error {
+	err := s.db.Changes(ctx, since, func(began time.Time, records io.Reader) error {
 		started := time.Now()
-		b.Name, b.Began = nameOf(began), began
-		b.Files, failed = writeFiles(ctx, to, b.Name, records)
-		// To the second, and not before: people give this time to --at.
+		if b.Name == "" {
+			b.Name = nameOf(began)
+			b.Began = began
+		}
+		failed = write(records)
+		// It is rounded up to a second, because people pass this time to --at.
 		b.Ended = began.Add(time.Since(started) + time.Second).Truncate(time.Second)
 		return failed
 	})
-	if failed != nil {
-		err = failed // without the node's address: it may be about the target
-	}
-	if err == nil {
-		err = b.writeManifest(ctx)
-	}
-	if err != nil {
-		if b.Name != "" {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timelimit.Of(discardTimeout))
-			defer cancel()
-			_ = b.remove(ctx) // what stays is known as unfinished
-		}
-		return nil, fmt.Errorf("back up: %w", err)
-	}
-	return b, nil
+	return cmp.Or(failed, err) // err adds the node's address, but the cause may be the target.
 }
 
-// discardTimeout is how long a backup that has failed is being removed.
-const discardTimeout = 10 * time.Second
+// start returns when the backup began. A corrupted time in the manifest must not hide changes.
+func (b *Backup) start() time.Time {
+	if named, _ := parseName(b.Name); named.Before(b.Began) {
+		return named
+	}
+	return b.Began
+}
+
+// cleanupContext limits the work that follows a failure, which may be the cancellation of ctx.
+func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), timelimit.Of(10*time.Second))
+}
+
+// discard removes a backup that has failed, so that a full disk does not stay full. What remains is listed as unfinished.
+func (b *Backup) discard(ctx context.Context) {
+	if b.Name == "" {
+		return
+	}
+	ctx, cancel := cleanupContext(ctx)
+	defer cancel()
+	_ = b.remove(ctx)
+}
 
 // nameOf returns the name of a backup that began at a moment, which clocks of clusters tell to the
 // millisecond. The digits behind that are drawn: two may begin at once.
@@ -173,7 +268,7 @@ func (b *Backup) writeManifest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.target.Put(ctx, b.Name+"/"+manifestName, append(text, '\n'))
+	return b.put(ctx, manifestName, append(text, '\n'))
 }
 
 // remove removes a backup, its manifest first: without that, one that is half removed is known as
@@ -186,82 +281,4 @@ func (b *Backup) remove(ctx context.Context) error {
 		return err
 	}
 	return b.target.Remove(ctx, b.Name)
-}
-
-// writeFiles writes records, a line each, to files in a folder.
-func writeFiles(ctx context.Context, to Target, folder string, records io.Reader) ([]File, error) {
-	pack, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window))
-	if err != nil {
-		return nil, err
-	}
-	writing, ctx := errgroup.WithContext(ctx)
-	writing.SetLimit(writtenAtOnce) // each is in memory
-	var files []File
-	lines := bufio.NewReaderSize(records, 64<<10)
-	for more := true; more && ctx.Err() == nil; {
-		var packed bytes.Buffer
-		var count int64
-		pack.Reset(&packed)
-		parts := partCounter{to: pack}
-		count, more, err = copyLines(&parts, lines, fileSize)
-		if err = errors.Join(err, pack.Close()); err != nil {
-			break
-		}
-		if count == 0 {
-			continue
-		}
-		sum := sha256.Sum256(packed.Bytes())
-		f := File{
-			Name: fileName(len(files) + 1), Records: count - parts.continued,
-			Bytes: int64(packed.Len()), SHA256: hex.EncodeToString(sum[:]),
-		}
-		files = append(files, f)
-		writing.Go(func() error { return to.Put(ctx, folder+"/"+f.Name, packed.Bytes()) })
-	}
-	err = cmp.Or(err, ctx.Err()) // cancelled between two files; read it before Wait cancels ctx
-	return files, cmp.Or(writing.Wait(), err)
-}
-
-// continuedSuffix ends each line of an export that the next one continues.
-const continuedSuffix = `,"more":true}` + "\n"
-
-// partCounter counts the lines that are not the last of their record. Each write must be a line or
-// a piece of one.
-type partCounter struct {
-	to        io.Writer
-	tail      []byte
-	continued int64
-}
-
-func (c *partCounter) Write(p []byte) (int, error) {
-	const n = len(continuedSuffix)
-	c.tail = append(c.tail, p[max(0, len(p)-n):]...)
-	if c.tail = append(c.tail[:0], c.tail[max(0, len(c.tail)-n):]...); len(p) > 0 && string(c.tail) == continuedSuffix {
-		c.continued++
-	}
-	return c.to.Write(p)
-}
-
-// copyLines copies lines until they have size bytes, and returns how many there were, and whether
-// there may be more.
-func copyLines(to io.Writer, from *bufio.Reader, size int) (count int64, more bool, err error) {
-	for ended := true; size > 0 || !ended; {
-		part, err := from.ReadSlice('\n')
-		size -= len(part)
-		if _, err := to.Write(part); err != nil {
-			return count, false, err
-		}
-		switch {
-		case err == nil:
-			count++
-		case errors.Is(err, io.EOF) && ended && len(part) == 0:
-			return count, false, nil
-		case errors.Is(err, io.EOF):
-			return count, false, errors.New("the export was truncated in the middle of a record")
-		case !errors.Is(err, bufio.ErrBufferFull): // a long line comes in parts
-			return count, false, fmt.Errorf("read the node's export: %w", err)
-		}
-		ended = err == nil
-	}
-	return count, true, nil
 }

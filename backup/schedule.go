@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/base/task"
 )
@@ -31,12 +32,15 @@ type Schedule struct {
 
 	// holderOK is when renew last saw a new lease holder or one without an error.
 	holderOK time.Time
-	running  atomic.Bool // work is in progress
+	running  atomic.Bool      // work is in progress
+	tracker  progress.Tracker // follows that work
 
-	mu       sync.Mutex // guards what follows
-	state    State      // of the node that makes the backups, as far as this one knows
-	started  time.Time  // when Run was called
-	leaseErr error      // from the last attempt to read or renew the lease
+	mu       sync.Mutex         // guards what follows
+	state    State              // of the node that makes the backups, as far as this one knows
+	started  time.Time          // when Run was called
+	leaseErr error              // from the last attempt to read or renew the lease
+	step     progress.Step      // of the lease holder, as of the last renewal
+	cancel   context.CancelFunc // of the latest work, or nil
 }
 
 const (
@@ -45,6 +49,8 @@ const (
 	// takeOverAfter is how long the lease holder may fail before another node tries: the cause
 	// may be its own mount, credentials or network.
 	takeOverAfter = 2 * retryAfter
+	// logEvery is how often the progress of a backup is logged.
+	logEvery = time.Minute
 )
 
 // Run makes backups until ctx ends, while no other node does.
@@ -87,7 +93,7 @@ func (s *Schedule) renew(ctx context.Context) (bool, error) {
 	mine := before // a previous holder's error stays visible until this node succeeds
 	mine.Node, mine.Running = s.Node, s.running.Load()
 	takeOver := before.Node != s.Node && before.Error != "" && time.Since(s.holderOK) > takeOverAfter
-	now, err := acquire(ctx, db, mine, takeOver)
+	now, err := acquire(ctx, db, newLease(mine, s.tracker.Current()), takeOver)
 	if err != nil || now.Node == "" {
 		return false, err
 	}
@@ -98,7 +104,13 @@ func (s *Schedule) renew(ctx context.Context) (bool, error) {
 		s.Logger.Info("backup lease holder changed", "node", now.Node)
 	}
 	if now.Node != s.Node || before.Node != s.Node { // else this node may know more by now
-		s.set(func(state *State) { *state = now })
+		s.set(func(state *State) { *state = now.State })
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.step = now.step()
+	if now.Node != s.Node && s.cancel != nil {
+		s.cancel() // The new holder resumes the backup. Otherwise both could work for hours.
 	}
 	return now.Node == s.Node, nil
 }
@@ -124,6 +136,8 @@ func (s *Schedule) work(ctx context.Context) {
 	}
 	s.running.Store(true)
 	defer s.running.Store(false)
+	ctx, finish := s.startWork(ctx)
+	defer finish()
 	wait, err := s.attend(ctx)
 	if ctx.Err() != nil {
 		return
@@ -137,43 +151,102 @@ func (s *Schedule) work(ctx context.Context) {
 	s.set(func(state *State) { state.Error = text })
 }
 
+// startWork returns a context that is cancelled if another node gets the lease, and logs the progress under it.
+func (s *Schedule) startWork(ctx context.Context) (_ context.Context, finish func()) {
+	ctx, cancel := context.WithCancel(s.tracker.Attach(ctx))
+	s.mu.Lock()
+	s.cancel = cancel
+	s.mu.Unlock()
+	var logging sync.WaitGroup
+	logging.Go(func() {
+		for sleep.For(ctx, logEvery) {
+			if step := s.tracker.Current(); step.Name != "" {
+				s.Logger.Info("backup in progress", "step", step.Name, "progress", step.Estimate.String())
+			}
+		}
+	})
+	return ctx, func() {
+		cancel()
+		logging.Wait()
+	}
+}
+
 // attend makes a backup if one is due, and returns how long it is until the next one.
 func (s *Schedule) attend(ctx context.Context) (time.Duration, error) {
+	b, taken, err := s.saveIfDue(ctx)
+	if err == nil && taken && s.Keep > 0 {
+		b, err = s.pruneBesideBackups(ctx, b)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return s.waitAfter(b), nil
+}
+
+// waitAfter returns the time until the next backup, which is at most one interval even if a clock was set.
+func (s *Schedule) waitAfter(b *Backup) time.Duration {
+	return min(s.Every, time.Until(b.Began.Add(s.Every)))
+}
+
+// saveIfDue returns the newest backup, and whether it has taken it.
+func (s *Schedule) saveIfDue(ctx context.Context) (b *Backup, taken bool, err error) {
 	db, err := s.Connect()
 	if err != nil {
-		return 0, err
+		return nil, false, err
 	}
 	defer db.Close()
-	ring, err := db.Ring(ctx)
+	saving, err := newSaver(ctx, db, s.Target)
 	if err != nil {
-		return 0, err
+		return nil, false, err
 	}
-	b, err := last(ctx, s.Target, ring)
+	known, err := saving.list(ctx)
 	if err != nil {
-		return 0, err
+		return nil, false, err
 	}
-	if b != nil {
+	if b = latest(known); b != nil {
 		s.set(func(state *State) { state.Last = b.Began })
-	}
-	due := b == nil || time.Since(b.Began) >= s.Every
-	if due {
-		if b, err = Save(ctx, db, s.Target, false); err != nil {
-			return 0, err
+		if time.Since(b.Began) < s.Every {
+			return b, false, nil
 		}
-		if b.Fallback != "" {
-			s.Logger.Warn("took a full backup instead of an incremental one", "reason", b.Fallback)
-		}
-		s.Logger.Info("backed up", "backup", b.Name, "since", b.After, "records", b.Records(), "bytes", b.Size())
 	}
+	if b, err = saving.saveNext(ctx, known); err != nil {
+		return nil, false, err
+	}
+	if b.Fallback != "" {
+		s.Logger.Warn("took a full backup instead of an incremental one", "reason", b.Fallback)
+	}
+	s.Logger.Info("backed up", "backup", b.Name, "since", b.After, "records", b.Records(), "bytes", b.Size())
 	s.set(func(state *State) { state.Last = b.Began })
-	if due && s.Keep > 0 {
-		removed, err := b.Prune(ctx, s.Keep)
-		if err != nil {
-			return 0, fmt.Errorf("apply retention: %w", err)
-		}
-		if len(removed) > 0 {
-			s.Logger.Info("removed old backups", "backups", removed)
+	return b, true, nil
+}
+
+// pruneBesideBackups applies retention after a backup, and returns the newest backup. Verifying a large chain can
+// take longer than tombstones are kept, so the backups that become due meanwhile do not wait for it.
+func (s *Schedule) pruneBesideBackups(ctx context.Context, after *Backup) (newest *Backup, err error) {
+	pruning, finished := context.WithCancel(new(progress.Tracker).Attach(ctx)) // It must not hide their progress.
+	defer finished()
+	result := make(chan error, 1)
+	go func() {
+		defer finished()
+		result <- s.prune(pruning, after)
+	}()
+	for newest = after; sleep.For(pruning, max(s.waitAfter(newest), min(s.Every, retryAfter))); {
+		if newest, _, err = s.saveIfDue(ctx); err != nil {
+			finished()
+			<-result
+			return nil, err
 		}
 	}
-	return min(s.Every, time.Until(b.Began.Add(s.Every))), nil // of a clock that was set, no more is believed
+	return newest, <-result
+}
+
+func (s *Schedule) prune(ctx context.Context, after *Backup) error {
+	removed, err := after.Prune(ctx, s.Keep)
+	if err != nil {
+		return fmt.Errorf("apply retention: %w", err)
+	}
+	if len(removed) > 0 {
+		s.Logger.Info("removed old backups", "backups", removed)
+	}
+	return nil
 }

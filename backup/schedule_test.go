@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,41 @@ func (d telling) Put(ctx context.Context, name string, data []byte) error {
 		d.complete <- name
 	}
 	return err
+}
+
+// slowRemoval is a directory that removes nothing until it has three complete backups.
+type slowRemoval struct {
+	dir
+	manifests atomic.Int64
+	released  chan struct{}
+}
+
+func (d *slowRemoval) Put(ctx context.Context, name string, data []byte) error {
+	if strings.HasSuffix(name, manifestName) && d.manifests.Add(1) == 3 {
+		close(d.released)
+	}
+	return d.dir.Put(ctx, name, data)
+}
+
+func (d *slowRemoval) Remove(ctx context.Context, name string) error {
+	<-d.released
+	return d.dir.Remove(ctx, name)
+}
+
+func TestBackupsContinueDuringSlowRetention(t *testing.T) {
+	t.Parallel()
+	db := startNode(t)
+	at := &slowRemoval{dir: dir(t.TempDir()), released: make(chan struct{})}
+	backdate(t, at.dir, backUp(t, db, at.dir, true), 2*wholeEvery)
+	s := &Schedule{
+		Target: at, Every: time.Millisecond, Keep: time.Hour,
+		Connect: func() (*client.Client, error) { return db, nil }, Logger: hclog.NewNullLogger(),
+	}
+	_, err := s.attend(t.Context())
+	must(t, err)
+	if all, err := List(t.Context(), at); err != nil || len(all) < 3 || time.Since(all[0].Began) > wholeEvery {
+		t.Errorf("the target has %v, want only new backups: %v", all, err)
+	}
 }
 
 // Of several that run a schedule, one makes the backups, and all know of them.

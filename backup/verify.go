@@ -5,8 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/thunderdb/thunderdb/internal/base/progress"
 )
 
 // minDisorder is the fewest misplaced records that are blamed on the manifest.
@@ -20,6 +21,8 @@ func Verify(ctx context.Context, at Target) ([]*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	readable := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.Fault != "" })
+	defer progress.Of(ctx).Start(stepVerify, 0, sizeOf(readable))()
 	for _, b := range all { // bases come first
 		if b.after != nil && b.after.Fault != "" {
 			b.Fault = brokenBase(b.After)
@@ -39,21 +42,6 @@ func Verify(ctx context.Context, at Target) ([]*Backup, error) {
 	return all, ctx.Err()
 }
 
-// verifyChecksums reads every file in the backup's chain, without decompressing it.
-func (b *Backup) verifyChecksums(ctx context.Context) error {
-	reading, ctx := errgroup.WithContext(ctx)
-	reading.SetLimit(writtenAtOnce) // use no more memory than writing a backup does
-	for _, part := range b.chain() {
-		for i := range part.Files {
-			reading.Go(func() error {
-				_, err := part.readFile(ctx, &part.Files[i])
-				return err
-			})
-		}
-	}
-	return reading.Wait()
-}
-
 // readFile returns the compressed content of a data file, or ErrDamaged if its checksum is wrong.
 func (b *Backup) readFile(ctx context.Context, f *File) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
@@ -66,5 +54,6 @@ func (b *Backup) readFile(ctx context.Context, f *File) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("backup %s, file %s: %w", b.Name, f.Name, err)
 	}
+	progress.Of(ctx).Add(f.Bytes)
 	return data, nil
 }

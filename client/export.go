@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
 )
 
 // RawKey returns the key, which may hold any bytes.
@@ -97,12 +99,17 @@ func (c *Client) exportBy(ctx context.Context, query url.Values, use func(http.H
 	r := &request{method: http.MethodGet, path: "/v1/export", query: query.Encode(), header: http.Header{}, stream: true}
 	r.header.Set(headerEndMarker, "true")
 	r.header.Set(headerErrorMarker, "true")
+	resume := exportresume.Of(ctx)
+	if resume.From != nil {
+		r.header.Set(exportresume.Header, resume.From.String())
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	defer stall.Stop()
 	err := c.send(ctx, r, func(resp *http.Response) error {
 		stall.Stop()
+		resume.Supported = resp.Header.Get(exportresume.Header) == "true"
 		body := bufio.NewReaderSize(watchedReader{resp.Body, stall, stallTimeout}, 64<<10)
 		records := &exportReader{body: body, marked: resp.Header.Get(headerEndMarker) != ""}
 		if err := use(resp.Header, records); err != nil || errors.Is(records.err, io.EOF) {

@@ -15,6 +15,7 @@ import (
 	"github.com/thunderdb/thunderdb/internal/engine/txn"
 	"github.com/thunderdb/thunderdb/internal/service"
 	"github.com/thunderdb/thunderdb/internal/service/records"
+	"github.com/thunderdb/thunderdb/internal/vocab/exportresume"
 	"github.com/thunderdb/thunderdb/internal/vocab/validate"
 	"github.com/thunderdb/thunderdb/kv"
 	"github.com/thunderdb/thunderdb/node"
@@ -30,6 +31,8 @@ const (
 	// A write is stamped before it is there: by up to the time of an operation, and by
 	// another node's clock.
 	sinceOverlap = 10 * time.Minute
+	// extendHoldEvery is how often a running export asks the cluster again to keep tombstones.
+	extendHoldEvery = time.Minute
 )
 
 // export serves GET /v1/export. An export that cannot go on breaks the
@@ -48,6 +51,8 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	if req.Since, err = parseSince(query); err != nil {
 		return err
 	}
+	began := s.now()
+	req.Previous = began.UnixMilli()
 	if req.Since != 0 {
 		req.Previous = req.Since + sinceOverlap.Milliseconds()
 	}
@@ -58,7 +63,14 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 	session := s.openWith(r.Context(), w, r, new(room))
 	defer session.Close()
 	x := exporter{server: s, session: session, stream: s.newStream(w, valueNDJSON), versions: versions, heartbeat: func() error { return nil }}
-	w.Header()[headerBegan] = []string{s.now().UTC().Format(expiresFormat)}
+	// Below the feature level of transactions, an upgrade may still move keys to other partitions.
+	if req.Since == 0 && session.Transactions.Enabled() == nil {
+		if err := s.applyResume(r, &req); err != nil {
+			return err
+		}
+		w.Header()[exportresume.Header] = valueTrue
+	}
+	w.Header()[headerBegan] = []string{began.UTC().Format(expiresFormat)}
 	marked := r.Header.Get(headerEnd) == "true"
 	if marked {
 		w.Header()[headerEnd] = valueTrue
@@ -78,6 +90,24 @@ func (s *Server) export(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return x.stream.out.Flush()
+}
+
+// applyResume makes a full export continue an earlier one, if the request asks for that.
+func (s *Server) applyResume(r *http.Request, req *node.ListRequest) error {
+	text := r.Header.Get(exportresume.Header)
+	if text == "" {
+		return nil
+	}
+	from, err := exportresume.Parse(text)
+	if err != nil {
+		return invalid("%v", err)
+	}
+	if ring := s.node.Ring(); ring != nil && from.Partition >= ring.Partitions() {
+		return invalid("%s: partition %d does not exist", exportresume.Header, from.Partition)
+	}
+	req.From = from.Partition
+	req.Previous = min(req.Previous, from.Began.UnixMilli())
+	return nil
 }
 
 // exporter writes the records of one export.
@@ -104,6 +134,7 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 		return err
 	}
 	defer shot.Close(ctx)
+	held := x.server.now()
 	for {
 		page, err := x.list(ctx, shot, &req)
 		if err != nil {
@@ -117,6 +148,10 @@ func (x *exporter) run(r *http.Request, req node.ListRequest) error {
 			return err
 		}
 		req.Cursor = page.Cursor
+		req.Retain = x.server.now().Sub(held) >= extendHoldEvery
+		if req.Retain {
+			held = x.server.now()
+		}
 	}
 }
 

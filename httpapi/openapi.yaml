@@ -338,6 +338,12 @@ paths:
           in: header
           description: 'With the end marker, end an export that loses its snapshot with the line `{"error":PROBLEM}`'
           schema: {type: boolean}
+        - name: ThunderDB-Resume
+          in: header
+          description: >-
+            Continue a full export: the first partition, a space, and ThunderDB-Began of the interrupted export.
+            The parts are consistent only together with a later incremental export since that time
+          schema: {type: string}
         - name: since
           in: query
           description: Export only later writes and deletes. Use ThunderDB-Began of the previous export
@@ -347,6 +353,7 @@ paths:
           description: One record per line, with each transaction entirely or not at all. The connection is aborted if the export fails
           headers:
             ThunderDB-End-Marker: {description: Confirms that an end marker will be sent, schema: {type: string}}
+            ThunderDB-Resume: {description: Confirms that the request header is supported for this export, schema: {type: string}}
             ThunderDB-Began: {required: true, schema: {type: string, format: date-time}}
           content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/Record"}}}
         default: {$ref: "#/components/responses/problem"}

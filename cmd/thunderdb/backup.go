@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -43,9 +44,12 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 			}
 			defer c.Close()
 			began := time.Now()
-			b, err := backup.Save(cmd.Context(), c, to, whole)
+			b, err := withProgress(cmd, func(ctx context.Context) (*backup.Backup, error) { return backup.Save(ctx, c, to, whole) })
 			if err != nil {
 				return err
+			}
+			if whole && b.After != "" {
+				cmd.PrintErrf("warning: the full backup %s was interrupted and resumed; keep it together with %s\n", b.After, b.Name)
 			}
 			if b.Fallback != "" {
 				cmd.PrintErrln("warning: took a full backup because", b.Fallback)
@@ -55,7 +59,7 @@ before it started, in all databases. See also thunderdb backups and thunderdb re
 			if err != nil || keep == 0 {
 				return err
 			}
-			removed, err := b.Prune(cmd.Context(), keep)
+			removed, err := withProgress(cmd, func(ctx context.Context) ([]string, error) { return b.Prune(ctx, keep) })
 			if len(removed) > 0 {
 				cmd.PrintErrln("removed", strings.Join(removed, ", "))
 			}
@@ -86,6 +90,9 @@ func openBackups(cmd *cobra.Command, target string) (backup.Target, *client.Clie
 }
 
 func backupType(b *backup.Backup) string {
+	if b.Resumed() {
+		return "full, resumed"
+	}
 	if b.After == "" {
 		return "full"
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -36,7 +37,7 @@ it also reads every file and checks its checksum. It needs no running cluster.
 		if *verify {
 			list = backup.Verify
 		}
-		all, err := list(cmd.Context(), at)
+		all, err := withProgress(cmd, func(ctx context.Context) ([]*backup.Backup, error) { return list(ctx, at) })
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -60,7 +61,7 @@ It verifies the backup and asks for confirmation before it writes anything.
 			if db, selected := selectedDatabase(cmd); selected {
 				remarks += fmt.Sprintf("Restoring only database %d, as %s says.\n", db, databaseSetting(cmd))
 			}
-			has, err := b.Check(cmd.Context(), prefix)
+			has, err := withProgress(cmd, func(ctx context.Context) (backup.Content, error) { return b.Check(ctx, prefix) })
 			if errors.Is(err, backup.ErrDamaged) {
 				return fmt.Errorf("%w\nNothing was restored. Find an intact backup with `thunderdb backups TARGET --verify` and select it with --at", err)
 			}
@@ -131,6 +132,8 @@ func parseMoment(text string) (time.Time, error) {
 	return moment, nil
 }
 
+const resumedCaveat = "this backup was resumed, and may contain parts of transactions unless the incremental backup after it is restored"
+
 // describeRestore says in words what a restore will do.
 func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode backup.Mode) string {
 	which, others := "", "Existing keys are left unchanged."
@@ -142,6 +145,9 @@ func describeRestore(b *backup.Backup, has backup.Content, prefix string, mode b
 		others = "Existing values will be overwritten."
 	case backup.KeepVersions:
 		others += "\nRestored keys keep their versions, so incremental backups miss them: run `thunderdb backup --whole` afterwards."
+	}
+	if b.Resumed() {
+		others += "\nwarning: " + resumedCaveat
 	}
 	expired := ""
 	if has.Expired > 0 {
@@ -162,6 +168,8 @@ func leftOut(all []*backup.Backup, chosen *backup.Backup, at time.Time) (text st
 		case !at.IsZero() && b.Began.After(at):
 		case b.Fault != "":
 			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, b.Fault)
+		case b.Resumed() && at.IsZero():
+			text += fmt.Sprintf("Skipping newer backup %s: %s\n", b.Name, resumedCaveat)
 		case at.IsZero():
 			text += fmt.Sprintf("Skipping newer backup %s: it is ahead of this machine's clock; select it with --at\n", b.Name)
 		}

@@ -27,7 +27,7 @@ func earlierBackupAdvice(earlier []*backup.Backup, records int64, count func(*ba
 	advice := ""
 	budget := int64(searchBytes)
 	for i, b := range slices.Backward(earlier) {
-		if b.Fault != "" {
+		if b.Fault != "" || b.Resumed() {
 			continue
 		}
 		if advice == "" {

@@ -72,7 +72,7 @@ func (all *Inboxes) openAtExecutor(ctx context.Context, journals *pause.Journals
 		client:        journals.Client,
 		now:           now,
 		withDeletions: req.Since != 0,
-		at:            newPosition(0, nil),
+		at:            newPosition(req.From, nil),
 		inboxes:       all,
 	}
 	paused, err := journals.Pause(ctx, true)
