@@ -104,6 +104,8 @@ type store struct {
 
 	summaries summary.Store // nil unless Options.summaries is set
 
+	observer kv.Observer // It may be nil.
+
 	capacity func() int64 // see machine
 	// metaNames has the names of the metadata that the node has looked for, which a copy of the store must include.
 	metaNames sync.Map
