@@ -13,6 +13,8 @@ func (p paced) Recent() recent.Side { return recent.SideOf(p.Replica) }
 
 func (r receiver) Recent() recent.Side { return recent.SideOf(r.Replica) }
 
+func (m measured) Recent() recent.Side { return recent.SideOf(m.Replica) }
+
 func (f filtered) Recent() recent.Side {
 	return recent.SideOf(f.Replica).Filtered(func(page []kv.Entry, partition int) []kv.Entry {
 		return f.filter(page, partition, false)

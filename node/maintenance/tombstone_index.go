@@ -18,11 +18,11 @@ const maxSweeps = 64
 func (c *collection) tombstoneIndex(ctx context.Context) changes.Index {
 	index := changes.Of(c.Store)
 	expirer, expires := c.Store.(kv.Expirer)
-	if index == nil || !expires || c.plan.Cutoff > c.Clock.Passed() {
+	if index == nil || !expires || c.plan.Cutoff > c.Clock.Now() {
 		return nil
 	}
 	for range maxSweeps {
-		removed, err := expirer.Expire(ctx, c.plan.Cutoff, sweepBudget)
+		removed, err := expirer.Expire(ctx, min(c.plan.Cutoff, c.Clock.Passed()), sweepBudget)
 		c.expired.Add(int64(removed))
 		if err != nil { // expiryTask reports it.
 			return nil
