@@ -1,0 +1,17 @@
+package nodetest
+
+import (
+	"context"
+	"slices"
+
+	"github.com/thunderdb/thunderdb/internal/vocab/summary"
+)
+
+// Snapshot implements [summary.Snapshotter].
+func (s storeSummaries) Snapshot(ctx context.Context, partitions []int, use func(summary.Snapshot) error) error {
+	if err := s.store.alive(); err != nil {
+		return err
+	}
+	intact := slices.DeleteFunc(slices.Clone(partitions), func(p int) bool { return s.store.gate().Check(ctx, p) != nil })
+	return s.Summaries.Snapshot(ctx, intact, use)
+}
