@@ -76,6 +76,8 @@ type work struct {
 	ahead  bool      // the cache has a part of the batch, which is not committed yet
 	began  time.Time // of the batch
 	delta  counts
+	// changed has the change records, which go at the end of batch. A memtable takes keys faster in order.
+	changed pebble.Batch
 	// soonest is the first key that the piece adds to the index of expiries.
 	soonest []byte
 	full    error // the first refusal for want of room

@@ -61,6 +61,7 @@ func (w *work) unlock() {
 func (w *work) begin(keys int) {
 	w.bulk, w.began = keys >= bulkKeys, time.Now()
 	w.batch, w.delta, w.soonest = w.db.NewBatch(), counts{}, nil
+	w.changed.Reset()
 }
 
 // closeBatch ends a batch, committed or not, before its keys are unlocked.
@@ -87,6 +88,9 @@ func (w *work) commit(sync bool) error {
 
 // send lets Pebble show the batch, and write it to its log.
 func (w *work) send(sync bool) error {
+	if err := w.batch.Apply(&w.changed, nil); err != nil {
+		return w.mapError("write the change index", err)
+	}
 	if w.delta != (counts{}) {
 		if err := w.batch.Merge(countsKey, w.delta.encode(), nil); err != nil {
 			return w.mapError("write counts", err)

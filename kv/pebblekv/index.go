@@ -124,7 +124,7 @@ func (w *work) stageIndex(partition int, old *head, now *kv.Entry) error {
 	keySize := len(w.record)
 	w.record = binary.AppendUvarint(w.record, uint64(millis-p.start))
 	p.written.Add(int64(len(w.record)))
-	return w.batch.Set(w.record[:keySize], w.record[keySize:], nil)
+	return w.changed.Set(w.record[:keySize], w.record[keySize:], nil)
 }
 
 func (w *work) stageListed(list entryList, partition int, was, now *kv.Entry) error {

@@ -34,11 +34,11 @@ func TestIndexAgreesWithAScan(t *testing.T) {
 			h.open()
 			defer func() { must(t, h.s.Close()) }()
 			events := []func(){h.purge, h.expire, h.revive, h.stepClock, h.trim, h.split, h.flush, h.crash}
-			faults := []func(){h.rollBack, h.fillDisk, h.excise}
+			faults := []func(){h.rollBack, h.fillDisk, h.excise, h.drop}
 			for range 80 {
 				must(t, h.s.Apply(t.Context(), h.entries(), nil))
 				events[h.rnd.IntN(len(events))]()
-				if h.rnd.IntN(10) == 0 {
+				if h.rnd.IntN(8) == 0 {
 					faults[h.rnd.IntN(len(faults))]()
 				}
 				h.compare()
@@ -178,6 +178,12 @@ func (h *indexHistory) fillDisk() {
 	must(h.t, h.s.Apply(h.t.Context(), deletions, nil))
 	h.disk.free.Store(sizedTotal)
 	h.trim()
+}
+
+func (h *indexHistory) drop() {
+	partition := h.partition()
+	must(h.t, h.s.purgeExpiring(h.t.Context(), partition, math.MaxInt64))
+	must(h.t, h.engine().deleteRanges([]int{partition}))
 }
 
 // excise loses a partition, and sometimes the index. It then refills half of the partition.
