@@ -20,11 +20,11 @@ func (p *Process) newBookmarks() *keyscan.Bookmarks {
 	})
 }
 
-// allScanByKey reports whether no client can take a cursor to a known node of release 0.6.0 or earlier. Those do not
-// announce their kind of store. r may be nil.
+// allScanByKey reports whether no known node runs release 0.6.0 or earlier, which announce no kind of store, or holds
+// the feature level in order to return to one. r may be nil.
 func allScanByKey(view *membership.View, r *ring.Ring) bool {
 	for _, n := range view.Nodes() {
-		if n.Store != 0 {
+		if n.Store != 0 && !n.Levels.Held {
 			continue
 		}
 		isMember := r != nil && r.Index(n.Name) >= 0

@@ -15,11 +15,14 @@ func TestEarlierReleaseKeepsScansInHashOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	upgraded := membership.NodeMeta{Store: uint8(storekind.Disk)}
+	held := upgraded
+	held.Levels.Held = true
 	for n, want := range map[membership.Node]bool{
 		{Name: "member", Status: membership.Alive, NodeMeta: upgraded}: true,
 		{Name: "member", Status: membership.Down, NodeMeta: upgraded}:  true,
 		{Name: "member", Status: membership.Alive}:                     false,
 		{Name: "member", Status: membership.Down}:                      false,
+		{Name: "member", Status: membership.Alive, NodeMeta: held}:     false,
 		{Name: "new", Status: membership.Joining}:                      false,
 		{Name: "removed", Status: membership.Down}:                     true,
 	} {
