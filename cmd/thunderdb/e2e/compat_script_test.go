@@ -17,6 +17,7 @@ import (
 //	other GET $a                         the same on a second connection, to another node
 //	send BLPOP $a 0                      a command whose reply is left for receive
 //	receive TEXT...                      waits for messages, until each TEXT has appeared
+//	scan MATCH $P*                       all pages of a SCAN, through two nodes in turn
 //	http PUT /path Name:value... BODY    an HTTP request
 //	cli get $a [stdin TEXT]              the command line of the build under test
 //	during export, during backup         runs the remaining steps meanwhile
@@ -210,6 +211,8 @@ func (r *rowRun) perform(args []string) stepOutput {
 			args = args[:i]
 		}
 		return r.cluster.runCommand(time.Minute, r.cluster.others[0].url(""), stdin, args[1:]...)
+	case "scan":
+		return r.scan(args[1:])
 	case "other":
 		return r.redis(1, args[1:])
 	}
