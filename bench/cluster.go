@@ -24,6 +24,7 @@ type cluster struct {
 	dir       string
 	processes []*exec.Cmd
 	groups    []interface{ Remove() error } // the cgroups of the processes
+	memory    []launch.MemoryGroup          // by process, if the memory is limited
 	ring      *thunder.Ring                 // cached by atOwner
 	etcd      map[int][]*etcdv3.Client      // by node; see dialEtcd
 }
@@ -85,29 +86,43 @@ func (c *cluster) start(ctx context.Context) error {
 }
 
 func (c *cluster) addNode() error {
-	i := len(c.processes)
-	args, err := c.args(c, i)
+	cmd, err := c.startProcess(len(c.processes))
 	if err != nil {
-		return err
-	}
-	args = slices.Concat(c.prefix, []string{c.program}, args)
-	if c.memoryLimit > 0 {
-		group, err := launch.NewMemoryGroup(c.memoryLimit)
-		if err != nil {
-			return fmt.Errorf("limit the memory, which needs root: %w", err)
-		}
-		c.groups = append(c.groups, group)
-		args = append(group.Prefix(), args...)
-	}
-	cmd := exec.Command(args[0], args[1:]...)
-	if err := launch.Start(cmd, c.path("log", i)); err != nil {
 		return err
 	}
 	c.processes = append(c.processes, cmd)
 	return nil
 }
 
+// startProcess starts process i. A restarted process returns to its cgroup, which still holds its page cache.
+func (c *cluster) startProcess(i int) (*exec.Cmd, error) {
+	args, err := c.args(c, i)
+	if err != nil {
+		return nil, err
+	}
+	args = slices.Concat(c.prefix, []string{c.program}, args)
+	if c.memoryLimit > 0 {
+		if i == len(c.memory) {
+			group, err := launch.NewMemoryGroup(c.memoryLimit)
+			if err != nil {
+				return nil, fmt.Errorf("limit the memory, which needs root: %w", err)
+			}
+			c.memory = append(c.memory, group)
+			c.groups = append(c.groups, group)
+		}
+		args = append(c.memory[i].Prefix(), args...)
+	}
+	cmd := exec.Command(args[0], args[1:]...)
+	return cmd, launch.Start(cmd, c.path("log", i))
+}
+
 func (c *cluster) close() {
+	c.kill()
+	_ = os.RemoveAll(c.dir)
+}
+
+// kill stops all processes, and keeps their files.
+func (c *cluster) kill() {
 	for _, clients := range c.etcd {
 		closeAll(clients)
 	}
@@ -115,7 +130,6 @@ func (c *cluster) close() {
 	for _, group := range c.groups {
 		_ = group.Remove()
 	}
-	_ = os.RemoveAll(c.dir)
 }
 
 func (c *cluster) addr(node, port int) string { return fmt.Sprintf("%s:%d", c.Host(node), port) }
