@@ -33,6 +33,9 @@ func (i *instance) registerMetrics(registry *prometheus.Registry) {
 	if control := damage.Of(i.store); control != nil {
 		registry.MustRegister(newDamageMetrics(control, kv.DefaultPartitions))
 	}
+	if store, ok := damage.Of(i.store).(readCounter); ok {
+		registry.MustRegister(readMetrics(store)...)
+	}
 	if i.servesRedis() {
 		registry.MustRegister(i.process.Redis)
 	}

@@ -54,6 +54,7 @@ func (e *engine) loadDerived() error {
 	if err := e.periods.load(); err != nil {
 		return err
 	}
+	defer func() { e.meter.prompt.Add(e.sums.Replayed()) }()
 	return e.sums.Load() // This is last, because it marks partitions as built.
 }
 

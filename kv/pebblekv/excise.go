@@ -174,7 +174,7 @@ func (e *engine) unindex(closed []int) error {
 	if err != nil {
 		return e.mapError("read the expiry index", err)
 	}
-	defer func() { _ = it.Close() }() // Its error is checked below.
+	defer e.meter.prompt.finish(it)
 	var stale [][]byte
 	for ok := it.First(); ok; ok = it.Next() {
 		_, partition, _, err := parseExpiryKey(it.Key())

@@ -116,7 +116,7 @@ func (e *engine) stats(now int64) (kv.Stats, error) {
 	if err != nil {
 		return kv.Stats{}, err
 	}
-	defer func() { _ = it.Close() }() // it.Error has been asked
+	defer e.meter.prompt.finish(it)
 	for ok := it.First(); ok; ok = it.Next() {
 		size, _ := binary.Uvarint(it.Value())
 		sum.keys--
@@ -191,7 +191,7 @@ func (e *engine) due(now int64, most int) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = it.Close() }() // it.Error has been asked
+	defer e.meter.prompt.finish(it)
 	var due [][]byte
 	for ok := it.First(); ok && len(due) < most; ok = it.Next() {
 		due = append(due, bytes.Clone(it.Key()))

@@ -7,7 +7,7 @@ import "github.com/cockroachdb/pebble/v2"
 func (w *work) reading(do func() error) error {
 	defer func() {
 		if w.before != nil {
-			_ = w.before.Close() // find has returned its error
+			w.meter.prompt.finish(w.before)
 			w.before = nil
 		}
 	}()

@@ -91,6 +91,7 @@ func (e *engine) get(ctx context.Context, key, dst []byte) (kv.Entry, error) {
 		return kv.Entry{}, e.mapError("get", err)
 	}
 	defer closer.Close()
+	e.meter.prompt.Add(int64(len(room.key) + len(data)))
 	e.largeReads.Record(key, len(data))
 	entry, err := kv.ParseEntry(data)
 	if err != nil {

@@ -110,7 +110,7 @@ func (s *changeScan) advance(ctx context.Context, e *engine) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = it.Close() }() // The merge has returned its error.
+	defer e.meter.prompt.finish(it)
 	if millisOf(s.since) < covered.floor {
 		return changes.ErrNotCovered
 	}
@@ -207,6 +207,7 @@ func (e *engine) withEntry(ctx context.Context, partition int, stored []byte, us
 		return e.mapError("scan", err)
 	}
 	defer closer.Close()
+	e.meter.prompt.Add(int64(len(stored) + len(data)))
 	entry, err := kv.ParseEntry(data)
 	if err != nil {
 		return e.corrupt(err)

@@ -45,7 +45,7 @@ func (s *tombstoneScan) advance(ctx context.Context, e *engine) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = it.Close() }() // Its error is checked below.
+	defer e.meter.prompt.finish(it)
 	taken := time.Now()
 	var stored []byte
 	for ok := it.First(); ok; ok = it.Next() {

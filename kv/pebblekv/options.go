@@ -79,6 +79,7 @@ type config struct {
 	log          hclog.Logger
 	observer     *atomic.Pointer[kv.Observer]
 	indexReach   *atomic.Int64 // It is in nanoseconds, and 0 means the default.
+	meter        *readMeter
 	setAside     bool
 	// manualCompactions turns off those that Pebble starts itself. Only tests set it.
 	manualCompactions bool
@@ -119,7 +120,7 @@ func (o Options) config(dir string) (config, error) {
 	c := config{
 		dir: dir, fs: o.FS, partitions: o.Partitions, noSync: o.NoSync, cache: o.CacheBytes,
 		memTable: o.MemTableBytes, openTables: o.OpenTables, stripes: stripeCount, pace: usualPace, log: o.Logger,
-		headHashMask: math.MaxUint64, observer: new(atomic.Pointer[kv.Observer]), setAside: o.SetAside,
+		headHashMask: math.MaxUint64, observer: new(atomic.Pointer[kv.Observer]), meter: new(readMeter), setAside: o.SetAside,
 		indexReach: new(atomic.Int64),
 	}
 	if dir == "" {

@@ -54,7 +54,7 @@ func (e *engine) viewFrom(from []byte) (view, error) {
 // preloadView caches the first heads of a view, and closes it. It skips the keys that may have been written
 // since the view was taken. It returns the key at which to continue, or nil.
 func (e *engine) preloadView(v view) (next []byte) {
-	defer func() { _ = v.Close() }() // an error only ends the preload
+	defer e.meter.paced.finish(v.Iterator) // An error only ends the preload.
 	var data []byte
 	count := 0
 	for ok := v.First(); ok; ok = v.Next() {

@@ -68,7 +68,7 @@ func (e *engine) measureGarbage(ctx context.Context, keys pebble.KeyRange, every
 	if err != nil {
 		return m, err
 	}
-	defer func() { _ = it.Close() }() // It returns the same error as it.Error.
+	defer e.meter.prompt.finish(it)
 	read := func() int64 {
 		stats := it.Stats().InternalStats
 		return int64(stats.KeyBytes + stats.ValueBytes)

@@ -79,7 +79,7 @@ func (e *engine) scanSome(ctx context.Context, cursor *scanCursor, visit func(*k
 	if err != nil {
 		return e.mapError("scan", err)
 	}
-	defer func() { _ = it.Close() }() // it.Error has been asked
+	defer e.meter.prompt.finish(it)
 	// The gate closes before entries are removed, so a view that was taken before this check has them all.
 	if err := e.gate.Check(ctx, cursor.partition); err != nil {
 		return err

@@ -51,6 +51,7 @@ func (s *Store) scrub(ctx context.Context) error {
 // returns the first error.
 func (s *Store) verifyTables(ctx context.Context, paths []string) (failed error) {
 	inspector := s.cfg.inspector(true)
+	inspector.Read = &s.cfg.meter.paced.Int64
 	inspector.Limit = table.NewLimit(scrubRate)
 	var live []string // It is listed again when a table seems damaged. Many are compacted during a long pass.
 	for _, path := range paths {

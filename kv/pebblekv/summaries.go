@@ -47,7 +47,7 @@ func (s summaries) Expiring(ctx context.Context, until int64, visit func(key []b
 		if err != nil {
 			return err
 		}
-		defer func() { _ = it.Close() }() // Its error is checked below.
+		defer e.meter.prompt.finish(it)
 		if before || s.store.incidents.load().lacksExpiries() {
 			return errReindexing
 		}

@@ -120,7 +120,7 @@ func (r *rereader) readSlice(cursor *scanCursor, batch *pebble.Batch, derive der
 	if err != nil {
 		return e.mapError("scan", err)
 	}
-	defer func() { _ = it.Close() }() // Its error is checked below.
+	defer r.counter().finish(it)
 	limit := r.bytes + sliceBytes
 	var entry kv.Entry
 	for ok := it.First(); ok; ok = it.Next() {
@@ -141,6 +141,13 @@ func (r *rereader) readSlice(cursor *scanCursor, batch *pebble.Batch, derive der
 	}
 	cursor.done = true
 	return e.trusted()
+}
+
+func (r *rereader) counter() *byteCounter {
+	if r.pause != nil {
+		return &r.engine.meter.paced
+	}
+	return &r.engine.meter.prompt
 }
 
 // commit applies index keys without a sync. They leave half of the disk's reserve to deletions.

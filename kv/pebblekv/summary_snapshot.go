@@ -65,6 +65,7 @@ func (s *summarySnapshot) Entry(ctx context.Context, key []byte) (kv.Entry, erro
 		return kv.Entry{}, e.mapError("get", err)
 	}
 	defer closer.Close()
+	s.engine.meter.prompt.Add(int64(len(s.key) + len(data)))
 	e.largeReads.Record(key, len(data))
 	found, err := kv.ParseEntry(data)
 	if err != nil {

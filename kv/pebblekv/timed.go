@@ -52,7 +52,7 @@ func (e *engine) visitTimed(ctx context.Context, partition int, visit func(*kv.E
 	if err != nil {
 		return e.mapError("read the index of timed entries", err)
 	}
-	defer func() { _ = it.Close() }() // Its error is checked below.
+	defer e.meter.prompt.finish(it)
 	var entry kv.Entry
 	for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
 		entry, err = e.get(ctx, it.Key()[entryHeader:], entry.Value)

@@ -24,10 +24,11 @@ const keySize = 1 + 8
 // Book is the summaries of one open database. It is safe for concurrent use. Its locks are taken in the order
 // of their declaration.
 type Book struct {
-	db     *pebble.DB
-	prefix byte
-	commit func(*pebble.Batch) error
-	long   chan struct{}
+	db       *pebble.DB
+	prefix   byte
+	commit   func(*pebble.Batch) error
+	long     chan struct{}
+	replayed int64 // It is the bytes that Load has read.
 
 	saving sync.Mutex // guards first; held while whole summaries are written or discarded
 	first  uint64     // No record has a lower sequence number.
@@ -65,6 +66,7 @@ func (b *Book) Load() error {
 		if len(it.Key()) != keySize || !loaded.replay(record) {
 			return fmt.Errorf("record %x of the summaries is malformed", it.Key())
 		}
+		b.replayed += int64(keySize + len(record))
 		b.next.Store(binary.BigEndian.Uint64(it.Key()[1:]) + 1)
 	}
 	if err := it.Error(); err != nil {
@@ -73,6 +75,9 @@ func (b *Book) Load() error {
 	b.state = loaded
 	return nil
 }
+
+// Replayed returns the bytes that Load has read.
+func (b *Book) Replayed() int64 { return b.replayed }
 
 // Summary returns the summary of a partition, with the batches for which End was called.
 func (b *Book) Summary(partition int) (s summary.Summary, built bool) {

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -40,6 +41,7 @@ type Inspector struct {
 	Open    func(path string) (vfs.File, error)
 	Options sstable.ReaderOptions
 	Limit   *rate.Limiter // It counts bytes, and is nil if there is no limit.
+	Read    *atomic.Int64 // Unless it is nil, the bytes read are added to it.
 }
 
 // Inspect returns an error if it cannot tell whether a table is damaged, as when the process has no file descriptor left.
@@ -159,6 +161,9 @@ func (in Inspector) verify(ctx context.Context, t *Table, handle block.Handle, b
 		}
 		if n, err := t.file.ReadAt(chunk, offset); n < len(chunk) {
 			return failed(err)
+		}
+		if in.Read != nil {
+			in.Read.Add(int64(len(chunk)))
 		}
 		crc = crc32.Update(crc, castagnoli, chunk[:body])
 		if last && !matches(crc, chunk[body:]) {

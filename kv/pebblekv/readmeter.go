@@ -1,0 +1,30 @@
+package pebblekv
+
+import (
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// readMeter counts the bytes that a store reads, apart from compactions.
+type readMeter struct {
+	// prompt counts keys and values, also if they come from Pebble's caches. It omits what paced counts.
+	prompt byteCounter
+	// paced counts the reads of the scrub, the verification of summaries and the preload.
+	paced byteCounter
+}
+
+type byteCounter struct{ atomic.Int64 }
+
+// finish closes an iterator, and counts all that it has passed, including replaced and deleted keys. The caller
+// must have checked the iterator's error.
+func (c *byteCounter) finish(it *pebble.Iterator) {
+	stats := it.Stats().InternalStats
+	c.Add(int64(stats.KeyBytes + stats.ValueBytes))
+	_ = it.Close()
+}
+
+// BytesRead returns the counters of the store's readMeter, for the node's metrics.
+func (c control) BytesRead() (prompt, paced int64) {
+	return c.cfg.meter.prompt.Load(), c.cfg.meter.paced.Load()
+}
