@@ -16,11 +16,12 @@ import (
 	"github.com/prometheus/procfs"
 
 	thunder "github.com/thunderdb/thunderdb/client"
+	"github.com/thunderdb/thunderdb/internal/tool/launch"
 )
 
 const (
 	entryBytesMetric = "thunderdb_store_read_bytes_total"
-	pacedBytesMetric = "thunderdb_store_verified_bytes_total"
+	pacedBytesMetric = "thunderdb_store_paced_read_bytes_total"
 )
 
 // cappedNodes is three disk nodes with 512 MiB each, and otherwise default settings.
@@ -36,7 +37,7 @@ type expense struct {
 	Seconds     float64
 	CPU         float64
 	Entries     float64 // read from the store, cached or not, except for Paced
-	Paced       float64 // read by the scrub, and to build or verify stored digests
+	Paced       float64 // read at a limited rate, as by the scrub
 	Syscalls    float64 // read from files and sockets, as the kernel counts it
 	Commands    float64 // the part of Syscalls that commands have read
 	DiskRead    float64
@@ -239,6 +240,21 @@ func (m *metered) restart(ctx context.Context, node int, signal syscall.Signal) 
 // awaitHealthy waits until no rebalance or repair is pending, as an operator does.
 func (m *metered) awaitHealthy(ctx context.Context) error {
 	return m.cli(ctx, "status", "--wait", "--timeout", "2h")
+}
+
+// awaitQuiet waits until the nodes read hardly any entries, so that a measurement includes the scans that it causes.
+func (m *metered) awaitQuiet(ctx context.Context) error {
+	const (
+		window     = 10 * time.Second
+		quietBytes = 1e6
+	)
+	return launch.Await(ctx, 0, time.Hour, func() error {
+		used, err := m.measurePart(ctx, func() error { return launch.Sleep(ctx, window) })
+		if used.Entries > quietBytes {
+			return fmt.Errorf("the nodes still read %.0f MB in %v", used.Entries/1e6, window)
+		}
+		return err
+	})
 }
 
 // cli runs a command against the first node. Its output goes to the log.

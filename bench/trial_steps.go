@@ -71,6 +71,7 @@ func (t *trial) loadUpTo(ctx context.Context, end int) error {
 	return t.awaitHealthy(ctx)
 }
 
+// upgrade includes the time in which the new binary builds its summaries and indexes.
 func (t *trial) upgrade(ctx context.Context) (string, error) {
 	t.program = t.current
 	return t.rollingRestart(ctx)
@@ -82,7 +83,7 @@ func (t *trial) rollingRestart(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	return "", nil
+	return "", t.awaitQuiet(ctx)
 }
 
 // outage kills a node, overwrites all small keys, and lets the node catch up.

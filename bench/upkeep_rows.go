@@ -40,21 +40,6 @@ func (u *upkeep) measureUnderWrites(ctx context.Context, do func() error) (expen
 	})
 }
 
-// awaitQuiet waits until the nodes read hardly any entries, so that a row includes the scans that it causes.
-func (u *upkeep) awaitQuiet(ctx context.Context) error {
-	const (
-		window     = 10 * time.Second
-		quietBytes = 1e6
-	)
-	return launch.Await(ctx, 0, 5*time.Minute, func() error {
-		used, err := u.measurePart(ctx, func() error { return launch.Sleep(ctx, window) })
-		if used.Entries > quietBytes {
-			return fmt.Errorf("the nodes still read %.0f MB in %v", used.Entries/1e6, window)
-		}
-		return err
-	})
-}
-
 // change overwrites keys all over the store, and returns them.
 func (u *upkeep) change(ctx context.Context) ([]string, error) {
 	changed := u.data.sample(changedKeys, u.size)
