@@ -56,6 +56,7 @@ func coldScenario(t *testing.T, opts Options, without []string, run func(t *test
 		}
 		c.AwaitSettled()
 		c.Pass(5 * time.Second)
+		must(t, c.Node("n1").Flush(t.Context(), 0)) // The summaries are in use again after its purge.
 		for i := range 100 {
 			c.expect("OK", "n1", "SET", fmt.Sprint(coldPrefix, i), "v", "EX", "100000")
 		}
