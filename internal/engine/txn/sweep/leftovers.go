@@ -36,8 +36,8 @@ const (
 
 // Leftovers is the cleanup that an executor has yet to do. It is safe for concurrent use.
 type Leftovers struct {
-	// scans counts those that were requested and have not finished.
-	scans atomic.Int64
+	// scans and pageScans count those that were requested and have not finished.
+	scans, pageScans atomic.Int64
 	// claimErr is why a claim has failed since the last attempt to reclaim keys, or nil.
 	claimErr atomic.Pointer[error]
 
@@ -50,11 +50,14 @@ type Leftovers struct {
 func (l *Leftovers) None() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.scans.Load() == 0 && len(l.doubted) == 0
+	return l.scans.Load() == 0 && l.pageScans.Load() == 0 && len(l.doubted) == 0
 }
 
 // RequestScan asks for a scan. If the executor stops first, its successor does it.
-func (l *Leftovers) RequestScan() { l.scans.Add(1) }
+func (l *Leftovers) RequestScan() {
+	l.scans.Add(1)
+	l.pageScans.Add(1)
+}
 
 // Doubt records that a key may have a claim that the executor does not hold.
 func (l *Leftovers) Doubt(key []byte) {
@@ -88,28 +91,39 @@ func (l *Leftovers) doubtedKeys() [][]byte {
 
 // RemoveLeftovers runs until ctx ends.
 func (s *Sweeper) RemoveLeftovers(ctx context.Context) {
-	intervals := sleep.Backoff{First: maxRescan, Max: maxRescan}
+	var scans sync.WaitGroup
+	defer scans.Wait()
+	scans.Go(func() { repeatScan(ctx, &s.Leftovers.scans, s.scanLeftovers) })
+	// The scan of pages can take days, and must not delay the release of claims.
+	scans.Go(func() { repeatScan(ctx, &s.Leftovers.pageScans, s.removePages) })
 	reclaiming := task.New(ctx, nil, task.Spec{Name: "releasing keys of failed transactions", Impact: task.Warns})
+	for sleep.For(ctx, leftoversEvery) {
+		reclaiming.Report(s.reclaimDoubted(ctx))
+	}
+}
+
+// repeatScan runs a scan after each request, and then at growing intervals, until ctx ends.
+func repeatScan(ctx context.Context, requests *atomic.Int64, scan func(context.Context) storage.ScanResult) {
+	intervals := sleep.Backoff{First: maxRescan, Max: maxRescan}
 	scans := 0 // since the last request
 	next := time.Now().Add(maxRescan)
 	for {
-		requested := s.Leftovers.scans.Load()
+		requested := requests.Load()
 		if requested > 0 {
 			intervals.First = minRescan
 			scans = 0
 			next = time.Now()
 		}
 		if !time.Now().Before(next) {
-			scan := s.scanLeftovers(ctx)
-			if !scan.Finished {
+			result := scan(ctx)
+			if !result.Finished {
 				return
 			}
-			s.Leftovers.scans.Add(-requested)
-			rest := min(rescanRest*scan.Took, maxRescan)
+			requests.Add(-requested)
+			rest := min(rescanRest*result.Took, maxRescan)
 			next = time.Now().Add(max(intervals.Delay(scans), rest))
 			scans++
 		}
-		reclaiming.Report(s.reclaimDoubted(ctx))
 		if !sleep.For(ctx, leftoversEvery) {
 			return
 		}
@@ -129,11 +143,11 @@ func (s *Sweeper) reclaimDoubted(ctx context.Context) (failure error) {
 	return failure
 }
 
-// scanLeftovers scans once for each kind of leftover.
+// scanLeftovers scans once for each kind of leftover other than pages.
 func (s *Sweeper) scanLeftovers(ctx context.Context) storage.ScanResult {
 	var total storage.ScanResult
 	scans := []func(context.Context) storage.ScanResult{
-		s.removeSegments, s.releaseClientKeys, s.releaseStagingKeys, s.checkTrees, s.removePages,
+		s.removeSegments, s.releaseClientKeys, s.releaseStagingKeys, s.checkTrees,
 	}
 	for _, scan := range scans {
 		part := scan(ctx)
