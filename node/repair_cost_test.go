@@ -19,8 +19,8 @@ import (
 // crowdedKeys is the size of partition 0 in a crowdedCluster.
 const crowdedKeys = 8000
 
-// meteredDisk is a disk store that counts the entries that are scanned, and those that its index lists.
-type meteredDisk struct {
+// visitCountingDisk is a disk store that counts the entries that are scanned, and those that its index lists.
+type visitCountingDisk struct {
 	*pebblekv.Store
 	changes.Index
 	scanned, listed *atomic.Int64
@@ -33,29 +33,29 @@ func countVisits(count *atomic.Int64, visit func(*kv.Entry) bool) func(*kv.Entry
 	}
 }
 
-func (d *meteredDisk) ChangeIndex() changes.Index {
+func (d *visitCountingDisk) ChangeIndex() changes.Index {
 	if d.Index == nil {
 		return nil
 	}
 	return d
 }
 
-func (d *meteredDisk) Scan(ctx context.Context, p int, from []byte, visit func(*kv.Entry) bool) error {
+func (d *visitCountingDisk) Scan(ctx context.Context, p int, from []byte, visit func(*kv.Entry) bool) error {
 	return d.ScanRange(ctx, p, from, nil, visit)
 }
 
-func (d *meteredDisk) ScanRange(ctx context.Context, p int, from, end []byte, visit func(*kv.Entry) bool) error {
+func (d *visitCountingDisk) ScanRange(ctx context.Context, p int, from, end []byte, visit func(*kv.Entry) bool) error {
 	return d.Store.ScanRange(ctx, p, from, end, countVisits(d.scanned, visit))
 }
 
-func (d *meteredDisk) ScanSince(ctx context.Context, p int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
+func (d *visitCountingDisk) ScanSince(ctx context.Context, p int, from, end []byte, since uint64, visit func(*kv.Entry) bool) error {
 	return d.Index.ScanSince(ctx, p, from, end, since, countVisits(d.listed, visit))
 }
 
 // crowdedCluster is three replicas on disk, with one large partition.
 type crowdedCluster struct {
 	*cluster
-	disks           []*meteredDisk
+	disks           []*visitCountingDisk
 	keys            [][]byte
 	began           time.Time
 	scanned, listed atomic.Int64
@@ -71,7 +71,7 @@ func newCrowdedCluster(t *testing.T, age time.Duration) *crowdedCluster {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = store.Close() })
-		c.disks = append(c.disks, &meteredDisk{Store: store, Index: changes.Of(store), scanned: &c.scanned, listed: &c.listed})
+		c.disks = append(c.disks, &visitCountingDisk{Store: store, Index: changes.Of(store), scanned: &c.scanned, listed: &c.listed})
 	}
 	t.Cleanup(c.stopAll) // before the stores close
 	c.startAll()
@@ -94,7 +94,7 @@ func (c *crowdedCluster) startAll() {
 }
 
 // plant writes to stores directly, which leaves no hints.
-func (c *crowdedCluster) plant(disks []*meteredDisk, keys [][]byte, age time.Duration, e kv.Entry) {
+func (c *crowdedCluster) plant(disks []*visitCountingDisk, keys [][]byte, age time.Duration, e kv.Entry) {
 	e.Version = kv.Version{Time: kv.Reading(c.began.Add(-age).UnixMilli()), Node: 7}
 	entries := slices.Repeat([]kv.Entry{e}, len(keys))
 	for i := range entries {
@@ -211,7 +211,7 @@ func TestCollectionUnderWritesWalksNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		return !slices.ContainsFunc(c.disks, func(disk *meteredDisk) bool {
+		return !slices.ContainsFunc(c.disks, func(disk *visitCountingDisk) bool {
 			held, _ := summary.Of(disk).Summary(0)
 			return held.Entries != crowdedKeys-200
 		})
