@@ -164,7 +164,7 @@ func (e *engine) verifyStep(ctx context.Context, pause func(bytes int64)) error 
 }
 
 func (e *engine) keepJournalShort() {
-	spec := task.Spec{Name: "compaction of summaries", Impact: task.Warns}
+	spec := task.Spec{Name: "compaction of summaries", Impact: task.HasOwnRule} // It fails only if the disk is full or failing.
 	e.runUpkeep(task.New(e.stopping, e.log, spec), e.sums.Grown(), func(context.Context) error {
 		if !e.sums.IsLong() {
 			return nil

@@ -15,11 +15,16 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/thunderdb/thunderdb/internal/base/sleep"
 	"github.com/thunderdb/thunderdb/internal/vocab/summary"
 )
 
 // keySize is the size of a key of the journal: its prefix and a big-endian sequence number.
 const keySize = 1 + 8
+
+// maxBacklog is how many bytes of records are applied together, unless a summary is read earlier. Applying each on
+// its own would find the summaries evicted from the CPU's caches.
+const maxBacklog = 128 << 10
 
 // Book is the summaries of one open database. It is safe for concurrent use. Its locks are taken in the order
 // of their declaration.
@@ -36,8 +41,9 @@ type Book struct {
 	writers sync.RWMutex // held for reading from Begin to End
 	next    atomic.Uint64
 
-	mu    sync.Mutex // guards state
-	state state
+	mu      sync.Mutex // guards what follows; see lockState
+	state   state
+	backlog []byte // It has the committed records that state lacks.
 }
 
 // New returns a book in which no partition is built. Its journal has the keys with a prefix, and must be empty
@@ -66,13 +72,14 @@ func (b *Book) Load() error {
 		if len(it.Key()) != keySize || !loaded.replay(record) {
 			return fmt.Errorf("record %x of the summaries is malformed", it.Key())
 		}
-		b.replayed += int64(keySize + len(record))
+		loaded.journalBytes += keySize + len(record)
 		b.next.Store(binary.BigEndian.Uint64(it.Key()[1:]) + 1)
 	}
 	if err := it.Error(); err != nil {
 		return err
 	}
 	b.state = loaded
+	b.replayed = int64(loaded.journalBytes)
 	return nil
 }
 
@@ -81,7 +88,7 @@ func (b *Book) Replayed() int64 { return b.replayed }
 
 // Summary returns the summary of a partition, with the batches for which End was called.
 func (b *Book) Summary(partition int) (s summary.Summary, built bool) {
-	b.mu.Lock()
+	b.lockState()
 	defer b.mu.Unlock()
 	return b.state.summary(partition)
 }
@@ -94,14 +101,14 @@ func (b *Book) Built(partition int) bool {
 
 // Complete reports whether the book began with an empty store, so that all partitions are built.
 func (b *Book) Complete() bool {
-	b.mu.Lock()
+	b.lockState()
 	defer b.mu.Unlock()
 	return b.state.complete
 }
 
 // Position returns the partition that was last passed to [Record.SetPosition], or 0.
 func (b *Book) Position() int {
-	b.mu.Lock()
+	b.lockState()
 	defer b.mu.Unlock()
 	return b.state.position
 }
@@ -123,11 +130,36 @@ func (b *Book) Begin(batch *pebble.Batch, r *Record) error {
 func (b *Book) End(r *Record, committed bool) {
 	if r.begun {
 		if committed {
-			b.replay(r)
+			b.add(r)
 		}
 		b.writers.RUnlock()
 	}
 	*r = Record{data: r.data[:0]}
+}
+
+// add makes a record part of the summaries.
+func (b *Book) add(r *Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.backlog = append(b.backlog, r.data...)
+	if len(b.backlog) >= maxBacklog {
+		b.applyBacklog()
+	}
+	b.state.journalBytes += keySize + len(r.data)
+	if b.state.isLong() {
+		sleep.Wake(b.long)
+	}
+}
+
+// lockState locks mu, and brings state up to date.
+func (b *Book) lockState() {
+	b.mu.Lock()
+	b.applyBacklog()
+}
+
+func (b *Book) applyBacklog() {
+	b.state.replay(b.backlog)
+	b.backlog = b.backlog[:0]
 }
 
 // Write commits a record in a batch of its own.
@@ -153,7 +185,7 @@ func (b *Book) Paused(do func()) {
 func (b *Book) Discard(remove func() error) error {
 	b.saving.Lock()
 	defer b.saving.Unlock()
-	b.mu.Lock()
+	b.lockState()
 	b.state = newState()
 	b.mu.Unlock()
 	return remove()

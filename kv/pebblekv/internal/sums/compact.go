@@ -1,7 +1,5 @@
 package sums
 
-import "github.com/thunderdb/thunderdb/internal/base/sleep"
-
 const (
 	// summaryBytes is about the size of an encoded summary with one database.
 	summaryBytes = 160
@@ -17,22 +15,12 @@ func (s *state) isLong() bool {
 	return s.journalBytes >= minJournal+journalPerSummary*len(s.summaries)
 }
 
-// replay applies a record that this process has encoded.
-func (b *Book) replay(r *Record) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.state.replay(r.data)
-	if b.state.isLong() {
-		sleep.Wake(b.long)
-	}
-}
-
 // Grown returns a channel that receives when the journal may have become long.
 func (b *Book) Grown() <-chan struct{} { return b.long }
 
 // IsLong reports whether the journal is due for Compact.
 func (b *Book) IsLong() bool {
-	b.mu.Lock()
+	b.lockState()
 	defer b.mu.Unlock()
 	return b.state.isLong()
 }
@@ -42,7 +30,7 @@ func (b *Book) IsLong() bool {
 func (b *Book) Compact(admit func(bytes int) error) error {
 	b.saving.Lock()
 	defer b.saving.Unlock()
-	b.mu.Lock()
+	b.lockState()
 	size := summaryBytes * len(b.state.summaries)
 	b.mu.Unlock()
 	if err := admit(size); err != nil {
@@ -52,7 +40,7 @@ func (b *Book) Compact(admit func(bytes int) error) error {
 	var first uint64
 	var replaced int
 	b.Paused(func() {
-		b.mu.Lock()
+		b.lockState()
 		defer b.mu.Unlock()
 		records = b.state.encode()
 		first = b.reserve(len(records))
@@ -72,7 +60,7 @@ func (b *Book) Compact(admit func(bytes int) error) error {
 		return err
 	}
 	b.first = first
-	b.mu.Lock()
+	b.lockState()
 	defer b.mu.Unlock()
 	b.state.journalBytes -= replaced
 	return nil

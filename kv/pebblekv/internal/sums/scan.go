@@ -36,7 +36,7 @@ func (b *Book) NewScan(first, end int) *Scan {
 	defer b.saving.Unlock()
 	b.Paused(func() {
 		s.Snapshot = b.db.NewSnapshot()
-		b.mu.Lock()
+		b.lockState()
 		defer b.mu.Unlock()
 		b.state.scans = append(b.state.scans, s)
 		for i := range s.partitions {
@@ -80,14 +80,14 @@ func (s *Scan) Commit() (wrong []int, err error) {
 	var sequence uint64
 	b.Paused(func() {
 		r, wrong = s.result()
-		b.replay(&r)
+		b.add(&r)
 		sequence = b.reserve(1)
 	})
 	return wrong, b.save(sequence, &r)
 }
 
 func (s *Scan) result() (r Record, wrong []int) {
-	s.book.mu.Lock()
+	s.book.lockState()
 	defer s.book.mu.Unlock()
 	if discarded := !slices.Contains(s.book.state.scans, s); discarded {
 		return r, nil
@@ -110,7 +110,7 @@ func (s *Scan) result() (r Record, wrong []int) {
 // Close ends the scan.
 func (s *Scan) Close() {
 	_ = s.Snapshot.Close() // It never fails.
-	s.book.mu.Lock()
+	s.book.lockState()
 	defer s.book.mu.Unlock()
 	s.book.state.scans = slices.DeleteFunc(s.book.state.scans, func(other *Scan) bool { return other == s })
 }

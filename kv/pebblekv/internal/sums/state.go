@@ -21,9 +21,8 @@ func (s *state) summary(partition int) (summary.Summary, bool) {
 	return summary.Summary{}, s.complete
 }
 
-// replay applies a record, and reports whether it is well-formed.
+// replay applies concatenated records, and reports whether they are well-formed.
 func (s *state) replay(record []byte) bool {
-	s.journalBytes += keySize + len(record)
 	d := decoder{rest: record}
 	for len(d.rest) > 0 {
 		op := operation(d.take(1)[0])
