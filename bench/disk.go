@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-
-	"github.com/thunderdb/thunderdb/kv"
 )
 
 // smallNode is the memory of a node whose data is ten times as large.
@@ -99,11 +97,7 @@ func (d *disk) measure(ctx context.Context, s scenario, c *cluster) error {
 // keeps them, so that compactions need not rewrite them.
 func loadInStoredOrder(ctx context.Context, c *cluster, keys []string) (time.Duration, error) {
 	began := time.Now()
-	partitions := make([][]string, kv.DefaultPartitions)
-	for _, key := range keys {
-		p := kv.Partition([]byte(key), len(partitions))
-		partitions[p] = append(partitions[p], key)
-	}
+	partitions := byPartition(keys)
 	var taken atomic.Int64
 	err := c.eachClient(c.nodes, c.nodes, func(_ int, to client) error {
 		for p := int(taken.Add(1)) - 1; p < len(partitions); p = int(taken.Add(1)) - 1 {

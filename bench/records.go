@@ -37,6 +37,9 @@ func (r records) keys(from, end int) (all []string) {
 	return all
 }
 
+// bytes returns the size of so many keys with their values.
+func (r records) bytes(count int) int { return count * (len(r.key(0)) + r.size) }
+
 // sample returns count keys that are spread evenly over the first total.
 func (r records) sample(count, total int) (some []string) {
 	for i := range count {
@@ -120,13 +123,15 @@ func (r records) inPipelines(c *cluster, keys []string, do func(*retrier, []stri
 }
 
 // inStoredOrder groups keys by partition, as a disk store does. Writes in that order need few compactions.
-func inStoredOrder(keys []string) []string {
+func inStoredOrder(keys []string) []string { return slices.Concat(byPartition(keys)...) }
+
+func byPartition(keys []string) [][]string {
 	partitions := make([][]string, kv.DefaultPartitions)
 	for _, key := range keys {
 		p := kv.Partition([]byte(key), len(partitions))
 		partitions[p] = append(partitions[p], key)
 	}
-	return slices.Concat(partitions...)
+	return partitions
 }
 
 // retrier is a connection that repeats a failed request at the next node, as an application would.

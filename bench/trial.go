@@ -46,7 +46,7 @@ func trialCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 	gigabytes := flags.Float64("gb", 10, "the data per node")
 	last := flags.String("until", "verify", "the last `step` to run")
 	flags.StringVar(&t.before, "before", "", "the `binary` that loads four fifths of the data, and is then upgraded (default: --thunderdb)")
-	flags.IntVar(&t.smallKeys, "small-keys", 500_000, "the number of small keys; the outage overwrites them, which must overflow the hints")
+	flags.IntVar(&t.smallKeys, "small-keys", 500_000, "the number of small keys")
 	flags.BoolVar(&t.sorted, "sorted", false, "load in the order of the partitions, which needs fewer compactions")
 	return func(ctx context.Context, out *report) (err error) {
 		t.current = *program
@@ -58,8 +58,8 @@ func trialCommand(flags *pflag.FlagSet) func(context.Context, *report) error {
 		}
 		steps = steps[:slices.Index(names, *last)+1]
 		largeKeys := int(*gigabytes*1e9) / trialLarge.size
-		if min(largeKeys, t.smallKeys) < changedKeys {
-			return errors.New("want at least --gb 0.05 and --small-keys 1000")
+		if min(largeKeys, t.overwritten()) < changedKeys {
+			return errors.New("want at least --gb 0.05 and --small-keys 5000")
 		}
 		if t.kept, err = openKept(*dir, largeKeys); err != nil {
 			return err

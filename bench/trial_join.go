@@ -63,8 +63,7 @@ func describeJoin(history []joinSample, final float64) string {
 
 // awaitDropped waits until the members hold only three replicas of the data, give or take a percent.
 func (t *trial) awaitDropped(ctx context.Context) error {
-	const keyBytes = 16
-	data := t.Keys*(keyBytes+trialLarge.size) + t.smallKeys*(keyBytes+trialSmall.size)
+	data := trialLarge.bytes(t.Keys) + trialSmall.bytes(t.smallKeys) + trialLong.bytes(longKeys) + lightRecords.bytes(t.Light)
 	return t.pollStatus(ctx, func(status *thunder.Cluster) bool {
 		held := samples(each(status.Members, func(m thunder.Member) float64 { return float64(m.Bytes) })).sum()
 		return status.State == thunder.StateOK && math.Abs(held/float64(3*data)-1) < 0.01

@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/gomodule/redigo/redis"
@@ -16,10 +17,13 @@ import (
 var (
 	trialLarge = records{prefix: "large", size: 50_000}
 	trialSmall = records{prefix: "small", size: 56}
+	// A hint holds its key, so longKeys of these overflow the hints of two nodes.
+	trialLong = records{prefix: strings.Repeat("long", 247), size: 56}
 )
 
 const (
 	upgradeStep = "upgrade"
+	longKeys    = 120_000
 	// changedKeys is the size of a change that a catch-up or an incremental backup must find.
 	changedKeys = 1000
 	// absentNode is the node that has the outages.
@@ -86,20 +90,27 @@ func (t *trial) rollingRestart(ctx context.Context) (string, error) {
 	return "", t.awaitQuiet(ctx)
 }
 
-// outage kills a node, overwrites all small keys, and lets the node catch up.
+// overwritten returns the number of small keys that the outage overwrites.
+func (t *trial) overwritten() int { return t.smallKeys / 5 }
+
+// outage kills a node, fills the hints, overwrites small keys, and lets the node catch up.
 func (t *trial) outage(ctx context.Context) (string, error) {
 	if err := t.stop(ctx, absentNode, syscall.SIGKILL); err != nil {
 		return "", err
 	}
-	if err := trialSmall.revised().write(ctx, t.cluster, trialSmall.keys(0, t.smallKeys)); err != nil {
+	if err := trialLong.write(ctx, t.cluster, trialLong.keys(0, longKeys)); err != nil {
+		return "", err
+	}
+	if err := trialSmall.revised().write(ctx, t.cluster, trialSmall.keys(0, t.overwritten())); err != nil {
 		return "", err
 	}
 	hints, err := t.sumOf(ctx, "thunderdb_hints")
 	if err != nil {
 		return "", err
 	}
-	if int(hints) >= t.smallKeys {
-		return "", fmt.Errorf("the hints have not overflowed: there are %.0f for %d keys", hints, t.smallKeys)
+	missed := longKeys + t.overwritten()
+	if int(hints) >= missed {
+		return "", fmt.Errorf("the hints have not overflowed: there are %.0f for %d keys", hints, missed)
 	}
 	used, err := t.measurePart(ctx, func() error {
 		if err := t.resume(ctx, absentNode); err != nil {
@@ -111,8 +122,8 @@ func (t *trial) outage(ctx context.Context) (string, error) {
 		return "", err
 	}
 	observed := fmt.Sprintf("%d missed writes left %.0f hints. Catching up took %.0f s and %.0f CPU seconds, and read %.0f MB of entries",
-		t.smallKeys, hints, used.Seconds, used.CPU, used.Entries/1e6)
-	return observed, t.checkReplicas(ctx, trialSmall.sample(5000, t.smallKeys))
+		missed, hints, used.Seconds, used.CPU, used.Entries/1e6)
+	return observed, t.checkReplicas(ctx, slices.Concat(trialLong.sample(2500, longKeys), trialSmall.sample(2500, t.overwritten())))
 }
 
 func (t *trial) fullBackup(ctx context.Context) (string, error) {
@@ -175,7 +186,9 @@ func (t *trial) verify(ctx context.Context) (string, error) {
 	for family, keys := range map[records][]string{
 		trialLarge.revised(): trialLarge.keys(0, changedKeys),
 		trialLarge:           trialLarge.keys(changedKeys, t.Keys),
-		trialSmall.revised(): trialSmall.keys(changedKeys, t.smallKeys),
+		trialSmall.revised(): trialSmall.keys(changedKeys, t.overwritten()),
+		trialSmall:           trialSmall.keys(t.overwritten(), t.smallKeys),
+		trialLong:            trialLong.keys(0, longKeys),
 		lightRecords:         light,
 	} {
 		if err := family.verify(ctx, t.cluster, inStoredOrder(keys)); err != nil {
