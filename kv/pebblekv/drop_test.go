@@ -130,7 +130,7 @@ func TestDropSurvivesPowerCutAtEverySync(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if dropping.Load() && isSync(op) {
-			crashes = append(crashes, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rnd.IntN(3) * 50, RNG: rnd}))
+			crashes = append(crashes, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: len(crashes) % 3 * 50, RNG: rnd}))
 		}
 		return nil
 	}))))
