@@ -22,11 +22,11 @@ type slowListings struct {
 	slow *atomic.Bool
 }
 
-func (s slowListings) ScanRange(ctx context.Context, p int, from, end []byte, visit func(*kv.Entry) bool) error {
+func (s slowListings) Scan(ctx context.Context, p int, from []byte, visit func(*kv.Entry) bool) error {
 	if s.slow.Load() {
 		sleep.For(ctx, 200*time.Millisecond)
 	}
-	return kv.ScanRange(ctx, s.Store, p, from, end, visit)
+	return s.Store.Scan(ctx, p, from, visit)
 }
 
 // Every partition has a write in flight, so each comparison of a batch takes over ten seconds.
