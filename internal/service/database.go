@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/thunderdb/thunderdb/internal/base/socket"
 	"github.com/thunderdb/thunderdb/internal/engine/command"
 	"github.com/thunderdb/thunderdb/internal/vocab/auth"
 	"github.com/thunderdb/thunderdb/internal/vocab/feature"
@@ -25,33 +24,27 @@ func (s *Service) Counts(ctx context.Context) ([]node.KeyCount, error) {
 	return counts, err
 }
 
-// Size returns the number of keys in the selected database. Without counts it lists the keys, but gives up on a large
-// database once the client has hung up.
-func (s *Session) Size() (size int64, err error) {
+// Size returns the number of keys in the selected database. Without counts it lists the keys.
+func (s *Session) Size() (int64, error) {
 	if err := s.Grant.CheckListing(nil); err != nil {
 		return 0, err
 	}
-	ctx := s.begin(false)
-	counts, err := s.Counts(ctx)
-	if s.end(ctx); err != nil {
-		return 0, err
+	if size, known, err := s.countedSize(); known || err != nil {
+		return size, err
 	}
-	if counts != nil && (counts[s.DB].Agreed || counts[s.DB].Keys > command.MaxRecount) {
-		return counts[s.DB].Keys, nil
-	}
-	err = s.EachPage(node.ListRequest{DB: int(s.DB), Limit: PageKeys}, func(page *node.Page) error {
-		size += int64(len(page.Entries))
-		if !page.Complete && size > command.MaxRecount && s.clientHasLeft() {
-			return node.ErrCounting
-		}
-		return nil
-	})
-	return size, err
+	return s.recount(s.clientHasHungUp)
 }
 
-func (s *Session) clientHasLeft() bool {
-	conn := s.usage.room.Conn
-	return conn != nil && socket.Of(conn.Conn).GivenUp()
+// countedSize returns the size of the selected database from the cluster's counts, unless its keys must be listed.
+func (s *Session) countedSize() (size int64, known bool, err error) {
+	ctx := s.begin(false)
+	defer s.end(ctx)
+	counts, err := s.Counts(ctx)
+	if err != nil || counts == nil {
+		return 0, false, err
+	}
+	count := counts[s.DB]
+	return count.Keys, count.Agreed || count.Keys > command.MaxRecount, nil
 }
 
 // Flush deletes all keys of a database, or of node.AllDatabases, and returns an error reply. Every

@@ -102,11 +102,13 @@ type Service struct {
 	optional optional
 	pool     *work.Pool
 	sessions sync.Pool
+	recounts recounts
 }
 
 // New returns a service of n. It starts nothing.
 func New(cfg Config, n Node) *Service {
 	s := &Service{Config: cfg, Reading: budget.New(max(1, cfg.Memory.Size()/2)), node: n, optional: optionalOf(n)}
+	s.recounts.turn = make(chan struct{}, 1)
 	if assembled, ok := n.(Assembled); ok {
 		s.Engines = assembled.Engines()
 	}
