@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/thunderdb/thunderdb/node/internal/heartbeat"
 )
 
 func TestWalksTakeTurns(t *testing.T) {
@@ -33,5 +35,21 @@ func TestWalksTakeTurns(t *testing.T) {
 			})
 		}
 		walkers.Wait()
+	})
+}
+
+func TestWaitingForATurnIsNotAStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		local := &Source{cfg: Config{Partitions: 1}}
+		remote := &Source{cfg: Config{Partitions: 1}}
+		pair := NewPair(Side{Name: "a", Source: local}, Side{Name: "b", Ask: remote.Answer})
+		time.AfterFunc(turnLength/2, pair.TakeTurn(t.Context(), 0))
+		ctx, cancel := heartbeat.WithTimeout(t.Context(), turnLength/6)
+		defer cancel()
+		defer pair.TakeTurn(ctx, 0)()
+		if err := ctx.Err(); err != nil {
+			t.Errorf("after the wait: %v", err)
+		}
 	})
 }
