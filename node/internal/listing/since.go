@@ -46,6 +46,17 @@ func (ls *Lister) checkAge(req *Request) error {
 	return fmt.Errorf("%s: %w", time.UnixMilli(req.Since).UTC().Format(time.RFC3339), ErrSince)
 }
 
+// omits reports whether the members leave an entry out of a listing with Expiring.
+func (l *listing) omits(e *kv.Entry) bool {
+	return !changes.Filter{Since: kv.Reading(l.Since), OrVolatile: true}.Selects(e)
+}
+
+// onlyForExpiry reports whether a listing of changes has an entry only because it expires. Other replicas may have
+// omitted a newer version without a TTL.
+func (l *listing) onlyForExpiry(e *peer.ScanEntry) bool {
+	return l.Expiring && l.listsChanges() && e.Version.Time < kv.Reading(l.Since) && e.Expires >= l.Since
+}
+
 // filterByTime lets the members omit the entries that are too old for [listing.shows].
 func (l *listing) filterByTime(ask *peer.ScanRequest, now int64) {
 	since := l.Since

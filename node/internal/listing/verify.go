@@ -28,7 +28,7 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 	if slices.ContainsFunc(ls.Self.Pool.View().Nodes(), func(m membership.Node) bool { return m.Eviction != 0 }) {
 		doubtBelow = math.MaxUint64
 	}
-	if got.s.Read.Copies() == 1 || doubtBelow == 0 {
+	if got.s.Read.Copies() == 1 || doubtBelow == 0 && !l.Expiring {
 		return nil
 	}
 	holders := make(map[string]int, len(entries))
@@ -43,7 +43,9 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 	var reads []kv.Op
 	now := ls.Now()
 	for i := range entries {
-		if e := &entries[i]; e.Live(now) && e.Version.Time < doubtBelow && holders[string(e.Key)] < got.s.Read.Majority(e.Partition) {
+		e := &entries[i]
+		mayBeRemoved := e.Live(now) && e.Version.Time < doubtBelow
+		if (mayBeRemoved || l.onlyForExpiry(e)) && holders[string(e.Key)] < got.s.Read.Majority(e.Partition) {
 			doubted, reads = append(doubted, e), append(reads, opkind.NewRead(l.order.Key(e.Key), l.Values))
 		}
 	}
@@ -52,6 +54,8 @@ func (ls *Lister) verifyListed(ctx context.Context, got *scanAnswers, l *listing
 	}
 	for i, r := range ls.Reader.DoAll(ctx, reads) {
 		switch e := doubted[i]; {
+		case !failed(r.Err) && l.onlyForExpiry(e) && r.Entry.Version.Compare(e.Version) > 0 && l.omits(&r.Entry):
+			e.Entry = kv.Entry{Key: e.Key, Version: r.Entry.Version, Deleted: r.Entry.Deleted} // It is not shown.
 		case errors.Is(r.Err, kv.ErrNotFound):
 			e.Deleted, e.Value = true, nil
 		case r.Err != nil:
